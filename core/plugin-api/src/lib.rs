@@ -10,6 +10,8 @@
 
 pub mod abi;
 pub mod account;
+#[doc(hidden)]
+pub mod bounded;
 pub mod capabilities;
 pub mod clustered;
 pub mod declaration;
@@ -31,6 +33,8 @@ pub mod settings;
 pub mod storage;
 pub mod transport;
 pub mod units;
+#[doc(hidden)]
+pub mod variables;
 pub mod walk;
 #[cfg(all(feature = "wasm", target_family = "wasm"))]
 pub mod wasm;

@@ -7,7 +7,7 @@ mod tests;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fmt, fs,
+    fmt,
     panic::RefUnwindSafe,
     str::FromStr,
     sync::Arc,
@@ -15,9 +15,9 @@ use std::{
 
 pub use self::{
     setting::{Setting, asked, optional, required},
-    spelling::nearest,
+    spelling::{nearest, suggestion},
 };
-use crate::{Error, ErrorKind, Result, Secret, units};
+use crate::{Error, ErrorKind, Result, Secret, bounded, units};
 
 /// Function that returns an environment variable by its name.
 pub type EnvironmentLookup = Arc<dyn Fn(&str) -> Option<String> + Send + Sync>;
@@ -88,6 +88,14 @@ impl Settings {
     /// Removes a provider setting and returns its value.
     pub fn take(&mut self, name: &str) -> Option<String> {
         let value = self.values.remove(name);
+
+        // If the provider needs this setting, it fails before `finish` can name the cause.
+        if let Some(warn) = &self.warn
+            && let Some(written) = self.values.keys().find(|key| key.eq_ignore_ascii_case(name))
+        {
+            warn(unknown(written, &suggestion(written, name)));
+        }
+
         let names = if value.is_some() { &mut self.used } else { &mut self.unset };
         names.insert(name.to_owned());
         value
@@ -113,7 +121,7 @@ impl Settings {
             let text = environment(variable).filter(|text| !text.is_empty());
             text.ok_or_else(|| invalid(format!("the variable {variable}, which is not set")))?
         } else if let Some(path) = value.expose().strip_prefix("file://") {
-            fs::read_to_string(path)
+            bounded::read_text(path, bounded::FILE_BYTES_MAX)
                 .map_err(|error| invalid(format!("the file {path}: {error}")))?
         } else if let Some(text) = value.expose().strip_prefix("string://") {
             return Ok(Some(Secret::new(text.to_owned())));
@@ -252,10 +260,10 @@ impl Settings {
                     );
                     return invalid(name, &problem);
                 }
-                Some(meant) => format!("did you mean \"{meant}\"?"),
+                Some(meant) => suggestion(key, meant),
                 None => "remove it".to_owned(),
             };
-            warn(message(name, &format!("is unknown and has no effect; {hint}")));
+            warn(unknown(name, &hint));
         }
         Ok(())
     }
@@ -273,6 +281,10 @@ pub fn with_default_host(address: &str) -> String {
 /// Fails because of a provider setting. `problem` completes "the setting NAME …".
 pub fn invalid<T>(name: &str, problem: &str) -> Result<T> {
     Err(invalid_setting(name, problem))
+}
+
+fn unknown(name: &str, remedy: &str) -> String {
+    message(name, &format!("is unknown and has no effect; {remedy}"))
 }
 
 fn invalid_setting(name: &str, problem: &str) -> Error {

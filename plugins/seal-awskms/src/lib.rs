@@ -15,7 +15,7 @@ mod seal;
 pub use crate::provider::AwsKmsProvider;
 
 plugin_api::export! {
-    provider = AwsKmsProvider::new(std::sync::Arc::new(|name: &str| std::env::var(name).ok())),
+    provider = AwsKmsProvider::new(std::sync::Arc::new(plugin_api::variables::get)),
     manifest = {
         name: "awskms",
         kinds: [seal],

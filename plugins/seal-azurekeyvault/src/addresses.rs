@@ -1,7 +1,7 @@
 //! The addresses of the Azure clouds.
 
 use cloud::azure::Endpoints;
-use plugin_api::{Error, Result};
+use plugin_api::{Error, Result, bounded};
 use serde_json::Value;
 
 /// The login URL and Key Vault domain of an Azure cloud.
@@ -43,7 +43,7 @@ impl Cloud {
         let path = path.ok_or_else(|| {
             invalid("needs the variable AZURE_ENVIRONMENT_FILEPATH with the path of a file")
         })?;
-        let text = std::fs::read(&path)
+        let text = bounded::read_file(&path, bounded::FILE_BYTES_MAX)
             .map_err(|error| invalid(format!("needs the unreadable file {path}: {error}")))?;
         // PowerShell writes a byte order mark.
         let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&text);

@@ -21,7 +21,7 @@ pub use crate::{
 };
 
 plugin_api::export! {
-    provider = AzureKeyVaultProvider::new(std::sync::Arc::new(|name: &str| std::env::var(name).ok())),
+    provider = AzureKeyVaultProvider::new(std::sync::Arc::new(plugin_api::variables::get)),
     manifest = {
         name: "azurekeyvault",
         kinds: [seal],

@@ -13,7 +13,7 @@ mod seal;
 pub use crate::provider::GcpKmsProvider;
 
 plugin_api::export! {
-    provider = GcpKmsProvider::new(std::sync::Arc::new(|name: &str| std::env::var(name).ok())),
+    provider = GcpKmsProvider::new(std::sync::Arc::new(plugin_api::variables::get)),
     manifest = {
         name: "gcpckms",
         kinds: [seal],

@@ -18,7 +18,7 @@ mod token;
 pub use crate::provider::Pkcs11Provider;
 
 plugin_api::export! {
-    provider = Pkcs11Provider::new(std::sync::Arc::new(|name: &str| std::env::var(name).ok())),
+    provider = Pkcs11Provider::new(std::sync::Arc::new(plugin_api::variables::get)),
     manifest = {
         name: "pkcs11",
         kinds: [seal],

@@ -15,7 +15,7 @@ mod transport;
 pub use crate::provider::TransitProvider;
 
 plugin_api::export! {
-    provider = TransitProvider::new(std::sync::Arc::new(|name: &str| std::env::var(name).ok())),
+    provider = TransitProvider::new(std::sync::Arc::new(plugin_api::variables::get)),
     manifest = {
         name: "transit",
         kinds: [seal],

@@ -131,8 +131,7 @@ impl Config {
     /// Reads the settings. As in Vault, they take precedence over the variables.
     pub(crate) fn from_settings(mut settings: Settings, lookup: Environment<'_>) -> Result<Self> {
         settings.declare(SETTINGS);
-        let variable =
-            |name: &str| Some(lookup(name)?.trim().to_owned()).filter(|it| !it.is_empty());
+        let variable = |name: &str| lookup(name).filter(|it| !it.is_empty());
         let mut config = Self {
             address: Address::from_settings(&mut settings, &variable)?,
             path: take_path(&mut settings)?,

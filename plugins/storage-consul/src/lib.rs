@@ -23,7 +23,7 @@ pub use crate::{
 };
 
 plugin_api::export! {
-    provider = ConsulProvider::new(std::sync::Arc::new(|name: &str| std::env::var(name).ok())),
+    provider = ConsulProvider::new(std::sync::Arc::new(plugin_api::variables::get)),
     manifest = {
         name: "consul",
         kinds: [storage, ha_lock],

@@ -26,7 +26,7 @@ pub use crate::{
 };
 
 plugin_api::export! {
-    provider = DynamodbProvider::new(std::sync::Arc::new(|name: &str| std::env::var(name).ok())),
+    provider = DynamodbProvider::new(std::sync::Arc::new(plugin_api::variables::get)),
     manifest = {
         name: "dynamodb",
         kinds: [storage, ha_lock],

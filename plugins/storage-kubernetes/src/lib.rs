@@ -9,7 +9,7 @@ mod provider;
 pub use crate::provider::KubernetesProvider;
 
 plugin_api::export! {
-    provider = KubernetesProvider::new(std::sync::Arc::new(|name: &str| std::env::var(name).ok())),
+    provider = KubernetesProvider::new(std::sync::Arc::new(plugin_api::variables::get)),
     manifest = {
         name: "kubernetes",
         kinds: [ha_lock],

@@ -132,7 +132,7 @@ pub(crate) fn take_address(settings: &mut Settings) -> Result<(String, u16)> {
 fn take_login(settings: &mut Settings) -> Result<Login> {
     let (host, port) = take_address(settings)?;
     let username = settings.require_filled("username")?;
-    let password = Credential::take(settings, "password", &|name| std::env::var(name).ok())?;
+    let password = Credential::take(settings, "password", &plugin_api::variables::get)?;
     let tls = take_tls(settings)?;
     if password.is_none() && tls.as_ref().is_none_or(|tls| tls.identity.is_none()) {
         return invalid("password", "is missing; set it, or log in with a client certificate");

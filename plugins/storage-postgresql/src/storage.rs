@@ -88,7 +88,7 @@ impl Provider for PostgresqlProvider {
     }
 
     fn account(&self, mut settings: Settings) -> Result<Option<Account>> {
-        let environment = Environment(Arc::new(|name: &str| std::env::var(name).ok()));
+        let environment = Environment(Arc::new(plugin_api::variables::get));
         crate::address::account(&take_url(&mut settings)?, &environment)
     }
 
@@ -104,7 +104,7 @@ impl Provider for PostgresqlProvider {
     }
 
     async fn open(&self, settings: Settings) -> Result<Opened> {
-        Self::open_with_environment(settings, Arc::new(|name: &str| std::env::var(name).ok())).await
+        Self::open_with_environment(settings, Arc::new(plugin_api::variables::get)).await
     }
 }
 

@@ -9,13 +9,12 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs,
     io::ErrorKind::NotFound,
     path::PathBuf,
 };
 
 use openraft::StorageHelper;
-use plugin_api::{Error, ErrorKind, NodeIdentity, Result};
+use plugin_api::{Error, ErrorKind, NodeIdentity, Result, bounded};
 use serde::Deserialize;
 
 use crate::{
@@ -70,7 +69,7 @@ impl Recovery {
             let problem = format!("cannot use {}: {problem}", file.display());
             Error::config(problem)
         };
-        let text = match fs::read(&file) {
+        let text = match bounded::read_file(&file, bounded::FILE_BYTES_MAX) {
             Ok(text) => text,
             Err(error) if error.kind() == NotFound => return Ok(None),
             Err(error) => return Err(unusable(error.to_string())),

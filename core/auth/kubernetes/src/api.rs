@@ -77,7 +77,7 @@ struct User {
 impl Api {
     /// Creates a client. Reads the files of the server's pod, so it blocks the thread.
     pub(crate) fn new(url: String, config: &Config, files: &mut Files) -> Result<Self> {
-        let folder = kubernetes::service_account_directory(&|name| std::env::var(name).ok());
+        let folder = kubernetes::service_account_directory(&plugin_api::variables::get);
         let is_local = !config.disable_local_ca_jwt;
         let mut ca_pem = config.kubernetes_ca_cert.trim().to_owned();
         if ca_pem.is_empty() && is_local {

@@ -24,6 +24,9 @@ impl Address {
         if text.contains("{{") {
             return Err(error("templates are not supported here"));
         }
+        if text.contains("://") {
+            return Err(error("this address takes no scheme"));
+        }
         let (host, port) = text.rsplit_once(':').ok_or_else(|| error("the port is missing"))?;
         let port = port.parse().map_err(|_| error("the port must be a number up to 65535"))?;
         let host = match host.strip_prefix('[') {

@@ -82,6 +82,16 @@ pub enum Error {
         /// Explanation of why the setting is invalid, and of the valid values.
         problem: String,
     },
+    /// Another error asks for a key that the configuration has with upper-case letters.
+    #[error("{error}; keys are case-sensitive, so write {key} at {location} in lower case")]
+    KeyCase {
+        /// The error that the missing key causes.
+        error: Box<Self>,
+        /// Position of the key with upper-case letters.
+        location: Location,
+        /// The key as the file has it.
+        key: String,
+    },
     /// A stanza that may exist once exists twice.
     #[error("{location}: a second {stanza} stanza (the first is at {first}): keep one of them")]
     Duplicate {

@@ -5,7 +5,7 @@ use std::{path::Path, time::Duration};
 use crate::{
     config::lease_ttls,
     error::{Error, Location, Result},
-    load,
+    key_case, load,
     section::{Entry, Section},
     stanza::Stanza,
     storage::by_precedence,
@@ -40,8 +40,9 @@ impl SourceConfig {
             .flat_map(|(file, body)| body.items.iter().map(move |item| Entry { file, item }));
         let mut root = Section::root(entries.collect());
         let storage = last(&mut root, ["backend", "storage"])?;
+        let missing = || key_case::explain(Error::NoStorage(path.display().to_string()), &root);
         let mut config = Self {
-            storage: storage.ok_or_else(|| Error::NoStorage(path.display().to_string()))?,
+            storage: storage.ok_or_else(missing)?,
             ha_storage: last(&mut root, ["ha_backend", "ha_storage"])?,
             seals: Vec::new(),
             listeners: Vec::new(),

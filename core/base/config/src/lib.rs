@@ -19,6 +19,7 @@ mod error;
 mod ha_lock;
 mod import;
 mod initialize;
+mod key_case;
 mod limits;
 mod listener;
 mod load;

@@ -13,6 +13,7 @@ use crate::{
     config::{Config, LoadedConfig},
     env::{Environment, ExpandAddress},
     error::{Error, Result},
+    key_case,
     limits::FILES_MAX,
     permissions::Expected,
     repeated,
@@ -83,7 +84,8 @@ impl Config {
             .iter()
             .flat_map(|(file, body)| body.items.iter().map(move |item| Entry { file, item }));
         let mut root = Section::root(entries.collect());
-        let mut loaded = Self::read(&mut root, &names.join(", "), env)?;
+        let mut loaded = Self::read(&mut root, &names.join(", "), env)
+            .map_err(|error| key_case::explain(error, &root))?;
         for (file, body) in sources {
             repeated::warn(file, body, &mut loaded.warnings);
         }

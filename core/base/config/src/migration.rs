@@ -6,7 +6,7 @@ use crate::{
     config::{Config, LoadedConfig},
     env::{self, Environment, ExpandAddress},
     error::{Error, Location, Result},
-    load,
+    key_case, load,
     permissions::Expected,
     raft, repeated,
     section::{Entry, Section},
@@ -54,8 +54,11 @@ impl MigrationConfig {
         let added = placeholder.items.iter().map(|item| Entry { file: &file, item });
         let mut root = Section::root(entries().chain(added).collect());
         let mut warnings = Vec::new();
-        let source = storage(&mut root, "storage_source", &file, env)?;
-        let destination = storage(&mut root, "storage_destination", &file, env)?;
+        let mut read = |key| {
+            storage(&mut root, key, &file, env).map_err(|error| key_case::explain(error, &root))
+        };
+        let source = read("storage_source")?;
+        let destination = read("storage_destination")?;
         let LoadedConfig { config, warnings: others } = Config::read(&mut root, &file, env)?;
         warnings.extend(others);
         repeated::warn(&file, &body, &mut warnings);

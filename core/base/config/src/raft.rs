@@ -156,7 +156,7 @@ fn blocks(storage: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<Vec<R
     Ok(joins)
 }
 
-/// Reads a `retry_join` block. `ignored` receives an error for each key that has no effect.
+/// Reads a `retry_join` block. `ignored` receives the mistakes that only cause a warning in a file.
 fn block(block: &mut Section<'_>, ignored: &mut Vec<Error>) -> Result<RetryJoin> {
     let leader = leader(block, ignored)?;
     let leader_tls_servername = block.text("leader_tls_servername")?;
@@ -180,7 +180,7 @@ fn block(block: &mut Section<'_>, ignored: &mut Vec<Error>) -> Result<RetryJoin>
 }
 
 fn leader(block: &mut Section<'_>, ignored: &mut Vec<Error>) -> Result<JoinAddress> {
-    let api = block.parsed("leader_api_addr", address::api_addr)?;
+    let api = leader_url(block, ignored)?;
     let name = block.parsed("auto_join", host_name_or_search)?;
     let scheme = block.parsed("auto_join_scheme", |scheme| match scheme {
         "http" | "https" => Ok(scheme.to_owned()),
@@ -218,6 +218,22 @@ fn leader(block: &mut Section<'_>, ignored: &mut Vec<Error>) -> Result<JoinAddre
             Err(block.error("retry_join", problem))
         }
     }
+}
+
+/// Reads `leader_api_addr`. Vault starts with `host:port`, which here means HTTPS, as in `api_addr`.
+fn leader_url(block: &mut Section<'_>, ignored: &mut Vec<Error>) -> Result<Option<String>> {
+    let Some((entry, text)) = block.scalar("leader_api_addr")? else { return Ok(None) };
+
+    let mut url = text.trim().to_owned();
+    if address::Address::parse(&url).is_ok() {
+        ignored.push(entry.error(format!(
+            "the scheme is missing; write https://{url} (the default in a configuration file), or \
+             http://{url} for a node without TLS"
+        )));
+        url.insert_str(0, "https://");
+    }
+
+    address::api_addr(&url).map(Some).map_err(|problem| entry.error(problem))
 }
 
 fn is_search(auto_join: &str) -> bool {

@@ -85,7 +85,7 @@ impl<'a> Section<'a> {
             let column = entry.item.at.column;
             let meant = hcl::nearest(key, self.read.iter().copied());
             let hint =
-                meant.map(|meant| format!("; did you mean \"{meant}\"?")).unwrap_or_default();
+                meant.map(|meant| format!("; {}", hcl::suggestion(key, meant))).unwrap_or_default();
             format!(
                 "unknown or unsupported field {key} found in configuration at \
                  {location}:{column}{hint}"

@@ -20,7 +20,10 @@ pub mod text;
 mod token;
 pub mod units;
 
-pub use plugin_api::settings::nearest;
+pub use plugin_api::{
+    settings::{nearest, suggestion},
+    variables::VARIABLE_PREFIXES,
+};
 
 pub use crate::{
     error::{Cause, Error, Pos, Result},
@@ -29,6 +32,3 @@ pub use crate::{
     model::{Block, Body, Item, Value},
     parser::{parse, parse_hcl},
 };
-
-/// Prefixes of the environment variables for server and client settings, highest precedence first.
-pub const VARIABLE_PREFIXES: [&str; 3] = ["STRONGROOM_", "BAO_", "VAULT_"];

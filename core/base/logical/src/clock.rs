@@ -18,6 +18,11 @@ pub fn is_ahead(time: Timestamp, now: Timestamp) -> bool {
     time.duration_since(now) > AHEAD_MAX
 }
 
+/// Reports whether a Unix time has the digits of a date, such as 20301231 or 203012312359.
+pub fn resembles_date(seconds: i64) -> bool {
+    matches!(seconds, 19_700_101..=99_991_231 | 197_001_010_000..=219_912_312_359)
+}
+
 /// A system clock, or a manual clock for tests.
 #[derive(Clone, Debug, Default)]
 pub enum Clock {

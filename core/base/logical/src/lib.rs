@@ -63,7 +63,7 @@ pub use crate::{
     },
     bulk::{ReadAhead, keys_below, read_each},
     call::{Call, Caller, MountInfo, TemplateValues, WriteTarget},
-    clock::{AHEAD_MAX, Clock, is_ahead},
+    clock::{AHEAD_MAX, Clock, is_ahead, resembles_date},
     confirmation::{CAN_CONFIRM_HEADER, PREVIEW_HEADER},
     consequences::{Condition, Consequences, LiveTokens},
     data::Data,

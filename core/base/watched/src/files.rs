@@ -2,12 +2,11 @@
 
 use std::{
     collections::BTreeMap,
-    fs::{self, File},
-    io::{self, ErrorKind, Read},
+    fs, io,
     path::{Path, PathBuf},
 };
 
-use plugin_api::Secret;
+use plugin_api::{Secret, bounded};
 use zeroize::Zeroizing;
 
 /// Maximum size of a text file with credentials.
@@ -31,7 +30,7 @@ enum Seen {
 }
 
 impl Files {
-    /// Reads a file. One with more than `bytes_max` bytes causes [`ErrorKind::FileTooLarge`].
+    /// Reads a file. One with more than `bytes_max` bytes causes [`io::ErrorKind::FileTooLarge`].
     pub fn read(&mut self, path: &Path, bytes_max: u64) -> io::Result<Content> {
         if let Some(content) = self.pipes.get(path) {
             return Ok(content.clone());
@@ -99,14 +98,7 @@ impl Files {
 }
 
 fn read(path: &Path, bytes_max: u64) -> io::Result<Content> {
-    let file = File::open(path)?;
-    let expected = usize::try_from(file.metadata()?.len().min(bytes_max)).unwrap_or_default();
-    let mut content = Zeroizing::new(Vec::with_capacity(expected + 1));
-    if file.take(bytes_max + 1).read_to_end(&mut content)? as u64 > bytes_max {
-        let message = format!("it is larger than {} KiB", bytes_max >> 10);
-        return Err(io::Error::new(ErrorKind::FileTooLarge, message));
-    }
-    Ok(content)
+    bounded::read_file(path, bytes_max).map(Zeroizing::new)
 }
 
 fn list(path: &Path) -> io::Result<Vec<PathBuf>> {

@@ -28,10 +28,7 @@ pub type Variables = HashMap<String, String>;
 
 /// Returns the environment variables of this process that are text and not empty.
 pub fn process_variables() -> Variables {
-    let text = |(name, value): (std::ffi::OsString, std::ffi::OsString)| {
-        name.into_string().ok().zip(value.into_string().ok().filter(|it| !it.is_empty()))
-    };
-    std::env::vars_os().filter_map(text).collect()
+    plugin_api::variables::all().filter(|(_, value)| !value.is_empty()).collect()
 }
 
 fn failed(message: impl Into<String>) -> Error {

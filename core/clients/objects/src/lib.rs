@@ -31,5 +31,5 @@ pub use crate::{
 
 /// Returns the function that reads the environment variables of this process.
 pub fn process_environment() -> EnvironmentLookup {
-    Arc::new(|name: &str| std::env::var(name).ok())
+    Arc::new(plugin_api::variables::get)
 }

@@ -63,7 +63,7 @@ pub(crate) struct Context {
 impl Context {
     /// Returns an environment variable, unless it is empty.
     fn variable(&self, name: &str) -> Option<String> {
-        (self.environment)(name).map(|it| it.trim().to_owned()).filter(|it| !it.is_empty())
+        (self.environment)(name).filter(|it| !it.is_empty())
     }
 
     fn secret(&self, settings: &mut Settings, name: &str) -> Result<Option<Credential>> {

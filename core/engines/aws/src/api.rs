@@ -148,7 +148,7 @@ impl<'a> Api<'a> {
     }
 
     fn region(&self) -> String {
-        let variables = ["AWS_REGION", "AWS_DEFAULT_REGION"].map(|it| std::env::var(it).ok());
+        let variables = ["AWS_REGION", "AWS_DEFAULT_REGION"].map(plugin_api::variables::get);
         let mut regions = [Some(self.config.region.clone())].into_iter().chain(variables).flatten();
         regions.find(|it| !it.is_empty()).unwrap_or_else(|| DEFAULT_REGION.to_owned())
     }

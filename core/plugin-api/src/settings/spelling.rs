@@ -23,6 +23,13 @@ pub fn nearest<'k>(name: &str, known: impl IntoIterator<Item = &'k str>) -> Opti
     rated.min().map(|(_, known)| known)
 }
 
+/// Returns the end of a warning about the unknown `name`, which resembles `meant`.
+#[doc(hidden)]
+pub fn suggestion(name: &str, meant: &str) -> String {
+    let cause = if name.eq_ignore_ascii_case(meant) { "keys are case-sensitive; " } else { "" };
+    format!("{cause}did you mean \"{meant}\"?")
+}
+
 /// Reports whether `short` is `long` without its first or last word.
 fn lacks_word(short: &str, long: &str) -> bool {
     long.split_once('_').is_some_and(|(_, rest)| rest == short)

@@ -1,8 +1,11 @@
 //! Asks the user for input in the terminal, or reads it from a pipe.
 
-use std::io::{IsTerminal, stdin};
+use std::io::{BufRead, IsTerminal, Read, stdin};
 
 use terminal::{Failure, Outcome, out, pairs};
+
+/// Maximum length of the answer to a confirmation.
+const ANSWER_BYTES_MAX: u64 = 4096;
 
 /// Returns the text that a pipe or a file provides as standard input. Returns `None` for a terminal
 /// and for an empty text.
@@ -39,10 +42,17 @@ pub(crate) fn secret(question: &str, name: &str, alternative: &str) -> Outcome<S
 
 /// Fails unless the user types `yes`.
 pub(crate) fn confirm() -> Outcome {
-    out::note("Type \"yes\" to continue:");
-    let mut answer = String::new();
-    match stdin().read_line(&mut answer) {
-        Ok(_) if answer.trim().eq_ignore_ascii_case("yes") => Ok(()),
-        _ => Err(Failure::local("The command was not confirmed. Nothing was changed.")),
+    match types_yes("continue") {
+        true => Ok(()),
+        false => Err(Failure::local("The command was not confirmed. Nothing was changed.")),
     }
+}
+
+/// Asks the user to confirm an action, and reports whether the answer is `yes`.
+pub(crate) fn types_yes(action: &str) -> bool {
+    out::note(&format!("Type \"yes\" to {action}:"));
+
+    let mut answer = String::new();
+    let read = stdin().lock().take(ANSWER_BYTES_MAX).read_line(&mut answer);
+    read.is_ok() && answer.trim().eq_ignore_ascii_case("yes")
 }

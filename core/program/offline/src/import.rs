@@ -92,7 +92,7 @@ impl Import {
     /// Loads the source (a snapshot, or the configuration of the old server) and the configuration
     /// of `options`. Starts the log and disables core dumps, so call this before reading any key.
     pub fn load(from: &Path, options: &ServerOptions) -> Result<Self> {
-        let env = |name: &str| std::env::var(name).ok();
+        let env = plugin_api::variables::get;
         let LoadedConfig { config, warnings } =
             reload::load_files(&options.providers, &options.config, &env)?;
         let log = Log::for_command(options, &config.log, LogLevel::Info)?;
@@ -220,7 +220,7 @@ fn source(from: &Path) -> Result<(Source, Option<SourceConfig>)> {
             "{problem}; -from must name a Raft snapshot, or the configuration of the old server"
         ))
     })?;
-    let environment = Arc::new(|name: &str| std::env::var(name).ok());
+    let environment = Arc::new(plugin_api::variables::get);
     let stanza = |it: &Stanza| SourceStanza {
         kind: it.label.clone(),
         settings: it.clone().with_source_variables(&*environment).flat(),

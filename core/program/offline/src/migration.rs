@@ -79,7 +79,7 @@ impl Migration {
     /// Loads the configuration file and its plugins. Starts the log with the log settings of
     /// `options`.
     pub fn load(file: impl Into<PathBuf>, options: &ServerOptions) -> Result<Self> {
-        let env = |name: &str| std::env::var(name).ok();
+        let env = plugin_api::variables::get;
         let clustered = options.providers.clustered_labels();
         let config =
             MigrationConfig::load(&file.into(), &env, address_template::expand, &clustered);

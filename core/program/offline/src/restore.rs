@@ -60,7 +60,7 @@ enum Prepared {
 impl Restore {
     /// Loads the configuration of a server. Creates no file.
     pub fn load(options: &ServerOptions) -> Result<Self> {
-        let env = |name: &str| std::env::var(name).ok();
+        let env = plugin_api::variables::get;
         let config = reload::load_files(&options.providers, &options.config, &env)?.config;
         let catalog = open::catalog(&options.providers, &config)?;
 

@@ -1,14 +1,10 @@
 //! The directory of `-blobs`: a file of wrapped test secrets for each version of a seal.
 
-use std::{
-    fs::{self, File},
-    io::{self, Read as _},
-    path::Path,
-};
+use std::{fs, io, path::Path};
 
 use atomic_file::Draft;
 use conformance::seal::{Golden, Sample};
-use plugin_api::Seal;
+use plugin_api::{Seal, bounded};
 
 use crate::error::{Error, Result};
 
@@ -42,7 +38,7 @@ pub(crate) fn load(directory: &Path) -> Result<Vec<Golden>> {
 }
 
 fn read(path: &Path) -> io::Result<Sample> {
-    let text = io::read_to_string(File::open(path)?.take(FILE_BYTES_MAX))?;
+    let text = bounded::read_text(path, FILE_BYTES_MAX)?;
     Sample::decode(&text).map_err(io::Error::other)
 }
 

@@ -12,7 +12,7 @@ use std::{
 
 use conformance::ProcessState;
 pub(crate) use plugin_api::abi::ENTRY;
-use plugin_api::{Manifest, digest};
+use plugin_api::{Manifest, bounded, digest};
 use plugin_host::{PluginLimits, PluginSpec, ProviderKind};
 
 use crate::error::{Error, Result};
@@ -57,7 +57,8 @@ impl PluginFile {
                 plugin_host::FILE_BYTES_MAX
             )));
         }
-        let bytes = fs::read(shown).map_err(|error| failed(error.to_string()))?;
+        let bytes = bounded::read_file(shown, plugin_host::FILE_BYTES_MAX)
+            .map_err(|error| failed(error.to_string()))?;
         let (format, section) = parse(&bytes).map_err(failed)?;
         let manifest = match (&section, &format) {
             (Some(section), _) => Manifest::parse(section).map_err(|error| error.to_string()),

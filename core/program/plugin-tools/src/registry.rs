@@ -4,7 +4,7 @@
 //! digest of the OCI manifest therefore fixes every byte that is installed.
 
 use std::{
-    fs::{self, Permissions},
+    fs::Permissions,
     os::unix::fs::PermissionsExt as _,
     panic::AssertUnwindSafe,
     path::{Path, PathBuf},
@@ -17,7 +17,7 @@ use oci_client::{
     client::{Config, ImageLayer},
     manifest::{OCI_IMAGE_MEDIA_TYPE, OciDescriptor, OciImageManifest, OciManifest},
 };
-use plugin_api::digest::sha256;
+use plugin_api::{bounded, digest::sha256};
 use serde::Serialize;
 
 pub use self::connection::RegistryOptions;
@@ -82,7 +82,8 @@ pub fn push(path: &str, target: &str, options: &RegistryOptions) -> Result<Publi
         Format::Component(_) => COMPONENT_TYPE,
         Format::Library(_) => LIBRARY_TYPE,
     };
-    let bytes = fs::read(path).map_err(|error| failed(&error))?;
+    let bytes =
+        bounded::read_file(path, plugin_host::FILE_BYTES_MAX).map_err(|error| failed(&error))?;
     let layers = [ImageLayer::new(bytes, media_type.to_owned(), Some(title.into()))];
     let description = serde_json::to_vec(file.manifest()?).map_err(|error| failed(&error))?;
     let config = Config::new(description, CONFIG_TYPE.to_owned(), None);
@@ -133,7 +134,10 @@ pub fn install(
     let shown = staged.display().to_string();
     let named = |error: Error| Error::new(error.to_string().replace(&shown, &source.whole()));
     let path = folder.join(loadable_name(&shown).map_err(named)?);
-    if !replace && path.exists() && fs::read(&path).ok() != Some(bytes) {
+    if !replace
+        && path.exists()
+        && bounded::read_file(&path, plugin_host::FILE_BYTES_MAX).ok() != Some(bytes)
+    {
         return Err(Error::new(format!(
             "{} exists with different content; add -replace, and then update the sha256 of its stanza",
             path.display()

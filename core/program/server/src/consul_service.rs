@@ -17,7 +17,7 @@ impl ConsulService {
     /// earlier versions start with any content of the stanza.
     pub(crate) fn of(config: &Config) -> Option<Self> {
         let stanza = config.consul_registration.as_ref()?;
-        let variable = |name: &str| std::env::var(name).ok();
+        let variable = plugin_api::variables::get;
         let duration = |text: &str| hcl::units::duration(text).ok();
         match Registration::new(stanza.flat(), config.api_addr.as_deref(), &variable, duration) {
             Ok(registration) => registration.map(Self),

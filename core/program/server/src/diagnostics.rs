@@ -3,6 +3,7 @@
 
 use std::{fs, path::Path};
 
+use plugin_api::bounded;
 use tokio::{runtime::Handle, signal::unix::SignalKind};
 
 use crate::{error::Result, listeners::VERSION, signals::handler, telemetry::Telemetry};
@@ -56,10 +57,11 @@ fn state_lines(telemetry: &Telemetry) -> Vec<String> {
 /// Describes a thread from its folder in `/proc`: its name, its state, and the function of the kernel
 /// in which it waits. Returns `None` if the thread has ended.
 fn describe_thread(folder: &Path) -> Option<String> {
-    let status = fs::read_to_string(folder.join("status")).ok()?;
+    let read = |name| bounded::read_text(folder.join(name), bounded::FILE_BYTES_MAX);
+    let status = read("status").ok()?;
     let field = |name| status.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
     let (id, name, state) = (field("Pid:")?, field("Name:")?, field("State:")?);
-    Some(match fs::read_to_string(folder.join("wchan")).unwrap_or_default().trim() {
+    Some(match read("wchan").unwrap_or_default().trim() {
         "" | "0" => format!("thread {id} {name:?}: {state}"),
         function => format!("thread {id} {name:?}: {state} in {function}"),
     })

@@ -8,7 +8,7 @@ use discovery::{Search, SearchError};
 use logical::{Code, Data, Error, Result};
 use node::{ClusterContact, JOIN_ANSWER, JoinRequest, JoinSettings, JoinTarget};
 use outlined::outlined;
-use plugin_api::{Candidate, async_trait};
+use plugin_api::{Candidate, async_trait, variables};
 use serde_json::Value;
 use tokio::time::timeout;
 
@@ -53,9 +53,7 @@ fn search(block: &RetryJoin) -> Result<Option<Search>, crate::Error> {
     let RetryJoin { leader: JoinAddress::Search { text, .. }, location, .. } = block else {
         return Ok(None);
     };
-    let variables = std::env::vars_os()
-        .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
-    let search = Search::parse(&text.0, variables.collect())
+    let search = Search::parse(&text.0, variables::all().collect())
         .map_err(|error| crate::Error::at(location, format!("auto_join: {}", error.message)))?;
     for key in search.unknown_keys() {
         tracing::warn!("{location}: auto_join: the key {key} is unknown and has no effect");

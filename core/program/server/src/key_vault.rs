@@ -144,7 +144,7 @@ pub async fn download(
     op: Op,
     settings: BTreeMap<String, String>,
 ) -> plugin_api::Result<Secret<String>> {
-    seal_azurekeyvault::download_certificate(op, settings, &|name| std::env::var(name).ok()).await
+    seal_azurekeyvault::download_certificate(op, settings, &plugin_api::variables::get).await
 }
 
 /// Fails, because this build has no client of Azure.

@@ -52,7 +52,7 @@ impl Registry for PodLabels {
     async fn update(&mut self, state: HealthState, _is_dr_secondary: bool) -> Result<()> {
         let client = match self.client.take() {
             Some(client) => client,
-            None => spawn_blocking(|| Client::in_cluster(&|name| std::env::var(name).ok()))
+            None => spawn_blocking(|| Client::in_cluster(&plugin_api::variables::get))
                 .await
                 .map_err(|error| Error::new(ErrorKind::Internal, error.to_string()))??,
         };

@@ -10,6 +10,7 @@ use std::{path::PathBuf, sync::Arc};
 use api::Server;
 use config::{Config, LoadedConfig, Stanza};
 use node::{Fault, Node};
+use plugin_api::variables;
 use plugin_host::{Catalog, Runtime};
 use tokio::sync::Mutex;
 
@@ -167,7 +168,7 @@ fn changes_that_need_a_restart(old: &Config, new: &Config) -> Vec<&'static str> 
 pub(crate) fn load_config(options: &ServerOptions) -> Result<LoadedConfig> {
     // A variable such as `VAULT_RAFT_PATH` must not lead a development node to real data.
     let applies = |name: &str| options.dev_node.is_none() || name.contains("_LOG_");
-    let env = |name: &str| std::env::var(name).ok().filter(|_| applies(name));
+    let env = |name: &str| variables::get(name).filter(|_| applies(name));
     let loaded = load_files(&options.providers, &options.config, &env)?;
     let is_dev = options.dev.is_some() || options.dev_node.is_some();
     Ok(if is_dev { web_ui::for_development(loaded) } else { loaded })
@@ -181,7 +182,7 @@ pub fn load_files(
 ) -> Result<LoadedConfig> {
     let loaded =
         Config::load_for(paths, env, address_template::expand, &providers.clustered_labels());
-    loaded.map(web_ui::check_build).map_err(|error| {
+    let mut loaded = loaded.map(web_ui::check_build).map_err(|error| {
         let hint = match error {
             config::Error::Read { .. } => {
                 "; check the path, and that the server's user may read it"
@@ -189,5 +190,8 @@ pub fn load_files(
             _ => "",
         };
         Error::new(format!("{error}{hint}"))
-    })
+    })?;
+
+    loaded.warnings.extend(variables::warnings());
+    Ok(loaded)
 }

@@ -58,8 +58,7 @@ fn account(label: &str, provider: &dyn Provider, settings: Settings) -> Result<O
 /// account. No engine of this build rotates the credentials of Strongroom's other providers.
 fn original(label: &str) -> Option<Box<dyn Provider>> {
     #[cfg(feature = "engine-aws")]
-    let environment: plugin_api::EnvironmentLookup =
-        Arc::new(|name: &str| std::env::var(name).ok());
+    let environment: plugin_api::EnvironmentLookup = Arc::new(plugin_api::variables::get);
     let originals: Vec<Box<dyn Provider>> = vec![
         #[cfg(feature = "engine-database")]
         Box::new(storage_postgresql::PostgresqlProvider),

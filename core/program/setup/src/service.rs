@@ -2,7 +2,7 @@
 
 use std::{
     env,
-    fs::{self, File},
+    fs::File,
     io::{self, Read, Seek, SeekFrom, Write},
     os::unix::{fs::OpenOptionsExt, process::CommandExt},
     path::PathBuf,
@@ -11,6 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use plugin_api::bounded;
 use rustix::process::{Pid, Signal, kill_process};
 use terminal::{Failure, Outcome};
 
@@ -129,7 +130,9 @@ impl<'l> Service<'l> {
     /// Sends a signal to the background process, if it runs.
     fn signal(&self, signal: Signal) {
         // The server writes its PID file late, and a killed wizard may have left the lock empty.
-        let read = |path| fs::read_to_string(path).ok().filter(|text| !text.is_empty());
+        let read = |path| {
+            bounded::read_text(path, bounded::FILE_BYTES_MAX).ok().filter(|text| !text.is_empty())
+        };
         let pid = read(self.lock_file()).or_else(|| read(self.layout.pid_file()));
         let pid = pid.and_then(|text| Pid::from_raw(text.parse().ok().filter(|id| *id > 0)?));
         if let Some(pid) = pid.filter(|_| self.is_running()) {

@@ -9,6 +9,7 @@ use std::{
     path::Path,
 };
 
+use plugin_api::bounded;
 use serde_json::{Map, Value};
 
 use crate::{
@@ -141,7 +142,7 @@ pub fn read_text(word: &str) -> Result<String, String> {
     }
 }
 
-fn file_bytes(path: &str) -> Result<Vec<u8>, String> {
+pub(crate) fn file_bytes(path: &str) -> Result<Vec<u8>, String> {
     let file = File::open(path).map_err(|error| format!("open {path}: {}", cause(&error)))?;
     read_limited(file).map_err(|why| format!("read {path}: {why}"))
 }
@@ -158,12 +159,7 @@ pub fn cause(error: &std::io::Error) -> String {
 }
 
 fn read_limited(input: impl Read) -> Result<Vec<u8>, String> {
-    let mut bytes = Vec::new();
-    input.take(INPUT_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(|error| cause(&error))?;
-    if bytes.len() as u64 > INPUT_BYTES_MAX {
-        return Err(format!("longer than {INPUT_BYTES_MAX} bytes"));
-    }
-    Ok(bytes)
+    bounded::read(input, INPUT_BYTES_MAX).map_err(|error| cause(&error))
 }
 
 fn decode(bytes: &[u8]) -> Result<String, String> {

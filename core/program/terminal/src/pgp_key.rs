@@ -3,8 +3,6 @@
 #[cfg(test)]
 mod tests;
 
-use std::fs;
-
 use base64::{Engine, prelude::BASE64_STANDARD};
 
 use crate::{
@@ -22,9 +20,8 @@ pub fn read(path: &str) -> Outcome<String> {
         )));
     }
     let path = path.trim_start_matches('@');
-    let key = fs::read(path).map_err(|error| {
-        Failure::Local(format!("Error reading PGP key: open {path}: {}", pairs::cause(&error)))
-    })?;
+    let key = pairs::file_bytes(path)
+        .map_err(|why| Failure::Local(format!("Error reading PGP key: {why}")))?;
     let key = hcl::text::decode(&key).map_or_else(|_| key.clone(), |text| text.as_bytes().to_vec());
     // The first bit of a binary key is set. A text begins with an ASCII character.
     if key.first().is_some_and(|first| !first.is_ascii()) {

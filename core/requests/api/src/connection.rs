@@ -189,6 +189,8 @@ async fn http1<S>(
         }
     });
     let connection = conn::http1::Builder::new()
+        // The limit of the buffer is not exact, because one read can exceed it.
+        .max_header_size(HEAD_BYTES_MAX as usize)
         .max_buf_size(HEAD_BYTES_MAX as usize)
         // `WatchedStream` detects a disconnect. hyper would need an additional buffer for each
         // request, and would not answer a client that has closed only its sending side.

@@ -10,6 +10,7 @@ use std::{
 
 use config::{Address, Bind, UnixSocket};
 use node::Node;
+use plugin_api::bounded;
 use tokio::{
     net::{TcpListener, TcpSocket, UnixListener},
     task::spawn_blocking,
@@ -152,7 +153,7 @@ fn unix(socket: &UnixSocket) -> Result<UnixListener> {
 fn owner_id(setting: &str, name: Option<&str>, database: &str) -> io::Result<Option<u32>> {
     let Some(name) = name else { return Ok(None) };
     let id = name.parse::<u32>().ok().or_else(|| {
-        let bytes = fs::read(database).ok()?;
+        let bytes = bounded::read_file(database, bounded::FILE_BYTES_MAX).ok()?;
         let text = String::from_utf8_lossy(&bytes);
         let line = text.lines().find(|line| line.split(':').next() == Some(name))?;
         line.split(':').nth(2)?.parse().ok()

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, fs};
 
 use jiff::Timestamp;
+use plugin_api::bounded;
 use sdk::{Context, Data, Error, Flag, JsonSchema, Nothing, Reply, Result, Routes};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -67,7 +68,7 @@ fn collect() -> HostInfo {
 
 /// Returns the content of a file, or nothing if a sandbox hides the file.
 fn text(path: &str) -> String {
-    fs::read_to_string(path).unwrap_or_default().trim().to_owned()
+    bounded::read_text(path, bounded::FILE_BYTES_MAX).unwrap_or_default().trim().to_owned()
 }
 
 /// Returns the value of the first line that has the form `name`, separator, value.

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use access::{PolicyRecord, PolicyWrite};
 use jiff::{SignedDuration, Timestamp};
-use logical::PeekView;
+use logical::{PeekView, resembles_date};
+use policy::Rule;
 use sdk::{
     Context, Error, Flag, JsonSchema, Keys, Nothing, Reply, Result, Routes, SignedSeconds, Warning,
 };
@@ -249,14 +250,33 @@ async fn write(sys: &Services, cx: Context<'_>, input: NewPolicy) -> Result<Repl
         wildcards: settings.templates.wildcards,
         slashes: settings.templates.slashes,
     };
-    sys.policies.set(cx.view, &settings.name, write, cx.now).await?;
+    let passed = write.expiration.filter(|end| *end <= cx.now);
+    let parsed = sys.policies.set(cx.view, &settings.name, write, cx.now).await?;
+    let expiry = match passed {
+        Some(end) => Some(format!("The policy has no effect, because it expired at {end}.")),
+        None => expiry_warning(&parsed.rules, cx.now),
+    };
+
     let name = settings.name.to_lowercase();
     let reply = match name == settings.name {
         true => Reply::none(),
         false => Reply::warning(format!("policy name was converted to {name}")),
     };
     let warnings = Box::pin(denials::warnings(sys, &cx, &name)).await;
-    Ok(reply.with_warnings(warnings))
+    Ok(reply.with_warnings(expiry).with_warnings(warnings))
+}
+
+/// Returns a warning about the first rule whose expiration resembles a date, or else has passed.
+fn expiry_warning(rules: &[Rule], now: Timestamp) -> Option<String> {
+    let mut ends = rules.iter().filter_map(|rule| Some((rule.line, rule.expiration?)));
+    let date = ends.clone().find(|(_, end)| resembles_date(end.as_second()));
+    let (line, end) = date.or_else(|| ends.find(|(_, end)| *end <= now))?;
+
+    let effect = if end <= now { "has no effect, because it expired at" } else { "lasts until" };
+    Some(format!(
+        "The rule in line {line} {effect} {end}. A number in \"expiration\" counts as seconds \
+         since 1970; write a date like \"2030-12-31T00:00:00Z\"."
+    ))
 }
 
 fn expiration(settings: &Settings, now: Timestamp) -> Result<Option<Timestamp>> {

@@ -155,13 +155,14 @@ impl Policies {
     }
 
     /// Writes a policy. The name is converted to lower case, and the text may be encoded in base64.
+    /// Returns the parsed policy.
     pub async fn set(
         &self,
         view: &dyn View,
         name: &str,
         write: PolicyWrite<'_>,
         now: Timestamp,
-    ) -> Result<()> {
+    ) -> Result<Policy> {
         let name = name.to_lowercase();
         if name == ROOT || name == RESPONSE_WRAPPING {
             return Err(Error::invalid(format!("cannot update \"{name}\" policy")));
@@ -172,7 +173,7 @@ impl Policies {
         }
         let key = checked_key(&name)?;
         budget::spend(text.len() / PARSED_BYTES_PER_UNIT).await;
-        Policy::parse_new(&name, &text).map_err(invalid_policy)?;
+        let policy = Policy::parse_new(&name, &text).map_err(invalid_policy)?;
         let old = Error::unless_damaged(self.get(view, &name, now).await)?.flatten();
         let cas_required = old.as_ref().is_some_and(|old| old.cas_required);
         check_version(&write, old.as_ref(), cas_required)?;
@@ -188,7 +189,7 @@ impl Policies {
         };
         view.put_record(&key, &record)?;
         self.forget(view, name);
-        Ok(())
+        Ok(policy)
     }
 
     /// Checks and stores a policy of an import or a recovery, which keeps its version. This does not

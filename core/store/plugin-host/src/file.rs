@@ -78,9 +78,9 @@ pub(crate) fn read(path: &Path) -> Result<Vec<u8>, LoadError> {
     if !path.metadata().map_err(unreadable)?.is_file() {
         return Err(LoadError::NotAFile);
     }
-    let mut file = File::open(path).map_err(unreadable)?.take(FILE_BYTES_MAX + 1);
+    let file = File::open(path).map_err(unreadable)?;
     let mut bytes = Vec::new();
-    file.read_to_end(&mut bytes).map_err(unreadable)?;
+    file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(unreadable)?;
     match bytes.len() as u64 {
         found if found > FILE_BYTES_MAX => {
             Err(LoadError::TooLarge { found, limit: FILE_BYTES_MAX })

@@ -1,7 +1,8 @@
 //! The conformance report of a plugin, written by `strongroom plugin test -report`.
 
-use std::{fs, path::Path};
+use std::path::Path;
 
+use plugin_api::bounded;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -99,13 +100,8 @@ impl ReportSummary {
 
 fn read(path: &Path, digest: &str) -> Result<Document, String> {
     let failed = |why: String| format!("{}: {why}", path.display());
-    let size = fs::metadata(path).map_err(|error| failed(error.to_string()))?.len();
-    if size > REPORT_BYTES_MAX {
-        return Err(failed(format!(
-            "the report has {size} bytes, the limit is {REPORT_BYTES_MAX}"
-        )));
-    }
-    let text = fs::read(path).map_err(|error| failed(error.to_string()))?;
+    let text =
+        bounded::read_file(path, REPORT_BYTES_MAX).map_err(|error| failed(error.to_string()))?;
     let report: Document =
         serde_json::from_slice(&text).map_err(|error| failed(error.to_string()))?;
     if report.subject.sha256 != digest {

@@ -2,7 +2,7 @@
 
 use std::{fmt, path::PathBuf, sync::Arc, time::Duration};
 
-use plugin_api::{Manifest, Provider, digest};
+use plugin_api::{Manifest, Provider, bounded, digest};
 
 use crate::{EarlierContract, ProviderKind, ReportSummary, instances::InstanceCounts};
 
@@ -39,7 +39,8 @@ impl PluginSpec {
             let client = tls.client.iter().flat_map(|(certificate, key)| [certificate, key]);
             for path in tls.ca_file.iter().chain(client) {
                 // An unreadable file is reported when the plugin is loaded.
-                all.extend(digest::sha256(&std::fs::read(path).unwrap_or_default()));
+                let content = bounded::read_file(path, bounded::FILE_BYTES_MAX);
+                all.extend(digest::sha256(&content.unwrap_or_default()));
             }
         }
         digest::sha256(&all)

@@ -8,7 +8,7 @@ use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use crypto::{Aead, Secret, aead::NONCE_BYTES, random};
 use plugin_api::{
     Blob, Declaration, EnvironmentLookup, Error, ErrorKind, Op, Opened, Placement, Properties,
-    Provider, Result, Seal, SealStatus, Setting, Settings,
+    Provider, Result, Seal, SealStatus, Setting, Settings, bounded,
     settings::{optional, required},
 };
 
@@ -160,14 +160,11 @@ impl Seal for StaticKey {
 }
 
 async fn read_file(name: &str, path: &str) -> Result<Secret<Vec<u8>>> {
-    let unreadable = |why: String| invalid(format!("\"{name}\": the file {path}: {why}"));
-    let size =
-        tokio::fs::metadata(path).await.map_err(|error| unreadable(error.to_string()))?.len();
-    if size > KEY_TEXT_MAX {
-        return Err(unreadable(format!("it has {size} bytes, which is too large for a key")));
-    }
-    let bytes = tokio::fs::read(path).await.map_err(|error| unreadable(error.to_string()))?;
-    Ok(Secret::new(bytes))
+    let file = path.to_owned();
+    let read = move || bounded::read_file(file, KEY_TEXT_MAX).map(Secret::new);
+
+    let result = tokio::task::spawn_blocking(read).await.unwrap_or_else(|error| Err(error.into()));
+    result.map_err(|error| invalid(format!("\"{name}\": the file {path}: {error}")))
 }
 
 /// Parses a key of 32 bytes: raw, hexadecimal, base64 or base64url. Ignores a trailing line break.

@@ -22,7 +22,7 @@ pub async fn storage_credentials(
     region: &str,
     http: Http,
 ) -> Result<Cache<Credentials>> {
-    let mut variables = trimmed_variables(environment);
+    let mut variables = super::variables(environment.as_ref());
     // The SDK would ask the instance for a region.
     variables.insert("AWS_REGION".to_owned(), region.to_owned());
     match access_key(settings, &variables, environment)? {
@@ -40,15 +40,11 @@ pub fn storage_account(
     mut settings: Settings,
     environment: &EnvironmentLookup,
 ) -> Result<Option<Account>> {
-    let variables = trimmed_variables(environment);
+    let variables = super::variables(environment.as_ref());
     match access_key(&mut settings, &variables, environment)? {
         Some(key) => Ok(Some(Account::AwsAccessKey(key.get().access_key_id().to_owned()))),
         None => super::account(&variables),
     }
-}
-
-fn trimmed_variables(environment: &EnvironmentLookup) -> Variables {
-    super::variables(&|name| Some(environment(name)?.trim().to_owned()))
 }
 
 /// Returns the access key of the settings, or else that of the variables.

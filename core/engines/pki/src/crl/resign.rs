@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use logical::FieldType;
+use logical::{FieldType, resembles_date};
 use sdk::{Base64, Context, DurationText, Error, JsonSchema, Reply, Result, Routes, Writes};
 use serde::{
     Deserialize, Deserializer,
@@ -216,7 +216,15 @@ async fn sign_list(_: &Pki, cx: Context<'_>, input: SignList) -> Result<Reply<Cr
         let (time, given) = (time(&entry.revocation_time)?, entry.extensions.unwrap_or_default());
         draft.revoked.push(Revoked { serial, time, extensions: extensions(given)? });
     }
-    input.common.sign(&cx, draft).await
+
+    let date = draft.revoked.iter().map(|entry| entry.time).find(|time| resembles_date(*time));
+    let warning = date.map(|date| {
+        format!(
+            "the revocation_time {date} counts as seconds since 1970; write a date like \
+             2030-12-31T00:00:00Z"
+        )
+    });
+    Ok(input.common.sign(&cx, draft).await?.with_warnings(warning))
 }
 
 /// Returns a string, or the digits of a number.

@@ -136,7 +136,9 @@ fn join(args: &Args) -> Outcome {
     }
     let target = args.argument(0).trim();
     if !target.is_empty() {
-        let kind = if target.contains("://") { "leader_api_addr" } else { "auto_join" };
+        // The server explains that `host:port` lacks its scheme.
+        let is_url = target.contains("://") || (target.contains(':') && !target.contains('='));
+        let kind = if is_url { "leader_api_addr" } else { "auto_join" };
         body.insert(kind.to_owned(), target.into());
     }
     let request = ApiRequest::post("sys/storage/raft/join", Value::Object(body));

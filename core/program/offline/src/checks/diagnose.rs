@@ -102,7 +102,7 @@ pub fn diagnose(options: &DiagnoseOptions, on_start: &dyn Fn(Check)) -> Vec<Find
     let (paths, providers) = (options.config.clone(), options.providers.clone());
     let loaded = run.prepare(Check::Configuration, "the configuration is valid", || {
         limit::within("the disk of the configuration", limit::TIMEOUT, move |_| async move {
-            reload::load_files(&providers, &paths, &|name| std::env::var(name).ok())
+            reload::load_files(&providers, &paths, &plugin_api::variables::get)
                 .map_err(Outcome::failure)
         })
     });

@@ -58,7 +58,7 @@ fn configuration(
         ProviderKind::Seal => json!({ "storage": inmem, "seal": stanza }),
     };
     let texts = [&text.to_string(), provider.plugin_stanza.as_deref().unwrap_or("{}")];
-    Config::from_texts(SOURCE, &texts, &|name| std::env::var(name).ok()).map_err(Outcome::failure)
+    Config::from_texts(SOURCE, &texts, &plugin_api::variables::get).map_err(Outcome::failure)
 }
 
 /// Adds the plugins of a configuration to a catalog. Writes no compiled code to the cache.

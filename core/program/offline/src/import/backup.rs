@@ -50,9 +50,9 @@ pub fn verify_snapshot(
     let config = match options.config.is_empty() {
         true => Config::from_texts("the defaults", &["storage \"inmem\" {}"], &|_| None)
             .map_err(Error::of)?,
-        false => reload::load_files(&options.providers, &options.config, &|name| {
-            std::env::var(name).ok()
-        })?,
+        false => {
+            reload::load_files(&options.providers, &options.config, &plugin_api::variables::get)?
+        }
     };
     let config = config.config;
     let _log = Log::for_command(options, &config.log, LogLevel::Error)?;

@@ -3,11 +3,11 @@
 //! A running server changes the copy, so a later comparison would fail. It also locks a local
 //! storage, whose receipt is therefore a file.
 
-use std::{fs, path::PathBuf};
+use std::path::PathBuf;
 
 use atomic_file::Draft;
 use barrier::MIGRATION_MARKER;
-use plugin_api::{ErrorKind, Existing, Opened, Settings, Storage};
+use plugin_api::{ErrorKind, Existing, Opened, Settings, Storage, bounded};
 use plugin_host::ProviderKind;
 use server::error::{Error, Result};
 
@@ -53,7 +53,8 @@ impl Migration {
         }
 
         let file = self.receipt_file();
-        let receipt = file.as_ref().and_then(|path| fs::read_to_string(path).ok());
+        let receipt =
+            file.as_ref().and_then(|path| bounded::read_text(path, bounded::FILE_BYTES_MAX).ok());
         if receipt.as_ref() == Some(&source.fingerprint) {
             return Ok(());
         }

@@ -1,6 +1,6 @@
 //! The client of one OCI registry, and the explanation of its errors.
 
-use std::{error::Error as _, fs, iter, path::PathBuf, time::Duration};
+use std::{error::Error as _, iter, path::PathBuf, time::Duration};
 
 use bytes::Bytes;
 use oci_client::{
@@ -9,6 +9,7 @@ use oci_client::{
     errors::{OciDistributionError, OciErrorCode},
     secrets::RegistryAuth,
 };
+use plugin_api::bounded;
 
 use super::{login::Login, token};
 use crate::error::{Error, Result};
@@ -101,7 +102,7 @@ impl Connection {
             let failed = |error| Error::new(format!("-ca-cert={}: {error}", path.display()));
             Ok(Certificate {
                 encoding: CertificateEncoding::Pem,
-                data: fs::read(path).map_err(failed)?,
+                data: bounded::read_file(path, bounded::FILE_BYTES_MAX).map_err(failed)?,
             })
         });
         let config = ClientConfig {

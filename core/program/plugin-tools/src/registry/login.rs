@@ -2,8 +2,7 @@
 
 use std::{
     env,
-    fs::File,
-    io::{self, ErrorKind, Read as _},
+    io::{self, ErrorKind},
     path::{Path, PathBuf},
     process::Stdio,
     time::Duration,
@@ -11,6 +10,7 @@ use std::{
 
 use base64::{Engine as _, engine::general_purpose::STANDARD_NO_PAD};
 use oci_client::secrets::RegistryAuth;
+use plugin_api::bounded;
 use serde_json::Value;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -109,14 +109,10 @@ async fn of_docker(server: &str) -> Result<Login> {
 
 /// Reads Docker's configuration. Returns null if the file is missing or empty.
 fn read_config(path: &Path) -> io::Result<Value> {
-    let file = match File::open(path) {
+    let content = match bounded::read_text(path, JSON_BYTES_MAX) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Value::Null),
-        opened => opened?,
+        content => content?,
     };
-    let content = io::read_to_string(file.take(JSON_BYTES_MAX + 1))?;
-    if content.len() as u64 > JSON_BYTES_MAX {
-        return Err(io::Error::other(format!("it is larger than {} MiB", JSON_BYTES_MAX >> 20)));
-    }
     match content.trim_start_matches('\u{feff}').trim_end() {
         "" => Ok(Value::Null),
         json => Ok(serde_json::from_str(json)?),

@@ -1,11 +1,11 @@
 //! Finds the plugins in a folder, and writes the stanzas that load them.
 
 use std::{
-    fs::{self, File},
-    io::Read,
+    fs,
     path::{Path, PathBuf},
 };
 
+use plugin_api::bounded;
 use plugin_host::{Loader, PluginDescription, PluginLimits, PluginSpec, ProviderKind};
 use serde_json::Value;
 
@@ -76,8 +76,7 @@ fn grants(path: &Path) -> Option<String> {
     if !path.is_file() {
         return None;
     }
-    let mut bytes = Vec::new();
-    File::open(path).ok()?.take(GRANTS_BYTES_MAX).read_to_end(&mut bytes).ok()?;
+    let bytes = bounded::read_file(path, GRANTS_BYTES_MAX).ok()?;
     let text = hcl::text::decode(&bytes).ok()?;
     Some(text.lines().map(|line| format!("  {}\n", line.trim_end())).collect())
 }

@@ -4,14 +4,14 @@
 use std::{
     collections::BTreeMap,
     env::{self, VarError},
-    fs::File,
-    io::{self, Read},
-    path::{Path, PathBuf},
+    io,
+    path::PathBuf,
     pin::Pin,
 };
 
 use config::{EvalType, Expression, ValueSource};
 use logical::{Data, FieldType};
+use plugin_api::bounded;
 use plugin_host::Redaction;
 use serde_json::{Number, Value};
 use tokio::task::spawn_blocking;
@@ -139,7 +139,8 @@ impl Values {
             ValueSource::File(path) => {
                 if !self.files.contains_key(path) {
                     let owned = path.clone();
-                    let read = spawn_blocking(move || read_file(&owned)).await;
+                    let read =
+                        spawn_blocking(move || bounded::read_text(&owned, FILE_BYTES_MAX)).await;
                     let text = read.map_err(io::Error::other).flatten();
                     let text =
                         text.map_err(|it| format!("cannot read {}: {it}", path.display()))?;
@@ -180,12 +181,6 @@ fn warn_of_line_break(source: &ValueSource, text: &str) {
              log in with password=@FILE and change it"
         );
     }
-}
-
-fn read_file(path: &Path) -> io::Result<String> {
-    let (mut text, mut file) = (String::new(), File::open(path)?.take(FILE_BYTES_MAX + 1));
-    file.read_to_string(&mut text)?;
-    if file.limit() == 0 { Err(io::Error::other("it is larger than 1 MiB")) } else { Ok(text) }
 }
 
 /// Converts a value as leniently as the parameter of a request. The error has no subject.

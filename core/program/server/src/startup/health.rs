@@ -203,5 +203,5 @@ fn load(
             "{path} no longer exists; put it back before a start"
         )));
     }
-    Ok(reload::load_files(providers, paths, &|name| std::env::var(name).ok())?.config)
+    Ok(reload::load_files(providers, paths, &plugin_api::variables::get)?.config)
 }

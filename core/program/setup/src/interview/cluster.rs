@@ -119,7 +119,7 @@ impl Interview<'_> {
         ca_pem: Option<String>,
     ) -> Outcome<Proof> {
         let text = configuration::render_seal(seal);
-        let loaded = Config::from_texts("the answers", &[&text], &|name| std::env::var(name).ok());
+        let loaded = Config::from_texts("the answers", &[&text], &plugin_api::variables::get);
         let config = loaded.map_err(|error| self.answers.refuse(SEAL_SETTING, error))?.config;
         Ok(Proof::Seal { addresses: addresses.to_vec(), config: Box::new(config), ca_pem })
     }

@@ -1,6 +1,6 @@
 //! Certificates in PKCS#12 files, the form in which Azure Key Vault exports them.
 
-use std::{env, path::Path};
+use std::path::Path;
 
 use config::Password;
 use crypto::Secret;
@@ -43,7 +43,7 @@ pub(super) fn load(path: &Path, password: &Password) -> Result<Identity> {
 /// Returns the password of the PKCS#12 file, which may be in an environment variable or a file.
 fn resolve(password: &Password) -> Result<Secret<String>> {
     let mut settings = Settings::new([(PASSWORD.to_owned(), password.0.clone())].into());
-    let password = settings.take_secret(PASSWORD, &|name: &str| env::var(name).ok());
+    let password = settings.take_secret(PASSWORD, &plugin_api::variables::get);
     let password = password.map_err(|error| Error::Tls(error.message))?;
     Ok(password.unwrap_or_else(|| Secret::new(String::new())))
 }

@@ -13,7 +13,7 @@ const TEXT: &str = r#"path "kv/*" { capabilities = ["read"] }"#;
 
 async fn set(server: &TestServer, name: &str, write: PolicyWrite<'_>) -> Result<(), String> {
     let view = server.store.begin();
-    let set = server.access.policies.set(&view, name, write, server.now()).await;
+    let set = server.access.policies.set(&view, name, write, server.now()).await.map(drop);
     set.and_then(|()| commit(view)).map_err(|error| error.public.into_owned())
 }
 

@@ -22,7 +22,7 @@ fn login(attempt: &mut Attempt<'_>) -> Outcome<Secret> {
     let mut fields = attempt.fields()?;
     let path = fields.remove("token_path");
     if !fields.contains_key("jwt") {
-        let folder = kubernetes::service_account_directory(&|name| std::env::var(name).ok());
+        let folder = kubernetes::service_account_directory(&plugin_api::variables::get);
         let own = folder.join("token").display().to_string();
         let path = path.as_ref().and_then(Value::as_str).unwrap_or(&own);
         let jwt = pairs::read_file(path).map_err(|why| {

@@ -1,7 +1,5 @@
 //! `operator raft take-over`: lets the survivor of two voters continue alone.
 
-use std::io::stdin;
-
 use client::{ApiRequest, Reply};
 use serde_json::{Map, Value, json};
 use terminal::{
@@ -155,11 +153,9 @@ fn confirm(plan: &Map<String, Value>) -> Outcome {
          and continue alone. Make sure that {lost} is off, and that nobody runs\n\
          this command there."
     ));
-    out::note("Type \"yes\" to take over:");
-    let mut answer = String::new();
-    match stdin().read_line(&mut answer) {
-        Ok(_) if answer.trim().eq_ignore_ascii_case("yes") => Ok(()),
-        _ => Err(Failure::local("The take-over was not confirmed. Nothing was changed.")),
+    match prompt::types_yes("take over") {
+        true => Ok(()),
+        false => Err(Failure::local("The take-over was not confirmed. Nothing was changed.")),
     }
 }
 
