@@ -290,3 +290,24 @@ async fn a_rejected_release_does_not_block_the_next_acquisition() {
     held.release().await;
     assert!(lock.acquire(TEST_TIMEOUT).await.unwrap().is_some());
 }
+
+#[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
+async fn a_long_lapse_ends_the_lock_only_if_a_new_acquisition_would_ask_for_more_time() {
+    // Each renewal succeeds, but takes longer than the time that it grants.
+    let renew_slowly = |ttl, delay| {
+        let granted = Duration::from_millis(1);
+        let service = Service::granting(granted);
+        *service.delay.lock() = delay;
+        renewer(&Lock::new(service, ttl), granted).0.run()
+    };
+    let second = Duration::from_secs(1);
+    let constant = tokio::spawn(renew_slowly(TTL, second / 100));
+    sleep(second).await;
+
+    let growing = renew_slowly(second, second);
+    let loss = timeout(TTL_MAX + TEST_TIMEOUT, growing).await.unwrap();
+    let expected = Error::new(ErrorKind::Timeout, "its renewals take too long");
+    assert!(matches!(&loss, LockLoss::Expired(error) if *error == expected), "{loss:?}");
+    assert!(!constant.is_finished());
+}
