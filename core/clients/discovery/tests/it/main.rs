@@ -11,7 +11,7 @@ mod double;
 mod syntax;
 
 /// Private modules of the library, with their unit tests.
-#[allow(dead_code, unreachable_pub, reason = "the rest of the library is absent")]
+#[expect(dead_code, unreachable_pub, reason = "the rest of the library is absent")]
 #[path = "../../src"]
 mod unit {
     mod k8s;
