@@ -11,8 +11,8 @@
 //! - `abi_0_2.rs`: the adapter for plugins of ABI 0.2.
 //! - `packed.rs`: decoding of the packed lists in answers.
 //! - `check.rs` in the crate root: validation of answers, and the limits on them.
-//! - `library.rs`: a loaded library, and the execution of its calls: threads, deadlines,
-//!   cancellation, answers.
+//! - `library.rs`: a loaded library, and the execution of its calls: deadlines, cancellation,
+//!   answers. `threads.rs`: the threads on which the calls run.
 //! - `instance.rs`: an opened instance, which is closed after its last call.
 //! - `provider.rs`, `storage.rs`, `ha_lock.rs`, `seal.rs`: the contracts, implemented by calls.
 //!
@@ -70,6 +70,8 @@ mod seal;
 #[deny(unsafe_code)]
 mod storage;
 mod tables;
+#[deny(unsafe_code)]
+mod threads;
 
 /// Flag of `dlopen` that keeps a library in memory. Linux uses this value on all machines, but
 /// POSIX does not define it.

@@ -2,8 +2,7 @@
 //! how an answer reaches its caller.
 
 use std::{
-    collections::HashMap,
-    io,
+    collections::BTreeMap,
     sync::{
         Arc, LazyLock, OnceLock,
         atomic::{AtomicUsize, Ordering},
@@ -17,7 +16,6 @@ use plugin_api::{
     abi::{ABI_MAJOR, ABI_MINOR, SrCall, struct_size},
 };
 use tokio::{
-    runtime::{Builder, Runtime},
     sync::{Semaphore, SemaphorePermit, oneshot},
     time::timeout_at,
 };
@@ -32,6 +30,7 @@ use crate::{
         call::{NativeCall, Output},
         instance::InstanceGuard,
         tables::{Handle, Tables},
+        threads::Threads,
     },
     telemetry::PluginTelemetry,
 };
@@ -42,10 +41,8 @@ const CALLS_MAX: usize = 256;
 /// Number of further threads for renewals and releases of the HA lock, so that a slow storage under
 /// load cannot end the lock.
 const LOCK_CALLS_MAX: usize = 8;
-
-/// Nice value that lowers the priority of the plugin's threads. If a plugin loops on many threads,
-/// the server's own threads still get the processor at once.
-const NICE: i32 = 5;
+/// One thread for each call, and one for its `cancel` or for a `close`.
+const THREADS_MAX: usize = 2 * (CALLS_MAX + LOCK_CALLS_MAX);
 
 /// The origin of the clock that plugins share with the server.
 static START: LazyLock<Instant> = LazyLock::new(Instant::now);
@@ -61,8 +58,7 @@ pub(super) struct Library {
     /// The longest time that a call to the plugin may take.
     pub(super) call_time: Duration,
     pub(super) telemetry: PluginTelemetry,
-    /// The threads that run the plugin's functions.
-    threads: Runtime,
+    threads: Threads,
     /// Limits the number of concurrent calls on the plugin's threads.
     permits: Semaphore,
     lock_permits: Semaphore,
@@ -79,7 +75,7 @@ pub(super) struct Library {
 #[derive(Default)]
 struct PendingCalls {
     last_id: u64,
-    by_id: HashMap<u64, PendingCall>,
+    by_id: BTreeMap<u64, PendingCall>,
 }
 
 /// A call that the plugin has not completed. The caller may have stopped waiting.
@@ -93,21 +89,6 @@ pub(super) fn clock_ns(time: Instant) -> u64 {
     u64::try_from(time.saturating_duration_since(*START).as_nanos()).unwrap_or(u64::MAX)
 }
 
-/// Creates the threads for the functions of a plugin.
-fn threads(plugin: &str) -> io::Result<Runtime> {
-    let threads = Builder::new_current_thread()
-        .thread_name(format!("plugin-{plugin}"))
-        .on_thread_start(|| _ = rustix::process::nice(NICE))
-        // One thread for each call, and one for its `cancel` or for a `close`.
-        .max_blocking_threads(2 * (CALLS_MAX + LOCK_CALLS_MAX))
-        .thread_keep_alive(Duration::MAX)
-        .build()?;
-    // tokio panics if it needs the first thread and the system refuses it. So the first thread is
-    // started here, and threads never end.
-    threads.spawn_blocking(|| ());
-    Ok(threads)
-}
-
 impl Library {
     pub(super) fn new(
         spec: &PluginSpec,
@@ -119,7 +100,8 @@ impl Library {
             earlier_contract,
             call_time: spec.limits.call_time,
             telemetry: PluginTelemetry::new(&spec.name, spec.limits.log_lines_per_second),
-            threads: threads(&spec.name).map_err(|error| LoadError::Refused(error.to_string()))?,
+            threads: Threads::new(&spec.name, THREADS_MAX)
+                .map_err(|error| LoadError::Refused(error.to_string()))?,
             permits: Semaphore::new(CALLS_MAX),
             lock_permits: Semaphore::new(LOCK_CALLS_MAX),
             calls: Mutex::default(),
@@ -184,7 +166,7 @@ impl Library {
         if in_place {
             self.run(&arguments);
         } else {
-            self.threads.spawn_blocking(move || {
+            self.threads.run(move || {
                 self.run(&arguments);
                 drop((arguments, permit));
             });
@@ -208,7 +190,7 @@ impl Library {
         self.open.fetch_sub(1, Ordering::Relaxed);
         let deadline = Instant::now() + self.call_time;
         let (arguments, answer) = self.register(NativeCall::Close, deadline, handle, None);
-        self.threads.spawn_blocking(move || self.run(&arguments));
+        self.threads.run(move || self.run(&arguments));
         answer
     }
 
@@ -253,6 +235,10 @@ impl Library {
             }
             _ => (&self.permits, CALLS_MAX),
         };
+        if let Ok(permit) = permits.try_acquire() {
+            return Ok(permit);
+        }
+
         match timeout_at(deadline.into(), permits.acquire()).await {
             Ok(Ok(permit)) => Ok(permit),
             _ => {
@@ -321,7 +307,7 @@ impl Drop for CancelOnDrop {
         let Some(arguments) = pending.filter(|arguments| arguments.instance.is_some()) else {
             return;
         };
-        library.threads.spawn_blocking(move || {
+        library.threads.run(move || {
             if let Some(tables) = library.tables.get() {
                 tables.cancel(&arguments);
             }

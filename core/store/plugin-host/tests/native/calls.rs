@@ -1,10 +1,11 @@
 //! Calls of a misbehaving plugin in C. The server survives each fault and describes it in one
 //! sentence, and the next call works.
 
-use std::{future::poll_fn, sync::Arc, task::Poll, time::Instant};
+use std::{fs, future::poll_fn, sync::Arc, task::Poll, time::Instant};
 
 use plugin_api::{Bytes, Check, Error, ErrorKind, Storage, Write};
 use plugin_host::ProviderKind;
+use tokio::task::JoinSet;
 
 use crate::fixtures::{CALL_TIME, faulty, op, open, spec, storage, with_call_time};
 
@@ -141,7 +142,7 @@ async fn answers_twice() {
 async fn check_unanswered(key: &'static str, unanswered: usize) {
     let Some(path) = faulty(&[]) else { return };
     let storage = storage(&with_call_time(&path), &[]).await;
-    let mut calls = tokio::task::JoinSet::new();
+    let mut calls = JoinSet::new();
     for _ in 0..300 {
         let storage = storage.clone();
         calls.spawn(async move { storage.get(op(), key).await.unwrap_err().kind });
@@ -162,6 +163,56 @@ async fn answers_never() {
 #[tokio::test]
 async fn blocks_all_threads() {
     check_unanswered("loop", 256).await;
+}
+
+/// Checks that no call waits behind a blocked one, wherever that is among many quick calls.
+#[tokio::test]
+async fn any_call_may_block() {
+    let Some(storage) = open_storage().await else { return };
+    let mut blocked = JoinSet::new();
+    for round in 0..128 {
+        let mut quick = JoinSet::new();
+        for position in 0..8 {
+            let storage = storage.clone();
+            if position == round % 8 {
+                blocked.spawn(async move { storage.get(op(), "loop").await });
+            } else {
+                quick.spawn(async move { good_call(storage.as_ref()).await });
+            }
+        }
+        quick.join_all().await;
+    }
+}
+
+#[tokio::test]
+async fn quick_calls_reuse_threads_that_sleep_afterwards() {
+    const CALLERS: usize = 32;
+    let Some(path) = faulty(&[]) else { return };
+    let mut spec = spec(ProviderKind::Storage, &path);
+    spec.name = "counted".to_owned();
+    let storage = storage(&spec, &[]).await;
+
+    let mut callers = JoinSet::new();
+    for _ in 0..CALLERS {
+        let storage = storage.clone();
+        callers.spawn(async move {
+            for _ in 0..500 {
+                good_call(storage.as_ref()).await;
+            }
+        });
+    }
+    callers.join_all().await;
+
+    let threads = || {
+        let tasks = fs::read_dir("/proc/self/task").unwrap().flatten();
+        let lines = tasks.flat_map(|task| fs::read_to_string(task.path().join("stat")));
+        lines.filter(|line| line.contains("(plugin-counted)"))
+    };
+    testkit::poll::until_true(|| threads().all(|line| line.contains(") S "))).await;
+
+    // On a busy machine, up to 256 calls may have answered without having returned yet.
+    let count = threads().count();
+    assert!((1..=256 + CALLERS).contains(&count), "{count} threads");
 }
 
 #[tokio::test]

@@ -1,0 +1,83 @@
+//! The threads that run the functions of a native plugin.
+//!
+//! Any call may block, so each queued job needs a thread that is not inside the plugin. Tokio's
+//! blocking pool wakes or starts one for every job, even while threads woken earlier have no job left.
+//! With short calls, it therefore grows to its limit and mostly switches between threads.
+
+use std::{collections::VecDeque, io, sync::Arc, thread};
+
+use parking_lot::{Condvar, Mutex, MutexGuard};
+
+/// Nice value that lowers the priority of the plugin's threads. If a plugin loops on many threads,
+/// the server's own threads still get the processor at once.
+const NICE: i32 = 5;
+
+/// A pool that starts threads on demand. They never end, because a library is never unloaded.
+pub(super) struct Threads {
+    name: String,
+    count_max: usize,
+    state: Arc<Mutex<State>>,
+}
+
+#[derive(Default)]
+struct State {
+    jobs: VecDeque<Box<dyn FnOnce() + Send>>,
+    /// The sleeping threads. The last one is woken first, because its stack is still in the cache.
+    idle: Vec<Arc<Condvar>>,
+    /// Number of threads that were woken or started, and have not looked for a job yet.
+    waking: usize,
+    count: usize,
+}
+
+impl Threads {
+    /// Creates a pool with one thread, so that jobs run even if the system refuses further threads.
+    pub(super) fn new(plugin: &str, count_max: usize) -> io::Result<Self> {
+        let threads = Self { name: format!("plugin-{plugin}"), count_max, state: Arc::default() };
+        threads.start(&mut threads.state.lock())?;
+        Ok(threads)
+    }
+
+    /// Queues a job. It waits for other jobs only if the pool cannot grow.
+    pub(super) fn run(&self, job: impl FnOnce() + Send + 'static) {
+        let mut state = self.state.lock();
+        state.jobs.push_back(Box::new(job));
+        if state.jobs.len() <= state.waking {
+            return;
+        }
+
+        if let Some(idle) = state.idle.pop() {
+            state.waking += 1;
+            drop(state);
+            idle.notify_one();
+        } else if state.count < self.count_max {
+            // After a failure, the next thread that finishes its job takes this one.
+            let _ = self.start(&mut state);
+        }
+    }
+
+    fn start(&self, state: &mut State) -> io::Result<()> {
+        let shared = Arc::clone(&self.state);
+        thread::Builder::new().name(self.name.clone()).spawn(move || work(&shared))?;
+
+        state.count += 1;
+        state.waking += 1;
+        Ok(())
+    }
+}
+
+fn work(state: &Mutex<State>) {
+    let _ = rustix::process::nice(NICE);
+    let woken = Arc::new(Condvar::new());
+
+    let mut state = state.lock();
+    loop {
+        state.waking -= 1;
+        while let Some(job) = state.jobs.pop_front() {
+            MutexGuard::unlocked(&mut state, job);
+        }
+
+        state.idle.push(Arc::clone(&woken));
+        // The count of waking threads relies on parking_lot, which has no spurious wakeups.
+        woken.wait(&mut state);
+    }
+}
