@@ -4,11 +4,16 @@ mod certificate;
 pub(crate) mod cluster;
 mod plugins;
 
-use std::{io::Write, path::PathBuf, sync::Arc};
+use std::{
+    io::Write,
+    path::PathBuf,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use config::{Config, Error as ConfigError, LoadedConfig};
 use logical::{Namespace, Operation, Peer, Request};
-use node::{InitRequest, Node, UnsealRequest};
+use node::{HealthState, InitRequest, Node, UnsealRequest};
 use plugin_api::Secret;
 use serde_json::{Map, Value, json};
 
@@ -19,6 +24,11 @@ use crate::{
     web_ui,
 };
 
+/// Time limit for acquiring the HA lock of a configured storage backend.
+const ACTIVATION_TIMEOUT: Duration = Duration::from_secs(60);
+/// Time between two checks whether the node is active.
+const ACTIVATION_PERIOD: Duration = Duration::from_millis(20);
+
 /// Address and keys of a development server that is ready for requests.
 pub struct DevServer {
     /// URL of the development server's HTTP API.
@@ -27,7 +37,9 @@ pub struct DevServer {
     pub ca_file: Option<PathBuf>,
     /// Whether the storage keeps its data only in memory.
     pub is_in_memory: bool,
-    /// The only unseal key of the development server.
+    /// Whether the configuration has a seal for auto-unseal.
+    pub has_auto_unseal: bool,
+    /// The only unseal key of the development server, or its recovery key with auto-unseal.
     pub unseal_key: Secret<Vec<u8>>,
     /// The root token of the development server.
     pub root_token: Secret<String>,
@@ -145,13 +157,29 @@ pub(crate) async fn prepare(
     config: &Config,
     ca_file: Option<PathBuf>,
 ) -> Result<DevServer> {
-    let request =
-        InitRequest { secret_shares: Some(1), secret_threshold: Some(1), ..InitRequest::default() };
+    if node.is_initialized() {
+        return Err(Error::new(
+            "cannot prepare the development server: its storage is already initialized; start the \
+             server without -dev, or give it an empty storage",
+        ));
+    }
+
+    let has_auto_unseal = node.seal_status().recovery_seal;
+    let one = Some(1);
+    let request = match has_auto_unseal {
+        true => InitRequest { recovery_shares: one, recovery_threshold: one, ..<_>::default() },
+        false => InitRequest { secret_shares: one, secret_threshold: one, ..<_>::default() },
+    };
     let initialized = node.initialize(request).await.map_err(failed)?;
-    let unseal_key =
-        initialized.unseal_keys.first().cloned().unwrap_or_else(|| Secret::new(Vec::new()));
-    let unseal = UnsealRequest::Key { key: unseal_key.clone(), migrate: false, seal: None };
-    node.unseal(unseal).await.map_err(failed)?;
+
+    let keys = initialized.recovery_keys.unwrap_or(initialized.unseal_keys);
+    let unseal_key = keys.into_iter().next().unwrap_or_else(|| Secret::new(Vec::new()));
+    if !has_auto_unseal {
+        let unseal = UnsealRequest::Key { key: unseal_key.clone(), migrate: false, seal: None };
+        node.unseal(unseal).await.map_err(failed)?;
+    }
+    await_activation(node).await;
+
     let mut root_token = initialized.root_token;
     if let Some(id) = &options.root_token {
         write(node, &root_token, "auth/token/create", root_token_request(id)).await?;
@@ -166,7 +194,15 @@ pub(crate) async fn prepare(
     }
     let url = url(&options.listen_address, ca_file.is_some());
     let is_in_memory = node.settings().storage_placement == plugin_api::Placement::Memory;
-    Ok(DevServer { url, ca_file, is_in_memory, unseal_key, root_token })
+    Ok(DevServer { url, ca_file, is_in_memory, has_auto_unseal, unseal_key, root_token })
+}
+
+/// Waits until a node with an HA lock is active. After the time limit, its requests name the problem.
+async fn await_activation(node: &Node) {
+    let start = Instant::now();
+    while node.health_state() == HealthState::Standby && start.elapsed() < ACTIVATION_TIMEOUT {
+        tokio::time::sleep(ACTIVATION_PERIOD).await;
+    }
 }
 
 /// Returns the body of the request that creates a root token with this ID.

@@ -345,16 +345,19 @@ fn welcome(server: &DevServer) -> String {
         true => "all data is in memory and is lost when this process ends",
         false => "the data is in the configured storage, which only starts again without -dev",
     };
+    let label = if server.has_auto_unseal { "Recovery Key" } else { "Unseal Key" };
+    let key = label.to_lowercase();
+
     format!(
         "\n\
          Strongroom in dev mode: {data}.\n\
-         The server is initialized with a single unseal key, and unsealed.\n\
+         The server is initialized with a single {key}, and unsealed.\n\
          \n\
          In another terminal:\n\
          \n{}\n\
          \n\
          {}\
-         Unseal Key: {}\n\
+         {label}: {}\n\
          Root Token: {}\n\
          \n\
          Never use a development server for real secrets.\n",
