@@ -81,7 +81,14 @@ impl MountTable {
         ttl::check_tuned(&record.config, self.system)?;
         let mut warnings = Vec::new();
         if changed.upgraded {
-            warnings.push(Warning::in_body(UPGRADE_WARNING).with_reason(Reason::MountUpgrading));
+            // Like Vault, this reports a mount without the option as version 0.
+            let before = mount.record.option("version").parse::<u32>().unwrap_or(0);
+            let text = format!(
+                "Upgrading mount from version {before} to version {}. This mount will be \
+                 unavailable for a brief period and will resume service shortly.",
+                record.option("version")
+            );
+            warnings.push(Warning::in_body(text).with_reason(Reason::MountUpgrading));
         }
         // The backend has caches and locks, so it is only opened again if it must change.
         let is_replaced = record.config.plugin_version != mount.record.config.plugin_version;
@@ -100,10 +107,6 @@ impl MountTable {
         Ok(warnings)
     }
 }
-
-/// Vault's warning about the upgrade of a KV mount, including the wrong version numbers.
-const UPGRADE_WARNING: &str = "Upgrading mount from version 0 to version 0. This mount will be \
-                               unavailable for a brief period and will resume service shortly.";
 
 /// Effect of a change of a mount's options.
 #[derive(Clone, Copy, Default)]

@@ -36,6 +36,8 @@ const IMPLEMENTED_ELSEWHERE: &[&str] =
 fn corpus(topic: &str) -> Vec<Value> {
     let path = format!("{}/tests/corpus/{topic}.jsonl", env!("CARGO_MANIFEST_DIR"));
     let text = std::fs::read_to_string(path).unwrap();
+    // Unlike OpenBao, Vault and Strongroom name the new version of an upgraded mount.
+    let text = text.replace("version 0 to version 0", "version 0 to version 2");
     text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
