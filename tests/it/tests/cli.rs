@@ -13,6 +13,7 @@ mod hints;
 mod key_holders;
 mod kv;
 mod kv_files;
+mod kv_interrupted;
 mod operator;
 mod pasted;
 mod pki;
@@ -31,7 +32,7 @@ mod vault_flags;
 
 use std::{
     io::Write,
-    process::{Command, Output, Stdio},
+    process::{Child, Command, Output, Stdio},
 };
 
 use tempfile::TempDir;
@@ -92,8 +93,8 @@ impl Terminal {
         std::fs::write(self.home.path().join(name), content).unwrap();
     }
 
-    /// Runs a command line and waits for its end.
-    fn run(&self, line: &str, stdin: &str) -> Output {
+    /// Starts a command line, with pipes for its input and output.
+    fn start(&self, line: &str) -> Child {
         let line = self.expand(line);
         let words = line.split_whitespace();
         let mut command = Command::new(binary());
@@ -110,7 +111,12 @@ impl Terminal {
         }
         command.args(words.skip_while(is_variable).map(|word| word.replace('␣', " ")));
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child = command.spawn().unwrap();
+        command.spawn().unwrap()
+    }
+
+    /// Runs a command line and waits for its end.
+    fn run(&self, line: &str, stdin: &str) -> Output {
+        let mut child = self.start(line);
         // Commands that read no input may have ended already.
         let _ = child.stdin.take().unwrap().write_all(stdin.as_bytes());
         child.wait_with_output().unwrap()

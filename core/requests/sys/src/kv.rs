@@ -72,6 +72,9 @@ struct Carried {
     destination: String,
     /// Whether another secret was replaced.
     replaced: bool,
+    /// Whether the destination already was a complete copy.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    unchanged: bool,
 }
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
@@ -118,7 +121,14 @@ async fn carry(
         bytes: if input.in_steps { STEP_BYTES_MAX } else { ATOMIC_BYTES_MAX },
     };
     let transfer = Transfer { permissions, source, destination, input, moves, limit, now: cx.now };
-    let names = source.names(permissions, &PeekView(cx.view), &input.after).await?;
+
+    let names = source.names(permissions, &PeekView(cx.view)).await?;
+    if names.is_empty() && input.after.is_empty() {
+        return Err(Error::invalid(format!("source {:?} has no secrets", source.shown(""))));
+    }
+    let (skipped, names): (Vec<_>, Vec<_>) =
+        names.into_iter().partition(|name| source.is_folder() && *name <= input.after);
+
     // A later step has been checked by the first one, and checks its own secrets again.
     if input.dry_run || !input.in_steps || input.after.is_empty() {
         let planned = plan(&transfer, &PeekView(cx.view), &names).await?;
@@ -137,7 +147,7 @@ async fn carry(
             break;
         }
         expires |= transfer.apply(cx.view, &mut item).await?;
-        transfer.audit(&cx, name);
+        transfer.audit(&cx, &item);
         secrets.push(item.carried);
     }
     let remaining = names.len() - secrets.len();
@@ -147,9 +157,15 @@ async fn carry(
     let next = names.iter().take(secrets.len()).next_back().filter(|_| remaining > 0).cloned();
     let atomic = remaining == 0 && input.after.is_empty();
     let reply = reply(&Output { secrets, atomic, remaining, next })?;
-    let warning =
-        "The destination mount has delete_version_after, which now applies to these versions.";
-    Ok(if expires { reply.with_warning(warning) } else { reply })
+
+    let expiry = expires.then_some(
+        "The destination mount has delete_version_after, which now applies to these versions.",
+    );
+    let left_behind = (moves && remaining == 0 && !skipped.is_empty()).then_some(
+        "The source still has secrets, which were skipped or written during the move. List the \
+         source to see them.",
+    );
+    Ok(reply.with_warnings(expiry).with_warnings(left_behind))
 }
 
 /// Checks all secrets, and returns the response to a dry run.

@@ -5,6 +5,9 @@ use std::{fs, os::unix::fs::PermissionsExt};
 use super::{Case, Terminal, fails, ok};
 use crate::support::{TestServer, mount_kv};
 
+/// Accepts the lines of progress that a slow machine prints.
+const ANY_PROGRESS: &[&str] = &[""];
+
 const CASES: &[Case] = &[
     ok("kv import secret/a windows.env", &["secret/a: adds KEY, USER\nSuccess! Wrote 1 secret."]),
     ok("kv export secret/a", &["{\n  \"KEY\": \"one\\ntwo\",\n  \"USER\": \"Zoë\"\n}\n"]),
@@ -40,10 +43,31 @@ const CASES: &[Case] = &[
     ok("kv move -mount=secret all/ new/", &["Success! Moved 1 secret."]),
     fails(2, "kv copy secret/a secret/new/dir/b", &["exists", "-overwrite"]),
     ok("kv copy -overwrite secret/a secret/new/dir/b", &["(replaces a secret)"]),
-    ok("kv import kv/many/ many.json", &["Wrote 60 secrets"]),
+    ok("kv import kv/many/ many.json", &["Wrote 60 secrets"]).err(ANY_PROGRESS),
     fails(2, "kv move kv/many/ kv/moved/", &["nothing was changed", "-in-steps"]),
     ok("kv copy -in-steps -after=9 kv/many/ kv/none/", &["Copied 0 secrets"]),
-    ok("kv move -in-steps kv/many/ kv/moved/", &["Success! Moved 60 secrets."]),
+    ok("kv move -in-steps kv/many/ kv/moved/", &["Success! Moved 60 secrets."]).err(ANY_PROGRESS),
+    ok("kv move -after=8 kv/moved/ kv/last/", &["Moved 1 secret"]).err(&["still has secrets"]),
+    ok("kv import -after=8 kv/rest/ many.json", &["kv/rest/9: adds k\nSuccess! Wrote 1 secret."]),
+    fails(1, "kv import -after=8 kv/rest many.json", &["needs a folder"]),
+    ok("kv import secret/one many.json", &["Wrote 1 secret"])
+        .err(&["folder export", "secret/one/"]),
+    ok("kv import secret/shell -", &["adds A, C, E, G, H, I\n"])
+        .stdin("export A=1 B=2\nC=1;D=2\nE= F=2\nG=1; # note\nH=1 \\\nI==1")
+        .err(&["line 1: A takes the rest", "C takes", "E takes", "G ends", "H ends", "I begins"]),
+    ok("kv get -field=A secret/shell", &["1 B=2"]),
+    ok("kv import secret/plain -", &["adds A, B, C, D\n"])
+        .stdin("A='1 B=2'\nB=-Da=1 -Db=2\nC=x?a=1&b=2\nD=1 # or D=2;"),
+    fails(1, "kv import secret/c -", &["one variable per line"]).stdin("export A='1' B='2'"),
+    fails(1, "kv import secret/c -", &["YAML"]).stdin("# note\nkey: YQ==\n"),
+    fails(1, "kv import -type=json secret/c -", &["YAML"]).stdin("---\ndb:\n  user: a\n"),
+    fails(1, "kv import secret/c -", &["INI or TOML"]).stdin("[default]\nkey = a\n"),
+    fails(1, "kv import secret/c -", &["JSON after a comment"]).stdin("# note\n{\"a\": 1}"),
+    ok("kv import secret/twice/ -", &["Wrote 1 secret"])
+        .stdin(r#"{"a": {"k": 1, "k": 2}}"#)
+        .err(&["\"k\" occurs twice in \"a\""]),
+    ok("secrets enable -path=old -version=1 kv", &["Success"]),
+    ok("secrets tune -version=2 old", &["Success"]).err(&["from version 1 to version 2"]),
 ];
 
 #[tokio::test]

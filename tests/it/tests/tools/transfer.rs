@@ -248,3 +248,56 @@ async fn too_many_bytes_change_nothing_and_a_move_leaves_no_version_behind() {
         async |_: &Client| root.list(&versions).await.is_ok_and(|folders| folders == ["to/"]);
     server.until("the old versions are removed", is_clean).await;
 }
+
+#[tokio::test]
+async fn a_repeated_copy_skips_only_a_complete_copy_that_the_token_may_read() {
+    let (server, root) = TestServer::dev().await;
+    write(&root, "sys/mounts/to", json!({"type": "kv-v2"})).await;
+    write(&root, "to/config", json!({"delete_version_after": "24h"})).await;
+    add_history(&root, "a").await;
+    let copy = |name: &str| with(paths("secret/a", &format!("to/{name}")), "in_steps", true);
+
+    for (endpoint, change) in [
+        ("data", json!({"data": {"n": 4, "name": "a"}})),
+        ("metadata", json!({"max_versions": 7})),
+        ("delete", json!({"versions": [3]})),
+        ("undelete", json!({"versions": [2]})),
+        ("destroy", json!({"versions": [2]})),
+    ] {
+        write(&root, COPY, copy(endpoint)).await;
+        assert_eq!(write(&root, COPY, copy(endpoint)).await["secrets"][0]["unchanged"], true);
+
+        write(&root, &format!("to/{endpoint}/{endpoint}"), change).await;
+        refused(&root, COPY, copy(endpoint), 400, "differs").await;
+    }
+
+    let rules = rule("secret/*", "read") + &rule("secret/*", "update") + &rule("to/*", "create");
+    set_policy(&root, "p", &rules).await;
+    let writer = holder(&server, &root, "p").await;
+    write(&writer, COPY, copy("b")).await;
+    for name in ["b", "data"] {
+        refused(&writer, COPY, copy(name), 400, "do not allow reading").await;
+    }
+
+    refused(&root, MOVE, copy("b"), 400, "already a complete copy").await;
+    refused(&root, COPY, paths("secret/a", "to/b"), 400, "already a complete copy").await;
+}
+
+#[tokio::test]
+async fn a_write_during_a_move_is_in_the_source_or_the_destination() {
+    let (_server, root, _) = TestServer::unsealed(FILE).await;
+    write(&root, "sys/mounts/secret", json!({"type": "kv-v2"})).await;
+
+    for number in 0..20 {
+        let source = format!("secret/data/a/{number}");
+        write(&root, &source, json!({"data": {"k": "old"}})).await;
+        tokio::join!(
+            write(&root, MOVE, paths(&format!("secret/a/{number}"), "secret/b/")),
+            write(&root, &source, json!({"data": {"k": "new"}})),
+        );
+
+        let left = read(&root, &source).await;
+        let moved = read(&root, &format!("secret/data/b/{number}")).await;
+        assert!(left["data"]["k"] == "new" || moved["data"]["k"] == "new", "{left} {moved}");
+    }
+}

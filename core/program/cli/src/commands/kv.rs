@@ -1,5 +1,6 @@
 //! `kv …`: commands for secrets of the key-value secrets engine, versions 1 and 2.
 
+mod bulk;
 mod carry;
 pub(super) mod dotenv;
 mod export;

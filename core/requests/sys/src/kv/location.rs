@@ -100,13 +100,12 @@ impl Location {
         Secrets::open(&self.mount.info, view).ok_or_else(|| Error::internal("not a KV mount"))
     }
 
-    /// Returns the sorted names of all secrets below the folder that follow `after`. The caller must
+    /// Returns the sorted names of all secrets below the folder. The caller must
     /// be allowed to list them. A single secret has an empty name.
     pub(super) async fn names(
         &self,
         permissions: &Permissions,
         view: &dyn View,
-        after: &str,
     ) -> Result<Vec<String>> {
         if !self.is_folder() {
             return Ok(vec![String::new()]);
@@ -132,10 +131,6 @@ impl Location {
                 if name.ends_with('/') { folders.push(name) } else { names.push(name) }
             }
         }
-        if names.is_empty() && after.is_empty() {
-            return Err(Error::invalid(format!("source {:?} has no secrets", self.shown(""))));
-        }
-        names.retain(|name| name.as_str() > after);
         names.sort_unstable();
         Ok(names)
     }

@@ -4,7 +4,7 @@
 //! checked before an error can reveal what it protects.
 
 use audit::ImpliedOperation;
-use engine_kv::kv::Secret;
+use engine_kv::kv::{Secret, Secrets};
 use jiff::Timestamp;
 use logical::{
     Call, Data,
@@ -90,11 +90,9 @@ impl Transfer<'_> {
             true => self.require_versioned(name, &secret, replaces)?,
             false => self.require_unversioned(name, &secret, replaces)?,
         }
-        if existing.is_some() && !replaces {
-            return Err(Error::invalid(format!(
-                "destination {destination:?} exists; choose another path, or set overwrite (the \
-                 flag -overwrite) to replace it with all its versions"
-            )));
+        let unchanged = existing.is_some() && !replaces;
+        if unchanged {
+            self.require_earlier_copy(&to, name, &secret).await?;
         }
         let cost = Cost {
             reads: from.reads_per_secret().await? + to.reads_per_secret().await?,
@@ -104,14 +102,50 @@ impl Transfer<'_> {
         Ok(Item {
             name,
             secret,
-            carried: Carried { source, destination, replaced: replaces },
+            carried: Carried { source, destination, replaced: replaces, unchanged },
             cost,
         })
+    }
+
+    /// Rejects an existing destination, unless a copy in steps finds the result of an earlier run.
+    /// An interrupted move leaves no secret in both places.
+    async fn require_earlier_copy(
+        &self,
+        to: &Secrets<'_>,
+        name: &str,
+        secret: &Secret,
+    ) -> Result<()> {
+        // The comparison reveals the data of the destination.
+        let finding = if !self.permissions.may_read(&self.destination.api("data", name)) {
+            "your policies do not allow reading it for a comparison"
+        } else if !to.has_copy(&self.destination.secret(name), secret, self.now).await? {
+            "its data or history differs from the source"
+        } else if self.moves || !self.input.in_steps {
+            "it is already a complete copy of the source"
+        } else {
+            return Ok(());
+        };
+
+        let skip = match self.input.in_steps && self.source.is_folder() {
+            true => {
+                format!("; to skip all secrets up to it, set after (the flag -after) to {name:?}")
+            }
+            false => String::new(),
+        };
+        Err(Error::invalid(format!(
+            "destination {:?} exists; {finding}; choose another path, or set overwrite (the flag \
+             -overwrite) to replace it with all its versions{skip}",
+            self.destination.shown(name)
+        )))
     }
 
     /// Writes a secret to the destination, and removes the source of a move. Reports whether the
     /// destination mount has shortened the lifetime of versions.
     pub(super) async fn apply(&self, view: &dyn View, item: &mut Item<'_>) -> Result<bool> {
+        if item.carried.unchanged {
+            return Ok(false);
+        }
+
         let (from, to) = (self.source.mount.view(view), self.destination.mount.view(view));
         let (from, to) = (self.source.secrets(&from)?, self.destination.secrets(&to)?);
         let path = self.destination.secret(item.name);
@@ -121,16 +155,26 @@ impl Transfer<'_> {
             to.remove(&path).await?;
         }
         to.put(&path, &item.secret)?;
+
         if self.moves {
+            if !to.has_copy(&path, &item.secret, self.now).await? {
+                let source = &item.carried.source;
+                return Err(Error::internal(format!(
+                    "{source:?} is not moved, because its copy differs"
+                )));
+            }
             from.remove(&self.source.secret(item.name)).await?;
         }
         Ok(expires)
     }
 
     /// Records the transfer of a secret for the audit log.
-    pub(super) fn audit(&self, call: &Call<'_>, name: &str) {
+    pub(super) fn audit(&self, call: &Call<'_>, item: &Item<'_>) {
+        let name = item.name;
+        let on_destination = if item.carried.unchanged { Read } else { Create };
+
         ImpliedOperation::record(call, Read, self.source.api("data", name));
-        ImpliedOperation::record(call, Create, self.destination.api("data", name));
+        ImpliedOperation::record(call, on_destination, self.destination.api("data", name));
         if self.moves {
             ImpliedOperation::record(call, Delete, self.source.api("metadata", name));
         }

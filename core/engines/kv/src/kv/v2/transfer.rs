@@ -16,7 +16,7 @@ use crate::{
         v2::{
             background::Intent,
             config::Config,
-            record::Record,
+            record::{Record, Version},
             store::{Store, version_key},
         },
     },
@@ -119,15 +119,36 @@ impl<'a> Secrets<'a> {
     pub fn put(&self, path: &str, secret: &Secret) -> Result<()> {
         let (key, record) = (v1::key(path::writable(path)?), &secret.record);
         let Some(store) = &self.store else {
-            let written =
-                record.versions.get(&record.current).map_or(record.updated, |it| it.created);
-            let stored = v1::StoredSecret { written, data: &record.data };
+            let stored = v1::StoredSecret { written: secret.written(), data: &record.data };
             return self.view.put(&key, sdk::encode(&key, &stored)?);
         };
         for (&number, data) in &secret.history {
             self.view.put(&version_key(path, number), data.clone())?;
         }
         store.save(self.view, path, record)
+    }
+
+    /// Reports whether a path holds all that [`put`](Self::put) stores of `original`. This includes
+    /// the times of its versions, so a separate write of the same data is no copy.
+    pub async fn has_copy(&self, path: &str, original: &Secret, now: Timestamp) -> Result<bool> {
+        let Some(mut copy) = self.get(path).await? else { return Ok(false) };
+        if !self.is_versioned() {
+            return Ok(copy.written() == original.written()
+                && copy.current_data(now)? == original.current_data(now)?);
+        }
+
+        let versions = &copy.record.versions;
+        let originals = &original.record.versions;
+        let has_same_metadata = copy.settings() == original.settings()
+            && versions.keys().eq(originals.keys())
+            && versions.values().zip(originals.values()).all(|(it, from)| is_copy(it, from, now));
+        if !has_same_metadata {
+            return Ok(false);
+        }
+
+        self.read_history(path, &mut copy).await?;
+        let contents = |secret: &Secret| secret.contents().collect::<Result<Vec<_>>>();
+        Ok(contents(&copy)? == contents(original)?)
     }
 
     /// Removes a secret with its history. This changes [`Secret::writes_to_remove`] keys.
@@ -143,7 +164,22 @@ impl<'a> Secrets<'a> {
     }
 }
 
+/// Compares the metadata of two versions. [`Secrets::limit_lifetime`] may have scheduled an earlier
+/// deletion of the copy.
+fn is_copy(copy: &Version, original: &Version, now: Timestamp) -> bool {
+    let is_limited = |end| now < end && original.deletion.is_none_or(|own| end < own);
+
+    copy.created == original.created
+        && copy.destroyed == original.destroyed
+        && (copy.deletion == original.deletion || copy.deletion.is_some_and(is_limited))
+}
+
 impl Secret {
+    /// Returns the time at which the current version was written.
+    fn written(&self) -> Timestamp {
+        self.record.versions.get(&self.record.current).map_or(self.record.updated, |it| it.created)
+    }
+
     /// Forgets all versions but the `count` newest.
     pub fn keep_newest(&mut self, count: u64) {
         let first = self.record.current.saturating_sub(count) + 1;

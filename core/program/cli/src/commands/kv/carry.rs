@@ -1,6 +1,6 @@
 //! `kv copy` and `kv move`.
 
-use client::{ApiRequest, Reply, StatusCode};
+use client::{ApiRequest, Reason, Reply, StatusCode, TransportKind};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use terminal::{
@@ -9,7 +9,10 @@ use terminal::{
     warnings,
 };
 
-use crate::session::Session;
+use crate::{
+    commands::kv::bulk::{self, AFTER, Position, Work},
+    session::Session,
+};
 
 const FLAGS: &[Flag] = &[
     Flag::text("mount", "The mount path. Both arguments are then relative to the mount."),
@@ -18,9 +21,8 @@ const FLAGS: &[Flag] = &[
     Flag::boolean(
         "in-steps",
         "Use several commits for a folder that does not fit into one. Each secret is still \
-         transferred atomically.",
+         transferred atomically, and an interrupted command continues when you repeat it.",
     ),
-    Flag::text("after", "Resume after this name, as printed by an interrupted run."),
     Flag::number(
         "newest",
         "Transfer only this many of the most recent versions. A move destroys the others.",
@@ -37,7 +39,7 @@ pub(super) const COPY: Command = Command {
         ("Copy a secret:", "strongroom kv copy secret/app secret/app-test"),
         ("Copy a folder:", "strongroom kv copy secret/prod/ secret/staging/"),
     ],
-    flags: &[FLAGS],
+    flags: &[FLAGS, AFTER],
     globals: Globals::Format,
     arguments: Arguments::Exactly(2),
     run: |args| carry(args, "copy", "Copied"),
@@ -54,7 +56,7 @@ pub(super) const MOVE: Command = Command {
         ("Move a secret into a folder:", "strongroom kv move secret/app secret/archive/"),
         ("Preview moving a folder:", "strongroom kv move -dry-run secret/old/ kv/new/"),
     ],
-    flags: &[FLAGS],
+    flags: &[FLAGS, AFTER],
     globals: Globals::Format,
     arguments: Arguments::Exactly(2),
     run: |args| carry(args, "move", "Moved"),
@@ -65,6 +67,7 @@ pub(super) const MOVE: Command = Command {
 struct Step {
     secrets: Vec<Carried>,
     atomic: bool,
+    remaining: usize,
     next: Option<String>,
 }
 
@@ -73,6 +76,8 @@ struct Carried {
     source: String,
     destination: String,
     replaced: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    unchanged: bool,
 }
 
 fn carry(args: &Args, verb: &str, done: &str) -> Outcome {
@@ -86,26 +91,32 @@ fn carry(args: &Args, verb: &str, done: &str) -> Outcome {
              them. Use -dry-run to check a token."
         )));
     }
+
     let session = Session::open(args)?.without_wrapping();
     let mut after = args.flags.text("after").unwrap_or_default().to_owned();
     let mut all = Vec::new();
-    let atomic = loop {
+    let mut atomic = false;
+    let work = if args.flags.is("dry-run") { Work::Read } else { Work::Write };
+
+    bulk::run(work, || {
         let request = ApiRequest::post(format!("sys/kv/{verb}"), body(args, &after)?);
         let reply = session.send(&request)?.and_then(Reply::check);
-        let reply = reply.map_err(|error| failure(args, verb, &error, all.len(), &after))?;
+        let reply = reply.map_err(|error| failure(args, verb, &error))?;
         warnings::print();
+
         let step: Step = serde_json::from_value(Value::Object(show::data(&reply)))
             .map_err(|error| Failure::Remote(format!("Unexpected response: {error}")))?;
         if args.format == Format::Table {
             step.secrets.iter().for_each(print_secret);
         }
+
         all.extend(step.secrets);
-        match step.next {
-            Some(next) => after = next,
-            None => break step.atomic,
-        }
-    };
-    let count = format!("{} secret{}", all.len(), if all.len() == 1 { "" } else { "s" });
+        atomic = step.atomic;
+        after = step.next.unwrap_or_default();
+        Ok(Position { done: all.len(), remaining: step.remaining, last: after.clone() })
+    })?;
+
+    let count = bulk::secrets(all.len());
     let summary = match (args.flags.is("dry-run"), atomic) {
         (false, _) => format!("Success! {done} {count}."),
         (true, true) => format!("Dry run: would {verb} {count}."),
@@ -133,23 +144,35 @@ fn body(args: &Args, after: &str) -> Outcome<Value> {
 }
 
 fn print_secret(secret: &Carried) {
-    let note = if secret.replaced { " (replaces a secret)" } else { "" };
+    let note = match secret {
+        Carried { replaced: true, .. } => " (replaces a secret)",
+        Carried { unchanged: true, .. } => " (already copied)",
+        _ => "",
+    };
     out::line(&printable(&format!("{} -> {}{note}", secret.source, secret.destination)));
 }
 
-/// Returns the error of a request, with advice on how to go on. `count` secrets are done.
-fn failure(args: &Args, verb: &str, error: &client::Error, count: usize, after: &str) -> Failure {
-    let is_too_large = error.status() == Some(StatusCode::PAYLOAD_TOO_LARGE);
-    let after = printable(after).replace('\'', r"'\''");
-    let advice = match count {
-        0 if is_too_large && !args.flags.is("in-steps") => {
+/// Returns the error of a request, with advice on how to go on.
+fn failure(args: &Args, verb: &str, error: &client::Error) -> Failure {
+    let is_response_lost =
+        matches!(error.transport_kind(), Some(TransportKind::Closed | TransportKind::Other))
+            || matches!(
+                error.status(),
+                Some(StatusCode::BAD_GATEWAY | StatusCode::GATEWAY_TIMEOUT)
+            );
+
+    let advice = match error.status() {
+        Some(StatusCode::PAYLOAD_TOO_LARGE) if !args.flags.is("in-steps") => {
             "\n\nNothing was changed. Use -in-steps for a folder, or -newest for fewer versions."
-                .to_owned()
         }
-        0 => String::new(),
-        _ => format!(
-            "\n\n{count} secrets are done. To continue, repeat the command with -after='{after}'"
-        ),
+        _ if error.reason() == Reason::UnsupportedPath => {
+            "\n\nThis command needs a Strongroom server. With Vault or OpenBao, use \"kv export\" \
+             and \"kv import\", which transfer only the current data."
+        }
+        _ if is_response_lost && !args.flags.is("dry-run") => {
+            "\n\nThe server may have applied this request. Repeat the command to continue."
+        }
+        _ => "",
     };
     Failure::Remote(format!("Error: cannot {verb}: {}{advice}", error.to_string().trim_end()))
 }

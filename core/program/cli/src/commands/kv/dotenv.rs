@@ -48,7 +48,7 @@ impl Variables {
             *rest = after;
             return Ok(());
         }
-        let Some((left, _)) = first.split_once('=') else {
+        let Some((left, right)) = first.split_once('=') else {
             return Err("expected NAME=value; a value with several lines needs quotes".to_owned());
         };
         let name = without_prefix(left.trim_matches(is_blank));
@@ -68,8 +68,9 @@ impl Variables {
         if has_expansion(written.strip_suffix(comment).unwrap_or(written)) {
             warn("is stored as it is written; variables and commands are not expanded");
         }
-        if start.starts_with(['“', '„', '‘']) {
-            warn("begins with a typographic quote, which is stored as part of the value");
+        if !start.starts_with(QUOTES) {
+            let right = right.trim_end();
+            doubts(right.strip_suffix(comment).unwrap_or(right)).for_each(&mut warn);
         }
         let value = match comment == JSON_COMMENT {
             true => serde_json::from_str(&text)
@@ -87,6 +88,37 @@ impl Variables {
 /// Reports whether a character is white space within a line. Joined files have byte order marks.
 fn is_blank(character: char) -> bool {
     character != '\n' && (character.is_whitespace() || matches!(character, '\u{feff}' | '\u{200b}'))
+}
+
+/// Returns the warnings for an unquoted value, which still has the blanks around it.
+fn doubts(written: &str) -> impl Iterator<Item = &'static str> {
+    let is_name = |name: &str| {
+        !name.is_empty() && name.chars().all(|it| it.is_ascii_alphanumeric() || it == '_')
+    };
+    let later_words = written.split([' ', '\t', ';']).skip(1);
+    let has_assignment =
+        later_words.filter_map(|word| word.split_once('=')).any(|(name, _)| is_name(name));
+    let value = written.trim_matches(is_blank);
+
+    let all = [
+        (
+            has_assignment,
+            "takes the rest of the line as its value; write one variable per line, or quote the value",
+        ),
+        (
+            value.ends_with([';', '\\']),
+            "ends in a semicolon or backslash, which is stored as part of the value",
+        ),
+        (
+            value.starts_with('='),
+            "begins with a second equals sign, which is stored as part of the value",
+        ),
+        (
+            value.starts_with(['“', '„', '‘']),
+            "begins with a typographic quote, which is stored as part of the value",
+        ),
+    ];
+    all.into_iter().filter_map(|(applies, warning)| applies.then_some(warning))
 }
 
 /// Reports whether a shell would replace a part of a value, which still has its quotes.
@@ -153,7 +185,9 @@ fn quoted<'t>(rest: &mut &'t str) -> Result<(String, &'t str), String> {
     let tail = tail.trim_matches(is_blank);
     if !(tail.is_empty() || tail == ";" || tail.starts_with('#')) {
         return Err(
-            "text follows the closing quote; put the value in the other kind of quotes".to_owned()
+            "text follows the closing quote; write one variable per line, or use the other \
+             kind of quotes"
+                .to_owned(),
         );
     }
     *rest = after;

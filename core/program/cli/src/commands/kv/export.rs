@@ -18,7 +18,9 @@ use terminal::{
 
 use crate::{
     commands::kv::{
-        MOUNT, SecretPath, dotenv,
+        MOUNT, SecretPath,
+        bulk::{self, Position, Work},
+        dotenv,
         files::{Data, FileType, TYPE},
     },
     session::Session,
@@ -117,25 +119,33 @@ pub(super) fn reading(path: &SecretPath, error: &client::Error) -> Failure {
 /// Returns the data of all secrets below a folder, by their paths within it.
 fn folder(session: &Session, top: &SecretPath) -> Outcome<Data> {
     session.refuse_printing("kv export of a folder")?;
-    let (mut all, mut folders) = (Data::new(), vec![String::new()]);
-    while let Some(folder) = folders.pop() {
+
+    let mut folders = vec![String::new()];
+    let mut secrets = Vec::new();
+    let mut listed = 0;
+    bulk::run(Work::List, || {
+        let folder = folders.pop().unwrap_or_default();
         for name in names(session, &top.join(&folder))? {
             let name = format!("{folder}{name}");
-            if name.ends_with('/') {
-                folders.push(name);
-                continue;
-            }
-            let path = top.join(&name);
-            match current_data(session, &path)?.map_err(|error| reading(&path, &error))? {
-                Some(data) => drop(all.insert(name, Value::Object(data))),
-                None => out::warning(&format!(
-                    "WARNING! {} is deleted or has no data, and is left out.",
-                    path.shown()
-                )),
+            match name.ends_with('/') {
+                true => folders.push(name),
+                false => secrets.push((name.clone(), top.join(&name))),
             }
         }
-    }
-    Ok(all)
+
+        listed += 1;
+        Ok(Position { done: listed, remaining: folders.len(), last: folder })
+    })?;
+
+    let all = bulk::each(Work::Read, secrets, |path| {
+        let data = current_data(session, &path)?.map_err(|error| reading(&path, &error))?;
+        if data.is_none() {
+            let path = path.shown();
+            out::warning(&format!("WARNING! {path} is deleted or has no data, and is left out."));
+        }
+        Ok(data)
+    })?;
+    Ok(all.into_iter().filter_map(|(name, data)| Some((name, Value::Object(data?)))).collect())
 }
 
 /// Lists a folder. A policy can limit the size of a page, so only an empty page ends the list.

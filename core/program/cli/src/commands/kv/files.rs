@@ -2,9 +2,11 @@
 
 use std::{collections::BTreeSet, fmt};
 
-use serde::de::{Deserializer, IgnoredAny, MapAccess, Visitor};
-use serde_json::{Map, Value};
+use serde::de::{Deserializer, MapAccess, Visitor};
+use serde_json::{Map, Value, value::RawValue};
 use terminal::{Args, Failure, Flag, Outcome};
+
+use crate::commands::kv::dotenv::Variables;
 
 pub(super) const TYPE: &[Flag] =
     &[Flag::text("type", "The file format: json or env. Detected automatically by default.")];
@@ -37,8 +39,31 @@ impl FileType {
     }
 }
 
+/// Returns advice for a rejected text whose first entry has the syntax of another format.
+pub(super) fn other_format(text: &str) -> Option<&'static str> {
+    let first = text.lines().map(str::trim).find(|it| !it.is_empty() && !it.starts_with('#'))?;
+    let before_value = first.split(['=', '{', '[']).next()?;
+    let is_yaml = before_value.split_whitespace().any(|word| word.ends_with(':'))
+        || matches!(first.split_whitespace().next()?, "---" | "-" | "%YAML");
+    let section = first.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+
+    if is_yaml && !first.starts_with('/') {
+        Some(
+            "The file looks like YAML, which is not supported. Convert it to JSON, for example with yq.",
+        )
+    } else if section.is_some_and(|name| name.starts_with(char::is_alphabetic)) {
+        Some(
+            "The file looks like INI or TOML. Import the lines of one section, without its heading.",
+        )
+    } else if first.starts_with('{') && FileType::of(text) == FileType::Env {
+        Some("The file looks like JSON after a comment. Remove the comment.")
+    } else {
+        None
+    }
+}
+
 /// Parses a JSON object. An error has a position, but no value from the text.
-pub(super) fn parse_json(text: &str) -> Result<Data, String> {
+pub(super) fn parse_json(text: &str) -> Result<Variables, String> {
     if text.trim().is_empty() {
         return Err("the file is empty".to_owned());
     }
@@ -58,27 +83,45 @@ pub(super) fn parse_json(text: &str) -> Result<Data, String> {
     let Value::Object(data) = serde_json::from_str(text).map_err(invalid)? else {
         return Err("the JSON is not an object such as {\"key\": \"value\"}".to_owned());
     };
-    match serde_json::Deserializer::from_str(text).deserialize_map(RepeatedKey).map_err(invalid)? {
-        Some(key) => Err(format!("the key {key:?} occurs twice; remove one of them")),
-        None => Ok(data),
+
+    let mut warnings = Vec::new();
+    for (parent, key) in repeated_keys(text, None).map_err(invalid)? {
+        let Some(parent) = parent else {
+            return Err(format!("the key {key:?} occurs twice; remove one of them"));
+        };
+        warnings.push(format!("{key:?} occurs twice in {parent:?}; the last value counts"));
     }
+    Ok(Variables { data, warnings })
 }
 
-/// Finds a key that an object has twice. The parser would silently keep only the last value.
-struct RepeatedKey;
+/// A key that an object has twice, preceded by the key of that object if it is nested.
+type RepeatedKey = (Option<String>, String);
 
-impl<'de> Visitor<'de> for RepeatedKey {
-    type Value = Option<String>;
+/// Finds the repeated keys in valid JSON. The parser would silently keep only the last value.
+fn repeated_keys(text: &str, parent: Option<&str>) -> serde_json::Result<Vec<RepeatedKey>> {
+    let mut seen = BTreeSet::new();
+    let mut repeated = Vec::new();
+
+    for (key, value) in serde_json::Deserializer::from_str(text).deserialize_map(Members)? {
+        if value.get().starts_with('{') {
+            repeated.extend(repeated_keys(value.get(), Some(&key))?);
+        }
+        repeated.extend(seen.replace(key).map(|key| (parent.map(str::to_owned), key)));
+    }
+    Ok(repeated)
+}
+
+/// Collects the members of a JSON object, including repeated keys.
+struct Members;
+
+impl<'de> Visitor<'de> for Members {
+    type Value = Vec<(String, &'de RawValue)>;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str("an object")
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Self::Value, A::Error> {
-        let (mut seen, mut repeated) = (BTreeSet::new(), None);
-        while let Some((key, IgnoredAny)) = members.next_entry::<String, _>()? {
-            repeated = repeated.or(seen.replace(key));
-        }
-        Ok(repeated)
+        std::iter::from_fn(|| members.next_entry().transpose()).collect()
     }
 }

@@ -1,6 +1,6 @@
 //! `kv import`: writes a secret or a folder from a JSON or `.env` file.
 
-use client::{ApiRequest, Reply, StatusCode};
+use client::{ApiRequest, Reason, Reply, StatusCode};
 use serde_json::Value;
 use terminal::{
     Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pairs, show::text::printable,
@@ -8,9 +8,11 @@ use terminal::{
 
 use crate::{
     commands::kv::{
-        MOUNT, SecretPath, dotenv,
+        MOUNT, SecretPath,
+        bulk::{self, AFTER, Work},
+        dotenv,
         export::{data_of, reading},
-        files::{Data, FileType, TYPE, parse_json},
+        files::{Data, FileType, TYPE, other_format, parse_json},
         write::{write_body, write_context},
     },
     session::Session,
@@ -40,11 +42,17 @@ pub(super) const IMPORT: Command = Command {
         ),
         ("Import a folder:", "strongroom kv import secret/team/ team.json"),
     ],
-    flags: &[MOUNT, TYPE, FLAGS],
+    flags: &[MOUNT, TYPE, FLAGS, AFTER],
     globals: Globals::Http,
     arguments: Arguments::Exactly(2),
     run: import,
 };
+
+/// A secret from the file, with its destination.
+struct Secret {
+    path: SecretPath,
+    data: Data,
+}
 
 /// The planned import of one secret.
 struct Plan {
@@ -59,34 +67,60 @@ fn import(args: &Args) -> Outcome {
     if args.flags.is("merge") && args.flags.is("overwrite") {
         return Err(Failure::local("Give either -merge or -overwrite"));
     }
+
     let data = read(args, args.argument(1))?;
-    let session = Session::open(args)?.without_wrapping();
+    let session = Session::open(args)?.without_wrapping().with_remedy(remedy);
     let path = SecretPath::find(args, &session)?;
+    let after = args.flags.text("after").unwrap_or_default();
     let secrets = if path.is_folder(args) {
         session.refuse_printing("kv import of a folder")?;
-        split(&path, data)?
+        split(&path, data, after)?
+    } else if after.is_empty() {
+        warn_of_folder_export(&path, &data);
+        vec![(String::new(), Secret { path, data })]
     } else {
-        vec![(path, data)]
+        return Err(Failure::local("-after needs a folder; add a slash to the end of the path"));
     };
+
     // All secrets are compared first, so that one that exists stops the import before any write.
-    let plans = secrets.into_iter().map(|(path, data)| plan(args, &session, path, data));
-    let plans = plans.collect::<Outcome<Vec<_>>>()?;
-    let (is_dry, mut count) = (args.flags.is("dry-run"), 0);
-    for Plan { path, body, summary } in plans {
-        count += usize::from(body.is_some());
+    let plans = bulk::each(Work::Read, secrets, |secret| plan(args, &session, secret))?;
+    let count = bulk::secrets(plans.iter().filter(|(_, plan)| plan.body.is_some()).count());
+
+    let is_dry = args.flags.is("dry-run");
+    let work = if is_dry { Work::Read } else { Work::Write };
+    bulk::each(work, plans, |Plan { path, body, summary }| {
         if let Some(body) = body.filter(|_| !is_dry) {
             let api = path.api("data");
             session.request(&write_context(&printable(&api)), &ApiRequest::put(&api, body))?;
         }
         out::line(&format!("{}: {summary}", path.shown()));
-    }
-    let count = format!("{count} secret{}", if count == 1 { "" } else { "s" });
+        Ok(())
+    })?;
+
     out::line(&if is_dry {
         format!("Dry run: would write {count}.")
     } else {
         format!("Success! Wrote {count}.")
     });
     Ok(())
+}
+
+fn remedy(error: &client::Error) -> Option<&'static str> {
+    (error.reason() == Reason::CasMismatch).then_some(
+        "\n\nThe secret has just changed, or it exists and the token may not read it. Use \
+         -overwrite to replace it, or -after with its name in the file to continue after it.",
+    )
+}
+
+/// Warns if the data for one secret has the form of a folder export.
+fn warn_of_folder_export(path: &SecretPath, data: &Data) {
+    if !data.is_empty() && data.values().all(Value::is_object) {
+        out::warning(&format!(
+            "WARNING! The file looks like a folder export, but becomes one secret with nested \
+             values. To get a secret for each key, import it to {}/ with the final slash.",
+            path.shown()
+        ));
+    }
 }
 
 fn read(args: &Args, file: &str) -> Outcome<Data> {
@@ -96,17 +130,20 @@ fn read(args: &Args, file: &str) -> Outcome<Data> {
     let text = if file == "-" { pairs::read_stdin() } else { pairs::read_file(file) };
     let text = text.map_err(|cause| Failure::Local(format!("Error importing: {cause}")))?;
     let invalid = |cause: String| Failure::Local(format!("Error importing {file}: {cause}"));
-    let data = match given.unwrap_or_else(|| FileType::of(&text)) {
-        FileType::Json => parse_json(&text).map_err(invalid)?,
-        FileType::Env => {
-            let variables = dotenv::parse(&text).map_err(invalid)?;
-            variables
-                .warnings
-                .iter()
-                .for_each(|text| out::warning(&format!("WARNING! {file}, {text}.")));
-            variables.data
-        }
+
+    let parsed = match given.unwrap_or_else(|| FileType::of(&text)) {
+        FileType::Json => parse_json(&text),
+        FileType::Env => dotenv::parse(&text),
     };
+    let dotenv::Variables { data, warnings } =
+        parsed.map_err(|cause| match other_format(&text) {
+            Some(advice) => invalid(format!("{cause}\n\n{advice}")),
+            None => invalid(cause),
+        })?;
+
+    for warning in warnings {
+        out::warning(&format!("WARNING! {file}, {warning}."));
+    }
     if ["request_id", "lease_id", "data"].iter().all(|key| data.contains_key(*key)) {
         out::warning(
             "WARNING! The file looks like a whole API response. \"kv export\" writes only the secret.",
@@ -119,26 +156,32 @@ fn read(args: &Args, file: &str) -> Outcome<Data> {
     }
 }
 
-/// Splits the content of a file into the secrets of a folder.
-fn split(folder: &SecretPath, all: Data) -> Outcome<Vec<(SecretPath, Data)>> {
+/// Splits the content of a file into the secrets of a folder. Returns those that follow the name
+/// `after`, sorted by name.
+fn split(folder: &SecretPath, all: Data, after: &str) -> Outcome<Vec<(String, Secret)>> {
     let secret = |(name, value): (String, Value)| match value {
         _ if name.split('/').any(|segment| matches!(segment, "" | "." | "..")) => {
             Err(Failure::Local(format!(
                 "The path {name:?} in the file has an empty or relative segment"
             )))
         }
-        Value::Object(data) => Ok((folder.join(&name), data)),
+        Value::Object(data) => Ok((name.clone(), Secret { path: folder.join(&name), data })),
         _ => Err(Failure::Local(format!(
             "{} is a folder, so {name:?} in the file must be a JSON object; to import one secret, \
              give its path without a slash at the end",
             folder.shown()
         ))),
     };
-    all.into_iter().map(secret).collect()
+
+    let mut secrets = all.into_iter().map(secret).collect::<Outcome<Vec<_>>>()?;
+    secrets.retain(|(name, _)| name.as_str() > after);
+    secrets.sort_by(|(one, _), (other, _)| one.cmp(other));
+    Ok(secrets)
 }
 
 /// Compares the data with the stored secret.
-fn plan(args: &Args, session: &Session, path: SecretPath, mut data: Data) -> Outcome<Plan> {
+fn plan(args: &Args, session: &Session, secret: Secret) -> Outcome<Plan> {
+    let Secret { path, mut data } = secret;
     let (merges, overwrites) = (args.flags.is("merge"), args.flags.is("overwrite"));
     let reply = session.send_preparatory(&ApiRequest::get(path.api("data"))).and_then(Reply::found);
     let (reply, is_known) = match reply {
