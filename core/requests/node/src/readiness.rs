@@ -5,6 +5,7 @@
 
 pub(crate) mod compare;
 pub(crate) mod rounds;
+pub(crate) mod size;
 pub(crate) mod standbys;
 #[cfg(test)]
 mod tests;
@@ -58,7 +59,7 @@ pub(crate) fn profile(facts: &Facts) -> Profile {
 /// Returns the profile of this active node for other clusters. It includes what the reports of
 /// this cluster show separately: an outage, failing seals, and standbys that differ.
 pub(crate) fn cluster_profile(facts: &Facts, outages: &[Fault]) -> Profile {
-    let mut profile = profile(facts);
+    let mut profile = Profile { size: Some(size::of(facts)), ..profile(facts) };
     // The progress of a copy has its own place in the status. An outage of the primary is no
     // reason against replacing it.
     let ignored = [Fault::SECONDARY_INCOMPLETE, Fault::NEW_CLUSTER];

@@ -45,7 +45,7 @@ pub use self::{
     ask::Answer,
     formats::{DATA_FORMAT, Reader, supported_format},
     manage::{IssuedToken, TokenRequest},
-    profile::{DifferenceKind, Failure, ProbeRequest, Profile},
+    profile::{ClusterSize, DifferenceKind, Failure, ProbeRequest, Profile},
     register::Registration,
     relay::{RelayPermit, is_relay},
     state::LinkState,

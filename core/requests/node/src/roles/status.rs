@@ -20,7 +20,10 @@ use crate::{
     Replication,
     active::Active,
     errors::no_longer_active,
-    readiness::compare::{Candidate, compare},
+    readiness::{
+        compare::{Candidate, compare},
+        size,
+    },
 };
 
 impl Replication {
@@ -91,11 +94,15 @@ fn add_secondaries(
         details.problems.extend(problem("link", id, secondary.problem.as_ref()));
         let readiness = with_data(readiness_of(kind, &linked.profile, secondary), &data);
         add_differences(details, id, &readiness, secondary.relays);
+
+        let target = secondary.profile.as_ref().filter(|_| kind == Kind::Dr);
+        let sizes = linked.profile.size.zip(target.and_then(|profile| profile.size));
         described.push(SecondaryStatus {
             node_id: secondary.id.clone(),
             pending: secondary.is_pending,
             relays: secondary.relays,
             readiness,
+            move_warning: sizes.and_then(|(old, new)| size::move_warning(old, new)),
             comparison: data.comparison.map(comparison),
             state: state(data.phase),
             remote: RemoteCluster {

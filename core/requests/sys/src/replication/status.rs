@@ -98,6 +98,9 @@ pub struct SecondaryStatus {
     pub relays: bool,
     /// Whether the secondary is ready to take over from this primary.
     pub readiness: Readiness,
+    /// Warns that a move to this DR secondary would lose nodes or failover. Needs a token.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub move_warning: Option<String>,
     /// The last comparison. Omitted if none was requested on this node, or if it was interrupted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub comparison: Option<ComparisonStatus>,
@@ -219,6 +222,7 @@ async fn status(sys: &Services, cx: &Context<'_>, kind: Kind) -> Result<Replicat
     if let Some(details) = status.details.as_mut().filter(|_| cx.caller.is_none()) {
         let all = details.problems.iter_mut().chain(&mut details.warnings);
         all.for_each(|problem| problem.message = None);
+        details.secondaries.iter_mut().flatten().for_each(|it| it.move_warning = None);
         let secondaries = details.secondaries.iter_mut().flatten().map(|it| &mut it.readiness);
         for readiness in secondaries.chain(&mut details.readiness) {
             (readiness.reason, readiness.differences) = (None, Vec::new());

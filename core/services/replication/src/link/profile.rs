@@ -29,6 +29,9 @@ pub struct Profile {
     pub shamir_seals: Vec<String>,
     /// Whether the storage backend loses its data at a restart.
     pub is_volatile: bool,
+    /// The size of the cluster. Only an active node reports it, and only to other clusters.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub size: Option<ClusterSize>,
     /// Names of the snapshot schedules. Only an active node knows them.
     pub schedules: Vec<String>,
     /// The `api_addr`, which is the default OIDC issuer.
@@ -47,6 +50,15 @@ pub struct Profile {
     pub asked: ProbeRequest,
     /// The last request for which this standby has repeated its probes.
     pub answered: ProbeRequest,
+}
+
+/// The nodes of a cluster that count for a failover.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub struct ClusterSize {
+    /// Number of voters of a clustered storage, or else of unsealed nodes.
+    pub nodes: usize,
+    /// Number of nodes that an automatic failover needs. `None` without an HA lock.
+    pub needed: Option<usize>,
 }
 
 /// The counters that an active node raises to make other nodes repeat their probes. A later request
@@ -165,6 +177,7 @@ impl Profile {
         let none = ProbeRequest::NONE;
         let mut lasting =
             Self { tried: None, untried: None, asked: none, answered: none, ..self.clone() };
+        lasting.size = None;
         lasting.failures.iter_mut().for_each(|failure| failure.cause.clear());
         lasting
     }

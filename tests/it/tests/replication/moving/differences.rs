@@ -6,6 +6,7 @@ use tempfile::TempDir;
 
 use super::{check_move, move_line, start_empty};
 use crate::{
+    cluster::store::StoreKind,
     replication::{
         link::DR,
         shell::Shell,
@@ -81,4 +82,20 @@ async fn a_move_with_warnings_asks_only_once() {
     let line = move_line(&old, &new, "").replace(" -yes", "");
     let line = format!("printf 'yes\\nno\\n' | script -qec '{line}' /dev/null");
     Shell::new(&old, folder.path()).check(&line, 0, &["default_lease_ttl", "Success!"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_raft_nodes_lose_the_failover_of_two_etcd_nodes() {
+    let pair = |name, storage| SiteSettings { nodes: 2, ..SiteSettings::new(name, storage) };
+    let old = pair("old", Storage::Server(StoreKind::Etcd));
+    let (old, mut new) = tokio::join!(old.start(), start_empty(pair("new", Storage::Raft)));
+
+    check_move(&old, &new, "-prepare", 0, &["failover is lost", "add nodes until it has 3"]);
+    old.until(DR, "call it ready", |it| it["secondaries"][0]["readiness"]["state"] == "ready")
+        .await;
+    check_move(&old, &new, "", 0, &["failover is lost", "The cluster has moved"]);
+
+    new.token.clone_from(&old.token);
+    let back = check_move(&new, &old, "-prepare", 0, &["Success!"]);
+    assert!(!back.err.contains("add nodes"), "{}", back.err);
 }

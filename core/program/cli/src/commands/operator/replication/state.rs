@@ -100,6 +100,7 @@ pub(super) struct Peer {
     /// Whether the activation token of a secondary is still unused.
     pub(super) pending: bool,
     pub(super) relays: bool,
+    pub(super) move_warning: Option<String>,
     pub(super) comparison: Option<Comparison>,
     pub(super) readiness: Option<Readiness>,
     pub(super) cluster_address: String,
