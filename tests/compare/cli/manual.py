@@ -11,7 +11,8 @@ from ..examples import git
 BLOCK = re.compile(r"^ *```(\w*)([^\n]*)\n(.*?)^ *```", re.MULTILINE | re.DOTALL)
 CALL = re.compile(r"(^|[(|)]|\b(do|sudo) |=\S* )\s*strongroom [a-z]")
 REFERENCE = "docs/reference/commands.md"
-PAGES = ("README.md", "docs/*.md", ":!*/testing.md", ":!*/benchmarks.md", ":!*/clouds.md", ":!*/tutorial.md")
+LEFT_OUT_PAGES = ("testing", "benchmarks", "clouds", "tutorial", "tour")
+PAGES = ("README.md", "docs/*.md", *(f":!*/{name}.md" for name in LEFT_OUT_PAGES))
 
 # The walk-throughs need machines with systemd.
 LEFT_OUT_MACHINES = "{each *,node-*,the client,the * node}"

@@ -1,6 +1,7 @@
-//! Runs the examples of the README and the manual that need only a development server.
+//! Runs the examples of the manual that need only a development server.
 
 mod destructive;
+mod tour;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -10,7 +11,7 @@ use crate::{
 };
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_examples_work_in_the_shell_of_the_readme() {
+async fn the_examples_work_in_the_shell_of_the_quickstart() {
     let (mut commands, mut failed) = (0, Vec::new());
     for path in testkit::manual::user_pages() {
         let steps = Page::read(&path).basic_steps();

@@ -60,6 +60,13 @@ impl Page {
         &section.unwrap_or_else(|| panic!("the page has no section {heading:?}")).1
     }
 
+    /// Returns the first code block of a section in this language.
+    pub(crate) fn code(&self, heading: &str, language: &str) -> String {
+        let section = self.lines(heading).join("\n");
+        let (_, rest) = section.split_once(&format!("```{language}\n")).unwrap();
+        rest.split_once("```").unwrap().0.to_owned()
+    }
+
     /// Runs all commands of a section, as [`run`] does.
     pub(crate) fn follow(&self, heading: &str, server: &TestServer) -> TempDir {
         let steps = self.steps(heading);
@@ -128,19 +135,20 @@ fn commands(block: &[&str], mut template: Step) -> Vec<Step> {
 }
 
 /// Creates a reader's directory, with the token file that a development server writes. Also returns
-/// the commands that export the README's variables.
+/// the commands that export the quickstart's variables.
 pub(crate) fn home(server: &TestServer) -> (TempDir, String) {
     let home = TempDir::new().unwrap();
     let bin = home.path().join("target/debug");
     fs::create_dir_all(&bin).unwrap();
     std::os::unix::fs::symlink(binary(), bin.join("strongroom")).unwrap();
     fs::write(home.path().join(".vault-token"), "root").unwrap();
-    let readme = Page::read("README.md").basic_steps().into_iter().map(|step| step.command);
-    let exports: Vec<_> = readme.filter(|command| command.starts_with("export ")).collect();
+    let steps = Page::read("docs/start/quickstart.md").basic_steps();
+    let commands = steps.into_iter().map(|step| step.command);
+    let exports: Vec<_> = commands.filter(|command| command.starts_with("export ")).collect();
     (home, exports.join("\n").replace("http://127.0.0.1:8200", &server.url()))
 }
 
-/// Runs commands in the shell that the README leaves a reader in. Returns the working directory.
+/// Runs commands in the shell that the quickstart leaves a reader in. Returns the working directory.
 pub(crate) fn run(steps: &[Step], server: &TestServer) -> TempDir {
     const END: &str = "--- end of a step ---";
     let (home, exports) = home(server);

@@ -486,3 +486,9 @@ pub(crate) async fn create_token(client: &Client, parameters: Value) -> String {
 pub(crate) fn one_recovery_key() -> InitRequest {
     InitRequest { recovery_shares: Some(1), recovery_threshold: Some(1), ..InitRequest::default() }
 }
+
+/// Returns a loopback address that no other test uses, so that a whole range of ports is free.
+pub(crate) fn own_host(test: u8) -> String {
+    let [_, _, high, low] = std::process::id().to_be_bytes();
+    format!("127.{}.{high}.{low}", 100 + test)
+}

@@ -12,7 +12,7 @@ use serde_json::Value;
 use testkit::poll::block_until;
 
 use super::{Terminal, fails, ok};
-use crate::support::{KillOnDrop, binary};
+use crate::support::{KillOnDrop, binary, own_host};
 
 /// Ports of three nodes, relative to the first one.
 const OFFSETS: [u16; 6] = [0, 1, 10, 11, 20, 21];
@@ -24,12 +24,6 @@ struct Cluster {
     supervisor: KillOnDrop,
     terminal: Terminal,
     host: String,
-}
-
-/// Returns a loopback address that no other test uses, so that a whole range of ports is free.
-fn own_host(test: u8) -> String {
-    let [_, _, high, low] = std::process::id().to_be_bytes();
-    format!("127.{}.{high}.{low}", 100 + test)
 }
 
 impl Cluster {
