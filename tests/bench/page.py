@@ -25,6 +25,7 @@ COMPONENT = ROOT / "tests/components/storage-rust-mem.wasm"
 # The commands whose tables make up each table of the page.
 COMMANDS = {
     "vault": ["clusters --peer {vault} --seconds 3"],
+    "wrk": ["clusters --peer {vault} --parts wrk --seconds 10"],
     "instructions": ["instructions.py"],
     "neighbour": ["clusters --peer {vault} --parts neighbour --seconds 10"],
     "failovers": ["clusters --parts failovers --runs 3 --seconds 10"],
@@ -143,7 +144,8 @@ def main() -> None:
     chosen = sys.argv[4:] or list(COMMANDS)
     if unknown := set(chosen) - set(COMMANDS):
         sys.exit(f"unknown table {min(unknown)}; choose from {', '.join(COMMANDS)}")
-    for table, tool in (("instructions", "valgrind"), ("zones", "strace")):
+    tools = {"instructions": "valgrind", "zones": "strace", "wrk": "wrk"}
+    for table, tool in tools.items():
         if table in chosen and not shutil.which(tool):
             sys.exit(f"{tool} is missing; install it: apt install {tool}")
     caption = machine(programs / "strongroom", vault)

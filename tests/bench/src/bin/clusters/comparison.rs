@@ -23,9 +23,9 @@ use crate::{
 
 /// Number of secrets that the clients read or write in turn.
 const SECRETS: usize = 1_000;
-const CONNECTIONS: usize = 32;
+pub(crate) const CONNECTIONS: usize = 32;
 /// Pause after each turn, in which a cluster can finish its background work.
-const PAUSE: Duration = Duration::from_secs(1);
+pub(crate) const PAUSE: Duration = Duration::from_secs(1);
 
 /// The values of Strongroom and of the peer in one round.
 type Pair = [f64; 2];
@@ -35,8 +35,8 @@ pub(crate) type NamedLoad = (&'static str, Vec<Vec<u8>>);
 /// How long and how often each program gets each load.
 #[derive(Clone, Copy)]
 pub(crate) struct Turns {
-    duration: Duration,
-    rounds: usize,
+    pub(crate) duration: Duration,
+    pub(crate) rounds: usize,
 }
 
 /// The result of one load on one server.
@@ -101,7 +101,7 @@ async fn compare([own, peer]: [&Path; 2], nodes: usize, turns: Turns) -> Result<
 }
 
 /// Fills a cluster, and returns its loads. The reads come first, while no background work runs.
-async fn prepare(cluster: &Cluster) -> Result<Vec<NamedLoad>> {
+pub(crate) async fn prepare(cluster: &Cluster) -> Result<Vec<NamedLoad>> {
     let writes = secrets("PUT", &cluster.token, &secret(VALUE));
     let filling = writes.clone();
     cluster.fill(SECRETS, move |n| filling.get(n).cloned().unwrap_or_default()).await?;

@@ -32,6 +32,7 @@ mod store;
 mod table;
 mod three_nodes;
 mod workload;
+mod wrk;
 
 /// Size of a secret's value, in bytes. The bare stores write values of the same size.
 const VALUE: usize = 500;
@@ -101,8 +102,9 @@ async fn run_with_peer(args: &Args) -> Result<()> {
         Some("plugin") => external::run(args).await,
         Some("neighbour") => neighbour::run(args).await,
         Some("large-failover") => large_failover::run(args).await,
+        Some("wrk") => wrk::run(args).await,
         Some(_) => {
-            let parts = "import, plugin, neighbour or large-failover";
+            let parts = "import, plugin, neighbour, large-failover or wrk";
             Err(Error::Usage(format!("with --peer, --parts can only be {parts}")))
         }
     }
