@@ -55,6 +55,24 @@ async fn check_error_codes(site: &Site, number: usize) {
     }
 }
 
+/// Checks that wrapping hides the warning in the header, whichever node receives the request.
+async fn check_wrapped_warning(site: &Site, number: usize) {
+    let rules = r#"
+        path "kv/*" { capabilities = ["read", "update", "delete"] }
+        path "kv/data/a" { capabilities = ["deny"] }
+    "#;
+    // The warning about the name `rules` gives the response a body, which can be wrapped.
+    let body = json!({ "rules": rules }).to_string();
+
+    for (wrapping, warns) in [("", true), ("\r\nX-Vault-Wrap-TTL: 60", false)] {
+        let head =
+            format!("PUT /v1/sys/policy/w HTTP/1.1\r\nX-Vault-Token: {}{wrapping}", site.token);
+        let reply = raw(&site[number].server, &head, &body).await;
+        let has_warning = reply.text.contains("x-strongroom-warning: ");
+        assert_eq!((reply.status, has_warning), (200, warns), "{} {number}: {reply:?}", site.name);
+    }
+}
+
 #[tokio::test]
 async fn standbys_and_secondaries_say_that_a_revocation_has_found_nothing() {
     let west = SiteSettings { nodes: 2, ..SiteSettings::new("west", Storage::Raft) };
@@ -68,6 +86,9 @@ async fn standbys_and_secondaries_say_that_a_revocation_has_found_nothing() {
         let reply = west.write("sys/policies/mount-change", json!({"from": from, "to": to})).await;
         assert_eq!(reply.data().unwrap()["needs_confirmation"], asks, "{}", reply.text);
         assert_eq!(reply.text.contains("on the other clusters"), asks);
+    }
+    for (site, number) in [(&west, 0), (&west, 1), (&south, 0)] {
+        check_wrapped_warning(site, number).await;
     }
     for (site, number) in [(&west, 0), (&west, 1), (&south, 0)] {
         check_error_codes(site, number).await;

@@ -106,13 +106,8 @@ pub(super) async fn send(
     let mut delivered =
         commit_tokens(active, request, memo, &response).await.map_err(undelivered)?;
 
-    // The primary's headers also reach a client whose response is wrapped.
+    // The primary's headers also reach a client whose response is wrapped. Its warnings do not.
     delivered.headers.extend(headers);
-    if delivered.wrap_info.is_some()
-        && let Some(text) = response.warnings.header()
-    {
-        delivered.headers.insert(logical::WARNING_HEADER.to_owned(), text);
-    }
     Ok(delivered)
 }
 
