@@ -14,6 +14,11 @@ async fn errors_have_codes_that_quoted_input_cannot_change() {
     let batch = create_token(&world.root, json!({"type": "batch", "policies": ["default"]})).await;
     let revocation = json!({ "token": batch }).to_string();
     world.put("secret/metadata/a", json!({"cas_required": true})).await;
+    world.put("transit/keys/derived", json!({"derived": true})).await;
+    world.put("transit/keys/old", json!({})).await;
+    world.put("transit/keys/old/rotate", json!({})).await;
+    world.put("transit/keys/old/config", json!({"min_decryption_version": 2})).await;
+    let outdated = r#"{"ciphertext": "vault:v1:AAAA"}"#;
 
     for (token, line, body, code) in [
         ("", "GET /v1/sys/mounts", "", "unauthenticated"),
@@ -27,6 +32,8 @@ async fn errors_have_codes_that_quoted_input_cannot_change() {
         (&root, "PUT /v1/sys/policies/acl/a", r#"{"policy": "path {"}"#, "invalid_policy"),
         (&root, "PUT /v1/auth/token/revoke", &revocation, "batch_token_not_revocable"),
         (&root, "PUT /v1/transit/decrypt/a", r#"{"ciphertext": "a"}"#, "encryption_key_not_found"),
+        (&root, "PUT /v1/transit/decrypt/old", outdated, "key_version_too_old"),
+        (&root, "PUT /v1/transit/encrypt/derived", r#"{"plaintext": ""}"#, "context_required"),
         (
             &root,
             "PUT /v1/transit/encrypt/a",
