@@ -73,9 +73,10 @@ test("a user logs in to a namespace, keeps the token alive, and manages namespac
   // A revoked token keeps the text of an open form.
   await button(page, "New namespace").click();
   await field(page, "Name").fill("app");
+  const create = await button(page, "Create").elementHandle();
   await server.write("auth/token/revoke", { token });
-  // Another request may already have opened the login dialog, which covers the button.
-  await button(page, "Create").dispatchEvent("click");
+  // Another request may have ended the session already, which removes the page.
+  await create.evaluate((element) => element.click());
   await expect(page.getByRole("dialog", { name: "Log in again" })).toBeVisible();
   await expect(field(page, "User name")).toBeFocused();
   await inspect(page, "start-login-again");

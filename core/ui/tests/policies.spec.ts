@@ -79,10 +79,13 @@ test("a policy is created, corrected, saved despite a conflict, and deleted", as
   await link(page, "New policy").click();
   await field(page, "Name").fill("team-web");
   await rules.fill(mine);
+  const area = await rules.elementHandle();
   await server.write("auth/token/revoke", { token });
-  // A request in the background may have opened the dialog already, which would block a click.
-  await rules.evaluate((area) => area.form.requestSubmit());
-  await expect(page.getByRole("dialog", { name: "Log in again" })).toBeVisible();
+  // A request in the background may have ended the session already, which removes the page.
+  await area.evaluate(({ form }) => form.requestSubmit());
+  const login = page.getByRole("dialog", { name: "Log in again" });
+  await login.locator("input[type=password]").fill(server.token);
+  await button(login, "Log in").click();
   await expect(rules).toHaveValue(mine);
 });
 
