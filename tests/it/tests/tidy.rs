@@ -4,6 +4,7 @@ mod components;
 mod configs;
 mod dialers;
 mod files;
+mod inputs;
 mod layers;
 mod links;
 mod maps;

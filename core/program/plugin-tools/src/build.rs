@@ -6,7 +6,7 @@ use std::{
 };
 
 use config::PluginGrant;
-use plugin_api::{Manifest, manifest::WASM_SECTION};
+use plugin_api::{Manifest, bounded, manifest::WASM_SECTION};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -267,7 +267,8 @@ fn output_file(folder: &Path, extension: &str) -> Result<String> {
 fn read_plugin_json(folder: &Path) -> Result<(String, String)> {
     let path = folder.join("plugin.json");
     let failed = |why: String| Error::new(format!("{}: {why}", path.display()));
-    let text = fs::read_to_string(&path).map_err(|error| failed(error.to_string()))?;
+    let text = bounded::read_text(&path, bounded::FILE_BYTES_MAX)
+        .map_err(|error| failed(error.to_string()))?;
     let manifest = Manifest::parse(text.as_bytes()).map_err(|error| failed(error.to_string()))?;
     let has = |kind: &str| manifest.kinds.iter().any(|it| it == kind);
     let world = match (has("storage"), has("ha-lock"), has("seal")) {
@@ -289,7 +290,7 @@ fn append_manifest(path: &Path, manifest: &str) -> Result<()> {
     let mut content = leb128(name.len());
     content.extend_from_slice(name);
     content.extend_from_slice(manifest.trim().as_bytes());
-    let mut bytes = fs::read(path).map_err(failed)?;
+    let mut bytes = bounded::read_file(path, plugin_host::FILE_BYTES_MAX).map_err(failed)?;
     // ID of custom sections.
     bytes.push(0);
     bytes.extend(leb128(content.len()));

@@ -76,7 +76,7 @@ pub(crate) fn update(node: &Node, in_effect: &Config) {
 
 fn settings(config: &Config) -> BTreeMap<String, String> {
     let mut values = Values::default();
-    values.add(PUBLIC_ACME, forbids_public_acme(&|name| std::env::var(name).ok()));
+    values.add(PUBLIC_ACME, forbids_public_acme(&plugin_api::variables::get));
     top_level(&mut values, config);
     let joined = |set: BTreeSet<String>| bounded(Vec::from_iter(set).join(" and "));
     values.all.into_iter().map(|(name, set)| (name, joined(set))).collect()

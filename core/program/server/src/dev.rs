@@ -101,7 +101,7 @@ fn load(
         .map_err(|error| Error::new(format!("cannot create temporary config file: {error}")))?;
     file.write_all(text.to_string().as_bytes())
         .map_err(|error| Error::new(format!("cannot write a temporary config file: {error}")))?;
-    let env = |name: &str| std::env::var(name).ok();
+    let env = plugin_api::variables::get;
     let paths = [&[file.path().to_owned()], options.config.as_slice()].concat();
     let loaded = Config::load_for(&paths, &env, address_template::expand, clustered);
     let mut loaded = loaded.map_err(|error| match error {
@@ -121,10 +121,11 @@ fn load(
 /// Reports whether configuration files name no storage. The entry points of container images always
 /// pass a folder, even an empty one.
 fn lacks_storage(paths: &[PathBuf]) -> bool {
-    matches!(
-        Config::load(paths, &|_| None),
-        Err(ConfigError::NoPaths | ConfigError::NoFiles(_) | ConfigError::NoStorage(_))
-    )
+    match Config::load(paths, &|_| None) {
+        Err(ConfigError::NoPaths | ConfigError::NoFiles(_) | ConfigError::NoStorage(_)) => true,
+        Err(ConfigError::KeyCase { error, .. }) => matches!(*error, ConfigError::NoStorage(_)),
+        _ => false,
+    }
 }
 
 /// Returns the settings of a listener stanza.

@@ -1,5 +1,6 @@
-//! Test of a server with two seals of one type, whose keys come from environment variables.
+//! Tests of seals whose settings come from environment variables.
 
+use super::kms::Kms;
 use crate::support::{FILE, TestServer, free_address, one_recovery_key};
 
 const KEY: &str = "BAO_STATIC_SEAL_CURRENT_KEY";
@@ -42,4 +43,27 @@ async fn a_variable_does_not_merge_two_seals_unnoticed() {
     server.variables = vec![(KEY, key('4'))];
     server.launch();
     server.active().await;
+}
+
+#[tokio::test]
+async fn a_line_break_after_a_cloud_variable_is_ignored_with_a_warning() {
+    let kms = Kms::aws().await;
+    let mut variables = kms.variables.clone();
+    for (_, value) in &mut variables {
+        value.push_str("\r\n");
+    }
+    variables.push(("AWS_EC2_METADATA_DISABLED", "true".to_owned()));
+    variables.push(("PGPASSWORD", "exact\n".to_owned()));
+    variables.push(("GOOGLE_CREDENTIALS", "{\n}\n".to_owned()));
+
+    let config = format!("{FILE}{}", kms.stanza(""));
+    let server = TestServer::launch_at(free_address(), &config, "", variables);
+    server.ready().await;
+    server.client(None).init(&one_recovery_key()).await.unwrap();
+    server.active().await;
+
+    server.logged("AWS_SECRET_ACCESS_KEY ends with a line break, which bundled providers").await;
+    server.logged("PGPASSWORD ends with a line break, which can count as part of the value").await;
+    let log = server.log();
+    assert!(!log.contains("GOOGLE_CREDENTIALS") && !log.contains("the-secret-key"), "{log}");
 }

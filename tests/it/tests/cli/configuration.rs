@@ -6,8 +6,10 @@ use std::{
     process::{Command, Stdio},
 };
 
-use super::{Terminal, fails, ok};
-use crate::support::{KillOnDrop, TestServer, binary, free_address};
+use tokio::{io::AsyncReadExt, net::TcpListener};
+
+use super::{Terminal, describe, fails, ok};
+use crate::support::{INMEM, KillOnDrop, TestServer, binary, cluster_listener, free_address};
 
 #[tokio::test]
 async fn unknown_and_repeated_keys_are_warnings() {
@@ -67,6 +69,7 @@ fn a_dev_server_listens_at_its_address_with_each_folder() {
     for (file, stanzas, ttl) in [
         ("notes.txt", "", "2764800"),
         ("local.json", "", "3600"),
+        ("upper-case.json", &storage.replace("storage", "STORAGE"), "3600"),
         ("storage.json", storage, "3600"),
         ("same-port.json", &listener("DEV"), "3600"),
         ("busy-port.json", &listener("DEV"), "3600"),
@@ -89,6 +92,99 @@ fn a_dev_server_listens_at_its_address_with_each_folder() {
         let mut printed = BufReader::new(server.0.stdout.take().unwrap()).lines();
         assert!(printed.any(|line| line.unwrap().starts_with("Root Token: ")), "{file}");
         assert_eq!(terminal.output("read -field=default_lease_ttl sys/mounts/secret/tune"), ttl);
-        assert_eq!(terminal.home.path().join("data/core").exists(), !stanzas.is_empty());
+        assert_eq!(terminal.home.path().join("data/core").exists(), stanzas.contains(storage));
     }
+}
+
+#[test]
+fn a_failed_start_names_the_cause_in_the_configuration() {
+    let address = free_address();
+    let terminal = Terminal::new(&format!("http://{address}"), "");
+    let valid = format!(
+        "storage \"file\" {{ path = \"data\" }}
+         listener \"tcp\" {{ address = \"{address}\" tls_disable = true }}"
+    );
+
+    for (right, wrong, cause) in [
+        ("storage", "Storage", "case-sensitive, so write Storage at c.hcl:1 in lower case"),
+        ("tls_disable", "TLS_DISABLE", "case-sensitive, so write TLS_DISABLE at c.hcl:2"),
+        ("path", "PATH", "\"PATH\" is unknown and has no effect; keys are case-sensitive"),
+        ("127.", "http://127.", "this address takes no scheme"),
+    ] {
+        terminal.write("c.hcl", valid.replacen(right, wrong, 1));
+        let output = terminal.run("server -config=c.hcl", "");
+
+        let printed = describe(&output);
+        assert!(output.status.code() == Some(1) && printed.contains(cause), "{printed}");
+    }
+}
+
+#[tokio::test]
+async fn a_join_address_without_a_scheme_means_https() {
+    const TLS_HANDSHAKE: u8 = 22;
+
+    let leader = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = leader.local_addr().unwrap();
+    let config = format!(
+        "storage \"raft\" {{
+           path = \"{{folder}}/data\"
+           retry_join {{ leader_api_addr = \"{address}\" }}
+         }}"
+    );
+    let server = TestServer::with_listener(&config, &cluster_listener()).await;
+    let remedy = format!("the scheme is missing; write https://{address}");
+    server.logged(&remedy).await;
+
+    // The server may first probe the port with an empty connection.
+    let first_byte = loop {
+        let (mut connection, _) = leader.accept().await.unwrap();
+        if let Ok(byte) = connection.read_u8().await {
+            break byte;
+        }
+    };
+    assert_eq!(first_byte, TLS_HANDSHAKE);
+
+    let output = Terminal::new(&server.url(), "").run(&format!("operator raft join {address}"), "");
+    let printed = describe(&output);
+    assert!(output.status.code() == Some(2) && printed.contains(&remedy), "{printed}");
+}
+
+#[tokio::test]
+async fn a_date_in_digits_stays_a_unix_time_with_a_warning() {
+    let (server, _client) = TestServer::dev().await;
+    let terminal = Terminal::new(&server.url(), "root");
+    for end in ["20301231", "203012312359", "2030", "4102444800"] {
+        let policy = format!("#\npath \"a\" {{ policy = \"read\" expiration = \"{end}\" }}");
+        terminal.write(end, policy);
+    }
+
+    terminal.check(&[
+        ok("policy write p 4102444800", &["Success!"]),
+        ok("policy write p 203012312359", &["Success!"]).err(&["line 2 lasts until 8403-"]),
+        ok("policy write p 2030", &["Success!"]).err(&["expired at 1970-01-01"]),
+        ok("policy write p 20301231", &["Success!"]).err(&["expired at 1970-08-23", "seconds"]),
+        ok("write sys/policies/acl/q policy=@2030 expiration=2020-01-01T00:00:00Z", &["Success!"])
+            .err(&["The policy has no effect"]),
+    ]);
+    let token = terminal.output("token create -policy=p -field=token");
+    assert_eq!(terminal.output(&format!("token capabilities {token} a")), "deny\n");
+
+    terminal.output("secrets enable pki");
+    terminal.output("write pki/root/generate/internal common_name=ca key_type=ec");
+    let list = r#"{"crl_number": 1,
+                   "revoked_certs": [{"serial_number": "01", "revocation_time": 20251231}]}"#;
+    terminal.check(&[ok("write pki/issuer/default/sign-revocation-list -", &["X509 CRL"])
+        .stdin(list)
+        .err(&["20251231 counts as seconds since 1970"])]);
+}
+
+#[tokio::test]
+async fn a_pgp_key_has_a_size_limit() {
+    let server = TestServer::with_config(INMEM).await;
+    let terminal = Terminal::new(&server.url(), "");
+    let file = fs::File::create(terminal.home.path().join("large")).unwrap();
+    file.set_len(33 << 20).unwrap();
+
+    let line = "operator init -key-shares=1 -key-threshold=1 -pgp-keys=large";
+    terminal.check(&[fails(1, line, &["PGP key: read large: it is larger than 32 MiB"])]);
 }

@@ -255,7 +255,7 @@ pub(super) fn log_flags(args: &Args) -> Outcome<ServerOptions> {
 /// Returns the address of a development server whose files replace the generated configuration. They
 /// do so if they have a storage and a listener, and the generated listener could not open its port.
 fn own_address(paths: &[PathBuf], dev: &DevOptions) -> Option<String> {
-    let env = |name: &str| std::env::var(name).ok();
+    let env = plugin_api::variables::get;
     let config = Config::load_for(paths, &env, address_template::expand, &[]).ok()?.config;
     let mut addresses = config
         .listeners

@@ -78,6 +78,12 @@ async fn long_request_lines_and_headers() {
     let big = format!("GET /v1/kv/a HTTP/1.1\r\nhost: x\r\nx-big: {}", "y".repeat(2_000_000));
     let got = fixture.raw(big.as_bytes()).await;
     assert!(got.is_empty() || got.starts_with("HTTP/1.1 431"), "{got}");
+
+    let complete = |bytes: usize| format!("{}\r\nconnection: close\r\n\r\n", &big[..bytes]);
+    assert!(fixture.raw(complete(63 << 10).as_bytes()).await.starts_with("HTTP/1.1 200"));
+    let got = fixture.raw(complete(64 << 10).as_bytes()).await;
+    assert!(got.is_empty() || got.starts_with("HTTP/1.1 431"), "{got:.40}");
+
     let many: Vec<_> = (0..200).map(|n| format!("x-{n}: y")).collect();
     let many: Vec<_> = many.iter().map(String::as_str).collect();
     assert_eq!(fixture.request("GET /v1/kv/a", &many, "").await.status, 431);

@@ -255,3 +255,16 @@ async fn unread_http2_response_closes_the_connection() {
     wait_for_closing(&connections, 0).await;
     assert!(got.text().await.is_err());
 }
+
+#[tokio::test]
+async fn http2_limits_headers_to_64_kib() {
+    let keys = keys();
+    let fixture = secured(keys.dir.path(), |tls| tls).await;
+    let client = client(&keys, false).build().unwrap();
+
+    for (bytes, status) in [(63 << 10, 200), (64 << 10, 431)] {
+        let request = client.get(url(&fixture, "kv/a")).header("long", "a".repeat(bytes));
+        let got = request.send().await.unwrap();
+        assert_eq!((got.version(), got.status().as_u16()), (Version::HTTP_2, status));
+    }
+}
