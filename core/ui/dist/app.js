@@ -653,8 +653,8 @@ session.watch(() => {
 });
 function expire(token) {
   const current = session.value;
-  if (current?.token === token && !current.isExpired)
-    session.set({ ...current, isExpired: true, keepsPage: hasInput() });
+  if (current?.token !== token || current.isExpired) return;
+  session.set({ ...current, isExpired: true, keepsPage: Boolean(current.entityId) && hasInput() });
 }
 function countDependent(user, source) {
   session.set({ ...user, dependents: { ...user.dependents, [source]: (user.dependents?.[source] ?? 0) + 1 } });
@@ -990,33 +990,12 @@ function size(bytes) {
   return power ? `${(bytes / 1024 ** power).toLocaleString("en")} ${"KMG"[power - 1]}iB` : count(bytes, "byte");
 }
 
-// web/lib/page-root.ts
-var pageRoot = document.body.appendChild(document.createElement("div"));
-var pageIsHidden = new Store(false);
-var outdatedLoads = new Store(0);
-function update() {
-  const mustHide = session.value?.isExpired === true || pageIsHidden.value && outdatedLoads.value > 0;
-  if (mustHide) pageRoot.remove();
-  else if (!pageRoot.isConnected) document.body.prepend(pageRoot);
-  pageIsHidden.set(mustHide);
-}
-session.watch(update);
-outdatedLoads.watch(update);
-function useOutdated(isOutdated) {
-  d2(() => {
-    if (!isOutdated) return;
-    outdatedLoads.set(outdatedLoads.value + 1);
-    return () => outdatedLoads.set(outdatedLoads.value - 1);
-  }, [isOutdated]);
-}
-
 // web/lib/load.ts
 function useLoad(load, key, everyMs) {
   const id = JSON.stringify(key);
   const [state, setState] = s2({ id });
   const [attempt, setAttempt] = s2(0);
-  const { token, isExpired = false } = useStore(session) ?? {};
-  useOutdated(state.data !== void 0 && (isExpired || state.token !== token));
+  const token = useStore(session)?.token;
   const { seal, isReachable } = useStore(nodeStatus);
   const isUp = isReachable && !seal?.sealed;
   y2(() => {
@@ -1031,7 +1010,7 @@ function useLoad(load, key, everyMs) {
         const data = await load(control.signal);
         if (!control.signal.aborted) setState({ id, token, data, loadedAt: Date.now() });
       } catch (error) {
-        const mayKeep = (last) => last.id === id && last.token === token;
+        const mayKeep = (last) => last.id === id && (last.token === token || !isForbidden(error));
         if (!control.signal.aborted) setState((last) => mayKeep(last) ? { ...last, error } : { id, error });
       }
       repeat();
@@ -1631,7 +1610,11 @@ function commandOf({ type, mount, namespace: namespace2, values }) {
 async function describe(token, namespace2) {
   try {
     const { data } = await sendJson("GET", "auth/token/lookup-self", { token, namespace: namespace2 });
-    return { name: tokenTitle(data) || "token", namespace: trimSlashes(data.namespace_path ?? "") };
+    return {
+      name: tokenTitle(data) || "token",
+      namespace: trimSlashes(data.namespace_path ?? ""),
+      entityId: data.entity_id
+    };
   } catch (error) {
     if (hasStatus(error, 403)) return void 0;
     throw error;
@@ -1676,7 +1659,8 @@ async function userOf({ auth, warnings }, { mount, namespace: namespace2 }) {
     throw new Error(warnings?.join("\n") || "The server did not return a token. Check the path.");
   const token = auth.client_token;
   const name = auth.metadata?.username ?? (await describe(token, namespace2).catch(() => void 0))?.name ?? mount;
-  return { token, namespace: namespace2, name, isOwn: true, id: crypto.getRandomValues(new Uint32Array(2)).join("-") };
+  const id = crypto.getRandomValues(new Uint32Array(2)).join("-");
+  return { token, namespace: namespace2, name, entityId: auth.entity_id, isOwn: true, id };
 }
 
 // web/start/token.ts
@@ -1778,7 +1762,7 @@ function enter(user, wanted) {
   const isWithin = (path2, parent) => !parent || `${path2}/`.startsWith(`${parent}/`);
   const { section, path, query, namespace: namespace2 } = route.value;
   const ns = [namespace2, wanted].find((it) => isWithin(it, wanted) && isWithin(it, user.namespace)) ?? user.namespace;
-  if (!session.value && ns !== namespace2) {
+  if (session.value?.namespace !== user.namespace && ns !== namespace2) {
     go(link(path ? `${section}/${path}` : section, { ...Object.fromEntries(query), ns }), { replace: true });
   }
   session.set(user);
@@ -1838,7 +1822,7 @@ function LoginForm({ namespace: namespace2, mounts, children }) {
     Panel,
     {
       title: isAgain ? "Log in again" : "Log in",
-      intro: isAgain && `Your token has expired or was revoked.${session.value?.keepsPage ? " Your unsaved input returns after the login." : ""}`,
+      intro: isAgain && `Your token has expired or was revoked.${session.value?.keepsPage ? " Your unsaved input returns if you log in as the same user." : ""}`,
       command: commandOf(attempt),
       children: [
         children,
@@ -2081,6 +2065,16 @@ function ParentNotice({ subject }) {
     session.value?.isOwn && "When you log out, you can choose whether to revoke your token."
   ] });
 }
+
+// web/lib/page-root.ts
+var pageRoot = document.body.appendChild(document.createElement("div"));
+var pageIsHidden = new Store(false);
+session.watch(() => {
+  const mustHide = session.value?.isExpired === true;
+  if (mustHide) pageRoot.remove();
+  else if (!pageRoot.isConnected) document.body.prepend(pageRoot);
+  pageIsHidden.set(mustHide);
+});
 
 // web/parts/dialog.tsx
 function Dialog({ title, onClose, wide, children }) {
@@ -12586,7 +12580,6 @@ function App() {
   const { seal, isReachable } = useStore(nodeStatus);
   const user = useStore(session);
   const isHeld = useStore(setupIsHeld);
-  const isPageHidden = useStore(pageIsHidden);
   const hadPage = _2(false);
   const needsSetup = !seal?.initialized || seal.sealed || isHeld;
   hadPage.current = user !== void 0 && (hadPage.current || !needsSetup);
@@ -12600,9 +12593,9 @@ function App() {
   const target = authorizeTarget();
   if (target) return /* @__PURE__ */ a3("main", { children: needsSetup ? /* @__PURE__ */ a3(Setup, {}) : /* @__PURE__ */ a3(Authorize, { target }) });
   if (!user || !hadPage.current) return /* @__PURE__ */ a3("main", { children: needsSetup ? /* @__PURE__ */ a3(Setup, {}) : /* @__PURE__ */ a3(Login, {}) });
+  const page = /* @__PURE__ */ a3(Frame, { user }, user.entityId);
   return /* @__PURE__ */ a3($, { children: [
-    (!user.isExpired || user.keepsPage) && U(/* @__PURE__ */ a3(Frame, { user }), pageRoot),
-    isPageHidden && !user.isExpired && /* @__PURE__ */ a3(Loading, {}),
+    (!user.isExpired || user.keepsPage) && U(page, pageRoot),
     needsSetup && /* @__PURE__ */ a3(Dialog, { title: "Unseal", children: /* @__PURE__ */ a3(Setup, {}) }),
     !needsSetup && user.isExpired && /* @__PURE__ */ a3(Dialog, { title: "Log in again", children: /* @__PURE__ */ a3(Login, {}) })
   ] });

@@ -91,7 +91,7 @@ test("hidden characters and types are visible, and are copied and saved unchange
 
 test("a field offers existing names, also to a token that may not list them", async ({ page, servers }) => {
   const server = await servers.dev();
-  const { press, field, heading, visit } = controls(page);
+  const { press, field, follow, heading, more, visit } = controls(page);
   const offered = (label) =>
     expect.poll(() => field(label).evaluate((input) => [...(input.list?.options ?? [])].map(({ value }) => value)));
   await server.write("sys/mounts/database", { type: "database" });
@@ -105,6 +105,23 @@ test("a field offers existing names, also to a token that may not list them", as
 
   await open(page, server, "engines/database/roles?new=1");
   await offered("Database connection").toEqual(["billing", "shop"]);
+
+  await server.write("sys/mounts/pki", { type: "pki" });
+  const root = { common_name: "Root", key_type: "ec", issuer_name: "first", key_name: "first-key" };
+  await server.write("pki/root/generate/internal", root);
+  await visit("engines/pki/roles?new=1");
+  await expect(field("Allowed domains")).toBeVisible();
+  await more();
+  await offered("Issuer").toEqual(["first"]);
+
+  await visit("engines/pki/");
+  for (const name of ["Advanced", "Actions", "Issuers generate root"]) await follow(name);
+  await more();
+  await offered("Existing key").toEqual(["first-key"]);
+
+  await visit("quotas");
+  await press("New rate limit");
+  await offered("Path").toEqual(expect.arrayContaining(["pki/", "auth/approle/"]));
 
   const token = await server.tokenWith(`
     path "database/roles/*" { capabilities = ["create", "read"] }

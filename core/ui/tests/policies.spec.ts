@@ -1,6 +1,6 @@
 // Policies: editing, errors at their lines, conflicts, and explanations.
 
-import { expect, inspect, open, test } from "./support";
+import { expect, inspect, open, openByLogin, test } from "./support";
 import { addPolicy, button, confirm, field, link, ODD_NAME, shoot, visit } from "./support/access";
 
 const RULES = `# The team's applications.
@@ -74,8 +74,9 @@ test("a policy is created, corrected, saved despite a conflict, and deleted", as
   await expect(link(page, "default")).toBeVisible();
   await expect(server.read(path)).rejects.toThrow("404");
 
-  const token = await server.tokenWith('path "sys/policies/acl/team-*" { capabilities = ["update"] }');
-  await open(page, server, "policies", token);
+  const newToken = () => server.tokenOf("ada", 'path "sys/policies/acl/team-*" { capabilities = ["update"] }');
+  const token = await newToken();
+  await openByLogin(page, server, "policies", token);
   await link(page, "New policy").click();
   await field(page, "Name").fill("team-web");
   await rules.fill(mine);
@@ -84,7 +85,7 @@ test("a policy is created, corrected, saved despite a conflict, and deleted", as
   // A request in the background may have ended the session already, which removes the page.
   await area.evaluate(({ form }) => form.requestSubmit());
   const login = page.getByRole("dialog", { name: "Log in again" });
-  await login.locator("input[type=password]").fill(server.token);
+  await login.locator("input[type=password]").fill(await newToken());
   await button(login, "Log in").click();
   await expect(rules).toHaveValue(mine);
 });

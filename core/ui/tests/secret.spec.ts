@@ -1,6 +1,6 @@
 // A single secret: its values, the editor, conflicts, versions, metadata, rights, and faults during an edit.
 
-import { expect, inspect, open, test } from "./support";
+import { expect, inspect, open, openByLogin, test } from "./support";
 
 const button = (scope, name) => scope.getByRole("button", { name, exact: true });
 const link = (scope, name) => scope.getByRole("link", { name, exact: true });
@@ -293,15 +293,16 @@ test("a token gets only the actions that it may take", async ({ page, servers })
 test("an expired token and a seal lose no typed text", async ({ page, servers }) => {
   const server = await servers.dev();
   await put(server, "app", { password: "old" });
-  const token = await server.tokenWith('path "secret/*" { capabilities = ["read", "update"] }');
-  await open(page, server, "secrets/secret/app?edit=1", token);
+  const newToken = () => server.tokenOf("ada", 'path "secret/*" { capabilities = ["read", "update"] }');
+  const token = await newToken();
+  await openByLogin(page, server, "secrets/secret/app?edit=1", token);
   await field(page, "Value of password").fill("typed before");
   await button(page, "Review changes").click();
   const revoke = () => server.write("auth/token/revoke", { token });
   await onNext(page, "GET", "secret/data/app", (route) => revoke().then(() => route.continue()));
   await button(page, "Save").click();
   const login = page.getByRole("dialog", { name: "Log in again" });
-  await login.locator("input[type=password]").fill(server.token);
+  await login.locator("input[type=password]").fill(await newToken());
   await button(login, "Log in").click();
   await expect(login).toBeHidden();
   await expect(page.getByRole("dialog")).toContainText("The token had expired");
@@ -320,28 +321,6 @@ test("an expired token and a seal lose no typed text", async ({ page, servers })
   await button(page, "Save").click();
   await expect(heading(page, "Version 2")).toBeVisible();
   expect(await get(server, "app")).toEqual({ password: "typed before", later: "typed between" });
-});
-
-test("the next user keeps the typed text, but does not see what only the former user may read", async ({
-  page,
-  servers,
-}) => {
-  const server = await servers.dev();
-  await put(server, "app", { password: "of the former user" });
-  const token = await server.tokenWith('path "secret/*" { capabilities = ["read", "update"] }');
-  await open(page, server, "secrets/secret/app?edit=1", token);
-  await addKey(page, "note", "typed");
-  await button(page, "Review changes").click();
-  const revoke = () => server.write("auth/token/revoke", { token });
-  await onNext(page, "GET", "secret/data/app", (route) => revoke().then(() => route.continue()));
-  await button(page, "Save").click();
-  const login = page.getByRole("dialog", { name: "Log in again" });
-  const writer = await server.tokenWith('path "secret/*" { capabilities = ["update"] }');
-  await login.locator("input[type=password]").fill(writer);
-  await button(login, "Log in").click();
-  await expect(page.getByRole("dialog")).toHaveCount(0);
-  await page.getByRole("button", { name: /as JSON/ }).click();
-  expect(JSON.parse(await field(page, "JSON").inputValue())).toEqual({ note: "typed" });
 });
 
 test("a failover loses no typed text", { tag: "@slow" }, async ({ page, servers }) => {

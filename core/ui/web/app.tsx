@@ -4,7 +4,7 @@ import { createPortal, type VNode } from "preact";
 import { useRef } from "preact/hooks";
 import { Frame } from "./frame/frame";
 import { browserKeepsDigits } from "./lib/json";
-import { pageIsHidden, pageRoot } from "./lib/page-root";
+import { pageRoot } from "./lib/page-root";
 import { useRoute } from "./lib/router";
 import { session } from "./lib/session";
 import { nodeStatus } from "./lib/status";
@@ -20,7 +20,6 @@ export function App(): VNode {
   const { seal, isReachable } = useStore(nodeStatus);
   const user = useStore(session);
   const isHeld = useStore(setupIsHeld);
-  const isPageHidden = useStore(pageIsHidden);
   const hadPage = useRef(false);
   const needsSetup = !seal?.initialized || seal.sealed || isHeld;
   // A page stays below the dialog for a seal, so that no typed text is lost.
@@ -48,10 +47,12 @@ export function App(): VNode {
   const target = authorizeTarget();
   if (target) return <main>{needsSetup ? <Setup /> : <Authorize target={target} />}</main>;
   if (!user || !hadPage.current) return <main>{needsSetup ? <Setup /> : <Login />}</main>;
+
+  // The key discards the page, with its input, when another user logs in.
+  const page = <Frame key={user.entityId} user={user} />;
   return (
     <>
-      {(!user.isExpired || user.keepsPage) && createPortal(<Frame user={user} />, pageRoot)}
-      {isPageHidden && !user.isExpired && <Loading />}
+      {(!user.isExpired || user.keepsPage) && createPortal(page, pageRoot)}
       {needsSetup && (
         <Dialog title="Unseal">
           <Setup />

@@ -55,6 +55,15 @@ export async function open(page, server, target, token = server.token) {
   await page.goto(`${server.address}/ui/#/${target}`);
 }
 
+/** Opens a page through the login form, from which the UI learns the entity of the token. */
+export async function openByLogin(page, server, target, token) {
+  await page.goto(`${server.address}/ui/icon.svg`);
+  await page.evaluate(() => sessionStorage.clear());
+  await page.goto(`${server.address}/ui/#/${target}`);
+  await page.locator("input[type=password]").fill(token);
+  await page.getByRole("button", { name: "Log in", exact: true }).click();
+}
+
 async function seriousViolations(page) {
   if (!(await page.evaluate(() => "axe" in window))) await page.evaluate(axe.source);
   const { violations } = await page.evaluate(() => window.axe.run({ resultTypes: ["violations"], preload: false }));

@@ -97,6 +97,13 @@ export class Server {
     return (await this.write("auth/token/create", { policies: [name], ...settings })).auth.client_token;
   }
 
+  /** Returns a token with the given rules. All tokens of one user have the same entity. */
+  async tokenOf(user, rules) {
+    await this.write(`sys/policies/acl/${user}`, { policy: rules });
+    await this.write("auth/token/roles/users", { allowed_entity_aliases: "*" });
+    return (await this.write("auth/token/create/users", { policies: [user], entity_alias: user })).auth.client_token;
+  }
+
   async unseal() {
     for (const key of this.keys) await this.write("sys/unseal", { key });
     await this.untilHealth(200, 429);

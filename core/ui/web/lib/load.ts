@@ -1,7 +1,7 @@
 // Hooks that load data and run actions, with their progress and errors.
 
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { useOutdated } from "./page-root";
+import { isForbidden } from "./http";
 import { session } from "./session";
 import { nodeStatus } from "./status";
 import { useStore } from "./store";
@@ -24,8 +24,7 @@ export function useLoad<T>(load: (signal: AbortSignal) => Promise<T>, key: unkno
   const id = JSON.stringify(key);
   const [state, setState] = useState<Omit<Loaded<T>, "reload"> & { id: string; token?: string }>({ id });
   const [attempt, setAttempt] = useState(0);
-  const { token, isExpired = false } = useStore(session) ?? {};
-  useOutdated(state.data !== undefined && (isExpired || state.token !== token));
+  const token = useStore(session)?.token;
   const { seal, isReachable } = useStore(nodeStatus);
   const isUp = isReachable && !seal?.sealed;
   // The key stands for everything that `load` uses.
@@ -41,8 +40,9 @@ export function useLoad<T>(load: (signal: AbortSignal) => Promise<T>, key: unkno
         const data = await load(control.signal);
         if (!control.signal.aborted) setState({ id, token, data, loadedAt: Date.now() });
       } catch (error) {
-        // After a login of somebody else, the page must not keep what only the former token may read.
-        const mayKeep = (last: typeof state): boolean => last.id === id && last.token === token;
+        // After a login with fewer rights, the page must not keep what only the former token may read.
+        const mayKeep = (last: typeof state): boolean =>
+          last.id === id && (last.token === token || !isForbidden(error));
         if (!control.signal.aborted) setState((last) => (mayKeep(last) ? { ...last, error } : { id, error }));
       }
       repeat();

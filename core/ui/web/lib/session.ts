@@ -9,13 +9,15 @@ export interface Session {
   namespace: string;
   /** The name that the frame shows. */
   name: string;
+  /** Identifies the user across logins. It is empty or missing if the token has no known entity. */
+  entityId?: string;
   /** Whether the UI has created the token by a login. A logout revokes only such a token. */
   isOwn: boolean;
   /** Whether the login survives a reload of this tab. */
   isKept: boolean;
   /** Whether the server no longer accepts the token. */
   isExpired?: boolean;
-  /** Whether the page had unsaved input when the token expired. Any other page is discarded with its secrets. */
+  /** Whether a page with unsaved input waits for this user's next login. Any other page is discarded with its secrets. */
   keepsPage?: boolean;
   /** Identifies the login to other tabs without revealing the token. */
   id?: string;
@@ -49,8 +51,10 @@ session.watch(() => {
 /** Marks the session as expired, unless the user has logged in with another token meanwhile. */
 export function expire(token: string): void {
   const current = session.value;
-  if (current?.token === token && !current.isExpired)
-    session.set({ ...current, isExpired: true, keepsPage: hasInput() });
+  if (current?.token !== token || current.isExpired) return;
+
+  // Input can hold secrets. Without an entity, no later login can prove that it is the same user.
+  session.set({ ...current, isExpired: true, keepsPage: Boolean(current.entityId) && hasInput() });
 }
 
 function countDependent(user: Session, source: string): void {

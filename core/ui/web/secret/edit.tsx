@@ -43,7 +43,7 @@ function EditForm({ secret, first, onRebase }: { secret: Secret; first: Snapshot
   const isBlind = base.state === "unreadable";
   const isPatch = patch && (!put || (isBlind && keepsOthers));
   useUnsaved(!isSame(state.checked.data, base.data ?? {}));
-  // After a login of somebody who may not read the secret, the form keeps only what was typed.
+  // After a login with a token that may not read the secret, the form keeps only what was typed.
   useLayoutEffect(() => {
     const stored = base.data;
     if (first.state !== "unreadable" || !stored) return;

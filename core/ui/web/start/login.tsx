@@ -43,12 +43,12 @@ function useMounts(namespace: string): { mounts?: Mounts; error?: unknown } {
   return { mounts: last.current, error };
 }
 
-/** Starts the session. The address stays if the token is valid in its namespace, and below a dialog. */
+/** Starts the session. The address stays if the token is valid in its namespace, or has the last token's namespace. */
 function enter(user: Session, wanted: string): void {
   const isWithin = (path: string, parent: string): boolean => !parent || `${path}/`.startsWith(`${parent}/`);
   const { section, path, query, namespace } = route.value;
   const ns = [namespace, wanted].find((it) => isWithin(it, wanted) && isWithin(it, user.namespace)) ?? user.namespace;
-  if (!session.value && ns !== namespace) {
+  if (session.value?.namespace !== user.namespace && ns !== namespace) {
     go(link(path ? `${section}/${path}` : section, { ...Object.fromEntries(query), ns }), { replace: true });
   }
   session.set(user);
@@ -134,7 +134,7 @@ function LoginForm({ namespace, mounts, children }: LoginFormProps): VNode {
       title={isAgain ? "Log in again" : "Log in"}
       intro={
         isAgain &&
-        `Your token has expired or was revoked.${session.value?.keepsPage ? " Your unsaved input returns after the login." : ""}`
+        `Your token has expired or was revoked.${session.value?.keepsPage ? " Your unsaved input returns if you log in as the same user." : ""}`
       }
       command={commandOf(attempt)}
     >

@@ -57,6 +57,7 @@ export type User = Omit<Session, "isKept">;
 export interface LoginAnswer {
   auth?: {
     client_token: string;
+    entity_id?: string;
     metadata?: Record<string, string> | null;
     mfa_requirement?: Requirement | null;
   } | null;
@@ -75,11 +76,15 @@ export function commandOf({ type, mount, namespace, values }: Attempt): string {
   return rootCommand("login", namespace && `-namespace=${namespace}`, ...method, ...files, ...pairs);
 }
 
-/** Returns the name and the namespace of a token. A token without the default policy cannot look itself up. */
-async function describe(token: string, namespace: string): Promise<Pick<User, "name" | "namespace"> | undefined> {
+/** Returns the name, namespace and entity of a token. A token without the default policy cannot look itself up. */
+async function describe(token: string, namespace: string): Promise<Partial<User> | undefined> {
   try {
     const { data } = await sendJson<{ data: Token }>("GET", "auth/token/lookup-self", { token, namespace });
-    return { name: tokenTitle(data) || "token", namespace: trimSlashes(data.namespace_path ?? "") };
+    return {
+      name: tokenTitle(data) || "token",
+      namespace: trimSlashes(data.namespace_path ?? ""),
+      entityId: data.entity_id,
+    };
   } catch (error) {
     if (hasStatus(error, 403)) return undefined;
     throw error;
@@ -132,5 +137,6 @@ export async function userOf({ auth, warnings }: LoginAnswer, { mount, namespace
   const token = auth.client_token;
   // The token exists now, so a failed lookup must not lose it.
   const name = auth.metadata?.username ?? (await describe(token, namespace).catch(() => undefined))?.name ?? mount;
-  return { token, namespace, name, isOwn: true, id: crypto.getRandomValues(new Uint32Array(2)).join("-") };
+  const id = crypto.getRandomValues(new Uint32Array(2)).join("-");
+  return { token, namespace, name, entityId: auth.entity_id, isOwn: true, id };
 }
