@@ -119,6 +119,8 @@ impl ClusteredStorage for RaftCluster {
             [earlier, _] => earlier.iter().cloned().collect(),
             _ => members.voter_ids().collect(),
         };
+        // After a restart, `current_leader` names the last known leader, which may be this node.
+        let leader = metrics.current_leader.as_ref().filter(|_| self.0.elections.has_had_leader());
         let member = |(id, info): (&NodeId, &NodeInfo)| {
             let is_self = *id == self.0.id;
             let contact = metrics.heartbeat.as_ref().and_then(|times| (*times.get(id)?).as_ref());
@@ -129,10 +131,9 @@ impl ClusteredStorage for RaftCluster {
                     address: info.address.clone(),
                     fingerprint: id.to_string(),
                 },
-                // After a restart, `current_leader` still names this node if it was the leader.
                 leader: match is_self {
                     true => metrics.state == ServerState::Leader,
-                    false => metrics.current_leader.as_ref() == Some(id),
+                    false => leader == Some(id),
                 },
                 voter: voters.contains(id),
                 candidate: match info.is_non_voter {
@@ -142,7 +143,7 @@ impl ClusteredStorage for RaftCluster {
                 last_contact: match is_self {
                     true => Some(Duration::ZERO),
                     // A follower knows only when it has heard from its leader.
-                    false if metrics.current_leader.as_ref() == Some(id) => Some(leader_contact),
+                    false if leader == Some(id) => Some(leader_contact),
                     false => contact.map(|time| time.elapsed()),
                 },
                 last_index: match is_self {

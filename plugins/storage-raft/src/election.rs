@@ -44,6 +44,8 @@ pub(crate) struct Elections {
     is_saving_vote: AtomicBool,
     /// Whether this node has voted, and knows no winner yet.
     is_undecided: AtomicBool,
+    /// Whether this node has been the leader, or has heard from one, since it was started.
+    has_had_leader: AtomicBool,
 }
 
 impl Elections {
@@ -54,11 +56,16 @@ impl Elections {
             has_deferred: AtomicBool::new(false),
             is_saving_vote: AtomicBool::new(false),
             is_undecided: AtomicBool::new(false),
+            has_had_leader: AtomicBool::new(false),
         }
     }
 
     pub(crate) fn is_saving_vote(&self) -> bool {
         self.is_saving_vote.load(SeqCst)
+    }
+
+    pub(crate) fn has_had_leader(&self) -> bool {
+        self.has_had_leader.load(SeqCst)
     }
 
     fn time_left(&self) -> Duration {
@@ -133,6 +140,7 @@ impl Node {
 
     /// Records that the cluster has a leader.
     pub(crate) fn record_leader(&self) {
+        self.elections.has_had_leader.store(true, SeqCst);
         self.elections.is_undecided.store(false, SeqCst);
         self.elections.has_deferred.store(false, SeqCst);
         self.postpone_election(Duration::ZERO);

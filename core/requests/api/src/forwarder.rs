@@ -30,6 +30,8 @@ pub(crate) use link::{BoxError, Link, RequestBody, SendOutcome, full_body, send}
 const TAKEOVER_ROUND_TRIPS: u32 = 30;
 /// Maximum time by which a slow storage extends the wait for an active node.
 const SLOW_TAKEOVER_MAX: Duration = Duration::from_secs(45);
+/// Maximum time for which a health check waits for a standby's first contact with the active node.
+const FIRST_CONTACT_WAIT: Duration = Duration::from_millis(250);
 
 /// Forwards requests from this node to the active one. All listeners share it.
 pub struct Forwarder {
@@ -41,6 +43,8 @@ pub struct Forwarder {
     /// Signal that wakes the task that finds the active node.
     wake: Notify,
     is_started: AtomicBool,
+    /// Whether this node has been able to serve requests since it was unsealed.
+    has_served: AtomicBool,
     /// Whether this node answers reads while it is a standby.
     has_standby_reads: bool,
 }
@@ -73,6 +77,7 @@ impl Forwarder {
             target: watch::Sender::new(Target::Unknown),
             wake: Notify::new(),
             is_started: AtomicBool::new(false),
+            has_served: AtomicBool::new(false),
             has_standby_reads: false,
         }
     }
@@ -117,6 +122,28 @@ impl Forwarder {
     /// other nodes.
     pub(crate) fn is_unreachable(&self) -> bool {
         matches!(*self.target.borrow(), Target::Unreachable { .. })
+    }
+
+    /// Reports whether this standby has had no contact with its cluster since it was unsealed.
+    /// Unlike a failover, this affects no other node, so load balancers should use the others.
+    pub(crate) async fn lacks_first_contact(&self, node: &Node) -> bool {
+        if !self.has_served.load(Ordering::Relaxed) {
+            self.target(node, Instant::now() + FIRST_CONTACT_WAIT).await;
+            self.update_has_served(node);
+        }
+        !self.has_served.load(Ordering::Relaxed)
+    }
+
+    fn update_has_served(&self, node: &Node) {
+        let has_served = match node.health_state() {
+            // After a change of its address, a node may reach a Raft leader that cannot reach it.
+            HealthState::Standby if self.is_connected() && node.missing_majority().is_none() => {
+                true
+            }
+            HealthState::Standby => return,
+            state => state == HealthState::Active,
+        };
+        self.has_served.store(has_served, Ordering::Relaxed);
     }
 
     /// Returns where a standby must send a request. Waits while this is unknown, until the deadline

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use http::StatusCode;
 use logical::{Error, Flag, Operation};
-use node::{PublicEndpoint, PublicHandler, UnsealRequest, decode_key, has_flag};
+use node::{Fault, PublicEndpoint, PublicHandler, UnsealRequest, decode_key, has_flag};
 
 use crate::{
     decode::{Method, RequestHead},
@@ -43,7 +43,7 @@ impl PublicCall<'_> {
 /// Runs the handler of a public endpoint.
 pub(crate) async fn handle(handler: PublicHandler, call: PublicCall<'_>) -> HandlerResult {
     match handler {
-        PublicHandler::Health => health(&call),
+        PublicHandler::Health => Box::pin(health(call)).await,
         PublicHandler::Init => Box::pin(init(call)).await,
         PublicHandler::Leader => Box::pin(leader(call)).await,
         PublicHandler::SealBackendStatus => {
@@ -114,15 +114,26 @@ async fn unseal(call: PublicCall<'_>) -> HandlerResult {
     Ok(sys_json::seal_status(&status, &call.router.shared.build))
 }
 
-fn health(call: &PublicCall<'_>) -> HandlerResult {
+async fn health(call: PublicCall<'_>) -> HandlerResult {
     let query = call.head.query()?;
     let asks_for_vote = query.flag("voter")?.unwrap_or(false);
     let forwarder = &call.router.shared.forwarder;
+
+    let accepts_standbys =
+        query.flag("standbyok")?.unwrap_or(false) || query.first("standbycode") == "200";
+    let is_starting = accepts_standbys
+        && call.router.must_forward()
+        && forwarder.lacks_first_contact(&call.router.node).await;
+    let mut node = call.router.node.health();
+    if is_starting && call.router.node.outages().is_empty() {
+        node.faults.push(Fault::NO_ACTIVE_NODE);
+    }
+
     let is_voter = call.router.node.is_voter();
     let health = NodeHealth {
         is_clustered: is_voter.is_some(),
         is_voter: is_voter.filter(|_| asks_for_vote),
-        node: &call.router.node.health(),
+        node: &node,
         is_disconnected: call.router.must_forward() && forwarder.is_unreachable(),
         is_connected: forwarder.is_connected(),
         answers_reads: call.router.node.reads_on_standby(),

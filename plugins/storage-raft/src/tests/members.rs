@@ -297,3 +297,20 @@ async fn one_of_two_voters_cannot_change_the_voters_alone() {
     leader.change_members(op, change, true).await.unwrap_err();
     assert_eq!(leader.members().voter_ids().count(), 2);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restarted_follower_names_its_leader_only_after_a_contact() {
+    let mut nodes = Nodes::start(3).await;
+    let follower = (nodes.leader().await + 1) % 3;
+    nodes.stop(follower).await;
+    nodes.network.isolate(nodes.address(follower));
+    nodes.restart(follower).await;
+
+    let members = async || nodes.cluster(follower).members(op()).await.unwrap();
+    let names_leader = async || members().await.iter().any(|member| member.leader);
+    until("the follower knows the members", async || !members().await.is_empty()).await;
+    assert!(!names_leader().await);
+
+    nodes.network.heal(nodes.address(follower));
+    until("the follower names the leader", names_leader).await;
+}

@@ -54,6 +54,7 @@ impl Forwarder {
     async fn repeat_lookups(&self, node: &Weak<Node>, found: &Found) {
         let mut last = None;
         while let Some(node) = node.upgrade() {
+            self.update_has_served(&node);
             if !is_standby(&node) || last.is_none() {
                 self.note_contact(&node, Vec::new());
             }
