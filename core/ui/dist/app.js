@@ -1268,10 +1268,10 @@ function PairRemark({ pair: [key = "", value = ""] }) {
     inValue && `The value ${inValue}.`
   ] });
 }
-function TextField({ label, help, error, onChange, type = "text", rows, ...rest }) {
+function TextField({ label, help, error, remark, onChange, type = "text", rows, ...rest }) {
   const input = (event) => onChange(event.currentTarget.value);
   const common = { ...PRIVATE_INPUT, ...rest, onInput: input };
-  return /* @__PURE__ */ a3(Field, { label, help, error, remark: describeHidden(rest.value), children: (control) => rows ? /* @__PURE__ */ a3("textarea", { ...common, ...control, rows }) : /* @__PURE__ */ a3("input", { ...common, ...control, type }) });
+  return /* @__PURE__ */ a3(Field, { label, help, error, remark: remark ?? describeHidden(rest.value), children: (control) => rows ? /* @__PURE__ */ a3("textarea", { ...common, ...control, rows }) : /* @__PURE__ */ a3("input", { ...common, ...control, type }) });
 }
 function SuggestField({ suggestions, ...props }) {
   const id = j2();
@@ -8744,7 +8744,7 @@ function Sign({ mount, role, actions }) {
           ListField,
           {
             label: "Principals",
-            help: "Usernames on the host.",
+            help: "Usernames on the host, separated by commas.",
             placeholder: usual || "The role's default user",
             ...bind("users")
           }
@@ -8755,6 +8755,7 @@ function Sign({ mount, role, actions }) {
         TextField,
         {
           label: "Public key",
+          remark: "",
           required: true,
           rows: 4,
           help: "The contents of a file such as ~/.ssh/id_ed25519.pub.",

@@ -334,6 +334,7 @@ test("SSH: create the CA and a role, and sign a key", async ({ page, servers }) 
 
   keygen(["-q", "-t", "ecdsa", "-N", "", "-f", `${file}2`]);
   await field("Public key").fill(readFileSync(`${file}2.pub`, "utf8"));
+  await expect(field("Public key")).not.toHaveAccessibleDescription(/line break/);
   await expect(result).toHaveCount(0);
   await field("Principals").fill("deploy,ubuntu");
   await press("Sign");

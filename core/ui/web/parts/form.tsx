@@ -119,11 +119,11 @@ interface TextProps extends Labelled {
   rows?: number;
 }
 
-export function TextField({ label, help, error, onChange, type = "text", rows, ...rest }: TextProps): VNode {
+export function TextField({ label, help, error, remark, onChange, type = "text", rows, ...rest }: TextProps): VNode {
   const input = (event: Event): void => onChange((event.currentTarget as HTMLInputElement).value);
   const common = { ...PRIVATE_INPUT, ...rest, onInput: input };
   return (
-    <Field label={label} help={help} error={error} remark={describeHidden(rest.value)}>
+    <Field label={label} help={help} error={error} remark={remark ?? describeHidden(rest.value)}>
       {(control) =>
         rows ? (
           <textarea {...common} {...control} rows={rows} />

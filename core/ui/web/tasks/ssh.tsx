@@ -109,7 +109,7 @@ function Sign({ mount, role, actions }: { mount: string; role: Choice; actions: 
           <ChoiceField label="Role" choice={role} />
           <ListField
             label="Principals"
-            help="Usernames on the host."
+            help="Usernames on the host, separated by commas."
             placeholder={usual || "The role's default user"}
             {...bind("users")}
           />
@@ -117,6 +117,8 @@ function Sign({ mount, role, actions }: { mount: string; role: Choice; actions: 
         {rules?.key_type === "otp" && <Notice>This role issues one-time passwords and cannot sign keys.</Notice>}
         <TextField
           label="Public key"
+          // Every key file ends with a line break, which is harmless.
+          remark=""
           required
           rows={4}
           help="The contents of a file such as ~/.ssh/id_ed25519.pub."
