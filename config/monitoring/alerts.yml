@@ -178,6 +178,21 @@ groups:
 
   - name: strongroom-requests-and-storage
     rules:
+      # Health checks are not counted. Single errors of a quiet cluster cause no alert.
+      - alert: StrongroomHighErrorRate
+        expr: |
+          sum by (job) (rate(vault_core_response_status_code{job=~"strongroom.*", type="5xx"}[3m]))
+          / sum by (job) (rate(vault_core_response_status_code{job=~"strongroom.*"}[3m])) > 0.05
+          and sum by (job) (increase(vault_core_response_status_code{job=~"strongroom.*", type="5xx"}[3m])) > 5
+        for: 8m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of the requests to {{ $labels.job }} fail with a server error.'
+          remedy: >-
+            Find the node and the status code in the dashboard. For 503, run "strongroom status" on
+            the node. Otherwise read the errors in its log and in the audit log.
+
       # Times are in milliseconds.
       - alert: StrongroomSlowRequests
         expr: |
@@ -355,7 +370,7 @@ groups:
 
   - name: strongroom-resources
     rules:
-      # A node that is no longer active keeps its last number of leases.
+      # Only the number of the active node is current.
       - alert: StrongroomManyLeases
         expr: |
           vault_expire_num_leases{job=~"strongroom.*"} > 250000

@@ -10,7 +10,8 @@ use serde_json::Value;
 use crate::support::repository;
 
 const RULES: &str = "config/monitoring/alerts.yml";
-const SCENARIOS: &str = "tests/it/tests/alerts/scenarios.yml";
+const SCENARIOS: [&str; 2] =
+    ["tests/it/tests/alerts/scenarios.yml", "tests/it/tests/alerts/error_rate.yml"];
 
 /// An alert rule.
 struct Alert {
@@ -63,8 +64,8 @@ fn prometheus_accepts_the_configuration_and_the_rules() {
 
 #[test]
 fn each_alert_fires_in_its_scenario_and_in_no_other() {
-    promtool(&["test", "rules", SCENARIOS]);
-    let scenarios = read(SCENARIOS);
+    promtool(&[["test", "rules"], SCENARIOS].concat());
+    let scenarios = SCENARIOS.map(read).concat();
     for alert in alerts() {
         let name = format!("alertname=\"{}\"", alert.name);
         let fired = scenarios.lines().find(|line| line.contains(&name));
@@ -81,6 +82,16 @@ fn each_alert_has_a_severity_and_its_texts() {
     for alert in alerts() {
         assert!(!alert.setting("summary: ").is_empty() && !alert.setting("remedy: ").is_empty());
         assert!(["warning", "critical"].contains(&alert.setting("severity: ")), "{}", alert.name);
+    }
+}
+
+#[test]
+fn the_guide_pages_for_exactly_the_critical_alerts() {
+    let guide = read("docs/operate/monitoring.md");
+    let table: String = guide.lines().filter(|line| line.starts_with('|')).collect();
+    for alert in alerts() {
+        let pages = table.contains(&format!("`{}`", alert.name));
+        assert_eq!(pages, alert.setting("severity: ") == "critical", "{}", alert.name);
     }
 }
 

@@ -9,9 +9,12 @@ mod inspection;
 mod key_holders;
 mod log_file;
 mod members;
+mod pages;
 mod signals;
 mod stalled;
 mod succession;
+mod usage;
+mod vault_metrics;
 mod witness;
 
 use std::{fs, path::Path, process::Command};

@@ -38,7 +38,8 @@ pub struct Vault {
 
 impl Vault {
     /// Starts, initializes and unseals Vault. In the additional `stanzas`, `{folder}` stands for
-    /// its folder, and `{second}` for [`second_address`](Self::second_address).
+    /// its folder, and `{second}` for [`second_address`](Self::second_address). A Raft stanza
+    /// replaces the storage `file`, and has its cluster port at the second address.
     pub fn start(stanzas: &str) -> Self {
         let mut vault = (0..ATTEMPTS).find_map(|_| Self::launch(stanzas)).expect("Vault ended");
         let has_seal = stanzas.contains("seal \"");
@@ -71,9 +72,13 @@ impl Vault {
         let listeners = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
         let addresses = listeners.map(|listener| listener.local_addr().unwrap().to_string());
         let [first, second] = &addresses;
+        let (storage, cluster) = match stanzas.contains("storage \"raft\"") {
+            true => ("", "cluster_address = \"{second}\""),
+            false => ("storage \"file\" { path = \"{folder}/data\" }", ""),
+        };
         let text = format!(
-            "disable_mlock = true\nstorage \"file\" {{ path = \"{{folder}}/data\" }}\n\
-             listener \"tcp\" {{\n address = \"{first}\"\n tls_disable = true\n}}\n{stanzas}"
+            "disable_mlock = true\n{storage}\n\
+             listener \"tcp\" {{\n address = \"{first}\"\n tls_disable = true\n{cluster}\n}}\n{stanzas}"
         );
         let text = text.replace("{folder}", folder.path().to_str().unwrap());
         fs::write(folder.path().join("vault.hcl"), text.replace("{second}", second)).unwrap();

@@ -5,6 +5,7 @@
 //! and intents concurrently, with a limit for each mount. `awaited` runs an intent for a request.
 //! `presence` shows other processes that a shared storage is in use. `namespaces` runs the workers of
 //! each namespace, and `deletion` deletes one. `stream` deletes old records of the commit log.
+//! `usage` counts tokens and secrets for the metrics.
 
 pub(crate) mod awaited;
 mod deletion;

@@ -61,3 +61,8 @@ fn server_backend(name: &'static str, class: MountClass, backend: Arc<dyn Backen
 fn open_kv(record: &mount::MountRecord) -> Result<Arc<dyn Backend>> {
     kv::open(&record.options.clone().unwrap_or_default())
 }
+
+/// Returns the storage folders in which a type of mount has one key for each KV secret.
+pub(crate) fn secret_folders(kind: &str) -> &'static [&'static str] {
+    if kind == kv::TYPE { &kv::SECRET_FOLDERS } else { &[] }
+}

@@ -115,6 +115,7 @@ async fn scrape_failed_database() -> Vec<String> {
     let mut store = Store::start(StoreKind::Postgresql).await;
     let server = TestServer::with_listener(&store.stanza("storage"), LISTENER).await;
     store.crash();
+    server.client(None).read("kv/a").await.unwrap_err();
     scrape_until(&[server], &[("vault_postgresql_health_errors{code=\"Unavailable\"}", 1)]).await
 }
 

@@ -29,7 +29,7 @@ impl Node {
 
 impl Cluster {
     /// Calls `read` for each standby until this node has answered a request itself.
-    pub(super) async fn read_on_standbys(&self, read: impl AsyncFn(&Node)) {
+    pub(crate) async fn read_on_standbys(&self, read: impl AsyncFn(&Node)) {
         for (number, node) in self.nodes().iter().enumerate() {
             let (start, mut before) = (Instant::now(), None);
             while node.health().await != Health::Active {

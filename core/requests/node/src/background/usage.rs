@@ -14,16 +14,18 @@ use std::{
 
 use access::TOKEN_IDS;
 use async_trait::async_trait;
-use engine_kv::kv;
 use logical::{Error, KeyTree, Page, PeekView, Result, View, Walk, budget, read_each};
 use mount::{Mount, view::is_store_failure};
 use plugin_api::Placement;
 use tokio::time::{Instant, sleep};
 
-use crate::active::{
-    Active,
-    namespaces::NamespaceState,
-    usage::{Series, known_tokens::TokenLabels},
+use crate::{
+    active::{
+        Active,
+        namespaces::NamespaceState,
+        usage::{Series, known_tokens::TokenLabels},
+    },
+    builtin::secret_folders,
 };
 
 /// Number of names in one listing. The file storage reads a whole folder for each page.
@@ -197,7 +199,7 @@ impl Count<'_> {
 
         for owner in self.active.namespaces.loaded() {
             let mut mounts = owner.mounts.routes().all().to_vec();
-            mounts.retain(|mount| mount.info.kind == kv::TYPE);
+            mounts.retain(|mount| !secret_folders(&mount.info.kind).is_empty());
             for mount in mounts {
                 match self.secrets_in(&owner, &mount).await {
                     Ok(count) => all.push(Series::new(&owner.namespace, count).of_mount(&mount)),
@@ -220,7 +222,7 @@ impl Count<'_> {
         let tree = PacedTree { view: &view, cost: &self.cost };
 
         let mut count = 0;
-        for folder in kv::SECRET_FOLDERS {
+        for &folder in secret_folders(&mount.info.kind) {
             let mut walk = Walk::new(&tree, folder).with_page_size(PAGE_SIZE);
             while walk.next().await?.is_some() {
                 count += 1;
