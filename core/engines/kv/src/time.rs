@@ -48,12 +48,17 @@ pub(crate) mod optional {
     }
 }
 
+/// Converts nanoseconds since 1970 without 128-bit arithmetic.
+pub(crate) fn from_nanoseconds(nanoseconds: i64) -> Result<Timestamp, jiff::Error> {
+    #[expect(clippy::cast_possible_truncation, reason = "a remainder of a billion")]
+    let rest = nanoseconds.rem_euclid(SECOND) as i32;
+    Timestamp::new(nanoseconds.div_euclid(SECOND), rest)
+}
+
 fn read<E: Error>(number: &RawValue) -> Result<Timestamp, E> {
     let text = number.get();
     if let Ok(short) = text.parse::<i64>() {
-        #[expect(clippy::cast_possible_truncation, reason = "a remainder of a billion")]
-        let rest = short.rem_euclid(SECOND) as i32;
-        return Timestamp::new(short.div_euclid(SECOND), rest).map_err(E::custom);
+        return from_nanoseconds(short).map_err(E::custom);
     }
     let long = text.parse::<i128>().map_err(|_| E::custom("not a time"))?;
     Timestamp::from_nanosecond(long).map_err(E::custom)

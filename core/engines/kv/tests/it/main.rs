@@ -7,6 +7,8 @@ mod declarations;
 #[cfg(test)]
 mod mount;
 #[cfg(test)]
+mod records;
+#[cfg(test)]
 mod replay;
 #[cfg(test)]
 mod upgrade;

@@ -46,6 +46,6 @@ fn client_id(caller: &Caller) -> String {
     if !caller.entity_id.is_empty() {
         return caller.entity_id.clone();
     }
-    let text = format!("{}\0{}", caller.token_policies.join("\x7f"), caller.namespace.id);
+    let text = [caller.token_policies.join("\x7f").as_str(), "\0", &caller.namespace.id].concat();
     STANDARD.encode(crypto::sha256(text.as_bytes()))
 }

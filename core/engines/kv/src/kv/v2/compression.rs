@@ -33,7 +33,8 @@ pub(super) fn compress(json: Bytes) -> Result<Bytes> {
 
 /// Parses a stored record, which may be compressed.
 pub(super) fn decode<D: DeserializeOwned>(key: &str, value: &[u8]) -> Result<Record<D>> {
-    sdk::decode(key, &expand(value)?)
+    let json = expand(value)?;
+    Record::from_canonical(&json).map_or_else(|| sdk::decode(key, &json), Ok)
 }
 
 /// Returns the JSON text of a stored record, which may be compressed.

@@ -75,7 +75,11 @@ pub(super) fn nothing_to_patch<T>() -> Reply<T> {
 
 /// Returns the reply to a write of a KV secret: the metadata of its current version.
 fn write_reply<D>(cx: Context<'_>, record: &Record<D>) -> Result<Reply<VersionMetadata>> {
-    let reply = audited(Reply::found(VersionMetadata::of(record, record.current))?);
+    let Some(metadata) = VersionMetadata::of(record, record.current) else {
+        return Ok(Reply::none());
+    };
+
+    let reply = audited(Reply::encoded(&Encoded::new(&metadata)?));
     Ok(reply.ignoring_members(&cx.request.data, "options", &["cas"]))
 }
 
@@ -146,7 +150,6 @@ async fn add_version(
     data: Box<RawValue>,
     config: &Config,
 ) -> Result<()> {
-    record.compare_with_stored(&super::store::key(path), cx.view);
     let whole_room = cx.view.value_room();
     let is_separable = archival::keep_current(cx, path, record).await?;
     background::remove(cx.view, path, record.push(data, config, cx.now, Author::of(cx)))?;

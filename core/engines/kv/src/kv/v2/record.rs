@@ -14,10 +14,13 @@ use crate::kv::{
     v2::{author::Author, compression, config::Config},
 };
 
+mod canonical;
+
 /// Number of versions to keep if neither the mount nor the secret sets one.
 const VERSIONS_DEFAULT: u64 = 10;
 
-/// Record of a KV secret. `D` is the type of the data: its JSON text, or `IgnoredAny`.
+/// Record of a KV secret. `D` is the type of the data: its JSON text, or `IgnoredAny`. The module
+/// `canonical` expects the fields in this order.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub(super) struct Record<D> {
     #[serde(with = "crate::time::required")]
@@ -122,13 +125,6 @@ impl Record<Box<RawValue>> {
     /// Creates the record of a secret without versions.
     pub(super) fn new(now: Timestamp) -> Self {
         Self { replaced_bytes: Some(0), ..Self::empty(now, RawValue::NULL.to_owned()) }
-    }
-
-    /// Compares the unchanged record with its stored form. If they are equal, its next write needs no
-    /// search for unknown fields, which takes longer.
-    pub(super) fn compare_with_stored(&mut self, key: &str, view: &dyn sdk::View) {
-        let is_equal = |stored: Bytes| sdk::encode(key, self).is_ok_and(|own| own == stored);
-        self.knows_all_fields = view.seen(key).is_some_and(is_equal);
     }
 
     /// Adds a version to the secret. Returns the numbers of the versions to remove, whose data is
@@ -302,7 +298,7 @@ impl<D> Record<D> {
 
     /// Returns the record for another path, which has no KV version 1 entry.
     pub(super) fn detached(self) -> Self {
-        Self { origin: Origin::Copy, ..self }
+        Self { origin: Origin::Copy, knows_all_fields: false, ..self }
     }
 
     /// Returns a detached record for a commit without other records. The limits of the replication

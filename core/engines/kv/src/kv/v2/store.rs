@@ -239,7 +239,7 @@ pub(super) fn key(path: &str) -> String {
 }
 
 pub(super) fn version_key(path: &str, number: u64) -> String {
-    format!("versions/{path}/{number}")
+    ["versions/", path, "/", &number.to_string()].concat()
 }
 
 /// Returns the API path of the record or the older version that is stored at a key.

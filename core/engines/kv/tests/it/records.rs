@@ -1,0 +1,45 @@
+//! Compares the two parsers of stored records: the one for the canonical form, and serde.
+
+use bytes::Bytes;
+use logical::{Operation, View};
+use serde_json::json;
+
+use crate::mount::Mount;
+
+/// A canonical record with all fields.
+const RECORD: &str = concat!(
+    r#"{"created":1700000000000000001,"updated":20,"current":4,"oldest":3,"versions":{"#,
+    r#""3":{"created":5,"deletion":6,"destroyed":true,"created_by":1,"deleted_by":0,"inline":"{}"},"#,
+    r#""4":{"created":7}},"max_versions":4000000000,"cas_required":true,"delete_version_after":8,"#,
+    r#""custom_metadata":{"a":"\n"},"metadata_version":9,"metadata_cas_required":false,"#,
+    r#""authors":[{"actor":"b","client_id":"c","entity_id":"d","operation":"e"},{}],"#,
+    r#""updated_by":1,"incomplete_below":2,"data":{"f":1.10}}"#,
+);
+
+/// Stores a record and changes one of its settings. Returns the new record, or `None` after an error.
+async fn rewritten(mount: &mut Mount, record: String) -> Option<Bytes> {
+    mount.kit.storage.put("keys/a", record.into()).unwrap();
+
+    let change = json!({"cas_required": false});
+    mount.kit.send(Operation::Patch, "metadata/a", change).await.ok()?;
+    mount.kit.storage.get("keys/a").await.unwrap()
+}
+
+#[tokio::test]
+async fn both_parsers_agree_after_any_small_change() {
+    let mut mount = Mount::kv("2");
+    assert!(rewritten(&mut mount, RECORD.to_owned()).await.is_some());
+
+    for position in 0..RECORD.len() {
+        let (before, after) = RECORD.split_at(position);
+        let additions = ["0", "9", "-", ",", "}", r#""new":1"#, r#","new":1"#];
+        let longer = additions.map(|added| [before, added, after].concat());
+        let shorter = [before, &after[1..]].concat();
+
+        for record in longer.into_iter().chain([shorter]) {
+            // Only serde reads a record that starts with a space.
+            let expected = rewritten(&mut mount, format!(" {record}")).await;
+            assert_eq!(rewritten(&mut mount, record.clone()).await, expected, "{record}");
+        }
+    }
+}
