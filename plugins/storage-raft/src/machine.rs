@@ -3,9 +3,9 @@
 //! The snapshots of openraft are checkpoints of the [`State`]. openraft deletes log entries only up
 //! to the last checkpoint, so a crash loses nothing.
 
-use std::io;
+use std::{io, iter};
 
-use futures_util::{Stream, StreamExt};
+use futures_util::{FutureExt, Stream, StreamExt};
 use openraft::{
     OptionalSend, RaftSnapshotBuilder,
     storage::{EntryResponder, RaftStateMachine},
@@ -92,10 +92,13 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     where
         S: Stream<Item = io::Result<EntryResponder<TypeConfig>>> + Unpin + OptionalSend,
     {
-        let mut groups = entries.ready_chunks(ENTRIES_MAX);
-        while let Some(group) = groups.next().await {
-            let group = group.into_iter().collect::<io::Result<Vec<_>>>()?;
-            let (entries, responders): (Vec<_>, Vec<_>) = group.into_iter().unzip();
+        let mut stream = entries.fuse();
+        while let Some(first) = stream.next().await {
+            // `ready_chunks` would allocate and wipe room for the largest group each time.
+            let ready = iter::from_fn(|| stream.next().now_or_never().flatten());
+            let group = iter::once(first).chain(ready).take(ENTRIES_MAX);
+            let (entries, responders): (Vec<_>, Vec<_>) = group.collect::<io::Result<_>>()?;
+
             let outcomes = self.state.apply(entries).await?;
             for (responder, outcome) in responders.into_iter().zip(outcomes) {
                 if let Some(responder) = responder {

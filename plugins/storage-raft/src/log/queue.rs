@@ -10,6 +10,10 @@ use crate::log::{
     segment::{Position, RecordLocation, SegmentId},
 };
 
+/// Room for the state record that ends a group, in bytes. Without it, that small record would double
+/// the buffer, which is then copied and wiped.
+const STATE_BYTES: usize = 128;
+
 /// Callback that runs when a change of the Raft log is durable, or when it has failed.
 pub(super) type Callback = Box<dyn FnOnce(io::Result<()>) + Send>;
 
@@ -81,6 +85,7 @@ impl Queue {
         self.make_room(length, is_command, state);
         let start = self.open.end();
         let Group { segment, number, bytes, .. } = &mut self.open;
+        bytes.reserve(length + STATE_BYTES);
         record::write(bytes, *segment, *number, kind, payload);
         self.open.is_changed = true;
         RecordLocation { start, length: length as u32 }

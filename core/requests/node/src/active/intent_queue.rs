@@ -6,7 +6,7 @@ use access::REVOKE_INTENTS;
 use backoff::Backoff;
 use barrier::Transaction;
 use fair::KeyedLimiter;
-use logical::{INTENTS, NAMESPACES, Namespace};
+use logical::{INTENTS, Namespace};
 use mount::PURGE_INTENTS;
 use parking_lot::Mutex;
 use sys::NAMESPACE_DELETIONS;
@@ -56,10 +56,10 @@ pub(crate) struct IntentQueue {
 
 /// Returns the storage keys that a transaction writes below these folders of any namespace.
 pub(crate) fn written_intents(transaction: &Transaction, folders: &[&str]) -> Vec<String> {
-    let mut keys = transaction.puts_below(NAMESPACES);
-    keys.retain(|key| folders.iter().any(|it| Namespace::split_key(key).1.starts_with(it)));
-    keys.extend(folders.iter().flat_map(|folder| transaction.puts_below(folder)));
-    keys
+    transaction.filter_puts(|key, _| {
+        let (_, in_namespace) = Namespace::split_key(key);
+        folders.iter().any(|folder| in_namespace.starts_with(folder)).then(|| key.to_owned())
+    })
 }
 
 impl IntentQueue {
