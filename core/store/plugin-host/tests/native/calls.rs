@@ -1,9 +1,15 @@
 //! Calls of a misbehaving plugin in C. The server survives each fault and describes it in one
 //! sentence, and the next call works.
 
-use std::{fs, future::poll_fn, sync::Arc, task::Poll, time::Instant};
+use std::{
+    fs,
+    future::poll_fn,
+    sync::Arc,
+    task::Poll,
+    time::{Duration, Instant},
+};
 
-use plugin_api::{Bytes, Check, Error, ErrorKind, Storage, Write};
+use plugin_api::{Bytes, Check, Error, ErrorKind, Op, Storage, Write};
 use plugin_host::ProviderKind;
 use tokio::task::JoinSet;
 
@@ -168,14 +174,20 @@ async fn blocks_all_threads() {
 /// Checks that no call waits behind a blocked one, wherever that is among many quick calls.
 #[tokio::test]
 async fn any_call_may_block() {
-    let Some(storage) = open_storage().await else { return };
+    // The blocked calls must not time out, because their cancellation would wake another thread.
+    const HOUR: Duration = Duration::from_secs(3600);
+    let Some(path) = faulty(&[]) else { return };
+    let mut spec = spec(ProviderKind::Storage, &path);
+    spec.limits.call_time = HOUR;
+    let storage = storage(&spec, &[]).await;
+
     let mut blocked = JoinSet::new();
     for round in 0..128 {
         let mut quick = JoinSet::new();
         for position in 0..8 {
             let storage = storage.clone();
             if position == round % 8 {
-                blocked.spawn(async move { storage.get(op(), "loop").await });
+                blocked.spawn(async move { storage.get(Op::within(HOUR), "loop").await });
             } else {
                 quick.spawn(async move { good_call(storage.as_ref()).await });
             }
@@ -196,7 +208,7 @@ async fn quick_calls_reuse_threads_that_sleep_afterwards() {
     for _ in 0..CALLERS {
         let storage = storage.clone();
         callers.spawn(async move {
-            for _ in 0..500 {
+            for _ in 0..2_000 {
                 good_call(storage.as_ref()).await;
             }
         });
@@ -210,9 +222,9 @@ async fn quick_calls_reuse_threads_that_sleep_afterwards() {
     };
     testkit::poll::until_true(|| threads().all(|line| line.contains(") S "))).await;
 
-    // On a busy machine, up to 256 calls may have answered without having returned yet.
+    // On a busy machine, some calls may have answered without having returned yet.
     let count = threads().count();
-    assert!((1..=256 + CALLERS).contains(&count), "{count} threads");
+    assert!((1..=4 * CALLERS).contains(&count), "{count} threads");
 }
 
 #[tokio::test]
