@@ -8,7 +8,7 @@ use std::{
 
 use serde_json::{Map, Value, json};
 use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
+    io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional},
     net::{TcpListener, TcpStream},
 };
 
@@ -18,7 +18,10 @@ use crate::support::{TestServer, mount_kv};
 /// An event between a request that the server has applied and its response.
 #[derive(Clone, Copy)]
 enum Fault {
+    /// The response never arrives.
     Signal(i32),
+    /// The response arrives after the signal.
+    SignalThenResponse(i32),
     /// The connection closes, as in a failover.
     Disconnect,
 }
@@ -42,7 +45,7 @@ async fn interrupt(terminal: &Terminal, line: &str, request: &str, fault: Fault)
     let mut server = TcpStream::connect(terminal.url.trim_start_matches("http://")).await.unwrap();
 
     let mut count = 0;
-    loop {
+    let response = loop {
         let mut sent = Vec::with_capacity(1 << 16);
         let mut received = Vec::with_capacity(1 << 16);
         let length = tokio::select! {
@@ -51,19 +54,27 @@ async fn interrupt(terminal: &Terminal, line: &str, request: &str, fault: Fault)
         };
         assert!(length.unwrap() > 0, "{line}: the connection has ended");
         if count == 2 && !received.is_empty() {
-            break;
+            break received;
         }
 
         count += usize::from(sent.starts_with(request.as_bytes()));
         server.write_all(&sent).await.unwrap();
         client.write_all(&received).await.unwrap();
-    }
+    };
 
+    let send = |signal: i32| {
+        let arguments = [format!("-{signal}"), child.id().to_string()];
+        assert!(Command::new("kill").args(arguments).status().unwrap().success());
+    };
     match fault {
         Fault::Disconnect => drop(client),
-        Fault::Signal(number) => {
-            let arguments = [format!("-{number}"), child.id().to_string()];
-            assert!(Command::new("kill").args(arguments).status().unwrap().success());
+        Fault::Signal(number) => send(number),
+        Fault::SignalThenResponse(number) => {
+            send(number);
+
+            // The end of the command may reset the connection.
+            let _ = client.write_all(&response).await;
+            let _ = copy_bidirectional(&mut client, &mut server).await;
         }
     }
     child.wait_with_output().unwrap()
@@ -83,11 +94,19 @@ async fn an_interrupted_command_reports_its_position_and_continues_when_repeated
         ("kv move -in-steps secret/d/ secret/e/", "POST", Fault::Disconnect, "44 of 100"),
         ("kv export secret/e/ e.json", "GET /v1/secret/data", Fault::Signal(15), "Nothing was"),
         ("kv import secret/f/ e.json", "PUT", Fault::Disconnect, "1 of 100 secrets are done"),
+        (
+            "kv import -overwrite secret/g/ e.json",
+            "PUT",
+            Fault::SignalThenResponse(15),
+            "-after='10",
+        ),
     ] {
         let output = interrupt(&terminal, line, request, fault).await;
         assert!(String::from_utf8_lossy(&output.stderr).contains(report), "{line}: {output:?}");
         match fault {
-            Fault::Signal(number) => assert_eq!(output.status.signal(), Some(number), "{line}"),
+            Fault::Signal(number) | Fault::SignalThenResponse(number) => {
+                assert_eq!(output.status.signal(), Some(number), "{line}");
+            }
             Fault::Disconnect => assert_eq!(output.status.code(), Some(2), "{line}"),
         }
 
@@ -95,8 +114,9 @@ async fn an_interrupted_command_reports_its_position_and_continues_when_repeated
     }
 
     assert_eq!(terminal.output("kv export secret/f/"), want);
-    assert_eq!(root.list("secret/metadata").await.unwrap(), ["a/", "b/", "e/", "f/"]);
+    assert_eq!(root.list("secret/metadata").await.unwrap(), ["a/", "b/", "e/", "f/", "g/"]);
     assert_eq!(terminal.output("read -field=current_version secret/metadata/f/101"), "1");
+    assert_eq!(terminal.output("read -field=current_version secret/metadata/g/101"), "1");
 }
 
 #[tokio::test(flavor = "multi_thread")]
