@@ -275,10 +275,16 @@ async fn a_repeated_copy_skips_only_a_complete_copy_that_the_token_may_read() {
     set_policy(&root, "p", &rules).await;
     let writer = holder(&server, &root, "p").await;
     write(&writer, COPY, copy("b")).await;
-    for name in ["b", "data"] {
-        refused(&writer, COPY, copy(name), 400, "do not allow reading").await;
+    for readable in ["to/data/*", "to/metadata/*"] {
+        let rules = rules.clone() + &rule(readable, "create") + &rule(readable, "read");
+        set_policy(&root, "p", &rules).await;
+        for name in ["b", "data", "metadata"] {
+            refused(&writer, COPY, copy(name), 400, "do not allow reading").await;
+        }
     }
 
+    // A replacement adds no version, so its result is a complete copy too.
+    write(&root, COPY, with(copy("b"), "overwrite", true)).await;
     refused(&root, MOVE, copy("b"), 400, "already a complete copy").await;
     refused(&root, COPY, paths("secret/a", "to/b"), 400, "already a complete copy").await;
 }

@@ -115,9 +115,10 @@ impl Transfer<'_> {
         name: &str,
         secret: &Secret,
     ) -> Result<()> {
-        // The comparison reveals the data of the destination.
-        let finding = if !self.permissions.may_read(&self.destination.api("data", name)) {
-            "your policies do not allow reading it for a comparison"
+        // The result of the comparison reveals something about both parts of the destination.
+        let may_read = |part| self.permissions.may_read(&self.destination.api(part, name));
+        let finding = if !may_read("data") || !may_read("metadata") {
+            "your policies do not allow reading its data and metadata for a comparison"
         } else if !to.has_copy(&self.destination.secret(name), secret, self.now).await? {
             "its data or history differs from the source"
         } else if self.moves || !self.input.in_steps {
@@ -127,9 +128,10 @@ impl Transfer<'_> {
         };
 
         let skip = match self.input.in_steps && self.source.is_folder() {
-            true => {
-                format!("; to skip all secrets up to it, set after (the flag -after) to {name:?}")
-            }
+            true => format!(
+                "; setting after (the flag -after) to {name:?} skips it and all earlier names, even \
+                 those that are not transferred yet"
+            ),
             false => String::new(),
         };
         Err(Error::invalid(format!(
@@ -157,6 +159,7 @@ impl Transfer<'_> {
         to.put(&path, &item.secret)?;
 
         if self.moves {
+            // This decodes the pending writes. The commit stores them together with the removal.
             if !to.has_copy(&path, &item.secret, self.now).await? {
                 let source = &item.carried.source;
                 return Err(Error::internal(format!(
