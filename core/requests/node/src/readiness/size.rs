@@ -4,7 +4,7 @@
 
 use replication::link::ClusterSize;
 
-use crate::{cluster::leader, facts::Facts};
+use crate::facts::Facts;
 
 /// Returns the size of this active node's cluster. A voter counts even while it is down.
 pub(super) fn of(facts: &Facts) -> ClusterSize {
@@ -13,7 +13,7 @@ pub(super) fn of(facts: &Facts) -> ClusterSize {
         return ClusterSize { nodes: voters.max(1), needed: Some(3) };
     }
 
-    ClusterSize { nodes: leader::cluster_nodes(facts).len(), needed: facts.has_ha().then_some(2) }
+    ClusterSize { nodes: 1 + facts.current_standbys().len(), needed: facts.has_ha().then_some(2) }
 }
 
 /// Returns a warning if a move from the `old` cluster to the `new` one loses nodes or failover.
@@ -29,7 +29,7 @@ pub(crate) fn move_warning(old: ClusterSize, new: ClusterSize) -> Option<String>
             Some(format!("failover is lost: {counts}; add nodes until it has {needed}"))
         }
         _ if new.nodes < old.nodes => {
-            Some(format!("{counts}, so it may survive fewer failures; add nodes"))
+            Some(format!("the cluster may survive fewer failures: {counts}; add nodes"))
         }
         _ => None,
     }

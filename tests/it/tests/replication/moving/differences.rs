@@ -93,7 +93,8 @@ async fn two_raft_nodes_lose_the_failover_of_two_etcd_nodes() {
     check_move(&old, &new, "-prepare", 0, &["failover is lost", "add nodes until it has 3"]);
     old.until(DR, "call it ready", |it| it["secondaries"][0]["readiness"]["state"] == "ready")
         .await;
-    check_move(&old, &new, "", 0, &["failover is lost", "The cluster has moved"]);
+    let moved = check_move(&old, &new, "-format=json", 0, &["failover is lost"]);
+    assert!(moved.out.contains("warnings") && !moved.out.contains("failover"), "{}", moved.out);
 
     new.token.clone_from(&old.token);
     let back = check_move(&new, &old, "-prepare", 0, &["Success!"]);

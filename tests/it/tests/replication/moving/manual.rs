@@ -60,7 +60,7 @@ async fn the_manual_works() {
 
     new.client().await.delete(&format!("{SCHEDULES}/daily")).await.unwrap();
     follow("Switch back");
-    let fewer = "the old cluster has 2 nodes, and the new one 1, so it may survive fewer failures";
+    let fewer = "may survive fewer failures: the old cluster has 2 nodes, and the new one 1";
     old.until(DR, "warn of a move to fewer nodes", |it| it.to_string().contains(fewer)).await;
     held.assert_valid(&new[0].with_token(&old.token)).await;
     assert_eq!(

@@ -65,10 +65,6 @@ pub(super) fn differences(state: &State, id: Option<&str>, is_move: bool) -> Vec
         lines.extend(own.map(|it| problem("Warning", it)));
         lines.dedup();
     }
-
-    let target = id.filter(|_| is_move).and_then(|id| state.secondary(id));
-    let fewer_nodes = target.and_then(|peer| peer.move_warning.as_deref());
-    lines.extend(fewer_nodes.map(|text| Line::new("Warning", text)));
     lines.extend(not_checked(state, id));
     lines
 }

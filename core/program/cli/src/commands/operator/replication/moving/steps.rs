@@ -98,6 +98,11 @@ pub(super) fn check_switch(pair: &Pair, id: &str) -> Outcome<Vec<String>> {
     };
     note("Check", result);
     warnings.iter().for_each(|line| out::warning(line));
+
+    // Scripts stop if the result has warnings, and a move to fewer nodes must not stop them.
+    if let Some(text) = state.secondary(id).and_then(|peer| peer.move_warning.as_deref()) {
+        out::warning(&format!("WARNING! After the switch, {}.", printable(text)));
+    }
     Ok(warnings)
 }
 
