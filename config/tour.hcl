@@ -19,6 +19,10 @@ storage "wasm-file" {
 listener "tcp" {
   address     = "127.0.0.1:8300"
   tls_disable = true
+
+  # The dev cluster has these values, and a move warns of each difference. Omit them in production.
+  disable_unauthed_generate_root_endpoints = false
+  disable_unauthed_rekey_endpoints         = false
 }
 
 api_addr      = "http://127.0.0.1:8300"

@@ -149,12 +149,20 @@ fn take_tour(host: &str, stanzas: &str, variables: &Variables, expected: &[&str]
     for text in page.code(MOVE, "text").lines().chain(expected.iter().copied()) {
         assert!(moved.contains(text), "{text}\nis missing in:\n{moved}");
     }
+    assert!(!moved.contains("the same setting"), "{CONFIG} differs from a dev cluster:\n{moved}");
+
     let read_at_old_address = page.steps("Kill the active node").pop().unwrap();
     assert!(reader.run(&read_at_old_address).contains("s3cret"));
 
     reader.interrupt();
     reader.follow(&page, "Stop the old cluster");
     reader.interrupt();
+
+    let mut second_start = page.steps(PLUGIN).pop().unwrap();
+    second_start.command = format!("! ({})", second_start.command);
+    reader.variables.clone_from(variables);
+    let refusal = reader.run(&second_start);
+    assert!(refusal.contains("give it an empty storage"), "{refusal}");
 }
 
 /// Returns the stanzas of a section, each with the values and the address of its emulator.
