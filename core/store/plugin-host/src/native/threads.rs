@@ -4,7 +4,13 @@
 //! blocking pool wakes or starts one for every job, even while threads woken earlier have no job left.
 //! With short calls, it therefore grows to its limit and mostly switches between threads.
 
-use std::{collections::VecDeque, io, sync::Arc, thread};
+use std::{
+    collections::VecDeque,
+    io,
+    panic::{AssertUnwindSafe, catch_unwind},
+    sync::Arc,
+    thread,
+};
 
 use parking_lot::{Condvar, Mutex, MutexGuard};
 
@@ -49,9 +55,14 @@ impl Threads {
             state.waking += 1;
             drop(state);
             idle.notify_one();
-        } else if state.count < self.count_max {
-            // After a failure, the next thread that finishes its job takes this one.
-            let _ = self.start(&mut state);
+            return;
+        }
+
+        // Earlier jobs need a thread too if the system has refused theirs.
+        while state.waking < state.jobs.len() && state.count < self.count_max {
+            if self.start(&mut state).is_err() {
+                return;
+            }
         }
     }
 
@@ -73,11 +84,46 @@ fn work(state: &Mutex<State>) {
     loop {
         state.waking -= 1;
         while let Some(job) = state.jobs.pop_front() {
-            MutexGuard::unlocked(&mut state, job);
+            // The panic hook reports a panic. The thread must go on, because the pool counts it.
+            MutexGuard::unlocked(&mut state, || _ = catch_unwind(AssertUnwindSafe(job)));
         }
 
         state.idle.push(Arc::clone(&woken));
         // The count of waking threads relies on parking_lot, which has no spurious wakeups.
         woken.wait(&mut state);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{sync::mpsc, time::Duration};
+
+    use super::Threads;
+
+    fn check_next_job_runs(threads: &Threads) {
+        let (sender, done) = mpsc::channel();
+        threads.run(move || sender.send(()).unwrap());
+        done.recv_timeout(Duration::from_secs(60)).unwrap();
+    }
+
+    #[test]
+    fn a_thread_survives_a_panic() {
+        let threads = Threads::new("panicking", 1).unwrap();
+        threads.run(|| panic!("a fault of the host"));
+        check_next_job_runs(&threads);
+    }
+
+    #[test]
+    fn no_job_waits_once_the_pool_can_grow_again() {
+        let mut threads = Threads::new("limited", 1).unwrap();
+        let mut senders = Vec::new();
+        for _ in 0..3 {
+            let (sender, end) = mpsc::channel::<()>();
+            senders.push(sender);
+            threads.run(move || _ = end.recv());
+        }
+
+        threads.count_max = senders.len() + 1;
+        check_next_job_runs(&threads);
     }
 }
