@@ -25,11 +25,22 @@ async fn rewritten(mount: &mut Mount, record: String) -> Option<Bytes> {
     mount.kit.storage.get("keys/a").await.unwrap()
 }
 
+/// Checks the order of the fields. With another order, only serde could read the records.
+#[tokio::test]
+async fn records_are_written_in_canonical_form() {
+    let mut mount = Mount::kv("2");
+    let written = rewritten(&mut mount, RECORD.to_owned()).await.unwrap();
+
+    let expected = RECORD
+        .replace(r#""updated":20"#, &format!(r#""updated":{}"#, mount.kit.now.as_nanosecond()))
+        .replace(r#""cas_required":true"#, r#""cas_required":false"#)
+        .replace(r#""metadata_version":9"#, r#""metadata_version":10"#);
+    assert_eq!(written, expected);
+}
+
 #[tokio::test]
 async fn both_parsers_agree_after_any_small_change() {
     let mut mount = Mount::kv("2");
-    assert!(rewritten(&mut mount, RECORD.to_owned()).await.is_some());
-
     for position in 0..RECORD.len() {
         let (before, after) = RECORD.split_at(position);
         let additions = ["0", "9", "-", ",", "}", r#""new":1"#, r#","new":1"#];
