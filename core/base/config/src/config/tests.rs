@@ -128,11 +128,11 @@ fn usage_gauges_have_a_period_and_a_limit() {
         [("5s", Some(5)), ("1ms", Some(1)), ("none", None), ("0", None), ("x", Some(600))]
     {
         let stanza = format!("telemetry {{ usage_gauge_period = {text:?} }}");
-        check(&stanza, |config| config.usage_gauge_period, period.map(seconds));
+        assert_eq!(load(&stanza).unwrap().config.usage_gauge_period, period.map(seconds));
     }
     for (given, limit) in [(7, 7), (0, 500), (-1, 500)] {
         let stanza = format!("telemetry {{ maximum_gauge_cardinality = {given} }}");
-        check(&stanza, |config| config.maximum_gauge_cardinality, limit);
+        assert_eq!(load(&stanza).unwrap().config.maximum_gauge_cardinality, limit);
     }
 }
 
