@@ -226,7 +226,8 @@ async fn a_standby_passes_health_checks_only_after_its_first_contact() {
     let late = start(&storage, &lock, LONG).await;
     unseal(&late.node, &initialized).await;
     late.check_body("GET /v1/sys/health?standbyok=true", "", 503, "no-active-node").await;
-    late.check("HEAD /v1/sys/health?standbycode=200", 503, "").await;
+    late.check("HEAD /v1/sys/health?standbycode=204", 503, "").await;
+    late.check("HEAD /v1/sys/health?standbyok=true&activecode=404", 404, "").await;
     late.check("HEAD /v1/sys/health?standbyok=true&sealedcode=204", 204, "").await;
     late.check("HEAD /v1/sys/health", 429, "").await;
 }
