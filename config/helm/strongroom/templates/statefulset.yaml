@@ -98,7 +98,7 @@ spec:
             failureThreshold: 6
           # A node is ready if it is active, or a standby that reaches the active node.
           readinessProbe:
-            httpGet: {port: api, scheme: {{ upper $scheme }}, path: "/v1/sys/health?standbyok=true"}
+            httpGet: {port: api, scheme: {{ upper $scheme }}, path: "/v1/sys/health?standbyok=true&contact=true"}
             periodSeconds: 2
             timeoutSeconds: 3
             failureThreshold: 2

@@ -45,7 +45,7 @@ impl NodeHealth<'_> {
     /// Returns the HTTP status of `sys/health` for the state of the node. Clients can choose one
     /// for each state. All their parameters are checked, so that an error does not appear only
     /// after a failover.
-    pub(crate) fn status(&self, query: &Query) -> Result<StatusCode, Error> {
+    fn status(&self, query: &Query) -> Result<StatusCode, Error> {
         let active = code(query, "activecode", 200)?;
         let standby = code(query, "standbycode", 429)?;
         let sealed = code(query, "sealedcode", 503)?;

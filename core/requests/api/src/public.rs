@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use http::StatusCode;
 use logical::{Error, Flag, Operation};
-use node::{Fault, Health, PublicEndpoint, PublicHandler, UnsealRequest, decode_key, has_flag};
+use node::{Fault, PublicEndpoint, PublicHandler, UnsealRequest, decode_key, has_flag};
 
 use crate::{
     decode::{Method, RequestHead},
@@ -117,33 +117,29 @@ async fn unseal(call: PublicCall<'_>) -> HandlerResult {
 async fn health(call: PublicCall<'_>) -> HandlerResult {
     let query = call.head.query()?;
     let asks_for_vote = query.flag("voter")?.unwrap_or(false);
-    let router = call.router;
+    let needs_contact = query.flag("contact")?.unwrap_or(false);
+    let forwarder = &call.router.shared.forwarder;
 
-    let passes_as_standby = router.must_forward()
-        && node_health(router, &router.node.health(), asks_for_vote).status(&query)?.is_success();
-    let is_starting =
-        passes_as_standby && router.shared.forwarder.lacks_first_contact(&router.node).await;
-
-    let mut health = router.node.health();
-    if is_starting && router.node.outages().is_empty() {
-        health.faults.push(Fault::NO_ACTIVE_NODE);
+    let is_starting = needs_contact
+        && call.router.must_forward()
+        && forwarder.lacks_first_contact(&call.router.node).await;
+    let mut node = call.router.node.health();
+    if is_starting && call.router.node.outages().is_empty() {
+        node.faults.push(Fault::NO_ACTIVE_NODE);
     }
-    node_health(router, &health, asks_for_vote).response(&query, call.head.method)
-}
 
-fn node_health<'a>(router: &'a Router, node: &'a Health, asks_for_vote: bool) -> NodeHealth<'a> {
-    let forwarder = &router.shared.forwarder;
-    let is_voter = router.node.is_voter();
-    NodeHealth {
+    let is_voter = call.router.node.is_voter();
+    let health = NodeHealth {
         is_clustered: is_voter.is_some(),
         is_voter: is_voter.filter(|_| asks_for_vote),
-        node,
-        is_disconnected: router.must_forward() && forwarder.is_unreachable(),
+        node: &node,
+        is_disconnected: call.router.must_forward() && forwarder.is_unreachable(),
         is_connected: forwarder.is_connected(),
-        answers_reads: router.node.reads_on_standby(),
-        read_problem: router.node.standby_read_problem(),
-        build: &router.shared.build,
-    }
+        answers_reads: call.router.node.reads_on_standby(),
+        read_problem: call.router.node.standby_read_problem(),
+        build: &call.router.shared.build,
+    };
+    health.response(&query, call.head.method)
 }
 
 async fn leader(call: PublicCall<'_>) -> HandlerResult {

@@ -153,7 +153,7 @@ async fn a_standby_redirects_clients_that_want_it() {
 async fn a_standby_reports_its_state_and_that_of_the_cluster() {
     let Cluster { active, standby, initialized } = cluster(LONG).await;
     standby.check_body("GET /v1/sys/health", "", 429, "\"cluster_name\":\"vault-cluster-").await;
-    repeat_until(&standby, "HEAD /v1/sys/health?standbyok=true", 200).await;
+    standby.check("HEAD /v1/sys/health?standbyok=true", 200, "").await;
     standby.check_body("GET /v1/sys/seal-status", "", 200, "\"sealed\":false").await;
     let address = |fixture: &Fixture| format!("http://{}", fixture.server.address());
     let leader = format!("\"leader_address\":\"{}\"", address(&active));
@@ -201,12 +201,13 @@ async fn without_an_active_node_requests_wait_and_fail() {
     assert_eq!(got.status, 503, "{}", got.body);
     assert!(got.head.contains("retry-after: 1"), "{}", got.head);
     standby.check_body("GET /v1/sys/leader", "", 200, "\"leader_address\":\"\"").await;
-    repeat_until(&standby, "GET /v1/sys/health", 503).await;
+    repeat_until(&standby, "GET /v1/sys/health?standbyok=true", 503).await;
     standby.check_body("GET /v1/sys/seal-status", "", 200, "reaches no active node").await;
 }
 
 #[tokio::test]
-async fn a_standby_passes_health_checks_only_after_its_first_contact() {
+async fn a_health_check_can_require_the_first_contact_of_a_standby() {
+    let probe = "GET /v1/sys/health?standbyok=true&contact=true";
     let storage = SlowStorage::new(Arc::default());
     let lock = InmemLock::new();
     let mut active = start(&storage, &lock, LONG).await;
@@ -216,19 +217,18 @@ async fn a_standby_passes_health_checks_only_after_its_first_contact() {
 
     let early = start(&storage, &lock, LONG).await;
     unseal(&early.node, &initialized).await;
-    repeat_until(&early, "GET /v1/sys/health?standbyok=true", 200).await;
+    repeat_until(&early, probe, 200).await;
 
     drop(active.cluster_port.take());
     let is_connected = "\"ha_connection_healthy\":true";
     while early.request("GET /v1/sys/health", &[], "").await.body.contains(is_connected) {}
-    early.check("HEAD /v1/sys/health?standbyok=true", 200, "").await;
+    early.check_body(probe, "", 200, "\"standby\":true").await;
 
     let late = start(&storage, &lock, LONG).await;
     unseal(&late.node, &initialized).await;
-    late.check_body("GET /v1/sys/health?standbyok=true", "", 503, "no-active-node").await;
-    late.check("HEAD /v1/sys/health?standbycode=204", 503, "").await;
-    late.check("HEAD /v1/sys/health?standbyok=true&activecode=404", 404, "").await;
-    late.check("HEAD /v1/sys/health?standbyok=true&sealedcode=204", 204, "").await;
+    late.check("HEAD /v1/sys/health?standbyok=true", 200, "").await;
+    late.check_body(probe, "", 503, "no-active-node").await;
+    late.check("HEAD /v1/sys/health?contact=true&unhealthycode=204", 204, "").await;
     late.check("HEAD /v1/sys/health", 429, "").await;
 }
 

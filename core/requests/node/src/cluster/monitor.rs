@@ -23,9 +23,13 @@ const PERIOD: Duration = Duration::from_millis(500);
 pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(5);
 /// Number of checks in a row without a majority after which the node warns. An election needs fewer.
 const CHECKS_WITHOUT_MAJORITY: u32 = 10;
+/// Time after the start in which a missing majority is no outage. A StatefulSet may start the next
+/// voter only after this one has passed a health check.
+const START_GRACE: Duration = Duration::from_secs(10);
 
 /// Watches the members of a clustered storage until this node is removed from its cluster.
 pub(crate) async fn run(facts: Arc<Facts>) {
+    let start = tokio::time::Instant::now();
     let mut failed_checks = 0;
 
     repeat(Duration::ZERO, async move || {
@@ -44,7 +48,8 @@ pub(crate) async fn run(facts: Arc<Facts>) {
         metrics::record_check(&before, &members, &clustered.this_node().id);
 
         failed_checks = log_majority(majority_problem(&facts), failed_checks);
-        facts.checks.lock().lacks_majority = failed_checks > CHECKS_WITHOUT_MAJORITY;
+        facts.checks.lock().lacks_majority =
+            failed_checks > CHECKS_WITHOUT_MAJORITY && start.elapsed() >= START_GRACE;
         Next::After(PERIOD)
     })
     .await;
