@@ -243,7 +243,7 @@ impl Identities {
             entity.name = store::free_name(view, NAMES, "entity").await?;
         }
         store::put(view, NAMES, &store::name_key(&entity.name), &entity.id)?;
-        self.changed(view, ENTITIES, &entity.id);
+        self.entity_created(view, &entity.id);
         store::put(view, ENTITIES, &entity.id, &*entity)
     }
 

@@ -207,6 +207,14 @@ impl Identities {
         view.on_commit(Box::new(move || cache.forget(&key)));
     }
 
+    /// Adds a new entity to the list of names, after the commit. All profiles stay cached, because no
+    /// token has this ID yet.
+    pub(crate) fn entity_created(&self, view: &dyn View, id: &str) {
+        let cache = Arc::clone(&self.cache);
+        let id = id.to_owned();
+        view.on_commit(Box::new(move || cache.entity_names.outdate(&id)));
+    }
+
     /// Restricts the view of a namespace to its identity mount.
     pub(crate) fn mount_view<'v>(&self, view: &'v dyn View) -> Result<PrefixView<'v>> {
         let closed =

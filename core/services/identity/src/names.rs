@@ -118,3 +118,65 @@ impl Names {
         names.skip_while(|name| *name == after).take(limit).map(str::to_owned).collect()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use jiff::Timestamp;
+    use logical::testing::Memory;
+    use serde_json::json;
+
+    use super::*;
+    use crate::{AuthMount, Entity, Identities, Mounts, entity::ENTITIES};
+
+    struct NoMounts;
+
+    impl Mounts for NoMounts {
+        fn identity_prefix(&self) -> Option<String> {
+            None
+        }
+
+        fn auth_method(&self, _: &str) -> Option<AuthMount> {
+            None
+        }
+    }
+
+    async fn first_page(index: &NameIndex, view: &Memory) -> Result<Vec<String>> {
+        index.page(view, &serde_json::from_value(json!({"limit": 9})).unwrap()).await
+    }
+
+    #[tokio::test]
+    async fn a_new_entity_is_listed_and_outdates_no_profile() {
+        let view = Memory::default();
+        let identities = Identities::new(Arc::new(NoMounts));
+        let cache = &identities.cache;
+        assert!(first_page(&cache.entity_names, &view).await.unwrap().is_empty());
+
+        let mut entity = Entity::new(Timestamp::UNIX_EPOCH);
+        let (stamp, _) = cache.begin(&entity.id);
+        identities.create_entity(&view, &mut entity).await.unwrap();
+        view.commit();
+
+        assert!(cache.is_current(stamp));
+        assert_eq!(first_page(&cache.entity_names, &view).await.unwrap(), [entity.name]);
+    }
+
+    #[tokio::test]
+    async fn no_change_is_lost_after_a_failed_read_or_too_many_changes() {
+        let view = Memory::default();
+        let index = NameIndex::new(ENTITIES);
+        let rename = |name: &str| {
+            store::put(&view, ENTITIES, "a", &NamedRecord { name: name.to_owned() }).unwrap();
+        };
+
+        rename("first");
+        view.damage(&format!("{ENTITIES}a"));
+        first_page(&index, &view).await.unwrap_err();
+        rename("repaired");
+        assert_eq!(first_page(&index, &view).await.unwrap(), ["repaired"]);
+
+        (0..CHANGES_MAX).for_each(|number| index.outdate(&number.to_string()));
+        rename("last");
+        index.outdate("a");
+        assert_eq!(first_page(&index, &view).await.unwrap(), ["last"]);
+    }
+}
