@@ -120,6 +120,17 @@ async fn a_reused_token_id_gets_new_labels_and_a_rejected_token_is_not_counted()
 }
 
 #[tokio::test]
+async fn names_that_differ_in_a_backslash_have_different_series() {
+    let (_server, root) = start("").await;
+    let policies = [r"a\b", r"a\\b", r#"a"b"#, r#"a\"b"#];
+    create_token(&root, json!({"policies": policies})).await;
+
+    for policy in policies {
+        wait_for(&root, &[&format!("policy={policy:?}")], &[1]).await;
+    }
+}
+
+#[tokio::test]
 async fn errors_of_a_sealed_node_count_but_health_checks_do_not() {
     let config = format!("{INMEM}telemetry {{ usage_gauge_period = \"often\" }}\n");
     let server = TestServer::with_listener(&config, LISTENER).await;

@@ -155,12 +155,9 @@ impl Usage {
 impl Series {
     pub(crate) fn new(namespace: &Namespace, value: u64) -> Self {
         let name = if namespace.is_root() { "root" } else { namespace.path.trim_end_matches('/') };
-        Self {
-            namespace_uuid: Arc::clone(&namespace.uuid),
-            subject: Subject::Namespace,
-            labels: vec![Label::new("namespace", name.to_owned())],
-            value,
-        }
+        let namespace_uuid = Arc::clone(&namespace.uuid);
+        Self { namespace_uuid, subject: Subject::Namespace, labels: Vec::new(), value }
+            .with("namespace", name)
     }
 
     /// Returns the series for token creations beyond the limit, which keeps the total right.
@@ -180,7 +177,8 @@ impl Series {
     }
 
     pub(crate) fn with(mut self, label: &'static str, value: &str) -> Self {
-        self.labels.push(Label::new(label, value.to_owned()));
+        // The exporter treats backslashes as escapes, so `a\b` and `a\\b` would be duplicate series.
+        self.labels.push(Label::new(label, value.replace('\\', r"\\")));
         self
     }
 
