@@ -102,9 +102,11 @@ fn a_good_configuration_passes_and_nothing_is_created() {
         format!("seal \"static\" {{ current_key_id = \"a\" current_key = \"{:064}\" }}\n", 7);
     let config = write(folder.path(), &format!("{RAFT}{seal}{}", listener(&free_address())));
     let before = contents(folder.path());
+    let harmless = [("AWS_REGION", "eu-west-1\n".to_owned())];
     // The speed of the disk and the limits depend on the machine.
-    diagnose(&config, &["-skip=disk", "-skip=Check Operating System"], &[])
+    diagnose(&config, &["-skip=disk", "-skip=Check Operating System"], &harmless)
         .exits_with(0)
+        .expect("Parse Configuration", "ok", "AWS_REGION ends with a line break")
         .expect("Check Storage", "ok", "storage \"raft\"")
         .expect("Check Disk", "skipped", "as requested")
         .expect("Check Cluster Address", "ok", "https://127.0.0.1:")

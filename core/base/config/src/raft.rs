@@ -9,6 +9,10 @@ use crate::{
     section::{Entry, Section, flag},
 };
 
+/// The error for a `retry_join` of another form, such as Consul's list of addresses.
+const NOT_A_BLOCK: &str = "must be a block, or a string with a JSON list of objects; for each \
+                           node, write retry_join { leader_api_addr = \"https://HOST:8200\" }";
+
 /// Settings with which a node without data joins the cluster of a clustered storage, such as Raft.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct RaftJoin {
@@ -142,13 +146,16 @@ fn blocks_of_text(
     warnings: &mut Vec<String>,
 ) -> Result<Vec<RetryJoin>> {
     let body = hcl::parse_json(&format!("{{\"retry_join\": {text}}}"))
-        .map_err(|_| entry.error("must be a block, or a string with a JSON list of objects"))?;
+        .map_err(|_| entry.error(NOT_A_BLOCK))?;
     blocks(&mut Section::of_object(entry, &body), warnings)
 }
 
 fn blocks(storage: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<Vec<RetryJoin>> {
+    let sections = storage.sections("retry_join", 0);
+    let sections = sections.map_err(|_| storage.error("retry_join", NOT_A_BLOCK))?;
+
     let (mut joins, mut ignored) = (Vec::new(), Vec::new());
-    for mut section in storage.sections("retry_join", 0)? {
+    for mut section in sections {
         joins.push(block(&mut section, &mut ignored)?);
         section.warn_unknown(warnings);
     }

@@ -20,7 +20,17 @@ pub fn is_ahead(time: Timestamp, now: Timestamp) -> bool {
 
 /// Reports whether a Unix time has the digits of a date, such as 20301231 or 203012312359.
 pub fn resembles_date(seconds: i64) -> bool {
-    matches!(seconds, 19_700_101..=99_991_231 | 197_001_010_000..=219_912_312_359)
+    match seconds {
+        19_700_101..=99_991_231 | 197_001_010_000..=219_912_312_359 => true,
+        // These are also real Unix times of the years 2033 to 2036, so each part must be valid.
+        2_000_010_100..=2_099_123_123 => {
+            let month = seconds / 10_000 % 100;
+            let day = seconds / 100 % 100;
+            let hour = seconds % 100;
+            matches!((month, day, hour), (1..=12, 1..=31, 0..=23))
+        }
+        _ => false,
+    }
 }
 
 /// A system clock, or a manual clock for tests.

@@ -95,7 +95,8 @@ pub(crate) enum Cause {
     WrappingOrder,
     /// The `expiration` of a policy rule is not a valid time.
     #[error(
-        "path {path:?}: invalid expiration time: {text:?} is neither an RFC 3339 time nor seconds since 1970"
+        "path {path:?}: invalid expiration time: {text:?} is neither an RFC 3339 time nor \
+         seconds since 1970 up to the year 9999; write a date like 2030-12-31T00:00:00Z"
     )]
     Expiration {
         /// Path of the policy rule with the invalid `expiration`.

@@ -61,9 +61,10 @@ pub(crate) struct Context {
 }
 
 impl Context {
-    /// Returns an environment variable, unless it is empty.
+    /// Returns an environment variable, unless it is empty. Trims even the values that the server
+    /// passes on unchanged, such as the password of a certificate.
     fn variable(&self, name: &str) -> Option<String> {
-        (self.environment)(name).filter(|it| !it.is_empty())
+        (self.environment)(name).map(|it| it.trim().to_owned()).filter(|it| !it.is_empty())
     }
 
     fn secret(&self, settings: &mut Settings, name: &str) -> Result<Option<Credential>> {

@@ -42,6 +42,10 @@ impl Log {
 
         let log = Self(());
         log.configure(options, config);
+
+        for warning in plugin_api::variables::warnings() {
+            tracing::warn!("{warning}");
+        }
         Ok(log)
     }
 

@@ -44,7 +44,8 @@ type Bundled = (ProviderKind, Arc<dyn Provider>);
 
 /// Returns all bundled providers. A storage that has an HA lock occurs twice, so that an
 /// `ha_storage` stanza can use its lock.
-fn providers_in(environment: EnvironmentLookup) -> Vec<Bundled> {
+#[allow(unused_variables, reason = "only optional providers use the environment")]
+fn providers_in(environment: &EnvironmentLookup) -> Vec<Bundled> {
     let mut all = Vec::new();
     let mut add = |kinds: &[ProviderKind], provider: Arc<dyn Provider>| {
         all.extend(kinds.iter().map(|kind| (*kind, Arc::clone(&provider))));
@@ -82,7 +83,10 @@ fn providers_in(environment: EnvironmentLookup) -> Vec<Bundled> {
     add(&[Seal], Arc::new(seal_transit::TransitProvider::new(environment.clone())));
     #[cfg(feature = "pkcs11")]
     add(&[Seal], Arc::new(seal_pkcs11::Pkcs11Provider::new(environment.clone())));
-    add(&[Seal], Arc::new(seal::StaticProvider::new(environment)));
+
+    // White space can be part of a raw key, and `env://` can name any variable.
+    let untrimmed: EnvironmentLookup = Arc::new(|variable| std::env::var(variable).ok());
+    add(&[Seal], Arc::new(seal::StaticProvider::new(untrimmed)));
     all
 }
 

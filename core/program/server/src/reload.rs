@@ -182,7 +182,7 @@ pub fn load_files(
 ) -> Result<LoadedConfig> {
     let loaded =
         Config::load_for(paths, env, address_template::expand, &providers.clustered_labels());
-    let mut loaded = loaded.map(web_ui::check_build).map_err(|error| {
+    loaded.map(web_ui::check_build).map_err(|error| {
         let hint = match error {
             config::Error::Read { .. } => {
                 "; check the path, and that the server's user may read it"
@@ -190,8 +190,5 @@ pub fn load_files(
             _ => "",
         };
         Error::new(format!("{error}{hint}"))
-    })?;
-
-    loaded.warnings.extend(variables::warnings());
-    Ok(loaded)
+    })
 }

@@ -294,7 +294,7 @@ fn expiration(settings: &Settings, now: Timestamp) -> Result<Option<Timestamp>> 
             Ok(time) => Ok(Some(time)),
             Err(_) => Err(Error::invalid(format!(
                 "Field validation failed: error converting input for field \"expiration\": {} is \
-                 not a time",
+                 not a time; write a date like 2030-12-31T00:00:00Z",
                 Value::from(text)
             ))),
         },

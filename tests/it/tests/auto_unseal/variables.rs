@@ -67,3 +67,18 @@ async fn a_line_break_after_a_cloud_variable_is_ignored_with_a_warning() {
     let log = server.log();
     assert!(!log.contains("GOOGLE_CREDENTIALS") && !log.contains("the-secret-key"), "{log}");
 }
+
+#[tokio::test]
+async fn a_raw_static_key_keeps_its_white_space_in_a_variable_of_any_name() {
+    let seal = "seal \"static\" { current_key_id = \"1\" current_key = \"env://AWS_SEAL\" }\n";
+    let variables = vec![("AWS_SEAL", format!(" {}\n", "a".repeat(30)))];
+    let mut server = TestServer::launch_at(free_address(), &format!("{FILE}{seal}"), "", variables);
+    server.ready().await;
+    server.client(None).init(&one_recovery_key()).await.unwrap();
+    server.stop();
+
+    // This is the same key in hexadecimal.
+    server.variables = vec![("AWS_SEAL", format!("20{}0a", "61".repeat(30)))];
+    server.launch();
+    server.active().await;
+}

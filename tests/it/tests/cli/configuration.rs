@@ -153,7 +153,7 @@ async fn a_join_address_without_a_scheme_means_https() {
 async fn a_date_in_digits_stays_a_unix_time_with_a_warning() {
     let (server, _client) = TestServer::dev().await;
     let terminal = Terminal::new(&server.url(), "root");
-    for end in ["20301231", "203012312359", "2030", "4102444800"] {
+    for end in ["20301231", "2099123123", "203012312359", "20301231235959", "2030", "4102444800"] {
         let policy = format!("#\npath \"a\" {{ policy = \"read\" expiration = \"{end}\" }}");
         terminal.write(end, policy);
     }
@@ -161,6 +161,8 @@ async fn a_date_in_digits_stays_a_unix_time_with_a_warning() {
     terminal.check(&[
         ok("policy write p 4102444800", &["Success!"]),
         ok("policy write p 203012312359", &["Success!"]).err(&["line 2 lasts until 8403-"]),
+        ok("policy write p 2099123123", &["Success!"]).err(&["2036-07-", "counts as seconds"]),
+        fails(2, "policy write p 20301231235959", &["write a date like"]),
         ok("policy write p 2030", &["Success!"]).err(&["expired at 1970-01-01"]),
         ok("policy write p 20301231", &["Success!"]).err(&["expired at 1970-08-23", "seconds"]),
         ok("write sys/policies/acl/q policy=@2030 expiration=2020-01-01T00:00:00Z", &["Success!"])

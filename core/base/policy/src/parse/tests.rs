@@ -74,7 +74,8 @@ fn type_errors_have_a_position() {
     );
     check_error(
         "path \"a\" { expiration = \"tomorrow\" }",
-        "path \"a\": invalid expiration time: \"tomorrow\" is neither an RFC 3339 time nor seconds since 1970",
+        "path \"a\": invalid expiration time: \"tomorrow\" is neither an RFC 3339 time nor seconds \
+         since 1970 up to the year 9999; write a date like 2030-12-31T00:00:00Z",
     );
     check_error(
         "path \"a\" { capabilities = [\"read\"] list_scan_response_keys_filter_path = \"{{.key}}\" }",

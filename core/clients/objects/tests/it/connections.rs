@@ -75,6 +75,17 @@ impl Stub {
         stub
     }
 
+    /// Starts a stub with TLS. Also returns the path of its certificate.
+    async fn with_tls(folder: &TempDir) -> (Self, String) {
+        let own = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+        let key = tls::private_key(own.signing_key.serialize_pem().as_bytes(), None).unwrap();
+        let builder = ServerConfig::builder().with_no_client_auth();
+        let config = builder.with_single_cert(vec![own.cert.der().clone()], key).unwrap();
+
+        let stub = Self::start(Some(TlsAcceptor::from(Arc::new(config)))).await;
+        (stub, write(folder, "a", &own.cert.pem()))
+    }
+
     /// Opens a storage at the stub. Returns its error and its requests.
     async fn open(&self, cloud: Cloud, more: Pairs<'_>, variables: Pairs<'_>) -> (Error, String) {
         let names: Pairs<'_> = match cloud {
@@ -329,18 +340,38 @@ async fn a_proxy_gets_the_requests_with_the_bucket_in_the_host_or_the_path() {
 #[tokio::test]
 async fn a_private_authority_comes_from_the_stanza_or_the_variable() {
     let folder = TempDir::new().unwrap();
-    let [own, other] =
-        [(); 2].map(|()| rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap());
-    let key = tls::private_key(own.signing_key.serialize_pem().as_bytes(), None).unwrap();
-    let builder = ServerConfig::builder().with_no_client_auth();
-    let config = builder.with_single_cert(vec![own.cert.der().clone()], key).unwrap();
-    let stub = Stub::start(Some(TlsAcceptor::from(Arc::new(config)))).await;
-    let (own, other) =
-        (write(&folder, "a", &own.cert.pem()), write(&folder, "b", &other.cert.pem()));
+    let (stub, own) = Stub::with_tls(&folder).await;
+    let other = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+    let other = write(&folder, "b", &other.cert.pem());
     let without_host = stub.address.replace("127.0.0.1", "");
     let settings = [KEY[0], KEY[1], ("endpoint", &without_host), ("tls_ca_file", &own)];
     stub.expect(Cloud::S3, &settings, &[("AWS_CA_BUNDLE", &other)], &[]).await;
     stub.expect(Cloud::S3, &settings[..3], &[("AWS_CA_BUNDLE", &own)], &[]).await;
     let (error, _) = stub.open(Cloud::S3, &settings[..3], &[("AWS_CA_BUNDLE", &other)]).await;
     assert!(!refusal::<()>(Err(error), ErrorKind::Unavailable, "certificate").retryable);
+}
+
+#[tokio::test]
+async fn azure_ignores_a_line_break_after_the_password_of_a_certificate() {
+    let folder = TempDir::new().unwrap();
+    let (stub, ca_file) = Stub::with_tls(&folder).await;
+    let arguments = "req -x509 -newkey rsa:2048 -subj /CN=a -passout pass:right -keyout -";
+    let pem = std::process::Command::new("openssl").args(arguments.split(' ')).output().unwrap();
+    let file = folder.path().join("client.pem");
+    fs::write(&file, pem.stdout).unwrap();
+
+    let origin = format!("https://{}", stub.address);
+    let settings = [("endpoint", origin.as_str()), ("tls_ca_file", &ca_file)];
+    for (password, logs_in) in [("right\n", true), ("wrong", false)] {
+        let variables = [
+            ("AZURE_AUTHORITY_HOST", origin.as_str()),
+            ("AZURE_POD_IDENTITY_AUTHORITY_HOST", &origin),
+            ("AZURE_TENANT_ID", "tenant"),
+            ("AZURE_CLIENT_ID", "client"),
+            ("AZURE_CLIENT_CERTIFICATE_PATH", file.to_str().unwrap()),
+            ("AZURE_CLIENT_CERTIFICATE_PASSWORD", password),
+        ];
+        let (error, requests) = stub.open(Cloud::Azure, &settings, &variables).await;
+        assert_eq!(requests.contains("post /tenant/oauth2/"), logs_in, "{error}");
+    }
 }

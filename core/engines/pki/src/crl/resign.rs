@@ -243,8 +243,12 @@ fn serial(value: &Value) -> Result<Serial> {
 fn time(value: &Value) -> Result<i64> {
     let text = text(value);
     let seconds = text.parse().or_else(|_| x509::parse_time("revocation_time", &text))?;
-    x509::time(seconds)
-        .map_err(|_| Error::invalid("a revocation_time must be between the years 1970 and 9999"))?;
+    x509::time(seconds).map_err(|_| {
+        Error::invalid(
+            "a revocation_time must be between the years 1970 and 9999, and a number counts as \
+             seconds since 1970; write a date like 2030-12-31T00:00:00Z",
+        )
+    })?;
     Ok(seconds)
 }
 

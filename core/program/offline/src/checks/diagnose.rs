@@ -107,6 +107,11 @@ pub fn diagnose(options: &DiagnoseOptions, on_start: &dyn Fn(Check)) -> Vec<Find
         })
     });
     let Some(LoadedConfig { config, warnings }) = loaded else { return run.findings };
+
+    // A line break must not change the exit code. If it does harm, a later check fails.
+    for note in plugin_api::variables::warnings() {
+        run.check(Check::Configuration, || Outcome::ok(note));
+    }
     for warning in warnings {
         run.check(Check::Configuration, || Outcome::warning(warning));
     }

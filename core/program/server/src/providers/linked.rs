@@ -44,7 +44,8 @@ impl Providers {
     /// Returns the catalog of the program. Fails if the name of a provider is invalid or taken.
     #[doc(hidden)]
     pub fn into_catalog(self) -> Result<Catalog> {
-        let mut all = providers_in(Arc::new(plugin_api::variables::get));
+        let environment: plugin_api::EnvironmentLookup = Arc::new(plugin_api::variables::get);
+        let mut all = providers_in(&environment);
         for (kind, provider) in self.0 {
             let name = provider.name();
             if let Some(problem) = name_problem(kind, name, &all) {

@@ -164,8 +164,11 @@ fn retry_join_may_be_a_string_with_json() {
     let text = raft(r#"retry_join = "[{\"auto_join\": \"a\", \"auto_join_port\": 0}]""#);
     let join = load_whole("c.hcl", &text).unwrap().config.raft.unwrap().retry_join.remove(0);
     assert!(matches!(join.leader, JoinAddress::Host { port: 8200, .. }));
-    let want = "retry_join: must be a block, or a string with a JSON list of objects";
-    check_error("retry_join = \"a\"", want);
+    let want = "retry_join: must be a block, or a string with a JSON list of objects; for each \
+                node, write retry_join { leader_api_addr = \"https://HOST:8200\" }";
+    for value in [r#""a""#, r#"["a:8200"]"#, r#""[\"a:8200\"]""#] {
+        check_error(&format!("retry_join = {value}"), want);
+    }
 }
 
 #[test]

@@ -37,7 +37,7 @@ impl Client {
         {
             return Self::Bucket(Bucket::open(*cloud, &mut settings, environment).await.unwrap());
         }
-        let catalog = crate::Catalog::new(providers_in(environment));
+        let catalog = crate::Catalog::new(providers_in(&environment));
         let provider = KINDS.into_iter().find_map(|kind| catalog.find(kind, name).ok()).unwrap();
         Self::Provider(provider.open(settings).await.unwrap())
     }
