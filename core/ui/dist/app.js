@@ -941,7 +941,7 @@ function Toasts() {
 var INVISIBLE = /(?![ \t\n]|(?<=[^\p{ASCII}\p{sc=Latin}])(?:\u200c|\u200d|\ufe0f))[\p{Cc}\p{Z}\p{DI}]/u;
 var AT_END = String.raw`(?<!\s)\s+$`;
 var IN_NAME = new RegExp(String.raw`(?<=^|/) +|(?<! ) +(?=$|/)|[\t\n]|${INVISIBLE.source}`, "gu");
-var SYMBOLS = { " ": "␣", "	": "⇥", "\n": "↵", "\r": "␍" };
+var SYMBOLS = { " ": "␣", "	": "⇥", "\n": "↵", "\r": "\\r" };
 var NAME_SHOWN_MAX = 300;
 var HIDDEN_IN_VALUE = new RegExp(String.raw`(^\s+|${AT_END}|${INVISIBLE.source})`, "u");
 var HIDDEN_IN_LINE = new RegExp(`(${AT_END}|${INVISIBLE.source})`, "u");
@@ -955,10 +955,13 @@ function visible(name) {
 function describeHidden(text2) {
   const lines = text2.replaceAll("\r\n", "\n");
   const content = lines.trim().includes("\n") ? lines.replace(/\n$/, "") : lines;
-  if (content.endsWith("\n")) return "ends with a line break";
-  if (content !== content.trimEnd()) return "ends with whitespace";
-  if (content !== content.trimStart()) return "starts with whitespace";
-  return INVISIBLE.test(content) ? "has an invisible character" : void 0;
+  const findings = [];
+  if (content.trim() !== "" && content !== content.trimStart()) findings.push("starts with whitespace");
+  if (text2.includes("\r\n")) findings.push("has Windows line breaks");
+  if (INVISIBLE.test(content.trim())) findings.push("has an invisible character");
+  if (content.endsWith("\n")) findings.push("ends with a line break");
+  else if (content !== content.trimEnd()) findings.push("ends with whitespace");
+  return new Intl.ListFormat("en-GB").format(findings) || void 0;
 }
 
 // web/lib/format.ts

@@ -53,7 +53,7 @@ test("a list is saved as it is shown, and untouched entries stay", async ({ page
 test("hidden characters and types are visible, and are copied and saved unchanged", async ({ page, servers }) => {
   const server = await servers.dev();
   const { main, press, field, fact, heading, visit } = controls(page);
-  const data = '{"big":12345678901234567890,"empty":"","text":"1","token ":" a\\u00a0b\\u202ecd\\n"}';
+  const data = '{"big":12345678901234567890,"crlf":"a\\r\\nb","empty":"","text":"1","token ":" a\\u00a0b\\u202ecd\\n"}';
   await server.write("secret/data/api%20", `{"data":${data}}`);
   await server.write("sys/auth/jwt", { type: "jwt" });
   await server.write("auth/jwt/role/web", {
@@ -65,7 +65,10 @@ test("hidden characters and types are visible, and are copied and saved unchange
 
   await open(page, server, "secrets/secret/api%20");
   await heading("api␣");
-  await expect(main.locator("td .badge")).toHaveText(["number", "empty", "ends with a line break"]);
+  const findings = "starts with whitespace, has an invisible character and ends with a line break";
+  await expect(main.locator("td .badge")).toHaveText(["number", "has Windows line breaks", "empty", findings]);
+  await press("Show crlf");
+  await expect(row("crlf").getByRole("cell").last()).toHaveAccessibleName(/a\s*\\r\s*b/);
   await press("Show big");
   await expect(row("big")).toContainText("12345678901234567890");
   await press("Show token␣");
@@ -77,7 +80,7 @@ test("hidden characters and types are visible, and are copied and saved unchange
   await visit("secrets/secret/api%20?tab=metadata&edit=1");
   await expect(button(page, "Save metadata")).toBeDisabled();
   await visit("secrets/secret/api%20?edit=1");
-  await expect(main).toContainText("The key ends with whitespace. The value ends with a line break.");
+  await expect(main).toContainText(`The key ends with whitespace. The value ${findings}.`);
   await shoot(page, "exact-editor");
   await press("Review changes");
   await expect(button(page, "Save")).toBeDisabled();

@@ -5,7 +5,7 @@ const INVISIBLE = /(?![ \t\n]|(?<=[^\p{ASCII}\p{sc=Latin}])(?:\u200c|\u200d|\ufe
 /** The lookbehind keeps the search linear in a long run of whitespace. */
 const AT_END = String.raw`(?<!\s)\s+$`;
 const IN_NAME = new RegExp(String.raw`(?<=^|/) +|(?<! ) +(?=$|/)|[\t\n]|${INVISIBLE.source}`, "gu");
-const SYMBOLS: Record<string, string> = { " ": "␣", "\t": "⇥", "\n": "↵", "\r": "␍" };
+const SYMBOLS: Record<string, string> = { " ": "␣", "\t": "⇥", "\n": "↵", "\r": "\\r" };
 const NAME_SHOWN_MAX = 300;
 
 /** Splits a value so that each second part is hidden. */
@@ -30,8 +30,12 @@ export function describeHidden(text: string): string | undefined {
   // A text with several lines, such as a certificate, normally ends with a line break.
   const content = lines.trim().includes("\n") ? lines.replace(/\n$/, "") : lines;
 
-  if (content.endsWith("\n")) return "ends with a line break";
-  if (content !== content.trimEnd()) return "ends with whitespace";
-  if (content !== content.trimStart()) return "starts with whitespace";
-  return INVISIBLE.test(content) ? "has an invisible character" : undefined;
+  const findings: string[] = [];
+  if (content.trim() !== "" && content !== content.trimStart()) findings.push("starts with whitespace");
+  if (text.includes("\r\n")) findings.push("has Windows line breaks");
+  if (INVISIBLE.test(content.trim())) findings.push("has an invisible character");
+  if (content.endsWith("\n")) findings.push("ends with a line break");
+  else if (content !== content.trimEnd()) findings.push("ends with whitespace");
+
+  return new Intl.ListFormat("en-GB").format(findings) || undefined;
 }

@@ -45,7 +45,13 @@ const CASES: &[Case] = &[
     ok("kv copy -overwrite secret/a secret/new/dir/b", &["(replaces a secret)"]),
     ok("kv import kv/many/ many.json", &["Wrote 60 secrets"]).err(ANY_PROGRESS),
     fails(2, "kv move kv/many/ kv/moved/", &["nothing was changed", "-in-steps"]),
-    ok("kv copy -in-steps -after=9 kv/many/ kv/none/", &["Copied 0 secrets"]),
+    ok("kv copy -in-steps -after=9 kv/many/ kv/none/", &["Copied 0 secrets"])
+        .err(&["skips every secret"]),
+    ok("kv import -after=zzz kv/none/ many.json", &["Wrote 0 secrets"])
+        .err(&["skips every secret"]),
+    ok("kv copy -in-steps -after=8 kv/many/ kv/again/", &["Copied 1 secret"]),
+    ok("kv copy -in-steps kv/many/ kv/again/", &["Copied 60 secrets"])
+        .err(&["unchanged: 1 of 60 secrets"]),
     ok("kv move -in-steps kv/many/ kv/moved/", &["Success! Moved 60 secrets."]).err(ANY_PROGRESS),
     ok("kv move -after=8 kv/moved/ kv/last/", &["Moved 1 secret"]).err(&["still has secrets"]),
     ok("kv import -after=8 kv/rest/ many.json", &["kv/rest/9: adds k\nSuccess! Wrote 1 secret."]),
@@ -54,7 +60,14 @@ const CASES: &[Case] = &[
         .err(&["folder export", "secret/one/"]),
     ok("kv import secret/shell -", &["adds A, C, E, G, H, I\n"])
         .stdin("export A=1 B=2\nC=1;D=2\nE= F=2\nG=1; # note\nH=1 \\\nI==1")
-        .err(&["line 1: A takes the rest", "C takes", "E takes", "G ends", "H ends", "I begins"]),
+        .err(&[
+            "standard input, line 1: A takes the rest",
+            "C takes",
+            "E takes",
+            "G ends",
+            "H ends",
+            "I begins",
+        ]),
     ok("kv get -field=A secret/shell", &["1 B=2"]),
     ok("kv import secret/plain -", &["adds A, B, C, D\n"])
         .stdin("A='1 B=2'\nB=-Da=1 -Db=2\nC=x?a=1&b=2\nD=1 # or D=2;"),

@@ -119,6 +119,48 @@ async fn an_interrupted_command_reports_its_position_and_continues_when_repeated
     assert_eq!(terminal.output("read -field=current_version secret/metadata/g/101"), "1");
 }
 
+/// Returns the error of a command whose server sends `response` and never reads past 64 KiB.
+async fn error_after(line: &str, response: &str) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let terminal = Terminal::new(&format!("http://{}", listener.local_addr().unwrap()), "root");
+    terminal.write("large", "a".repeat(8 << 20));
+    let child = terminal.start(&format!("STRONGROOM_MAX_RETRIES=0 {line}"));
+
+    let (mut client, _) = listener.accept().await.unwrap();
+    let mut request = Vec::with_capacity(1 << 16);
+    while !request.contains(&b'{') {
+        assert!(client.read_buf(&mut request).await.unwrap() > 0, "{line}");
+    }
+    client.write_all(response.as_bytes()).await.unwrap();
+    drop((client, listener));
+
+    let output = child.wait_with_output().unwrap();
+    assert_eq!(output.status.code(), Some(2), "{line}: {output:?}");
+    String::from_utf8(output.stderr).unwrap()
+}
+
+#[tokio::test]
+async fn a_server_that_rejects_earlier_copies_leads_to_advice() {
+    let body = r#"{"errors":["destination \"kv/b/1\" exists; set overwrite"]}"#;
+    let response =
+        format!("HTTP/1.1 400 Bad Request\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+
+    for (command, has_advice) in
+        [("copy -in-steps", true), ("copy", false), ("move -in-steps", false)]
+    {
+        let error = error_after(&format!("kv {command} kv/a/ kv/b/"), &response).await;
+        assert_eq!(error.contains("-after=NAME"), has_advice, "{command}: {error}");
+    }
+}
+
+#[tokio::test]
+async fn a_large_request_that_is_cut_off_names_its_size_as_the_cause() {
+    for (value, is_large) in [("@large", true), ("small", false)] {
+        let error = error_after(&format!("write kv/a key={value}"), "").await;
+        assert_eq!(error.contains("probably too large"), is_large, "{error}");
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_slow_command_shows_its_progress() {
     let (server, _root) = TestServer::dev().await;

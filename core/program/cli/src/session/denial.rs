@@ -1,11 +1,12 @@
-//! Tells the user what to do after status 403, or after status 404 for a namespace or mount.
+//! Tells the user what to do after status 403, status 404 for a namespace or mount, or a large
+//! request that is cut off.
 //!
 //! Many commands recover from such a response, or add their own remedy. So the session only records
 //! the denial. The hint appears if the command's error message ends with that denial.
 
 use std::cell::Cell;
 
-use client::{ApiRequest, Method, Reason, Reply, StatusCode};
+use client::{ApiRequest, Method, Reason, Reply, StatusCode, TransportKind};
 use terminal::{
     Failure, FlagValues, pasted,
     show::text::{printable, shell_word},
@@ -44,6 +45,9 @@ const NOT_EXPLAINED: &str = "This token cannot get the explanation. Possible cau
 An administrator can run the command instead, in the token's namespace. To explain this token's \
 requests, they add -accessor=ACCESSOR, -entity=NAME or -policy=NAME.";
 
+/// A smaller body fits into the socket's buffer, so the client can read the server's rejection.
+const LARGE_BODY_BYTES: usize = 64 << 10;
+
 thread_local! {
     /// The text with which the command's error message must end, and the hint for that error.
     static LAST: Cell<Option<(String, Hint)>> = const { Cell::new(None) };
@@ -55,8 +59,14 @@ enum Hint {
 }
 
 impl Session {
-    /// Records a response for [`with_hint`] if it has status 403 or 404.
+    /// Records a response for [`with_hint`] if it has status 403 or 404, or is lost.
     pub(super) fn note_denial(&self, request: &ApiRequest, reply: &client::Result<Reply>) {
+        if let Err(error) = reply
+            && error.transport_kind() == Some(TransportKind::Closed)
+        {
+            note_large_body(request, error);
+        }
+
         if let Ok(reply) = reply
             && [StatusCode::FORBIDDEN, StatusCode::NOT_FOUND].contains(&reply.status)
             && let Err(error) = reply.clone().check()
@@ -122,6 +132,18 @@ impl Session {
         let end = if request.body.is_some() { ADD_DATA } else { ":" };
         let lead = format!("{purpose}, run this command{token}{end}");
         Some(Hint::Explain { lead, operation: operation(request), path: path.to_owned() })
+    }
+}
+
+/// Records the likely cause of a connection that closes during a large request.
+fn note_large_body(request: &ApiRequest, error: &client::Error) {
+    let size = request.body.as_ref().map_or(0, |body| body.to_string().len());
+    if size >= LARGE_BODY_BYTES {
+        let hint = format!(
+            "The request body has {size} bytes, which is probably too large for the server or a \
+             proxy (status 413). Check that you gave the right file, or send less data."
+        );
+        LAST.set(Some((error.to_string(), Hint::Text(hint))));
     }
 }
 

@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use terminal::{Flag, Outcome, out, show::text::printable};
+use terminal::{Args, Flag, Outcome, out, show::text::printable};
 
 pub(super) const AFTER: &[Flag] =
     &[Flag::text("after", "Resume after this name, as printed by an interrupted run.")];
@@ -102,6 +102,18 @@ pub(super) fn each<T, R>(
         Ok(Position { done: results.len(), remaining: secrets.len(), last: name })
     })?;
     Ok(results)
+}
+
+/// Warns if `-after` has left no secret to work on, because the command still succeeds.
+pub(super) fn warn_if_all_skipped(args: &Args, selected: usize) {
+    if let Some(after) = args.flags.non_empty("after")
+        && selected == 0
+    {
+        out::warning(&format!(
+            "WARNING! No name sorts after {after:?}, so -after skips every secret. Use the value \
+             that the interrupted command has printed, or remove the flag."
+        ));
+    }
 }
 
 /// Returns a count with its noun, such as `1 secret`.

@@ -116,7 +116,14 @@ fn carry(args: &Args, verb: &str, done: &str) -> Outcome {
         Ok(Position { done: all.len(), remaining: step.remaining, last: after.clone() })
     })?;
 
+    bulk::warn_if_all_skipped(args, all.len());
+
     let count = bulk::secrets(all.len());
+    let unchanged = all.iter().filter(|secret| secret.unchanged).count();
+    if unchanged > 0 {
+        out::note(&format!("Already at the destination and unchanged: {unchanged} of {count}."));
+    }
+
     let summary = match (args.flags.is("dry-run"), atomic) {
         (false, _) => format!("Success! {done} {count}."),
         (true, true) => format!("Dry run: would {verb} {count}."),
@@ -161,6 +168,10 @@ fn failure(args: &Args, verb: &str, error: &client::Error) -> Failure {
                 Some(StatusCode::BAD_GATEWAY | StatusCode::GATEWAY_TIMEOUT)
             );
 
+    // Version 0.3.0 rejects the copies of an earlier run, without an error code or advice on -after.
+    let lacks_advice = |text: &String| text.contains("set overwrite") && !text.contains("-after)");
+    let is_resumable = verb == "copy" && args.flags.is("in-steps") && args.name(0).ends_with('/');
+
     let advice = match error.status() {
         Some(StatusCode::PAYLOAD_TOO_LARGE) if !args.flags.is("in-steps") => {
             "\n\nNothing was changed. Use -in-steps for a folder, or -newest for fewer versions."
@@ -168,6 +179,10 @@ fn failure(args: &Args, verb: &str, error: &client::Error) -> Failure {
         _ if error.reason() == Reason::UnsupportedPath => {
             "\n\nThis command needs a Strongroom server. With Vault or OpenBao, use \"kv export\" \
              and \"kv import\", which transfer only the current data."
+        }
+        _ if is_resumable && error.errors().iter().any(lacks_advice) => {
+            "\n\nTo continue an interrupted copy on this server, add -after=NAME. NAME is the last \
+             secret that has reached the destination, relative to the folder."
         }
         _ if is_response_lost && !args.flags.is("dry-run") => {
             "\n\nThe server may have applied this request. Repeat the command to continue."

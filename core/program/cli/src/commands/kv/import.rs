@@ -81,6 +81,7 @@ fn import(args: &Args) -> Outcome {
     } else {
         return Err(Failure::local("-after needs a folder; add a slash to the end of the path"));
     };
+    bulk::warn_if_all_skipped(args, secrets.len());
 
     // All secrets are compared first, so that one that exists stops the import before any write.
     let plans = bulk::each(Work::Read, secrets, |secret| plan(args, &session, secret))?;
@@ -129,7 +130,8 @@ fn read(args: &Args, file: &str) -> Outcome<Data> {
     let given = FileType::given(args, file)?;
     let text = if file == "-" { pairs::read_stdin() } else { pairs::read_file(file) };
     let text = text.map_err(|cause| Failure::Local(format!("Error importing: {cause}")))?;
-    let invalid = |cause: String| Failure::Local(format!("Error importing {file}: {cause}"));
+    let source = if file == "-" { "standard input" } else { file };
+    let invalid = |cause: String| Failure::Local(format!("Error importing {source}: {cause}"));
 
     let parsed = match given.unwrap_or_else(|| FileType::of(&text)) {
         FileType::Json => parse_json(&text),
@@ -142,7 +144,7 @@ fn read(args: &Args, file: &str) -> Outcome<Data> {
         })?;
 
     for warning in warnings {
-        out::warning(&format!("WARNING! {file}, {warning}."));
+        out::warning(&format!("WARNING! {source}, {warning}."));
     }
     if ["request_id", "lease_id", "data"].iter().all(|key| data.contains_key(*key)) {
         out::warning(
