@@ -168,8 +168,6 @@ fn failure(args: &Args, verb: &str, error: &client::Error) -> Failure {
                 Some(StatusCode::BAD_GATEWAY | StatusCode::GATEWAY_TIMEOUT)
             );
 
-    // Version 0.3.0 rejects the copies of an earlier run, without an error code or advice on -after.
-    let lacks_advice = |text: &String| text.contains("set overwrite") && !text.contains("-after)");
     let is_resumable = verb == "copy" && args.flags.is("in-steps") && args.name(0).ends_with('/');
 
     let advice = match error.status() {
@@ -180,9 +178,9 @@ fn failure(args: &Args, verb: &str, error: &client::Error) -> Failure {
             "\n\nThis command needs a Strongroom server. With Vault or OpenBao, use \"kv export\" \
              and \"kv import\", which transfer only the current data."
         }
-        _ if is_resumable && error.errors().iter().any(lacks_advice) => {
-            "\n\nTo continue an interrupted copy on this server, add -after=NAME. NAME is the last \
-             secret that has reached the destination, relative to the folder."
+        Some(StatusCode::BAD_REQUEST) if is_resumable => {
+            "\n\nIf the server runs 0.3.0, an interrupted copy continues only with -after=NAME. \
+             NAME is the last secret that has reached the destination, relative to the folder."
         }
         _ if is_response_lost && !args.flags.is("dry-run") => {
             "\n\nThe server may have applied this request. Repeat the command to continue."
