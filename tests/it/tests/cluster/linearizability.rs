@@ -156,19 +156,20 @@ async fn clients_on_postgresql_see_one_state_with_mixed_releases() {
     check_upgrade(cluster, Fault::Delayed(&Fault::IsolateFromStore)).await;
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
 async fn clients_on_raft_see_one_state_during_large_lists() {
     check_large_lists(10_000).await;
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: tests/run full runs it"]
 async fn clients_on_raft_see_one_state_during_lists_of_300_000_names() {
     check_large_lists(300_000).await;
 }
 
 /// Checks that lists of `count` secrets and accessors, sent to a standby and to the active node,
-/// neither cost the leadership nor disturb other clients.
+/// neither cost the leadership nor disturb other clients. The relays between the nodes need their
+/// own threads, because building the snapshot blocks this one.
 async fn check_large_lists(count: usize) {
     let stanzas = "default_max_request_duration = \"30m\"\n";
     let cluster =
