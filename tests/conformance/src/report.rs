@@ -20,6 +20,9 @@ mod untested;
 /// Version of the conformance suite.
 pub const SUITE_VERSION: &str = env!("CARGO_PKG_VERSION");
 
+/// The excuse of a case that has only found a harmless mistake.
+pub(crate) const TOLERATED: &str = "only a warning, because the server tolerates this";
+
 /// The result of a conformance case.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum CaseOutcome {
@@ -29,7 +32,7 @@ pub enum CaseOutcome {
     Skip(String),
     /// The provider violates the conformance case's requirement, with a description.
     Fail(String),
-    /// The conformance case is a known failure.
+    /// The conformance case is a known failure, or has a [warning](Case::warning).
     Excused {
         /// Description of how the provider failed the conformance case.
         why: String,
@@ -49,6 +52,16 @@ pub struct Case {
     pub outcome: CaseOutcome,
     /// Duration of the conformance case.
     pub time: Duration,
+}
+
+impl Case {
+    /// Returns the mistake that the case has found, if the server tolerates it.
+    pub fn warning(&self) -> Option<&str> {
+        match &self.outcome {
+            CaseOutcome::Excused { why, reason } if reason == TOLERATED => Some(why),
+            _ => None,
+        }
+    }
 }
 
 /// The latency of one provider function over the whole conformance run.
@@ -93,8 +106,6 @@ pub struct Report {
     pub capabilities: Option<Capabilities>,
     /// Results of the conformance cases in the order of their execution.
     pub cases: Vec<Case>,
-    /// Mistakes that the server tolerates, and that fail no case. Each begins with its case ID.
-    pub warnings: Vec<String>,
     /// Latencies of the tested provider, one entry for each function.
     pub latencies: Vec<Latency>,
     /// Uses for which the run shows that the provider is fit. Only `plugin test` fills this.
@@ -114,7 +125,6 @@ impl Report {
             seed: options.seed,
             capabilities: None,
             cases: Vec::new(),
-            warnings: Vec::new(),
             latencies: Vec::new(),
             fitness: Fitness::default(),
             untested_rules: Vec::new(),
@@ -125,6 +135,12 @@ impl Report {
     /// Returns the failed conformance cases, without known failures.
     pub fn failures(&self) -> impl Iterator<Item = &Case> {
         self.cases.iter().filter(|case| matches!(case.outcome, CaseOutcome::Fail(_)))
+    }
+
+    /// Returns the mistakes that the server tolerates. Each begins with its case ID.
+    pub fn warnings(&self) -> Vec<String> {
+        let line = |case: &Case| Some(format!("{}: {}", case.id, case.warning()?));
+        self.cases.iter().filter_map(line).collect()
     }
 
     /// Returns the number of cases that passed, were skipped, failed, and are known failures.
@@ -148,7 +164,6 @@ impl Report {
         }
         self.capabilities = self.capabilities.or(other.capabilities);
         self.cases.extend(other.cases);
-        self.warnings.extend(other.warnings);
         self.latencies.extend(other.latencies);
         self.untested_rules.extend(other.untested_rules);
         self.is_partial |= other.is_partial;
@@ -185,9 +200,6 @@ impl fmt::Display for Report {
             } else {
                 writeln!(f, ": {why}")?;
             }
-        }
-        for warning in &self.warnings {
-            writeln!(f, "Warning from {warning}")?;
         }
         for latency in &self.latencies {
             let Latency { call, count, p50, p99 } = latency;

@@ -71,8 +71,15 @@ impl<'a> Runner<'a> {
             Ok(Err(_elapsed)) => fail(format!("the case has not ended after {limit:?}")),
             Err(_panic) => fail("the provider panicked"),
         };
+
+        let warning = self.recorder.take_warning();
         let outcome = match (verdict, self.options.exception(id)) {
-            (Ok(()), _) => CaseOutcome::Pass,
+            (Ok(()), _) => match warning {
+                Some(why) => {
+                    CaseOutcome::Excused { why, reason: crate::report::TOLERATED.to_owned() }
+                }
+                None => CaseOutcome::Pass,
+            },
             (Err(Stop::Skip(why)), _) => CaseOutcome::Skip(why),
             (Err(Stop::Fail(why)), None) => CaseOutcome::Fail(why),
             (Err(Stop::Fail(why)), Some(reason)) => {
@@ -80,7 +87,6 @@ impl<'a> Runner<'a> {
             }
         };
         self.report.cases.push(Case { id, title, outcome, time: start.elapsed() });
-        self.report.warnings.extend(self.recorder.take_warning().map(|it| format!("{id}: {it}")));
     }
 
     /// Ends the conformance run and returns its report.

@@ -105,7 +105,7 @@ pub(crate) fn of(report: &Report, facts: Facts) -> Fitness {
 fn fit(report: &Report, facts: Facts, wanted: Use) -> Fit {
     // A single node uses no lock. A failure of three nodes can mean lost data, so it always counts.
     let counts = |id: &str| wanted == Use::Cluster || !id.starts_with('H');
-    let cases = report.cases.iter().filter(|case| counts(case.id));
+    let cases = report.cases.iter().filter(|case| counts(case.id) && case.warning().is_none());
     let failed = cases
         .filter(|case| matches!(case.outcome, CaseOutcome::Fail(_) | CaseOutcome::Excused { .. }));
     let failed: Vec<&str> = failed.map(|case| case.id).collect();

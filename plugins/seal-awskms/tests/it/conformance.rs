@@ -118,6 +118,6 @@ async fn the_seal_conforms() {
     let report = all(&KmsFactory { key: Mutex::new(key) }).await;
     println!("{report}");
     report.assert_ok();
-    assert!(report.warnings.is_empty(), "{report}");
+    assert!(report.warnings().is_empty(), "{report}");
     testkit::manual::assert_row("awskms", &report);
 }

@@ -88,7 +88,7 @@ async fn the_seal_conforms() {
     let report = all(&AzureFactory(Azure::start().await)).await;
     println!("{report}");
     report.assert_ok();
-    assert!(report.warnings.is_empty(), "{report}");
+    assert!(report.warnings().is_empty(), "{report}");
     testkit::manual::assert_row_with_double("azurekeyvault", &report);
 }
 

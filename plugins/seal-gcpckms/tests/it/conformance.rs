@@ -98,6 +98,6 @@ async fn the_seal_conforms() {
     let report = all(&KmsFactory(CloudKms::start())).await;
     println!("{report}");
     report.assert_ok();
-    assert!(report.warnings.is_empty(), "{report}");
+    assert!(report.warnings().is_empty(), "{report}");
     testkit::manual::assert_row_with_double("gcpckms", &report);
 }

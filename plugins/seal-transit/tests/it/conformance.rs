@@ -99,6 +99,6 @@ async fn the_seal_conforms() {
     let report = all(&TransitFactory { vault, token }).await;
     println!("{report}");
     report.assert_ok();
-    assert!(report.warnings.is_empty(), "{report}");
+    assert!(report.warnings().is_empty(), "{report}");
     testkit::manual::assert_row("transit", &report);
 }

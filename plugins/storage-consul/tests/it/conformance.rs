@@ -135,6 +135,6 @@ async fn the_lock_conforms() {
     testkit::ha_lock::assert_ttl_adapts(&factory).await;
     let report = ha_lock::all(&factory).await;
     println!("{report}");
-    assert!(report.warnings.is_empty(), "{report}");
+    assert!(report.warnings().is_empty(), "{report}");
     testkit::manual::assert_row("consul", &report);
 }

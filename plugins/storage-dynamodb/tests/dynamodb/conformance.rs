@@ -120,6 +120,6 @@ async fn the_storage_passes_the_short_cases() {
 async fn the_lock_conforms() {
     let report = ha_lock::all(&Service::start()).await;
     println!("{report}");
-    assert!(report.warnings.is_empty(), "{report}");
+    assert!(report.warnings().is_empty(), "{report}");
     testkit::manual::assert_row_with_double("dynamodb", &report);
 }

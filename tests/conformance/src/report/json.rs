@@ -46,7 +46,7 @@ impl Report {
             "fit_for": self.fitness.json(),
             "not_tested": self.fitness.untested,
             "untested_rules": rules.collect::<Vec<_>>(),
-            "warnings": self.warnings,
+            "warnings": self.warnings(),
             "partial": self.is_partial,
             "cases": cases.collect::<Vec<_>>(),
             "latencies": latencies.collect::<Vec<_>>(),

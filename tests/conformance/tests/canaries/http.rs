@@ -294,7 +294,7 @@ async fn a_correct_http_client_passes() {
     for group in ["F", "H", "K"] {
         let report = run(None, group).await;
         assert_conforms(&report, &[]);
-        assert!(report.warnings.is_empty(), "{report}");
+        assert!(report.warnings().is_empty(), "{report}");
     }
 }
 
@@ -308,7 +308,7 @@ async fn mistakes_that_the_server_tolerates_only_warn() {
     ] {
         let report = run(Some(fault), id).await;
         assert_conforms(&report, &[]);
-        assert!(matches!(&report.warnings[..], [it] if it.starts_with(id)), "{report}");
+        assert!(matches!(&report.warnings()[..], [it] if it.starts_with(id)), "{report}");
         assert!(report.to_string().contains(words) && report.json().contains(words), "{report}");
     }
 }

@@ -40,7 +40,7 @@ fn network_faults_of_a_component() {
 
 #[test]
 fn an_older_seal_without_maybe_applied_passes_with_a_warning() {
-    passes("tests/contracts/wit-0.2/seal-rust-http.wasm", "Warning from K21");
+    passes("tests/contracts/wit-0.2/seal-rust-http.wasm", "excused: only a warning");
 }
 
 fn passes(component: &str, words: &str) {
