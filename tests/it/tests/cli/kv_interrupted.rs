@@ -157,7 +157,7 @@ async fn a_server_that_rejects_earlier_copies_leads_to_advice() {
 async fn a_large_request_that_is_cut_off_names_its_size_as_the_cause() {
     for (value, is_large) in [("@large", true), ("small", false)] {
         let error = error_after(&format!("write kv/a key={value}"), "").await;
-        assert_eq!(error.contains("probably too large"), is_large, "{error}");
+        assert_eq!(error.contains("may be too large"), is_large, "{error}");
     }
 }
 

@@ -140,8 +140,9 @@ fn note_large_body(request: &ApiRequest, error: &client::Error) {
     let size = request.body.as_ref().map_or(0, |body| body.to_string().len());
     if size >= LARGE_BODY_BYTES {
         let hint = format!(
-            "The request body has {size} bytes, which is probably too large for the server or a \
-             proxy (status 413). Check that you gave the right file, or send less data."
+            "The request body has {size} bytes, which may be too large for the server or a \
+             proxy (status 413). Check that you gave the right file, or send less data. If \
+             the server stopped instead, it may have applied the request."
         );
         LAST.set(Some((error.to_string(), Hint::Text(hint))));
     }

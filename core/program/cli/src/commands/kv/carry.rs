@@ -168,7 +168,10 @@ fn failure(args: &Args, verb: &str, error: &client::Error) -> Failure {
                 Some(StatusCode::BAD_GATEWAY | StatusCode::GATEWAY_TIMEOUT)
             );
 
-    let is_resumable = verb == "copy" && args.flags.is("in-steps") && args.name(0).ends_with('/');
+    let is_resumable = verb == "copy"
+        && args.flags.is("in-steps")
+        && args.name(0).ends_with('/')
+        && !args.flags.is("overwrite");
 
     let advice = match error.status() {
         Some(StatusCode::PAYLOAD_TOO_LARGE) if !args.flags.is("in-steps") => {
@@ -180,7 +183,8 @@ fn failure(args: &Args, verb: &str, error: &client::Error) -> Failure {
         }
         Some(StatusCode::BAD_REQUEST) if is_resumable => {
             "\n\nIf the server runs 0.3.0, an interrupted copy continues only with -after=NAME. \
-             NAME is the last secret that has reached the destination, relative to the folder."
+             NAME is the last secret that has reached the destination, relative to the folder. \
+             The flag skips all earlier names, even those that are not copied."
         }
         _ if is_response_lost && !args.flags.is("dry-run") => {
             "\n\nThe server may have applied this request. Repeat the command to continue."
