@@ -109,13 +109,13 @@ impl Pod {
         let get = &self.container[probe]["httpGet"];
         assert_eq!((text(&get["scheme"]), text(&get["port"])), ("HTTPS", "api"));
         let target = text(&get["path"]).strip_prefix("/v1/").unwrap();
-        let request = match target.split_once('?') {
-            Some((path, query)) => {
-                let (name, value) = query.split_once('=').unwrap();
-                ApiRequest::get(path).query(name, value)
-            }
-            None => ApiRequest::get(target),
-        };
+        let (path, query) = target.split_once('?').unwrap_or((target, ""));
+
+        let mut request = ApiRequest::get(path);
+        for pair in query.split_terminator('&') {
+            let (name, value) = pair.split_once('=').unwrap();
+            request = request.query(name, value);
+        }
         self.client.send(&request).await.is_ok_and(|reply| reply.status.is_success())
     }
 

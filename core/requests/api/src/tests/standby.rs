@@ -221,7 +221,9 @@ async fn a_health_check_can_require_the_first_contact_of_a_standby() {
 
     drop(active.cluster_port.take());
     let is_connected = "\"ha_connection_healthy\":true";
-    while early.request("GET /v1/sys/health", &[], "").await.body.contains(is_connected) {}
+    let is_cut_off =
+        async || !early.request("GET /v1/sys/health", &[], "").await.body.contains(is_connected);
+    testkit::poll::until_or(|| "the standby stays connected".to_owned(), is_cut_off).await;
     early.check_body(probe, "", 200, "\"standby\":true").await;
 
     let late = start(&storage, &lock, LONG).await;

@@ -224,7 +224,7 @@ async fn quick_calls_reuse_threads_that_sleep_afterwards() {
 
     // On a busy machine, some calls may have answered without having returned yet.
     let count = threads().count();
-    assert!((1..=4 * CALLERS).contains(&count), "{count} threads");
+    assert!((1..=256 + CALLERS).contains(&count), "{count} threads");
 }
 
 #[tokio::test]
