@@ -35,15 +35,18 @@ impl Kms {
 /// although the plugin is granted another address.
 #[test]
 fn network_faults_of_a_component() {
-    passes("tests/components/seal-rust-http.wasm", "K22 pass");
+    passes("tests/components/seal-rust-http.wasm", &["K21 pass", "K22 pass"]);
 }
 
 #[test]
 fn an_older_seal_without_maybe_applied_passes_with_a_warning() {
-    passes("tests/contracts/wit-0.2/seal-rust-http.wasm", "excused: only a warning");
+    passes(
+        "tests/contracts/wit-0.2/seal-rust-http.wasm",
+        &["K21 excused", "only a warning", "Fit for one node: not shown"],
+    );
 }
 
-fn passes(component: &str, words: &str) {
+fn passes(component: &str, words: &[&str]) {
     let (projects, kms) = (Projects::new(), Kms::start());
     let file = repository().join(component);
     let config = format!(
@@ -55,5 +58,5 @@ fn passes(component: &str, words: &str) {
     );
     std::fs::write(projects.path("kms.hcl"), config).unwrap();
     let line = format!("test -config=kms.hcl -address-setting=address -only=K {}", file.display());
-    projects.plugin(&line).exits(0).prints(&["K07 pass", "K21 pass", words, " 0 failed"]);
+    projects.plugin(&line).exits(0).prints(&["K07 pass", " 0 failed"]).prints(words);
 }
