@@ -20,7 +20,10 @@ async fn the_seal_for_hsms_conforms_as_a_native_library() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "builds the libraries of two clouds, which takes minutes"]
 async fn cloud_seals_conform_as_native_libraries() {
-    let (azure, aws) = (Kms::azure().await, Kms::aws().await);
+    let azure = Kms::azure().await;
+    // The server retries a throttled call, but the suite calls the seal directly.
+    let aws = Kms::aws_with(&["--ideal"]).await;
+
     conforms_as_library("azurekeyvault", &azure.stanza(""), &azure.variables, "-only=K");
     conforms_as_library("awskms", &aws.stanza(""), &aws.variables, "-address-setting=endpoint");
 }

@@ -60,7 +60,12 @@ impl Kms {
 
     /// Starts an emulation of AWS KMS.
     pub(crate) async fn aws() -> Self {
-        let emulation = Emulation::start("plugins/seal-awskms/tests/aws.py", &[]);
+        Self::aws_with(&[]).await
+    }
+
+    /// Starts the emulation of AWS with these arguments.
+    pub(crate) async fn aws_with(arguments: &[&str]) -> Self {
+        let emulation = Emulation::start("plugins/seal-awskms/tests/aws.py", arguments);
         let link = Proxy::start(&emulation.address()).await.unwrap();
         let settings = format!(
             " region = \"us-east-1\"\n kms_key_id = \"{AWS_KEY}\"\n endpoint = \"http://{}\"\n",
