@@ -89,16 +89,21 @@ async fn instances(cx: &Context<'_>) -> Verdict {
 }
 
 async fn processes(cx: &Context<'_>) -> Verdict {
-    let sample = || cx.factory.sample_of_new_process();
+    const RETRIES: usize = 4;
 
     // At the same time, so that seeds from the clock are likely to be equal.
-    let samples = match tokio::join!(sample(), sample()) {
-        (Ok(first), Ok(second)) => first.zip(second),
-        // One start can disturb the other: SoftHSM hides its token while a login rewrites it.
-        (Ok(first), Err(_)) | (Err(_), Ok(first)) => first.zip(sample().await?),
-        (Err(error), Err(_)) => return Err(error.into()),
-    };
-    let Some((first, second)) = samples else {
+    let sample = || cx.factory.sample_of_new_process();
+    let (mut first, mut second) = tokio::join!(sample(), sample());
+
+    // One start can disturb the other: SoftHSM hides its token while a login rewrites it.
+    for _ in 0..RETRIES {
+        if first.is_ok() == second.is_ok() {
+            break;
+        }
+        (first, second) = tokio::join!(sample(), sample());
+    }
+
+    let (Some(first), Some(second)) = (first?, second?) else {
         return skip("the seal cannot be started in a new process; run strongroom plugin test");
     };
     ensure_unrelated(&first, &second, "two new processes")?;
