@@ -103,7 +103,13 @@ async fn processes(cx: &Context<'_>) -> Verdict {
         (first, second) = tokio::join!(sample(), sample());
     }
 
-    let (Some(first), Some(second)) = (first?, second?) else {
+    let samples = match (first, second) {
+        (Ok(first), Ok(second)) => first.zip(second),
+        // The seal allows only one start at a time.
+        (Ok(first), Err(_)) | (Err(_), Ok(first)) => first.zip(sample().await?),
+        (Err(error), Err(_)) => return Err(error.into()),
+    };
+    let Some((first, second)) = samples else {
         return skip("the seal cannot be started in a new process; run strongroom plugin test");
     };
     ensure_unrelated(&first, &second, "two new processes")?;

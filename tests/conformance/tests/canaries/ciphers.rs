@@ -8,7 +8,7 @@ use std::sync::{
 
 use async_trait::async_trait;
 use conformance::{
-    Environment,
+    Environment, Report,
     seal::{self, Factory, Golden, Sample},
 };
 use parking_lot::Mutex;
@@ -265,6 +265,45 @@ async fn one_instance_passes_no_case_for_two() {
     let factory = OneInstance(process.open().await.unwrap());
     let cases = ["K15", "K18"];
     assert_conforms(&seal::run(&factory, &options(&cases)).await, &cases);
+}
+
+/// Starts processes with seeds by the number of the start. A start without a seed fails.
+struct Starts {
+    count: AtomicU64,
+    seed: fn(u64) -> Option<u64>,
+}
+
+#[async_trait]
+impl Factory for Starts {
+    async fn open(&self) -> Result<Arc<dyn Seal>> {
+        Process::default().open().await
+    }
+
+    async fn sample_of_new_process(&self) -> Result<Option<Sample>> {
+        let Some(seed) = (self.seed)(self.count.fetch_add(1, SeqCst)) else {
+            return Err(Error::new(ErrorKind::Internal, "the token is hidden"));
+        };
+
+        let process = Process::default();
+        process.key.entropy.store(seed * 100, SeqCst);
+        process.sample_of_new_process().await
+    }
+}
+
+async fn start_processes(seed: fn(u64) -> Option<u64>) -> Report {
+    seal::run(&Starts { count: AtomicU64::new(0), seed }, &options(&["K19"])).await
+}
+
+#[tokio::test]
+async fn a_seed_from_the_clock_is_found_after_a_failed_start() {
+    let run = async || start_processes(|start| (start != 1).then_some(start / 2)).await;
+    assert_found("a seed from the clock", "processes repeat a nonce", run).await;
+}
+
+#[tokio::test]
+async fn a_seal_may_allow_only_one_start_at_a_time() {
+    let report = start_processes(|start| start.is_multiple_of(2).then_some(start)).await;
+    assert_conforms(&report, &[]);
 }
 
 #[tokio::test]
