@@ -4,7 +4,7 @@ plugin_directory = "."
 
 plugin "storage" "wasm-file" {
   path   = "tests/components/storage-file.wasm"
-  sha256 = "65034d06ea6a1e1cf59a2fc992e060e065b6f870fac645005fdad8e1e43cfc74"
+  sha256 = "30a14fd9ab6af261e832582d2c3bfd8be1ef29e1a13d8de862d4cd0d563a4972"
 
   grant "dir" "/data" {
     path     = "target/tour"

@@ -105,7 +105,9 @@ impl Engine {
     /// left.
     pub(crate) fn open(path: &Path) -> Result<Self, FileError> {
         let folder = Folder::open(path)?;
-        let (journal, records) = Journal::open(&folder.journal())?;
+        let (journal, mut records) = Journal::open(&folder.journal())?;
+        drop_overwritten(&mut records);
+
         sync_folder(&folder.internal())?;
         let mut writer =
             Writer { journal, reserve: Reserve::new(&folder), unsynced: BTreeSet::new() };
@@ -288,6 +290,14 @@ impl Engine {
             *self.health.write() = Health::ReadOnly(error.to_string());
         }
         Ok(())
+    }
+}
+
+/// Keeps only the last change of each key, so that a replay writes each file once.
+fn drop_overwritten(records: &mut [Changes]) {
+    let mut later = BTreeSet::new();
+    for changes in records.iter_mut().rev() {
+        changes.retain(|key, _| later.insert(key.clone()));
     }
 }
 
