@@ -4,7 +4,7 @@ plugin_directory = "."
 
 plugin "storage" "wasm-file" {
   path   = "tests/components/storage-file.wasm"
-  sha256 = "30a14fd9ab6af261e832582d2c3bfd8be1ef29e1a13d8de862d4cd0d563a4972"
+  sha256 = "3eb2fec9cbb6f28becca4291a88b6aad3dad0b892415b6ae5e88e56fa72acb18"
 
   grant "dir" "/data" {
     path     = "target/tour"

@@ -26,7 +26,7 @@ use plugin_api::{Check, Error, ErrorKind, Op, Page, Result, Version, Write};
 use crate::{
     FileError,
     engine::{
-        folder::{Folder, SyncError, sync, sync_each, sync_folder},
+        folder::{Folder, SyncError, sync, sync_each},
         journal::Journal,
         reserve::{RESERVE_KEY, Reserve},
         staged::StagedChanges,
@@ -47,10 +47,13 @@ mod tree;
 
 pub(crate) use crate::engine::layout::KEY_BYTES_MAX;
 
+/// Whether this is a WASM component. It syncs one file at a time, and must finish a commit or a
+/// replay of the journal within `call_time`, so its limits are lower.
+pub(crate) const IS_COMPONENT: bool = cfg!(target_family = "wasm");
 /// Size of the journal that triggers a checkpoint, in bytes.
-const JOURNAL_BYTES_MAX: u64 = 4 << 20;
+const JOURNAL_BYTES_MAX: u64 = if IS_COMPONENT { 512 << 10 } else { 4 << 20 };
 /// Number of unsynced files that triggers a checkpoint.
-const UNSYNCED_MAX: usize = 512;
+const UNSYNCED_MAX: usize = if IS_COMPONENT { 64 } else { 512 };
 /// Size in bytes at which a group commit takes no further write batches.
 const GROUP_BYTES_MAX: usize = 8 << 20;
 /// Maximum number of names in a page of a listing.
@@ -105,10 +108,8 @@ impl Engine {
     /// left.
     pub(crate) fn open(path: &Path) -> Result<Self, FileError> {
         let folder = Folder::open(path)?;
-        let (journal, mut records) = Journal::open(&folder.journal())?;
-        drop_overwritten(&mut records);
-
-        sync_folder(&folder.internal())?;
+        let (journal, records) = Journal::open(&folder.journal())?;
+        sync(&folder.internal())?;
         let mut writer =
             Writer { journal, reserve: Reserve::new(&folder), unsynced: BTreeSet::new() };
         // After a killed process, a record may be only in the page cache. It must be durable before
@@ -293,14 +294,6 @@ impl Engine {
     }
 }
 
-/// Keeps only the last change of each key, so that a replay writes each file once.
-fn drop_overwritten(records: &mut [Changes]) {
-    let mut later = BTreeSet::new();
-    for changes in records.iter_mut().rev() {
-        changes.retain(|key, _| later.insert(key.clone()));
-    }
-}
-
 /// Returns the version that a key has after a write.
 fn version(write: &Write) -> Version {
     match write {
@@ -315,11 +308,11 @@ impl Writer {
     /// Syncs all changed files and folders, and then clears the journal.
     fn checkpoint(&mut self, folder: &Folder) -> Result<(), SyncError> {
         let files: Vec<&Path> = self.unsynced.iter().map(PathBuf::as_path).collect();
-        sync_each(&files, sync)?;
+        sync_each(&files)?;
         let folders = files.iter().flat_map(|path| {
             path.ancestors().skip(1).take_while(|it| it.starts_with(folder.root()))
         });
-        sync_each(&Vec::from_iter(folders.collect::<BTreeSet<_>>()), sync_folder)?;
+        sync_each(&Vec::from_iter(folders.collect::<BTreeSet<_>>()))?;
         // If writing the header fails, the next opening may use the old or the new one, and could
         // ignore later records. So the store must become read-only.
         self.journal.clear().map_err(SyncError::Sync)?;

@@ -10,12 +10,11 @@ use plugin_api::{
 
 use crate::{
     FileConfig, StoppedFolder,
-    engine::{Engine, KEY_BYTES_MAX},
+    engine::{Engine, IS_COMPONENT, KEY_BYTES_MAX},
 };
 
-/// Maximum number of writes in a storage batch. A WASM component syncs one file at a time, and must
-/// finish a batch, or its replay after a crash, within `call_time`.
-const BATCH_OPS_MAX: usize = if cfg!(target_family = "wasm") { 256 } else { 10_000 };
+/// Maximum number of writes in a storage batch.
+const BATCH_OPS_MAX: usize = if IS_COMPONENT { 128 } else { 10_000 };
 /// Maximum size of a storage batch, in bytes.
 const BATCH_BYTES_MAX: usize = 32 << 20;
 /// Maximum length of a storage entry's value, in bytes.

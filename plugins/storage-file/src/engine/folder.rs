@@ -23,6 +23,7 @@ use parking_lot::Mutex;
 use crate::{
     FileError,
     engine::{
+        IS_COMPONENT,
         layout::{INTERNAL, ROOT_BYTES_MAX},
         origin::{self, LAYOUT},
         tree::{self, make_folders},
@@ -87,10 +88,10 @@ impl Folder {
         let folder = Self { root, locks: Mutex::new(locks) };
         folder.write_layout()?;
         folder.clear_staging_folder()?;
-        sync_folder(&folder.root)?;
+        sync(&folder.root)?;
         if is_new && let Some(parent) = folder.root.parent() {
             // Without permission to read the parent folder, it cannot be synced.
-            match sync_folder(parent) {
+            match sync(parent) {
                 Err(SyncError::Open(FileError::Denied { .. })) => (),
                 synced => synced?,
             }
@@ -137,7 +138,7 @@ impl Folder {
         let new = self.internal().join("layout.new");
         write_synced(&new, LAYOUT.as_bytes())?;
         fs::rename(&new, &path).map_err(|error| FileError::io("write", &path, error))?;
-        Ok(sync_folder(&self.internal())?)
+        Ok(sync(&self.internal())?)
     }
 
     /// Deletes staged files of batches that were never acknowledged.
@@ -168,12 +169,9 @@ pub(crate) fn write_synced(path: &Path, content: &[u8]) -> Result<(), FileError>
 }
 
 /// Syncs many paths with several threads, because a disk completes concurrent syncs together.
-pub(crate) fn sync_each(
-    paths: &[&Path],
-    sync: fn(&Path) -> Result<(), SyncError>,
-) -> Result<(), SyncError> {
+pub(crate) fn sync_each(paths: &[&Path]) -> Result<(), SyncError> {
     let run = |part: &[&Path]| part.iter().try_for_each(|path| sync(path));
-    if cfg!(target_family = "wasm") || paths.len() <= SYNCS_PER_THREAD_MIN {
+    if IS_COMPONENT || paths.len() <= SYNCS_PER_THREAD_MIN {
         return run(paths);
     }
     let size = paths.len().div_ceil(SYNC_THREADS_MAX).max(SYNCS_PER_THREAD_MIN);
@@ -189,15 +187,6 @@ pub(crate) fn sync_each(
     });
     // A failed fsync must not be repeated, so it counts more than a path that was not opened.
     errors.into_iter().max_by_key(|error| matches!(error, SyncError::Sync(_))).map_or(Ok(()), Err)
-}
-
-/// Syncs the names in a folder. Succeeds if the folder does not exist.
-pub(crate) fn sync_folder(path: &Path) -> Result<(), SyncError> {
-    // A WASM component cannot open a folder as a file. The server syncs the folder instead.
-    if cfg!(target_family = "wasm") {
-        return Ok(());
-    }
-    sync(path)
 }
 
 /// Syncs a file or folder. Succeeds if it does not exist, because syncing its parent is then

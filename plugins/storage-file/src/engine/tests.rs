@@ -14,8 +14,8 @@ use plugin_api::{Check, Error, ErrorKind, Op, Result, Write};
 use tempfile::TempDir;
 
 use super::{
-    Changes, Engine, Health, PendingBatch, RESERVE_KEY, drop_overwritten,
-    folder::{SyncError, sync, sync_folder},
+    Engine, Health, PendingBatch, RESERVE_KEY,
+    folder::{SyncError, sync},
     layout::{self, Name},
 };
 
@@ -180,8 +180,6 @@ fn lost_files_are_restored_from_the_journal() {
     copy(folder.path(), old.path());
     drop(engine);
     let engine = Engine::open(folder.path()).unwrap();
-    delete(&engine, "kept").unwrap();
-    put(&engine, "gone/deep/k", "2").unwrap();
     put(&engine, "kept", "2").unwrap();
     put(&engine, "new/deep/k", "2").unwrap();
     delete(&engine, "gone/deep/k").unwrap();
@@ -195,22 +193,6 @@ fn lost_files_are_restored_from_the_journal() {
         let want = [("kept", "2"), ("new/deep/k", "2")];
         assert_eq!(all, want.map(|(key, value)| (key.into(), value.into())).into());
     }
-}
-
-#[test]
-fn a_replay_changes_each_key_once() {
-    let put = |key: &str, value: &'static str| (key.to_owned(), Some(Bytes::from(value)));
-    let delete = |key: &str| (key.to_owned(), None);
-    let last = Changes::from([put("a", "3"), delete("b")]);
-    let mut records = [
-        Changes::from([put("a", "1"), put("b", "1"), put("c", "1")]),
-        Changes::from([delete("a")]),
-        last.clone(),
-    ];
-
-    drop_overwritten(&mut records);
-
-    assert_eq!(records, [Changes::from([put("c", "1")]), Changes::new(), last]);
 }
 
 #[test]
@@ -374,12 +356,10 @@ fn errors_of_open_and_sync_are_distinguished() {
         path
     };
     let (shut, broken) = (path("shut", "shut"), path("broken", "/dev/null"));
-    for sync in [sync, sync_folder] {
-        assert!(matches!(sync(&shut), Err(SyncError::Open(_))));
-        assert!(matches!(sync(&broken), Err(SyncError::Sync(_))));
-        sync(&folder.path().join("missing")).unwrap();
-        sync(folder.path()).unwrap();
-    }
+    assert!(matches!(sync(&shut), Err(SyncError::Open(_))));
+    assert!(matches!(sync(&broken), Err(SyncError::Sync(_))));
+    sync(&folder.path().join("missing")).unwrap();
+    sync(folder.path()).unwrap();
 }
 
 #[test]

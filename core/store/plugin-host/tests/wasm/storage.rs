@@ -1,6 +1,6 @@
 //! Runs the conformance suite on storage plugins that are WASM components.
 
-use std::{path::PathBuf, sync::Arc};
+use std::{fs, os::unix::net::UnixListener, path::PathBuf, sync::Arc};
 
 use async_trait::async_trait;
 use conformance::{Options, storage::Factory};
@@ -112,6 +112,23 @@ async fn check_file(options: &Options) {
     let report = conformance::storage::run(&files, options).await;
     println!("{report}");
     report.assert_ok();
+}
+
+/// Replaces a changed folder with a socket, so that an attempt to sync it fails.
+#[tokio::test(flavor = "multi_thread")]
+async fn file_syncs_its_folders() {
+    let data = tempfile::tempdir().unwrap();
+    let mut spec = spec(ProviderKind::Storage, &component("storage-file.wasm"));
+    spec.grants = vec![folder("/data", data.path(), true)];
+    let storage = storage(&spec, &[("path", "/data")]).await;
+    storage.put(op(), "changed/key", "1".into()).await.unwrap();
+
+    let changed = data.path().join("changed");
+    fs::remove_dir_all(&changed).unwrap();
+    UnixListener::bind(&changed).unwrap();
+
+    let error = storage.close().await.unwrap_err();
+    assert!(error.message.contains("/data/changed"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
