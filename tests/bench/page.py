@@ -24,8 +24,8 @@ CHART = ROOT / "docs/images/benchmarks.svg"
 COMPONENT = ROOT / "tests/components/storage-rust-mem.wasm"
 # The commands whose tables make up each table of the page.
 COMMANDS = {
-    "vault": ["clusters --peer {vault} --seconds 3"],
-    "wrk": ["clusters --peer {vault} --parts wrk --seconds 10"],
+    "vault": ["clusters --peer {vault} --seconds 10"],
+    "wrk": ["clusters --peer {vault} --parts wrk --seconds 3"],
     "instructions": ["instructions.py"],
     "neighbour": ["clusters --peer {vault} --parts neighbour --seconds 10"],
     "failovers": ["clusters --parts failovers --runs 3 --seconds 10"],
@@ -107,7 +107,7 @@ def render(table: Table) -> str:
     # Capitalizes the headers, except for units and percentiles.
     head = re.sub(r"\| (?!p99|ns/)[a-z]", lambda it: it[0].upper(), head)
     text = "\n".join([head, alignment.replace(" ", ""), *rows])
-    return re.sub(r"\b(the )?peer\b", "Vault", text)
+    return re.sub(r"\b(the )?[pP]eer\b", "Vault", text)
 
 
 def machine(strongroom: Path | str, vault: str) -> str:
