@@ -14,7 +14,7 @@ jobs:
       matrix:
         system: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.system }}
-    timeout-minutes: 120
+    timeout-minutes: 240
     # The C library of Debian 12 lets the program run on older systems, too.
     container: rust:1.95-bookworm
     steps:
@@ -28,7 +28,8 @@ jobs:
           grep -qxF "## ${GITHUB_REF_NAME#v}" docs/CHANGELOG.md
       - run: apt-get update && apt-get install -y --no-install-recommends rpm
       - run: cargo install mdbook --version 0.5.2 --locked
-      - run: config/package/build
+      - run: rustup component add llvm-tools
+      - run: config/package/build --pgo
       - uses: actions/upload-artifact@v4
         with:
           name: packages-${{ matrix.system }}
