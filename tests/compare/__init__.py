@@ -9,5 +9,6 @@ fields, certificates            compare two responses
 findings, allowed               a difference, and whether allowed.md lists it
 releases, examples, providers   further checks if the peer is an earlier release; see releases.md
 cli                             compares the shell examples of an earlier release
+ldap                            compares logins in generated histories of a directory
 shrink, run                     reduce a finding to a few calls, and print the report
 """

@@ -59,7 +59,9 @@ def logs() -> str:
     return "\n".join(f"{it.name}:\n{it.read_text()[-2000:]}" for it in sorted(FOLDER.glob("*.log")))
 
 
-def launch(program: str, port: int, storage: str) -> tuple[subprocess.Popen[bytes], Connection]:
+def launch(
+    program: str, port: int, storage: str, log_level: str = "error"
+) -> tuple[subprocess.Popen[bytes], Connection]:
     config = FOLDER / f"{port}.hcl"
     config.write_text(f"""
         {storage}
@@ -71,7 +73,7 @@ def launch(program: str, port: int, storage: str) -> tuple[subprocess.Popen[byte
         api_addr      = "http://127.0.0.1:{port}"
         cluster_addr  = "https://127.0.0.1:{port + 1}"
         disable_mlock = true
-        log_level     = "error"
+        log_level     = "{log_level}"
     """)
     # Requests come one at a time, so further threads would only look for work.
     environment = {**ENVIRONMENT, "GOMAXPROCS": "1", "GOGC": "400", "TOKIO_WORKER_THREADS": "1"}
@@ -83,9 +85,9 @@ def launch(program: str, port: int, storage: str) -> tuple[subprocess.Popen[byte
     return process, connection
 
 
-def initialize(name: str, program: str, port: int, storage: str) -> tuple[Server, str]:
+def initialize(name: str, program: str, port: int, storage: str, log_level: str = "error") -> tuple[Server, str]:
     """Returns an active server and its unseal key."""
-    process, connection = launch(program, port, storage)
+    process, connection = launch(program, port, storage, log_level)
     server = Server(name, connection, connection, "", [process])
     keys = server.require("PUT", "sys/init", {"secret_shares": 1, "secret_threshold": 1}).body
     server.require("PUT", "sys/unseal", {"key": keys["keys"][0]})

@@ -4,7 +4,7 @@
 NEEDS_NODE="needs Node.js 20 and npm: put them into PATH, or install micromamba (https://mamba.readthedocs.io)"
 NEEDS_PYTHON="needs Python: sudo apt-get install --no-install-recommends python3 python3-venv"
 # The releases whose requests and scripts must keep working, oldest first. Each has a section in tests/compare/releases.md.
-RELEASES=(0404d27e 493be298 809f4b12)
+RELEASES=(0404d27e 493be298 809f4b12 47d6f30b)
 
 # Ends the run before it changes anything, with a list of all that no run can do without.
 check_machine() {
@@ -53,6 +53,8 @@ debian_programs() {
   portable shellcheck shellcheck
   portable lego lego
   portable oathtool oathtool
+  portable ldapmodify ldap-utils
+  portable ldapmodrdn ldap-utils
   portable bwrap bubblewrap
   # Cluster tests use libfaketime to run nodes with another date.
   portable faketime faketime

@@ -1,0 +1,140 @@
+"""Replays histories of an LDAP directory on Vault and on Strongroom, and fails if a login breaks an invariant."""
+
+import argparse
+import secrets
+import sys
+import time
+from collections import Counter
+
+from .. import sandbox, servers
+from ..__main__ import program
+from ..connection import SetupError
+from .deployment import Deployment, Mount
+from .directory import Directory
+from .history import History, Violation
+
+ROUNDS = 10
+# An import or an upgrade comes before this round.
+MIDDLE = 5
+# This many consecutive seeds share their servers, and so an import or an upgrade.
+BATCH = 25
+VAULT_PORT = 8300
+OUR_PORT = 8500
+
+
+def arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="python3 -m tests.compare.ldap", description=__doc__)
+    parser.add_argument("strongroom", type=program, help="the program to test")
+    parser.add_argument("--vault", type=program, default="target/tools/bin/vault", help="default: %(default)s")
+    parser.add_argument("--seed", type=int, default=secrets.randbelow(10**9), help="the first; default: a new one")
+    parser.add_argument("--histories", type=int, default=20, help="default: %(default)s")
+    parser.add_argument("--import", action="store_true", dest="imports", help="run the first half only on Vault")
+    parser.add_argument("--upgrade", type=program, metavar="RELEASE", help="run the first half on this program")
+    options = parser.parse_args()
+
+    if options.imports and options.upgrade:
+        parser.error("pass either --import or --upgrade")
+    return options
+
+
+class Batch:
+    """Histories that advance together, each with its own mount and its own part of the directory."""
+
+    def __init__(self, options: argparse.Namespace, directory: Directory, histories: list[History]) -> None:
+        self.options = options
+        self.directory = directory
+        self.histories = histories
+        self.vault = Deployment("Vault", VAULT_PORT)
+        self.ours = Deployment("Strongroom", OUR_PORT)
+
+    def run(self) -> None:
+        self.begin()
+        for number in range(1, ROUNDS + 1):
+            if number == MIDDLE:
+                self.switch()
+            self.play(number)
+
+        self.vault.stop()
+        self.ours.stop()
+
+    def begin(self) -> None:
+        self.vault.initialize(self.options.vault)
+        if not self.options.imports:
+            self.ours.initialize(self.options.upgrade or self.options.strongroom)
+
+        for history in self.histories:
+            history.found_company()
+        self.directory.apply()
+
+        for history in self.histories:
+            history.vault = Mount.enable(self.vault, history.world.name)
+            history.is_checked = not self.options.upgrade
+            if not self.options.imports:
+                history.ours = Mount.enable(self.ours, history.world.name)
+            history.configure()
+
+    def switch(self) -> None:
+        """Makes the import or the upgrade. Without either, this only restarts Strongroom."""
+        if self.options.imports:
+            self.vault.stop()
+            self.ours.import_from(self.vault, self.options.strongroom)
+            self.vault.start(self.options.vault)
+        else:
+            self.ours.stop()
+        self.ours.start(self.options.strongroom)
+
+        for history in self.histories:
+            history.note("Strongroom starts")
+            history.ours = Mount(self.ours, history.world.name)
+            history.is_checked = True
+
+    def play(self, number: int) -> None:
+        # An entry has its time of creation in whole seconds, which must be later than all earlier bindings.
+        time.sleep(1.02 - time.time() % 1)
+        for history in self.histories:
+            history.round = number
+            history.change_directory()
+        self.directory.apply()
+
+        for history in self.histories:
+            history.act()
+
+
+def main() -> int:
+    options = arguments()
+    sandbox.enter()
+
+    counts: Counter[str] = Counter()
+    violations: list[Violation] = []
+    seeds = range(options.seed, options.seed + options.histories)
+    try:
+        directory = Directory()
+        for start in range(0, len(seeds), BATCH):
+            histories = [History(seed, directory, counts) for seed in seeds[start : start + BATCH]]
+            Batch(options, directory, histories).run()
+            violations += [it for history in histories for it in history.violations.values()]
+    except SetupError as error:
+        print(servers.logs(), error, sep="\n", file=sys.stderr)
+        return 2
+
+    report(violations)
+    for what, count in sorted(counts.items()):
+        print(f"{count:6} × {what}")
+
+    failed = len({it.seed for it in violations})
+    print(f"{len(seeds) - failed} of {len(seeds)} LDAP histories from seed {options.seed} keep all invariants")
+    return 1 if failed else 0
+
+
+def report(violations: list[Violation]) -> None:
+    """Prints the shortest history that breaks each invariant, and the seeds of the others."""
+    shown = set()
+    for it in sorted(violations, key=lambda it: (it.invariant, len(it.timeline))):
+        if it.invariant not in shown:
+            print("", *it.timeline, sep="\n")
+        shown.add(it.invariant)
+        print(f'--seed {it.seed} --histories 1 breaks "{it.invariant}": {it.evidence}')
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,109 @@
+"""Judges one login on Strongroom by the logins of the same person on Vault."""
+
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from .accounts import Account
+from .deployment import Outcome, Verdict
+from .directory import Person
+from .world import World
+
+# A command in an error is in quotation marks.
+COMMAND = re.compile(r'"(strongroom [^"]+)"')
+
+
+@dataclass
+class Login:
+    world: World
+    person: Person
+    typed: str
+    account: Account
+    # The names of other accounts, and those of this account after the login.
+    foreign: set[str]
+    bound: set[str]
+    ours: Outcome
+    # The result on Vault under each name that the entry has now.
+    on_vault: dict[str, Outcome]
+    # What Strongroom has logged during the login.
+    log: str
+
+    @property
+    def vault(self) -> Outcome:
+        return self.on_vault[self.typed]
+
+    @property
+    def vault_alias(self) -> str:
+        return self.world.vault_alias(self.person, self.typed)
+
+    @property
+    def kept_aliases(self) -> list[str]:
+        """Returns the aliases of earlier logins that the administrator has not changed since."""
+        return [name for name, entity in self.account.entities.items() if self.world.entities[name] is entity]
+
+    @property
+    def is_stricter(self) -> bool:
+        order = list(Verdict)
+        return order.index(self.ours.verdict) > order.index(self.vault.verdict)
+
+    def violations(self) -> Iterator[tuple[str, str]]:
+        """Yields the name of each invariant that the login breaks, with the evidence."""
+        checks = {
+            "no more than Vault": self.more_than_vault,
+            "no inheritance": self.inheritance,
+            "no lockout without evidence": self.lockout,
+            "every refusal has a remedy": self.missing_remedy,
+        }
+        for name, check in checks.items():
+            for evidence in check():
+                yield name, evidence
+
+    def more_than_vault(self) -> Iterator[str]:
+        if self.ours.verdict is not self.vault.verdict and not self.is_stricter:
+            yield f"Vault gives {self.vault.verdict.value}"
+        if self.ours.verdict is not Verdict.TOKEN:
+            return
+
+        allowed = {path for outcome in self.on_vault.values() for path in outcome.paths}
+        aliases = {self.world.vault_alias(self.person, name) for name in self.on_vault}
+        # A user who must not have Vault's alias needs another entity, which is that of her own name.
+        is_substitute = self.vault_alias not in self.bound and self.ours.alias in self.person.all_values
+        if self.ours.alias in self.kept_aliases or is_substitute:
+            allowed.add(self.world.entities[self.ours.alias].grant or "")
+        elif self.ours.alias not in aliases:
+            yield f"Vault does not give the entity of {self.ours.alias}"
+
+        if extra := self.ours.paths - allowed:
+            yield f"only Strongroom allows {sorted(extra)}"
+
+    def inheritance(self) -> Iterator[str]:
+        for name in sorted(self.foreign & self.bound):
+            yield f"the entry has taken the name {name}"
+        if self.ours.verdict is not Verdict.TOKEN:
+            return
+
+        sources = {it.partition("-")[2] for it in self.ours.token_policies if it.startswith(("record-", "group-"))}
+        for name in sorted(sources | {self.ours.alias}):
+            if name in self.foreign or name not in self.bound:
+                yield f"the login has something of {name}, which is not bound to the entry"
+
+    def lockout(self) -> Iterator[str]:
+        if self.ours.verdict is Verdict.TOKEN:
+            for policy in sorted(self.vault.token_policies - self.ours.token_policies):
+                if self.vault_alias in self.bound or not self.world.username_as_alias:
+                    yield f"the token lacks the policy {policy}"
+
+        names = [*self.person.all_values, self.world.dn(self.person), *self.kept_aliases]
+        is_taken = {self.typed, self.world.primary_name(self.person)} & self.foreign
+        if self.is_stricter and not is_taken and not any(map(self.world.is_restricted, names)):
+            yield f"Vault gives {self.vault.verdict.value}"
+
+    def missing_remedy(self) -> Iterator[str]:
+        if not self.is_stricter or self.ours.verdict is not Verdict.REFUSAL:
+            return
+
+        commands = COMMAND.findall(self.ours.error)
+        if not commands:
+            yield "the error names no command"
+        if not all(command in self.log for command in commands) or not self.log:
+            yield "the log lacks the refusal or its command"

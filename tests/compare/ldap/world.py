@@ -1,0 +1,72 @@
+"""What is true in one history: the directory, the configuration of the mount, and what the administrator has set."""
+
+from collections import defaultdict
+from dataclasses import dataclass, field
+
+from .directory import PORTS, SUFFIX, Person
+
+
+@dataclass
+class Entity:
+    """The entity of an alias. A change of the alias replaces this object."""
+
+    grant: str | None = None
+    denial: str | None = None
+    is_disabled: bool = False
+    needs_code: bool = False
+
+    @property
+    def is_restricted(self) -> bool:
+        return bool(self.denial) or self.is_disabled or self.needs_code
+
+
+@dataclass
+class World:
+    name: str
+    userattr: str
+    # The attributes that `userfilter` compares with the username.
+    compared: list[str]
+    username_as_alias: bool
+    # The attribute with which each DN begins.
+    naming: str
+    port: int = PORTS[0]
+    id_kind: str = "entryUUID"
+    people: list[Person] = field(default_factory=list)
+    # For each group of the directory, the usernames and DNs of its members.
+    members: defaultdict[str, list[str]] = field(default_factory=lambda: defaultdict(list))
+    restricted_records: set[str] = field(default_factory=set)
+    entities: defaultdict[str, Entity] = field(default_factory=lambda: defaultdict(Entity))
+
+    @property
+    def base(self) -> str:
+        return f"ou={self.name},{SUFFIX}"
+
+    def dn(self, person: Person) -> str:
+        return f"{self.naming}={person.values(self.naming)[0]},ou={person.unit},{self.base}"
+
+    def entry_id(self, person: Person) -> str:
+        """Returns the ID that the mount sees, in the form of the endpoint `bindings`."""
+        values = {
+            "entryUUID": person.entry_uuid(self.port),
+            "objectGUID": person.serial.encode().hex(),
+            "dn": self.dn(person),
+        }
+        return f"{self.id_kind}:{values[self.id_kind]}"
+
+    def login_names(self, person: Person) -> list[str]:
+        return [name for attribute in self.compared for name in person.values(attribute)]
+
+    def primary_name(self, person: Person) -> str | None:
+        values = person.values(self.userattr if self.userattr in self.compared else self.compared[0])
+        return values[0] if len(values) == 1 else None
+
+    def vault_alias(self, person: Person, typed: str) -> str:
+        """Returns the alias that Vault uses. Each login on Vault checks this function."""
+        if self.username_as_alias and self.userattr != self.naming:
+            return typed
+        return person.values(self.userattr)[0]
+
+    def is_restricted(self, name: str) -> bool:
+        """Reports whether a username or a DN has a deny, MFA or a disabled entity."""
+        groups = (members for group, members in self.members.items() if not group.startswith("of-"))
+        return name in self.restricted_records or self.entities[name].is_restricted or any(name in it for it in groups)
