@@ -239,6 +239,8 @@ async fn a_directory_that_hangs_costs_only_its_own_logins() {
         root.write(&format!("sys/auth/{mount}"), &json!({"type": "ldap"})).await.unwrap();
         root.write(&format!("auth/{mount}/config"), &config).await.unwrap();
     }
+    // The write of the configuration has made this connection.
+    silent.accept().await.unwrap();
     let body = json!({ "password": PASSWORD });
     let meanwhile = async {
         let _connection = silent.accept().await.unwrap();

@@ -13,6 +13,8 @@ use crate::authority::Authority;
 
 /// DN of the administrator, whose password is [`PASSWORD`].
 pub const ADMIN: &str = "cn=admin,dc=test";
+/// DN of an account that cannot read `entryUUID`.
+pub const WITHOUT_IDS: &str = "uid=blind,dc=test";
 /// Password of all accounts.
 pub const PASSWORD: &str = "right";
 
@@ -37,6 +39,7 @@ suffix dc=test
 dbnosync
 sizelimit size.soft=3 size.hard=3 size.prtotal=unlimited
 access to attrs=userPassword by self write by * auth
+access to attrs=entryUUID by dn.exact=uid=blind,dc=test none by * break
 access to dn.exact=cn=Staff,ou=groups,dc=test by users read by * none
 access to * by * read
 ";
@@ -106,6 +109,14 @@ impl Slapd {
         format!("ldaps://127.0.0.1:{port}")
     }
 
+    /// Changes the `uid` of a user, and with it the DN.
+    pub fn rename(&self, uid: &str, new_uid: &str) {
+        let mut command = Command::new("ldapmodrdn");
+        command.args(["-r", "-x", "-H", &self.url(), "-D", ADMIN, "-w", PASSWORD]);
+        command.args([format!("uid={uid},ou=people,dc=test"), format!("uid={new_uid}")]);
+        assert!(command.status().unwrap().success());
+    }
+
     /// Returns the configuration of an auth method that searches with its own account.
     pub fn config(&self) -> Value {
         json!({
@@ -137,6 +148,7 @@ fn entries() -> String {
         )
     };
     text += &account("uid=reader", "reader");
+    text += &account("uid=blind", "blind");
     for name in ["ada", "bob", "cy"] {
         text += &account(&format!("uid={name},ou=people"), name);
     }

@@ -19,6 +19,9 @@ pub(crate) const ATTRIBUTES: [&str; 9] = [
     "nsAccountLock",
 ];
 
+/// The [`kind`] of an ID that is only the DN.
+pub(crate) const DN_KIND: &str = "dn";
+
 /// Flag `ACCOUNTDISABLE` in `userAccountControl`.
 const DISABLED: i64 = 2;
 /// Seconds from 1601, where the times of Active Directory begin, to 1970.
@@ -30,7 +33,17 @@ const TICKS: i64 = 10_000_000;
 pub(crate) fn id(user: &Entry) -> String {
     let uuid = user.texts("entryUUID").map(|it| format!("entryUUID:{}", it.to_ascii_lowercase()));
     let guid = user.values("objectGUID").map(|it| format!("objectGUID:{}", hex::encode(it)));
-    uuid.chain(guid).next().unwrap_or_else(|| format!("dn:{}", names::lower_case(&user.dn)))
+    uuid.chain(guid).next().unwrap_or_else(|| id_of_dn(&user.dn))
+}
+
+/// Returns the [`id`] of an entry that shows only its DN.
+pub(crate) fn id_of_dn(dn: &str) -> String {
+    format!("{DN_KIND}:{}", names::lower_case(dn))
+}
+
+/// Returns the attribute from which an [`id`] comes.
+pub(crate) fn kind(id: &str) -> &str {
+    id.split_once(':').unwrap_or_default().0
 }
 
 /// Returns the time at which an entry was created, or nothing if the directory shows none.

@@ -1,12 +1,18 @@
 //! The configuration of a mount, and its endpoints.
 
+use std::sync::Arc;
+
 use sdk::{
     Changes, Context, Error, Item, JsonSchema, NoRotation, Nothing, Reply, Result, Seconds,
     Sensitive, TokenParams, WithUnset,
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{LdapMethod, directory::Directory, rotation};
+use crate::{
+    LdapMethod,
+    directory::{Directory, Question},
+    rotation,
+};
 
 pub(crate) const CONFIG: Item<Config> = Item::new("config");
 
@@ -250,5 +256,15 @@ pub(crate) async fn write(
         );
     }
     CONFIG.put(cx.view, config)?;
+
+    // An import has no caller, and must not need the directory.
+    if cx.caller.is_some() && directory.can_find_users() && directory.check().is_ok() {
+        let next_bindpass = rotation::NEXT.get(cx.view).await?;
+        let question =
+            Question { directory: Arc::new(directory), name: String::new(), next_bindpass };
+        // The queue may be full of logins that wait for the server which this write replaces.
+        let checked = cx.once_at("config", question.clone(), question.check_ids()).await?;
+        reply = reply.with_warnings(Option::clone(&checked));
+    }
     Ok(reply)
 }

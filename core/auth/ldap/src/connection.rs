@@ -159,16 +159,27 @@ impl Connection {
 
     /// Returns the entries that a search finds. A base that does not exist has none.
     pub(crate) async fn search(&self, search: Search<'_>) -> Result<Vec<Entry>> {
-        self.entries(search, usize::MAX).await
+        self.entries(search, usize::MAX, SearchOptions::new()).await
     }
 
     /// Returns the entry that a search finds, or `None` if it finds none or several.
     pub(crate) async fn search_one(&self, search: Search<'_>) -> Result<Option<Entry>> {
-        Ok(<[Entry; 1]>::try_from(self.entries(search, 2).await?).ok().map(|[entry]| entry))
+        let found = self.entries(search, 2, SearchOptions::new()).await?;
+        Ok(<[Entry; 1]>::try_from(found).ok().map(|[entry]| entry))
+    }
+
+    /// Returns one of the entries that a search finds.
+    pub(crate) async fn search_any(&self, search: Search<'_>) -> Result<Option<Entry>> {
+        Ok(self.entries(search, 1, SearchOptions::new().sizelimit(1)).await?.pop())
     }
 
     /// Runs a search. The size limit of the server is no error after `enough` entries.
-    async fn entries(&self, search: Search<'_>, enough: usize) -> Result<Vec<Entry>> {
+    async fn entries(
+        &self,
+        search: Search<'_>,
+        enough: usize,
+        options: SearchOptions,
+    ) -> Result<Vec<Entry>> {
         let Search { fields, base, scope, filter, attributes, page_size } = search;
         let mut adapters: Vec<Box<dyn Adapter<'static, String, Vec<String>>>> =
             vec![Box::new(EntriesOnly::new())];
@@ -176,7 +187,7 @@ impl Connection {
             adapters.push(Box::new(PagedResults::new(page_size)));
         }
         let mut ldap = self.ldap.clone();
-        ldap.with_search_options(SearchOptions::new().deref(self.aliases));
+        ldap.with_search_options(options.deref(self.aliases));
         let searching = async {
             let mut stream =
                 ldap.streaming_search_with(adapters, base, scope, filter, attributes).await?;

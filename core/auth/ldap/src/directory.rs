@@ -4,6 +4,7 @@
 //! only if the entry has the name as it was typed, except for case and blanks.
 
 mod account_names;
+mod ids;
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -47,6 +48,8 @@ pub(crate) struct Person {
     pub(crate) created: String,
     /// The texts that `userfilter` compares with a name. They may be the names of other users.
     pub(crate) possible_names: Vec<String>,
+    /// Values of `userattr`.
+    pub(crate) aliases: Vec<String>,
 }
 
 /// A user whom the directory knows.
@@ -56,12 +59,9 @@ pub(crate) struct Member {
     pub(crate) typed: String,
     /// The primary login name, if the entry has one.
     pub(crate) primary: Option<String>,
-    /// The name in the DN, if no other entry has it.
-    pub(crate) name_in_dn: Option<String>,
+    pub(crate) name_in_dn: Option<NameInDn>,
     /// The login names besides the typed and the primary one.
     pub(crate) secondary: Vec<Secondary>,
-    /// Values of `userattr`.
-    pub(crate) aliases: Vec<String>,
     /// The groups of the DN, the typed name and the primary name.
     pub(crate) groups: BTreeSet<String>,
     pub(crate) password_changed: String,
@@ -74,8 +74,13 @@ pub(crate) struct Secondary {
     pub(crate) name: String,
     /// The groups that this name would add.
     pub(crate) groups: BTreeSet<String>,
-    /// Whether the name is the only value of an attribute. An inherited one is usually not.
-    pub(crate) stands_alone: bool,
+}
+
+/// The first value in a DN that begins with `userattr`.
+pub(crate) struct NameInDn {
+    pub(crate) name: String,
+    /// Whether no other entry has this name.
+    pub(crate) is_unique: bool,
 }
 
 /// The result of the check of a password.
@@ -93,6 +98,17 @@ pub(crate) struct Question {
     pub(crate) name: String,
     /// Password that `binddn` may have already, during a rotation.
     pub(crate) next_bindpass: Option<Sensitive>,
+}
+
+impl Person {
+    /// Returns each text of the entry that may be bound to an account.
+    pub(crate) fn texts(&self) -> impl Iterator<Item = &String> {
+        self.possible_names.iter().chain(&self.aliases)
+    }
+
+    pub(crate) fn has(&self, name: &str) -> bool {
+        names::has(&self.possible_names, name) || names::has(&self.aliases, name)
+    }
 }
 
 impl Member {
@@ -392,7 +408,7 @@ impl Question {
         let config = &self.directory.config;
         let person = self.directory.person(entry, &name)?;
         let login_names = self.login_names(connection, entry, &person, &name).await?;
-        let name_in_dn = self.own_name_in_dn(connection, entry, &login_names).await?;
+        let name_in_dn = self.name_in_dn(connection, entry, &login_names).await?;
 
         let primary = self.directory.primary_name(entry)?;
         let primary = login_names.iter().find(|it| names::has(primary.as_slice(), it)).cloned();
@@ -408,12 +424,8 @@ impl Question {
         let added =
             groups::added_by(&self.directory, connection, &entry.dn, &others, &groups).await?;
 
-        let alone = self.directory.single_names(entry)?;
-        let secondary = others.into_iter().zip(added).map(|(name, groups)| Secondary {
-            stands_alone: names::has(&alone, &name),
-            name,
-            groups,
-        });
+        let secondary =
+            others.into_iter().zip(added).map(|(name, groups)| Secondary { name, groups });
         Ok(Member {
             person,
             typed: name,
@@ -421,7 +433,6 @@ impl Question {
             name_in_dn,
             secondary: secondary.collect(),
             groups,
-            aliases: entry.texts(&config.userattr).take(NAMES_MAX).map(str::to_owned).collect(),
             password_changed: account::password_changed(entry),
             is_renewable: true,
         })

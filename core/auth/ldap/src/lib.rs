@@ -7,6 +7,7 @@ mod connection;
 mod dependencies;
 mod directory;
 mod filter;
+mod grants;
 mod groups;
 pub mod import;
 mod known;
@@ -14,6 +15,7 @@ mod lockout;
 mod login;
 mod mappings;
 mod names;
+mod remedy;
 mod rotation;
 mod servers;
 mod template;
@@ -80,6 +82,9 @@ impl Engine for LdapMethod {
             .write(mappings::write_user)
             .delete(mappings::delete_user)
             .revoking_nothing();
+        routes
+            .at("bindings", "Lists the names that are bound to directory entries.")
+            .list(bindings::endpoints::list);
         routes
             .at(
                 "bindings/:name*",

@@ -27,7 +27,7 @@ pub(crate) async fn of_name<'a>(call: &Call<'a>, name: &str) -> Result<Lockout<'
 /// get one from an import, an earlier release, or failures before the first login.
 pub(crate) async fn names(call: &Call<'_>, person: &Person) -> Result<Vec<String>> {
     let mut records = Records::new(call.view);
-    let mut all = records.account(Key::Entry(&person.id)).await?.unwrap_or_default().names;
+    let mut all = records.account_of(person).await?.unwrap_or_default().names;
     for name in &person.possible_names {
         if records.account(Key::Name(name)).await?.is_none() {
             all.push(name.clone());
@@ -53,7 +53,7 @@ pub(crate) async fn remember(call: &Call<'_>, name: &str, counter: &str) -> Resu
     let local = call.view.local();
     let stored = KNOWN.get(&PeekView(&local), &key).await?;
 
-    let record = Known::counted_as(names::lower_case(counter), stored.as_ref());
+    let record = Known::counted_as(names::lower_case(counter));
     match stored {
         Some(stored) if stored.is_confirmed() || stored.names == record.names => Ok(()),
         _ => KNOWN.put(&local, &key, &record),

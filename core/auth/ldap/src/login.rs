@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use logical::{Login, UnboundName};
 use sdk::{
     Alias, AuthMethod, Code, Context, Error, JsonSchema, Lockout, LoginTerms, Renewal, Result,
     Sensitive, Subject, Verdict, View,
@@ -12,13 +11,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     LdapMethod, account,
-    bindings::{self, Binding},
+    bindings::{Binding, Records},
     config::{CONFIG, Config},
     connection::isolated,
-    directory::{Check, Directory, Member, NO_USERS, Question, Secondary},
+    directory::{Check, Directory, Member, NO_USERS, Question},
+    grants::Grants,
     lockout,
     mappings::{self, Rights},
-    names, rotation,
+    names,
+    remedy::Remedies,
+    rotation,
 };
 
 const PASSWORD_BYTES_MAX: usize = 4096;
@@ -62,11 +64,16 @@ pub(crate) struct Imported {
 }
 
 impl Session {
-    fn is_of(&self, member: &Member) -> bool {
-        match &self.entry {
-            Some(entry) => *entry == member.person.id,
-            None => self.imported.is_some() || member.person.dn.eq_ignore_ascii_case(&self.dn),
-        }
+    /// Reports whether the token is that of an entry, which may have another ID on another server.
+    async fn is_of(&self, view: &dyn View, member: &Member) -> Result<bool> {
+        let person = &member.person;
+        Ok(match &self.entry {
+            Some(id) if *id == person.id => true,
+            Some(id) => {
+                Records::new(view).account_of(person).await?.is_some_and(|it| it.has_id(id))
+            }
+            None => self.imported.is_some() || person.dn.eq_ignore_ascii_case(&self.dn),
+        })
     }
 
     fn has_same_groups(&self, member: &Member, rights: &Rights) -> bool {
@@ -148,27 +155,30 @@ pub(crate) async fn question(view: &dyn View, name: String) -> Result<Question> 
 }
 
 async fn accept(cx: Context<'_>, config: &Config, member: &Member) -> Result<Verdict<Session>> {
-    if !config.username_as_alias && member.aliases.first().is_none_or(String::is_empty) {
+    if !config.username_as_alias && member.person.aliases.first().is_none_or(String::is_empty) {
         let text = "missing entity alias attribute value; set userattr to an attribute that the \
                     user has, or set username_as_alias";
         return Ok(Verdict::refused(Code::InvalidRequest, text));
     }
 
-    let binding = Binding::of(cx.view, cx.mount, config, member, cx.now).await?;
-    note_names(&cx, member, &binding).await?;
+    let remedies = Remedies::new(&cx.request.namespace, cx.mount);
+    let binding = Binding::of(cx.view, config, member, cx.now).await?;
+    let binding = binding.map_err(|obstacle| remedies.refuse(&member.person, obstacle))?;
+    note_counter(&cx, &binding).await?;
 
-    let rights = rights(cx.view, config, member, &binding).await?;
+    let grants = Grants { config, member, binding: &binding };
+    let rights = grants.rights(cx.view).await?;
     let typed = mappings::folded(config, &member.typed);
     let username = mappings::folded(config, &binding.username);
     let subject = Subject {
-        alias: user_alias(config, &binding.alias, &typed),
+        alias: grants.alias(&binding.alias),
         display_name: username.clone(),
         metadata: [("username".to_owned(), username.clone())].into(),
         groups: aliases(rights.groups),
         policies: rights.policies,
     };
     let session = Session {
-        username: typed.clone(),
+        username: typed,
         entry: Some(member.person.id.clone()),
         dn: member.person.dn.clone(),
         password_changed: member.password_changed.clone(),
@@ -181,49 +191,23 @@ async fn accept(cx: Context<'_>, config: &Config, member: &Member) -> Result<Ver
         accepted.login.renewable = member.is_renewable;
         let path = format!("login/{}", names::lower_case(&username));
         accepted.login.path = logical::path::check("path", &path).is_ok().then_some(path);
-        add_unbound_names(&cx, config, member, &binding, &mut accepted.login).await?;
 
-        let mut candidates = binding.account.aliases;
-        if config.username_as_alias {
-            candidates.sort_by_key(|name| *name != member.typed);
-        }
-        let candidates = candidates.iter().map(|name| user_alias(config, name, &typed));
-        accepted.login.alias_candidates = candidates.collect();
-
+        grants.add_aliases(&mut accepted.login);
+        grants.add_unbound_names(cx.view, &remedies, &mut accepted.login).await?;
         accepted.login.records = binding.records;
     }
     Ok(verdict)
 }
 
-/// Logs the names that an account keeps from 0.3.0, and notes the counter of its unbound names. A
-/// mount that binds first does not see the entry after a wrong password.
-async fn note_names(cx: &Context<'_>, member: &Member, binding: &Binding) -> Result<()> {
-    if !binding.carried.is_empty() {
-        tracing::info!(
-            mount = cx.mount.path,
-            dn = ?member.person.dn,
-            names = ?binding.carried,
-            "an LDAP account keeps its secondary names from 0.3.0; release any that it has inherited"
-        );
-    }
-
+/// Notes the counter of an account's unbound names. A mount that binds first does not see the entry
+/// after a wrong password.
+async fn note_counter(cx: &Context<'_>, binding: &Binding) -> Result<()> {
     if let Some(counter) = binding.account.names.first() {
         for name in binding.unbound.iter().take(BIND_NAMES_MAX) {
             lockout::remember(cx, name, counter).await?;
         }
     }
     Ok(())
-}
-
-/// Returns the rights of an account under all its names, so that no name evades a policy that denies.
-async fn rights(
-    view: &dyn View,
-    config: &Config,
-    member: &Member,
-    binding: &Binding,
-) -> Result<Rights> {
-    let bound = &binding.account.names;
-    mappings::rights(view, config, member.groups_with(|it| names::has(bound, it)), bound).await
 }
 
 /// Fails if a token of an earlier release would lose the groups of an unbound name, which may deny.
@@ -244,43 +228,6 @@ async fn check_unbound_groups(
     ))
 }
 
-/// Tells the node what each unbound name would add to a login.
-async fn add_unbound_names(
-    cx: &Context<'_>,
-    config: &Config,
-    member: &Member,
-    binding: &Binding,
-    login: &mut Login,
-) -> Result<()> {
-    for Secondary { name, groups, .. } in
-        member.secondary.iter().filter(|it| binding.unbound.contains(&it.name))
-    {
-        let only = std::slice::from_ref(name);
-        let mut added = mappings::rights(cx.view, config, groups.clone(), only).await?;
-        added.policies.retain(|policy| !login.policies.contains(policy));
-        added.groups.retain(|group| {
-            login.groups.iter().all(|it| mappings::folded(config, &it.name) != *group)
-        });
-
-        login.unbound_names.push(UnboundName {
-            alias: binding.unbound_aliases.contains(name).then(|| mappings::folded(config, name)),
-            policies: added.policies,
-            groups: Vec::from_iter(added.groups),
-            refusal: bindings::unbound_refusal(cx.mount, name),
-        });
-    }
-    Ok(())
-}
-
-/// Returns an alias with Vault's metadata. Policy templates may use these values, so `typed` must be
-/// in the spelling of the directory.
-fn user_alias(config: &Config, name: &str, typed: &str) -> Alias {
-    let name = if config.username_as_alias { &mappings::folded(config, name) } else { name };
-    let metadata = [("name", typed), ("rawUsername", typed), ("effectiveUsername", name)];
-    let metadata = metadata.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
-    Alias { name: name.to_owned(), metadata }
-}
-
 fn aliases(groups: BTreeSet<String>) -> Vec<Alias> {
     groups.into_iter().map(|name| Alias { name, ..Alias::default() }).collect()
 }
@@ -297,16 +244,20 @@ impl AuthMethod for LdapMethod {
         let question = question(cx.view, session.username.clone()).await?;
         let config = &question.directory.config;
         let found = cx.once(question.clone(), isolated(question.clone().look_up(cx.now))).await?;
-        let member = match Option::as_ref(&found).filter(|it| session.is_of(it)) {
-            Some(member) => {
-                let binding = Binding::of(cx.view, cx.mount, config, member, cx.now).await?;
-                let rights = rights(cx.view, config, member, &binding).await?;
+        let member = match &*found {
+            Some(member) if session.is_of(cx.view, member).await? => {
+                let Ok(binding) = Binding::of(cx.view, config, member, cx.now).await? else {
+                    let text = "permission denied: a name of the user cannot be bound to the directory \
+                                entry, not renewing; log in again to see the remedy";
+                    return Err(Error::new(Code::PermissionDenied, text));
+                };
+                let rights = Grants { config, member, binding: &binding }.rights(cx.view).await?;
                 if session.entry.is_none() {
                     check_unbound_groups(cx.view, config, member, &binding, &rights).await?;
                 }
                 Some((member, rights))
             }
-            None => None,
+            _ => None,
         };
         let has_same_groups =
             member.as_ref().is_some_and(|it| session.has_same_groups(it.0, &it.1));

@@ -36,7 +36,7 @@ pub(crate) async fn of(view: &dyn View, name: &str) -> Result<Vec<String>> {
 
     if account.is_none() && further.is_empty() {
         let person = look_up(view, &name).await?;
-        account = records.account(Key::Entry(&person.id)).await?;
+        account = records.account_of(&person).await?;
         further = person.possible_names;
     }
 

@@ -96,6 +96,9 @@ pub struct Login {
     /// entity alias already replaces `alias`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub alias_candidates: Vec<Alias>,
+    /// The candidates that count only if a login has used the alias, and nobody has changed it since.
+    #[serde(skip)]
+    pub kept_aliases: Vec<String>,
     /// Further names that may or may not be the user's.
     #[serde(skip)]
     pub unbound_names: Vec<UnboundName>,

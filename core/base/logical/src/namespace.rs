@@ -29,6 +29,14 @@ impl Namespace {
         Self { id: Arc::from(ROOT_NAMESPACE), path: Arc::default(), uuid: Arc::default() }
     }
 
+    /// Returns the flag, after a space, with which a suggested command reaches this namespace.
+    pub fn flag(&self) -> String {
+        match &*self.path {
+            "" => String::new(),
+            path => format!(" -namespace={path}"),
+        }
+    }
+
     /// Returns the namespace that a client names, with or without slashes at the ends. Only the
     /// path is set. The node looks up the rest before it routes the request.
     pub fn named(name: &str) -> Self {

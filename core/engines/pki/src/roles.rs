@@ -118,7 +118,7 @@ async fn save(
         warnings.push(format!(
             "max_ttl does not limit a request with not_after. To limit it, run \"strongroom \
              patch{} {}roles/{name} not_after_bound=ttl-limited\".",
-            namespace_flag(&cx),
+            cx.request.namespace.flag(),
             cx.mount.path
         ));
     }
@@ -139,14 +139,6 @@ async fn save(
     Ok(Reply::new(&role)?.with_warnings(warnings))
 }
 
-/// Returns the flag, after a space, with which a suggested command reaches the request's namespace.
-pub(crate) fn namespace_flag(cx: &Context<'_>) -> String {
-    match &*cx.request.namespace.path {
-        "" => String::new(),
-        path => format!(" -namespace={path}"),
-    }
-}
-
 /// Names the restrictions that a write has reset.
 fn reset_warning(cx: &Context<'_>, before: &Value, after: &Value) -> Option<String> {
     let changed = |name: &str| before.get(name) != after.get(name);
@@ -155,7 +147,7 @@ fn reset_warning(cx: &Context<'_>, before: &Value, after: &Value) -> Option<Stri
     let text = sdk::reset_warning(&cx.request.data, names.map(|&name| (name, changed(name))))?;
     Some(format!(
         "{text} \"strongroom patch{} {}{}\" keeps all other fields.",
-        namespace_flag(cx),
+        cx.request.namespace.flag(),
         cx.mount.path,
         cx.path
     ))

@@ -16,14 +16,6 @@ pub struct IdentityBackend {
     node_addresses: Box<dyn Fn() -> Vec<String> + Send + Sync>,
 }
 
-/// Returns the flag, after a space, with which a suggested command reaches the request's namespace.
-pub(crate) fn namespace_flag(cx: &Context<'_>) -> String {
-    match &*cx.request.namespace.path {
-        "" => String::new(),
-        path => format!(" -namespace={path}"),
-    }
-}
-
 impl IdentityBackend {
     /// Creates the engine for the identity store of a namespace.
     pub fn new(identities: Arc<Identities>, api_address: &str) -> Self {

@@ -75,6 +75,9 @@ pub struct EntityAlias {
     /// group alias that has matched. A membership ends when the group loses this alias.
     pub(crate) groups: BTreeMap<String, String>,
     pub(crate) merged_from: Vec<String>,
+    /// Whether an operator has given the alias to another entity since the last login.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_moved: bool,
     pub(crate) created: Timestamp,
     pub(crate) updated: Timestamp,
 }

@@ -123,6 +123,7 @@ pub async fn add_alias(view: &dyn View, entity: &str, new: NewAlias) -> Result<(
         custom_metadata,
         groups: BTreeMap::new(),
         merged_from,
+        is_moved: false,
         created,
         updated,
     };

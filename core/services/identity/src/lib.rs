@@ -9,6 +9,7 @@
 mod backend;
 mod cache;
 mod change;
+mod choice;
 mod chores;
 mod endpoints;
 mod entity;
@@ -28,6 +29,7 @@ mod tickets;
 pub use crate::{
     backend::IdentityBackend,
     change::Change,
+    choice::OtherEntity,
     entity::{Entity, EntityAlias},
     group::{Group, GroupAlias, GroupType},
     identities::{AuthMount, Identities, Mounts, Profiles, SecondaryAccessor},

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use jiff::Timestamp;
-use logical::{Code, Error, Login, Memo, PeekView, Result, View};
+use logical::{Error, Login, Memo, PeekView, Result, View};
 use sdk::NAME_BYTES_MAX;
 use serde::{Deserialize, Serialize};
 
@@ -70,6 +70,7 @@ impl Link {
     fn is_stored_in(&self, alias: &EntityAlias, groups: &BTreeMap<String, String>) -> bool {
         self.keeps_alias
             || (alias.groups == *groups
+                && (self.metadata.is_none() || !alias.is_moved)
                 && self.metadata.as_ref().is_none_or(|it| *it == alias.metadata)
                 && self.custom_metadata.as_ref().is_none_or(|it| *it == alias.custom_metadata))
     }
@@ -174,6 +175,7 @@ impl Identities {
         (alias.groups, alias.updated) = (groups, now);
         if let Some(metadata) = &link.metadata {
             alias.metadata.clone_from(metadata);
+            alias.is_moved = false;
         }
         if let Some(metadata) = &link.custom_metadata {
             alias.custom_metadata.clone_from(metadata);
@@ -187,43 +189,6 @@ impl Identities {
             false => self.update_entity(view, &mut entity, now),
         }
     }
-}
-
-/// Gives a login the first of its candidates that is an alias already. Returns the entities of the
-/// other candidates, which the user has from Vault, an operator or an earlier release, and those of
-/// the unbound names.
-pub(crate) async fn choose_alias(
-    view: &dyn View,
-    mount_accessor: &str,
-    login: &mut Login,
-) -> Result<Vec<String>> {
-    let mut entities = Vec::new();
-    for alias in std::mem::take(&mut login.alias_candidates).into_iter().rev() {
-        let key = store::alias_key(mount_accessor, &alias.name);
-        if let Some((entity, _)) = Entity::by_alias_key(&PeekView(view), &key).await? {
-            if entity.disabled {
-                return Err(Error::no_token());
-            }
-            login.alias = Some(alias);
-            entities.push(entity.id);
-        }
-    }
-    let own = entities.pop();
-
-    for name in &login.unbound_names {
-        let Some(alias) = &name.alias else { continue };
-        let key = store::alias_key(mount_accessor, alias);
-        let Some((entity, _)) = Entity::by_alias_key(&PeekView(view), &key).await? else {
-            continue;
-        };
-
-        // If the alias is the user's, a new entity would lack its restrictions.
-        if own.is_none() || entity.disabled {
-            return Err(Error::new(Code::PermissionDenied, name.refusal.clone()));
-        }
-        entities.push(entity.id);
-    }
-    Ok(entities)
 }
 
 /// Returns the external groups with one of these names, and the IDs of their aliases.

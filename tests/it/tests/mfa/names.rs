@@ -21,6 +21,11 @@ async fn set_filter(root: &Api, filter: &str) {
     root.write("auth/ldap/config", json!({"userfilter": filter, "username_as_alias": true})).await;
 }
 
+/// Sets a `userattr` with which no DN begins, so that each typed name has its own record and alias.
+async fn without_name_in_dn(root: &Api, filter: &str) {
+    root.write("auth/ldap/config", json!({"userattr": "cn", "userfilter": filter})).await;
+}
+
 async fn log_in(root: &Api, name: &str) -> Reply {
     let line = format!("POST auth/ldap/login/{name}");
     root.with_token("").call(&line, json!({ "password": PASSWORD })).await
@@ -44,8 +49,9 @@ async fn alias(root: &Api, accessor: &str, name: &str) -> String {
 async fn each_name_of_an_account_finds_its_existing_alias() {
     let ((_server, root), slapd) = (dev().await, Slapd::start());
     let accessor = mount(&root, &slapd, BY_BOTH).await;
-    let bob = alias(&root, &accessor, "bob@example.org").await;
-    refused(&log_in(&root, "bob").await, 403, "log in once under that name");
+    // As in Vault, only the alias of the name in the DN counts.
+    alias(&root, &accessor, "bob@example.org").await;
+    let bob = alias(&root, &accessor, "bob").await;
     for name in ["bob@example.org", "bob"] {
         assert_eq!(auth(&log_in(&root, name).await, "entity_id"), bob);
     }
@@ -61,6 +67,7 @@ async fn each_name_of_an_account_finds_its_existing_alias() {
 async fn a_second_entity_stays_but_evades_neither_mfa_nor_a_disabled_entity() {
     let ((_server, root), slapd) = (dev().await, Slapd::start());
     let accessor = mount(&root, &slapd, BY_BOTH).await;
+    without_name_in_dn(&root, "(|(uid={{.Username}})(mail={{.Username}}))").await;
     let (first, second) =
         (alias(&root, &accessor, "ada").await, alias(&root, &accessor, MAIL).await);
     let phone = method(&root, json!({"enable_self_enrollment": true})).await;
@@ -88,6 +95,7 @@ async fn a_second_entity_stays_but_evades_neither_mfa_nor_a_disabled_entity() {
 async fn an_unbound_name_grants_nothing_but_its_restrictions_hold() {
     let ((_server, root), slapd) = (dev().await, Slapd::start());
     let accessor = mount(&root, &slapd, BY_BOTH).await;
+    without_name_in_dn(&root, &format!("(|{BY_UID}{BY_MAIL})")).await;
     let record = format!("auth/ldap/users/{MAIL}");
     for name in ["read", "deny"] {
         let policy =
@@ -99,7 +107,7 @@ async fn an_unbound_name_grants_nothing_but_its_restrictions_hold() {
 
     let entity = format!("identity/entity/id/{}", alias(&root, &accessor, MAIL).await);
     root.write(&entity, json!({"disabled": true})).await;
-    refused(&log_in(&root, "ada").await, 403, "bound to no entry yet");
+    refused(&log_in(&root, "ada").await, 403, "whose entity is disabled");
     root.ok(&format!("DELETE {entity}"), Value::Null).await;
 
     let phone = method(&root, json!({})).await;
@@ -119,7 +127,7 @@ async fn an_unbound_name_grants_nothing_but_its_restrictions_hold() {
     refused(&log_in(&root, "ada").await, 403, "bound to no entry yet");
 
     // Each of two restricted names is bound, although the other one still refuses the login.
-    set_filter(&root, &format!("(|{BY_BOTH}(sAMAccountName={{{{.Username}}}}))")).await;
+    set_filter(&root, &format!("(|{BY_UID}{BY_MAIL}(sAMAccountName={{{{.Username}}}}))")).await;
     let policy = r#"path "kv/a" { capabilities = ["update"], denied_parameters = { "a" = [] } }"#;
     root.write("sys/policies/acl/limit", json!({ "policy": policy })).await;
     root.write("auth/ldap/users/old-ada", json!({"policies": "limit"})).await;
@@ -133,12 +141,73 @@ async fn an_unbound_name_grants_nothing_but_its_restrictions_hold() {
 }
 
 #[tokio::test]
+async fn a_renamed_user_keeps_her_entity_until_its_alias_is_changed() {
+    let (_server, root) = dev().await;
+    for change in ["rename", "delete", "link"] {
+        let slapd = Slapd::start();
+        let accessor = mount(&root, &slapd, BY_UID).await;
+        let hers = auth(&log_in(&root, "ada").await, "entity_id");
+        slapd.rename("ada", "king");
+        assert_eq!(auth(&log_in(&root, "king").await, "entity_id"), hers);
+
+        let entity = root.read(&format!("identity/entity/id/{}", text(&hers))).await;
+        let path = format!("identity/entity-alias/id/{}", text(&entity["aliases"][0]["id"]));
+        match change {
+            "rename" => drop(root.write(&path, json!({"name": "king"})).await),
+            "delete" => drop(root.ok(&format!("DELETE {path}"), Value::Null).await),
+            _ => {}
+        }
+
+        // The administrator prepares her former name for a new hire.
+        let his = root.write("identity/entity", json!({"policies": "payroll"})).await["id"].take();
+        let alias = json!({"name": "ada", "canonical_id": his, "mount_accessor": accessor});
+        root.write("identity/entity-alias", alias).await;
+        root.write("auth/ldap/users/ada", json!({"policies": "payroll"})).await;
+
+        let reply = log_in(&root, "king").await;
+        assert_eq!(auth(&reply, "policies"), json!(["default"]), "{change}");
+        assert_eq!(auth(&reply, "entity_id") == hers, change == "rename");
+        root.ok("DELETE sys/auth/ldap", Value::Null).await;
+    }
+}
+
+#[tokio::test]
+async fn a_namesake_evades_no_restriction_and_the_logged_command_admits_him() {
+    let (server, root) = dev().await;
+    let slapd = Slapd::start();
+    root.write("sys/namespaces/team", json!({})).await;
+    let team = root.with(|it| it.namespace = "team".into());
+    mount(&team, &slapd, BY_UID).await;
+    team.write("auth/ldap/config", json!({"userattr": "objectClass", "username_as_alias": false}))
+        .await;
+    let hers = auth(&log_in(&team, "ada").await, "entity_id");
+
+    let policy = r#"path "kv/*" { capabilities = ["deny"] }"#;
+    team.write("sys/policies/acl/deny", json!({ "policy": policy })).await;
+    team.write(&format!("identity/entity/id/{}", text(&hers)), json!({"policies": "deny"})).await;
+    let reply = log_in(&team, "bob").await;
+    refused(&reply, 403, "has a restricting policy");
+
+    let (_, end) = reply.text.split_once("strongroom delete -namespace=team/ ").unwrap();
+    let (path, _) = end.split_once('\\').unwrap();
+    assert!(server.log().contains(path));
+    team.ok(&format!("DELETE {path}"), Value::Null).await;
+    assert_ne!(auth(&log_in(&team, "bob").await, "entity_id"), hers);
+}
+
+#[tokio::test]
 async fn the_manual_rebinds_a_rebuilt_directory() {
     let (server, root) = dev().await;
-    let [old, new] = [Slapd::start(), Slapd::start()];
+    let old = Slapd::start();
     mount(&root, &old, BY_BOTH).await;
     let entity = auth(&log_in(&root, "ada").await, "entity_id");
 
+    // An entry that is as old as the binding would count as the same person.
+    let bound = jiff::Timestamp::now().as_second();
+    testkit::poll::retry(|| {
+        (jiff::Timestamp::now().as_second() > bound).then_some(()).ok_or(bound)
+    });
+    let new = Slapd::start();
     root.write("auth/ldap/config", new.config()).await;
     refused(&log_in(&root, MAIL).await, 403, "strongroom write auth/ldap/rebind username=");
     crate::page::Page::read("docs/access/ldap.md")

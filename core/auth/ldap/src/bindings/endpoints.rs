@@ -1,6 +1,8 @@
-//! The endpoints that show, release and rebind names.
+//! The endpoints that list, show, release and rebind names.
 
-use sdk::{Context, Error, JsonSchema, Reply, Result};
+use std::collections::BTreeMap;
+
+use sdk::{Context, Error, JsonSchema, Paging, Reply, Result};
 use serde::{Deserialize, Serialize};
 
 use super::{Key, Records, records::Opening};
@@ -20,10 +22,26 @@ pub(crate) struct Shown {
     entry: String,
     /// The entry's DN at its last login.
     dn: String,
-    /// The names whose records in users/ apply to the entry.
+    /// The usernames that are bound to the entry, including former ones.
     names: Vec<String>,
-    /// The names whose entity aliases apply to the entry.
+    /// The alias names that are bound to the entry, including former ones.
     aliases: Vec<String>,
+}
+
+#[derive(JsonSchema, Serialize)]
+pub(crate) struct Listed {
+    /// The bound names and aliases.
+    keys: Vec<String>,
+    /// The entry of each name.
+    key_info: BTreeMap<String, ListedEntry>,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct ListedEntry {
+    /// The entry's entryUUID, objectGUID or DN.
+    entry: String,
+    /// The entry's DN at its last login.
+    dn: String,
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -33,6 +51,22 @@ pub(crate) struct Rebind {
     /// Whether the whole directory was rebuilt.
     #[serde(default)]
     all: bool,
+}
+
+pub(crate) async fn list(_: &LdapMethod, cx: Context<'_>, at: Paging) -> Result<Reply<Listed>> {
+    let mut key_info = BTreeMap::new();
+    for account in Records::new(cx.view).accounts().await? {
+        for name in account.names.iter().chain(&account.aliases).filter(|it| **it > at.after) {
+            let entry = ListedEntry { entry: account.entry.clone(), dn: account.dn.clone() };
+            key_info.insert(name.clone(), entry);
+        }
+    }
+
+    while at.limit() > 0 && key_info.len() > at.limit() {
+        key_info.pop_last();
+    }
+    let keys: Vec<_> = key_info.keys().cloned().collect();
+    Reply::found((!keys.is_empty()).then_some(Listed { keys, key_info }))
 }
 
 pub(crate) async fn read(_: &LdapMethod, cx: Context<'_>, at: Named) -> Result<Reply<Shown>> {

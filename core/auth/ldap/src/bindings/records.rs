@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
-use logical::LoginRecord;
+use logical::{LoginRecord, PeekView};
 use sdk::{Error, Record, Result, View};
 use serde::{Deserialize, Serialize};
 
@@ -14,8 +14,13 @@ use crate::{
 };
 
 const REBUILD: &str = "rebuild";
+const ACCOUNTS: &str = "account/";
 /// Time for which an account stays open after a request to rebind it.
 const OPEN_TIME: SignedDuration = SignedDuration::from_hours(30 * 24);
+/// Maximum number of the further IDs of an entry: two for each server in `url`.
+const OTHER_IDS_MAX: usize = 32;
+/// The start of 2027. Release 0.4.0 has not stored the time of a binding, but none is older.
+const FIRST_BINDING: Timestamp = Timestamp::constant(1_798_761_600, 0);
 
 /// A directory entry with its names. The index leads from each bound name to this account.
 #[derive(Clone, Default, Deserialize, Serialize)]
@@ -23,8 +28,12 @@ const OPEN_TIME: SignedDuration = SignedDuration::from_hours(30 * 24);
 pub(crate) struct Account {
     /// Random ID, which outlasts a rebuild of the entry.
     pub(crate) id: String,
-    /// See [`account::id`].
+    /// The ID of the entry at its last login. See [`account::id`].
     pub(crate) entry: String,
+    /// The IDs that other servers, or other permissions, have shown for the entry.
+    other_ids: Vec<String>,
+    /// Time at which the entry has got the account.
+    since: Option<Timestamp>,
     pub(crate) dn: String,
     /// The login names, oldest first.
     pub(crate) names: Vec<String>,
@@ -67,7 +76,7 @@ struct Pointer {
 
 /// The records as one request has read them, and its changes. Reads do not show the changes.
 pub(crate) struct Records<'a> {
-    pub(super) view: &'a dyn View,
+    view: &'a dyn View,
     read: BTreeMap<String, Option<String>>,
     written: BTreeMap<String, LoginRecord>,
 }
@@ -77,39 +86,67 @@ impl Account {
         Self { id: hex::encode(crypto::random::bytes::<16>()), ..Self::default() }
     }
 
-    pub(super) fn has_dn(&self, dn: &str) -> bool {
-        names::lower_case(&self.dn) == names::lower_case(dn)
+    /// Reports whether an ID is known to be that of the account's entry.
+    pub(crate) fn has_id(&self, id: &str) -> bool {
+        self.ids().any(|it| it == id)
     }
 
-    /// A rebuild may move an entry, but the first value of its DN stays.
-    pub(super) fn may_have_moved_to(&self, dn: &str) -> bool {
-        first_value(&self.dn).is_some_and(|it| Some(it) == first_value(dn))
+    fn ids(&self) -> impl Iterator<Item = &String> {
+        self.other_ids.iter().chain([&self.entry])
+    }
+
+    /// Reports whether an entry is that of the account. At the same DN, an unknown ID is evidence of
+    /// another person only if it can be compared, and the entry may be younger than the binding.
+    fn is_of(&self, person: &Person) -> bool {
+        let is_comparable = self.ids().any(|it| account::kind(it) == account::kind(&person.id));
+        let is_older = !person.created.is_empty()
+            && account::was_set_until(&person.created, self.since.unwrap_or(FIRST_BINDING));
+        let has_dn = names::lower_case(&self.dn) == names::lower_case(&person.dn);
+
+        self.has_id(&person.id) || (has_dn && (!is_comparable || is_older))
     }
 
     /// Reports whether an operator lets an entry with one of the names take over the account.
     ///
-    /// The accounts of departed users stay open after a rebuild. So an entry that has only inherited
-    /// a name does not get them, and neither does one that was created later.
-    pub(super) fn may_pass_to(&self, member: &Member, rebuild: &Rebuild, now: Timestamp) -> bool {
+    /// The accounts of departed users stay open after a rebuild. So an entry that was created later
+    /// does not get them, and neither does one whose DN shows that it has only inherited a name.
+    fn may_pass_to(&self, member: &Member, rebuild: &Rebuild, now: Timestamp) -> bool {
         let admits = |time| {
             now.duration_since(time) < OPEN_TIME
                 && account::was_set_until(&member.person.created, time)
         };
-        let is_same = self.has_dn(&member.person.dn)
-            || (self.may_have_moved_to(&member.person.dn)
-                && names::has(&self.names, &member.typed));
+        let primary = member.primary.as_ref().unwrap_or(&member.typed);
+        let is_successor = match (first_component(&self.dn), first_component(&member.person.dn)) {
+            (Some((_, old)), Some((_, new))) if old == new => true,
+            (Some((old, _)), Some((new, _))) if old == new => false,
+            _ => names::has(&self.names, primary),
+        };
 
         if let Some(opening) = self.opened.as_ref().filter(|it| admits(it.time)) {
-            let name = names::lower_case(&opening.name);
-            return is_same || name == names::lower_case(&member.typed);
+            return is_successor
+                || names::has(&[primary.clone(), member.typed.clone()], &opening.name);
         }
-        is_same && self.rebuilds < rebuild.count && admits(rebuild.last)
+        is_successor && self.rebuilds < rebuild.count && admits(rebuild.last)
     }
 
     /// Binds the account to the entry of a login, which ends any rebinding.
-    pub(super) fn assign_to(&mut self, person: &Person, rebuild: &Rebuild) {
+    pub(super) fn assign_to(&mut self, person: &Person, rebuild: &Rebuild, now: Timestamp) {
+        if !self.is_of(person) || self.entry.is_empty() {
+            self.other_ids.clear();
+            self.since = None;
+        } else if self.entry != person.id {
+            self.other_ids.insert(0, self.entry.clone());
+        }
+
+        // The next owner of a former DN must not find the account.
+        let dn = account::id_of_dn(&person.dn);
+        let is_former_dn = |id: &String| account::kind(id) == account::DN_KIND && *id != dn;
+        self.other_ids.retain(|id| *id != person.id && !is_former_dn(id));
+        self.other_ids.truncate(OTHER_IDS_MAX);
+
         self.entry.clone_from(&person.id);
         self.dn.clone_from(&person.dn);
+        self.since.get_or_insert(now);
         self.rebuilds = rebuild.count;
         self.opened = None;
     }
@@ -137,24 +174,69 @@ impl<'a> Records<'a> {
         let Some(Pointer { account: Some(id) }) = self.get(&key.text()).await? else {
             return Ok(None);
         };
-        let account = self.get::<Account>(&format!("account/{id}")).await?;
+        let account = self.get::<Account>(&format!("{ACCOUNTS}{id}")).await?;
 
         Ok(match key {
             // The index still has the entry from before a rebuild.
-            Key::Entry(entry) => account.filter(|it| it.entry == entry),
+            Key::Entry(entry) => account.filter(|it| it.has_id(entry)),
             Key::Name(_) => account,
         })
     }
 
+    /// Returns the account of an entry.
+    pub(crate) async fn account_of(&mut self, person: &Person) -> Result<Option<Account>> {
+        match self.account(Key::Entry(&person.id)).await? {
+            Some(account) => Ok(Some(account)),
+            None => self.find_by_names(person.texts().collect(), |it| it.is_of(person)).await,
+        }
+    }
+
+    /// Returns the account that an operator has opened for an entry.
+    pub(super) async fn take_over(
+        &mut self,
+        member: &Member,
+        rebuild: &Rebuild,
+        now: Timestamp,
+    ) -> Result<Option<Account>> {
+        let names = member.primary.iter().chain([&member.typed]).chain(member.person.texts());
+        self.find_by_names(names.collect(), |it| it.may_pass_to(member, rebuild, now)).await
+    }
+
+    async fn find_by_names(
+        &mut self,
+        names: Vec<&String>,
+        is_wanted: impl Fn(&Account) -> bool,
+    ) -> Result<Option<Account>> {
+        for name in names {
+            if let Some(account) = self.account(Key::Name(name)).await?.filter(&is_wanted) {
+                return Ok(Some(account));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns all accounts. The index cannot list their names, because its keys are hashes.
+    pub(super) async fn accounts(&self) -> Result<Vec<Account>> {
+        let view: &dyn View = &PeekView(self.view);
+        let folder = format!("{}{ACCOUNTS}", LoginRecord::FOLDER);
+        let ids = view.list(&folder, "", 0).await?.keys;
+
+        let keys: Vec<_> = ids.iter().map(|id| format!("{folder}{id}")).collect();
+        sdk::read_each(keys, |key| async move {
+            view.get(&key).await?.map(|value| sdk::decode(&key, &value)).transpose()
+        })
+        .await
+    }
+
     pub(super) async fn put_account(&mut self, account: &Account) -> Result<()> {
-        self.put(format!("account/{}", account.id), account).await
+        self.put(format!("{ACCOUNTS}{}", account.id), account).await
     }
 
     pub(super) async fn bind(&mut self, key: Key<'_>, account: &Account) -> Result<()> {
         self.put(key.text(), &Pointer { account: Some(account.id.clone()) }).await
     }
 
-    /// Frees a name, also from what release 0.3.0 has recorded about it.
+    /// Frees a name.
     pub(super) async fn release(&mut self, name: &str) -> Result<()> {
         self.put(Key::Name(name).text(), &Pointer { account: None }).await
     }
@@ -210,6 +292,8 @@ impl<'a> Records<'a> {
     }
 }
 
-fn first_value(dn: &str) -> Option<String> {
-    Some(names::lower_case(&names::components(dn)?.first()?.1))
+/// Returns the type and the value with which a DN begins, in lower case.
+fn first_component(dn: &str) -> Option<(String, String)> {
+    let (kind, value) = names::components(dn)?.into_iter().next()?;
+    Some((kind.to_ascii_lowercase(), names::lower_case(&value)))
 }

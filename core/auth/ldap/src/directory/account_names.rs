@@ -8,7 +8,7 @@ use futures_util::future::try_join_all;
 use ldap3::{ldap_escape, ldap_unescape};
 use sdk::Result;
 
-use super::{Directory, NAMES_MAX, Person, Question};
+use super::{Directory, NAMES_MAX, NameInDn, Person, Question};
 use crate::{
     account,
     connection::{Connection, Entry},
@@ -69,6 +69,11 @@ impl Directory {
             dn: entry.dn.clone(),
             created: account::created(entry),
             possible_names: all.collect(),
+            aliases: entry
+                .texts(&self.config.userattr)
+                .take(NAMES_MAX)
+                .map(str::to_owned)
+                .collect(),
         })
     }
 
@@ -90,17 +95,6 @@ impl Directory {
         let mut own = comparisons.iter().filter(|it| it.attribute == *attribute);
         let name = if is_shown { own.find_map(|it| it.name_in(value)) } else { Some(value) };
         Ok(name.map(names::without_blanks).filter(|it| is_storable(it)))
-    }
-
-    /// Returns the names in the compared attributes that have only one value.
-    pub(super) fn single_names(&self, entry: &Entry) -> Result<Vec<String>> {
-        let mut all = Vec::new();
-        for comparison in self.comparisons()? {
-            if let [value] = Vec::from_iter(entry.texts(&comparison.attribute)).as_slice() {
-                all.extend(comparison.name_in(value).map(names::without_blanks));
-            }
-        }
-        Ok(all)
     }
 
     /// Returns the first value in the DN of an entry, if its type is `userattr`.
@@ -132,19 +126,20 @@ impl Question {
         Ok(try_join_all(checks).await?.into_iter().flatten().collect())
     }
 
-    /// Returns the name in the DN, unless another entry has it too.
-    /// Vault 2 uses this name for the alias and for `users/`, even if the filter does not accept it.
-    pub(super) async fn own_name_in_dn(
+    /// Returns the name in the DN. With `username_as_alias`, Vault 2 uses it for the alias and for
+    /// `users/`, even if the filter does not accept it.
+    pub(super) async fn name_in_dn(
         &self,
         connection: &Connection,
         entry: &Entry,
         login_names: &[String],
-    ) -> Result<Option<String>> {
+    ) -> Result<Option<NameInDn>> {
         let directory = &*self.directory;
         let Some(name) = directory.name_in_dn(entry) else { return Ok(None) };
         if names::has(login_names, &name) {
-            return Ok(Some(name));
+            return Ok(Some(NameInDn { name, is_unique: true }));
         }
+
         let (attribute, value) = (&directory.config.userattr, ldap_escape(name.as_str()));
         // The other conditions of the filter would hide a namesake who cannot log in at present.
         let marked = directory.filter(MARK)?;
@@ -152,7 +147,9 @@ impl Question {
         let own = format!("{attribute}={MARK}");
         let alternatives = [vec![own.as_str()], comparisons].concat().join(")(");
         let filter = format!("(|({}))", alternatives.replace(MARK, &value));
-        Ok(self.only_entry(connection, &filter).await?.filter(|it| it.dn == entry.dn).map(|_| name))
+
+        let found = self.only_entry(connection, &filter).await?;
+        Ok(Some(NameInDn { name, is_unique: found.is_some_and(|it| it.dn == entry.dn) }))
     }
 
     /// Returns the user with the names that find only them, also if the account is closed.
@@ -166,7 +163,8 @@ impl Question {
 
         let mut person = self.directory.person(&entry, &typed)?;
         let mut confirmed = self.login_names(&connection, &entry, &person, &typed).await?;
-        confirmed.extend(self.own_name_in_dn(&connection, &entry, &confirmed).await?);
+        let in_dn = self.name_in_dn(&connection, &entry, &confirmed).await?;
+        confirmed.extend(in_dn.filter(|it| it.is_unique).map(|it| it.name));
         person.possible_names = confirmed;
 
         connection.close().await;

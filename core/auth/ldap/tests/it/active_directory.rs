@@ -63,6 +63,7 @@ async fn an_unknown_user_causes_the_requests_of_a_wrong_password() {
     let server = Scripted::start(answer).await;
     for (mode, expected) in [(json!({}), &[BIND, SEARCH][..]), (account(), &[BIND, SEARCH, BIND])] {
         let mut kit = mount(config(&server), mode).await;
+        server.take_requests();
         for name in ["ada", "nobody"] {
             assert_eq!(login_with(&mut kit, name, "wrong").await.unwrap_err().public, REFUSAL);
             let operations: Vec<_> = server.take_requests().iter().map(|it| it.operation).collect();

@@ -1,10 +1,10 @@
 //! Names that pass from one entry to another, rebuilt directories, and upgrades.
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use logical::Operation;
 use sdk::{View, testing::Kit};
 use serde_json::{Value, json};
-use testkit::slapd::Slapd;
+use testkit::slapd::{ADMIN, Slapd, WITHOUT_IDS};
 
 use crate::{
     names::by_uid_or_mail,
@@ -25,6 +25,14 @@ async fn inherit(slapd: &Slapd) {
     ldap.delete(ADA).await.unwrap().success().unwrap();
     set(slapd, BOB, "mail", &[HERS]).await;
     ldap.modify(BOB, vec![ldap3::Mod::Add("mail", [HIS].into())]).await.unwrap().success().unwrap();
+}
+
+/// Returns a mount whose logins come before the creation of all entries, until its time is set.
+async fn before_all_entries(slapd: &Slapd) -> Kit {
+    let filter = "(|(mail={{.Username}})(uid={{.Username}}))";
+    let mut kit = mount(slapd.config(), json!({ "userfilter": filter })).await;
+    kit.now = Timestamp::UNIX_EPOCH;
+    kit
 }
 
 async fn give_her_a_record(kit: &mut Kit) {
@@ -54,7 +62,9 @@ async fn an_inherited_address_gives_nothing_until_it_is_released() {
 
         for _ in 0..2 {
             assert_fails(login(&mut kit, HERS).await, TAKEN);
-            let bob = login(&mut kit, HIS).await.unwrap();
+            let mut bob = login(&mut kit, HIS).await.unwrap();
+            // These names can only restrict the login.
+            bob.unbound_names.clear();
             assert!(
                 bob.policies.is_empty() && !format!("{bob:?}").contains("ada@"),
                 "{config}: {bob:?}"
@@ -67,7 +77,10 @@ async fn an_inherited_address_gives_nothing_until_it_is_released() {
         }
 
         kit.send(Operation::Delete, &format!("bindings/{HERS}"), Value::Null).await.unwrap();
-        assert_eq!(login(&mut kit, HERS).await.unwrap().policies, ["hers"]);
+        // With these settings, Vault reads only the record of the name in the DN.
+        let uses_dn = config["userattr"].is_null() && config["username_as_alias"] == true;
+        let expected: &[&str] = if uses_dn { &[] } else { &["hers"] };
+        assert_eq!(login(&mut kit, HERS).await.unwrap().policies, expected);
     }
 }
 
@@ -90,16 +103,17 @@ async fn a_name_that_was_never_typed_brings_no_groups_and_no_unbound_record() {
 
         assert_eq!(groups(&login(&mut kit, HERS).await.unwrap()), ["a/b"]);
         let bob = login(&mut kit, "bob").await.unwrap();
-        assert!(bob.policies == ["hers"] && groups(&bob) == ["a/b"]);
+        assert_eq!(groups(&bob), ["a/b"]);
+        assert_eq!(bob.policies == ["hers"], userattr == "mail");
     }
 }
 
 #[tokio::test]
-async fn a_renamed_entry_keeps_its_alias_record_and_lockout() {
+async fn a_renamed_entry_keeps_its_alias_and_lockout_but_not_its_record() {
     let slapd = Slapd::start();
     let mut kit = mount(slapd.config(), json!({})).await;
     kit.mount.lockout.threshold = 2;
-    kit.write("users/ada", json!({"policies": "deny"})).await.unwrap();
+    kit.write("users/ada", json!({"policies": "former"})).await.unwrap();
     login(&mut kit, "ada").await.unwrap();
     assert_fails(login_with(&mut kit, "ada", "wrong").await, REFUSAL);
 
@@ -110,7 +124,8 @@ async fn a_renamed_entry_keeps_its_alias_record_and_lockout() {
 
     kit.now += kit.mount.lockout.duration;
     let token = login(&mut kit, "lovelace").await.unwrap();
-    assert!(token.policies == ["deny"] && aliases(&token) == ["ada", "lovelace"]);
+    assert!(token.policies.is_empty() && aliases(&token) == ["ada", "lovelace"]);
+    assert_eq!(token.kept_aliases, ["ada"]);
 
     ldap.modifydn(BOB, "uid=ada", true, None).await.unwrap().success().unwrap();
     assert_fails(login(&mut kit, "ada").await, TAKEN);
@@ -124,12 +139,9 @@ async fn namesakes_in_userattr_share_no_alias() {
     set(&slapd, BOB, "cn", &["Person ada"]).await;
 
     assert_eq!(aliases(&login(&mut kit, "ada").await.unwrap()), ["Person ada"]);
-    // He has shared her entity before the upgrade.
-    known(&kit, "bob", &[], &[]);
-    assert_fails(login_with(&mut kit, "bob", "wrong").await, REFUSAL);
-    assert_fails(login(&mut kit, "bob").await, "must create an entity");
-    kit.write("rebind", json!({"username": "bob"})).await.unwrap();
-    assert_eq!(aliases(&login(&mut kit, "bob").await.unwrap()), ["bob"]);
+    let bob = login(&mut kit, "bob").await.unwrap();
+    assert_eq!(aliases(&bob), ["bob"]);
+    assert_eq!(bob.unbound_names[0].alias.as_deref(), Some("Person ada"));
 }
 
 #[tokio::test]
@@ -137,7 +149,7 @@ async fn a_rebuilt_entry_gets_its_whole_account_only_after_a_rebind() {
     let [old, new] = [Slapd::start(), Slapd::start()];
     for (request, frees_bob) in [(json!({"username": "ADA"}), false), (json!({"all": true}), true)]
     {
-        let mut kit = by_uid_or_mail(&old).await;
+        let mut kit = before_all_entries(&old).await;
         give_her_a_record(&mut kit).await;
         login(&mut kit, HERS).await.unwrap();
         login(&mut kit, "bob").await.unwrap();
@@ -147,22 +159,27 @@ async fn a_rebuilt_entry_gets_its_whole_account_only_after_a_rebind() {
             assert_fails(kit.write("rebind", empty).await, "pass either");
         }
         // An entry that is younger than the request is another person.
-        kit.now = Timestamp::UNIX_EPOCH;
         kit.write("rebind", request.clone()).await.unwrap();
-        for name in ["ada", HIS] {
-            assert_fails(login(&mut kit, name).await, "rebind username=NAME");
+        for (name, command) in [("ada", "rebind username=ada"), (HIS, "rebind username=bob")] {
+            assert_fails(login(&mut kit, name).await, command);
         }
 
         kit.now = Timestamp::now();
         kit.write("rebind", request.clone()).await.unwrap();
-        kit.now += jiff::SignedDuration::from_hours(30 * 24);
+        kit.now += SignedDuration::from_hours(30 * 24);
         assert_fails(login(&mut kit, "ada").await, TAKEN);
 
         kit.write("rebind", request).await.unwrap();
         assert_eq!(login(&mut kit, "ada").await.unwrap().policies, ["hers"]);
         assert_eq!(login(&mut kit, "bob").await.is_ok(), frees_bob);
+
+        // The former entry has lost the account. At the same DN, it would count as a copy of the new one.
+        let mut ldap = administrator(&old).await;
+        ldap.modifydn(ADA, "cn=Person ada", false, None).await.unwrap().success().unwrap();
         kit.write("config", old.config()).await.unwrap();
         assert_fails(login(&mut kit, "ada").await, TAKEN);
+        let moved = "cn=Person ada,ou=people,dc=test";
+        ldap.modifydn(moved, "uid=ada", false, None).await.unwrap().success().unwrap();
     }
 }
 
@@ -194,36 +211,99 @@ async fn rebinding_gives_no_account_to_an_heir() {
 }
 
 #[tokio::test]
-async fn an_upgrade_keeps_the_names_of_a_user() {
-    let slapd = Slapd::start();
-    let mut kit = by_uid_or_mail(&slapd).await;
+async fn a_rebind_follows_entries_to_dns_of_another_form() {
+    let [old, new] = [Slapd::start(), Slapd::start()];
+    let mut kit = before_all_entries(&old).await;
     give_her_a_record(&mut kit).await;
-    for name in ["ada", HERS] {
-        known(&kit, name, &["ada", HERS], &[]);
-    }
+    login(&mut kit, HERS).await.unwrap();
 
-    let ada = login(&mut kit, "ada").await.unwrap();
-    assert!(ada.policies == ["hers"] && aliases(&ada) == ["ada", HERS]);
-    assert!(login(&mut kit, HERS).await.unwrap().records.is_empty());
+    let mut ldap = administrator(&new).await;
+    ldap.modifydn(ADA, "cn=Person ada", false, None).await.unwrap().success().unwrap();
+    kit.now = Timestamp::now();
+    kit.write("config", new.config()).await.unwrap();
+    assert_fails(login(&mut kit, "ada").await, TAKEN);
+
+    kit.write("rebind", json!({"all": true})).await.unwrap();
+    assert_eq!(login(&mut kit, "ada").await.unwrap().policies, ["hers"]);
 }
 
 #[tokio::test]
-async fn an_upgrade_gives_an_heir_no_name_that_another_user_had() {
+async fn an_older_entry_at_the_same_dn_is_the_same_person() {
+    let servers = [Slapd::start(), Slapd::start()];
+    let mut kit = mount(servers[0].config(), json!({})).await;
+    kit.now = Timestamp::now();
+    let token = login(&mut kit, "ada").await.unwrap();
+
+    for slapd in [&servers[1], &servers[0], &servers[1]] {
+        kit.write("config", slapd.config()).await.unwrap();
+        kit.renew_login("login/ada", &token).await.unwrap();
+        login(&mut kit, "ada").await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn hidden_ids_get_a_warning_and_lock_nobody_out() {
     let slapd = Slapd::start();
-    inherit(&slapd).await;
-    for has_used_it in [false, true] {
-        let mut kit = by_uid_or_mail(&slapd).await;
-        give_her_a_record(&mut kit).await;
-        known(&kit, HERS, &["ada", HERS], &[]);
-        if has_used_it {
-            known(&kit, "bob", &["bob", HERS, HIS], &[]);
-            known(&kit, HERS, &["bob", HERS, HIS], &["ada"]);
+    let mut kit = before_all_entries(&slapd).await;
+
+    for binddn in [WITHOUT_IDS, ADMIN, WITHOUT_IDS] {
+        let config = json!({ "binddn": binddn });
+        let response = kit.send(Operation::Update, "config", config).await.unwrap();
+        let warning = response.warnings.header().unwrap_or_default();
+        assert_eq!(warning.contains("neither entryUUID"), binddn != ADMIN, "{warning}");
+        login(&mut kit, "ada").await.unwrap();
+    }
+
+    drop(slapd);
+    let response = kit.send(Operation::Update, "config", json!({})).await.unwrap();
+    assert!(response.warnings.header().unwrap().contains("cannot check"));
+}
+
+#[tokio::test]
+async fn bindings_are_listed_in_pages() {
+    let slapd = Slapd::start();
+    let mut kit = by_uid_or_mail(&slapd).await;
+    for name in [HERS, "bob"] {
+        login(&mut kit, name).await.unwrap();
+    }
+
+    for (page, names) in [
+        (json!({}), json!(["ada", HERS, "bob"])),
+        (json!({"after": "ada", "limit": 1}), json!([HERS])),
+    ] {
+        let listed = kit.send(Operation::List, "bindings/", page).await.unwrap().data.unwrap();
+        assert_eq!(listed["keys"], names);
+        assert_eq!(listed["key_info"][HERS]["dn"], ADA);
+    }
+}
+
+#[tokio::test]
+async fn a_command_in_a_refusal_has_the_name_as_text() {
+    let [old, new] = [Slapd::start(), Slapd::start()];
+    for (address, argument) in [("a $(b);c", "'username=a $(b);c'"), ("@file", "username=NAME")] {
+        let mut kit = before_all_entries(&old).await;
+        kit.write("config", json!({"userattr": "mail", "userfilter": ""})).await.unwrap();
+        for slapd in [&old, &new] {
+            set(slapd, ADA, "mail", &[address]).await;
         }
 
-        assert_fails(login(&mut kit, HERS).await, TAKEN);
-        let bob = login(&mut kit, "bob").await.unwrap();
-        assert!(bob.policies.is_empty() && aliases(&bob) == ["bob"]);
+        login(&mut kit, address).await.unwrap();
+        kit.write("config", json!({"url": new.url()})).await.unwrap();
+        assert_fails(login(&mut kit, address).await, &format!("rebind {argument}\""));
     }
+}
+
+#[tokio::test]
+async fn the_records_of_0_3_0_neither_give_nor_take_a_name() {
+    let slapd = Slapd::start();
+    let mut kit = before_all_entries(&slapd).await;
+    give_her_a_record(&mut kit).await;
+    for name in ["ada", HERS] {
+        known(&kit, name, &["ada", HERS], &["king"]);
+    }
+
+    assert!(login(&mut kit, "ada").await.unwrap().policies.is_empty());
+    assert_eq!(login(&mut kit, HERS).await.unwrap().policies, ["hers"]);
 }
 
 #[tokio::test]
@@ -261,7 +341,7 @@ async fn a_departed_namesake_in_the_dn_prevents_no_login() {
 #[tokio::test]
 async fn stored_bindings_open() {
     let slapd = Slapd::start();
-    let mut kit = by_uid_or_mail(&slapd).await;
+    let mut kit = before_all_entries(&slapd).await;
     give_her_a_record(&mut kit).await;
     let account = r#"{"id":"a1","entry":"entryUUID:0","dn":"uid=ada,ou=people,dc=test",
         "names":["ada","ada@example.org"],"aliases":["ada"],"rebuilds":0,"opened":null}"#;
@@ -278,4 +358,12 @@ async fn stored_bindings_open() {
 
     put(&kit, "rebuild", r#"{"count":1,"last":"2999-01-01T00:00:00Z"}"#);
     assert_eq!(login(&mut kit, "ada").await.unwrap().policies, ["hers"]);
+
+    let with_time = r#"{"id":"a1","entry":"entryUUID:0","other_ids":["objectGUID:01"],
+        "since":"2999-01-01T00:00:00Z","dn":"uid=ada,ou=people,dc=test","names":["ada"],"rebuilds":1}"#;
+    put(&kit, "account/a1", with_time);
+    login(&mut kit, "ada").await.unwrap();
+    let stored = &kit.storage.entries()["from-logins/account/a1"];
+    let stored: Value = serde_json::from_slice(stored).unwrap();
+    assert_eq!(stored["other_ids"], json!(["entryUUID:0", "objectGUID:01"]));
 }

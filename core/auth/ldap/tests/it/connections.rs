@@ -81,6 +81,7 @@ async fn no_password_is_sent_if_starttls_is_refused() {
     let server = Scripted::start(|_| Some(vec![crate::scripted::done(0x78, 2)])).await;
     let mut kit =
         mount(json!({"url": server.url, "userdn": "dc=test"}), json!({"starttls": true})).await;
+    server.take_requests();
     assert_fails(login(&mut kit, "ada").await, "StartTLS failed");
     assert_eq!(server.take_requests().len(), 1);
 }

@@ -25,7 +25,7 @@ async fn each_name_gets_the_same_alias_groups_and_policies() {
         (json!({"upndomain": "corp.test", "enable_samaccountname_login": true}), "old-ada"),
     ] {
         let mut kit = by_uid_or_mail(&slapd).await;
-        kit.write("config", json!({"userfilter": ""})).await.unwrap();
+        kit.write("config", json!({"userfilter": "", "username_as_alias": false})).await.unwrap();
         kit.write("config", config).await.unwrap();
         kit.write("users/ada", json!({"policies": "first"})).await.unwrap();
         kit.write(&format!("users/{second}"), json!({"policies": "second"})).await.unwrap();

@@ -261,7 +261,7 @@ pub(super) async fn write(engine: &Pki, cx: Context<'_>, input: Update) -> Resul
         reply = reply.with_warning(format!(
             "This write omitted usage, so the issuer has all usages again. Restrict it with \
              \"strongroom patch{} {folder}{} usage=...\", which keeps all other settings.",
-            crate::roles::namespace_flag(&cx),
+            cx.request.namespace.flag(),
             before.id
         ));
     }

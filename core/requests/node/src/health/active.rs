@@ -86,10 +86,7 @@ pub(super) fn conditions(active: &Active) -> Vec<Condition> {
 fn irrevocable_leases(active: &Active) -> Vec<Condition> {
     let all = active.namespaces.loaded().into_iter().filter_map(|state| {
         let count = state.access.leases.irrevocable_count();
-        let flag = match &*state.namespace.path {
-            "" => String::new(),
-            path => format!(" -namespace={path}"),
-        };
+        let flag = state.namespace.flag();
         (count > 0).then(|| {
             Fault::IRREVOCABLE_LEASES.because(format!(
                 "the revocation of {count} lease(s) keeps failing, so their credentials may still \

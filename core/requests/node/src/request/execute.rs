@@ -296,6 +296,9 @@ async fn issue_token(
     let codes = Codes::of_headers(headers.filter(|it| it.0 == MFA_HEADER).map(|it| it.1.as_str()));
     let mut pending = PendingLogin::new(login, path, accessor, &target.mount.record.kind);
     let identities = &identified.namespace().access.identities;
+    if !pending.login.alias_candidates.is_empty() {
+        Box::pin(login_names::choose_entity(authorized, view, &mut pending)).await?;
+    }
     let requirement = identities.admit_login(view, memo, &mut pending, &codes, now).await?;
     if let Some(requirement) = requirement {
         response.mfa_requirement = Some(Box::new(requirement));

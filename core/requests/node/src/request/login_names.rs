@@ -1,5 +1,6 @@
 //! Checks and stores what a login reports about the names of its user.
 
+use identity::mfa::PendingLogin;
 use logical::{Code, Login, Memo, PeekView, Refusal, Result, UnboundName, View};
 use policy::{Policy, Restrictions};
 
@@ -23,10 +24,31 @@ pub(super) async fn settle(
 
     for name in &login.unbound_names {
         if restricts(request, view, name).await? {
+            let mount = request.target.mount.info.path.as_str();
+            tracing::warn!(mount, user = ?login.display_name, "refused a user: {}", name.refusal);
             return Ok(Some(Refusal::new(Code::PermissionDenied, &name.refusal)));
         }
     }
     Ok(None)
+}
+
+/// Chooses the entity of a user with several names. Fails if the login would evade a policy of another.
+pub(super) async fn choose_entity(
+    request: &Authorized<'_>,
+    view: &dyn View,
+    pending: &mut PendingLogin,
+) -> Result<()> {
+    let state = request.identified.namespace();
+    let identities = &state.access.identities;
+    let now = request.identified.now;
+
+    for other in identities.choose_entity(view, &state.namespace, pending, now).await? {
+        if any_denies(request, view, &other.policies).await? {
+            let restriction = "has a restricting policy that this login lacks";
+            return Err(other.alias.evaded(&state.namespace.flag(), restriction));
+        }
+    }
+    Ok(())
 }
 
 /// Reports whether the policies and groups of a name have a `deny` or a constraint, or demand MFA.
@@ -44,10 +66,14 @@ async fn restricts(request: &Authorized<'_>, view: &dyn View, name: &UnboundName
         }
         policies.extend(profile.policies);
     }
+    any_denies(request, view, &policies).await
+}
 
-    for policy in &policies {
-        let stored = access.policies.get(&PeekView(view), policy, now).await?;
-        if stored.is_some_and(|it| may_deny(policy, &it.text)) {
+async fn any_denies(request: &Authorized<'_>, view: &dyn View, names: &[String]) -> Result<bool> {
+    let policies = &request.identified.namespace().access.policies;
+    for name in names {
+        let stored = policies.get(&PeekView(view), name, request.identified.now).await?;
+        if stored.is_some_and(|it| may_deny(name, &it.text)) {
             return Ok(true);
         }
     }

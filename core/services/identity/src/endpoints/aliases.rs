@@ -134,6 +134,7 @@ async fn update(
         rename(cx, &old, &mut alias).await?;
     }
     if let Some(id) = moves_to {
+        alias.is_moved = true;
         entity.aliases.retain(|known| known.id != alias.id);
         identities.update_entity(cx.view, &mut entity, cx.now)?;
         let unknown = || Error::invalid("given 'canonical_id' is not associated with an entity");

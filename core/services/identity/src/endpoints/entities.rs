@@ -242,7 +242,7 @@ async fn merge(backend: &IdentityBackend, cx: Context<'_>, mut input: Merge) -> 
     let warnings = input
         .plan(&PeekView(cx.view), usize::MAX)
         .await?
-        .warnings(cx.grant.is_root(), &crate::backend::namespace_flag(&cx));
+        .warnings(cx.grant.is_root(), &cx.request.namespace.flag());
     if input.from_entity_ids.len() <= merges_max(cx.view) {
         backend.identities.merge(cx.view, &input, cx.now).await?;
         return Ok(Reply::none().with_warnings(warnings));

@@ -36,7 +36,7 @@ pub(super) async fn warning(
         Err(_) => (UNCHECKED.to_owned(), false),
     };
 
-    let flag = crate::backend::namespace_flag(&cx);
+    let flag = cx.request.namespace.flag();
     let text = format!(
         "{finding} Run \"strongroom write{flag} identity/mfa/method/totp/admin-generate \
          method_id={method} entity_id=ID\" for each user, or set enable_self_enrollment on the method."

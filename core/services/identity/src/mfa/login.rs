@@ -12,9 +12,7 @@ use super::{
     keys::{Guess, Keys},
     rules::{Lineage, Method},
 };
-use crate::{
-    Change, Identities, Link, Profile, change::Work, link::choose_alias, tickets::Tickets,
-};
+use crate::{Change, Identities, Link, Profile, change::Work, tickets::Tickets};
 
 pub(super) const PENDING: Tickets<PendingLogin> = Tickets::new("mfa/pending/", 8);
 
@@ -44,7 +42,10 @@ pub struct PendingLogin {
     alias: Option<AliasState>,
     /// IDs of the entities that the user has under other names in this auth method.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    other_entities: Vec<String>,
+    pub(crate) other_entities: Vec<String>,
+    /// The [`logical::Namespace::flag`] for the remedy of a conflict with `other_entities`.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(crate) namespace_flag: String,
 }
 
 type AliasState = (String, BTreeMap<String, String>);
@@ -91,7 +92,11 @@ impl PendingLogin {
         Some((alias.id.clone(), alias.groups.clone()))
     }
 
-    fn link(&self) -> Option<Link> {
+    pub(crate) fn has_alias(&self, name: &str) -> bool {
+        self.login.alias.as_ref().is_some_and(|it| it.name == name)
+    }
+
+    pub(crate) fn link(&self) -> Option<Link> {
         Link::of_login(&self.accessor, &self.login)
     }
 }
@@ -248,7 +253,6 @@ impl Identities {
         let mount = &self.mount_view(view)?;
         let lineage = self.lineage(mount).await?;
         pending.login.entity_id.clear();
-        pending.other_entities = choose_alias(mount, &pending.accessor, &mut pending.login).await?;
         if let Some(link) = pending.link() {
             link.check()?;
             let link = if lineage.has_enforcements() { link.bare() } else { link };
@@ -356,11 +360,11 @@ impl Identities {
         match all.iter().position(|one| all.iter().all(|other| one.covers(other))) {
             Some(index) => Ok(Some(all.swap_remove(index))),
             None if all.is_empty() => Ok(None),
-            None => Err(Error::new(
-                Code::PermissionDenied,
-                "permission denied: this user has several entities that need different MFA \
-                 methods; ask an administrator to merge the entities",
-            )),
+            None => {
+                let last = all.last().and_then(|it| it.profile.entity.alias(&pending.accessor));
+                let alias = last.ok_or_else(Error::denied)?;
+                Err(alias.evaded(&pending.namespace_flag, "needs other MFA methods"))
+            }
         }
     }
 

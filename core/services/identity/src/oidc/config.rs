@@ -48,7 +48,7 @@ pub(super) fn warn_of_default(
         "The issuer is the api_addr of the active node, so applications will reject new tokens \
          after a failover. Run \"strongroom write{} identity/oidc/{path} \
          issuer=https://HOST:PORT\" with the address of the cluster.",
-        crate::backend::namespace_flag(&cx)
+        cx.request.namespace.flag()
     ))
 }
 

@@ -1,0 +1,140 @@
+//! What the names of an account give to a login: rights, entities, and restrictions.
+//!
+//! For a typed name, Vault reads the groups and the record in `users/` of that name, and takes the
+//! first value of `userattr` as the alias. With `username_as_alias`, the name in the DN or else the
+//! typed one selects both the record and the alias.
+
+use std::collections::BTreeSet;
+
+use logical::{Login, UnboundName};
+use sdk::{Alias, Result, View};
+
+use crate::{
+    bindings::Binding,
+    config::Config,
+    directory::Member,
+    mappings::{self, Rights},
+    names,
+    remedy::Remedies,
+};
+
+/// The names of one login.
+pub(crate) struct Grants<'a> {
+    pub(crate) config: &'a Config,
+    pub(crate) member: &'a Member,
+    pub(crate) binding: &'a Binding,
+}
+
+impl Grants<'_> {
+    /// Returns the rights of an account under all its names, so that no name evades a policy that denies.
+    pub(crate) async fn rights(&self, view: &dyn View) -> Result<Rights> {
+        let groups = self.member.groups_with(|it| self.binding.has(it));
+        mappings::rights(view, self.config, groups, &self.record_names()).await
+    }
+
+    /// Returns an alias with Vault's metadata. Policy templates may use these values, so they have
+    /// the spelling of the directory.
+    pub(crate) fn alias(&self, name: &str) -> Alias {
+        let name = self.alias_name(name);
+        let typed = mappings::folded(self.config, &self.member.typed);
+        let metadata = [("name", &typed), ("rawUsername", &typed), ("effectiveUsername", &name)];
+        let metadata = metadata.map(|(key, value)| (key.to_owned(), value.clone())).into();
+        Alias { name, metadata }
+    }
+
+    /// Tells the node which existing entities the login may get, in the order of preference.
+    pub(crate) fn add_aliases(&self, login: &mut Login) {
+        let mut current = vec![self.binding.alias.clone()];
+        if self.config.username_as_alias && self.member.name_in_dn.is_none() {
+            current = self.record_names();
+        }
+
+        // A former name comes first, so that a renamed user keeps her entity.
+        let mut candidates = self.binding.account.aliases.clone();
+        candidates.sort_by_key(|name| (self.member.person.has(name), !names::has(&current, name)));
+        if let Some(first) = current.first().filter(|_| self.config.username_as_alias) {
+            candidates.sort_by_key(|name| name != first);
+        }
+
+        let kept = candidates.iter().filter(|name| !names::has(&current, name));
+        login.kept_aliases = kept.map(|name| self.alias_name(name)).collect();
+        login.alias_candidates = candidates.iter().map(|name| self.alias(name)).collect();
+    }
+
+    /// Tells the node what each name that grants nothing would add to the login.
+    pub(crate) async fn add_unbound_names(
+        &self,
+        view: &dyn View,
+        remedies: &Remedies,
+        login: &mut Login,
+    ) -> Result<()> {
+        let Self { config, member, binding } = *self;
+        let used = self.record_names();
+        let vault_alias = match config.username_as_alias {
+            true => member.name_in_dn.as_ref().map(|it| &it.name),
+            false => member.person.aliases.first(),
+        };
+
+        let mut others = binding.unbound.clone();
+        let in_dn = member.name_in_dn.iter().map(|it| &it.name);
+        let bound = self.login_names().chain(in_dn).filter(|it| binding.has(it));
+        for name in bound.chain(vault_alias) {
+            if !names::has(&used, name) && !names::has(&others, name) {
+                others.push(name.clone());
+            }
+        }
+
+        for name in others {
+            let is_unbound = binding.unbound.contains(&name);
+            // Vault reads no record for a value of `userattr`, which may be another entry's name.
+            let has_record = is_unbound || binding.has(&name) || config.username_as_alias;
+            let records = if has_record { std::slice::from_ref(&name) } else { &[] };
+
+            let secondary = member.secondary.iter().find(|it| it.name == name);
+            let groups = secondary.filter(|_| is_unbound).map(|it| it.groups.clone());
+            let groups: BTreeSet<_> = groups.unwrap_or_default();
+
+            let mut added = mappings::rights(view, config, groups, records).await?;
+            added.policies.retain(|policy| !login.policies.contains(policy));
+            added.groups.retain(|group| {
+                login.groups.iter().all(|it| mappings::folded(config, &it.name) != *group)
+            });
+
+            let is_alias = config.username_as_alias
+                || vault_alias.is_some_and(|it| names::lower_case(it) == names::lower_case(&name));
+            login.unbound_names.push(UnboundName {
+                alias: is_alias.then(|| self.alias_name(&name)),
+                policies: added.policies,
+                groups: Vec::from_iter(added.groups),
+                refusal: match is_unbound {
+                    true => remedies.unbound_name(&name),
+                    false => remedies.unused_record(&name, used.first()),
+                },
+            });
+        }
+        Ok(())
+    }
+
+    /// Returns the bound names whose records in `users/` Vault would read, the typed one first.
+    fn record_names(&self) -> Vec<String> {
+        let mut all: Vec<String> = match &self.member.name_in_dn {
+            Some(in_dn) if self.config.username_as_alias => vec![in_dn.name.clone()],
+            _ => self.login_names().cloned().collect(),
+        };
+        all.retain(|name| self.binding.has(name));
+        all.dedup();
+        all
+    }
+
+    fn login_names(&self) -> impl Iterator<Item = &String> {
+        let secondary = self.member.secondary.iter().map(|it| &it.name);
+        [&self.member.typed].into_iter().chain(&self.member.primary).chain(secondary)
+    }
+
+    fn alias_name(&self, name: &str) -> String {
+        match self.config.username_as_alias {
+            true => mappings::folded(self.config, name),
+            false => name.to_owned(),
+        }
+    }
+}

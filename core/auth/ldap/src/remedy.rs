@@ -1,0 +1,110 @@
+//! The texts for users whom the bindings refuse. Each names the command that ends the refusal.
+
+use logical::Namespace;
+use sdk::{Code, Error, MountInfo};
+
+use crate::{
+    bindings::{NAMES_MAX, Obstacle},
+    directory::Person,
+};
+
+/// The place of a mount, as a command names it.
+pub(crate) struct Remedies {
+    mount: String,
+    namespace_flag: String,
+}
+
+impl Remedies {
+    pub(crate) fn new(namespace: &Namespace, mount: &MountInfo) -> Self {
+        Self { mount: mount.path.clone(), namespace_flag: namespace.flag() }
+    }
+
+    /// Logs and returns the error for an obstacle.
+    pub(crate) fn refuse(&self, person: &Person, obstacle: Obstacle) -> Error {
+        let error = match obstacle {
+            Obstacle::Taken { name, has_account } => {
+                Error::new(Code::PermissionDenied, self.taken(&name, has_account))
+            }
+            Obstacle::TooManyNames { unused } => Error::invalid(format!(
+                "an account can have at most {NAMES_MAX} names; an administrator can release an \
+                 unused one with \"{}\"",
+                self.delete("bindings", &unused.unwrap_or_default())
+            )),
+        };
+
+        tracing::warn!(mount = self.mount, dn = ?person.dn, "refused a user: {}", error.public);
+        error
+    }
+
+    fn taken(&self, name: &str, has_account: bool) -> String {
+        let mut text =
+            format!("permission denied: the name {name:?} is bound to another directory entry.");
+        if !has_account {
+            let rebind = self.command("write", &[&self.path("rebind"), &username(name)]);
+            text += &format!(" If that entry was yours, an administrator can run \"{rebind}\".");
+        }
+        text += &format!(
+            " To give the name to another person, an administrator removes its entity alias and its \
+             record in users/, and runs \"{}\".",
+            self.delete("bindings", name)
+        );
+        text
+    }
+
+    /// Returns the text for a login that would evade the restrictions of an unbound login name.
+    pub(crate) fn unbound_name(&self, name: &str) -> String {
+        let path = self.mount.trim_start_matches("auth/").trim_end_matches('/');
+        let login =
+            self.command("login", &["-method=ldap", &format!("-path={path}"), &username(name)]);
+        format!(
+            "permission denied: your directory entry also has the name {name:?}, which is bound to no \
+             entry yet, and whose record in users/ or groups have restrictions. If someone else had \
+             the name before you, ask an administrator to remove them. If it has always been yours, \
+             log in once under that name with \"{login}\"."
+        )
+    }
+
+    /// Returns the text for a login that would evade a record in `users/` that does not apply to it.
+    pub(crate) fn unused_record(&self, name: &str, used: Option<&String>) -> String {
+        let advice =
+            used.map_or_else(String::new, |it| format!("add them to that of {it:?}, and "));
+        format!(
+            "permission denied: your directory entry has the name {name:?}, whose record in users/ \
+             has restrictions, but does not apply to this login. An administrator can {advice}run \
+             \"{}\".",
+            self.delete("users", name)
+        )
+    }
+
+    fn path(&self, endpoint: &str) -> String {
+        format!("{}{endpoint}", self.mount)
+    }
+
+    fn delete(&self, folder: &str, name: &str) -> String {
+        self.command("delete", &[&self.path(&format!("{folder}/{}", in_command(name)))])
+    }
+
+    fn command(&self, verb: &str, arguments: &[&str]) -> String {
+        let mut line = format!("strongroom {verb}{}", self.namespace_flag);
+        for argument in arguments {
+            // The library would also quote each `=`.
+            let is_plain = argument.chars().all(|it| it.is_alphanumeric() || "-=/@._".contains(it));
+            let quoted = shlex::try_quote(argument).unwrap_or_default();
+            line.extend([" ", if is_plain { argument } else { &quoted }]);
+        }
+        line
+    }
+}
+
+fn username(name: &str) -> String {
+    format!("username={}", in_command(name))
+}
+
+/// Returns a name, or a placeholder if the CLI would read it as a file or as another path. Users may
+/// choose their names, and administrators paste the commands into a shell.
+fn in_command(name: &str) -> &str {
+    let is_safe = name.starts_with(char::is_alphanumeric)
+        && !name.ends_with('/')
+        && logical::path::check("name", name).is_ok();
+    if is_safe { name } else { "NAME" }
+}

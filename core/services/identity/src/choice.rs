@@ -1,0 +1,155 @@
+//! Chooses the entity of a user who has several names, and finds what the others would restrict.
+
+use std::sync::Arc;
+
+use jiff::Timestamp;
+use logical::{Code, Error, Namespace, PeekView, Result, View};
+
+use crate::{Entity, EntityAlias, Identities, Link, Profile, mfa::PendingLogin, store};
+
+/// An entity that one of a user's names has, but that the login does not get.
+pub struct OtherEntity {
+    /// Its policies that the login lacks. The login must fail if one of them restricts access.
+    pub policies: Vec<String>,
+    /// The alias that leads to the entity.
+    pub alias: EntityAlias,
+}
+
+impl Identities {
+    /// Gives a login the first of its candidates that is an alias already. Fails if the entity of any
+    /// of its names is disabled. [`admit_login`](Self::admit_login) applies the MFA of all of them.
+    pub async fn choose_entity(
+        &self,
+        view: &dyn View,
+        namespace: &Namespace,
+        pending: &mut PendingLogin,
+        now: Timestamp,
+    ) -> Result<Vec<OtherEntity>> {
+        let mount = &self.mount_view(view)?;
+        let candidates = std::mem::take(&mut pending.login.alias_candidates);
+        let unbound = pending.login.unbound_names.iter().filter_map(|it| it.alias.clone());
+        let unbound: Vec<String> = unbound.collect();
+        if candidates.iter().map(|it| &it.name).chain(&unbound).all(|it| pending.has_alias(it)) {
+            return Ok(Vec::new());
+        }
+
+        let mut own = Vec::new();
+        for candidate in candidates {
+            let Some((entity, alias)) = find(mount, pending, &candidate.name).await? else {
+                continue;
+            };
+            // An operator may have prepared a former name for its next owner.
+            if pending.login.kept_aliases.contains(&candidate.name) && !alias.is_as_logged_in() {
+                continue;
+            }
+
+            if entity.disabled {
+                return Err(disabled(namespace, &entity, &alias));
+            }
+            if own.is_empty() {
+                pending.login.alias = Some(candidate);
+            }
+            own.push((entity, alias));
+        }
+
+        let mut found = own.into_iter();
+        let chosen = found.next().map(|(entity, _)| entity.id);
+        let mut others = Vec::from_iter(found);
+        for name in &unbound {
+            others.extend(find(mount, pending, name).await?);
+        }
+        others.retain(|(entity, _)| Some(&entity.id) != chosen.as_ref());
+
+        if let Some((_, alias)) = others.iter().find(|(entity, _)| entity.disabled) {
+            return Err(alias.evaded(&namespace.flag(), "is disabled"));
+        }
+        pending.other_entities = others.iter().map(|(entity, _)| entity.id.clone()).collect();
+        pending.namespace_flag = namespace.flag();
+        self.compare(view, pending, chosen, others, now).await
+    }
+
+    /// Returns the policies that each of the other entities would add to the chosen one.
+    async fn compare(
+        &self,
+        view: &dyn View,
+        pending: &PendingLogin,
+        chosen: Option<String>,
+        others: Vec<(Entity, EntityAlias)>,
+        now: Timestamp,
+    ) -> Result<Vec<OtherEntity>> {
+        let Some(link) = pending.link().filter(|_| !others.is_empty()) else {
+            return Ok(Vec::new());
+        };
+        let own = match self.profile_with(view, &chosen.unwrap_or_default(), &link).await? {
+            Some(profile) => profile,
+            None => {
+                Arc::new(self.profile_of_groups(view, &pending.accessor, &link.groups, now).await?)
+            }
+        };
+
+        let mut compared = Vec::new();
+        for (entity, alias) in others {
+            let Some(other) = self.profile_with(view, &entity.id, &link).await? else { continue };
+            let mut policies = other.policies.clone();
+            policies
+                .retain(|it| !own.policies.contains(it) && !pending.login.policies.contains(it));
+            compared.push(OtherEntity { policies, alias });
+        }
+        Ok(compared)
+    }
+
+    /// Returns the profile that an entity would have after this login.
+    async fn profile_with(
+        &self,
+        view: &dyn View,
+        id: &str,
+        link: &Link,
+    ) -> Result<Option<Arc<Profile>>> {
+        let mount = &self.mount_view(view)?;
+        let Some(present) = self.profile_in_mount(mount, id).await? else { return Ok(None) };
+        self.profile_after(mount, &present, Some(link.clone())).await.map(Some)
+    }
+}
+
+impl EntityAlias {
+    /// Reports whether a login has used the alias with its present name and entity. Only logins set
+    /// the metadata, and a new name clears it.
+    fn is_as_logged_in(&self) -> bool {
+        !self.metadata.is_empty() && !self.is_moved
+    }
+
+    /// Logs and returns the error for a login that would evade a restriction of this alias's entity.
+    /// `restriction` completes the sentence "The entity …".
+    pub fn evaded(&self, namespace_flag: &str, restriction: &str) -> Error {
+        self.refusal(format!(
+            "permission denied: you also have the name {:?}, whose entity {restriction}. If both \
+             entities are yours, ask an administrator to merge the entities. If the alias is \
+             obsolete, an administrator can run \"strongroom delete{namespace_flag} \
+             identity/entity-alias/id/{}\".",
+            self.name, self.id
+        ))
+    }
+
+    fn refusal(&self, text: String) -> Error {
+        tracing::warn!(mount_accessor = self.mount_accessor, "refused a user: {text}");
+        Error::new(Code::PermissionDenied, text)
+    }
+}
+
+fn disabled(namespace: &Namespace, entity: &Entity, alias: &EntityAlias) -> Error {
+    alias.refusal(format!(
+        "permission denied: the entity of your name {:?} is disabled. If that is not intended, an \
+         administrator can run \"strongroom write{} identity/entity/id/{} disabled=false\".",
+        alias.name,
+        namespace.flag(),
+        entity.id
+    ))
+}
+
+async fn find(
+    mount: &dyn View,
+    pending: &PendingLogin,
+    name: &str,
+) -> Result<Option<(Entity, EntityAlias)>> {
+    Entity::by_alias_key(&PeekView(mount), &store::alias_key(&pending.accessor, name)).await
+}
