@@ -23,6 +23,7 @@ mod proxy;
 mod raft;
 mod revocation;
 mod revoke_entity;
+mod revoke_moved_alias;
 mod run;
 mod server;
 mod token_helper;

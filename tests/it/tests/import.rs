@@ -6,6 +6,7 @@
 mod command;
 mod damage;
 pub(crate) mod harness;
+mod offboarding;
 pub(crate) mod recorded;
 mod sources;
 

@@ -29,6 +29,7 @@ pub(crate) mod imported;
 mod info;
 pub(crate) mod issue;
 mod names;
+mod owner;
 pub(crate) mod paths;
 pub(crate) mod remains;
 pub(crate) mod remote;

@@ -218,6 +218,16 @@ impl EntityAlias {
         }
     }
 
+    /// Reports whether a login under this name uses the alias.
+    pub fn has_name(&self, name: &str) -> bool {
+        store::folded(&self.name) == store::folded(name)
+    }
+
+    /// Reports whether the alias existed at a time, under any name and in any entity.
+    pub fn existed_at(&self, time: Timestamp) -> bool {
+        self.created <= time
+    }
+
     pub(crate) fn key(&self) -> String {
         store::alias_key(&self.mount_accessor, &self.name)
     }

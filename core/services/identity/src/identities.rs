@@ -131,6 +131,11 @@ impl Identities {
         Entity::by_name(&PeekView(&self.mount_view(view)?), name).await
     }
 
+    /// Returns the entity with an ID, or the one into which it was merged.
+    pub async fn entity_by_id(&self, view: &dyn View, id: &str) -> Result<Option<Entity>> {
+        Entity::follow(&PeekView(&self.mount_view(view)?), id).await
+    }
+
     /// Returns the only entity that has a text as its name or ID. The ID of a merged entity counts.
     pub async fn entity_by_name_or_id(&self, view: &dyn View, text: &str) -> Result<Entity> {
         if text.is_empty() {
@@ -138,7 +143,7 @@ impl Identities {
         }
 
         let by_name = self.entity_by_name(view, text).await?;
-        let by_id = Entity::follow(&PeekView(&self.mount_view(view)?), text).await?;
+        let by_id = self.entity_by_id(view, text).await?;
 
         match (by_name, by_id) {
             (Some(named), Some(other)) if named.id != other.id => Err(Error::invalid(format!(

@@ -84,10 +84,11 @@ pub struct TokenEntry {
     /// Data that an auth method needs to renew its login; `None` for other tokens.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub login: Option<Data>,
-    /// Accessor of the auth method of the login; `None` for other tokens.
+    /// Accessor of the auth method of the login, or of `auth/token` for a service token that was
+    /// created with `entity_alias`; `None` for other tokens.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mount_accessor: Option<String>,
-    /// Name of the user in the auth method of the login.
+    /// Name of the user in that auth method.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub alias: Option<Alias>,
     /// Groups of the user at the login or the last renewal; empty for batch tokens.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use logical::{Auth, Call, Caller, Code, Error, PeekView, Reason, TokenType};
+use logical::{Alias, Auth, Call, Caller, Code, Error, PeekView, Reason, TokenType};
 use sdk::{
     Context, Engine, Flag, FlagIndex, JsonSchema, Keys, Nothing, Outcome, PathAuth, Reply, Result,
     Routes, SignedSeconds, Warning, Writes,
@@ -264,6 +264,12 @@ impl TokenBackend {
         }
         if !new.entity_alias.is_empty() {
             new.entry.entity_id = self.tokens.entity_of_alias(&cx, &new.entity_alias).await?;
+            // The alias can move to another entity, whose revocation must find this token.
+            if new.entry.kind == TokenType::Service {
+                new.entry.mount_accessor = Some(cx.mount.accessor.clone());
+                new.entry.alias =
+                    Some(Alias { name: new.entity_alias.clone(), ..Alias::default() });
+            }
         }
         if !new.entry.entity_id.is_empty() {
             // A caller who may give out another entity acts as the auth method of that user.

@@ -3,7 +3,10 @@
 //! No index leads from an entity to its tokens, so the requests read all tokens of the namespace.
 //! Descendants need no search, because they are invalid without their ancestor in every namespace.
 
-use std::time::{Duration, Instant};
+use std::{
+    collections::BTreeSet,
+    time::{Duration, Instant},
+};
 
 use identity::Entity;
 use logical::{Call, Error, PeekView, read_each};
@@ -13,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     TokenEntry, Tokens,
     intent::{Budget, Children},
-    token::{IDS, paths::TokenBackend, revoke::TOKEN_WRITES},
+    token::{IDS, owner::Owner, paths::TokenBackend, revoke::TOKEN_WRITES},
 };
 
 /// Maximum number of token records that one request examines.
@@ -33,7 +36,8 @@ const ID_BYTES: usize = 65;
 
 const SURVIVORS: [&str; 3] = [
     "These credentials stay valid: orphan tokens that the entity has created, wrapping tokens, \
-     the leases of batch tokens from logins, identity and ID tokens, STS credentials, and secrets \
+     the leases of batch tokens from logins, batch tokens from before an alias moved here, \
+     identity and ID tokens, STS credentials, and secrets \
      without a lease, such as secret IDs and most certificates. To find them, search the audit log \
      for the entity's ID.",
     "Logins to other namespaces have other entities, and each cluster with performance replication \
@@ -78,6 +82,16 @@ struct RevokedToken {
     path: String,
 }
 
+/// The results of one request.
+#[derive(Default)]
+struct Findings {
+    tokens: Vec<RevokedToken>,
+    /// IDs of the other, enabled entities that some of these tokens have.
+    former_entities: BTreeSet<String>,
+    /// Accessors of the tokens whose owner is unknown.
+    unknown: Vec<String>,
+}
+
 impl TokenBackend {
     pub(super) async fn revoke_entity(
         &self,
@@ -85,22 +99,24 @@ impl TokenBackend {
         input: EntityRevocation,
     ) -> Result<Reply<RevokedPage>> {
         let entity = self.tokens.identities.entity_by_name_or_id(cx.view, &input.entity).await?;
-        if !input.dry_run && cx.caller.is_some_and(|caller| entity.has_id(&caller.entity_id)) {
+        if !input.dry_run && self.tokens.ends_with_entity(&cx, &entity).await? {
             return Err(Error::invalid(
                 "your token belongs to this entity, and would end before the revocation is \
                  complete; use the token of another administrator",
             ));
         }
 
-        let (tokens, last) = self.tokens.revoke_page(&cx, &entity, &input).await?;
+        let mut found = Findings::default();
+        let last = self.tokens.revoke_page(&cx, &entity, &input, &mut found).await?;
+        let warnings = found.warnings();
         let page = RevokedPage {
             next: last.map(|id| format!("{}/{id}", entity.id)).unwrap_or_default(),
             entity_id: entity.id,
             entity_name: entity.name,
-            tokens,
+            tokens: found.tokens,
         };
 
-        let reply = Reply::new(&page)?.audited(&["entity_id"], &[]);
+        let reply = Reply::new(&page)?.audited(&["entity_id"], &[]).with_warnings(warnings);
         if !page.next.is_empty() {
             return Ok(reply);
         }
@@ -124,55 +140,90 @@ impl EntityRevocation {
     }
 }
 
+impl Findings {
+    fn warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        if !self.former_entities.is_empty() {
+            warnings.push(format!(
+                "Some tokens are from before their alias moved to this entity. Batch tokens from \
+                 that time stay valid until you disable the former entity, if nobody else uses it: {}",
+                Vec::from_iter(self.former_entities.iter().map(String::as_str)).join(", ")
+            ));
+        }
+        if !self.unknown.is_empty() {
+            warnings.push(format!(
+                "These tokens stay valid, because they may belong to an alias of this entity or to \
+                 somebody else. Check each with \"strongroom token lookup -accessor\", and end it with \
+                 \"strongroom token revoke -accessor\": {}",
+                self.unknown.join(", ")
+            ));
+        }
+        warnings
+    }
+}
+
 impl Tokens {
-    /// Revokes the tokens of one page. Also returns the last examined ID, unless the search has ended.
+    /// Revokes the tokens of one page. Returns the last examined ID, unless the search has ended.
     async fn revoke_page(
         &self,
         call: &Call<'_>,
         entity: &Entity,
         input: &EntityRevocation,
-    ) -> Result<(Vec<RevokedToken>, Option<String>)> {
+        findings: &mut Findings,
+    ) -> Result<Option<String>> {
         let page = call.view.list(IDS, input.position(entity)?, RECORDS_MAX).await?;
         let start = Instant::now();
         let mut budget = Budget::full(call.view);
-        let mut tokens = Vec::new();
 
         for ids in page.keys.chunks(RECORDS_PER_READ) {
             let found = read_each(ids.to_vec(), |id| self.held_by(call, entity, id)).await?;
-            for (id, TokenEntry { accessor, display_name, path, .. }) in found {
-                if !input.dry_run {
-                    self.revoke_within(call.view, &id, Children::Revoke, call.now, &mut budget)
-                        .await?;
+            for (id, entry, owner) in found {
+                if owner == Owner::Alias {
+                    let former = self.entity_of(call, &entry).await?.filter(|it| !it.disabled);
+                    findings.former_entities.extend(former.map(|it| it.id));
                 }
 
-                tokens.push(RevokedToken { accessor, display_name, path });
-                if tokens.len() == TOKENS_MAX || budget.operations_left(TOKEN_WRITES) == 0 {
-                    return Ok((tokens, Some(id)));
+                let TokenEntry { accessor, display_name, path, .. } = entry;
+                if owner == Owner::Unknown {
+                    findings.unknown.push(accessor);
+                } else {
+                    if !input.dry_run {
+                        self.revoke_within(call.view, &id, Children::Revoke, call.now, &mut budget)
+                            .await?;
+                    }
+                    findings.tokens.push(RevokedToken { accessor, display_name, path });
+                }
+
+                let count = findings.tokens.len() + findings.unknown.len();
+                if count == TOKENS_MAX || budget.operations_left(TOKEN_WRITES) == 0 {
+                    return Ok(Some(id));
                 }
             }
 
             if start.elapsed() > TIME_MAX {
-                return Ok((tokens, ids.last().cloned()));
+                return Ok(ids.last().cloned());
             }
         }
 
-        Ok((tokens, page.keys.last().filter(|_| page.more).cloned()))
+        Ok(page.keys.last().filter(|_| page.more).cloned())
     }
 
-    /// Returns a token with its ID, if it is valid and belongs to the entity.
+    /// Returns a token with its ID and owner, if it is valid and may belong to the entity.
     async fn held_by(
         &self,
         call: &Call<'_>,
         entity: &Entity,
         id: String,
-    ) -> Result<Option<(String, TokenEntry)>> {
+    ) -> Result<Option<(String, TokenEntry, Owner)>> {
         // A damaged record authenticates nobody, so it must not stop the revocation.
         let stored = Error::unless_damaged(self.stored(&PeekView(call.view), &id).await)?;
-        if !stored.flatten().is_some_and(|entry| entity.has_id(&entry.entity_id)) {
+        let Some(stored) = stored.flatten() else { return Ok(None) };
+        let owner = self.owner(call, entity, &stored).await?;
+        if owner == Owner::Other {
             return Ok(None);
         }
 
         let valid = Error::unless_damaged(self.entry(call.view, &id, call.now).await)?;
-        Ok(valid.flatten().map(|entry| (id, entry)))
+        Ok(valid.flatten().map(|entry| (id, entry, owner)))
     }
 }
