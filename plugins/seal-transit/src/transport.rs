@@ -3,7 +3,6 @@
 use std::{fmt::Display, net::IpAddr, path::Path};
 
 use bytes::Bytes;
-use dial::http::DialSettings;
 use http::{HeaderValue, Request, Response, header::HOST};
 use outbound::{BoundedClient, Limits, Proxies};
 use plugin_api::{Error, ErrorKind, Result, Secret, Settings, settings::invalid};
@@ -25,8 +24,8 @@ pub(crate) struct Transport {
 /// An HTTP client for one server.
 pub(crate) struct Connection {
     client: BoundedClient,
-    /// DNS name that replaces the host in URLs, from which `reqwest` takes the name for TLS.
-    server_name: Option<String>,
+    /// With a server name, the URL whose host and port replace those of requests.
+    named: Option<Url>,
 }
 
 // === impl Transport ===
@@ -75,18 +74,22 @@ impl Transport {
     /// Creates the client for a server. It connects with its first request.
     pub(crate) fn connect(&self, address: &Address) -> Result<Connection> {
         let mut builder = outbound::builder_with(self.verification.clone(), self.identity.clone())?;
-        let server_name = self.server_name.clone().filter(|_| address.url.scheme() == "https");
         let mut proxies = self.proxies.clone();
-        if server_name.is_some() {
-            builder = builder.dial_host(address.url.host_str().unwrap_or_default());
-            // A proxy would connect to the server with this name, and not to the host.
+        let mut named = None;
+        if let Some(name) = self.server_name.as_ref().filter(|_| address.url.scheme() == "https") {
+            let tls = (self.verification.clone(), self.identity.clone());
+            let (dialing, url) =
+                outbound::with_server_name(builder, name, &address.url, &proxies, tls)?;
+            builder = dialing;
+            named = Some(url);
+            // The builder now opens the tunnel through the proxy itself.
             proxies = Proxies::default();
         }
         if let Some(path) = &address.socket {
             builder = builder.unix_socket(path.clone());
         }
         let client = BoundedClient::from_builder(builder, proxies, Limits::default())?;
-        Ok(Connection { client, server_name })
+        Ok(Connection { client, named })
     }
 }
 
@@ -101,10 +104,11 @@ impl Connection {
     ) -> Result<Response<Bytes>> {
         let invalid = || Error::new(ErrorKind::Internal, "the URL of the request is invalid");
         let mut url = url.clone();
-        if let Some(name) = &self.server_name {
+        if let Some(named) = &self.named {
             let host = HeaderValue::from_str(url.authority()).map_err(|_| invalid())?;
             request.headers_mut().insert(HOST, host);
-            url.set_host(Some(name)).map_err(|_| invalid())?;
+            url.set_host(named.host_str()).map_err(|_| invalid())?;
+            url.set_port(named.port()).map_err(|()| invalid())?;
         }
         *request.uri_mut() = url.as_str().parse().map_err(|_| invalid())?;
         self.client.send(request).await

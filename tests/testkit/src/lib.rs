@@ -17,6 +17,7 @@ pub mod dns;
 pub mod emulation;
 pub mod etcd;
 pub mod flaky;
+pub mod forward_proxy;
 pub mod golden;
 pub mod ha_lock;
 pub mod http;

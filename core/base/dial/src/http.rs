@@ -27,9 +27,10 @@ const TIMEOUT_FACTOR: u8 = 4;
 static CAN_MAP: LazyLock<bool> =
     LazyLock::new(|| UdpSocket::bind((Ipv4Addr::LOCALHOST.to_ipv6_mapped(), 0)).is_ok());
 
-/// Returns a builder for a client that resolves names with [`lookup`](crate::lookup).
+/// Returns a builder for a client that resolves names with [`lookup`](crate::lookup). It ignores the
+/// proxy variables, because `reqwest` has other rules for them than `outbound::Proxies`.
 pub fn builder() -> ClientBuilder {
-    Client::builder().dial_addresses(|host| async move { crate::lookup(&host, 0).await })
+    Client::builder().no_proxy().dial_addresses(|host| async move { crate::lookup(&host, 0).await })
 }
 
 /// Connection settings of a [`builder`].

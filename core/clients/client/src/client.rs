@@ -20,6 +20,7 @@ use http::{
     HeaderMap, HeaderName, HeaderValue, StatusCode,
     header::{CONTENT_LENGTH, CONTENT_TYPE, HOST, LOCATION, RETRY_AFTER},
 };
+use outbound::Proxies;
 use reqwest::{RequestBuilder, Url};
 
 use crate::{
@@ -54,6 +55,7 @@ pub struct Client {
     settings: ClientSettings,
     base: Url,
     pool: reqwest::Client,
+    proxies: Proxies,
     listener: Option<Listener>,
 }
 
@@ -61,9 +63,11 @@ impl Client {
     /// Creates a client. Connections are opened by the first request.
     pub fn from_settings(settings: ClientSettings) -> Result<Self> {
         let base = address::parse(&settings.address)?;
-        let pool = address::connect_to_socket(&settings)
-            .unwrap_or_else(|| transport::connect(&settings))?;
-        Ok(Self { settings, base, pool, listener: None })
+        let socket = address::connect_to_socket(&settings);
+        let proxies =
+            if socket.is_some() { Proxies::default() } else { settings.proxy.proxies()? };
+        let pool = socket.unwrap_or_else(|| transport::connect(&settings, &proxies))?;
+        Ok(Self { settings, base, pool, proxies, listener: None })
     }
 
     /// Returns the settings of this client.
@@ -222,10 +226,21 @@ impl Client {
                     "; check that the server is unsealed and accepts the token, and see its log";
             }
 
+            let mut kind = transport::kind(&error);
+            let proxy = self.proxies.for_url(url).and_then(Url::host_str);
+            if let Some(proxy) = proxy.filter(|_| nothing_arrived)
+                && kind != TransportKind::Untrusted
+            {
+                // The proxy may be down, so the failure does not show that no server is there.
+                kind = TransportKind::Other;
+                reason =
+                    format!("{reason}; check the proxy {proxy}, or list the server in NO_PROXY");
+            }
+
             let failure = Error::Transport {
                 method: request.method.clone(),
                 url: url.to_string(),
-                kind: transport::kind(&error),
+                kind,
                 reason,
             };
             if nothing_arrived || request.idempotent() {
@@ -264,7 +279,7 @@ impl Client {
         let named = url.scheme() == "https" && !self.settings.tls_server_name.is_empty();
         let mut headers = self.headers(request)?;
         let call = if named {
-            let (pool, named_url) = transport::connect_as(&self.settings, url)?;
+            let (pool, named_url) = transport::connect_as(&self.settings, &self.proxies, url)?;
             if let Ok(host) = HeaderValue::from_str(url.authority()) {
                 headers.insert(HOST, host);
             }

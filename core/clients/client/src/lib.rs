@@ -33,5 +33,5 @@ pub use crate::{
     reply::Reply,
     reports::Report,
     request::ApiRequest,
-    settings::{ClientIdentity, ClientSettings, Token},
+    settings::{ClientIdentity, ClientSettings, ProxyChoice, Token},
 };

@@ -9,6 +9,7 @@ mod tests;
 use std::{env, fmt, path::PathBuf, time::Duration};
 
 pub use hcl::VARIABLE_PREFIXES as PREFIXES;
+use outbound::Proxies;
 use zeroize::Zeroizing;
 
 use crate::{Error, Result};
@@ -71,6 +72,36 @@ impl fmt::Debug for ClientIdentity {
     }
 }
 
+/// The proxy of a client.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum ProxyChoice {
+    /// The variables of the process, such as `HTTPS_PROXY` and `NO_PROXY`, decide for each host.
+    Environment,
+    /// All requests go through the proxy with this URL, even those for this machine.
+    Url(String),
+    /// No request goes through a proxy.
+    Direct,
+}
+
+impl ProxyChoice {
+    /// Returns the choice for the IP addresses of the host in a URL, which `NO_PROXY` may list by name.
+    pub fn for_addresses_of(url: &str) -> Self {
+        match url.parse() {
+            Ok(url) if Proxies::of_process().for_url(&url).is_none() => Self::Direct,
+            _ => Self::Environment,
+        }
+    }
+
+    pub(crate) fn proxies(&self) -> Result<Proxies> {
+        match self {
+            Self::Environment => Ok(Proxies::of_process()),
+            Self::Url(url) => Proxies::always(url)
+                .ok_or_else(|| Error::Settings("the proxy address is not a URL".to_owned())),
+            Self::Direct => Ok(Proxies::default()),
+        }
+    }
+}
+
 /// Settings of the API client, such as server address, token and TLS.
 #[derive(Clone, Debug)]
 pub struct ClientSettings {
@@ -97,9 +128,8 @@ pub struct ClientSettings {
     pub tls_server_name: String,
     /// Whether to accept any server certificate. This allows man-in-the-middle attacks.
     pub tls_skip_verify: bool,
-    /// URL of the proxy for requests to the server. If empty, the variables `HTTPS_PROXY`,
-    /// `HTTP_PROXY` and `NO_PROXY` apply, except for a server on loopback.
-    pub proxy: String,
+    /// The proxy for requests to the server.
+    pub proxy: ProxyChoice,
     /// Timeout of one HTTP request. Each retry and each redirect has this time again.
     pub timeout: Duration,
     /// Maximum number of retries of a failed API request.
@@ -128,7 +158,7 @@ impl Default for ClientSettings {
             client_identity: None,
             tls_server_name: String::new(),
             tls_skip_verify: false,
-            proxy: String::new(),
+            proxy: ProxyChoice::Environment,
             timeout: TIMEOUT_DEFAULT,
             max_retries: RETRIES_DEFAULT,
             retry_wait: RETRY_WAIT_DEFAULT,
@@ -174,7 +204,9 @@ impl ClientSettings {
             client_identity: None,
             tls_server_name: text("TLS_SERVER_NAME"),
             tls_skip_verify: flag("SKIP_VERIFY", &text("SKIP_VERIFY"))?,
-            proxy: non_empty("PROXY_ADDR").unwrap_or_else(|| text("HTTP_PROXY")),
+            proxy: non_empty("PROXY_ADDR")
+                .or_else(|| non_empty("HTTP_PROXY"))
+                .map_or(base.proxy, ProxyChoice::Url),
             timeout: duration("CLIENT_TIMEOUT", &text("CLIENT_TIMEOUT"))?
                 .filter(|timeout| !timeout.is_zero())
                 .unwrap_or(base.timeout),

@@ -4,7 +4,8 @@
 use std::{error::Error as StdError, io, net::IpAddr, path::Path};
 
 use dial::http::DialSettings;
-use reqwest::{ClientBuilder, Proxy, Url, redirect::Policy};
+use outbound::Proxies;
+use reqwest::{ClientBuilder, Url, redirect::Policy};
 use rustls::{AlertDescription, CertificateError, Error as TlsError, InvalidMessage};
 use tls::{Identity, Trust, Verification};
 use zeroize::Zeroizing;
@@ -12,69 +13,67 @@ use zeroize::Zeroizing;
 use crate::{ClientSettings, Error, Result, TransportKind};
 
 /// Creates the connection pool for settings without `tls_server_name`.
-pub(crate) fn connect(settings: &ClientSettings) -> Result<reqwest::Client> {
-    finish(builder(settings, None)?)
+pub(crate) fn connect(settings: &ClientSettings, proxies: &Proxies) -> Result<reqwest::Client> {
+    let builder = builder(settings, certificates(settings, None)?)?;
+    finish(builder.proxy(proxies.clone().into_setting()))
 }
 
 /// Creates a connection pool for settings with `tls_server_name`, and the URL to use with it.
-///
-/// `reqwest` takes the name for SNI and verification from the URL. So the URL gets that name, and
-/// the pool resolves it to the addresses of the real host.
-pub(crate) fn connect_as(settings: &ClientSettings, url: &Url) -> Result<(reqwest::Client, Url)> {
+pub(crate) fn connect_as(
+    settings: &ClientSettings,
+    proxies: &Proxies,
+    url: &Url,
+) -> Result<(reqwest::Client, Url)> {
     let name = settings.tls_server_name.as_str();
+    let address = name.parse::<IpAddr>().ok();
+    let certificates = certificates(settings, address)?;
+    let builder = builder(settings, certificates.clone())?;
+
     // SNI has no form for an address, so only the verification changes.
-    if let Ok(address) = name.parse::<IpAddr>() {
-        return Ok((finish(builder(settings, Some(address))?)?, url.clone()));
+    if address.is_some() {
+        return Ok((finish(builder.proxy(proxies.clone().into_setting()))?, url.clone()));
     }
-    let host = url.host_str().unwrap_or_default();
-    let mut named = url.clone();
-    named
-        .set_host(Some(name))
-        .map_err(|_| Error::Settings(format!("{name:?} is not a TLS server name")))?;
-    // A proxy would connect to the server with this name, and not to the host.
-    let pool = finish(builder(settings, None)?.no_proxy().dial_host(host))?;
-    Ok((pool, named))
+
+    let (builder, named) = outbound::with_server_name(builder, name, url, proxies, certificates)
+        .map_err(|error| Error::Settings(error.message))?;
+    Ok((finish(builder)?, named))
 }
 
 fn finish(builder: ClientBuilder) -> Result<reqwest::Client> {
     builder.build().map_err(|error| Error::Settings(reason(&error)))
 }
 
-/// Starts a connection pool. The server's certificate must be valid for `address`, if one is given.
-fn builder(settings: &ClientSettings, address: Option<IpAddr>) -> Result<ClientBuilder> {
+/// Loads the certificates of both sides. The server's must be valid for `address`, if one is given.
+fn certificates(
+    settings: &ClientSettings,
+    address: Option<IpAddr>,
+) -> Result<(Verification, Option<Identity>)> {
     let trust = authorities(settings)?;
     let verification = match address {
         _ if settings.tls_skip_verify => Verification::Off,
         Some(address) => Verification::Full(trust.with_server_address(address)),
         None => Verification::Full(trust),
     };
-    let config = tls::client_config(verification, identity(settings)?);
+    Ok((verification, identity(settings)?))
+}
+
+/// Starts a connection pool without a proxy.
+fn builder(
+    settings: &ClientSettings,
+    (verification, identity): (Verification, Option<Identity>),
+) -> Result<ClientBuilder> {
+    let config = tls::client_config(verification, identity);
     let mut config = config.map_err(|error| Error::Settings(error.to_string()))?;
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     // The client follows redirects and retries itself, because `reqwest` does not send the token to
     // another host.
-    let mut builder = dial::http::builder()
+    Ok(dial::http::builder()
         .tls_backend_preconfigured(config)
         .redirect(Policy::none())
         .retry(reqwest::retry::never())
         .dial_timeout(settings.timeout)
         .timeout(settings.timeout)
-        .user_agent(concat!("strongroom/", env!("CARGO_PKG_VERSION")));
-    if !settings.proxy.is_empty() {
-        let proxy = Proxy::all(&settings.proxy)
-            .map_err(|_| Error::Settings("the proxy address is not a URL".to_owned()))?;
-        builder = builder.proxy(proxy);
-    } else if is_on_this_machine(&settings.address) {
-        // A proxy would receive the token, and would connect to its own machine.
-        builder = builder.no_proxy();
-    }
-    Ok(builder)
-}
-
-fn is_on_this_machine(address: &str) -> bool {
-    let Ok(url) = crate::address::parse(address) else { return false };
-    let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
-    host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
+        .user_agent(concat!("strongroom/", env!("CARGO_PKG_VERSION"))))
 }
 
 /// Loads the certificate authorities that the client settings name, or those of the system.
@@ -201,6 +200,9 @@ pub(crate) fn reason(error: &reqwest::Error) -> String {
     let text = causes(error).last().unwrap_or(error).to_string();
     // Messages of the operating system end with an error number, which users do not need.
     let text = text.split(" (os error").next().unwrap_or_default();
+    if text.starts_with("SOCKS") {
+        return text.to_owned();
+    }
     let mut letters = text.chars();
     let first = letters.next().into_iter().flat_map(char::to_lowercase);
     first.chain(letters).collect()

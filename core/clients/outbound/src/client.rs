@@ -36,7 +36,7 @@ pub fn builder_with(
 ) -> Result<ClientBuilder> {
     let tls = tls::client_config(verification, identity).map_err(creation_error)?;
     // A broken HTTP/2 connection would fail all requests until the system notices it.
-    let builder = dial::http::builder().http1_only().tls_backend_preconfigured(tls).no_proxy();
+    let builder = dial::http::builder().http1_only().tls_backend_preconfigured(tls);
     Ok(builder.user_agent(USER_AGENT).redirect(Policy::none()).retry(reqwest::retry::never()))
 }
 

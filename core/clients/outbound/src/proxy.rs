@@ -3,11 +3,19 @@
 use std::{fmt, net::IpAddr};
 
 use ipnet::IpNet;
-use plugin_api::{Error, Result};
+use plugin_api::{Error, Result, variables};
 use reqwest::Url;
 
 #[cfg(test)]
 mod tests;
+
+/// The hosts that need no entry in `NO_PROXY`: this machine and its metadata services. A proxy would
+/// reach its own service at such an address, and return the credentials of another machine.
+const LOCAL_NETWORKS: [&str; 5] =
+    ["127.0.0.0/8", "::1/128", "169.254.0.0/16", "fe80::/10", "fd00:ec2::/32"];
+
+/// Port of a SOCKS proxy whose URL has none.
+const SOCKS_PORT: u16 = 1080;
 
 /// The proxies of `HTTPS_PROXY`, `HTTP_PROXY` and `ALL_PROXY`, with the exceptions of `NO_PROXY`.
 #[derive(Clone, Default, Eq, PartialEq)]
@@ -15,6 +23,16 @@ pub struct Proxies {
     https: Option<Url>,
     http: Option<Url>,
     exceptions: Vec<Exception>,
+}
+
+/// [`Proxies`] as the settings of a library that creates its own `reqwest` client.
+pub struct PlainProxies {
+    /// URL of the proxy for HTTPS.
+    pub https: Option<String>,
+    /// URL of the proxy for HTTP.
+    pub http: Option<String>,
+    /// Domains and networks that bypass the proxies, separated by commas.
+    pub no_proxy: String,
 }
 
 /// An entry of `NO_PROXY`.
@@ -31,6 +49,8 @@ enum Hosts {
     Network(IpNet),
     /// A domain name and all names below it.
     Domain(String),
+    /// The name `localhost`, without the names below it.
+    Localhost,
 }
 
 // === impl Proxies ===
@@ -41,7 +61,10 @@ impl Proxies {
     pub fn from_environment(environment: &dyn Fn(&str) -> Option<String>) -> Result<Self> {
         let variable = |name: &'static str| {
             let get = |name: &str| environment(name).filter(|value| !value.trim().is_empty());
-            Some((name, get(name).or_else(|| get(&name.to_ascii_lowercase()))?))
+            // In a CGI program, the remote client sets this variable with the header `Proxy`.
+            let is_forged = name == "HTTP_PROXY" && get("REQUEST_METHOD").is_some();
+            let upper = get(name).filter(|_| !is_forged);
+            Some((name, upper.or_else(|| get(&name.to_ascii_lowercase()))?))
         };
         let proxy = |name| {
             let found = variable(name).or_else(|| variable("ALL_PROXY"));
@@ -49,27 +72,64 @@ impl Proxies {
         };
         let list = variable("NO_PROXY").map(|(_, list)| list).unwrap_or_default();
         let entries = list.split([',', ' ', '\t', '\n']).filter(|entry| !entry.is_empty());
+        let mut exceptions = vec![Exception { hosts: Hosts::Localhost, port: None }];
+        exceptions.extend(LOCAL_NETWORKS.into_iter().chain(entries).map(Exception::parse));
+
         Ok(Self {
             https: proxy("HTTPS_PROXY")?,
             http: proxy("HTTP_PROXY").unwrap_or_default(),
-            exceptions: entries.map(Exception::parse).collect(),
+            exceptions,
         })
     }
 
+    /// Reads the variables of this process. As in Go, a proxy that is not a URL counts as unset.
+    pub fn of_process() -> Self {
+        let is_valid = |name: &str, value: &str| {
+            !name.to_ascii_uppercase().ends_with("_PROXY")
+                || name.eq_ignore_ascii_case("NO_PROXY")
+                || parse_proxy(name, value.trim()).is_ok()
+        };
+        let variable = |name: &str| variables::get(name).filter(|value| is_valid(name, value));
+        Self::from_environment(&variable).unwrap_or_default()
+    }
+
+    /// Returns one proxy for all hosts, even for this machine. Returns `None` if it is not a URL.
+    pub fn always(proxy: &str) -> Option<Self> {
+        let proxy = parse_proxy("", proxy.trim()).ok()?;
+        Some(Self { https: Some(proxy.clone()), http: Some(proxy), exceptions: Vec::new() })
+    }
+
     /// Returns the proxy for a URL, or `None` for a direct connection.
-    pub(crate) fn for_url(&self, url: &Url) -> Option<&Url> {
+    pub fn for_url(&self, url: &Url) -> Option<&Url> {
         let proxy = if url.scheme() == "https" { &self.https } else { &self.http };
         let (host, port) = (url.host_str()?.trim_end_matches('.'), url.port_or_known_default()?);
         let address = parse_address(host);
-        let is_direct = host == "localhost"
-            || address.is_some_and(is_local)
-            || self.exceptions.iter().any(|exception| exception.matches(host, address, port));
+        let is_direct =
+            self.exceptions.iter().any(|exception| exception.matches(host, address, port));
         proxy.as_ref().filter(|_| !is_direct)
     }
 
     /// Converts these proxies to the setting of a [`builder`](crate::builder).
     pub fn into_setting(self) -> reqwest::Proxy {
         reqwest::Proxy::custom(move |url| self.for_url(url).cloned())
+    }
+
+    /// Converts these proxies for a client of a service at `port`. The result has no form for ports, so
+    /// it omits the exceptions for other ports.
+    pub fn into_plain(self, port: u16) -> PlainProxies {
+        let exceptions = self.exceptions.iter().filter(|it| it.port.is_none_or(|it| it == port));
+        let hosts = exceptions.map(|exception| match &exception.hosts {
+            Hosts::All => "*,0.0.0.0/0,::/0".to_owned(),
+            Hosts::Network(network) => network.to_string(),
+            Hosts::Domain(domain) => domain.clone(),
+            Hosts::Localhost => "localhost".to_owned(),
+        });
+
+        PlainProxies {
+            no_proxy: Vec::from_iter(hosts).join(","),
+            https: self.https.map(String::from),
+            http: self.http.map(String::from),
+        }
     }
 }
 
@@ -84,36 +144,30 @@ impl fmt::Debug for Proxies {
 fn parse_proxy(variable: &str, text: &str) -> Result<Url> {
     let scheme = if text.contains("://") { "" } else { "http://" };
     let url = Url::parse(&format!("{scheme}{text}")).ok();
-    // The HTTP client would silently connect without a proxy whose scheme it does not know.
-    let is_known = |url: &Url| {
-        url.has_host()
-            && matches!(
-                url.scheme(),
-                "http" | "https" | "socks4" | "socks4a" | "socks5" | "socks5h"
-            )
-    };
-    url.filter(is_known).ok_or_else(|| {
+    url.filter(Url::has_host).and_then(normalize).ok_or_else(|| {
         let message = format!("the variable {variable} must be a URL such as http://proxy:3128");
         Error::config(message)
     })
 }
 
+/// Gives a SOCKS proxy its port, and lets it resolve names as in Go. Returns `None` for an unknown
+/// scheme, with which the HTTP client would silently connect without the proxy.
+fn normalize(mut proxy: Url) -> Option<Url> {
+    let scheme = match proxy.scheme() {
+        "http" | "https" => return Some(proxy),
+        "socks4" | "socks4a" => "socks4a",
+        "socks5" | "socks5h" => "socks5h",
+        _ => return None,
+    };
+
+    proxy.set_scheme(scheme).ok()?;
+    proxy.set_port(proxy.port().or(Some(SOCKS_PORT))).ok()?;
+    Some(proxy)
+}
+
 /// Parses an IP address, which may be in brackets.
 fn parse_address(text: &str) -> Option<IpAddr> {
     text.trim_start_matches('[').trim_end_matches(']').parse().ok()
-}
-
-/// Reports whether an address belongs to this machine or to its metadata service. A proxy would
-/// reach its own service at such an address, and return the credentials of another machine.
-fn is_local(address: IpAddr) -> bool {
-    match address.to_canonical() {
-        IpAddr::V4(address) => address.is_loopback() || address.is_link_local(),
-        IpAddr::V6(address) => {
-            // The metadata services of AWS have addresses in fd00:ec2::/32.
-            let is_aws = matches!(address.segments(), [0xfd00, 0xec2, ..]);
-            address.is_loopback() || address.is_unicast_link_local() || is_aws
-        }
-    }
 }
 
 // === impl Exception ===
@@ -141,7 +195,10 @@ impl Exception {
     fn matches(&self, host: &str, address: Option<IpAddr>, port: u16) -> bool {
         let has_host = match &self.hosts {
             Hosts::All => true,
-            Hosts::Network(network) => address.is_some_and(|address| network.contains(&address)),
+            Hosts::Localhost => host == "localhost",
+            Hosts::Network(network) => address.is_some_and(|address| {
+                network.contains(&address) || network.contains(&address.to_canonical())
+            }),
             Hosts::Domain(domain) => {
                 let rest = host.strip_suffix(domain.as_str()).filter(|_| address.is_none());
                 rest.is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))

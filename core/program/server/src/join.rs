@@ -2,7 +2,9 @@
 
 use std::{sync::Arc, time::Duration};
 
-use client::{ApiRequest, Client, ClientIdentity, ClientSettings, Reply, TransportKind};
+use client::{
+    ApiRequest, Client, ClientIdentity, ClientSettings, ProxyChoice, Reply, TransportKind,
+};
 use config::{Config, JoinAddress, Pem, RetryJoin};
 use discovery::{Search, SearchError};
 use logical::{Code, Data, Error, Result};
@@ -107,6 +109,9 @@ impl Contact {
             max_retries: 0,
             ..ClientSettings::at(node)
         };
+        if let JoinAddress::Host { name, scheme, port } = leader {
+            settings.proxy = ProxyChoice::for_addresses_of(&format!("{scheme}://{name}:{port}"));
+        }
         match leader_ca_cert {
             Some(Pem::File(path)) => settings.ca_cert = Some(path.clone()),
             Some(Pem::Text(text)) => settings.ca_cert_pem = Some(text.clone()),

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use client::{ApiRequest, Client, ClientSettings, NodeSealStatus, Reply};
+use client::{ApiRequest, Client, ClientSettings, NodeSealStatus, ProxyChoice, Reply};
 use serde_json::Value;
 use terminal::{Failure, Outcome};
 use tokio::time::timeout;
@@ -31,7 +31,6 @@ pub(super) struct LocalNode<'w> {
 
 /// Returns the name that the wizard verifies in the node's certificate.
 pub(super) fn certificate_name(plan: &Plan) -> String {
-    // With a name instead of an IP address, the client also ignores HTTPS_PROXY.
     if plan.tls.is_own() {
         return "localhost".to_owned();
     }
@@ -47,6 +46,7 @@ impl<'w> LocalNode<'w> {
         let settings = ClientSettings {
             ca_cert_pem,
             tls_server_name: certificate_name(plan),
+            proxy: ProxyChoice::Direct,
             timeout: STEP_TIMEOUT,
             max_retries: 0,
             ..ClientSettings::at(plan.url())

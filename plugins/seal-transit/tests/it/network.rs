@@ -10,9 +10,9 @@ use std::{
 use rustls::{ServerConfig, ServerConnection, StreamOwned, crypto::aws_lc_rs};
 use serde_json::json;
 use tempfile::TempDir;
-use testkit::{process::KillOnDrop, vault::Vault};
+use testkit::{forward_proxy::ForwardProxy, process::KillOnDrop, vault::Vault};
 
-use crate::support::{op, open, round_trip, stub, stub_over, until};
+use crate::support::{op, open, open_with_proxy, round_trip, stub, stub_over, until};
 
 const NAME: &str = "transit.invalid";
 
@@ -70,6 +70,18 @@ async fn each_tls_setting_has_its_effect_also_after_a_redirect() {
             let result = round_trip(&seal).await;
             assert_eq!(result.is_ok(), works, "{address} {changes:?}: {result:?}");
         }
+    }
+
+    // Only the proxy can reach this host.
+    let proxy = ForwardProxy::start();
+    let target = vault.second_address().replace("127.0.0.1", "hidden.invalid");
+    for scheme in ["http", "socks5"] {
+        let variable = Some(format!("{scheme}://{}", proxy.address()));
+        let seal = open_with_proxy(&format!("https://{target}"), &complete, variable).await;
+        round_trip(&seal.unwrap()).await.unwrap();
+
+        let passage = proxy.take().pop().unwrap();
+        assert!(passage.target == target && passage.opening.contains(NAME), "{passage:?}");
     }
 }
 

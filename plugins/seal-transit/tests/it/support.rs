@@ -28,12 +28,22 @@ pub(crate) fn golden() -> Value {
 /// Opens the seal for the key of the tests, without environment variables. An `address` without a
 /// scheme gets `http://`.
 pub(crate) async fn open(address: &str, settings: &[(&str, &str)]) -> Result<Arc<dyn Seal>> {
+    open_with_proxy(address, settings, None).await
+}
+
+/// Works like [`open`], with a value for `HTTPS_PROXY`.
+pub(crate) async fn open_with_proxy(
+    address: &str,
+    settings: &[(&str, &str)],
+    proxy: Option<String>,
+) -> Result<Arc<dyn Seal>> {
     log::record(LevelFilter::TRACE);
     let url =
         if address.contains("://") { address.to_owned() } else { format!("http://{address}") };
     let key = [("address", url.as_str()), ("mount_path", "transit/"), ("key_name", "unseal")];
     let all = key.iter().chain(settings).map(|&(name, value)| (name.into(), value.into()));
-    let provider = TransitProvider::new(Arc::new(|_: &str| None));
+    let environment = move |name: &str| proxy.clone().filter(|_| name == "HTTPS_PROXY");
+    let provider = TransitProvider::new(Arc::new(environment));
     Ok(provider.open(Settings::new(all.collect())).await?.seal.unwrap())
 }
 

@@ -11,7 +11,7 @@ use std::{
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::{Value, json};
-use testkit::{authority::Authority, poll};
+use testkit::{authority::Authority, forward_proxy::ForwardProxy, poll};
 
 use crate::{
     plugin::projects::{CommandOutput, Lang, Projects},
@@ -105,6 +105,24 @@ impl Registry {
 
 fn component() -> String {
     repository().join("tests/components/storage-rust-mem.wasm").display().to_string()
+}
+
+#[test]
+fn a_push_follows_the_proxy_rules_of_the_seals() {
+    let registry = Registry::start(false);
+    let proxy = ForwardProxy::start();
+    let hidden = registry.address.replace("127.0.0.1", "registry.invalid");
+
+    for (host, is_proxied) in [(&registry.address, false), (&hidden, true)] {
+        let line = format!("push -plain-http {} {host}/mem:1", component());
+        let pushed = registry.projects.run(&line, |command| {
+            command.env("HTTP_PROXY", format!("socks5://{}", proxy.address()));
+            command.env("NO_PROXY", "registry.invalid:1");
+        });
+
+        pushed.exits(0);
+        assert_eq!(proxy.take().pop().map(|it| it.target), is_proxied.then(|| host.clone()));
+    }
 }
 
 #[tokio::test]

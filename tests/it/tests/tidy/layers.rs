@@ -38,6 +38,7 @@ const SAME_LAYER: &[(&str, &[&str])] = &[
     ("enrollment", &["peering"]),
     ("seal", &["barrier", "storage"]),
     ("barrier", &["storage"]),
+    ("client", &["outbound"]),
     ("kubernetes", &["outbound"]),
     ("objects", &["cloud", "outbound"]),
     ("cloud", &["outbound"]),
@@ -99,7 +100,7 @@ const FOR_PROVIDERS: &[&str] = &[
 /// Large dependencies, and the only crates that may use them (besides tests).
 const LARGE: [(&str, &[&str]); 20] = [
     ("hyper", &["api", "client", "cluster", "bench"]),
-    ("hyper-util", &["api", "cluster", "storage-etcd", "bench"]),
+    ("hyper-util", &["api", "cluster", "outbound", "storage-etcd", "bench"]),
     // A plugin in a sandbox sends its HTTP requests through the host.
     (
         "reqwest",

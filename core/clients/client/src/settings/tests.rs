@@ -2,7 +2,7 @@
 
 use std::{collections::HashMap, time::Duration};
 
-use super::{ADDRESS_DEFAULT, ClientSettings, Token};
+use super::{ADDRESS_DEFAULT, ClientSettings, ProxyChoice, Token};
 
 fn read(pairs: &[(&str, &str)]) -> Result<ClientSettings, String> {
     let map: HashMap<&str, &str> = pairs.iter().copied().collect();
@@ -29,7 +29,12 @@ fn text_settings_come_from_the_environment() {
     check("WRAP_TTL", "60", |s| s.wrap_ttl.clone(), Ok("60".to_owned()));
     check("TOKEN", " s.x\n", |s| s.token.clone(), Ok(Token::parse("s.x")));
     check("TOKEN", "", |s| s.token.clone(), Ok(None));
-    check("HTTP_PROXY", "http://p", |s| s.proxy.clone(), Ok("http://p".to_owned()));
+    check(
+        "HTTP_PROXY",
+        "http://p",
+        |s| s.proxy.clone(),
+        Ok(ProxyChoice::Url("http://p".to_owned())),
+    );
 }
 
 #[test]

@@ -43,7 +43,15 @@ fn exceptions_have_the_forms_that_vault_accepts() {
 
 #[test]
 fn local_services_need_no_exception() {
-    for host in ["localhost:80", "127.0.0.2", "[::1]", "169.254.170.2", "[fd00:ec2::23]"] {
+    for host in [
+        "localhost:80",
+        "127.0.0.2",
+        "[::1]",
+        "169.254.170.2",
+        "[fd00:ec2::23]",
+        "[::ffff:127.0.0.1]",
+        "[fe80::1]",
+    ] {
         assert_eq!(proxy(&[("ALL_PROXY", "proxy")], &format!("http://{host}")), None, "{host}");
     }
 }
@@ -59,4 +67,22 @@ fn the_scheme_selects_the_variable() {
         let error = read(&[("HTTPS_PROXY", text)]).unwrap_err().message;
         assert!(error.contains("HTTPS_PROXY") && !error.contains("canary"), "{error}");
     }
+}
+
+#[test]
+fn a_socks_proxy_resolves_names_and_has_a_default_port() {
+    for (given, used) in [
+        ("socks5://u:p@s", "socks5h://u:p@s:1080"),
+        ("socks5h://[::1]:9", "socks5h://[::1]:9"),
+        ("socks4://s:9", "socks4a://s:9"),
+    ] {
+        assert_eq!(proxy(&[("ALL_PROXY", given)], KMS).unwrap(), used);
+    }
+}
+
+#[test]
+fn the_client_of_a_cgi_program_cannot_choose_the_proxy() {
+    let variables = [("REQUEST_METHOD", "GET"), ("HTTP_PROXY", "forged"), ("http_proxy", "own")];
+    assert_eq!(proxy(&variables[..2], "http://a.example"), None);
+    assert_eq!(proxy(&variables, "http://a.example").unwrap(), "http://own/");
 }

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use client::{ApiRequest, Client, ClientSettings};
+use client::{ApiRequest, Client, ClientSettings, ProxyChoice};
 use config::{Address, Bind, ListenerStanza};
 use plugin_api::Op;
 use serde_json::Value;
@@ -123,6 +123,7 @@ async fn is_server(op: Op, address: &Address, stanza: &ListenerStanza) -> bool {
     // The request has no token, and its answer only selects the text of a message.
     let settings = ClientSettings {
         tls_skip_verify: true,
+        proxy: ProxyChoice::Direct,
         disable_redirects: true,
         max_retries: 0,
         timeout: op.remaining() / 2,

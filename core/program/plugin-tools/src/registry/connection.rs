@@ -9,6 +9,7 @@ use oci_client::{
     errors::{OciDistributionError, OciErrorCode},
     secrets::RegistryAuth,
 };
+use outbound::Proxies;
 use plugin_api::bounded;
 
 use super::{login::Login, token};
@@ -105,6 +106,9 @@ impl Connection {
                 data: bounded::read_file(path, bounded::FILE_BYTES_MAX).map_err(failed)?,
             })
         });
+        let default_port = if options.plain_http { 80 } else { 443 };
+        let port = reference.resolve_registry().rsplit_once(':').and_then(|it| it.1.parse().ok());
+        let proxies = Proxies::of_process().into_plain(port.unwrap_or(default_port));
         let config = ClientConfig {
             protocol: if options.plain_http { ClientProtocol::Http } else { ClientProtocol::Https },
             tls_certs_only: authorities.collect::<Result<_>>()?,
@@ -112,6 +116,9 @@ impl Connection {
             // This timeout also runs while the request is sent.
             read_timeout: Some(TIMEOUT + Duration::from_secs(upload_seconds)),
             use_monolithic_push: matches!(transfer, Transfer::MonolithicUpload(_)),
+            https_proxy: proxies.https,
+            http_proxy: proxies.http,
+            no_proxy: Some(proxies.no_proxy),
             ..ClientConfig::default()
         };
         let client = Client::try_from(config)

@@ -1,15 +1,11 @@
 //! `server -dev-nodes`: starts a development cluster, and prints how to try a takeover.
 
-use std::{env, ffi::OsString, os::unix::process::CommandExt, path::Path, process::Command};
+use std::{env, ffi::OsString, path::Path};
 
 use server::{DevCluster, DevClusterEvent, DevClusterOptions, DevNode, DevNodeState};
 use terminal::{Args, Failure, Outcome, out, stdout};
 
 use super::{dev_options, export_hint, log_flags, store_token, ui_paragraph};
-
-/// Environment variables from which the HTTP library takes a proxy.
-const PROXY_VARIABLES: [&str; 6] =
-    ["HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "http_proxy", "https_proxy", "all_proxy"];
 
 /// Runs a development cluster of `nodes` nodes until a signal stops it.
 pub(super) fn run(args: &Args, nodes: i64) -> Outcome {
@@ -28,7 +24,6 @@ pub(super) fn run(args: &Args, nodes: i64) -> Outcome {
     let program = env::current_exe().map_err(|error| {
         Failure::Local(format!("-dev-nodes: cannot find the file of this program: {error}"))
     })?;
-    leave_proxies(&program)?;
     let given = |flag| Some(OsString::from(format!("-{flag}={}", args.flags.text(flag)?)));
     let log: Vec<_> = ["log-level", "log-format"].into_iter().filter_map(given).collect();
     let arguments = Box::new(move |node: &DevNode| {
@@ -50,20 +45,6 @@ pub(super) fn run(args: &Args, nodes: i64) -> Outcome {
         DevClusterEvent::Changed(node, state) => out::line(&change(node, state)),
     };
     Ok(server::run_dev_cluster(&options, &report)?)
-}
-
-/// Replaces this process with one without proxy variables, if any is set. A proxy cannot reach the
-/// loopback addresses of the nodes, and safe Rust cannot remove a variable of its own process.
-fn leave_proxies(program: &Path) -> Outcome {
-    if PROXY_VARIABLES.iter().all(|name| env::var_os(name).is_none()) {
-        return Ok(());
-    }
-    let mut command = Command::new(program);
-    for name in PROXY_VARIABLES {
-        command.env_remove(name);
-    }
-    let error = command.args(env::args_os().skip(1)).exec();
-    Err(Failure::Local(format!("-dev-nodes: cannot run {}: {error}", program.display())))
 }
 
 fn change(node: &DevNode, state: DevNodeState) -> String {
