@@ -1,21 +1,25 @@
 //! Writes the shell commands that point the CLI at a server.
 
-/// Removes the settings for another server, in any POSIX shell. The loop spells out no variable,
-/// because scripts search the output for names such as `VAULT_ADDR`.
-const UNSET: &str = "for v in ADDR AGENT_ADDR PROXY_ADDR HTTP_PROXY NAMESPACE TOKEN CACERT \
-    CACERT_BYTES CAPATH TLS_SERVER_NAME; do unset \"STRONGROOM_$v\" \"BAO_$v\" \"VAULT_$v\"; done";
+use client::settings::PREFIXES;
 
-/// Returns the commands, each on a line after `margin`. `settings` has names without a prefix, and
-/// values that are quoted for a shell.
+/// Prefix of the exported variables. It is the weakest, so that a later `VAULT_ADDR` takes effect.
+const EXPORTED: &str = "VAULT_";
+
+/// Returns the commands for any POSIX shell, each on a line after `margin`. `settings` has names
+/// without a prefix, and values that are quoted for a shell.
 ///
-/// The `STRONGROOM_` lines serve scripts that run only the `export` lines, or search for that prefix.
-/// After all lines, only `VAULT_` variables remain, so that a later `export VAULT_ADDR` takes effect.
+/// The first command removes the variables that would take precedence over the exported ones.
 pub fn commands(margin: &str, settings: &[(&str, String)]) -> String {
-    let exports = |prefix: &str| {
-        let lines =
-            settings.iter().map(|(name, value)| format!("{margin}export {prefix}{name}={value}"));
-        lines.collect::<Vec<_>>().join("\n")
-    };
+    let mut stronger = Vec::new();
+    for (name, _) in settings {
+        let prefixes = PREFIXES.into_iter().filter(|prefix| *prefix != EXPORTED);
+        stronger.extend(prefixes.map(|prefix| format!("{prefix}{name}")));
+    }
+    stronger.extend(PREFIXES.map(|prefix| format!("{prefix}AGENT_ADDR")));
 
-    format!("{}\n{margin}{UNSET}\n{}", exports("STRONGROOM_"), exports("VAULT_"))
+    let mut text = format!("{margin}unset {}", stronger.join(" "));
+    for (name, value) in settings {
+        text.push_str(&format!("\n{margin}export {EXPORTED}{name}={value}"));
+    }
+    text
 }

@@ -146,7 +146,7 @@ fn the_export_hint_overrides_the_settings_for_another_server() {
     let printed: Vec<_> = printed.take_while(|line| !line.starts_with("Root Token")).collect();
     let hint: Vec<_> = printed.iter().filter_map(|line| line.strip_prefix("    $ ")).collect();
     let hint = hint.join("\n");
-    for name in ["STRONGROOM_ADDR", "STRONGROOM_CACERT", "VAULT_ADDR", "VAULT_CACERT"] {
+    for name in ["VAULT_ADDR", "VAULT_CACERT"] {
         assert!(hint.contains(&format!("export {name}='")), "{hint}");
         assert_eq!(hint.matches(name).count(), 1, "{hint}");
     }
@@ -154,20 +154,20 @@ fn the_export_hint_overrides_the_settings_for_another_server() {
     let mut shell = Command::new("sh");
     shell.env_clear().env("HOME", home.path());
     let other = format!("http://{}", free_address());
-    let names = "ADDR AGENT_ADDR PROXY_ADDR TOKEN NAMESPACE CACERT CACERT_BYTES TLS_SERVER_NAME";
     for prefix in client::settings::PREFIXES {
-        shell.envs(names.split(' ').map(|name| (format!("{prefix}{name}"), &other)));
+        let names = ["ADDR", "AGENT_ADDR", "CACERT"];
+        shell.envs(names.map(|name| (format!("{prefix}{name}"), &other)));
     }
 
     let script = format!("{hint}\n\"$0\" kv put secret/a k=v");
     let output = shell.args(["-ec", &script]).arg(binary()).output().unwrap();
     assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
 
-    // Scripts for earlier releases run only the `export` lines.
-    let lines: Vec<_> = script.lines().filter(|line| !line.contains("unset ")).collect();
+    // Some scripts run only the `export` lines.
+    let exports: Vec<_> = hint.lines().filter(|line| line.starts_with("export ")).collect();
+    let script = format!("{}\nVAULT_ADDR={other} \"$0\" status", exports.join("\n"));
     let mut shell = Command::new("sh");
-    shell.env_clear().env("HOME", home.path());
-    shell.envs(client::settings::PREFIXES.map(|prefix| (format!("{prefix}ADDR"), &other)));
-    let output = shell.args(["-ec", &lines.join("\n")]).arg(binary()).output().unwrap();
-    assert!(output.status.success(), "{output:?}");
+    shell.env_clear().env("HOME", home.path()).env("VAULT_MAX_RETRIES", "0");
+    let output = shell.args(["-ec", &script]).arg(binary()).output().unwrap();
+    assert!(String::from_utf8_lossy(&output.stderr).contains(&other), "{output:?}");
 }

@@ -162,7 +162,8 @@ fn a_keys_file_gets_all_secrets_and_odd_texts_stay_text() {
         assert!(!printed.contains(secret.as_str().unwrap()), "{printed}");
     }
 
-    let exports: Vec<_> = printed.lines().filter(|line| line.contains("export ")).collect();
+    let is_hint = |line: &&str| line.starts_with("  unset ") || line.starts_with("  export ");
+    let exports: Vec<_> = printed.lines().filter(is_hint).collect();
     let script = format!("{}\n\"$0\" read -field=leader_address sys/leader", exports.join("\n"));
     let leader = first.command("sh".as_ref()).args(["-c", &script]).arg(binary()).output().unwrap();
     assert_eq!(text(&leader.stdout), format!("https://{}", first.address), "{leader:?}");
