@@ -20,8 +20,9 @@ const CASES: &[Case] = &[
     ok("A=old run -path=kv/one -- printenv A B", &["one\n$(id) 'x'\nü\n"]),
     ok("run -path=kv/one -path secret/two printenv A N L", &["two\n1.50\n[\"a\",true]\n"]),
     ok("run -mount=secret -path=two -wrap-ttl=1m printenv A", &["two\n"]),
-    ok("STRONGROOM_TOKEN=root run -path=kv/one true", &[])
-        .err(&["_TOKEN is withheld", "-pass-token"]),
+    ok("STRONGROOM_TOKEN=root VAULT_TOKEN=root BAO_TOKEN=root run -path=kv/one true", &[]),
+    ok("STRONGROOM_TOKEN=root VAULT_TOKEN_PATH=a run -path=kv/one true", &[])
+        .err(&["VAULT_TOKEN_PATH is withheld", "-pass-token"]),
     ok("VAULT_SECRET_ID=a run -path=kv/one -pass-token true", &[]).err(&[
         "VAULT_SECRET_ID is withheld",
         "KEEP=",

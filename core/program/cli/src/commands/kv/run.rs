@@ -98,12 +98,13 @@ fn run(args: &Args) -> Outcome {
     Err(Failure::Exit(if error.kind() == ErrorKind::NotFound { NOT_FOUND } else { CANNOT_EXECUTE }))
 }
 
-/// Names the caller's credentials that the program does not get, and says how to pass them.
+/// Names the caller's credentials that the program does not get, and says how to pass them. The
+/// token is not named: nearly every caller has one, and cron sends mail for any output.
 fn name_withheld(command: &process::Command, passes_token: bool) {
     for (name, value) in command.get_envs() {
         let is_lost = value.is_none() && env::var_os(name).is_some_and(|own| !own.is_empty());
         let name = name.to_string_lossy();
-        if !is_lost || !names::is_withheld(&name, passes_token) {
+        if !is_lost || names::is_token(&name) || !names::is_withheld(&name, passes_token) {
             continue;
         }
 

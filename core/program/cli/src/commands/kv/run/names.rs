@@ -28,6 +28,11 @@ pub(super) fn is_withheld(name: &str, passes_token: bool) -> bool {
     }
 }
 
+/// Reports whether a variable holds the token of a client.
+pub(super) fn is_token(name: &str) -> bool {
+    setting(name) == Some("TOKEN")
+}
+
 /// Reports whether a variable selects the proxy of common libraries.
 pub(super) fn selects_proxy(name: &str) -> bool {
     lists(OF_PROXIES, name)
