@@ -36,7 +36,7 @@ pub fn document(format: Format, document: &Document) {
 /// Returns a document as JSON or YAML, without a line end.
 fn serialized(format: Format, document: &Document) -> String {
     match format {
-        Format::Yaml => yaml::write(&document.value()).trim_end().to_owned(),
+        Format::Yaml => yaml::write(&document.value()).trim_end_matches('\n').to_owned(),
         Format::Table | Format::Json | Format::Raw => document.json(),
     }
 }

@@ -105,7 +105,7 @@ fn yaml_is_unambiguous() {
     );
     check(
         r#"{"a":"x: y","b":"x #y","c":"a b","d":"l\nm","e":"-x","f":"x "}"#,
-        "a: \"x: y\"\nb: \"x #y\"\nc: a b\nd: \"l\\nm\"\ne: \"-x\"\nf: \"x \"\n",
+        "a: 'x: y'\nb: 'x #y'\nc: a b\nd: |-\n  l\n  m\ne: -x\nf: 'x '\n",
     );
     check(r#"{"t":"2026-11-22T04:45:32Z","v":"v1.0"}"#, "t: \"2026-11-22T04:45:32Z\"\nv: v1.0\n");
     check(
@@ -115,6 +115,41 @@ fn yaml_is_unambiguous() {
     check(r#"[["a","b"],"c"]"#, "- - a\n  - b\n- c\n");
     check("[]", "[]\n");
     check("\"x\"", "x\n");
+}
+
+#[test]
+fn yaml_quotes_only_what_a_parser_would_misread() {
+    let written = |text: &str| yaml::write(&Value::from(text));
+    let plain = "5857c367-c4f2 https://db:5432/a#b 7horses 1.2.3 10.0.0.1:8200 1h none a,b it's Zoë \
+                 -x :x ?x a=b== 1e 0xZ 12:60 2026-11 $a \\n";
+    for text in plain.split(' ') {
+        assert_eq!(written(text), format!("{text}\n"));
+    }
+
+    let typed = "~ Null yEs OFF << = 007 1_000 +1 .5 1. 1e5 12E-3 0x1F 0o17 0b1 -.inf .NaN 12:30 \
+                 1:2:3.5 2026-1-2 2026-11-22t04:45:32.5+01:00";
+    for text in typed.split(' ').chain(["2026-11-22 04:45:32"]) {
+        assert_eq!(written(text), format!("\"{text}\"\n"));
+    }
+
+    for text in ["*a", "&a", "!a", "#a", "@a", "%a", "[a", "{a", "|", "-", "- a", "? a", "a:", " a"]
+    {
+        assert_eq!(written(text), format!("'{text}'\n"));
+    }
+
+    assert_eq!(written("'a"), "'''a'\n");
+    assert_eq!(written("a\tb\u{7f}\u{85}\u{2028}"), "\"a\\tb\\u007f\\u0085\\u2028\"\n");
+}
+
+#[test]
+fn yaml_has_blocks_for_several_lines_if_they_keep_the_white_space() {
+    let written = yaml::write(&json!({"a": [{"b": "l\n\n m\n"}, "l\nm"], "k\nl": 1}));
+    assert_eq!(written, "a:\n- b: |\n    l\n\n     m\n- |-\n  l\n  m\n\"k\\nl\": 1\n");
+
+    for text in ["\n", " l\nm", "\nl", "l \nm", "l\n\n", "l\r\nm"] {
+        let value = Value::from(text);
+        assert_eq!(yaml::write(&value), format!("{value}\n"));
+    }
 }
 
 #[test]

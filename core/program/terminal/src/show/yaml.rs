@@ -1,18 +1,16 @@
 //! Writes YAML that parsers for YAML 1.1 and 1.2 read in the same way.
 //!
 //! YAML 1.1 reads `no` or `y` as a boolean, and `2026-11-22` as a date. Libraries for YAML 1.2
-//! write such texts without quotes, and the secret `no` would become `false`. This module quotes
-//! every text that is not clearly a word, with the escapes of JSON. Numbers keep their digits.
+//! write such texts without quotes, and the secret `no` would become `false`. Numbers keep their digits.
+
+mod string;
 
 use serde_json::Value;
-
-/// Words that some YAML parsers do not read as text.
-const NOT_TEXTS: [&str; 10] = ["y", "n", "yes", "no", "on", "off", "true", "false", "null", "none"];
 
 /// Formats a value as YAML in block style, with a line end.
 pub(super) fn write(value: &Value) -> String {
     if !has_children(value) {
-        return format!("{}\n", scalar(value));
+        return format!("{}\n", scalar(value, 0));
     }
     let mut text = String::new();
     block(&mut text, value, 0);
@@ -33,7 +31,7 @@ fn block(text: &mut String, value: &Value, indent: usize) {
         Value::Object(members) => {
             for (name, value) in members {
                 begin(text);
-                text.push_str(&string(name));
+                text.push_str(&string::in_one_line(name));
                 text.push(':');
                 member(text, value, indent);
             }
@@ -46,18 +44,18 @@ fn block(text: &mut String, value: &Value, indent: usize) {
                     text.push(' ');
                     block(text, value, indent + 2);
                 } else {
-                    line(text, value);
+                    line(text, value, indent);
                 }
             }
         }
-        _ => line(text, value),
+        _ => line(text, value, indent),
     }
 }
 
 /// Appends the value of a YAML field after its name.
 fn member(text: &mut String, value: &Value, indent: usize) {
     if !has_children(value) {
-        line(text, value);
+        line(text, value, indent);
         return;
     }
     // A list has the same indentation as its name, an object two more spaces.
@@ -75,25 +73,19 @@ fn has_children(value: &Value) -> bool {
     }
 }
 
-fn line(text: &mut String, value: &Value) {
+/// Appends a value without children. `indent` is that of the object or list which contains it.
+fn line(text: &mut String, value: &Value, indent: usize) {
     text.push(' ');
-    text.push_str(&scalar(value));
+    text.push_str(&scalar(value, indent));
     text.push('\n');
 }
 
-fn scalar(value: &Value) -> String {
+fn scalar(value: &Value, indent: usize) -> String {
     match value {
-        Value::String(text) => string(text),
+        Value::String(text) => {
+            string::literal(text, indent + 2).unwrap_or_else(|| string::in_one_line(text))
+        }
         // Null, booleans, numbers, and empty objects and lists look the same as in JSON.
         other => other.to_string(),
     }
-}
-
-fn string(text: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "_./@- ".contains(c);
-    let is_word = text.starts_with(|c: char| c.is_ascii_alphabetic() || c == '/')
-        && text.chars().all(plain)
-        && !text.ends_with(' ')
-        && !NOT_TEXTS.contains(&text.to_ascii_lowercase().as_str());
-    if is_word { text.to_owned() } else { Value::from(text).to_string() }
 }
