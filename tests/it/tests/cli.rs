@@ -14,6 +14,7 @@ mod key_holders;
 mod kv;
 mod kv_files;
 mod kv_interrupted;
+mod large_input;
 mod operator;
 mod pasted;
 mod pki;

@@ -8,7 +8,7 @@ pub(crate) mod denial;
 #[cfg(test)]
 mod tests;
 
-use std::{cell::RefCell, convert::Infallible, env, sync::Once};
+use std::{borrow::Cow, cell::RefCell, convert::Infallible, env, sync::Once};
 
 use client::{ApiRequest, Client, ClientSettings, Method, Reply, Transfer, settings::PREFIXES};
 use serde_json::Value;
@@ -159,7 +159,7 @@ impl Session {
         request: &ApiRequest,
         work: impl Future<Output = Infallible>,
     ) -> Outcome<Result<Reply, client::Error>> {
-        let request = &cleaned(request)?;
+        let request = &*cleaned(request)?;
         // With a stray space, a deletion or revocation finds nothing and still succeeds.
         if request.method != Method::GET && request.path.ends_with(char::is_whitespace) {
             out::warning("WARNING! The path ends in a space, which is part of the name.");
@@ -181,7 +181,7 @@ impl Session {
             Mode::Send => return Ok(()),
             Mode::PrintCurl => {
                 for request in requests {
-                    out::line(&curl(&self.client, &cleaned(request)?));
+                    out::line(&curl(&self.client, &*cleaned(request)?));
                 }
             }
             Mode::PrintPolicy => {
@@ -197,7 +197,7 @@ impl Session {
         if !matches!(self.mode, Mode::PrintPolicy) {
             return;
         }
-        let rule = policy(cleaned(request).as_ref().unwrap_or(request));
+        let rule = policy(cleaned(request).as_deref().unwrap_or(request));
         let mut rules = self.rules.borrow_mut();
         if !rules.contains(&rule) {
             rules.push(rule);
@@ -254,7 +254,7 @@ impl Session {
         let invalid = |failure: Failure| {
             client::Error::Settings(failure.text().unwrap_or_default().to_owned())
         };
-        let request = &cleaned(request).map_err(invalid)?;
+        let request = &*cleaned(request).map_err(invalid)?;
         let reply = self.runtime.block_on(client.send(request));
         self.note_denial(request, &reply);
         reply
@@ -303,8 +303,13 @@ fn report_warnings(reply: &Reply) {
 }
 
 /// Returns a request whose path has no empty segments, `.` or `..`.
-fn cleaned(request: &ApiRequest) -> Outcome<ApiRequest> {
-    Ok(ApiRequest { path: api_path::clean(&request.path)?, ..request.clone() })
+fn cleaned(request: &ApiRequest) -> Outcome<Cow<'_, ApiRequest>> {
+    let path = api_path::clean(&request.path)?;
+    if path == request.path {
+        return Ok(Cow::Borrowed(request));
+    }
+
+    Ok(Cow::Owned(ApiRequest { path, ..request.clone() }))
 }
 
 /// Reports whether a flag or a variable names a server or an agent.

@@ -5,6 +5,7 @@
 
 pub mod api_path;
 mod args;
+mod budget;
 mod command;
 pub mod durations;
 pub mod exports;
@@ -24,6 +25,7 @@ pub mod warnings;
 
 pub use crate::{
     args::Args,
+    budget::Budget,
     command::{Arguments, Command, Group},
     failure::{Failure, Outcome},
     flags::{Flag, FlagType, FlagValues},

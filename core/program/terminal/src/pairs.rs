@@ -13,6 +13,7 @@ use plugin_api::bounded;
 use serde_json::{Map, Value};
 
 use crate::{
+    budget::Budget,
     failure::{Failure, Outcome},
     out,
 };
@@ -45,6 +46,7 @@ pub fn parse_with(
 ) -> Outcome<Map<String, Value>> {
     let mut data = Map::new();
     let mut has_read_stdin = false;
+    let mut budget = Budget::default();
     for (number, word) in (1..).zip(words).filter(|(_, word)| !word.is_empty()) {
         let invalid = |why: String| {
             Failure::local(format!(
@@ -59,6 +61,7 @@ pub fn parse_with(
         let is_file = || word.strip_prefix('@').is_some_and(|path| Path::new(path).exists());
         if let Some(source) = source(word).filter(|_| !word.contains('=') || is_file()) {
             let text = source.read().and_then(|bytes| decode(&bytes)).map_err(invalid)?;
+            budget.add_json(&text).map_err(invalid)?;
             let json = serde_json::from_str(&text)
                 .map_err(|error| invalid(format!("not a JSON object: {error}")))?;
             // The error of serde for another type would quote the value.

@@ -1,6 +1,7 @@
 //! Reads `.env` files. Nothing in them is expanded or run, and no message contains a value.
 
 use serde_json::Value;
+use terminal::Budget;
 
 use crate::commands::kv::files::Data;
 
@@ -12,6 +13,9 @@ pub(super) mod write;
 const JSON_COMMENT: &str = "# type: json";
 
 const QUOTES: [char; 2] = ['\'', '"'];
+
+/// Maximum number of warnings for a file.
+pub(super) const WARNINGS_MAX: usize = 100;
 
 /// The content of a file.
 #[derive(Debug, Default)]
@@ -30,17 +34,25 @@ pub(crate) fn parse(text: &str) -> Result<Variables, String> {
     let text =
         if text.contains('\n') { text.replace("\r\n", "\n") } else { text.replace('\r', "\n") };
     let (mut variables, mut rest, mut line) = (Variables::default(), text.as_str(), 1);
+    let mut budget = Budget::default();
     while !rest.is_empty() {
         let before = rest;
-        variables.entry(&mut rest, line).map_err(|cause| format!("line {line}: {cause}"))?;
-        line += before.strip_suffix(rest).unwrap_or_default().matches('\n').count();
+        let entry = variables.entry(&mut rest, line, &mut budget);
+        entry.map_err(|cause| format!("line {line}: {cause}"))?;
+        line += consumed(before, rest).matches('\n').count();
+        variables.warnings.truncate(WARNINGS_MAX);
     }
     Ok(variables)
 }
 
+/// Returns the part of a text before its unread end. `strip_suffix` would compare that whole end.
+fn consumed<'t>(text: &'t str, rest: &str) -> &'t str {
+    text.get(..text.len().saturating_sub(rest.len())).unwrap_or_default()
+}
+
 impl Variables {
     /// Reads one line, or several if a value in quotes spans them.
-    fn entry(&mut self, rest: &mut &str, line: usize) -> Result<(), String> {
+    fn entry(&mut self, rest: &mut &str, line: usize, budget: &mut Budget) -> Result<(), String> {
         let (first, after) = first_line(rest);
         let start = first.trim_start_matches(is_blank);
         let is_exported = |name: &str| self.data.contains_key(name.trim_end());
@@ -63,7 +75,7 @@ impl Variables {
         let (text, comment) =
             if start.starts_with(QUOTES) { quoted(rest)? } else { unquoted(rest) };
         let mut warn = |text: &str| self.warnings.push(format!("line {line}: {name} {text}"));
-        let written = start.strip_suffix(*rest).unwrap_or(start).trim_end_matches('\n');
+        let written = consumed(start, rest).trim_end_matches('\n');
         let written = written.trim_end_matches(is_blank);
         if has_expansion(written.strip_suffix(comment).unwrap_or(written)) {
             warn("is stored as it is written; variables and commands are not expanded");
@@ -72,10 +84,14 @@ impl Variables {
             let right = right.trim_end();
             doubts(right.strip_suffix(comment).unwrap_or(right)).for_each(&mut warn);
         }
-        let value = match comment == JSON_COMMENT {
-            true => serde_json::from_str(&text)
-                .map_err(|_| format!("{name} is not JSON; remove the comment {JSON_COMMENT:?}"))?,
-            false => Value::String(text),
+
+        budget.add_pair()?;
+        let value = if comment == JSON_COMMENT {
+            budget.add_json(&text)?;
+            serde_json::from_str(&text)
+                .map_err(|_| format!("{name} is not JSON; remove the comment {JSON_COMMENT:?}"))?
+        } else {
+            Value::String(text)
         };
         if self.data.get(name).is_some_and(|earlier| *earlier != value) {
             warn("is set again; the last value counts");

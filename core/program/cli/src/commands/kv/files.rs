@@ -2,11 +2,11 @@
 
 use std::{collections::BTreeSet, fmt};
 
-use serde::de::{Deserializer, MapAccess, Visitor};
+use serde::de::{Deserializer, Error as _, MapAccess, Visitor};
 use serde_json::{Map, Value, value::RawValue};
-use terminal::{Args, Failure, Flag, Outcome};
+use terminal::{Args, Budget, Failure, Flag, Outcome};
 
-use crate::commands::kv::dotenv::Variables;
+use crate::commands::kv::dotenv::{Variables, WARNINGS_MAX};
 
 pub(super) const TYPE: &[Flag] =
     &[Flag::text("type", "The file format: json or env. Detected automatically by default.")];
@@ -80,48 +80,70 @@ pub(super) fn parse_json(text: &str) -> Result<Variables, String> {
         };
         format!("invalid JSON: {error}{advice}")
     };
+
+    Budget::default().add_json(text)?;
     let Value::Object(data) = serde_json::from_str(text).map_err(invalid)? else {
         return Err("the JSON is not an object such as {\"key\": \"value\"}".to_owned());
     };
 
-    let mut warnings = Vec::new();
-    for (parent, key) in repeated_keys(text, None).map_err(invalid)? {
-        let Some(parent) = parent else {
-            return Err(format!("the key {key:?} occurs twice; remove one of them"));
-        };
-        warnings.push(format!("{key:?} occurs twice in {parent:?}; the last value counts"));
+    let mut repeated = RepeatedKeys::default();
+    repeated.search(text, None).map_err(invalid)?;
+    match repeated.outermost {
+        Some(key) => Err(format!("the key {key:?} occurs twice; remove one of them")),
+        None => Ok(Variables { data, warnings: repeated.warnings }),
     }
-    Ok(Variables { data, warnings })
 }
 
-/// A key that an object has twice, preceded by the key of that object if it is nested.
-type RepeatedKey = (Option<String>, String);
+/// The keys that an object has twice. The parser would silently keep only the last value.
+#[derive(Default)]
+struct RepeatedKeys {
+    /// The first such key of the outermost object.
+    outermost: Option<String>,
+    /// Warnings about such keys in nested objects.
+    warnings: Vec<String>,
+}
 
-/// Finds the repeated keys in valid JSON. The parser would silently keep only the last value.
-fn repeated_keys(text: &str, parent: Option<&str>) -> serde_json::Result<Vec<RepeatedKey>> {
-    let mut seen = BTreeSet::new();
-    let mut repeated = Vec::new();
+impl RepeatedKeys {
+    /// Searches a valid JSON object, which is the value of the key `parent` if it is nested.
+    fn search(&mut self, text: &str, parent: Option<&str>) -> serde_json::Result<()> {
+        serde_json::Deserializer::from_str(text).deserialize_map(Members { found: self, parent })
+    }
 
-    for (key, value) in serde_json::Deserializer::from_str(text).deserialize_map(Members)? {
-        if value.get().starts_with('{') {
-            repeated.extend(repeated_keys(value.get(), Some(&key))?);
+    fn add(&mut self, key: String, parent: Option<&str>) {
+        match parent {
+            None if self.outermost.is_none() => self.outermost = Some(key),
+            Some(parent) if self.warnings.len() < WARNINGS_MAX => self
+                .warnings
+                .push(format!("{key:?} occurs twice in {parent:?}; the last value counts")),
+            _ => {}
         }
-        repeated.extend(seen.replace(key).map(|key| (parent.map(str::to_owned), key)));
     }
-    Ok(repeated)
 }
 
-/// Collects the members of a JSON object, including repeated keys.
-struct Members;
+/// Visits the members of a JSON object, including repeated keys.
+struct Members<'a> {
+    found: &'a mut RepeatedKeys,
+    parent: Option<&'a str>,
+}
 
-impl<'de> Visitor<'de> for Members {
-    type Value = Vec<(String, &'de RawValue)>;
+impl<'de> Visitor<'de> for Members<'_> {
+    type Value = ();
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str("an object")
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Self::Value, A::Error> {
-        std::iter::from_fn(|| members.next_entry().transpose()).collect()
+    fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<(), A::Error> {
+        let mut seen = BTreeSet::new();
+
+        while let Some((key, value)) = members.next_entry::<String, &'de RawValue>()? {
+            if value.get().starts_with('{') {
+                self.found.search(value.get(), Some(&key)).map_err(A::Error::custom)?;
+            }
+            if let Some(key) = seen.replace(key) {
+                self.found.add(key, self.parent);
+            }
+        }
+        Ok(())
     }
 }

@@ -57,8 +57,10 @@ struct Secret {
 /// The planned import of one secret.
 struct Plan {
     path: SecretPath,
-    /// The request body, or `None` if the secret has this data already.
-    body: Option<Value>,
+    /// The data to write, or `None` if the secret has this data already.
+    data: Option<Data>,
+    /// The version that the secret must still have.
+    cas: Option<Value>,
     /// The changes, without values.
     summary: String,
 }
@@ -85,12 +87,13 @@ fn import(args: &Args) -> Outcome {
 
     // All secrets are compared first, so that one that exists stops the import before any write.
     let plans = bulk::each(Work::Read, secrets, |secret| plan(args, &session, secret))?;
-    let count = bulk::secrets(plans.iter().filter(|(_, plan)| plan.body.is_some()).count());
+    let count = bulk::secrets(plans.iter().filter(|(_, plan)| plan.data.is_some()).count());
 
     let is_dry = args.flags.is("dry-run");
     let work = if is_dry { Work::Read } else { Work::Write };
-    bulk::each(work, plans, |Plan { path, body, summary }| {
-        if let Some(body) = body.filter(|_| !is_dry) {
+    bulk::each(work, plans, |Plan { path, data, cas, summary }| {
+        if let Some(data) = data.filter(|_| !is_dry) {
+            let body = if path.versioned { write_body(data, cas) } else { Value::Object(data) };
             let api = path.api("data");
             session.request(&write_context(&printable(&api)), &ApiRequest::put(&api, body))?;
         }
@@ -200,11 +203,13 @@ fn plan(args: &Args, session: &Session, secret: Secret) -> Outcome<Plan> {
     };
     let before = data_of(&path, reply.as_ref());
     if let Some(before) = before.as_ref().filter(|_| merges) {
-        data = before.clone().into_iter().chain(data).collect();
+        for (key, value) in before {
+            data.entry(key).or_insert_with(|| value.clone());
+        }
     }
     let summary = match &before {
         Some(before) if *before == data => {
-            return Ok(Plan { path, body: None, summary: "unchanged".to_owned() });
+            return Ok(Plan { path, data: None, cas: None, summary: "unchanged".to_owned() });
         }
         Some(before) if !merges && !overwrites => {
             return Err(Failure::Remote(format!(
@@ -220,8 +225,7 @@ fn plan(args: &Args, session: &Session, secret: Secret) -> Outcome<Plan> {
     let version =
         reply.as_ref().and_then(|reply| reply.data()?.pointer("/metadata/version").cloned());
     let cas = (is_known || !overwrites).then(|| version.unwrap_or_else(|| 0.into()));
-    let body = if path.versioned { write_body(data, cas) } else { Value::Object(data) };
-    Ok(Plan { path, body: Some(body), summary })
+    Ok(Plan { path, data: Some(data), cas, summary })
 }
 
 /// Names the keys that differ, such as `adds A, B; removes C`.
@@ -232,10 +236,19 @@ fn changes(before: &Data, after: &Data) -> String {
     let removed = before.keys().filter(|key| !after.contains_key(*key));
     let all: [(&str, Vec<&String>); 3] =
         [("adds", added.collect()), ("changes", changed.collect()), ("removes", removed.collect())];
-    let parts = all.iter().filter(|(_, keys)| !keys.is_empty()).map(|(verb, keys)| {
-        format!("{verb} {}", keys.iter().map(|key| printable(key)).collect::<Vec<_>>().join(", "))
-    });
-    Some(parts.collect::<Vec<_>>().join("; "))
-        .filter(|text| !text.is_empty())
-        .unwrap_or_else(|| "has no keys".to_owned())
+
+    // The text can be as large as the file, so it is built without copies.
+    let mut text = String::new();
+    for (verb, keys) in all {
+        for (index, key) in keys.into_iter().enumerate() {
+            match index {
+                0 if text.is_empty() => text.extend([verb, " "]),
+                0 => text.extend(["; ", verb, " "]),
+                _ => text.push_str(", "),
+            }
+            text.push_str(&printable(key));
+        }
+    }
+
+    if text.is_empty() { "has no keys".to_owned() } else { text }
 }

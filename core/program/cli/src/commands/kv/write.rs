@@ -106,7 +106,9 @@ pub(super) fn write_body(data: Map<String, Value>, cas: Option<Value>) -> Value 
         Some(cas) => json!({ "cas": cas }),
         None => json!({}),
     };
-    json!({ "data": data, "options": options })
+
+    // `json!` would copy the data.
+    Value::from_iter([("data", Value::Object(data)), ("options", options)])
 }
 
 /// Returns the beginning of the message for a failed write request.

@@ -1,0 +1,72 @@
+//! Limits the memory for the values that a command parses from its input.
+//!
+//! The size of the input is no such limit: a parsed value needs up to 100 times the bytes of its text.
+
+/// Maximum memory for parsed values, without their texts. A command then fits into 512 MiB. A server
+/// with default limits accepts fewer values in one request.
+const VALUES_BYTES_MAX: usize = 160 << 20;
+
+/// Memory for a value or a key in a container that grows, including what a command derives from it.
+const VALUE_BYTES: usize = 160;
+/// Memory that the first member of an object allocates. It has places for [`OBJECT_PLACES`] keys
+/// and values.
+const OBJECT_BYTES: usize = 640;
+const OBJECT_PLACES: usize = 22;
+/// Memory for a value or a key that has its place: the smallest allocation for its text.
+const TEXT_BYTES: usize = 32;
+
+/// The estimated memory of the values so far. Each method fails if the values exceed the limit.
+#[derive(Debug, Default)]
+pub struct Budget {
+    bytes: usize,
+}
+
+impl Budget {
+    /// Counts a key with a text as its value.
+    pub fn add_pair(&mut self) -> Result<(), String> {
+        self.add(2 * VALUE_BYTES)
+    }
+
+    /// Counts the values of a JSON text. Call it before the parser, which also checks the syntax.
+    pub fn add_json(&mut self, text: &str) -> Result<(), String> {
+        let mut is_in_string = false;
+        let mut free_places = 0;
+        let mut bytes = text.bytes();
+
+        while let Some(byte) = bytes.next() {
+            match byte {
+                b'"' => is_in_string = !is_in_string,
+                b'\\' => drop(bytes.next()),
+                _ if is_in_string => {}
+                b',' | b':' if free_places > 0 => {
+                    free_places -= 1;
+                    self.add(TEXT_BYTES)?;
+                }
+                b',' | b':' => self.add(VALUE_BYTES)?,
+                b'[' => {
+                    free_places = 0;
+                    self.add(VALUE_BYTES)?;
+                }
+                b'{' => {
+                    free_places = OBJECT_PLACES - 1;
+                    self.add(OBJECT_BYTES + TEXT_BYTES)?;
+                }
+                b'}' => free_places = 0,
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, bytes: usize) -> Result<(), String> {
+        self.bytes += bytes;
+        if self.bytes <= VALUES_BYTES_MAX {
+            return Ok(());
+        }
+
+        Err(format!(
+            "too many values, which need more than {} MiB of memory; split the file",
+            VALUES_BYTES_MAX >> 20
+        ))
+    }
+}
