@@ -27,7 +27,7 @@ mod writer;
 pub use crate::{
     error::{Error, Result},
     file::{NamedFile, file_error, temporary_file},
-    reader::{Summary, read, read_any_keys},
+    reader::{START_BYTES, Summary, check_start, read, read_any_keys},
     writer::{PendingArchive, Writer},
 };
 

@@ -25,6 +25,9 @@ const SMALL_BYTES_MAX: u64 = 64 << 10;
 /// shrinks, so a larger ratio means that the archive is an attack on the disk of the server.
 const EXPANSION_MAX: u64 = 100;
 
+/// Number of bytes of a file that [`check_start`] needs.
+pub const START_BYTES: u64 = 64 << 10;
+
 /// Information about a snapshot whose checksums are correct.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Summary {
@@ -54,6 +57,11 @@ struct Meta {
 struct HashingReader<R> {
     input: Take<R>,
     hash: Sha256,
+}
+
+/// Checks that the first bytes of a file are those of a snapshot archive, in any format version.
+pub fn check_start(start: &[u8]) -> Result<()> {
+    read_header(&mut MultiGzDecoder::new(start), META).map(drop)
 }
 
 /// Reads a snapshot archive from its beginning to its end, and passes each entry to `take`. The

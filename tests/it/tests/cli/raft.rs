@@ -33,6 +33,9 @@ const COMMANDS: &[Case] = &[
     ok("operator raft snapshot restore {home}/a.snap", &[]).err(&["undoes the revocations"]),
     ok("read -field=n kv/a", &["saved"]),
     fails(2, "operator raft snapshot restore {home}/none.snap", &["Error opening snapshot file"]),
+    // An endless input shows that the command neither copies nor sends it first.
+    fails(2, "operator snapshot restore /dev/zero", &["invalid snapshot", "not a gzip archive"]),
+    fails(1, "operator snapshot inspect /dev/zero", &["invalid snapshot", "not a gzip archive"]),
     fails(1, "operator raft snapshot save {home}", &["Cannot write", "directory"]),
     ok(
         "write sys/storage/raft/snapshot-auto/config/a interval=24h path_prefix={home}/missing",

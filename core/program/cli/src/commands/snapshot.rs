@@ -5,7 +5,7 @@
 use std::{
     collections::BTreeMap,
     fs::File,
-    io::{self, Write as _},
+    io::{self, Read as _, Seek as _, Write as _},
     path::Path,
 };
 
@@ -13,7 +13,7 @@ use ::offline::snapshot_keys::{KmsKey, SnapshotKeys};
 use client::{ApiRequest, Method, Transfer};
 use serde_json::{Value, json};
 use terminal::{
-    Args, Arguments, Command, Failure, Flag, Globals, Outcome, globals, out, pairs,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pairs,
     show::{self, Document, table, text::printable},
 };
 
@@ -126,8 +126,8 @@ const INSPECT: Command = Command {
     about: "Checks that a snapshot is complete and intact, and prints information about it, such \
             as the KMS keys that it needs. This command sends no request.",
     examples: &[("Check a snapshot:", "strongroom operator snapshot inspect backup.snap")],
-    flags: &[globals::FORMAT, DETAILS],
-    globals: Globals::None,
+    flags: &[DETAILS],
+    globals: Globals::Format,
     arguments: Arguments::Exactly(1),
     run: inspect,
 };
@@ -165,7 +165,7 @@ fn restore(args: &Args) -> Outcome {
         return offline::restore(args);
     }
 
-    let file = open(args)?;
+    let file = open(args, Failure::Remote)?;
     let endpoint = match (args.flags.is("force"), args.flags.boolean("test-copy")) {
         (false, Some(true)) => {
             return Err(Failure::local(
@@ -251,7 +251,7 @@ fn inspect(args: &Args) -> Outcome {
         Err(_) => return Err(Failure::local("-depth must be 0 or more")),
     };
     let (filter, mut groups) = (flags.text("filter").unwrap_or_default(), Groups::new());
-    let found = read(&open(args)?, |key, bytes| {
+    let found = read(&open(args, Failure::Local)?, |key, bytes| {
         if has_details && key.starts_with(filter) {
             let name = key.split('/').take(depth).collect::<Vec<_>>().join("/");
             let (count, size) = groups.entry(name).or_default();
@@ -331,17 +331,33 @@ fn read(
 }
 
 /// Opens a snapshot. The content of a pipe goes to a temporary file, because it is read twice.
-pub(super) fn open(args: &Args) -> Outcome<File> {
+///
+/// A file that is no archive is rejected before it is copied or sent. `rejected` sets the exit code.
+pub(super) fn open(args: &Args, rejected: fn(String) -> Failure) -> Outcome<File> {
     let path = args.argument(0).trim();
-    let seekable = |mut file: File| {
-        if file.metadata()?.is_file() {
-            return Ok(file);
-        }
-        let copy = snapshot::temporary_file()?;
-        io::copy(&mut file, &mut snapshot::NamedFile(&copy)).map(|_| copy)
-    };
-    File::open(path).and_then(seekable).map_err(|error| {
+    let unreadable = |error: io::Error| {
         let reason = pairs::cause(&error);
         Failure::Remote(format!("Error opening snapshot file: open {path}: {reason}"))
-    })
+    };
+    let mut file = File::open(path).map_err(unreadable)?;
+
+    let mut start = Vec::new();
+    (&file).take(snapshot::START_BYTES).read_to_end(&mut start).map_err(unreadable)?;
+    if !args.prints_requests() {
+        snapshot::check_start(&start).map_err(|error| {
+            rejected(format!(
+                "Error reading {path}: {error}; give an unchanged file of \"operator snapshot save\""
+            ))
+        })?;
+    }
+
+    if file.metadata().map_err(unreadable)?.is_file() {
+        file.rewind().map_err(unreadable)?;
+        return Ok(file);
+    }
+
+    let copy = snapshot::temporary_file().map_err(unreadable)?;
+    let mut content = start.as_slice().chain(file);
+    io::copy(&mut content, &mut snapshot::NamedFile(&copy)).map_err(unreadable)?;
+    Ok(copy)
 }

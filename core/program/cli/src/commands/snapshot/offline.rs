@@ -46,7 +46,7 @@ pub(super) fn restore(args: &Args) -> Outcome {
     let restore = Restore::load(&server)?;
     let archive = match env::var_os(ON_STDIN) {
         Some(_) => io::stdin().as_fd().try_clone_to_owned().map_err(Failure::of)?.into(),
-        None => super::open(args)?,
+        None => super::open(args, Failure::Remote)?,
     };
     if let Some((user, group)) = restore.owner().filter(|_| rustix::process::geteuid().is_root()) {
         return Err(repeat_as(user, group, archive));

@@ -66,7 +66,7 @@ fn run(args: &Args) -> Outcome {
     {
         request = request.query(flag.replace('-', "_"), "true");
     }
-    let file = super::open(args)?;
+    let file = super::open(args, Failure::Remote)?;
     let session = Session::open(args)?.without_wrapping();
     super::check_saves_first(args, &session, &request, &request.path)?;
 

@@ -65,7 +65,8 @@ fn run(args: &Args) -> Outcome {
     };
     let (path, seal) = (Path::new(args.argument(0)), args.flags.non_empty("seal"));
     let force = args.flags.is("force");
-    let verified = verify_snapshot(&snapshot::open(args)?, path, &options, &keys, seal, force)
+    let archive = snapshot::open(args, Failure::Remote)?;
+    let verified = verify_snapshot(&archive, path, &options, &keys, seal, force)
         .map_err(|error| Failure::remote(format!("Error verifying the snapshot: {error}")))?;
     if !verified.is_complete {
         out::warning(
