@@ -19,6 +19,7 @@ mod operator;
 mod pasted;
 mod pki;
 mod policy_explain;
+mod policy_settings;
 mod progress;
 mod proxy;
 mod raft;

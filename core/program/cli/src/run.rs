@@ -148,7 +148,10 @@ fn warn_of_empty_limits(command: &Command, flags: &FlagValues) {
         let name = flag.name;
         // An empty -wait is an error.
         let is_limit = (flag.kind == FlagType::Ttl && name != "wait")
-            || matches!((command.name, name), ("token create", "use-limit" | "role"));
+            || matches!(
+                (command.name, name),
+                ("token create", "use-limit" | "role") | ("policy write", "expiration")
+            );
         if is_limit && flags.text(name) == Some("") {
             let effect = if name == "wrap-ttl" { "requests no wrapping" } else { "is ignored" };
             out::warning(&format!(

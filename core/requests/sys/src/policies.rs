@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use access::{PolicyRecord, PolicyWrite};
 use jiff::{SignedDuration, Timestamp};
-use logical::{PeekView, resembles_date};
+use logical::{Data, PeekView, resembles_date};
 use policy::Rule;
 use sdk::{
     Context, Error, Flag, JsonSchema, Keys, Nothing, Reply, Result, Routes, SignedSeconds, Warning,
@@ -250,6 +250,8 @@ async fn write(sys: &Services, cx: Context<'_>, input: NewPolicy) -> Result<Repl
         wildcards: settings.templates.wildcards,
         slashes: settings.templates.slashes,
     };
+    let old = Error::unless_damaged(sys.policies.get(cx.view, &settings.name, cx.now).await)?;
+    let dropped = old.flatten().and_then(|old| dropped_settings(&old, &cx.request.data));
     let passed = write.expiration.filter(|end| *end <= cx.now);
     let parsed = sys.policies.set(cx.view, &settings.name, write, cx.now).await?;
     let expiry = match passed {
@@ -263,7 +265,31 @@ async fn write(sys: &Services, cx: Context<'_>, input: NewPolicy) -> Result<Repl
         false => Reply::warning(format!("policy name was converted to {name}")),
     };
     let warnings = Box::pin(denials::warnings(sys, &cx, &name)).await;
-    Ok(reply.with_warnings(expiry).with_warnings(warnings))
+    Ok(reply.with_warnings(dropped).with_warnings(expiry).with_warnings(warnings))
+}
+
+/// Returns a warning about the settings that a write resets because it does not mention them.
+fn dropped_settings(old: &PolicyRecord, sent: &Data) -> Option<String> {
+    let is_omitted = |name: &str| sent.get(name).is_none_or(Value::is_null);
+    let expiration = old.expiration.filter(|_| is_omitted("ttl"));
+    let enabled = |is_on: bool| is_on.then(|| "true".to_owned());
+    let settings = [
+        ("expiration", expiration.map(|end| end.to_string())),
+        ("allow_slashes_in_identity_templates", enabled(old.slashes)),
+        ("allow_wildcards_in_identity_templates", enabled(old.wildcards)),
+    ];
+
+    let omitted = settings.into_iter().filter(|(name, _)| is_omitted(name));
+    let dropped =
+        Vec::from_iter(omitted.filter_map(|(name, value)| Some(format!("{name}={}", value?))));
+
+    (!dropped.is_empty()).then(|| {
+        format!(
+            "This write has removed settings of the policy: {}. To keep them, write it again with \
+             these parameters, or with the flags in \"strongroom policy write -h\".",
+            dropped.join(" ")
+        )
+    })
 }
 
 /// Returns a warning about the first rule whose expiration resembles a date, or else has passed.

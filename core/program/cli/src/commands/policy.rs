@@ -7,11 +7,28 @@ use std::path::Path;
 use client::ApiRequest;
 use serde_json::{Value, json};
 use terminal::{
-    Args, Arguments, Command, Failure, Globals, Outcome, out, pairs,
+    Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pairs,
     show::{self, Document},
 };
 
 use crate::{policy_format, session::Session};
+
+/// Switches of `policy write`. Each sets the parameter of the same name.
+const TEMPLATES: &[Flag] = &[
+    Flag::boolean(
+        "allow-slashes-in-identity-templates",
+        "Let the values of templates contain slashes.",
+    ),
+    Flag::boolean(
+        "allow-wildcards-in-identity-templates",
+        "Let the values of templates contain the wildcards * and +.",
+    ),
+];
+
+const EXPIRATION: &[Flag] = &[Flag::text(
+    "expiration",
+    "The time when the policy expires, such as 2030-12-31T00:00:00Z. The default is never.",
+)];
 
 pub(super) const COMMANDS: &[Command] = &[
     Command {
@@ -42,7 +59,8 @@ pub(super) const COMMANDS: &[Command] = &[
         summary: "Write a policy",
         usage: "[options] NAME FILE",
         about: "Writes a policy from a file, or from standard input if the file is -. The policy \
-                applies immediately, even to existing tokens.",
+                applies immediately, even to existing tokens. A write resets the settings whose flags \
+                it omits, and warns of that.",
         examples: &[
             ("Write a policy from a file:", "strongroom policy write app app.hcl"),
             (
@@ -51,7 +69,7 @@ pub(super) const COMMANDS: &[Command] = &[
                  write app -",
             ),
         ],
-        flags: &[],
+        flags: &[EXPIRATION, TEMPLATES],
         globals: Globals::Http,
         arguments: Arguments::Exactly(2),
         run: write,
@@ -72,12 +90,12 @@ pub(super) const COMMANDS: &[Command] = &[
     Command {
         name: "policy fmt",
         summary: "Format a policy file",
-        usage: "FILE",
+        usage: "[options] FILE",
         about: "Formats a policy file: two spaces per indentation level, and one around each \
                 equals sign. Comments are preserved. This command sends no request.",
         examples: &[("Format a file:", "strongroom policy fmt app.hcl")],
         flags: &[],
-        globals: Globals::None,
+        globals: Globals::Http,
         arguments: Arguments::Exactly(1),
         run: format,
     },
@@ -124,7 +142,17 @@ fn write(args: &Args) -> Outcome {
     };
     let rules =
         rules.map_err(|error| Failure::Remote(format!("Error opening policy file: {error}")))?;
-    let request = ApiRequest::put(format!("sys/policies/acl/{name}"), json!({ "policy": rules }));
+
+    let mut body = vec![("policy".to_owned(), Value::from(rules))];
+    if let Some(time) = args.flags.non_empty("expiration") {
+        body.push(("expiration".to_owned(), time.into()));
+    }
+    for flag in TEMPLATES {
+        let given = args.flags.boolean(flag.name);
+        body.extend(given.map(|is_on| (flag.name.replace('-', "_"), is_on.into())));
+    }
+
+    let request = ApiRequest::put(format!("sys/policies/acl/{name}"), Value::from_iter(body));
     Session::open(args)?.request("Error uploading policy", &request)?;
     out::line(&format!("Success! Uploaded policy: {name}"));
     Ok(())
