@@ -2,7 +2,7 @@
 
 use rustix::process::{Resource, Signal, getrlimit};
 use server::Catalog;
-use terminal::{Command, Failure, FlagType, FlagValues, Group, flags, out, stdout, warnings};
+use terminal::{Args, Command, Failure, FlagType, FlagValues, Group, flags, out, stdout, warnings};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::{
@@ -162,7 +162,14 @@ fn warn_of_empty_limits(command: &Command, flags: &FlagValues) {
 }
 
 fn execute(command: &Command, words: &[String], providers: &Catalog) -> u8 {
-    let outcome = match command.parse(words, providers) {
+    // A single value is printed alone, so its warnings appear only if the command fails.
+    out::hold_warnings();
+    let parsed = command.parse(words, providers);
+    if !parsed.as_ref().is_ok_and(Args::prints_one_value) {
+        out::release_warnings();
+    }
+
+    let outcome = match parsed {
         Err(failure) if command.name == diagnose::COMMAND.name => {
             Err(diagnose::wrong_usage(failure))
         }
@@ -182,8 +189,9 @@ fn execute(command: &Command, words: &[String], providers: &Catalog) -> u8 {
     warnings::print();
 
     match outcome {
-        Ok(()) => 0,
+        Ok(()) | Err(Failure::Exit(0)) => 0,
         Err(failure) => {
+            out::release_warnings();
             if let Some(text) = failure.text() {
                 out::error(text);
             }

@@ -44,6 +44,11 @@ impl Args {
         self.flags.non_empty("field")
     }
 
+    /// Reports whether the whole output is one value, which a script may capture with `2>&1`.
+    pub fn prints_one_value(&self) -> bool {
+        self.field().is_some() || self.flags.is("token-only")
+    }
+
     /// Reports whether the command prints its requests instead of sending them.
     pub fn prints_requests(&self) -> bool {
         self.flags.is("output-curl-string") || self.flags.is("output-policy")

@@ -6,6 +6,7 @@
 use std::{
     env,
     io::{self, IsTerminal, Write as _, stderr},
+    sync::{Mutex, PoisonError},
 };
 
 use crate::stdout;
@@ -13,6 +14,9 @@ use crate::stdout;
 const RED: &str = "\u{1b}[31m";
 const YELLOW: &str = "\u{1b}[33m";
 const PLAIN: &str = "\u{1b}[0m";
+
+/// The warnings since [`hold_warnings`], or `None` if warnings are printed at once.
+static HELD: Mutex<Option<Vec<String>>> = Mutex::new(None);
 
 /// Prints a line to standard output.
 pub fn line(text: &str) {
@@ -30,14 +34,28 @@ pub fn question(text: &str) {
     stdout::write(text);
 }
 
-/// Prints a note to standard error.
+/// Prints a note to standard error, even while warnings are held.
 pub fn note(text: &str) {
     drop(writeln!(stderr().lock(), "{text}"));
 }
 
-/// Prints a warning to standard error.
+/// Prints a warning to standard error, unless warnings are held.
 pub fn warning(text: &str) {
-    note(&with_colour(YELLOW, text));
+    match HELD.lock().unwrap_or_else(PoisonError::into_inner).as_mut() {
+        Some(held) => held.push(text.to_owned()),
+        None => note(&with_colour(YELLOW, text)),
+    }
+}
+
+/// Keeps later warnings back. They are lost unless [`release_warnings`] follows.
+pub fn hold_warnings() {
+    HELD.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert_default();
+}
+
+/// Prints the held warnings, and later ones at once.
+pub fn release_warnings() {
+    let held = HELD.lock().unwrap_or_else(PoisonError::into_inner).take();
+    held.iter().flatten().for_each(|text| warning(text));
 }
 
 /// Prints an error to standard error.

@@ -1,4 +1,4 @@
-//! Collects the warnings in the server's responses, so that no command or output format hides them.
+//! Collects the warnings in the server's responses, so that no command has to print them.
 //!
 //! They go to standard error when the command ends, unless it has printed them in a document. A
 //! terminal merges both streams, so a second copy would break scripts that parse the document.

@@ -31,9 +31,9 @@ const CASES: &[Case] = &[
     ok("write sys/mounts/misplaced type=kv max_lease_ttl=1h ttl=1", &["Success!"])
         .err(&["max_lease_ttl has no effect", "unknown parameters: ttl\n"]),
     ok("delete sys/mounts/misplaced", &["Success!"]),
-    ok("write -field=random_bytes sys/tools/random byts=1", &["="]).err(&["parameters: [byts]"]),
+    ok("write sys/tools/random byts=1", &["random_bytes"]).err(&["parameters: [byts]"]),
     ok("write -wrap-ttl=1m sys/tools/random byts=1", &["wrapping"]).err(&["parameters: byts\n"]),
-    ok("read -field=k cubbyhole/a x=y", &["v"]).err(&["parameters: [x]"]),
+    ok("read cubbyhole/a x=y", &["v"]).err(&["parameters: [x]"]),
     ok("read cubbyhole/s -format=json", &["\"a\": 1"]),
     ok("VAULT_ADDR={url} VAULT_TOKEN=root read cubbyhole/s", &["a      1\n"]),
     fails(2, "read cubbyhole/nosuch", &["No value found at cubbyhole/nosuch\n"]),

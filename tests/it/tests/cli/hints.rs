@@ -70,7 +70,7 @@ async fn hidden_variables_and_newlines_give_warnings() {
 }
 
 #[tokio::test]
-async fn no_output_mode_hides_a_warning_and_no_warning_hides_a_success() {
+async fn only_a_single_value_hides_a_warning_and_no_warning_hides_a_success() {
     let (server, _client) = TestServer::dev().await;
     let terminal = Terminal::new(&server.url(), "root");
     terminal.output("write secret/config cas_required=true");
@@ -78,10 +78,18 @@ async fn no_output_mode_hides_a_warning_and_no_warning_hides_a_success() {
     terminal.output("write auth/userpass/users/a password=b token_ttl=2h");
 
     terminal.check(&[
-        ok("token create -policy=typo -field=token", &["s."]).err(&["typo"]),
-        ok("token create -policy=typo -field=token -format=json", &["s."]).err(&["typo"]),
+        ok("token create -policy=typo", &["s."]).err(&["typo"]),
+        ok("token create -policy=typo -field=token", &["s."]),
+        ok("token create -policy=typo -field=token -format=json", &["s."]),
+        ok("VAULT_TOKEN=a token create -ttl=1.5s -period= -field=token", &["s."]),
+        ok("write -field=random_bytes sys/tools/random -byts=1", &["="]),
+        fails(
+            1,
+            "VAULT_TOKEN=a token create -policy=typo -field=tokn",
+            &["is ignored", "typo", "tokn"],
+        ),
         ok("token create -policy=typo -format=json", &["warnings", "typo"]),
-        ok("login -token-only -method=userpass username=a password=b", &["s."]).err(&["TTL"]),
+        ok("login -token-only -method=userpass username=a password=b", &["s."]),
         ok("kv metadata put -cas-required=false secret/a", &["Success!"]).err(&["mandated"]),
     ]);
 }

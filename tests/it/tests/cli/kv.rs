@@ -145,7 +145,7 @@ async fn a_folder_is_not_taken_for_the_secret_of_its_name() {
     ];
     terminal.check(&writes.map(|line| ok(line, &["/shop\n"]).err(&["slash is ignored"])));
     terminal.check(&[
-        ok("kv rollback -version=1 -field=version secret/shop/", &["4"]).err(&["is ignored"]),
+        ok("kv rollback -version=1 secret/shop/", &["version            4"]).err(&["is ignored"]),
         ok("read -field=k kv1/shop", &["new"]),
         ok("write secret/config/ max_versions=3", &["Success!"]),
         ok("delete sys/mounts/kv1/", &["Success!"]),

@@ -123,6 +123,8 @@ fn login(args: &Args) -> Outcome {
         if args.flags.is("token-only") || args.flags.is("no-print") {
             return Err(Failure::remote(text));
         }
+        // The login is incomplete, although the exit code is 0.
+        out::release_warnings();
         out::warning(text);
         return show::secret(args, &secret);
     };

@@ -33,7 +33,7 @@ pub(super) fn complete(attempt: &Attempt<'_>, secret: Secret) -> Outcome<Secret>
     {
         let body = json!({"mfa_request_id": id, "method_id": text(method, "id")});
         let key = send_unwrapped(attempt, None, "identity/mfa/method/totp/self-enroll", body)?;
-        out::warning(&format!(
+        out::note(&format!(
             "You have no key yet. Add this one to your authenticator app:\n\n  {}\n",
             text(key.data(), "url")
         ));
@@ -44,7 +44,7 @@ pub(super) fn complete(attempt: &Attempt<'_>, secret: Secret) -> Outcome<Secret>
         let request = ApiRequest::put("sys/mfa/validate", body);
         match attempt.session.send(&request)?.and_then(Reply::check) {
             Err(error) if tries < TRIES_MAX && error.reason() == Reason::WrongMfaCode => {
-                out::warning("A code is wrong, or was used before. Enter the next one.");
+                out::note("A code is wrong, or was used before. Enter the next one.");
                 tries += 1;
             }
             reply => return secret_of(reply),

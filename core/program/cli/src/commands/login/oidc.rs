@@ -104,7 +104,7 @@ fn show_url(url: &Url, skips_browser: bool, aborts: bool) -> Outcome {
         if aborts {
             return Err(Failure::Local(format!("{CONTEXT}: {text}; use skip_browser=true")));
         }
-        out::warning(&format!("Open the link yourself, because {text}."));
+        out::note(&format!("Open the link yourself, because {text}."));
     }
     out::note("Waiting for OIDC authentication to complete...");
     Ok(())

@@ -124,7 +124,7 @@ fn add(args: &Args) -> Outcome {
     // A mistake in the ID must not leave the cluster with a role.
     if is_new && (issued.is_ok() || cluster.change("", kind, "primary/disable", json!({})).is_err())
     {
-        out::note(&format!("This cluster is a {} primary now.", kind.word()));
+        out::warning(&format!("This cluster is a {} primary now.", kind.word()));
     }
     let (token, ttl) = issued?;
     let result = json!({ "id": id, "kind": kind.name(), "token": token, "ttl": ttl });
