@@ -6,7 +6,7 @@ mod auth_help;
 mod debug;
 mod generic;
 pub(crate) mod kv;
-mod lacking;
+pub(crate) mod lacking;
 mod lease;
 mod listing;
 pub(crate) mod local;

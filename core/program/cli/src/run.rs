@@ -6,7 +6,7 @@ use terminal::{Args, Command, Failure, FlagType, FlagValues, Group, flags, out, 
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::{
-    commands::{self, operator::diagnose},
+    commands::{self, lacking, operator::diagnose},
     completion, help,
     session::denial,
 };
@@ -112,7 +112,12 @@ fn report_unknown(group: &str, words: &[String], usage: &str) {
     let Some(word) = words.first().filter(|word| !word.starts_with('-')) else {
         return out::note(usage);
     };
-    out::error(&format!("Strongroom has no command \"{group}{word}\".\n"));
+    let name = format!("{group}{word}");
+    out::error(&format!("Strongroom has no command \"{name}\".\n"));
+    if let Some(alternative) = lacking::alternative(&name) {
+        return out::note(&alternative);
+    }
+
     out::note(usage);
     if let Some(meant) = nearest_command(group, word) {
         out::warning(&format!("\nDid you mean \"strongroom {group}{meant}\"?"));

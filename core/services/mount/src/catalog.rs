@@ -167,3 +167,17 @@ impl BackendCatalog {
 pub(crate) fn unknown(name: &str) -> Error {
     Error::invalid(format!("plugin not found in the catalog: {name}"))
 }
+
+/// Returns the error for a new mount of an unknown type.
+pub(crate) fn not_built_in(class: MountClass, name: &str) -> Error {
+    let kind = match class {
+        MountClass::Secret => "secret",
+        MountClass::Auth => "auth",
+    };
+
+    Error::invalid(format!(
+        "plugin not found in the catalog: {name:.128}; this type is not built in. If Vault has a \
+         plugin for it, declare that in a stanza plugin \"{kind}\" \"{name:.128}\"; see \"Run \
+         external Vault plugins\" in the manual"
+    ))
+}

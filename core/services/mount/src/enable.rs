@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use logical::{Error, Result, View};
 
 use crate::{
-    MountClass, MountConfig, MountRecord, MountTable, catalog::unknown, table::put_record, ttl,
+    MountClass, MountConfig, MountRecord, MountTable, catalog::not_built_in, table::put_record, ttl,
 };
 
 /// Maximum length of a mount path in bytes.
@@ -62,7 +62,7 @@ impl MountTable {
         let (kind, implied) = match catalog.resolve(class, &request.kind) {
             _ if request.is_external => (request.kind.as_str(), &[][..]),
             Some((kind, implied)) => (kind.name, implied),
-            None => return Err(unknown(&request.kind)),
+            None => return Err(not_built_in(class, &request.kind)),
         };
         if !request.is_external && !request.config.plugin_version.is_empty() {
             let family = match class {

@@ -16,6 +16,21 @@ fn a_typo_gets_the_nearest_name() {
 }
 
 #[tokio::test]
+async fn a_missing_feature_gets_its_alternative() {
+    let (server, _client) = TestServer::dev().await;
+    Terminal::new(&server.url(), "root").check(&[
+        fails(127, "agent -config=a.hcl", &["\"vault agent\"", "Vault Agent and Vault Proxy"]),
+        fails(127, "help proxy", &["\"vault proxy\"", "Vault Agent and Vault Proxy"]),
+        fails(
+            2,
+            "secrets enable ldap",
+            &["plugin \"secret\" \"ldap\"", "Run external Vault plugins"],
+        ),
+        fails(2, "auth enable gcp", &["plugin \"auth\" \"gcp\"", "Run external Vault plugins"]),
+    ]);
+}
+
+#[tokio::test]
 async fn each_kind_of_denial_gets_its_remedy() {
     let (server, _client) = TestServer::dev().await;
     Terminal::new(&server.url(), "root").output("token create -id=weak -policy=default");

@@ -1,4 +1,4 @@
-//! Flags of Vault's command line for features that Strongroom lacks.
+//! Commands and flags of Vault's command line for features that Strongroom lacks.
 //!
 //! A flag is ignored with a warning if the command still does what the user expects. Otherwise it is
 //! refused. The help text of the flag is also the text of the warning or error.
@@ -61,6 +61,16 @@ pub(super) const ENGINE: &[Flag] = &[
     Flag::list("allowed-managed-keys", "Has no effect: the server has no managed keys."),
     Flag::list("delegated-auth-accessors", "Has no effect: engines cannot delegate logins."),
 ];
+
+/// Returns the alternative to a command of Vault, if the manual has one.
+pub(crate) fn alternative(command: &str) -> Option<String> {
+    matches!(command, "agent" | "proxy").then(|| {
+        format!(
+            "Run \"vault {command}\", which works with a Strongroom server. See \"Vault Agent and \
+             Vault Proxy\" in the manual."
+        )
+    })
+}
 
 /// Returns an error if the command line uses one of the flags.
 pub(super) fn refuse(args: &Args, flags: &[Flag]) -> Outcome {

@@ -114,6 +114,10 @@ pub(crate) fn matches(want: &Value, got: &Value) -> bool {
         (Value::String(want), got) if want.contains('$') => {
             !got.is_null() && !got.is_object() && !got.is_array()
         }
+        // Strongroom adds the remedy.
+        (Value::String(want), Value::String(got)) if want.starts_with("plugin not found") => {
+            got.split("; ").next() == Some(want.as_str())
+        }
         (Value::Array(want), Value::Array(got)) => {
             want.len() == got.len() && want.iter().zip(got).all(|(want, got)| matches(want, got))
         }

@@ -5,7 +5,10 @@ use std::time::Duration;
 use logical::{LeaseCall, testing::Memory};
 
 use super::*;
-use crate::{BackendType, EnableRequest, IssuedTokens, MountConfig, Scope, UnsupportedBackend};
+use crate::{
+    BackendType, EnableRequest, IssuedTokens, MountConfig, Scope, UnsupportedBackend,
+    catalog::not_built_in,
+};
 
 fn kind(name: &'static str, class: MountClass) -> BackendType {
     BackendType::new(name, class, "v1", Box::new(|_| Ok(Arc::new(UnsupportedBackend))))
@@ -102,8 +105,8 @@ async fn enabling_checks_path_and_type() {
     check(Secret, "kv1/sub", "kv", "path is already in use at kv1/").await;
     check(Secret, "a/b", "kv", "path is already in use at a/b/c/").await;
     check(Secret, "a", "kv", "path is already in use at a/b/c/").await;
-    check(Secret, "t1", "nosuch", "plugin not found in the catalog: nosuch").await;
-    check(Secret, "t1", "approle", "plugin not found in the catalog: approle").await;
+    check(Secret, "t1", "nosuch", &not_built_in(Secret, "nosuch").public).await;
+    check(Secret, "t1", "approle", &not_built_in(Secret, "approle").public).await;
     for path in ["sys", "sys/x", "auth", "auth/x", "identity", "cubbyhole", "audit/x"] {
         check(Secret, path, "kv", &format!("cannot mount \"{path}/\"")).await;
     }
@@ -117,7 +120,7 @@ async fn enabling_checks_path_and_type() {
     check(Auth, "approle/sub", "approle", "path is already in use at approle/").await;
     check(Auth, "token", "approle", "path is already in use at token/").await;
     check(Auth, "t-token", "token", "token credential backend cannot be instantiated").await;
-    check(Auth, "t-kv", "kv", "plugin not found in the catalog: kv").await;
+    check(Auth, "t-kv", "kv", &not_built_in(Auth, "kv").public).await;
     check(Secret, &"x".repeat(600), "kv", "a mount path has at most 512 bytes").await;
     assert_eq!(table.at("kv2").unwrap().record.option("version"), "2");
     assert_eq!(table.at("gen").unwrap().record.kind, "kv");
