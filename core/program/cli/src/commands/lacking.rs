@@ -39,6 +39,7 @@ pub(super) const SERVER: &[Flag] = &[
     Flag::text("dev-latency", "Has no effect: the storage backend is never delayed.")
         .with_aliases(&["dev-latency-jitter"]),
     Flag::text("address", ONLY_FOR_CLIENTS),
+    Flag::text("agent-address", ONLY_FOR_CLIENTS),
     Flag::text("ca-cert", ONLY_FOR_CLIENTS),
     Flag::text("ca-path", ONLY_FOR_CLIENTS),
     Flag::text("client-cert", ONLY_FOR_CLIENTS),
@@ -46,7 +47,34 @@ pub(super) const SERVER: &[Flag] = &[
     Flag::text("tls-server-name", ONLY_FOR_CLIENTS),
     Flag::boolean("tls-skip-verify", ONLY_FOR_CLIENTS),
     Flag::boolean("non-interactive", ONLY_FOR_CLIENTS),
+    Flag::boolean("disable-redirects", ONLY_FOR_CLIENTS),
+    Flag::text("header", ONLY_FOR_CLIENTS),
+    Flag::text("mfa", ONLY_FOR_CLIENTS),
+    Flag::text("namespace", ONLY_FOR_CLIENTS).with_aliases(&["ns"]),
+    Flag::boolean("output-curl-string", ONLY_FOR_CLIENTS),
+    Flag::boolean("output-policy", ONLY_FOR_CLIENTS),
+    Flag::boolean("policy-override", ONLY_FOR_CLIENTS),
+    Flag::text("unlock-key", ONLY_FOR_CLIENTS),
+    Flag::text("wrap-ttl", ONLY_FOR_CLIENTS),
 ];
+
+#[cfg(feature = "plugin-tools")]
+pub(super) const PLUGIN_SOURCE: &[Flag] = &[
+    Flag::boolean(
+        "download",
+        "Not supported: the server downloads no plugins. Copy the binary to plugin_directory.",
+    ),
+    Flag::text("oci_image", NO_CONTAINERS),
+    Flag::text("runtime", NO_CONTAINERS),
+];
+
+#[cfg(feature = "plugin-tools")]
+const NO_CONTAINERS: &str =
+    "Not supported: plugins do not run in containers. Copy the binary to plugin_directory.";
+
+#[cfg(feature = "plugin-tools")]
+pub(super) const RELOAD_SCOPE: &[Flag] =
+    &[Flag::text("scope", "Has no effect: only the active node of this cluster reloads.")];
 
 pub(super) const MOUNT: &[Flag] = &[
     Flag::text("identity-token-key", "Has no effect: mounts get no identity tokens of their own."),

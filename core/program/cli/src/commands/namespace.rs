@@ -144,7 +144,18 @@ fn list(args: &Args, request: &ApiRequest) -> Outcome {
     if reply.is_none() && args.format == Format::Table {
         return Err(Failure::remote("No namespaces found"));
     }
-    show::listing(args, NAMESPACES, reply.as_ref().and_then(Secret::of).as_ref())
+
+    let found = reply.as_ref().and_then(Secret::of);
+    if let Some(secret) = found.as_ref().filter(|_| args.detailed() && args.format != Format::Table)
+        && let Some(details) = secret.data().get("key_info")
+    {
+        // Scripts for Vault read each namespace at the top level.
+        let document = secret.document().with_defaults(secret.data());
+        show::document(args.format, &document.with_defaults(details));
+        return Ok(());
+    }
+
+    show::listing(args, NAMESPACES, found.as_ref())
 }
 
 fn delete(args: &Args) -> Outcome {

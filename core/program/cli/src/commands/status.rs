@@ -159,15 +159,13 @@ fn rows(state: &Map<String, Value>) -> Vec<(String, String)> {
     }
 
     add("Version", of("version"));
-    if !of("build_date").is_empty() {
-        add("Build Date", of("build_date"));
-    }
+    add("Build Date", of("build_date"));
     add("Storage Type", of("storage_type"));
     if !of("cluster_name").is_empty() {
         add("Cluster Name", of("cluster_name"));
         add("Cluster ID", of("cluster_id"));
     }
-    if is("removed_from_cluster") {
+    if state.get("removed_from_cluster").is_some_and(Value::is_boolean) {
         add("Removed From Cluster", of("removed_from_cluster"));
     }
 

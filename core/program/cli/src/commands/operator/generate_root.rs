@@ -92,7 +92,12 @@ fn run(args: &Args) -> Outcome {
         return decode(args, token);
     }
     if flags.is("generate-otp") {
-        out::value(&crypto::random::base62(OTP_LENGTH));
+        let otp = crypto::random::base62(OTP_LENGTH);
+        let document = Document::Leaf(json!({ "otp": otp, "otp_length": OTP_LENGTH }));
+        match args.format {
+            Format::Table => out::value(&otp),
+            format => show::document(format, &document),
+        }
         return Ok(());
     }
     let session = Session::open(args)?.without_wrapping();

@@ -80,7 +80,10 @@ fn status(args: &Args, session: &Session) -> Outcome {
         true => ("The server is initialized", Ok(())),
         false => ("The server is not initialized", Err(Failure::Exit(2))),
     };
-    show::output(args, text, &Document::Leaf(json!({ "initialized": initialized })));
+
+    // Scripts for Vault read the name with a capital.
+    let document = json!({ "Initialized": initialized, "initialized": initialized });
+    show::output(args, text, &Document::Leaf(document));
     result
 }
 

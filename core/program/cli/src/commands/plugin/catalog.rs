@@ -7,7 +7,7 @@ use terminal::{
     show::{self, Document, Format, Secret, table},
 };
 
-use crate::session::Session;
+use crate::{commands::lacking, session::Session};
 
 pub(super) const VERSION: Flag = Flag::text("version", "The version of the plugin.");
 
@@ -22,13 +22,16 @@ pub(super) const REGISTER: Command = Command {
         "Register a secrets engine:",
         "strongroom plugin register -sha256=9f86d0… -command=vault-plugin-secrets-openldap secret ldap",
     )],
-    flags: &[&[
-        Flag::list("args", "Arguments to pass to the plugin, separated by commas."),
-        Flag::text("command", "The name of the plugin binary. The default is NAME."),
-        Flag::list("env", "An environment variable, as NAME=VALUE."),
-        Flag::text("sha256", "The SHA-256 digest of the plugin binary."),
-        VERSION,
-    ]],
+    flags: &[
+        &[
+            Flag::list("args", "Arguments to pass to the plugin, separated by commas."),
+            Flag::text("command", "The name of the plugin binary. The default is NAME."),
+            Flag::list("env", "An environment variable, as NAME=VALUE."),
+            Flag::text("sha256", "The SHA-256 digest of the plugin binary."),
+            VERSION,
+        ],
+        lacking::PLUGIN_SOURCE,
+    ],
     globals: Globals::Http,
     arguments: Arguments::Exactly(2),
     run: register,
@@ -51,13 +54,21 @@ pub(super) const RELOAD: Command = Command {
     name: "plugin reload",
     summary: "Reload mounted plugins",
     usage: "[options]",
-    about: "Restarts mounted external plugins once their in-flight requests finish. It acts in one \
-            namespace, and has no effect on built-in types.",
+    about: "Restarts mounted external plugins once their in-flight requests finish. Without -type, it \
+            acts in one namespace. It has no effect on built-in types.",
     examples: &[("Reload a mount's plugin:", "strongroom plugin reload -mounts=ldap/")],
-    flags: &[&[
-        Flag::list("mounts", "Paths of the mounts, separated by commas."),
-        Flag::text("plugin", "The type of the mounts, instead of their paths."),
-    ]],
+    flags: &[
+        &[
+            Flag::list("mounts", "Paths of the mounts, separated by commas."),
+            Flag::text("plugin", "The type of the mounts, instead of their paths."),
+            Flag::text(
+                "type",
+                "The kind of -plugin: auth, database or secret. In the root namespace, the command then \
+                 reloads the plugin in all namespaces, which needs sudo.",
+            ),
+        ],
+        lacking::RELOAD_SCOPE,
+    ],
     globals: Globals::Http,
     arguments: Arguments::Exactly(0),
     run: reload,
@@ -124,18 +135,25 @@ pub(super) fn info(args: &Args) -> Outcome {
         request = request.query("version", version);
     }
     let context = format!("Error reading plugin {}", args.argument(1));
-    let reply = Session::open(args)?.request(&context, &request)?;
+    let mut reply = Session::open(args)?.request(&context, &request)?;
+    if let Some(Value::Object(data)) = reply.json.as_mut().and_then(|body| body.get_mut("data")) {
+        for name in ["oci_image", "runtime"] {
+            data.entry(name).or_insert_with(|| "".into());
+        }
+    }
+
     let is_document = args.field().is_none() && matches!(args.format, Format::Json | Format::Yaml);
     let Some(secret) = Secret::of(&reply).filter(|_| is_document) else {
         return show::properties(args, &reply);
     };
     // Scripts for Vault read the top level, and those for earlier releases read `data`.
-    let document = secret.document().with_defaults(secret.data());
-    show::document(args.format, &document.with_defaults(&json!({"oci_image": "", "runtime": ""})));
+    show::document(args.format, &secret.document().with_defaults(secret.data()));
     Ok(())
 }
 
 fn register(args: &Args) -> Outcome {
+    lacking::refuse(args, lacking::PLUGIN_SOURCE)?;
+
     let (flags, name) = (&args.flags, args.argument(1));
     let body = json!({
         "args": flags.list("args"),
@@ -159,11 +177,30 @@ fn deregister(args: &Args) -> Outcome {
 }
 
 fn reload(args: &Args) -> Outcome {
+    lacking::warn(args, lacking::RELOAD_SCOPE);
+
     let (mounts, plugin) =
         (args.flags.list("mounts"), args.flags.text("plugin").unwrap_or_default());
-    let body = json!({"mounts": mounts, "plugin": plugin});
-    let request = ApiRequest::put("sys/plugins/reload/backend", body);
-    let reply = Session::open(args)?.request("Error reloading plugin/mounts", &request)?;
+    let session = Session::open(args)?;
+    let is_root = matches!(session.client().settings().namespace.trim_matches('/'), "" | "root");
+
+    let request = match args.flags.non_empty("type") {
+        Some(_) if plugin.is_empty() || !mounts.is_empty() => {
+            return Err(Failure::local("-type needs -plugin, and cannot be used with -mounts"));
+        }
+        Some(kind) if !matches!(kind, "auth" | "database" | "secret") => {
+            return Err(Failure::local("-type must be auth, database or secret"));
+        }
+        Some(kind) if is_root => {
+            ApiRequest::put(format!("sys/plugins/reload/{kind}/{plugin}"), json!({}))
+        }
+        _ => {
+            let body = json!({"mounts": mounts, "plugin": plugin});
+            ApiRequest::put("sys/plugins/reload/backend", body)
+        }
+    };
+
+    let reply = session.request("Error reloading plugin/mounts", &request)?;
     // The server warns only about mounts that it has not reloaded.
     if reply.member("warnings").and_then(|it| it.get(0)).is_some() {
         return Ok(());

@@ -95,6 +95,7 @@ fn get_config(args: &Args) -> Outcome {
         ("Server Stabilization Time", "server_stabilization_time"),
         ("Min Quorum", "min_quorum"),
         ("Max Trailing Logs", "max_trailing_logs"),
+        ("Disable Upgrade Migration", "disable_upgrade_migration"),
     ];
     let value = |name: &str| config.get(name).map(text::of).unwrap_or_default();
     let table = table::pairs(&rows.map(|(title, name)| (title, value(name))));

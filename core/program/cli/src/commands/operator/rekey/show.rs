@@ -15,11 +15,18 @@ const ORDER: [&str; 5] = ["nonce", "started", "t", "n", "progress"];
 pub(super) fn status(args: &Args, state: &Members) {
     let of = |name| text::of_member(state, name);
     // The status of a verification has no field `required`. It needs `t` of the new keys.
-    let required = if state.contains_key("required") { "required" } else { "t" };
+    let (required, title) = match state.contains_key("required") {
+        true => ("required", "Rekey Progress"),
+        false => ("t", "Verification Progress"),
+    };
+    let progress = format!("{}/{}", of("progress"), of(required));
+
     let mut rows = vec![("Nonce", of("nonce")), ("Started", of("started"))];
     if is(state, "started") {
         let details = [
-            ("Progress", format!("{}/{}", of("progress"), of(required))),
+            // Scripts for Vault read the first row, and those for OpenBao the second.
+            (title, progress.clone()),
+            ("Progress", progress),
             ("New Shares", of("n")),
             ("New Threshold", of("t")),
             ("Verification Required", of("verification_required")),
