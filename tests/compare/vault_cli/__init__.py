@@ -1,0 +1,5 @@
+"""Compares the CLI with that of Vault. See ../vault-cli.md.
+
+flags        reads the commands and flags from the help of both programs, and compares them
+script       runs commands.txt with one program, on a server of its own
+"""
