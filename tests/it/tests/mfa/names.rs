@@ -204,9 +204,7 @@ async fn the_manual_rebinds_a_rebuilt_directory() {
 
     // An entry that is as old as the binding would count as the same person.
     let bound = jiff::Timestamp::now().as_second();
-    testkit::poll::retry(|| {
-        (jiff::Timestamp::now().as_second() > bound).then_some(()).ok_or(bound)
-    });
+    testkit::poll::block_until("the next second", || jiff::Timestamp::now().as_second() > bound);
     let new = Slapd::start();
     root.write("auth/ldap/config", new.config()).await;
     refused(&log_in(&root, MAIL).await, 403, "strongroom write auth/ldap/rebind username=");
