@@ -12,6 +12,7 @@ class Account:
     person: Person
     dn: str
     ids: set[str] = field(default_factory=set)
+    last_id: str = ""
     # The round of the binding. Release 0.4.0 has not stored it.
     bound: int | None = None
     # The round of a rebind that no login has followed yet, and its `username`.
@@ -57,10 +58,22 @@ class Accounts:
 
             earlier = account.dn.partition(",")[0]
             has_new_naming = not earlier.startswith(f"{self.world.naming}=")
-            is_successor = earlier == first or (has_new_naming and self.owners.get(primary) is account)
+            has_moved = (earlier == first or has_new_naming) and self.owners.get(primary) is account
+            is_successor = account.dn == self.world.dn(person) or has_moved
             if is_successor or account.opened_for in (typed, primary):
                 offered.append(account)
         return offered
+
+    def join(self, account: Account, person: Person, names: set[str]) -> None:
+        """Adds the owners of these names to an account, if they have the entry's DN and a rebind by name."""
+        for other in {self.owners[name] for name in names if name in self.owners} - {account}:
+            if other.opened_for is None or other.dn != self.world.dn(person):
+                continue
+
+            account.ids |= other.ids
+            account.entities |= other.entities
+            self.all.remove(other)
+            self.owners.update({name: account for name, owner in self.owners.items() if owner is other})
 
     def assign(self, account: Account, person: Person, now: int | None) -> None:
         """Notes that the server has given an account to an entry."""
@@ -73,7 +86,8 @@ class Accounts:
         account.person = person
         account.dn = self.world.dn(person)
         account.ids = {it for it in account.ids if not it.startswith("dn:") or it == f"dn:{account.dn}"}
-        account.ids.add(self.world.entry_id(person))
+        account.last_id = self.world.entry_id(person)
+        account.ids.add(account.last_id)
         account.bound = now if account.bound is None else account.bound
         account.opened = None
         account.opened_for = None
@@ -88,3 +102,4 @@ class Accounts:
     def release(self, name: str) -> None:
         if account := self.owners.pop(name, None):
             account.entities.pop(name, None)
+            account.ids = {account.last_id}

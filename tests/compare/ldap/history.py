@@ -332,6 +332,7 @@ class History:
     def account_of(self, person: Person, typed: str, bound: set[str]) -> Account:
         """Returns the account that the entry may have. Of several that a rebind offers, the server chooses one."""
         if account := self.accounts.recognize(person):
+            self.accounts.join(account, person, bound)
             return account
 
         offered = self.accounts.rebindable(person, typed)

@@ -40,7 +40,7 @@ pub(crate) struct Binding {
 pub(crate) enum Obstacle {
     /// The typed or the primary name is another entry's. Without its records, a rebuilt entry would
     /// lose its restrictions.
-    Taken { name: String, has_account: bool },
+    Taken { name: String, owner_dn: String, may_rebind: bool },
     /// The account would have over [`NAMES_MAX`] names. The entry no longer has the name `unused`.
     TooManyNames { unused: Option<String> },
 }
@@ -81,9 +81,19 @@ impl Binding {
         let mut binder = Binder { records, member, account };
 
         for name in member.primary.iter().chain([&member.typed]) {
-            if !binder.claim(name).await? {
-                return Ok(Err(Obstacle::Taken { name: name.clone(), has_account }));
+            if binder.claim(name).await? {
+                continue;
             }
+
+            let owner = binder.records.account(Key::Name(name)).await?.unwrap_or_default();
+            if !owner.may_join(&member.person, now) {
+                let may_rebind = !has_account || owner.has_dn(&member.person);
+                let name = name.clone();
+                return Ok(Err(Obstacle::Taken { name, owner_dn: owner.dn, may_rebind }));
+            }
+
+            binder.records.join(&mut binder.account, owner).await?;
+            binder.claim(name).await?;
         }
         if let Some(in_dn) = member.name_in_dn.as_ref().filter(|it| it.is_unique) {
             binder.claim(&in_dn.name).await?;

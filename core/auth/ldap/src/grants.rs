@@ -89,30 +89,52 @@ impl Grants<'_> {
             // Vault reads no record for a value of `userattr`, which may be another entry's name.
             let has_record = is_unbound || binding.has(&name) || config.username_as_alias;
             let records = if has_record { std::slice::from_ref(&name) } else { &[] };
-
-            let secondary = member.secondary.iter().find(|it| it.name == name);
-            let groups = secondary.filter(|_| is_unbound).map(|it| it.groups.clone());
-            let groups: BTreeSet<_> = groups.unwrap_or_default();
-
-            let mut added = mappings::rights(view, config, groups, records).await?;
-            added.policies.retain(|policy| !login.policies.contains(policy));
-            added.groups.retain(|group| {
-                login.groups.iter().all(|it| mappings::folded(config, &it.name) != *group)
-            });
+            let unused_record = remedies.unused_record(&name, used.first());
 
             let is_alias = config.username_as_alias
                 || vault_alias.is_some_and(|it| names::lower_case(it) == names::lower_case(&name));
-            login.unbound_names.push(UnboundName {
-                alias: is_alias.then(|| self.alias_name(&name)),
-                policies: added.policies,
-                groups: Vec::from_iter(added.groups),
-                refusal: match is_unbound {
-                    true => remedies.unbound_name(&name),
-                    false => remedies.unused_record(&name, used.first()),
-                },
-            });
+            let alias = is_alias.then(|| self.alias_name(&name));
+
+            if !is_unbound {
+                let added = self.added(view, login, BTreeSet::new(), records).await?;
+                login.unbound_names.push(UnboundName { alias, refusal: unused_record, ..added });
+                continue;
+            }
+
+            // A login under the name brings its groups, but its record only if Vault reads that.
+            let is_read = !config.username_as_alias || member.name_in_dn.is_none();
+            let secondary = member.secondary.iter().find(|it| it.name == name);
+            let groups = secondary.map(|it| it.groups.clone()).unwrap_or_default();
+            let added =
+                self.added(view, login, groups, if is_read { records } else { &[] }).await?;
+            let refusal = remedies.unbound_name(&name);
+            login.unbound_names.push(UnboundName { alias, refusal, ..added });
+
+            if !is_read {
+                let added = self.added(view, login, BTreeSet::new(), records).await?;
+                login.unbound_names.push(UnboundName { refusal: unused_record, ..added });
+            }
         }
         Ok(())
+    }
+
+    /// Returns the policies and groups that further groups and records would add to a login.
+    async fn added(
+        &self,
+        view: &dyn View,
+        login: &Login,
+        groups: BTreeSet<String>,
+        records: &[String],
+    ) -> Result<UnboundName> {
+        let Rights { mut policies, mut groups } =
+            mappings::rights(view, self.config, groups, records).await?;
+        policies.retain(|policy| !login.policies.contains(policy));
+        groups.retain(|group| {
+            login.groups.iter().all(|it| mappings::folded(self.config, &it.name) != *group)
+        });
+
+        let groups = Vec::from_iter(groups);
+        Ok(UnboundName { alias: None, policies, groups, refusal: String::new() })
     }
 
     /// Returns the bound names whose records in `users/` Vault would read, the typed one first.

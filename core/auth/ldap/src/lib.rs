@@ -84,6 +84,7 @@ impl Engine for LdapMethod {
             .revoking_nothing();
         routes
             .at("bindings", "Lists the names that are bound to directory entries.")
+            .reaches(&["users"])
             .list(bindings::endpoints::list);
         routes
             .at(

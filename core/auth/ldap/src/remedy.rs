@@ -21,9 +21,11 @@ impl Remedies {
 
     /// Logs and returns the error for an obstacle.
     pub(crate) fn refuse(&self, person: &Person, obstacle: Obstacle) -> Error {
+        let mut owner = None;
         let error = match obstacle {
-            Obstacle::Taken { name, has_account } => {
-                Error::new(Code::PermissionDenied, self.taken(&name, has_account))
+            Obstacle::Taken { name, owner_dn, may_rebind } => {
+                owner = Some(tracing::field::debug(owner_dn));
+                Error::new(Code::PermissionDenied, self.taken(&name, may_rebind))
             }
             Obstacle::TooManyNames { unused } => Error::invalid(format!(
                 "an account can have at most {NAMES_MAX} names; an administrator can release an \
@@ -32,20 +34,20 @@ impl Remedies {
             )),
         };
 
-        tracing::warn!(mount = self.mount, dn = ?person.dn, "refused a user: {}", error.public);
+        tracing::warn!(mount = self.mount, dn = ?person.dn, owner, "refused a user: {}", error.public);
         error
     }
 
-    fn taken(&self, name: &str, has_account: bool) -> String {
+    fn taken(&self, name: &str, may_rebind: bool) -> String {
         let mut text =
             format!("permission denied: the name {name:?} is bound to another directory entry.");
-        if !has_account {
+        if may_rebind {
             let rebind = self.command("write", &[&self.path("rebind"), &username(name)]);
             text += &format!(" If that entry was yours, an administrator can run \"{rebind}\".");
         }
         text += &format!(
-            " To give the name to another person, an administrator removes its entity alias and its \
-             record in users/, and runs \"{}\".",
+            " To give the name to another person, an administrator renames or removes its entity \
+             alias and its record in users/, and runs \"{}\".",
             self.delete("bindings", name)
         );
         text
@@ -71,7 +73,7 @@ impl Remedies {
         format!(
             "permission denied: your directory entry has the name {name:?}, whose record in users/ \
              has restrictions, but does not apply to this login. An administrator can {advice}run \
-             \"{}\".",
+             \"{}\". That also lifts them for any other person with this name.",
             self.delete("users", name)
         )
     }

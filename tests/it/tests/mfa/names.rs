@@ -187,12 +187,30 @@ async fn a_namesake_evades_no_restriction_and_the_logged_command_admits_him() {
     team.write(&format!("identity/entity/id/{}", text(&hers)), json!({"policies": "deny"})).await;
     let reply = log_in(&team, "bob").await;
     refused(&reply, 403, "has a restricting policy");
+    refused(&reply, 403, "lifts the restriction for everybody with the name");
 
     let (_, end) = reply.text.split_once("strongroom delete -namespace=team/ ").unwrap();
     let (path, _) = end.split_once('\\').unwrap();
     assert!(server.log().contains(path));
     team.ok(&format!("DELETE {path}"), Value::Null).await;
     assert_ne!(auth(&log_in(&team, "bob").await, "entity_id"), hers);
+}
+
+#[tokio::test]
+async fn a_namesake_creates_no_key_for_the_other_person() {
+    let ((_server, root), slapd) = (dev().await, Slapd::start());
+    mount(&root, &slapd, BY_UID).await;
+    root.write("auth/ldap/config", json!({"userattr": "objectClass", "username_as_alias": false}))
+        .await;
+    let hers = auth(&log_in(&root, "ada").await, "entity_id");
+    let phone = method(&root, json!({"enable_self_enrollment": true})).await;
+    enforce(&root, "rule", &phone, json!({ "identity_entity_ids": hers })).await;
+
+    for (name, status) in [("bob", 403), ("ada", 200)] {
+        let pending = auth(&log_in(&root, name).await, "mfa_requirement");
+        let body = json!({"mfa_request_id": pending["mfa_request_id"], "method_id": phone});
+        assert_eq!(root.status(&format!("POST {TOTP}/self-enroll"), body).await, status, "{name}");
+    }
 }
 
 #[tokio::test]

@@ -86,6 +86,7 @@ pub(crate) async fn release(_: &LdapMethod, cx: Context<'_>, at: Named) -> Resul
         let key = Key::Name(&at.name).text();
         account.names.retain(|it| Key::Name(it).text() != key);
         account.aliases.retain(|it| Key::Name(it).text() != key);
+        account.forget_other_ids();
         records.put_account(&account).await?;
         notice = "The next entry that logs in under this name gets its entity alias and its record \
                   in users/. Delete them unless that is intended.";

@@ -101,9 +101,17 @@ impl Account {
         let is_comparable = self.ids().any(|it| account::kind(it) == account::kind(&person.id));
         let is_older = !person.created.is_empty()
             && account::was_set_until(&person.created, self.since.unwrap_or(FIRST_BINDING));
-        let has_dn = names::lower_case(&self.dn) == names::lower_case(&person.dn);
 
-        self.has_id(&person.id) || (has_dn && (!is_comparable || is_older))
+        self.has_id(&person.id) || (self.has_dn(person) && (!is_comparable || is_older))
+    }
+
+    pub(super) fn has_dn(&self, person: &Person) -> bool {
+        names::lower_case(&self.dn) == names::lower_case(&person.dn)
+    }
+
+    /// Keeps only the ID of the last login. Another entry may have got the account at its former DN.
+    pub(super) fn forget_other_ids(&mut self) {
+        self.other_ids.clear();
     }
 
     /// Reports whether an operator lets an entry with one of the names take over the account.
@@ -111,22 +119,26 @@ impl Account {
     /// The accounts of departed users stay open after a rebuild. So an entry that was created later
     /// does not get them, and neither does one whose DN shows that it has only inherited a name.
     fn may_pass_to(&self, member: &Member, rebuild: &Rebuild, now: Timestamp) -> bool {
-        let admits = |time| {
-            now.duration_since(time) < OPEN_TIME
-                && account::was_set_until(&member.person.created, time)
-        };
+        let admits = |time| admits(time, &member.person, now);
         let primary = member.primary.as_ref().unwrap_or(&member.typed);
-        let is_successor = match (first_component(&self.dn), first_component(&member.person.dn)) {
-            (Some((_, old)), Some((_, new))) if old == new => true,
-            (Some((old, _)), Some((new, _))) if old == new => false,
-            _ => names::has(&self.names, primary),
-        };
+        let is_heir = matches!(
+            (first_component(&self.dn), first_component(&member.person.dn)),
+            (Some(old), Some(new)) if old.0 == new.0 && old.1 != new.1
+        );
+        let is_successor =
+            self.has_dn(&member.person) || (names::has(&self.names, primary) && !is_heir);
 
         if let Some(opening) = self.opened.as_ref().filter(|it| admits(it.time)) {
             return is_successor
                 || names::has(&[primary.clone(), member.typed.clone()], &opening.name);
         }
         is_successor && self.rebuilds < rebuild.count && admits(rebuild.last)
+    }
+
+    /// Reports whether an operator lets the entry at this account's DN add it to its own account. A
+    /// user gets two if she is renamed, and then logs in through a server whose ID for her is unknown.
+    pub(super) fn may_join(&self, person: &Person, now: Timestamp) -> bool {
+        self.has_dn(person) && self.opened.as_ref().is_some_and(|it| admits(it.time, person, now))
     }
 
     /// Binds the account to the entry of a login, which ends any rebinding.
@@ -236,6 +248,22 @@ impl<'a> Records<'a> {
         self.put(key.text(), &Pointer { account: Some(account.id.clone()) }).await
     }
 
+    /// Moves the names and IDs of `other` to `account`.
+    pub(super) async fn join(&mut self, account: &mut Account, other: Account) -> Result<()> {
+        for name in other.names.iter().chain(&other.aliases) {
+            self.bind(Key::Name(name), account).await?;
+        }
+        for id in other.ids() {
+            self.bind(Key::Entry(id), account).await?;
+            account.other_ids.insert(0, id.clone());
+        }
+
+        account.names.extend(other.names);
+        account.aliases.extend(other.aliases);
+        account.seen_names.extend(other.seen_names);
+        self.put_account(&Account { id: other.id, ..Account::default() }).await
+    }
+
     /// Frees a name.
     pub(super) async fn release(&mut self, name: &str) -> Result<()> {
         self.put(Key::Name(name).text(), &Pointer { account: None }).await
@@ -290,6 +318,11 @@ impl<'a> Records<'a> {
         }
         Ok(())
     }
+}
+
+/// Reports whether a request to rebind from `time` holds for an entry.
+fn admits(time: Timestamp, person: &Person, now: Timestamp) -> bool {
+    now.duration_since(time) < OPEN_TIME && account::was_set_until(&person.created, time)
 }
 
 /// Returns the type and the value with which a DN begins, in lower case.

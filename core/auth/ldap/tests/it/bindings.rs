@@ -211,6 +211,67 @@ async fn rebinding_gives_no_account_to_an_heir() {
 }
 
 #[tokio::test]
+async fn rebinding_gives_no_account_to_a_namesake_in_another_unit() {
+    let [old, new] = [Slapd::start(), Slapd::start()];
+    let config = json!({"userattr": "cn", "userfilter": "(uid={{.Username}})"});
+    let mut kit = mount(old.config(), config).await;
+    let mut ldap = administrator(&old).await;
+    ldap.modifydn(ADA, "cn=Person ada", false, Some("dc=test")).await.unwrap().success().unwrap();
+    kit.write("config", json!({"userdn": "dc=test"})).await.unwrap();
+    login(&mut kit, "ada").await.unwrap();
+
+    set(&new, BOB, "cn", &["Person ada"]).await;
+    let mut ldap = administrator(&new).await;
+    ldap.modifydn(BOB, "cn=Person ada", false, None).await.unwrap().success().unwrap();
+    kit.now = Timestamp::now();
+    kit.write("config", json!({"url": new.url()})).await.unwrap();
+    kit.write("rebind", json!({"all": true})).await.unwrap();
+
+    assert_eq!(aliases(&login(&mut kit, "bob").await.unwrap()), ["bob"]);
+}
+
+#[tokio::test]
+async fn a_release_separates_two_entries_that_have_had_one_dn() {
+    let slapd = Slapd::start();
+    let mut kit = mount(slapd.config(), json!({})).await;
+    kit.now = Timestamp::now();
+    login(&mut kit, "ada").await.unwrap();
+
+    let mut ldap = administrator(&slapd).await;
+    ldap.modifydn(ADA, "uid=king", true, None).await.unwrap().success().unwrap();
+    ldap.modifydn(BOB, "uid=ada", true, None).await.unwrap().success().unwrap();
+    for name in ["ada", "king"] {
+        login(&mut kit, name).await.unwrap();
+    }
+
+    kit.send(Operation::Delete, "bindings/ada", json!({})).await.unwrap();
+    assert_eq!(aliases(&login(&mut kit, "ada").await.unwrap()), ["ada"]);
+}
+
+#[tokio::test]
+async fn a_rebind_joins_the_accounts_of_a_user_who_was_renamed_before_a_failover() {
+    let servers = [Slapd::start(), Slapd::start()];
+    let mut kit = mount(servers[0].config(), json!({})).await;
+    kit.now = Timestamp::now();
+    login(&mut kit, "ada").await.unwrap();
+    for slapd in &servers {
+        let mut ldap = administrator(slapd).await;
+        ldap.modifydn(ADA, "uid=king", true, None).await.unwrap().success().unwrap();
+    }
+
+    kit.write("config", servers[1].config()).await.unwrap();
+    assert_eq!(aliases(&login(&mut kit, "king").await.unwrap()), ["king"]);
+    kit.write("config", servers[0].config()).await.unwrap();
+    assert_fails(login(&mut kit, "king").await, "rebind username=king");
+
+    kit.write("rebind", json!({"username": "king"})).await.unwrap();
+    for slapd in [&servers[0], &servers[1], &servers[0]] {
+        kit.write("config", slapd.config()).await.unwrap();
+        assert_eq!(aliases(&login(&mut kit, "king").await.unwrap()), ["ada", "king"]);
+    }
+}
+
+#[tokio::test]
 async fn a_rebind_follows_entries_to_dns_of_another_form() {
     let [old, new] = [Slapd::start(), Slapd::start()];
     let mut kit = before_all_entries(&old).await;

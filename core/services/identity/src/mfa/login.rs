@@ -56,6 +56,8 @@ pub struct Codes(Vec<(String, String)>);
 /// What a login must show.
 pub(super) struct Demands {
     pub(super) profile: Arc<Profile>,
+    /// Whether the login gets this entity. Another one may be a namesake's.
+    is_own: bool,
     pub(super) keys: Keys,
     /// The name of each enforcement that applies, and its methods with their IDs.
     pub(super) enforcements: Vec<(String, Vec<(String, Method)>)>,
@@ -140,7 +142,8 @@ impl Demands {
     fn may_enrol_after(&self, id: &str, guess: Option<&str>) -> bool {
         let lists = self.enforcements.iter().map(|(_, methods)| methods);
         let mut named = lists.filter(|methods| methods.iter().any(|it| it.0 == id)).peekable();
-        named.peek().is_some()
+        self.is_own
+            && named.peek().is_some()
             && named.flatten().all(|(other, method)| {
                 self.keys.get(other).is_none_or(|key| guess.is_some_and(|it| key.has_accepted(it)))
                     && (other != id || method.settings.enable_self_enrollment)
@@ -387,7 +390,9 @@ impl Identities {
         // A former member without a key could never leave the group.
         ending.retain(|(_, methods)| methods.iter().any(|it| keys.get(&it.0).is_some()));
         enforcements.extend(ending);
-        Ok((!enforcements.is_empty()).then_some(Demands { profile, keys, enforcements }))
+
+        let is_own = profile.entity.has_id(&pending.login.entity_id);
+        Ok((!enforcements.is_empty()).then_some(Demands { profile, is_own, keys, enforcements }))
     }
 }
 
