@@ -129,9 +129,9 @@ where
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
     let address = listener.local_addr()?;
 
+    // The task keeps the port until it ends, so that no other process can get the request.
     tokio::spawn(async move {
         let (mut client, _) = timeout(ACCEPT_TIMEOUT, listener.accept()).await??;
-        drop(listener);
         client.set_nodelay(true)?;
         copy_bidirectional(&mut client, &mut tunnel).await
     });

@@ -19,9 +19,16 @@ const TEXT_BYTES: usize = 32;
 #[derive(Debug, Default)]
 pub struct Budget {
     bytes: usize,
+    is_per_member: bool,
 }
 
 impl Budget {
+    /// Returns a budget that starts again after each object in the outermost one. Such a text may be
+    /// a folder, whose secrets are separate requests.
+    pub fn per_member() -> Self {
+        Self { bytes: 0, is_per_member: true }
+    }
+
     /// Counts a key with a text as its value.
     pub fn add_pair(&mut self) -> Result<(), String> {
         self.add(2 * VALUE_BYTES)
@@ -31,6 +38,7 @@ impl Budget {
     pub fn add_json(&mut self, text: &str) -> Result<(), String> {
         let mut is_in_string = false;
         let mut free_places = 0;
+        let mut depth = 0_usize;
         let mut bytes = text.bytes();
 
         while let Some(byte) = bytes.next() {
@@ -44,14 +52,23 @@ impl Budget {
                 }
                 b',' | b':' => self.add(VALUE_BYTES)?,
                 b'[' => {
+                    depth += 1;
                     free_places = 0;
                     self.add(VALUE_BYTES)?;
                 }
                 b'{' => {
+                    depth += 1;
                     free_places = OBJECT_PLACES - 1;
                     self.add(OBJECT_BYTES + TEXT_BYTES)?;
                 }
-                b'}' => free_places = 0,
+                b']' => depth = depth.saturating_sub(1),
+                b'}' => {
+                    depth = depth.saturating_sub(1);
+                    free_places = 0;
+                    if depth == 1 && self.is_per_member {
+                        self.bytes = 0;
+                    }
+                }
                 _ => {}
             }
         }

@@ -60,3 +60,15 @@ async fn too_many_values_are_rejected_before_they_fill_the_memory() {
     terminal.write("text.json", format!(r#"{{"a": "\"{}"}}"#, "{".repeat(400_000)));
     terminal.output("kv import secret/a text.json");
 }
+
+#[tokio::test]
+async fn the_limit_holds_for_each_secret_of_a_folder() {
+    let (server, _root) = TestServer::dev().await;
+    let terminal = Terminal::new(&server.url(), "root");
+    let secrets = String::from_iter((0..200_000).map(|it| format!(r#""s{it}": {{"k": 1}},"#)));
+    terminal.write("folder.json", format!(r#"{{{secrets} "z": {{"k": 1}}}}"#));
+
+    let printed = terminal.output("kv import -after=y secret/ folder.json");
+
+    assert!(printed.contains("Wrote 1 secret"), "{printed}");
+}

@@ -60,7 +60,7 @@ pub(super) const COMMANDS: &[Command] = &[
         usage: "[options] NAME FILE",
         about: "Writes a policy from a file, or from standard input if the file is -. The policy \
                 applies immediately, even to existing tokens. A write resets the settings whose flags \
-                it omits, and warns of that.",
+                it omits, and prints a warning.",
         examples: &[
             ("Write a policy from a file:", "strongroom policy write app app.hcl"),
             (

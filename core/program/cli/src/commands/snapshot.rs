@@ -346,7 +346,7 @@ pub(super) fn open(args: &Args, rejected: fn(String) -> Failure) -> Outcome<File
     if !args.prints_requests() {
         snapshot::check_start(&start).map_err(|error| {
             rejected(format!(
-                "Error reading {path}: {error}; give an unchanged file of \"operator snapshot save\""
+                "Error reading {path}: {error}; use an unmodified file from \"operator snapshot save\""
             ))
         })?;
     }

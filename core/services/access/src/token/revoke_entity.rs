@@ -36,8 +36,8 @@ const ID_BYTES: usize = 65;
 
 const SURVIVORS: [&str; 3] = [
     "These credentials stay valid: orphan tokens that the entity has created, wrapping tokens, \
-     the leases of batch tokens from logins, batch tokens from before an alias moved here, \
-     identity and ID tokens, STS credentials, and secrets \
+     the leases of batch tokens from logins, batch tokens from before an alias moved here, tokens \
+     from before it was both moved and renamed, identity and ID tokens, STS credentials, and secrets \
      without a lease, such as secret IDs and most certificates. To find them, search the audit log \
      for the entity's ID.",
     "Logins to other namespaces have other entities, and each cluster with performance replication \

@@ -81,7 +81,7 @@ pub(super) fn parse_json(text: &str) -> Result<Variables, String> {
         format!("invalid JSON: {error}{advice}")
     };
 
-    Budget::default().add_json(text)?;
+    Budget::per_member().add_json(text)?;
     let Value::Object(data) = serde_json::from_str(text).map_err(invalid)? else {
         return Err("the JSON is not an object such as {\"key\": \"value\"}".to_owned());
     };

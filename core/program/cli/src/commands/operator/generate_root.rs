@@ -92,12 +92,7 @@ fn run(args: &Args) -> Outcome {
         return decode(args, token);
     }
     if flags.is("generate-otp") {
-        let otp = crypto::random::base62(OTP_LENGTH);
-        let document = Document::Leaf(json!({ "otp": otp, "otp_length": OTP_LENGTH }));
-        match args.format {
-            Format::Table => out::value(&otp),
-            format => show::document(format, &document),
-        }
+        out::value(&crypto::random::base62(OTP_LENGTH));
         return Ok(());
     }
     let session = Session::open(args)?.without_wrapping();
