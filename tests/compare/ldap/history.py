@@ -360,7 +360,15 @@ class History:
         self.counts["remedy: " + re.sub(r"history\d+|[\w-]*\d[\w@.-]*", "*", " ".join(words))] += 1
 
         if words[1] == "login":
-            self.log_in(ours, login.person, words[-1].removeprefix("username="))
+            # Another restriction may refuse this login too, and has its own command.
+            name = words[-1].removeprefix("username=")
+            inner = self.log_in(ours, login.person, name)
+            while name not in inner.bound and COMMAND.search(inner.ours.error):
+                refusal = inner.ours
+                self.remedy(ours, inner)
+                inner = self.log_in(ours, login.person, name)
+                if inner.ours == refusal:
+                    break
             return
 
         path = words[2]

@@ -58,7 +58,12 @@ class World:
 
     def primary_name(self, person: Person) -> str | None:
         values = person.values(self.userattr if self.userattr in self.compared else self.compared[0])
-        return values[0] if len(values) == 1 else None
+        if len(values) != 1:
+            return None
+
+        # A name that finds two entries is not primary.
+        found = [it for it in self.people if values[0] in self.login_names(it)]
+        return values[0] if len(found) == 1 else None
 
     def vault_alias(self, person: Person, typed: str) -> str:
         """Returns the alias that Vault uses. Each login on Vault checks this function."""

@@ -231,6 +231,20 @@ async fn rebinding_gives_no_account_to_a_namesake_in_another_unit() {
 }
 
 #[tokio::test]
+async fn a_released_name_brings_no_alias_that_vault_would_not_use() {
+    let slapd = Slapd::start();
+    let mut kit = before_all_entries(&slapd).await;
+    kit.write("config", json!({"username_as_alias": true})).await.unwrap();
+    assert!(aliases(&login(&mut kit, HERS).await.unwrap()).contains(&HERS));
+
+    inherit(&slapd).await;
+    kit.send(Operation::Delete, &format!("bindings/{HERS}"), json!({})).await.unwrap();
+    for _ in 0..2 {
+        assert_eq!(aliases(&login(&mut kit, HERS).await.unwrap()), ["bob"]);
+    }
+}
+
+#[tokio::test]
 async fn a_release_separates_two_entries_that_have_had_one_dn() {
     let slapd = Slapd::start();
     let mut kit = mount(slapd.config(), json!({})).await;
