@@ -36,19 +36,14 @@ pub struct LeaderLease {
     deadline: AtomicU64,
     /// Start of the latest call that has granted the HA lock, in nanoseconds on [`CLOCK`].
     granted_at: AtomicU64,
-    reads: Reads,
+    /// Time at which the latest request began to wait for a renewal, in nanoseconds on [`CLOCK`].
+    asked_at: AtomicU64,
+    /// Wakes the task that renews the HA lock when a request begins to wait.
+    question: Notify,
     /// Wakes the tasks that wait for a renewal or for the end.
     change: Notify,
     /// Wakes the many tasks that wait only for the end.
     end: Notify,
-}
-
-/// What a node that is no longer active reads from the storage.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Reads {
-    Linearizable,
-    /// The node reads its own copy, which may still have its claim after another node has taken over.
-    FromOwnCopy,
 }
 
 /// State of the leader lease, which decides whether the node may answer requests from memory.
@@ -103,11 +98,12 @@ impl CallStart {
 }
 
 impl LeaderLease {
-    pub(crate) fn new(reads: Reads) -> Self {
+    pub(crate) fn new() -> Self {
         Self {
             deadline: AtomicU64::new(NOT_GUARANTEED),
             granted_at: AtomicU64::new(0),
-            reads,
+            asked_at: AtomicU64::new(0),
+            question: Notify::new(),
             change: Notify::new(),
             end: Notify::new(),
         }
@@ -143,27 +139,40 @@ impl LeaderLease {
 
     /// Reports whether no other node has become active before this call. `has_claim` must begin its
     /// read of the stored claim only when it is polled.
+    ///
+    /// The claim counts only if the lock guarantees no time. It cannot end a lapse, because a node
+    /// that is cut off may read it from a copy that the others have left behind.
     pub async fn confirm<E>(
         &self,
         has_claim: impl Future<Output = Result<bool, E>>,
     ) -> Result<bool, E> {
-        if self.state() == LeaderLeaseState::NotGuaranteed {
-            return has_claim.await;
-        }
-
-        tokio::select! {
-            biased;
-            is_owner = self.is_still_owner() => Ok(is_owner),
-            Ok(has_claim) = has_claim, if self.reads == Reads::Linearizable => Ok(has_claim),
+        match self.state() {
+            LeaderLeaseState::NotGuaranteed => has_claim.await,
+            _ => Ok(self.is_still_owner().await),
         }
     }
 
     /// Reports whether no other node has acquired the HA lock before this call, as far as the lock
-    /// guarantees that. After a lapse, this waits for a renewal.
+    /// guarantees that. After a lapse, this asks for a renewal and waits for it.
     pub async fn is_still_owner(&self) -> bool {
         let asked_at = now();
+        if self.state() == LeaderLeaseState::Lapsed {
+            self.asked_at.fetch_max(asked_at, SeqCst);
+            self.question.notify_one();
+        }
+
         self.wait_until(|state| state.allows_changes() || self.granted_at.load(SeqCst) > asked_at)
             .await
+    }
+
+    /// Reports whether a request has asked for a renewal that a call from `start` cannot answer.
+    pub(crate) fn is_asked_since(&self, start: CallStart) -> bool {
+        self.asked_at.load(SeqCst) >= start.0
+    }
+
+    /// Waits until a request asks for a renewal. Only one task may call this.
+    pub(crate) async fn asked(&self) {
+        self.question.notified().await;
     }
 
     /// Runs work that the claim does not protect, such as a change to another system. The work pauses

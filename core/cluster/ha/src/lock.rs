@@ -14,7 +14,7 @@ use plugin_api::{Error, HaLock, Op, Result, async_trait};
 use tokio::{sync::SetOnce, time::sleep};
 
 use crate::{
-    leader_lease::{CallStart, LeaderLease, Reads},
+    leader_lease::{CallStart, LeaderLease},
     renewal::Renewer,
 };
 
@@ -36,7 +36,6 @@ pub struct Lock {
     pub(crate) provider: Arc<dyn HaLock>,
     pub(crate) ttl: Arc<Mutex<AdaptiveTimeout>>,
     pub(crate) call_timeout: Arc<Mutex<AdaptiveTimeout>>,
-    reads: Reads,
     /// Owner IDs of this node that may still hold the HA lock, because it is not released yet.
     unreleased: Arc<Mutex<Vec<String>>>,
 }
@@ -73,7 +72,6 @@ impl Lock {
             provider,
             ttl: adaptive(ttl, TTL_MAX),
             call_timeout: adaptive(CALL_TIMEOUT_MIN, CALL_TIMEOUT_MAX),
-            reads: Reads::Linearizable,
             unreleased: Arc::default(),
         }
     }
@@ -81,7 +79,7 @@ impl Lock {
     /// Creates the HA lock of a clustered storage, which decides itself for how long it grants the
     /// lock. The only voter of a cluster never loses it, however long the process stands still.
     pub fn clustered(provider: Arc<dyn HaLock>) -> Self {
-        Self { reads: Reads::FromOwnCopy, ..Self::new(provider, CLUSTERED_TTL) }
+        Self::new(provider, CLUSTERED_TTL)
     }
 
     /// Returns a lock for a server that shares its storage with no other server.
@@ -107,12 +105,14 @@ impl Lock {
         let held = HeldLock {
             lock: self.clone(),
             owner: crypto::random::uuid(),
-            lease: Arc::new(LeaderLease::new(self.reads)),
+            lease: Arc::new(LeaderLease::new()),
             loss: Arc::default(),
             is_released: AtomicBool::new(false),
         };
-        let op = Op::within(wait);
+        let round = Op::within(wait);
         let (called, granted) = loop {
+            // The last call of a round needs as much time for its answer as the others.
+            let op = Op::within(round.remaining().max(limit.min(wait)));
             let called = CallStart::now();
             let answer = self.provider.acquire(op, KEY, &held.owner, ttl).await;
             // The lock may have expired during a slow call.
@@ -120,7 +120,7 @@ impl Lock {
             if let Some(granted) = granted {
                 break (called, granted);
             }
-            if op.remaining() <= POLL {
+            if round.remaining() <= POLL {
                 held.is_released.store(true, Ordering::SeqCst);
                 return Ok(None);
             }

@@ -2,7 +2,7 @@
 //!
 //! A slow renewal is not cancelled: the next one starts beside it, if the provider allows that. The
 //! node gives up the lock only when its leader lease has lapsed and the renewals since the last
-//! success have failed.
+//! success have failed. During a lapse, a request that waits for a renewal starts one.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -137,9 +137,17 @@ impl Renewer {
                 return LockLoss::Expired(error);
             }
 
-            // After a lapse, further renewals would put off the decision without end.
-            let may_start = running.len() < self.parallel_max() && (holds || awaited.is_empty());
-            let pause = self.time_until_renewal(failure.as_ref());
+            // After a lapse, further renewals would put off the decision without end. So only a
+            // request starts one, and only until there is a reason to give up.
+            let is_undecided = !holds && failure.is_none() && held_at.elapsed() < TTL_MAX;
+            let is_asked =
+                is_undecided && self.lease.is_asked_since(self.renewals.lock().last_start);
+            let is_due = holds || is_asked || awaited.is_empty();
+            let may_start = is_due && running.len() < self.parallel_max();
+            let pause = match is_asked {
+                true => Duration::ZERO,
+                false => self.time_until_renewal(failure.as_ref()),
+            };
             if may_start && pause.is_zero() {
                 let start = CallStart::now();
                 awaited.push(start);
@@ -149,6 +157,7 @@ impl Renewer {
 
             let (start, renewed) = tokio::select! {
                 () = sleep(pause), if may_start => continue,
+                () = self.lease.asked() => continue,
                 Some(ended) = running.next() => ended,
             };
             match renewed {

@@ -11,8 +11,8 @@ use super::*;
 const TOO_SHORT: Duration = Duration::from_nanos(1);
 const LONG: Duration = Duration::from_secs(600);
 
-fn lease(reads: Reads, granted: Duration) -> LeaderLease {
-    let lease = LeaderLease::new(reads);
+fn lease(granted: Duration) -> LeaderLease {
+    let lease = LeaderLease::new();
     lease.extend(CallStart::now(), granted);
     lease
 }
@@ -20,7 +20,7 @@ fn lease(reads: Reads, granted: Duration) -> LeaderLease {
 #[tokio::test]
 async fn only_an_explicit_end_is_final() {
     for granted in [TOO_SHORT, LONG, Duration::ZERO, Duration::MAX] {
-        let lease = lease(Reads::Linearizable, granted);
+        let lease = lease(granted);
         let mut ended = pin!(lease.ended());
         assert_eq!(ended.as_mut().now_or_never(), None, "{granted:?}");
 
@@ -32,19 +32,17 @@ async fn only_an_explicit_end_is_final() {
 }
 
 #[tokio::test]
-async fn only_a_linearizable_read_of_the_claim_confirms_a_request() {
+async fn the_claim_confirms_a_request_only_if_the_lock_guarantees_no_time() {
     for has_claim in [true, false] {
-        let shared = lease(Reads::Linearizable, TOO_SHORT);
-        assert_eq!(shared.confirm::<()>(ready(Ok(has_claim))).await, Ok(has_claim));
+        let read = || ready(Ok::<_, ()>(has_claim));
+        assert_eq!(lease(Duration::ZERO).confirm(read()).await, Ok(has_claim));
+        assert_eq!(lease(TOO_SHORT).confirm(read()).now_or_never(), None);
     }
-
-    let clustered = lease(Reads::FromOwnCopy, TOO_SHORT);
-    assert_eq!(clustered.confirm::<()>(ready(Ok(true))).now_or_never(), None);
 }
 
 #[tokio::test]
 async fn only_a_renewal_that_begins_after_a_request_confirms_it() {
-    let lease = lease(Reads::FromOwnCopy, TOO_SHORT);
+    let lease = lease(TOO_SHORT);
     let before = CallStart::now();
     let mut confirmed = pin!(lease.confirm::<()>(pending()));
     assert_eq!(confirmed.as_mut().now_or_never(), None);
@@ -58,7 +56,7 @@ async fn only_a_renewal_that_begins_after_a_request_confirms_it() {
 
 #[tokio::test]
 async fn guarded_work_pauses_during_a_lapse() {
-    let lease = lease(Reads::Linearizable, LONG);
+    let lease = lease(LONG);
     let (sender, receiver) = oneshot::channel();
     let mut work = pin!(lease.guard(receiver));
     let mut endless = pin!(lease.guard(pending::<()>()));

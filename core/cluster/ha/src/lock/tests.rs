@@ -88,7 +88,7 @@ async fn acquire(service: &Arc<Service>) -> HeldLock {
 
 /// Returns a renewer that only the test drives, and its lease.
 fn renewer(lock: &Lock, granted: Duration) -> (Renewer, Arc<LeaderLease>) {
-    let lease = Arc::new(LeaderLease::new(Reads::Linearizable));
+    let lease = Arc::new(LeaderLease::new());
     (Renewer::new(lock, "owner", &lease, CallStart::now(), lock.ttl(), granted), lease)
 }
 
@@ -175,6 +175,48 @@ async fn a_hanging_renewal_does_not_delay_the_next() {
 }
 
 #[tokio::test]
+async fn a_request_during_a_lapse_does_not_wait_for_a_hanging_renewal() {
+    let granted = Duration::from_nanos(1);
+    let service = Arc::new(Service { granted, renews_in_any_order: true, ..Service::default() });
+    let held = acquire(&service).await;
+    *held.lock.call_timeout.lock() = AdaptiveTimeout::new(TTL, TTL);
+    let before = service.renewals.load(SeqCst);
+
+    *service.delay.lock() = TTL;
+    renew_until(&held, || service.renewals.load(SeqCst) > before).await;
+
+    *service.delay.lock() = Duration::ZERO;
+    assert_eq!(timeout(TEST_TIMEOUT, held.lease().is_still_owner()).await, Ok(true));
+}
+
+/// A lock service that cannot wait for the lock, which another node holds.
+struct FarService;
+
+#[async_trait]
+impl HaLock for FarService {
+    async fn acquire(&self, op: Op, _: &str, _: &str, _: Duration) -> Result<Option<Duration>> {
+        match op.remaining() > POLL {
+            true => Ok(None),
+            false => Err(Error::new(ErrorKind::Timeout, "the answer takes longer")),
+        }
+    }
+
+    async fn renew(&self, _: Op, _: &str, _: &str, _: Duration) -> Result<Option<Duration>> {
+        Ok(None)
+    }
+
+    async fn release(&self, _: Op, _: &str, _: &str) -> Result<()> {
+        Ok(())
+    }
+}
+
+#[tokio::test]
+async fn the_last_call_of_a_round_has_time_for_its_answer() {
+    let lock = Lock::new(Arc::new(FarService), TTL);
+    assert!(lock.acquire(POLL * 11 / 2).await.unwrap().is_none());
+}
+
+#[tokio::test]
 async fn a_lapsed_lease_ends_when_the_renewals_have_failed() {
     let service = Service::granting(TTL);
     let held = acquire_for(&service, Duration::from_millis(100)).await;
@@ -242,7 +284,7 @@ async fn an_overtaken_renewal_does_not_move_the_deadline() {
     let earlier = CallStart::now();
     sleep(Duration::from_millis(1)).await;
 
-    let lease = LeaderLease::new(Reads::Linearizable);
+    let lease = LeaderLease::new();
     lease.extend(CallStart::now(), TTL);
     lease.extend(earlier, 10 * TTL);
     assert!(lease.remaining().unwrap() < TTL);

@@ -425,8 +425,10 @@ impl Steps<'_> {
 
     /// Reports whether a read of the claim or a renewal would confirm a node's requests now.
     fn can_confirm(&self, name: Name) -> bool {
-        let is_renewable = self.model.grant > 0 && self.is_owner(name);
-        is_renewable || self.world.claim == Some(self.claim_of(name))
+        match self.model.grant {
+            0 => self.world.claim == Some(self.claim_of(name)),
+            _ => self.is_owner(name),
+        }
     }
 
     fn is_before_deadline(&self, name: Name) -> bool {
