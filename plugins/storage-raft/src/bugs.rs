@@ -1,17 +1,14 @@
 //! Deliberate bugs, which show that the tests find such bugs. They exist only in builds for tests.
 
 #[cfg(test)]
-use std::cell::Cell;
+use std::{cell::Cell, sync::OnceLock};
 
-/// Reports whether a test has enabled a deliberate bug, either for the current thread or in the
-/// field `bug` of a given value.
+/// Reports whether a test has enabled a deliberate bug, for the current thread or for the whole
+/// process of a simulation.
 #[cfg(test)]
 macro_rules! bug_enabled {
     ($bug:ident) => {
-        $crate::bugs::ACTIVE.get() == Some($crate::bugs::Bug::$bug)
-    };
-    ($value:expr, $bug:ident) => {
-        $value.bug == Some($crate::bugs::Bug::$bug)
+        $crate::bugs::is_enabled($crate::bugs::Bug::$bug)
     };
 }
 
@@ -20,15 +17,26 @@ macro_rules! bug_enabled {
     ($bug:ident) => {
         false
     };
-    ($value:expr, $bug:ident) => {
-        false
-    };
 }
 
 #[cfg(test)]
 thread_local! {
     /// The deliberate bug in the Raft log that the test on this thread has switched on.
     pub(crate) static ACTIVE: Cell<Option<Bug>> = const { Cell::new(None) };
+}
+
+#[cfg(test)]
+static PLANTED: OnceLock<Bug> = OnceLock::new();
+
+/// Switches a bug on for all threads of this process.
+#[cfg(test)]
+pub(crate) fn plant(bug: Bug) {
+    PLANTED.get_or_init(|| bug);
+}
+
+#[cfg(test)]
+pub(crate) fn is_enabled(bug: Bug) -> bool {
+    ACTIVE.get() == Some(bug) || PLANTED.get() == Some(&bug)
 }
 
 /// A deliberate bug in the Raft storage, which the tests must detect.
@@ -67,7 +75,7 @@ pub(crate) enum Bug {
     /// Deliberate bug: a Raft follower does not store the versions of the entries in a snapshot.
     SnapshotWithoutVersions,
 
-    // Found by `tests::lease::the_tests_find_deliberate_bugs`.
+    // Found by `tests::simulation::each_deliberate_bug_is_found`.
     /// Deliberate bug: the Raft leader keeps its lease although no majority confirms it.
     LeaseWithoutMajority,
     /// Deliberate bug: the Raft leader gives the HA lock to its own server while it transfers the
@@ -76,8 +84,24 @@ pub(crate) enum Bug {
     /// Deliberate bug: a restarted Raft node votes at once, although it may have confirmed a leader
     /// lease that has not ended.
     VoteAfterRestart,
-
-    // Found by `tests::promise::the_deliberate_bug_in_the_lease_is_found`.
     /// Deliberate bug: the Raft leader's lease is longer than the promises of the voters.
     LeaseOfOwnSettings,
+}
+
+#[cfg(test)]
+impl Bug {
+    /// The bugs that the simulation finds. The others need a power cut at a certain write.
+    pub(crate) const SIMULATED: [Self; 11] = [
+        Self::EarlyAcknowledgement,
+        Self::NoChecksum,
+        Self::FolderNotSynced,
+        Self::PurgeNotStored,
+        Self::StaleChecks,
+        Self::CheckpointWithoutSync,
+        Self::SnapshotWithoutVersions,
+        Self::LeaseWithoutMajority,
+        Self::LockDuringTransfer,
+        Self::VoteAfterRestart,
+        Self::LeaseOfOwnSettings,
+    ];
 }

@@ -50,8 +50,10 @@ impl Node {
         mut sender: Box<dyn MessageSender>,
         mut receiver: Box<dyn MessageReceiver>,
     ) -> Result<()> {
+        let mut previous_at = None;
         loop {
             let received_at = Instant::now();
+            let gap = previous_at.replace(received_at).filter(|_| heartbeat.wants_longer_promise);
             let promised = self.promise.renew(heartbeat.vote.term).await;
             let reply = self.answer_heartbeat(heartbeat).await?;
             let is_accepted = matches!(reply, ReplyBody::Matches(_));
@@ -61,17 +63,18 @@ impl Node {
             if !is_accepted {
                 return Ok(());
             }
+
+            // Only an accepted heartbeat counts. A deposed leader that wakes up is no slow network.
+            if let Some(gap) = gap.map(|previous_at| received_at - previous_at) {
+                self.promise.record_gap(gap);
+                self.peers.record_delay(gap);
+            }
             self.record_contact();
 
             let Some(message) = receiver.receive().await? else { return Ok(()) };
             match Request::parse(message)? {
                 RequestBody::Append(next) if next.is_heartbeat => heartbeat = next,
                 _ => return Ok(()),
-            }
-
-            if heartbeat.wants_longer_promise {
-                self.promise.record_gap(received_at.elapsed());
-                self.peers.record_delay(received_at.elapsed());
             }
         }
     }

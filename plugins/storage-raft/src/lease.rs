@@ -44,17 +44,23 @@ impl Node {
         let members = metrics.membership_config.membership();
         let is_alone = members.voter_ids().eq([self.id.clone()]);
         // No other node can vote.
-        if is_alone || bug_enabled!(self.settings, LeaseWithoutMajority) {
+        if is_alone || bug_enabled!(LeaseWithoutMajority) {
             let is_unlimited = is_alone && !self.lock.expects_voter();
             let remaining = if is_unlimited { Duration::MAX } else { TIMEOUT_MIN };
             return Some(Leadership { term, remaining });
         }
 
+        let now = Instant::now();
         let end_of_promise = |confirmation: Confirmation| {
-            let end = match bug_enabled!(self.settings, LeaseOfOwnSettings) {
+            let end = match bug_enabled!(LeaseOfOwnSettings) {
                 true => confirmation.sent_at + self.settings.timing.timeout,
                 false => confirmation.promised_until,
             };
+
+            // The follower's clock may be faster. The server allows for that only in the time that
+            // it is granted, and not in the time that has passed.
+            let drift = now.saturating_duration_since(confirmation.promised_at) / 9;
+            let end = end.checked_sub(drift).unwrap_or(confirmation.promised_at);
             (Some(confirmation.promised_at) > resumed_at).then_some(end)
         };
         let end = self.followers.of_majority(members, &self.id, term, end_of_promise)?;

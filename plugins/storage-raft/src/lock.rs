@@ -202,7 +202,7 @@ impl Node {
         let next = to.or_else(|| self.ready_voter(|_| true));
         let Some(next) = next else { return };
         let term = self.metrics.borrow_watched().current_term;
-        let term = if bug_enabled!(self.settings, LockDuringTransfer) { 0 } else { term };
+        let term = if bug_enabled!(LockDuringTransfer) { 0 } else { term };
         if !self.lock.give_up_term(term) {
             return;
         }

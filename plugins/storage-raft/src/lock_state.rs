@@ -27,9 +27,6 @@ pub(crate) struct LockState {
     /// Nodes that have reported that they can become active, each with the time of its last report.
     pub(crate) ready: Mutex<BTreeMap<NodeId, Instant>>,
     pub(crate) suspensions: SuspensionWatch,
-    /// Tells a test that a transfer of the leadership has begun.
-    #[cfg(test)]
-    pub(crate) transfer_began: tokio::sync::Notify,
 }
 
 #[derive(Default)]
@@ -121,8 +118,6 @@ impl LockState {
         let is_free = !holders.is_held();
         if is_free {
             holders.given_up = holders.given_up.max(term);
-            #[cfg(test)]
-            self.transfer_began.notify_waiters();
         }
         is_free
     }

@@ -66,6 +66,15 @@ const SIZES: Sizes = Sizes { segment: 16 << 20, reserve: 64 << 10, cache: 4 << 2
 /// Time without writes after which the duration of the last sync is outdated.
 const IDLE_MAX: Duration = Duration::from_secs(1);
 
+#[cfg(test)]
+static SMALL_SIZES: OnceLock<Sizes> = OnceLock::new();
+
+/// Sets the size of the segments for all logs of this process.
+#[cfg(test)]
+pub(crate) fn use_small_segments(segment: usize) {
+    SMALL_SIZES.get_or_init(|| Sizes { segment, reserve: segment / 8, cache: segment / 4 });
+}
+
 /// The Raft log of this node. A clone uses the same log.
 #[derive(Clone)]
 pub(crate) struct LogStore(Arc<Handle>);
@@ -108,7 +117,10 @@ impl LogStore {
     pub(crate) fn open(folder: &Path, lock: impl Send + 'static) -> Result<Self, LogError> {
         let failed = |operation| move |error| LogError::io(operation, folder.to_owned(), error);
         let disk = Folder::open(folder).map_err(failed("open the folder"))?;
-        let (store, writer) = Self::open_on(Arc::new(disk), SIZES)?;
+        let sizes = SIZES;
+        #[cfg(test)]
+        let sizes = SMALL_SIZES.get().copied().unwrap_or(sizes);
+        let (store, writer) = Self::open_on(Arc::new(disk), sizes)?;
         let thread = thread::Builder::new().name("raft-log".to_owned());
         let run = || {
             writer.run();

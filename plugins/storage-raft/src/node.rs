@@ -1,6 +1,7 @@
 //! A node of the cluster: openraft with its log, its state machine and its peers.
 
 use std::{
+    pin::pin,
     sync::{Arc, OnceLock},
     time::Instant,
 };
@@ -29,7 +30,7 @@ use crate::{
     peers::Peers,
     promise::Promise,
     recovery::Recovery,
-    settings::{COMMAND_BYTES_MAX, RaftSettings},
+    settings::{COMMAND_BYTES_MAX, HEARTBEAT, RaftSettings},
     space::Space,
     state::{State, with_full_path},
     types::{Membership, Metrics, NodeId, NodeInfo, Outcome, TypeConfig},
@@ -86,14 +87,20 @@ impl Node {
             let problem = format!("a write of {} bytes is too large", command.size());
             return Err(Error::new(ErrorKind::TooLarge, problem));
         }
-        let written = timeout(op.remaining(), self.raft.client_write(command));
-        match written.await {
-            Ok(Ok(response)) => Ok((response.log_id.index, response.data)),
-            Ok(Err(error)) => Err(self.write_error(&error)),
-            Err(_) => {
-                let problem = "a majority of the members has not confirmed the write in time";
-                Err(Error::new(ErrorKind::Timeout, problem).maybe_applied())
-            }
+
+        // openraft keeps the write of a former leader waiting until another leader's log arrives.
+        let mut written = pin!(self.raft.client_write(command));
+        loop {
+            let (kind, problem) = match timeout(op.remaining().min(HEARTBEAT), &mut written).await {
+                Ok(Ok(response)) => return Ok((response.log_id.index, response.data)),
+                Ok(Err(error)) => return Err(self.write_error(&error)),
+                Err(_) if op.remaining().is_zero() => (ErrorKind::Timeout, "in time"),
+                Err(_) if self.is_leader() => continue,
+                Err(_) => (ErrorKind::Unavailable, "while this node was the leader"),
+            };
+            let problem =
+                format!("a majority of the members has not confirmed the write {problem}");
+            return Err(Error::new(kind, problem).maybe_applied());
         }
     }
 

@@ -75,8 +75,6 @@ pub(crate) struct RaftSettings {
     /// Growth of the Raft log, in bytes, that triggers the next checkpoint. A restarted node reads
     /// about this much of the log again.
     pub(crate) checkpoint_bytes: u64,
-    #[cfg(test)]
-    pub(crate) bug: Option<crate::bugs::Bug>,
 }
 
 /// Timeouts of Raft elections. The nodes of a cluster may have different values.
@@ -114,8 +112,6 @@ impl RaftSettings {
             max_batch_bytes: size(&mut settings, "max_transaction_size")?,
             timing: Timing::with_multiplier(at_most("performance_multiplier", factor, 10)),
             checkpoint_bytes: 64 << 20,
-            #[cfg(test)]
-            bug: None,
         };
         for warning in settings.take_without_effect(&WITHOUT_EFFECT) {
             tracing::warn!("storage \"raft\": {warning}");

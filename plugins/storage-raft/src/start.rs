@@ -146,7 +146,7 @@ fn first_promise(
     let stored = folder.raise_promise(settings.timing.timeout)?;
     let metrics = metrics.borrow_watched();
     let has_other_voters = metrics.membership_config.voter_ids().any(|voter| voter != metrics.id);
-    let must_pause = has_other_voters && !bug_enabled!(settings, VoteAfterRestart);
+    let must_pause = has_other_voters && !bug_enabled!(VoteAfterRestart);
     Ok(Promise::new(settings.timing, stored, if must_pause { stored } else { Duration::ZERO }))
 }
 

@@ -7,7 +7,6 @@ mod damage;
 mod formats;
 mod full_disk;
 mod growth;
-mod lease;
 mod lost_entries;
 mod members;
 mod network;
@@ -15,6 +14,7 @@ mod nodes;
 mod promise;
 mod recovery;
 mod replication;
+mod simulation;
 mod slow;
 
 /// Returns the seed of a test, and prints it, so that a failed test can be repeated.

@@ -12,19 +12,22 @@ mod tests;
 
 /// A client's operation on a secret, recorded for the linearizability check.
 #[derive(Clone, Debug)]
-pub(crate) struct Event {
+pub struct Event {
     /// Number of the cluster node to which the test client sent the operation.
-    pub(crate) node: usize,
+    pub node: usize,
     /// Start of the operation, in nanoseconds since the start of the test. `end` has the same unit.
-    pub(crate) begin: u64,
-    pub(crate) end: u64,
-    pub(crate) outcome: Outcome,
+    pub begin: u64,
+    /// End of the operation.
+    pub end: u64,
+    /// What the client has observed.
+    pub outcome: Outcome,
 }
 
 /// Result of an operation on a secret, as the test client has observed it. No two writes have the
 /// same value.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Outcome {
+#[expect(missing_docs, reason = "the variants explain their fields")]
+pub enum Outcome {
     /// A read has returned the secret's newest version and its value, or `None` if it is deleted.
     /// Version 0 means that the secret was never written.
     Read {
@@ -69,7 +72,7 @@ struct Writer<'a> {
 
 /// Returns an error with the contradicting operations if the history of a secret is not
 /// linearizable.
-pub(crate) fn check(events: &[Event]) -> Result<(), String> {
+pub fn check(events: &[Event]) -> Result<(), String> {
     let before = states_before(events);
     let mut writers = BTreeMap::new();
     for (event, before) in events.iter().zip(&before) {

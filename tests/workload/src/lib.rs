@@ -4,7 +4,7 @@
 //! [`Workload::finish`] checks that the recorded history is linearizable. The tests of clusters and
 //! `plugin test -cluster` use this crate.
 
-mod history;
+pub mod history;
 
 use std::{
     sync::{

@@ -50,7 +50,7 @@ impl State {
     }
 
     pub(crate) fn has(&self, bug: Bug) -> bool {
-        self.0.bug == Some(bug)
+        self.0.bug == Some(bug) || crate::bugs::is_enabled(bug)
     }
 
     /// Makes a checkpoint of the Raft state machine, and returns its content.

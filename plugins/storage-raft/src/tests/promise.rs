@@ -6,10 +6,7 @@ use plugin_api::Op;
 use tokio::time::sleep;
 
 use super::nodes::{Configure, Nodes, op, until};
-use crate::{
-    bugs::Bug,
-    settings::{TIMEOUT_MIN, Timing},
-};
+use crate::settings::{TIMEOUT_MIN, Timing};
 
 const TTL: Duration = Duration::from_hours(1);
 const QUICK: Configure = |_| ();
@@ -40,15 +37,6 @@ async fn outlasts_election(leader: Configure) -> bool {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_lease_ends_with_the_shortest_promise() {
     assert!(!outlasts_election(PATIENT).await);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_deliberate_bug_in_the_lease_is_found() {
-    let leader: Configure = |settings| {
-        PATIENT(settings);
-        settings.bug = Some(Bug::LeaseOfOwnSettings);
-    };
-    assert!(outlasts_election(leader).await);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,0 +1,92 @@
+//! Runs clusters of real Raft nodes, with the server's real leader lease, in the deterministic
+//! simulation. `docs/internals/simulation.md` explains how to repeat a failure.
+
+use std::{path::Path, time::Duration};
+
+use conformance::Random;
+use simulation::{Run, Simulation};
+
+use crate::bugs::{self, Bug};
+
+mod clients;
+mod failover;
+mod schedule;
+mod servers;
+
+/// The schedules of the usual run, and the number of new ones in a full run.
+const FIXED_SCHEDULES: u64 = 60;
+const NEW_SCHEDULES: u64 = 1000;
+/// Number of schedules within which each deliberate bug must be found.
+const SCHEDULES_PER_BUG: u64 = 2000;
+
+/// Runs a schedule with the deliberate bug that the variant names, if there is one.
+async fn random_faults(random: Random, folder: &Path, variant: &str) {
+    if let Some(bug) = Bug::SIMULATED.into_iter().find(|bug| format!("{bug:?}") == variant) {
+        bugs::plant(bug);
+    }
+    schedule::run(random, folder).await;
+}
+
+fn op() -> plugin_api::Op {
+    plugin_api::Op::within(Duration::from_secs(10))
+}
+
+#[test]
+fn fixed_schedules_are_safe_and_live() {
+    let Some(simulation) = Simulation::of_this_test(random_faults) else { return };
+    let runs = simulation.check(0..FIXED_SCHEDULES, &std::env::var("BUG").unwrap_or_default());
+    Run::print_distribution(&runs, schedule::RECOVERY);
+}
+
+#[test]
+#[ignore = "slow: tests/run full runs it"]
+fn new_schedules_are_safe_and_live() {
+    let Some(simulation) = Simulation::of_this_test(random_faults) else { return };
+    let first = Simulation::new_seed();
+    simulation.check(first..first + NEW_SCHEDULES, "");
+}
+
+#[test]
+fn a_seed_repeats_its_run_exactly() {
+    let Some(simulation) = Simulation::of_this_test(random_faults) else { return };
+    let timeline = |seed| simulation.run(seed, "").timeline;
+
+    for seed in 0..3 {
+        assert_eq!(timeline(seed), timeline(seed));
+    }
+}
+
+#[test]
+#[ignore = "slow: tests/run full runs it"]
+fn each_deliberate_bug_is_found() {
+    let Some(simulation) = Simulation::of_this_test(random_faults) else { return };
+
+    let mut missed = Vec::new();
+    for name in Bug::SIMULATED.map(|bug| format!("{bug:?}")) {
+        let runs = simulation.run_until_failure(0..SCHEDULES_PER_BUG, &name);
+        let Some(run) = runs.iter().find(|run| !run.has_passed) else {
+            missed.push(name);
+            continue;
+        };
+
+        println!("{name}: schedule {}: {}", run.seed + 1, run.failure());
+        assert!(simulation.run(run.seed, "").has_passed, "SEED={} fails without a bug", run.seed);
+    }
+    assert_eq!(missed, [""; 0]);
+}
+
+#[test]
+fn a_failover_on_a_healthy_network_is_quick() {
+    let Some(simulation) = Simulation::of_this_test(failover::run) else { return };
+    for fault in failover::FAULTS {
+        let runs = simulation.check(0..4, fault);
+        Run::print_distribution(&runs, fault);
+        Run::print_distribution(&runs, &format!("second {fault}"));
+    }
+}
+
+#[test]
+fn a_write_on_an_isolated_leader_ends_when_it_resigns() {
+    let Some(simulation) = Simulation::of_this_test(failover::write_while_isolated) else { return };
+    simulation.check(0..1, "");
+}

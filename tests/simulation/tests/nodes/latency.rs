@@ -1,0 +1,54 @@
+//! Measures how long writes stop when the round trip to a shared backend suddenly takes two seconds.
+
+use std::{path::Path, time::Duration};
+
+use conformance::Random;
+use serde_json::json;
+use simulation::{
+    Machine,
+    faults::{Faults, millis, one_of},
+    measure,
+    network::Network,
+    note, now,
+};
+use tokio::time::sleep;
+
+use crate::{
+    servers::{Backend, Servers},
+    services::{LockKind, Services},
+};
+
+/// Name of the longest time without an acknowledged write.
+pub(crate) const GAP: &str = "gap";
+/// Limit of that time. A write takes several round trips, and the active node must stay active.
+const GAP_MAX: Duration = Duration::from_secs(15);
+const ROUND_TRIP: Duration = Duration::from_secs(2);
+const SLOW_TIME: Duration = Duration::from_secs(60);
+
+pub(crate) async fn run(mut random: Random, _: &Path, _: &str) {
+    let network = Network::new(Random::new(random.next_u64()));
+    let lock_kind = one_of(&mut random, &[LockKind::Waiting, LockKind::Polled]);
+    let services = Services::start(&network, lock_kind, Random::new(random.next_u64())).await;
+    let mut faults = Faults::new(random, &network, 3);
+    let backend = Backend::Shared { lock_ttl: Duration::from_secs(3) };
+    let servers = Servers::form(&services, backend, &faults.machines).await;
+
+    sleep(millis(&mut faults.random, 1000, 4000)).await;
+    note(format_args!("FAULT: a round trip to the backend takes {ROUND_TRIP:?}"));
+    network.set_delay(Machine::TEST, ROUND_TRIP / 2);
+
+    let start = now();
+    let mut written = start;
+    let mut gap = Duration::ZERO;
+    while written - start < SLOW_TIME {
+        assert!(now() - written < GAP_MAX, "writes have stopped for {GAP_MAX:?}");
+        sleep(Duration::from_millis(100)).await;
+
+        let Some(active) = servers.active() else { continue };
+        if servers.write(&active, "kv/data/a", json!({"data": {}})).await.is_ok() {
+            gap = gap.max(now() - written);
+            written = now();
+        }
+    }
+    measure(GAP, gap.as_secs_f64());
+}

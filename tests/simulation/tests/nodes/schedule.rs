@@ -1,0 +1,140 @@
+//! One schedule: random settings and faults, and then the checks of safety and liveness.
+
+use std::{path::Path, sync::Arc, time::Duration};
+
+use conformance::Random;
+use serde_json::{Value, json};
+use simulation::{
+    Machine,
+    faults::{Faults, millis, one_of},
+    history::History,
+    measure,
+    network::Network,
+    note, now, until,
+};
+use tokio::time::sleep;
+
+use crate::{
+    clients,
+    servers::{Backend, Server, Servers},
+    services::{LockKind, Services, Troubles},
+};
+
+/// Name of the time from the end of all faults until clients write again.
+pub(crate) const RECOVERY: &str = "recovery";
+/// Limit of that time. A lock lasts up to 30 s, and a storage call that hangs ends after 30 s.
+const RECOVERY_MAX: Duration = Duration::from_secs(65);
+/// Number of the steps of a schedule. Each causes a fault, or ends some.
+const STEPS: usize = 12;
+
+pub(crate) async fn run(mut random: Random, folder: &Path, backend: &str) {
+    let network = Network::new(Random::new(random.next_u64()));
+    let kinds = [LockKind::Waiting, LockKind::Polled, LockKind::Polled, LockKind::Unguaranteed];
+    let lock_kind = one_of(&mut random, &kinds);
+    let services = Services::start(&network, lock_kind, Random::new(random.next_u64())).await;
+
+    let is_raft = backend == "raft";
+    let backend = if is_raft {
+        Backend::Raft { folder: folder.to_owned() }
+    } else {
+        let lock_ttl = Duration::from_secs(one_of(&mut random, &[3, 3, 10]));
+        note(format_args!("the lock is {lock_kind:?}, with a TTL of {lock_ttl:?}"));
+        Backend::Shared { lock_ttl }
+    };
+
+    let count = one_of(&mut random, &[3, 3, 3, 5]);
+    let mut faults = Faults::new(random, &network, count);
+    faults.let_clocks_drift();
+    let servers = Servers::form(&services, backend, &faults.machines).await;
+    let history = clients::start(&servers, &mut faults.random);
+
+    for _ in 0..STEPS {
+        sleep(millis(&mut faults.random, 20, 8000)).await;
+        step(&mut faults, &servers, &services, is_raft);
+    }
+    sleep(millis(&mut faults.random, 20, 8000)).await;
+    *services.troubles.lock() = Troubles::default();
+    faults.end_all(&servers);
+    measure(RECOVERY, recover(&history).await);
+
+    note("all nodes start anew");
+    for machine in faults.machines.clone() {
+        faults.cut_power(&servers, machine);
+    }
+    faults.end_all(&servers);
+    recover(&history).await;
+    until("all nodes are unsealed", RECOVERY_MAX, || {
+        servers.all_are(|it| !it.seal_status().sealed)
+    })
+    .await;
+}
+
+/// Waits until clients write, and checks all that they have seen. Returns the time of the wait.
+async fn recover(history: &History) -> f64 {
+    let start = now();
+    let time = until("clients write", RECOVERY_MAX, || history.has_writes_since(start)).await;
+    history.check();
+    time
+}
+
+fn step(faults: &mut Faults, servers: &Servers, services: &Services, is_raft: bool) {
+    let active = servers.active();
+    let victim = faults.victim(active.as_ref().map(|it| it.process.machine()));
+
+    match (faults.random.below(20), active) {
+        (0..6, _) => faults.end_some(servers),
+        (6, _) => {
+            note("the services work again");
+            *services.troubles.lock() = Troubles::default();
+        }
+        (7..10, Some(active)) => {
+            let mut paths = vec!["sys/step-down", "sys/rotate", "sys/rotate/root"];
+            if is_raft {
+                paths.extend(["sys/storage/raft/demote", "sys/storage/raft/promote"]);
+            }
+            let path = one_of(&mut faults.random, &paths);
+            let body = if path.contains("raft") {
+                json!({"server_id": victim.to_string()})
+            } else {
+                json!({})
+            };
+            tokio::spawn(administer(servers.clone(), active, path, body));
+        }
+        (10, _) => {
+            note("FAULT: the KMS is down");
+            services.troubles.lock().is_kms_down = true;
+        }
+        (11..14, _) if !is_raft => disturb_backend(faults, services, victim),
+        _ => faults.cause_any(servers, victim),
+    }
+}
+
+fn disturb_backend(faults: &mut Faults, services: &Services, victim: Machine) {
+    match faults.random.below(4) {
+        0 => {
+            note("FAULT: the lock service is down");
+            services.troubles.lock().is_lock_down = true;
+        }
+        1 => {
+            note("FAULT: the services lose a fifth of their replies");
+            services.troubles.lock().lost_replies = 20;
+        }
+        _ if services.lock_kind == LockKind::Unguaranteed => {
+            note("FAULT: the lock service forgets the owner");
+            services.lock.forget_owners();
+        }
+        _ => {
+            note(format_args!(
+                "FAULT: the backend fails over, and {victim} stays with the former primary"
+            ));
+            services.leave_with_former_primary(victim);
+            faults.isolate(victim);
+        }
+    }
+}
+
+async fn administer(servers: Servers, server: Arc<Server>, path: &'static str, body: Value) {
+    note(format_args!("{} gets {path} {body}", server.process.machine()));
+    let result = servers.write(&server, path, body).await;
+    note(format_args!("{path}: {:?}", result.map(drop).map_err(|error| error.public)));
+}

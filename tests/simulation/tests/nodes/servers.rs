@@ -1,0 +1,332 @@
+//! The simulated servers. Each assembles a real node as the crate `server` does, and replaces the
+//! HTTP calls between nodes by direct ones.
+
+use std::{
+    collections::BTreeMap,
+    path::PathBuf,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use bytes::Bytes;
+use logical::{Clock, Code, Error, Namespace, Operation, Peer, Raw, Request, Response, Result};
+use node::{
+    ActiveLink, ClusterContact, HealthState, InitRequest, JoinSettings, JoinTarget, Lock, Node,
+    NodeAddresses, NodeComponents, NodeSettings, SystemTtls,
+};
+use parking_lot::Mutex;
+use plugin_api::{Candidate, Placement, Provider as _, Secret, Settings, Storage, async_trait};
+use seal::{AutoSeal, Protection, WrapMode};
+use serde_json::{Value, json};
+use simulation::{Machine, Process, faults, note, now, until};
+use storage::StackOptions;
+use storage_raft::RaftProvider;
+use tokio::{sync::SetOnce, time::timeout};
+
+use crate::services::{Remote, Services};
+
+/// The limits of the crate `api` for the validation of standby reads.
+const CATCH_UP_MAX: Duration = Duration::from_millis(100);
+const CALL_TIME_MAX: Duration = Duration::from_secs(2);
+/// Time in which a healthy cluster forms.
+const FORMING_MAX: Duration = Duration::from_secs(30);
+
+/// Where the nodes keep their data.
+#[derive(Debug)]
+pub(crate) enum Backend {
+    Raft { folder: PathBuf },
+    Shared { lock_ttl: Duration },
+}
+
+/// All servers. A clone has the same ones.
+#[derive(Clone)]
+pub(crate) struct Servers(Arc<Shared>);
+
+struct Shared {
+    services: Arc<Services>,
+    backend: Backend,
+    running: Mutex<BTreeMap<Machine, Arc<Server>>>,
+    root_token: OnceLock<String>,
+}
+
+/// One process of a machine.
+pub(crate) struct Server {
+    pub(crate) process: Process,
+    pub(crate) node: SetOnce<Arc<Node>>,
+}
+
+/// The connections of one machine to the other nodes.
+struct Contact {
+    servers: Servers,
+    machine: Machine,
+    /// The active node, as far as this machine knows.
+    active: Mutex<Option<Machine>>,
+}
+
+impl Servers {
+    /// Starts and initializes a cluster with a KV engine at `kv/`, and waits for all its nodes.
+    pub(crate) async fn form(
+        services: &Arc<Services>,
+        backend: Backend,
+        machines: &[Machine],
+    ) -> Self {
+        let is_raft = matches!(backend, Backend::Raft { .. });
+        let servers = Self(Arc::new(Shared {
+            services: services.clone(),
+            backend,
+            running: Mutex::default(),
+            root_token: OnceLock::new(),
+        }));
+
+        faults::Servers::start(&servers, machines[0]);
+        let first = servers.get(machines[0]).unwrap();
+        let node = first.node.wait().await.clone();
+        let keys = first.process.run(async move { node.initialize(InitRequest::default()).await });
+        let token = keys.await.unwrap().unwrap().root_token;
+        servers.0.root_token.set(token.expose().clone()).unwrap();
+        until("the first node is active", FORMING_MAX, || servers.active().is_some()).await;
+
+        let mount = json!({"type": "kv", "options": {"version": "2"}});
+        servers.write(&first, "sys/mounts/kv", mount).await.unwrap();
+        if is_raft {
+            let quick = json!({"server_stabilization_time": "1s"});
+            servers.write(&first, "sys/storage/raft/autopilot/configuration", quick).await.unwrap();
+        }
+
+        machines.iter().for_each(|it| faults::Servers::start(&servers, *it));
+        let is_ready = |node: &Node| !node.seal_status().sealed && node.is_voter() != Some(false);
+        until("all nodes are ready", FORMING_MAX, || servers.all_are(is_ready)).await;
+        servers
+    }
+
+    pub(crate) fn get(&self, machine: Machine) -> Option<Arc<Server>> {
+        self.0.running.lock().get(&machine).cloned()
+    }
+
+    pub(crate) fn all(&self) -> Vec<Arc<Server>> {
+        self.0.running.lock().values().cloned().collect()
+    }
+
+    /// Reports whether each server has a node for which a condition holds.
+    pub(crate) fn all_are(&self, holds: impl Fn(&Node) -> bool) -> bool {
+        self.all().iter().all(|server| server.is(&holds))
+    }
+
+    /// Returns a server that considers itself active.
+    pub(crate) fn active(&self) -> Option<Arc<Server>> {
+        self.all().into_iter().find(|it| it.is_active())
+    }
+
+    /// Returns a request with the root token.
+    pub(crate) fn request(&self, operation: Operation, path: &str, data: Value) -> Request {
+        Request {
+            id: now().as_nanos().to_string(),
+            operation,
+            path: path.to_owned(),
+            namespace: Namespace::root(),
+            token: self.0.root_token.get().cloned().map(Secret::new),
+            data: data.as_object().cloned().unwrap_or_default(),
+            headers: Vec::new(),
+            wrap: None,
+            peer: Peer::default(),
+            upload: None,
+            body: None,
+        }
+    }
+
+    /// Sends a write with the root token. The error of a killed process has the code `Unconfirmed`.
+    pub(crate) async fn write(&self, server: &Server, path: &str, data: Value) -> Result<Response> {
+        let node = server.node.get().cloned().ok_or_else(Error::sealed)?;
+        let request = self.request(Operation::Update, path, data);
+        let response = server.process.run(async move { node.handle(request).await }).await;
+        response.unwrap_or_else(|| Err(Error::new(Code::Unconfirmed, "the process was killed")))
+    }
+
+    async fn serve(self, server: Arc<Server>) {
+        let machine = server.process.machine();
+        let contact =
+            Arc::new(Contact { servers: self.clone(), machine, active: Mutex::default() });
+        let node = Node::start(self.components(&contact).await).await;
+        let node = node.unwrap_or_else(|error| panic!("the node does not start: {error}"));
+        server.node.set(node.clone()).ok();
+
+        tokio::join!(
+            node.auto_unseal(),
+            node.monitor_cluster(),
+            node.read_on_standby(contact, CATCH_UP_MAX),
+        );
+    }
+
+    async fn components(&self, contact: &Arc<Contact>) -> NodeComponents {
+        let machine = contact.machine;
+        let remote = Arc::new(Remote { services: self.0.services.clone(), machine });
+        let mut settings = settings(machine);
+        let mut layers = StackOptions::default();
+
+        let storage: Arc<dyn Storage>;
+        let lock;
+        match &self.0.backend {
+            Backend::Shared { lock_ttl } => {
+                storage = remote.clone();
+                lock = Lock::new(remote.clone(), *lock_ttl);
+            }
+            Backend::Raft { folder } => {
+                let path = folder.join(machine.to_string()).display().to_string();
+                let given =
+                    [("path".to_owned(), path), ("node_id".to_owned(), machine.to_string())];
+                let transport = self.0.services.network.transport(machine);
+                let opened =
+                    RaftProvider.open_clustered(Settings::new(given.into()), transport).await;
+                let opened = opened.unwrap_or_else(|error| panic!("Raft does not start: {error}"));
+
+                storage = opened.storage.unwrap();
+                lock = Lock::clustered(opened.ha_lock.unwrap());
+                layers.group_commit = RaftProvider.declaration().properties.group_commit;
+                settings.storage_placement = Placement::Clustered;
+                let target = JoinTarget { contact: contact.clone(), candidate: Candidate::Voter };
+                settings.join.targets.extend((machine != Machine(1)).then_some(target));
+            }
+        }
+
+        let stack = storage::stack(storage, &layers);
+        NodeComponents {
+            storage: stack.storage(),
+            cache: stack.cache().cloned(),
+            lock: Some(lock),
+            protection: Protection::auto(AutoSeal::new("static", remote, WrapMode::Direct)),
+            settings,
+            clock: Clock::System,
+        }
+    }
+}
+
+fn settings(machine: Machine) -> NodeSettings {
+    let month = Duration::from_hours(32 * 24);
+    let name = machine.to_string();
+    NodeSettings {
+        cluster_name: None,
+        identity: NodeAddresses {
+            hostname: name.clone(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            api_addr: name.clone(),
+            cluster_addr: name,
+        },
+        commit: "",
+        backend_types: catalog::backend_types,
+        programs: None,
+        ttls: SystemTtls { default: month, max: month },
+        lockout: Arc::default(),
+        disable_server_identity_in_namespaces: false,
+        storage_kind: "simulated".to_owned(),
+        storage_placement: Placement::Shared,
+        is_witness: false,
+        join: JoinSettings::default(),
+        audit_devices: Vec::new(),
+        audit_restrictions: node::DeviceRestrictions::default(),
+        safety_folders: node::SafetyFolders::default(),
+        snapshot_buckets: None,
+        rotation_guard: None,
+        sys: node::SysSettings::default(),
+        compared: Arc::default(),
+        sanitized_config: logical::Data::new(),
+        metrics: Arc::new(|_| Raw { status: 200, content_type: String::new(), body: Bytes::new() }),
+        usage_gauge_period: None,
+        maximum_gauge_cardinality: 500,
+        plugins: Arc::new(Vec::new),
+        log: None,
+    }
+}
+
+impl Server {
+    pub(crate) fn is_active(&self) -> bool {
+        self.is(|node| node.health_state() == HealthState::Active)
+    }
+
+    fn is(&self, holds: impl Fn(&Node) -> bool) -> bool {
+        self.node.get().is_some_and(|node| self.process.machine().inspect(|| holds(node)))
+    }
+}
+
+impl faults::Servers for Servers {
+    fn kill(&self, machine: Machine) {
+        if let Some(server) = self.0.running.lock().remove(&machine) {
+            server.process.kill();
+        }
+    }
+
+    fn start(&self, machine: Machine) {
+        if self.get(machine).is_some() {
+            return;
+        }
+
+        note(format_args!("{machine} starts"));
+        let server = Arc::new(Server { process: Process::start(machine), node: SetOnce::new() });
+        self.0.running.lock().insert(machine, server.clone());
+        server.process.spawn(self.clone().serve(server.clone()));
+    }
+}
+
+impl Contact {
+    /// Runs a request in the node of another machine.
+    async fn exchange<T: Send + 'static, F: Future<Output = Result<T>> + Send + 'static>(
+        &self,
+        other: Machine,
+        request: impl FnOnce(Arc<Node>) -> F,
+    ) -> Result<T> {
+        let services = &self.servers.0.services;
+        let exchange = async {
+            services.deliver(self.machine, other).await.then_some(())?;
+            let server = self.servers.get(other)?;
+            let result = server.process.run(request(server.node.get()?.clone())).await?;
+            services.deliver(other, self.machine).await.then_some(result)
+        };
+
+        let answer = timeout(CALL_TIME_MAX, exchange).await.ok().flatten();
+        answer.unwrap_or_else(|| Err(Error::new(Code::Unavailable, "the node does not answer")))
+    }
+
+    async fn find_active(&self) -> Option<Machine> {
+        let own = self.servers.get(self.machine)?.node.get()?.clone();
+        let address = own.active_node().await.ok()??.cluster_addr;
+        Some(Machine(address.trim_start_matches("node").parse().unwrap()))
+    }
+}
+
+#[async_trait]
+impl ActiveLink for Contact {
+    async fn call(&self, message: Bytes) -> Result<Bytes> {
+        let known = *self.active.lock();
+        let active = match known {
+            Some(active) => Some(active),
+            None => timeout(CALL_TIME_MAX, self.find_active()).await.ok().flatten(),
+        };
+        let active = active.ok_or_else(|| Error::new(Code::Unavailable, "no node is active"))?;
+
+        let answer = self.exchange(active, async move |it| it.changes_for_standby(&message).await);
+        let answer = answer.await.map_err(|error| Error::new(Code::Unavailable, error.public));
+        *self.active.lock() = answer.is_ok().then_some(active);
+        answer
+    }
+}
+
+#[async_trait]
+impl ClusterContact for Contact {
+    async fn nodes(&self) -> Result<Vec<String>> {
+        Ok(vec![Machine(1).to_string()])
+    }
+
+    async fn send(&self, _: &str, path: &str, body: Option<Value>) -> Result<Value> {
+        let request = body.map(|body| self.servers.request(Operation::Update, path, body));
+        let answer = self.exchange(Machine(1), async move |node| match request {
+            Some(request) => node.handle(request).await.map(data),
+            None => Ok(serde_json::to_value(node.init_status()).unwrap()),
+        });
+        answer.await
+    }
+}
+
+/// Returns the member `data` of a response.
+pub(crate) fn data(mut response: Response) -> Value {
+    response.decode().unwrap();
+    Value::Object(response.data.unwrap_or_default())
+}

@@ -1,0 +1,265 @@
+//! The services that the nodes share: a storage backend, an HA lock and a KMS. They run on the
+//! machine of the test, and the nodes reach them through the simulated network.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use conformance::Random;
+use parking_lot::Mutex;
+use plugin_api::{
+    Blob, Capabilities, Check, Entry, Error, ErrorKind, HaLock, Op, Page, Provider as _, Result,
+    Seal, SealStatus, Secret, Settings, Storage, Version, Write, async_trait,
+};
+use seal::StaticProvider;
+use simulation::{Machine, network::Network};
+use storage::{Inmem, InmemLock};
+use tokio::{
+    runtime::Handle,
+    time::{sleep, timeout},
+};
+
+/// Time after which TCP repeats a lost packet, and how often it does so.
+const RETRY: Duration = Duration::from_millis(500);
+const RETRIES: usize = 40;
+
+/// How the HA lock behaves.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum LockKind {
+    /// `acquire` waits until the lock is free, as on etcd.
+    Waiting,
+    /// `acquire` returns at once, as in most plugins.
+    Polled,
+    /// The lock guarantees no time, and can be lost at any moment.
+    Unguaranteed,
+}
+
+pub(crate) struct Services {
+    pub(crate) network: Network,
+    pub(crate) lock: InmemLock,
+    pub(crate) lock_kind: LockKind,
+    pub(crate) troubles: Mutex<Troubles>,
+    storage: Inmem,
+    /// The same entries as in `storage`.
+    entries: Mutex<BTreeMap<String, Entry>>,
+    kms: Arc<dyn Seal>,
+    runtime: Handle,
+    random: Mutex<Random>,
+}
+
+/// The faults of the services.
+#[derive(Default)]
+pub(crate) struct Troubles {
+    pub(crate) is_kms_down: bool,
+    pub(crate) is_lock_down: bool,
+    /// Per cent of the calls whose connection breaks after the service has acted.
+    pub(crate) lost_replies: usize,
+    /// A machine that still reads from the former primary of the backend, and the entries there.
+    former_primary: Option<(Machine, BTreeMap<String, Entry>)>,
+}
+
+/// The services as one machine reaches them.
+#[derive(Clone)]
+pub(crate) struct Remote {
+    pub(crate) services: Arc<Services>,
+    pub(crate) machine: Machine,
+}
+
+impl Services {
+    pub(crate) async fn start(network: &Network, lock_kind: LockKind, random: Random) -> Arc<Self> {
+        let key =
+            [("current_key_id", "1".to_owned()), ("current_key", "0123456789abcdef".repeat(4))];
+        let settings = Settings::new(key.map(|(name, value)| (name.to_owned(), value)).into());
+        let kms = StaticProvider::new(Arc::new(|_| None)).open(settings).await.unwrap();
+
+        Arc::new(Self {
+            network: network.clone(),
+            lock: InmemLock::new(),
+            lock_kind,
+            troubles: Mutex::default(),
+            storage: Inmem::new(),
+            entries: Mutex::default(),
+            kms: kms.seal.unwrap(),
+            runtime: Handle::current(),
+            random: Mutex::new(random),
+        })
+    }
+
+    /// Promotes a synchronous replica of the backend. While `machine` is cut off from the new primary,
+    /// the former one answers its reads, and accepts no write.
+    pub(crate) fn leave_with_former_primary(&self, machine: Machine) {
+        self.troubles.lock().former_primary = Some((machine, self.entries.lock().clone()));
+    }
+
+    /// Waits until a packet has arrived. Returns `false` if TCP gives up.
+    pub(crate) async fn deliver(&self, from: Machine, to: Machine) -> bool {
+        for _ in 0..RETRIES {
+            if self.network.carry(from, to).await {
+                return true;
+            }
+            sleep(RETRY).await;
+        }
+        false
+    }
+}
+
+impl Remote {
+    /// Sends a request to a service. It can arrive after its caller has given up, or has been killed.
+    async fn call<T: Send + 'static, F: Future<Output = Result<T>> + Send>(
+        &self,
+        op: Op,
+        request: impl FnOnce(Arc<Services>, Op) -> F + Send + 'static,
+    ) -> Result<T> {
+        let Self { services, machine } = self.clone();
+        let wait = op.remaining();
+        let exchange = self.services.runtime.spawn(async move {
+            services.deliver(machine, Machine::TEST).await.then_some(())?;
+            let result = request(services.clone(), Op::within(wait * 4 / 5)).await;
+
+            let lost_replies = services.troubles.lock().lost_replies;
+            let is_lost = services.random.lock().percent(lost_replies);
+            (services.deliver(Machine::TEST, machine).await && !is_lost).then_some(result)
+        });
+
+        let failed = |kind, problem| Err(Error::new(kind, problem).maybe_applied());
+        match timeout(wait, exchange).await {
+            Ok(Ok(Some(result))) => result,
+            Ok(_) => failed(ErrorKind::Unavailable, "the connection to the service is broken"),
+            Err(_) => failed(ErrorKind::Timeout, "the service does not respond"),
+        }
+    }
+
+    async fn read_former_primary(&self, key: &str) -> Option<Option<Entry>> {
+        let found = match &self.services.troubles.lock().former_primary {
+            Some((machine, entries)) if *machine == self.machine => entries.get(key).cloned(),
+            _ => return None,
+        };
+
+        if self.services.network.carry(self.machine, Machine::TEST).await {
+            self.services.troubles.lock().former_primary = None;
+            return None;
+        }
+        Some(found)
+    }
+
+    fn granted(&self, time: Option<Duration>) -> Option<Duration> {
+        let is_guaranteed = self.services.lock_kind != LockKind::Unguaranteed;
+        time.map(|time| if is_guaranteed { time } else { Duration::ZERO })
+    }
+}
+
+fn check_up(is_down: bool) -> Result<()> {
+    if is_down { Err(Error::new(ErrorKind::Unavailable, "the service is down")) } else { Ok(()) }
+}
+
+#[async_trait]
+impl Storage for Remote {
+    fn capabilities(&self) -> Capabilities {
+        self.services.storage.capabilities()
+    }
+
+    async fn get(&self, op: Op, key: &str) -> Result<Option<Entry>> {
+        if let Some(entry) = self.read_former_primary(key).await {
+            return Ok(entry);
+        }
+
+        let key = key.to_owned();
+        self.call(op, async move |it, op| it.storage.get(op, &key).await).await
+    }
+
+    async fn list(&self, op: Op, prefix: &str, after: &str, limit: usize) -> Result<Page> {
+        let [prefix, after] = [prefix, after].map(str::to_owned);
+        self.call(op, async move |it, op| it.storage.list(op, &prefix, &after, limit).await).await
+    }
+
+    async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {
+        let checks = checks.to_vec();
+        let writes = writes.to_vec();
+        let applied = self.call(op, async move |it, op| {
+            let versions = it.storage.apply(op, &checks, &writes).await?;
+
+            let mut entries = it.entries.lock();
+            for (write, &version) in writes.into_iter().zip(&versions) {
+                match write {
+                    Write::Put(key, value) => entries.insert(key, Entry { value, version }),
+                    Write::Delete(key) => entries.remove(&key),
+                };
+            }
+            Ok(versions)
+        });
+        applied.await
+    }
+}
+
+#[async_trait]
+impl HaLock for Remote {
+    async fn acquire(
+        &self,
+        op: Op,
+        key: &str,
+        owner: &str,
+        ttl: Duration,
+    ) -> Result<Option<Duration>> {
+        let [key, owner] = [key, owner].map(str::to_owned);
+        let granted = self.call(op, async move |it, op| {
+            check_up(it.troubles.lock().is_lock_down)?;
+            let op =
+                if it.lock_kind == LockKind::Waiting { op } else { Op::within(Duration::ZERO) };
+            it.lock.acquire(op, &key, &owner, ttl).await
+        });
+        Ok(self.granted(granted.await?))
+    }
+
+    async fn renew(
+        &self,
+        op: Op,
+        key: &str,
+        owner: &str,
+        ttl: Duration,
+    ) -> Result<Option<Duration>> {
+        let [key, owner] = [key, owner].map(str::to_owned);
+        let granted = self.call(op, async move |it, op| {
+            check_up(it.troubles.lock().is_lock_down)?;
+            it.lock.renew(op, &key, &owner, ttl).await
+        });
+        Ok(self.granted(granted.await?))
+    }
+
+    async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()> {
+        let [key, owner] = [key, owner].map(str::to_owned);
+        let released = self.call(op, async move |it, op| {
+            check_up(it.troubles.lock().is_lock_down)?;
+            it.lock.release(op, &key, &owner).await
+        });
+        released.await
+    }
+}
+
+#[async_trait]
+impl Seal for Remote {
+    async fn status(&self, op: Op) -> Result<SealStatus> {
+        let status = self.call(op, async move |it, op| {
+            check_up(it.troubles.lock().is_kms_down)?;
+            it.kms.status(op).await
+        });
+        status.await
+    }
+
+    async fn wrap(&self, op: Op, plaintext: &Secret<Vec<u8>>, aad: &[u8]) -> Result<Blob> {
+        let plaintext = plaintext.clone();
+        let aad = aad.to_vec();
+        let wrapped = self.call(op, async move |it, op| {
+            check_up(it.troubles.lock().is_kms_down)?;
+            it.kms.wrap(op, &plaintext, &aad).await
+        });
+        wrapped.await
+    }
+
+    async fn unwrap(&self, op: Op, blob: &Blob, aad: &[u8]) -> Result<Secret<Vec<u8>>> {
+        let blob = blob.clone();
+        let aad = aad.to_vec();
+        let unwrapped = self.call(op, async move |it, op| {
+            check_up(it.troubles.lock().is_kms_down)?;
+            it.kms.unwrap(op, &blob, &aad).await
+        });
+        unwrapped.await
+    }
+}
