@@ -124,6 +124,8 @@ impl Renewer {
         let mut running = FuturesUnordered::new();
         // Starts of the running renewals that no success has overtaken. The others no longer matter.
         let mut awaited = Vec::new();
+        // Start of the last renewal that a request has asked for.
+        let mut asked = None;
         let mut failure = None;
         let mut held_at = CallStart::now();
         while self.lease.state() != LeaderLeaseState::Ended {
@@ -138,10 +140,11 @@ impl Renewer {
             }
 
             // After a lapse, further renewals would put off the decision without end. So only a
-            // request starts one, and only until there is a reason to give up.
+            // request starts one, only one at a time, and only until there is a reason to give up.
             let is_undecided = !holds && failure.is_none() && held_at.elapsed() < TTL_MAX;
-            let is_asked =
-                is_undecided && self.lease.is_asked_since(self.renewals.lock().last_start);
+            let is_asked = is_undecided
+                && asked.is_none_or(|start| !awaited.contains(&start))
+                && self.lease.is_asked_since(self.renewals.lock().last_start);
             let is_due = holds || is_asked || awaited.is_empty();
             let may_start = is_due && running.len() < self.parallel_max();
             let pause = match is_asked {
@@ -151,6 +154,7 @@ impl Renewer {
             if may_start && pause.is_zero() {
                 let start = CallStart::now();
                 awaited.push(start);
+                asked = is_asked.then_some(start);
                 running.push(self.renew().map(move |renewed| (start, renewed)));
                 continue;
             }
