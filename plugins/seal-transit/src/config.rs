@@ -35,11 +35,7 @@ const SETTINGS: &[Setting] = &[
     optional("tls_client_cert_bytes", "The client certificate as a string.").secret(),
     optional("tls_client_key", "The client certificate's key file.").secret(),
     optional("tls_client_key_bytes", "The client certificate's key as a string.").secret(),
-    optional(
-        "tls_server_name",
-        "The name in the server's certificate, if it is not the host. A DNS name here disables \
-         proxies.",
-    ),
+    optional("tls_server_name", "The name in the server's certificate, if it is not the host."),
     optional(
         "tls_skip_verify",
         "Accepts any certificate, so anyone on the network can intercept the traffic.",
