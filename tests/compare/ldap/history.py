@@ -1,7 +1,7 @@
 """The random steps of one history. Each step changes the directory, or acts on all servers."""
 
 import re
-from collections import Counter, defaultdict
+from collections import Counter
 from dataclasses import dataclass, replace
 from random import Random
 
@@ -52,8 +52,6 @@ class History:
         self.ours: Mount | None = None
         # False while an earlier release runs in place of the program to test.
         self.is_checked = True
-        # The entities that each person has used in a release without bindings, by their alias.
-        self.used_earlier: defaultdict[int, dict[str, Entity]] = defaultdict(dict)
 
         self.world = World(
             name=f"history{seed}",
@@ -318,11 +316,7 @@ class History:
         bound = {name for name, it in bindings.items() if it["entry"] == world.entry_id(person)}
         account = self.account_of(person, typed, bound)
         foreign = {name for name, owner in self.accounts.owners.items() if owner is not account}
-        used = self.used_earlier[person.number]
-        login = Login(world, person, typed, account, used, foreign, bound, outcome, on_vault, logged)
-
-        if not self.is_checked and not bound and outcome.verdict is Verdict.TOKEN:
-            used[outcome.alias] = world.entities[outcome.alias]
+        login = Login(world, person, typed, account, foreign, bound, outcome, on_vault, logged)
 
         if self.is_checked:
             self.counts[f"{login.vault.verdict.value} on Vault, {outcome.verdict.value} on Strongroom"] += 1

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from .accounts import Account
 from .deployment import Outcome, Verdict
 from .directory import Person
-from .world import Entity, World
+from .world import World
 
 # A command in an error is in quotation marks.
 COMMAND = re.compile(r'"(strongroom [^"]+)"')
@@ -19,8 +19,6 @@ class Login:
     person: Person
     typed: str
     account: Account
-    # The entities that the person has used before there were bindings, by their alias.
-    used_earlier: dict[str, Entity]
     # The names of other accounts, and those of this account after the login.
     foreign: set[str]
     bound: set[str]
@@ -41,8 +39,7 @@ class Login:
     @property
     def kept_aliases(self) -> list[str]:
         """Returns the aliases of earlier logins that the administrator has not changed since."""
-        used = self.used_earlier | self.account.entities
-        return [name for name, entity in used.items() if self.world.entities[name] is entity]
+        return [name for name, entity in self.account.entities.items() if self.world.entities[name] is entity]
 
     @property
     def is_stricter(self) -> bool:

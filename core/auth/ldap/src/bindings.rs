@@ -105,7 +105,7 @@ impl Binding {
         let username = member.primary.as_ref().or(oldest).unwrap_or(&member.typed).clone();
 
         let alias = match config.username_as_alias {
-            true => binder.alias_from_names().await?,
+            true => binder.alias_from_names(),
             false => binder.alias_from_userattr().await?,
         };
         let alias = alias.unwrap_or_else(|| username.clone());
@@ -167,18 +167,17 @@ impl Binder<'_> {
         Ok(unbound)
     }
 
-    /// Returns the name in the DN if it is the account's. Any of its names may be an alias already,
-    /// because Vault 1.19 calls an alias after the typed name. But if the name has had another owner,
-    /// the alias is hers, and passes on only where Vault 2 uses it.
-    async fn alias_from_names(&mut self) -> Result<Option<String>> {
-        let in_dn = self.member.name_in_dn.as_ref().map(|it| &it.name);
-        for name in &self.account.names {
-            if in_dn.is_none() || self.records.is_new(name).await? {
+    /// Returns the name in the DN if it is the account's. If the DN has none, Vault calls an alias
+    /// after the typed name, so each name of the account may be an alias.
+    fn alias_from_names(&mut self) -> Option<String> {
+        let Some(in_dn) = &self.member.name_in_dn else {
+            for name in &self.account.names {
                 add(&mut self.account.aliases, name);
             }
-        }
+            return None;
+        };
 
-        Ok(in_dn.filter(|name| names::has(&self.account.names, name)).cloned())
+        names::has(&self.account.names, &in_dn.name).then(|| in_dn.name.clone())
     }
 
     /// Returns the first value of `userattr` that the account may use. An account that has an alias

@@ -269,11 +269,6 @@ impl<'a> Records<'a> {
         self.put(Key::Name(name).text(), &Pointer { account: None }).await
     }
 
-    /// Reports whether a name has never been bound or released.
-    pub(super) async fn is_new(&mut self, name: &str) -> Result<bool> {
-        Ok(self.text(&Key::Name(name).text()).await?.is_none())
-    }
-
     pub(crate) async fn was_released(&mut self, name: &str) -> Result<bool> {
         Ok(matches!(self.get(&Key::Name(name).text()).await?, Some(Pointer { account: None })))
     }

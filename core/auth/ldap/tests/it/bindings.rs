@@ -84,6 +84,19 @@ async fn an_inherited_address_gives_nothing_until_it_is_released() {
     }
 }
 
+/// Release 0.3.0 and Vault 1.19 have called an alias after the typed name, whoever had it then.
+#[tokio::test]
+async fn an_address_without_a_binding_leads_to_no_entity_if_vault_uses_the_name_in_the_dn() {
+    let slapd = Slapd::start();
+    inherit(&slapd).await;
+    let config = json!({"userfilter": "(mail={{.Username}})", "username_as_alias": true});
+    let mut kit = mount(slapd.config(), config).await;
+
+    let bob = login(&mut kit, HERS).await.unwrap();
+    assert_eq!(aliases(&bob), ["bob"]);
+    assert!(bob.unbound_names.iter().any(|it| it.alias.as_deref() == Some(HERS)), "{bob:?}");
+}
+
 #[tokio::test]
 async fn a_name_that_was_never_typed_brings_no_groups_and_no_unbound_record() {
     let slapd = Slapd::start();
