@@ -206,11 +206,13 @@ async fn a_namesake_creates_no_key_for_the_other_person() {
     let phone = method(&root, json!({"enable_self_enrollment": true})).await;
     enforce(&root, "rule", &phone, json!({ "identity_entity_ids": hers })).await;
 
-    for (name, status) in [("bob", 403), ("ada", 200)] {
-        let pending = auth(&log_in(&root, name).await, "mfa_requirement");
-        let body = json!({"mfa_request_id": pending["mfa_request_id"], "method_id": phone});
-        assert_eq!(root.status(&format!("POST {TOTP}/self-enroll"), body).await, status, "{name}");
-    }
+    let reply = log_in(&root, "bob").await;
+    refused(&reply, 403, "whose entity needs MFA and has no key");
+    refused(&reply, 403, "strongroom delete identity/entity-alias/id/");
+
+    let pending = auth(&log_in(&root, "ada").await, "mfa_requirement");
+    let body = json!({"mfa_request_id": pending["mfa_request_id"], "method_id": phone});
+    root.write(&format!("{TOTP}/self-enroll"), body).await;
 }
 
 #[tokio::test]

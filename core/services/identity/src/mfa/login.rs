@@ -150,6 +150,12 @@ impl Demands {
             })
     }
 
+    /// Reports whether the entity has a key for each enforcement.
+    fn has_keys(&self) -> bool {
+        let mut lists = self.enforcements.iter().map(|(_, methods)| methods);
+        lists.all(|methods| methods.iter().any(|it| self.keys.get(&it.0).is_some()))
+    }
+
     /// Reports whether these demands have each enforcement of `other`, and a key where it has one.
     fn covers(&self, other: &Self) -> bool {
         other.enforcements.iter().all(|(name, methods)| {
@@ -360,15 +366,20 @@ impl Identities {
             }
             all.extend(self.demands_of(view, lineage, pending, other).await?);
         }
-        match all.iter().position(|one| all.iter().all(|other| one.covers(other))) {
-            Some(index) => Ok(Some(all.swap_remove(index))),
-            None if all.is_empty() => Ok(None),
-            None => {
-                let last = all.last().and_then(|it| it.profile.entity.alias(&pending.accessor));
-                let alias = last.ok_or_else(Error::denied)?;
-                Err(alias.evaded(&pending.namespace_flag, "needs other MFA methods"))
-            }
+
+        let evaded = |demands: &Demands, restriction| {
+            let alias = demands.profile.entity.alias(&pending.accessor);
+            alias.map_or_else(Error::denied, |it| it.evaded(&pending.namespace_flag, restriction))
+        };
+        let Some(last) = all.last() else { return Ok(None) };
+        let strictest = all.iter().position(|one| all.iter().all(|other| one.covers(other)));
+        let strictest = strictest.ok_or_else(|| evaded(last, "needs other MFA methods"))?;
+
+        let demands = all.swap_remove(strictest);
+        if !demands.is_own && !demands.has_keys() {
+            return Err(evaded(&demands, "needs MFA and has no key"));
         }
+        Ok(Some(demands))
     }
 
     async fn demands_of(
