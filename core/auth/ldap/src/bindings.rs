@@ -167,7 +167,7 @@ impl Binder<'_> {
         Ok(unbound)
     }
 
-    /// Returns the name in the DN if it is the account's. If the DN has none, Vault calls an alias
+    /// Returns the name in the DN if it is the account's. If the DN has none, Vault names an alias
     /// after the typed name, so each name of the account may be an alias.
     fn alias_from_names(&mut self) -> Option<String> {
         let Some(in_dn) = &self.member.name_in_dn else {

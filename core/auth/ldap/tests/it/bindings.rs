@@ -84,7 +84,7 @@ async fn an_inherited_address_gives_nothing_until_it_is_released() {
     }
 }
 
-/// Release 0.3.0 and Vault 1.19 have called an alias after the typed name, whoever had it then.
+/// Release 0.3.0 and Vault 1.19 named an alias after the typed name, whoever had it then.
 #[tokio::test]
 async fn an_address_without_a_binding_leads_to_no_entity_if_vault_uses_the_name_in_the_dn() {
     let slapd = Slapd::start();
@@ -248,7 +248,7 @@ async fn a_released_name_brings_no_alias_that_vault_would_not_use() {
     let slapd = Slapd::start();
     let mut kit = before_all_entries(&slapd).await;
     kit.write("config", json!({"username_as_alias": true})).await.unwrap();
-    assert!(aliases(&login(&mut kit, HERS).await.unwrap()).contains(&HERS));
+    assert_eq!(aliases(&login(&mut kit, HERS).await.unwrap()), ["ada"]);
 
     inherit(&slapd).await;
     kit.send(Operation::Delete, &format!("bindings/{HERS}"), json!({})).await.unwrap();
