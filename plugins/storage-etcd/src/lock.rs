@@ -4,13 +4,13 @@
 //! etcd extends all leases, and never shortens one. So an owner has the lock for the whole time to
 //! live after each renewal, even if it loses its connection.
 //!
-//! A renewal sends a keep-alive and a read together. The keep-alive bypasses etcd's Raft log, so it
-//! counts only with a [`Baseline`]. Without one, and for another time to live, the renewal moves the
-//! key to a new lease. That takes a second round trip, and goes through the log.
+//! Each attempt to renew sends a keep-alive and a read together. [`Renewal`] says when that is enough.
+
+mod grant;
 
 use std::{
     sync::{
-        Arc, Weak,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
@@ -27,6 +27,7 @@ use tokio::{
     time::{Instant, sleep, timeout, timeout_at},
 };
 
+use self::grant::{Baseline, Grant, Lease, Renewal, State, whole_seconds};
 use crate::{
     cluster::{Cluster, Repeat, kv},
     error::is_lease_missing,
@@ -66,43 +67,17 @@ struct HeldLock {
     lease: i64,
     /// Revision of the key's last change.
     modified: i64,
-    /// Revision and Raft term of etcd when the lock was read.
+    /// Revision of etcd when the lock was read.
     revision: i64,
-    term: u64,
-    /// The connection on which the lock was read.
-    client: Weak<Client>,
+    baseline: Baseline,
 }
 
-/// A lease of etcd, which lasts at least for `ttl` after each renewal.
-#[derive(Clone, Copy)]
-struct Lease {
-    id: i64,
-    ttl: Duration,
-    /// End of the time that calls have granted to the owner.
-    needed_until: Instant,
-    /// Raft term before the lease was created. No leader of an earlier term knows the lease, so
-    /// none can renew it, even if a proxy sends the keep-alive and the read to different members.
-    term: u64,
-}
-
-/// An HA lock that this instance has granted.
-struct Grant {
-    name: String,
-    owner: String,
-    lease: Lease,
-    /// Missing after a failed renewal, whose requests may still arrive. The next move voids them.
-    baseline: Option<Baseline>,
-}
-
-/// The state of an HA lock after a successful call, against which the next keep-alive is checked.
-///
-/// A deposed leader of etcd still renews leases for a moment, and its successor does not know. But
-/// if the same member reports the same term again, no successor existed when the renewal began.
-struct Baseline {
-    held: HeldLock,
-    /// Earliest time for the next keep-alive. etcd's gRPC proxy repeats a slow keep-alive, and can
-    /// return a late response to a later request.
-    usable_from: Instant,
+/// The end of one attempt to renew the lock.
+enum Outcome {
+    /// The owner has the lock for this time since the start of the call.
+    Renewed(Grant, Duration),
+    Lost,
+    Continue(Renewal),
 }
 
 impl EtcdLock {
@@ -142,7 +117,7 @@ impl EtcdLock {
         let lease = self.new_lease(request.op, request.ttl).await?;
         match self.attach(request, lease, 0).await {
             Ok(Some(held)) => {
-                *last = Some(Grant::new(request, lease, held));
+                *last = Some(request.grant(lease, held, Instant::now()));
                 Ok(Some(request.ttl.min(lease.ttl)))
             }
             failed => {
@@ -156,55 +131,80 @@ impl EtcdLock {
     /// Renews the HA lock if the owner has it.
     async fn try_renew(&self, request: LockRequest<'_>) -> Result<Option<Duration>> {
         let mut last = self.take_turn(request.op).await?;
-        let mut can_move = true;
-        loop {
-            let mut grant = last.as_mut().filter(|grant| grant.is_for(request));
-            let old = grant.as_ref().map(|grant| grant.lease);
-            let baseline = grant.as_mut().and_then(|grant| grant.baseline.take());
+        let grant = last.as_mut().filter(|it| it.name == request.name && it.owner == request.owner);
+        let old = grant.as_ref().map(|it| it.lease);
+        let mut renewal =
+            grant.map_or(Renewal::Move, |it| it.begin_renewal(Instant::now(), request.ttl));
 
-            // A shorter time to live must not cut the time that an earlier call has granted.
-            let ttl = old.map(Lease::time_left).unwrap_or_default().max(request.ttl);
-            let start = Instant::now();
-            let is_reusable = old.is_some_and(|old| old.ttl == whole_seconds(ttl))
-                && baseline.as_ref().is_some_and(|baseline| baseline.usable_from <= start);
-            let new_lease = async {
-                if is_reusable || !can_move {
-                    return Ok(None);
+        loop {
+            let outcome = match renewal {
+                Renewal::KeepAlive(lease, baseline) => {
+                    self.extend(request, lease, baseline).await?
                 }
-                self.new_lease(request.op, ttl).await.map(Some)
+                Renewal::Move => self.move_key(request, old).await?,
             };
 
-            // The keep-alive also lets the old lease outlast a move.
-            let (held, new_lease) = tokio::join!(self.keep_alive(request, old), new_lease);
-            let Some((held, is_alive)) = held? else { return Ok(None) };
-
-            match (new_lease, grant) {
-                (Ok(Some(lease)), _) => {
-                    if let Some(held) = self.attach(request, lease, held.modified).await? {
-                        *last = Some(Grant::new(request, lease, held));
-                        return Ok(Some(request.ttl.min(lease.ttl)));
-                    }
-                }
-                (Ok(None), Some(grant))
-                    if is_alive && baseline.is_some_and(|it| it.matches(&held)) =>
-                {
-                    let Some(lasts) = self.confirm(request.op, grant.lease, start).await? else {
-                        continue;
-                    };
-                    grant.lease.needed_until = start + ttl.min(grant.lease.ttl);
-                    grant.baseline = Some(Baseline::after(start, held));
+            match outcome {
+                Outcome::Renewed(grant, lasts) => {
+                    *last = Some(grant);
                     return Ok(Some(request.ttl.min(lasts)));
                 }
-                (Ok(None), _) => can_move = true,
-                // A full etcd grants no leases and moves no keys, but accepts keep-alives.
-                (Err(error), Some(grant)) if error.kind == ErrorKind::Full && is_alive => {
-                    sleep(start.elapsed().min(request.op.remaining())).await;
-                    grant.baseline = Some(Baseline { held, usable_from: Instant::now() });
-                    can_move = false;
-                }
-                (Err(error), _) => return Err(error),
+                Outcome::Lost => return Ok(None),
+                Outcome::Continue(next) => renewal = next,
             }
         }
+    }
+
+    /// Renews the HA lock with a keep-alive alone.
+    async fn extend(
+        &self,
+        request: LockRequest<'_>,
+        lease: Lease,
+        baseline: Baseline,
+    ) -> Result<Outcome> {
+        let start = Instant::now();
+        let Some((held, is_alive)) = self.keep_alive(request, Some(lease)).await? else {
+            return Ok(Outcome::Lost);
+        };
+        if !is_alive || !baseline.matches(&held.baseline) {
+            return Ok(Outcome::Continue(Renewal::Move));
+        }
+        let Some(lasts) = self.confirm(request.op, lease, start).await? else {
+            return Ok(Outcome::Continue(Renewal::Move));
+        };
+
+        let needed_until = start + lease.ttl_for(start, request.ttl).min(lease.ttl);
+        let usable_from = Instant::now() + start.elapsed();
+        let grant = request.grant(Lease { needed_until, ..lease }, held, usable_from);
+        Ok(Outcome::Renewed(grant, lasts))
+    }
+
+    /// Renews the HA lock with a new lease. `old` is the lease of the last grant to this owner.
+    async fn move_key(&self, request: LockRequest<'_>, old: Option<Lease>) -> Result<Outcome> {
+        let start = Instant::now();
+        let ttl = old.map_or(request.ttl, |it| it.ttl_for(start, request.ttl));
+
+        // The keep-alive lets the old lease outlast the move.
+        let (held, new) =
+            tokio::join!(self.keep_alive(request, old), self.new_lease(request.op, ttl));
+        let Some((held, is_alive)) = held? else { return Ok(Outcome::Lost) };
+
+        let lease = match (new, old) {
+            (Ok(lease), _) => lease,
+            // A full etcd grants no leases, but accepts keep-alives. This answer is their baseline,
+            // after the pause that a proxy needs. No move has to void earlier ones, because etcd
+            // rejects those too. Behind a proxy, `confirm` notices a deposed leader.
+            (Err(error), Some(old)) if error.kind == ErrorKind::Full && is_alive => {
+                sleep(start.elapsed().min(request.op.remaining())).await;
+                return Ok(Outcome::Continue(Renewal::KeepAlive(old, held.baseline)));
+            }
+            (Err(error), _) => return Err(error),
+        };
+
+        Ok(match self.attach(request, lease, held.modified).await? {
+            Some(held) => Outcome::Renewed(request.grant(lease, held, Instant::now()), lease.ttl),
+            None => Outcome::Continue(Renewal::Move),
+        })
     }
 
     /// Renews a lease and reads the HA lock, on the same member. Returns the lock and whether its
@@ -287,7 +287,8 @@ impl EtcdLock {
             let Some(TxnOpResponse::Get(found)) = response.op_responses().pop() else {
                 return Ok(None);
             };
-            Ok(HeldLock::new(&client, &found).map(|held| HeldLock { term: lease.term, ..held }))
+            let baseline = Baseline { term: lease.term, client: Arc::downgrade(&client) };
+            Ok(HeldLock::new(&client, &found).map(|held| HeldLock { baseline, ..held }))
         };
 
         let held = self.cluster.call(op, Repeat::Allowed, request).await?;
@@ -408,37 +409,19 @@ impl HeldLock {
             lease: found.lease(),
             modified: found.mod_revision(),
             revision: response.header().map_or(0, |header| header.revision()),
-            term: response.header().map_or(0, |header| header.raft_term()),
-            client: Arc::downgrade(client),
+            baseline: Baseline {
+                term: response.header().map_or(0, |header| header.raft_term()),
+                client: Arc::downgrade(client),
+            },
         })
     }
 }
 
-impl Lease {
-    fn time_left(self) -> Duration {
-        self.needed_until.saturating_duration_since(Instant::now())
-    }
-}
-
-impl Grant {
-    fn new(request: LockRequest<'_>, lease: Lease, held: HeldLock) -> Self {
-        let baseline = Some(Baseline { held, usable_from: Instant::now() });
-        Self { name: request.name.to_owned(), owner: request.owner.to_owned(), lease, baseline }
-    }
-
-    fn is_for(&self, request: LockRequest<'_>) -> bool {
-        self.name == request.name && self.owner == request.owner
-    }
-}
-
-impl Baseline {
-    /// Returns the baseline after a keep-alive that began at `start` and has just ended.
-    fn after(start: Instant, held: HeldLock) -> Self {
-        Self { held, usable_from: Instant::now() + start.elapsed() }
-    }
-
-    fn matches(&self, held: &HeldLock) -> bool {
-        self.held.term == held.term && self.held.client.ptr_eq(&held.client)
+impl LockRequest<'_> {
+    /// Returns the grant after a successful call.
+    fn grant(self, lease: Lease, held: HeldLock, usable_from: Instant) -> Grant {
+        let state = State::Confirmed { baseline: held.baseline, usable_from };
+        Grant { name: self.name.to_owned(), owner: self.owner.to_owned(), lease, state }
     }
 }
 
@@ -450,9 +433,4 @@ async fn wait_for_deletion(mut stream: WatchStream) -> bool {
         }
     }
     false
-}
-
-/// Rounds the time to live of an etcd lease up to whole seconds. etcd has no shorter unit.
-fn whole_seconds(ttl: Duration) -> Duration {
-    Duration::from_secs(ttl.as_secs().saturating_add(u64::from(ttl.subsec_nanos() > 0)).max(1))
 }
