@@ -90,8 +90,11 @@ pub(crate) enum Bug {
 
 #[cfg(test)]
 impl Bug {
-    /// The bugs that the simulation finds. The others need a power cut at a certain write.
-    pub(crate) const SIMULATED: [Self; 11] = [
+    /// The bugs that the simulation finds. `TailNotCleared` needs two torn writes of the same shape.
+    pub(crate) const SIMULATED: [Self; 14] = [
+        Self::VoteNotSynced,
+        Self::EarlyDeletion,
+        Self::TailNotSynced,
         Self::EarlyAcknowledgement,
         Self::NoChecksum,
         Self::FolderNotSynced,

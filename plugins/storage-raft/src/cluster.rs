@@ -120,7 +120,8 @@ impl ClusteredStorage for RaftCluster {
             _ => members.voter_ids().collect(),
         };
         // After a restart, `current_leader` names the last known leader, which may be this node.
-        let leader = metrics.current_leader.as_ref().filter(|_| self.0.elections.has_had_leader());
+        let leader =
+            metrics.current_leader.as_ref().filter(|_| self.0.election.lock().has_had_leader());
         let member = |(id, info): (&NodeId, &NodeInfo)| {
             let is_self = *id == self.0.id;
             let contact = metrics.heartbeat.as_ref().and_then(|times| (*times.get(id)?).as_ref());

@@ -1,110 +1,54 @@
 //! When a node votes, when it stands for election, and when a leader resigns.
 //!
-//! The timeouts of openraft are fixed, so they are all long and its election timer is off. This
-//! module decides instead, with the [promise](crate::promise) and the timeout of
-//! [`Peers`](crate::peers::Peers). openraft still compares the terms and the logs.
+//! [`Election`] has the states and the timer. This module gives it the events, and carries out its
+//! steps. Safety rests on one rule, [`Node::is_free`]: a node neither votes nor stands while a
+//! lease may depend on it. Only a transfer skips it, because the leader has given up its lease
+//! then. openraft compares the terms and the logs.
+
+mod state;
 
 use std::{
     hash::{BuildHasher as _, RandomState},
     io,
-    sync::{
-        Weak,
-        atomic::{AtomicBool, Ordering::SeqCst},
-    },
+    sync::Weak,
     time::{Duration, Instant},
 };
 
 use async_trait::async_trait;
 use futures_util::future::BoxFuture;
-use openraft::{async_runtime::WatchReceiver as _, raft::TransferLeaderRequest};
-use parking_lot::Mutex;
+use openraft::async_runtime::WatchReceiver as _;
 use plugin_api::Result;
 use tokio::time::sleep;
 
+pub(crate) use self::state::Election;
+use self::state::{Ballot, Moment, Step};
 use crate::{
     log::VoteObserver,
-    message::{Candidacy, ReplyBody, VoteReply},
+    message::{Candidacy, ReplyBody, Transfer, VoteReply},
     node::Node,
-    settings::{HEARTBEAT, TIMEOUT_MAX},
+    settings::HEARTBEAT,
     types::{NodeId, Vote},
 };
 
-/// Time for which a leader waits for a majority, in addition to its timeout.
-const MAJORITY_WAIT: Duration = Duration::from_secs(3);
-
-/// The state of a node's elections that openraft does not have.
-pub(crate) struct Elections {
-    /// Time at which this node stands for election, unless it hears from a leader before.
-    stands_at: Mutex<Instant>,
-    /// Time at which this node last asked for pre-votes.
-    stood_at: Mutex<Option<Instant>>,
-    /// Whether this node has let another candidate go first since it last stood or had a leader.
-    has_deferred: AtomicBool,
-    /// Whether this node is syncing a vote. openraft does nothing else in the meantime.
-    is_saving_vote: AtomicBool,
-    /// Whether this node has voted, and knows no winner yet.
-    is_undecided: AtomicBool,
-    /// Whether this node has been the leader, or has heard from one, since it was started.
-    has_had_leader: AtomicBool,
-}
-
-impl Elections {
-    pub(crate) fn new() -> Self {
-        Self {
-            stands_at: Mutex::new(Instant::now()),
-            stood_at: Mutex::default(),
-            has_deferred: AtomicBool::new(false),
-            is_saving_vote: AtomicBool::new(false),
-            is_undecided: AtomicBool::new(false),
-            has_had_leader: AtomicBool::new(false),
-        }
-    }
-
-    pub(crate) fn is_saving_vote(&self) -> bool {
-        self.is_saving_vote.load(SeqCst)
-    }
-
-    pub(crate) fn has_had_leader(&self) -> bool {
-        self.has_had_leader.load(SeqCst)
-    }
-
-    fn time_left(&self) -> Duration {
-        self.stands_at.lock().saturating_duration_since(Instant::now())
-    }
-}
-
-/// Runs the election timer until the node is dropped. A leader that no majority answers resigns.
-/// Otherwise the followers that still hear it would never vote for another node.
+/// Runs the election timer until the node is dropped.
 pub(crate) async fn run(node: Weak<Node>) {
     let mut pause = Duration::ZERO;
-    let mut confirmed_at = None;
-    let mut unconfirmed = Duration::ZERO;
     loop {
         let due = Instant::now() + pause;
         sleep(pause).await;
         let Some(node) = node.upgrade() else { return };
 
-        // A node that has had no processor cannot tell whether the others were silent meanwhile.
         let stall = due.elapsed();
         if stall > HEARTBEAT {
             node.peers.record_delay(stall);
-            *node.elections.stands_at.lock() += stall.min(node.peers.timeout());
+            node.with_election(|it, at| it.resume(at, stall));
         }
 
-        let term = node.metrics.borrow_watched().current_term;
-        let confirmed_before = std::mem::replace(&mut confirmed_at, node.confirmed_at(term));
-        let is_unanswered = node.is_leader() && confirmed_at == confirmed_before;
-        unconfirmed = if is_unanswered { unconfirmed + pause } else { Duration::ZERO };
+        // This fails only if openraft has stopped. `Storage::health` reports that.
+        node.tick(pause).await.ok();
 
-        // These calls fail only if openraft has stopped. `Storage::health` reports that.
-        if unconfirmed > MAJORITY_WAIT + node.peers.timeout() {
-            node.resign(term).await.ok();
-        } else if node.is_leader() {
-            node.record_leader();
-        } else if node.elections.time_left().is_zero() {
-            node.stand().await.ok();
-        }
-        pause = node.elections.time_left().clamp(HEARTBEAT / 10, HEARTBEAT);
+        let time_left = node.election.lock().time_left(Instant::now());
+        pause = time_left.clamp(HEARTBEAT / 10, HEARTBEAT);
     }
 }
 
@@ -112,38 +56,36 @@ pub(crate) async fn run(node: Weak<Node>) {
 impl VoteObserver for Weak<Node> {
     async fn saving(&self, vote: &Vote, saved: BoxFuture<'_, io::Result<()>>) -> io::Result<()> {
         let Some(node) = self.upgrade() else { return saved.await };
-        let is_repeated = !vote.committed && node.elections.is_undecided.swap(true, SeqCst);
-        if is_repeated {
-            node.peers.back_off();
+        if !vote.committed {
+            let before = node.election.lock().record_vote();
+            if before == Ballot::WithoutWinner {
+                node.peers.back_off();
+            }
         }
 
-        let start = Instant::now();
-        node.elections.is_saving_vote.store(true, SeqCst);
+        node.election.lock().begin_saving(Instant::now());
         let saved = saved.await;
-
-        // The other nodes sync their votes too, and their disks may be as slow.
-        node.postpone_election((2 * start.elapsed()).min(TIMEOUT_MAX) + node.peers.timeout() / 2);
-        node.elections.is_saving_vote.store(false, SeqCst);
+        node.with_election(Election::end_saving);
         saved
     }
 }
 
 impl Node {
-    /// Restarts the election timer. It runs for the rest of the promise, for `extra`, and for a
-    /// random time, without which two candidates could split the votes again and again.
-    pub(crate) fn postpone_election(&self, extra: Duration) {
-        let percent = u32::try_from(RandomState::new().hash_one(()) % 50).unwrap_or_default();
-        let random = self.peers.timeout() * (50 + percent) / 100;
-        let stands_at = Instant::now() + self.promise.remaining() + extra + random;
-        *self.elections.stands_at.lock() = stands_at;
+    /// Gives the state an event that happens now.
+    pub(crate) fn with_election<T>(&self, event: impl FnOnce(&mut Election, Moment) -> T) -> T {
+        let random = RandomState::new().hash_one(()) >> u32::BITS;
+        let at = Moment {
+            now: Instant::now(),
+            timeout: self.peers.timeout(),
+            promised: self.promise.remaining(),
+            random: u32::try_from(random).unwrap_or_default(),
+        };
+        event(&mut self.election.lock(), at)
     }
 
-    /// Records that the cluster has a leader.
-    pub(crate) fn record_leader(&self) {
-        self.elections.has_had_leader.store(true, SeqCst);
-        self.elections.is_undecided.store(false, SeqCst);
-        self.elections.has_deferred.store(false, SeqCst);
-        self.postpone_election(Duration::ZERO);
+    /// Restarts the election timer.
+    pub(crate) fn postpone_election(&self) {
+        self.with_election(|it, at| it.postpone(at, Duration::ZERO));
     }
 
     /// Lets this node stand as soon as its promise ends, because the leader has closed a connection.
@@ -157,7 +99,7 @@ impl Node {
         let others = candidates.iter().filter(|id| *id != peer);
         let rank = others.take_while(|id| **id != self.id).count();
         let lag = self.promise.duration() / 8 * u32::try_from(rank).unwrap_or_default();
-        *self.elections.stands_at.lock() = Instant::now() + self.promise.remaining() + lag;
+        self.with_election(|it, at| it.lose_leader(at, lag));
     }
 
     /// Returns the voters in the order in which they should stand. Witnesses come last, because they
@@ -169,27 +111,45 @@ impl Node {
         voters
     }
 
-    /// Asks the voters for their pre-votes. With a majority, openraft begins the election, unless a
-    /// leader's request has arrived meanwhile.
+    async fn tick(&self, pause: Duration) -> Result<()> {
+        let term = self.metrics.borrow_watched().current_term;
+        let step = if self.is_leader() {
+            let confirmed_at = self.confirmed_at(term);
+            self.with_election(|it, at| it.tick_as_leader(at, pause, confirmed_at))
+        } else {
+            self.with_election(Election::tick)
+        };
+
+        match step {
+            Step::Wait => Ok(()),
+            Step::Stand => self.stand().await,
+            Step::Resign => self.resign(term).await,
+        }
+    }
+
+    /// Asks the voters for their pre-votes, if this node may vote for itself.
     async fn stand(&self) -> Result<()> {
-        if self.elections.is_saving_vote() || self.lost_entries.is_open() {
-            self.postpone_election(Duration::ZERO);
+        if self.lost_entries.is_open() {
+            self.postpone_election();
             return Ok(());
         }
+
         let _voting = self.promise.begin_vote().await;
         let own = self.own_vote().await?;
-        if !self.is_free(&own) || !self.elections.time_left().is_zero() {
+        // An event during the wait may have restarted the timer.
+        if !self.is_free(&own) || !self.election.lock().is_due(Instant::now()) {
             return Ok(());
         }
 
-        self.postpone_election(Duration::ZERO);
-        *self.elections.stood_at.lock() = Some(Instant::now());
-        self.elections.has_deferred.store(false, SeqCst);
+        self.with_election(Election::stand);
+        self.ask_for_pre_votes(own).await
+    }
 
-        // A transfer to nobody ends the long lease that openraft keeps for the last leader.
-        let to_nobody = TransferLeaderRequest::new(own, NodeId::default(), None);
-        self.raft.handle_transfer_leader(to_nobody).await.map_err(|it| self.failure(&it))?.ok();
-        self.raft.trigger().elect(true).await.map_err(|error| self.failure(&error))
+    /// Learns that a leader has given up its lease, and stands at once if it is the successor.
+    pub(crate) async fn answer_transfer(&self, transfer: Transfer) -> Result<ReplyBody> {
+        self.promise.release(transfer.from.term);
+        self.postpone_election();
+        self.deliver_transfer(transfer).await
     }
 
     /// Ends the leadership of this node, unless its server still relies on the lease.
@@ -200,7 +160,8 @@ impl Node {
         Ok(())
     }
 
-    /// Reports whether no leader relies on this node, whose vote is `own`.
+    /// Reports whether no lease depends on this node, whose vote is `own`: neither another leader's,
+    /// to which it has given a promise, nor its own.
     fn is_free(&self, own: &Vote) -> bool {
         let term = own.leader_id.term;
         let is_leader = own.committed && own.leader_id.voted_for == self.id;
@@ -211,11 +172,6 @@ impl Node {
         // openraft stops leading when it sees a later term. The server may still hold the lock of an
         // earlier one, or be about to renew it.
         self.lock.give_up_term(term.saturating_sub(1))
-    }
-
-    pub(crate) async fn own_vote(&self) -> Result<Vote> {
-        let vote = self.raft.with_raft_state(|state| state.vote_ref().clone()).await;
-        vote.map_err(|error| self.failure(&error))
     }
 
     /// Tells a candidate whether this node would vote for it.
@@ -235,9 +191,9 @@ impl Node {
         let is_granted =
             is_better && vote >= own && self.is_free(&own) && !self.loss_forbids_vote(last);
 
-        // A candidate that never wins must not keep this node from standing.
-        if is_granted && !self.elections.has_deferred.swap(true, SeqCst) {
-            self.postpone_election(self.log.sync_time().min(TIMEOUT_MAX));
+        if is_granted {
+            let sync_time = self.log.sync_time();
+            self.with_election(|it, at| it.defer(at, sync_time));
         }
         Ok(ReplyBody::Voted(VoteReply {
             vote: own.into(),
@@ -248,9 +204,7 @@ impl Node {
 
     /// Reports whether this node stands at the same time as `other`, and comes first.
     fn goes_before(&self, other: &NodeId) -> bool {
-        let stood_at = *self.elections.stood_at.lock();
-        let is_standing = stood_at.is_some_and(|at| at.elapsed() < self.peers.timeout() / 4);
-        is_standing
+        self.with_election(|it, at| it.is_competing(at))
             && self.candidates().iter().take_while(|id| *id != other).any(|id| *id == self.id)
     }
 
@@ -270,7 +224,6 @@ impl Node {
             return Ok(ReplyBody::refused("a leader still relies on this node"));
         }
 
-        let response = self.raft.vote(candidacy.into_request(own)).await;
-        Ok(ReplyBody::Voted(response.map_err(|error| self.failure(&error))?.into()))
+        Ok(ReplyBody::Voted(self.cast_vote(candidacy, own).await?))
     }
 }

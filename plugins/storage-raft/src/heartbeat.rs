@@ -1,25 +1,20 @@
 //! Heartbeats, which renew the leader's lease without waiting for a disk.
 //!
-//! openraft answers a heartbeat only when the leader's vote is on disk. The lease needs less:
-//! the follower's promise not to vote for a while. A node keeps this promise after a crash too,
-//! because it pauses before its first vote. So a follower answers as soon as openraft has accepted
-//! the leader in memory.
+//! A heartbeat has no entries. The lease needs only the follower's promise not to vote for a while.
+//! A node keeps this promise after a crash too, because it pauses before its first vote.
 
 use std::{sync::Weak, time::Instant};
 
-use openraft::{Instant as _, TokioInstant, async_runtime::WatchReceiver as _};
+use openraft::async_runtime::WatchReceiver as _;
 use plugin_api::{MessageReceiver, MessageSender, Result};
-use tokio::{
-    sync::oneshot,
-    time::{MissedTickBehavior, interval},
-};
+use tokio::time::{MissedTickBehavior, interval};
 
 use crate::{
-    message::{Append, FollowerReport, LogMatch, Reply, ReplyBody, Request, RequestBody, millis},
+    election::Election,
+    message::{Append, FollowerReport, Reply, ReplyBody, Request, RequestBody, millis},
     node::Node,
     settings::HEARTBEAT,
     space::Space,
-    types::Vote,
 };
 
 /// Does the frequent work of a node until the node is dropped: sends the leader's heartbeats,
@@ -35,7 +30,7 @@ pub(crate) async fn run(node: Weak<Node>) {
         let term = node.metrics.borrow_watched().current_term;
         let leads = node.is_leader() && !node.lock.has_given_up(term);
         // The queue of openraft must not fill up while openraft waits for the disk.
-        if leads && !node.elections.is_saving_vote() {
+        if leads && !node.is_blocked() {
             // A trigger fails only if openraft has stopped. `Storage::health` reports that.
             node.raft.trigger().heartbeat().await.ok();
         }
@@ -55,7 +50,7 @@ impl Node {
             let received_at = Instant::now();
             let gap = previous_at.replace(received_at).filter(|_| heartbeat.wants_longer_promise);
             let promised = self.promise.renew(heartbeat.vote.term).await;
-            let reply = self.answer_heartbeat(heartbeat).await?;
+            let reply = self.deliver_heartbeat(heartbeat).await?;
             let is_accepted = matches!(reply, ReplyBody::Matches(_));
             let report =
                 FollowerReport { longer_promise_millis: millis(promised), ..self.report() };
@@ -82,29 +77,7 @@ impl Node {
     /// Records that this node has accepted a request of its leader.
     pub(crate) fn record_contact(&self) {
         *self.leader_contact.lock() = Instant::now();
-        self.record_leader();
-    }
-
-    async fn answer_heartbeat(&self, heartbeat: Append) -> Result<ReplyBody> {
-        let received_at = TokioInstant::now();
-        let (vote, previous) = (Vote::from(heartbeat.vote.clone()), heartbeat.previous);
-        // `with_raft_state` would log an error whenever the other branch wins.
-        let is_renewed = async {
-            let (sender, receiver) = oneshot::channel();
-            let request = self.raft.external_request(move |state| {
-                let is_fresh = state.vote_last_modified() >= Some(received_at);
-                sender.send(*state.vote_ref() == vote && is_fresh).ok();
-            });
-            request.await.is_ok() && receiver.await.unwrap_or(false)
-        };
-        // The leader ignores the log position in this reply, so it acknowledges no entry.
-        let accepted = ReplyBody::Matches(LogMatch { last: previous });
-        let response = tokio::select! {
-            biased;
-            response = self.raft.append_entries(heartbeat.into()) => response,
-            true = is_renewed => return Ok(accepted),
-        };
-        Ok(response.map_err(|error| self.failure(&error))?.into())
+        self.with_election(Election::follow);
     }
 
     /// Returns what this node tells the leader with each reply.

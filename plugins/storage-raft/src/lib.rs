@@ -10,6 +10,7 @@
 //! lost_entries, repair        return to the cluster with an older disk or a damaged log
 //! announcement, probe         the address and role of a member, and tests of its connections
 //! node                        holds openraft and its parts
+//! internals                   relies on how openraft works inside
 //! network, link ─▶ service    requests between the members
 //! log        state, machine   the log and the entries on disk
 //! stopped                     reads the folder without starting the node
@@ -33,6 +34,7 @@ mod former_members;
 #[cfg(fuzzing)]
 pub mod fuzz;
 mod heartbeat;
+mod internals;
 mod lease;
 mod link;
 mod lock;

@@ -108,7 +108,7 @@ impl Node {
     /// Logs which members no longer respond to this leader, and which ones respond again.
     fn log_silent_members(&self, silent: &mut BTreeSet<NodeId>) {
         // While openraft waits for this node's disk, its metrics are outdated.
-        if self.elections.is_saving_vote() {
+        if self.is_blocked() {
             return;
         }
         let metrics = self.metrics.borrow_watched();

@@ -285,18 +285,6 @@ impl From<VoteRequest<TypeConfig>> for Candidacy {
     }
 }
 
-impl Candidacy {
-    /// Returns the request for a voter whose own vote is `own`.
-    ///
-    /// The caller must have checked its promise. The request looks like a transfer, so that openraft
-    /// ignores its own, longer lease.
-    pub(crate) fn into_request(self, own: crate::types::Vote) -> VoteRequest<TypeConfig> {
-        let mut request = VoteRequest::new(self.vote.into(), self.last.map(Into::into));
-        request.leadership_transfer_from = Some(own);
-        request
-    }
-}
-
 impl From<VoteResponse<TypeConfig>> for VoteReply {
     fn from(response: VoteResponse<TypeConfig>) -> Self {
         Self {

@@ -18,7 +18,7 @@ use tokio::{task::JoinHandle, time::timeout};
 use crate::{
     bad_disk::BadDisk,
     command::{Change, Command},
-    election::Elections,
+    election::Election,
     folder::NodeFolder,
     followers::Followers,
     former_members::FormerMembers,
@@ -59,7 +59,7 @@ pub(crate) struct Node {
     /// know the members yet.
     pub(crate) join_peers: Mutex<Vec<NodeIdentity>>,
     pub(crate) promise: Arc<Promise>,
-    pub(crate) elections: Elections,
+    pub(crate) election: Mutex<Election>,
     pub(crate) bad_disk: BadDisk,
     pub(crate) lost_entries: LostEntries,
     /// Mutex that allows only one change of the Raft membership at a time.

@@ -6,6 +6,8 @@
 //! A promise also holds across a restart. The node never promises more than the time that it has
 //! stored, and begins each start with a promise of that time.
 
+mod state;
+
 use std::{
     sync::Arc,
     time::{Duration, Instant},
@@ -15,6 +17,7 @@ use backoff::AdaptiveTimeout;
 use parking_lot::Mutex;
 use tokio::{sync::MutexGuard, task::spawn_blocking, time::sleep};
 
+use self::state::Promises;
 use crate::{
     folder::NodeFolder,
     settings::{HEARTBEAT, Timing},
@@ -25,50 +28,34 @@ const STORE_RETRY: Duration = Duration::from_secs(30);
 
 /// The promise of this node.
 pub(crate) struct Promise {
-    state: Mutex<State>,
+    state: Mutex<Promises>,
+    /// The time that the leader needs for a lease without gaps.
+    wanted: Mutex<AdaptiveTimeout>,
     /// Held from the decision to vote until openraft has the vote, so that no promise comes between.
     voting: tokio::sync::Mutex<()>,
-}
-
-struct State {
-    until: Instant,
-    /// End of the promises from before the start. Their terms are unknown, so nothing releases them.
-    inherited_until: Instant,
-    /// The latest term whose leader has a promise.
-    term: u64,
-    /// The time that the leader needs for a lease without gaps.
-    wanted: AdaptiveTimeout,
-    /// At most the time in the node's folder, and at least the configured timeout.
-    stored: Duration,
 }
 
 impl Promise {
     /// Creates the promise of a node that has just started, and does not vote during `pause`.
     pub(crate) fn new(timing: Timing, stored: Duration, pause: Duration) -> Self {
-        let until = Instant::now() + pause;
-        let state =
-            State { until, inherited_until: until, term: 0, wanted: timing.adaptive(), stored };
-        Self { state: Mutex::new(state), voting: tokio::sync::Mutex::default() }
+        Self {
+            state: Mutex::new(Promises::new(Instant::now() + pause, stored)),
+            wanted: Mutex::new(timing.adaptive()),
+            voting: tokio::sync::Mutex::default(),
+        }
     }
 
     /// Renews the promise and returns its duration, which is at least the configured timeout. Call
     /// this before openraft gets a request of the leader of `term`.
     pub(crate) async fn renew(&self, term: u64) -> Duration {
         let _no_vote = self.voting.lock().await;
-        let mut state = self.state.lock();
-        let duration = state.wanted.get().min(state.stored);
-
-        state.until = state.until.max(Instant::now() + duration);
-        state.term = state.term.max(term);
-        duration
+        let wanted = self.duration();
+        self.state.lock().give(Instant::now(), term, wanted)
     }
 
     /// Ends the promise, because the leader of `term` has given up its lease.
     pub(crate) fn release(&self, term: u64) {
-        let mut state = self.state.lock();
-        if state.term <= term {
-            state.until = state.inherited_until;
-        }
+        self.state.lock().release(term);
     }
 
     /// Delays all renewals until the guard is dropped.
@@ -77,29 +64,32 @@ impl Promise {
     }
 
     pub(crate) fn remaining(&self) -> Duration {
-        self.state.lock().until.saturating_duration_since(Instant::now())
+        self.state.lock().remaining(Instant::now())
     }
 
     /// Returns the duration of a promise that suits the heartbeats.
     pub(crate) fn duration(&self) -> Duration {
-        self.state.lock().wanted.get()
+        self.wanted.lock().get()
     }
 
     /// Records the time between two heartbeats. A lease counts from the sending of a heartbeat, and
     /// must outlast the reply to the next one.
     pub(crate) fn record_gap(&self, gap: Duration) {
-        self.state.lock().wanted.require(gap * 5 / 2);
+        self.wanted.lock().require(gap * 5 / 2);
     }
 
     /// Keeps the stored time equal to the wanted one.
     pub(crate) async fn keep_stored(self: Arc<Self>, folder: NodeFolder) {
         loop {
             sleep(HEARTBEAT).await;
-            let Some(time) = self.begin_store() else { continue };
+            let time = self.duration();
+            if !self.state.lock().begin_store(Instant::now(), time) {
+                continue;
+            }
 
             let folder = folder.clone();
             match spawn_blocking(move || folder.store_promise(time)).await {
-                Ok(Ok(())) => self.state.lock().stored = time,
+                Ok(Ok(())) => self.state.lock().end_store(time),
                 Ok(Err(error)) => {
                     tracing::warn!(%error, "cannot adapt the leader's lease to the network; check the disk");
                     sleep(STORE_RETRY).await;
@@ -107,22 +97,5 @@ impl Promise {
                 Err(_shutdown) => return,
             }
         }
-    }
-
-    #[cfg(test)]
-    pub(crate) fn forget_stored(&self) {
-        self.state.lock().stored = crate::settings::TIMEOUT_MIN;
-    }
-
-    /// Returns the time to store, if it has changed. A longer promise must end first.
-    fn begin_store(&self) -> Option<Duration> {
-        let mut state = self.state.lock();
-        let wanted = state.wanted.get();
-        if wanted == state.stored || state.until > Instant::now() + wanted {
-            return None;
-        }
-
-        state.stored = state.stored.min(wanted);
-        Some(wanted)
     }
 }

@@ -1,7 +1,5 @@
 //! Serves the requests of the other Raft members.
 
-use std::time::Duration;
-
 use futures_util::{StreamExt, future::ready, stream};
 use openraft::async_runtime::WatchReceiver as _;
 use plugin_api::{Connection, Error, ErrorKind, MessageReceiver, MessageSender, Result};
@@ -167,15 +165,7 @@ impl Node {
         Ok(match call {
             RequestBody::Vote(candidacy) => self.answer_vote(candidacy).await?,
             RequestBody::PreVote(candidacy) => self.answer_pre_vote(candidacy).await?,
-            RequestBody::Transfer(transfer) => {
-                self.promise.release(transfer.from.term);
-                self.postpone_election(Duration::ZERO);
-                let handled = self.raft.handle_transfer_leader(transfer.into()).await;
-                match handled.map_err(|error| self.failure(&error))? {
-                    Ok(()) => ReplyBody::Done(Empty {}),
-                    Err(error) => ReplyBody::refused(error.to_string()),
-                }
-            }
+            RequestBody::Transfer(transfer) => self.answer_transfer(transfer).await?,
             RequestBody::Ready(_) => {
                 self.record_readiness(peer.clone()).await;
                 ReplyBody::Done(Empty {})

@@ -6,30 +6,29 @@ use std::{
     time::{Duration, Instant},
 };
 
-use openraft::{Config, SnapshotPolicy, StepDownPolicy, async_runtime::WatchReceiver as _};
+use openraft::async_runtime::WatchReceiver as _;
 use outlined::outlined;
 use parking_lot::Mutex;
 use plugin_api::{Error, ErrorKind, Op, Result, Secret, Transport, async_trait};
 
 use crate::{
     bad_disk::BadDisk,
-    election::{self, Elections},
+    election::{self, Election},
     folder::NodeFolder,
     former_members::{self, FormerMembers},
-    heartbeat,
+    heartbeat, internals,
     lock_state::LockState,
     log::LogStore,
     lost_entries::LostEntries,
     machine::{Raft, StateMachine},
     maintenance,
-    message::millis,
     network::Network,
     node::{Node, corrupt},
     peers,
     promise::Promise,
     recovery::Recovery,
     repair,
-    settings::{RaftSettings, TIMEOUT_MAX},
+    settings::RaftSettings,
     state::{self, State, with_full_path},
     types::{Metrics, NodeId},
 };
@@ -93,7 +92,7 @@ impl Node {
             lock: LockState::default(),
             join_peers: Mutex::default(),
             promise,
-            elections: Elections::new(),
+            election: Mutex::new(Election::new(Instant::now())),
             bad_disk: BadDisk::default(),
             lost_entries: lost,
             member_change: tokio::sync::Mutex::default(),
@@ -124,7 +123,7 @@ impl Node {
             self.become_leader(Op::within(ELECTION_MAX)).await?;
         }
 
-        self.postpone_election(Duration::ZERO);
+        self.postpone_election();
         *self.tasks.lock() = vec![
             tokio::spawn(heartbeat::run(Arc::downgrade(self))),
             tokio::spawn(maintenance::run(Arc::downgrade(self), self.promise.remaining())),
@@ -198,17 +197,6 @@ async fn load_key(
     Ok(key)
 }
 
-/// Returns the metrics of openraft, as soon as they contain the stored members.
-async fn loaded_metrics(raft: &Raft) -> Result<Metrics> {
-    let stored = raft.with_raft_state(|state| *state.membership_state.effective().log_id()).await;
-    let stored = stored.map_err(corrupt)?;
-    let mut metrics = raft.metrics();
-    while *metrics.borrow_watched().membership_config.log_id() < stored {
-        metrics.changed().await.map_err(corrupt)?;
-    }
-    Ok(metrics)
-}
-
 async fn start_raft(
     id: &NodeId,
     settings: &RaftSettings,
@@ -216,36 +204,10 @@ async fn start_raft(
     log: &LogStore,
     machine: StateMachine,
 ) -> Result<(Raft, Metrics)> {
-    let config = Arc::new(config(settings)?);
+    let config = internals::config(settings)?;
     let raft = Raft::new(id.clone(), config, network.clone(), log.clone(), machine).await;
     let raft = raft.map_err(corrupt)?;
-    let metrics = loaded_metrics(&raft).await?;
+    let metrics = internals::loaded_metrics(&raft).await?;
     network.members.observe(metrics.clone());
     Ok((raft, metrics))
-}
-
-fn config(settings: &RaftSettings) -> Result<Config> {
-    let config = Config {
-        cluster_name: "strongroom".to_owned(),
-        // `heartbeat::run` sends the heartbeats, and `election::run` begins the elections.
-        enable_heartbeat: false,
-        enable_elect: false,
-        heartbeat_interval: millis(TIMEOUT_MAX / 2),
-        election_timeout_min: millis(TIMEOUT_MAX),
-        // openraft rejects writes if no majority has answered for this time. A leader resigns before.
-        election_timeout_max: millis(5 * TIMEOUT_MAX),
-        install_snapshot_timeout: millis(Duration::from_secs(600)),
-        // The node triggers checkpoints by the size of its log.
-        snapshot_policy: SnapshotPolicy::Never,
-        max_in_snapshot_log_to_keep: settings.trailing_logs,
-        replication_lag_threshold: u64::MAX,
-        // `LostEntries` keeps such a follower out of elections.
-        allow_log_reversion: Some(true),
-        enable_pre_vote: Some(true),
-        enable_leader_restore: Some(false),
-        removed_leader_step_down: StepDownPolicy::Never,
-        ..Config::default()
-    };
-    let invalid = |error: openraft::ConfigError| Error::new(ErrorKind::Internal, error.to_string());
-    config.validate().map_err(invalid)
 }

@@ -7,6 +7,7 @@ mod damage;
 mod formats;
 mod full_disk;
 mod growth;
+mod internals;
 mod lost_entries;
 mod members;
 mod network;

@@ -42,8 +42,9 @@ int64_t when_clock_shows(int64_t time) { return true_duration(time - UPTIME); }
 static int read_clock(clockid_t clock, struct timespec *result) {
   now += READING_TIME;
 
+  // The calendars are synchronized, because a standby whose date is off answers no reads.
   bool is_calendar = clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE;
-  int64_t time = (is_calendar ? DATE : UPTIME) + (int64_t)((__int128)now * rate() / MILLION);
+  int64_t time = is_calendar ? DATE + now : UPTIME + (int64_t)((__int128)now * rate() / MILLION);
   *result = (struct timespec){.tv_sec = time / SECOND, .tv_nsec = time % SECOND};
   return 0;
 }

@@ -32,12 +32,16 @@ static void run_command(const void *data, size_t length) {
     machines[machine].drift = number;
   } else if (!strcmp(word, "sync-time")) {
     machines[machine].sync_time = number;
+  } else if (!strcmp(word, "hang-sync")) {
+    machines[machine].syncs_until_hang = number;
   } else if (!strcmp(word, "kill")) {
     kill_threads(machine);
     close_files(machine);
     machines[machine].is_paused = false;
+    machines[machine].syncs_until_hang = 0;
   } else if (!strcmp(word, "cut-power")) {
     cut_power(machine);
+    machines[machine].syncs_until_hang = 0;
   } else {
     fail("an unknown command");
   }

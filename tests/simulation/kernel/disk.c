@@ -2,8 +2,9 @@
 
 #include "kernel.h"
 
-#include <sys/stat.h>
+#include <dirent.h>
 #include <fcntl.h>
+#include <sys/stat.h>
 
 #define DESCRIPTORS_MAX 4096
 // Size of the units that a disk writes completely or not at all.
@@ -39,6 +40,11 @@ static ino_t inode_of(int descriptor) {
   return fstat(descriptor, &status) ? 0 : status.st_ino;
 }
 
+static char *directory_of(const char *path) {
+  const char *slash = strrchr(path, '/');
+  return slash ? strndup(path, slash - path) : strdup(".");
+}
+
 static struct change *add_change(int descriptor, size_t length) {
   struct change *change = calloc(1, sizeof *change + length);
   if (!change) fail("out of memory");
@@ -58,14 +64,23 @@ static void drop_change(struct change **link) {
   free(change);
 }
 
+static void forget_changes(const char *path) {
+  for (struct change **link = &latest; *link;) {
+    if (!strcmp((*link)->path, path)) drop_change(link);
+    else link = &(*link)->earlier;
+  }
+}
+
 void track_file(int descriptor, const char *path, bool is_new) {
   if (descriptor >= DESCRIPTORS_MAX) fail("too many open files");
   files[descriptor].machine = own_machine;
   files[descriptor].path = strdup(path);
   if (!is_new) return;
 
-  const char *slash = strrchr(path, '/');
-  char *directory = slash ? strndup(path, slash - path) : strdup(".");
+  // A file of this name may have been deleted with its directory.
+  forget_changes(path);
+
+  char *directory = directory_of(path);
   struct stat status;
   if (!stat(directory, &status)) {
     struct change *creation = add_change(descriptor, 0);
@@ -101,6 +116,7 @@ int fsync(int descriptor) {
   if (!is_tracked(descriptor)) return 0;
   int64_t start = now;
   int64_t time = machines[own_machine].sync_time;
+  if (--machines[own_machine].syncs_until_hang == 0) wait_for(NULL, NEVER);
   wait_for(NULL, now + time / 2 + (int64_t)(next_random() % (uint64_t)(time + 1)));
 
   ino_t inode = inode_of(descriptor);
@@ -114,13 +130,6 @@ int fsync(int descriptor) {
 int fdatasync(int descriptor) { return fsync(descriptor); }
 
 // Deletions are durable at once.
-static void forget_changes(const char *path) {
-  for (struct change **link = &latest; *link;) {
-    if (!strcmp((*link)->path, path)) drop_change(link);
-    else link = &(*link)->earlier;
-  }
-}
-
 int unlink(const char *path) {
   forget_changes(path);
   return REAL(unlink)(path);
@@ -161,8 +170,23 @@ void close_files(int machine) {
   }
 }
 
+// Finds the file by its inode, because the crate rustix renames files without the C library.
+static int open_changed_file(const struct change *change) {
+  char *name = directory_of(change->path);
+  DIR *directory = opendir(name);
+  free(name);
+  if (!directory) return -1;
+
+  int descriptor = -1;
+  for (struct dirent *entry; descriptor < 0 && (entry = readdir(directory));) {
+    if (entry->d_ino == change->inode) descriptor = openat(dirfd(directory), entry->d_name, O_WRONLY);
+  }
+  closedir(directory);
+  return descriptor;
+}
+
 static void undo_write(const struct change *change, uint64_t lost_percent) {
-  int descriptor = REAL(open64)(change->path, O_WRONLY);
+  int descriptor = open_changed_file(change);
   struct stat status;
   if (descriptor < 0 || fstat(descriptor, &status)) return;
 

@@ -35,6 +35,8 @@ struct machine {
   // How much faster than the true time its clock runs, in millionths.
   int64_t drift;
   int64_t sync_time;
+  // Counts down with each sync. The one that reaches 0 never ends.
+  int64_t syncs_until_hang;
 };
 
 extern struct machine machines[MACHINES_MAX];

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use conformance::Random;
+use tokio::time::sleep;
 
 use crate::{Machine, network::Network, note};
 
@@ -83,7 +84,7 @@ impl Faults {
         match self.random.below(20) {
             0..3 => self.isolate(victim),
             3..5 => self.cut_one_way(victim),
-            5..7 => self.split(),
+            5..7 => self.split(victim),
             7..9 => self.slow_network(victim),
             9..10 => self.reset_connections(victim),
             10..12 => self.slow_disk(victim),
@@ -123,6 +124,23 @@ impl Faults {
         self.without_power.push(victim);
     }
 
+    /// Switches a machine off in the middle of a sync, which a cut at a random time rarely meets. Or
+    /// kills its process there, and switches it off soon after the restart.
+    pub async fn interrupt_sync(&mut self, servers: &impl Servers, victim: Machine) {
+        let number = 1 + self.random.below(6);
+        note(format_args!("FAULT: sync number {number} on {victim} hangs"));
+        victim.hang_sync(number);
+        sleep(millis(&mut self.random, 800, 2500)).await;
+
+        if self.random.percent(40) {
+            self.crash(servers, victim);
+            self.revive(servers, victim);
+            sleep(millis(&mut self.random, 10, 300)).await;
+        }
+        self.cut_power(servers, victim);
+        self.revive(servers, victim);
+    }
+
     /// Continues or restarts the process of a machine.
     pub fn revive(&mut self, servers: &impl Servers, machine: Machine) {
         if self.without_power.contains(&machine) {
@@ -150,6 +168,16 @@ impl Faults {
                 self.machines.clone().into_iter().for_each(|it| self.revive(servers, it));
             }
         }
+    }
+
+    /// Ends all faults, except that one machine stays down, paused or cut off, if it is.
+    pub fn end_all_but(&mut self, servers: &impl Servers, victim: Machine) {
+        note(format_args!("all faults end, except those of {victim}"));
+        self.end_slowness();
+
+        let others: Vec<_> = self.machines.iter().copied().filter(|it| *it != victim).collect();
+        others.into_iter().for_each(|it| self.revive(servers, it));
+        self.heal_network(|from, to| from != victim && to != victim);
     }
 
     /// Ends all faults.
@@ -185,10 +213,13 @@ impl Faults {
     }
 
     /// Cuts two groups off from each other. Machines in neither group reach both.
-    fn split(&mut self) {
-        let mut groups = [Vec::new(), Vec::new(), Vec::new()];
-        for machine in &self.machines {
-            groups[one_of(&mut self.random, &[0, 0, 1, 1, 2])].push(*machine);
+    fn split(&mut self, victim: Machine) {
+        let mut others: Vec<_> = self.machines.iter().copied().filter(|it| *it != victim).collect();
+        let opponent = others.remove(self.random.below(others.len()));
+
+        let mut groups = [vec![victim], vec![opponent], Vec::new()];
+        for machine in others {
+            groups[one_of(&mut self.random, &[0, 0, 1, 1, 2])].push(machine);
         }
 
         let [left, right, _] = groups;

@@ -54,6 +54,11 @@ impl Machine {
         self.command("sync-time", time.as_nanos());
     }
 
+    /// Lets a coming sync hang until the process is killed. The next one has the number 1.
+    pub fn hang_sync(self, number: usize) {
+        self.command("hang-sync", number);
+    }
+
     /// Stops or continues all threads, like SIGSTOP and SIGCONT. The clock keeps running.
     pub fn set_paused(self, is_paused: bool) {
         self.command("pause", u8::from(is_paused));

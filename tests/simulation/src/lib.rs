@@ -31,6 +31,6 @@ mod timeline;
 pub use crate::{
     kernel::{Machine, now},
     process::Process,
-    runner::{Run, Simulation},
+    runner::{Run, Simulation, on_simulated_time},
     timeline::{measure, note, until},
 };

@@ -3,7 +3,7 @@
 //! A new process also resets the statics of the product, so no run depends on an earlier one.
 
 use std::{
-    env, fs,
+    env, fmt, fs,
     ops::Range,
     panic,
     path::{Path, PathBuf},
@@ -17,14 +17,20 @@ use conformance::Random;
 use parking_lot::Mutex;
 use tempfile::TempDir;
 
-use crate::timeline::{self, MEASURED};
+use crate::{
+    Machine,
+    timeline::{self, MEASURED},
+};
 
 /// The variables that make a test process run one schedule.
 const SEED: &str = "SIMULATION_SEED";
 const VARIANT: &str = "SIMULATION_VARIANT";
-const FOLDER: &str = "SIMULATION_FOLDER";
 /// Limit of the processor time of one schedule. A thread that never waits would stop all others.
 const PROCESSOR_SECONDS_MAX: u32 = 120;
+/// Free space that the files of the schedules need. With less, Raft would report full disks.
+const FREE_BYTES_MIN: u64 = 2 << 30;
+/// Number of schedules within which each deliberate bug must be found.
+const SCHEDULES_PER_BUG: u64 = 2000;
 
 /// Starts the schedules of the calling test.
 pub struct Simulation {
@@ -59,7 +65,10 @@ impl Simulation {
         }
 
         // The files are real, so they belong into memory.
-        let folder = TempDir::new_in("/dev/shm").or_else(|_| TempDir::new()).unwrap();
+        let memory = rustix::fs::statvfs("/dev/shm");
+        let has_space = memory.is_ok_and(|it| it.f_bavail * it.f_frsize > FREE_BYTES_MIN);
+        let folder = if has_space { TempDir::new_in("/dev/shm") } else { TempDir::new() }.unwrap();
+
         let test = thread::current().name().unwrap().to_owned();
         Some(Self { test, library: build_library(), folder })
     }
@@ -91,13 +100,37 @@ impl Simulation {
         runs
     }
 
+    /// Fails unless each bug fails a schedule that the variant `sound` passes. Prints how many
+    /// schedules that takes. The name of a bug is its variant.
+    pub fn find_bugs(&self, bugs: &[impl fmt::Debug], sound: &str) {
+        let mut missed = Vec::new();
+        for name in bugs.iter().map(|bug| format!("{bug:?}")) {
+            let runs = self.run_until_failure(0..SCHEDULES_PER_BUG, &name);
+            let Some(run) = runs.iter().find(|run| !run.has_passed) else {
+                missed.push(name);
+                continue;
+            };
+
+            println!("{name}: schedule {}: {}", run.seed + 1, run.failure());
+            assert!(self.run(run.seed, sound).has_passed, "SEED={} fails without a bug", run.seed);
+        }
+        assert_eq!(missed, [""; 0]);
+    }
+
+    /// Returns the bug that a variant names, or `None` if it is one of the `sound` variants.
+    pub fn bug_of<B: Copy + fmt::Debug>(variant: &str, bugs: &[B], sound: &[&str]) -> Option<B> {
+        let bug = bugs.iter().copied().find(|bug| format!("{bug:?}") == variant);
+        assert!(bug.is_some() || sound.contains(&variant), "{variant} is none of {bugs:?}");
+        bug
+    }
+
     /// Returns a seed that no earlier run has used.
     pub fn new_seed() -> u64 {
         conformance::seed() % 1_000_000_000_000
     }
 
     /// Runs schedules on all processors until one fails. Returns them in the order of their seeds.
-    pub fn run_until_failure(&self, seeds: Range<u64>, variant: &str) -> Vec<Run> {
+    fn run_until_failure(&self, seeds: Range<u64>, variant: &str) -> Vec<Run> {
         let next = AtomicU64::new(seeds.start);
         let runs = Mutex::new(Vec::new());
         let work = || {
@@ -138,7 +171,7 @@ impl Simulation {
             "--nocapture",
             "--test-threads=1",
         ]);
-        command.env(SEED, seed.to_string()).env(VARIANT, variant).env(FOLDER, folder.path());
+        command.env(SEED, seed.to_string()).env(VARIANT, variant).env("TMPDIR", folder.path());
         // aws-lc would mix the processor's random numbers into those of the kernel.
         command.env("OPENSSL_ia32cap", "~0x4000000000000000:~0x40000");
         let output = command.stdin(Stdio::null()).output().unwrap();
@@ -147,6 +180,17 @@ impl Simulation {
         timeline = timeline.replace(folder.path().to_str().unwrap(), "");
         timeline += &format!("seed {seed}: {}", output.status);
         Run { seed, has_passed: output.status.success(), timeline }
+    }
+}
+
+/// Runs the calling test once, on one machine with simulated time. The test must call nothing else.
+pub fn on_simulated_time(test: impl AsyncFnOnce()) {
+    let scenario = async |_: Random, _: &Path, _: &str| {
+        Machine(1).enter();
+        test().await;
+    };
+    if let Some(simulation) = Simulation::of_this_test(scenario) {
+        simulation.check(0..1, "");
     }
 }
 
@@ -174,7 +218,7 @@ impl Run {
     }
 
     /// Returns the message of a failure.
-    pub fn failure(&self) -> &str {
+    fn failure(&self) -> &str {
         let found = self.timeline.lines().find_map(|line| line.split_once("FAILED: "));
         found.map_or_else(|| self.timeline.lines().last().unwrap_or_default(), |(_, why)| why)
     }
@@ -194,7 +238,7 @@ fn run_scenario(seed: u64, scenario: impl AsyncFnOnce(Random, &Path, &str)) -> !
     println!();
     timeline::include_log();
 
-    let folder = PathBuf::from(env::var_os(FOLDER).unwrap());
+    let folder = env::temp_dir();
     let variant = env::var(VARIANT).unwrap();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
     runtime.block_on(scenario(Random::new(seed), &folder, &variant));
@@ -204,10 +248,17 @@ fn run_scenario(seed: u64, scenario: impl AsyncFnOnce(Random, &Path, &str)) -> !
 /// Compiles the library into the folder of the test program. `/dev/shm` may forbid programs.
 fn build_library() -> PathBuf {
     let library = env::current_exe().unwrap().with_file_name("simulation-kernel.so");
+    let sources = concat!(env!("CARGO_MANIFEST_DIR"), "/kernel");
+    let modified = |path: &Path| fs::metadata(path).and_then(|it| it.modified()).ok();
+    let mut files = fs::read_dir(sources).unwrap().map(|it| it.unwrap().path());
+    if files.all(|file| modified(&file) < modified(&library)) {
+        return library;
+    }
+
     let new = library.with_extension(format!("{}-{:?}", process::id(), thread::current().id()));
 
     let mut cc = Command::new("cc");
-    cc.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/kernel"));
+    cc.current_dir(sources);
     cc.args(["-O1", "-Wall", "-Wextra", "-U_FORTIFY_SOURCE", "-shared", "-fPIC", "-o"]).arg(&new);
     cc.args(["clock.c", "control.c", "disk.c", "threads.c", "-ldl"]);
     assert!(cc.status().unwrap().success(), "cannot compile the library of the simulation");

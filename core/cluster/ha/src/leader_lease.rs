@@ -79,7 +79,16 @@ impl CallStart {
     }
 
     pub(crate) fn elapsed(self) -> Duration {
-        Duration::from_nanos(now().saturating_sub(self.0))
+        Self::now().since(self)
+    }
+
+    pub(crate) fn since(self, earlier: Self) -> Duration {
+        Duration::from_nanos(self.0.saturating_sub(earlier.0))
+    }
+
+    #[cfg(test)]
+    pub(crate) const fn at_second(second: u64) -> Self {
+        Self(second * 1_000_000_000)
     }
 
     /// Returns the deadline of the leader lease for an HA lock call that began at this time. The

@@ -4,6 +4,8 @@
 //! node gives up the lock only when its leader lease has lapsed and the renewals since the last
 //! success have failed. During a lapse, a request that waits for a renewal starts one.
 
+mod attempts;
+
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
@@ -11,10 +13,12 @@ use parking_lot::Mutex;
 use plugin_api::{Error, ErrorKind, Op};
 use tokio::time::{sleep, timeout};
 
+pub(crate) use self::attempts::Reason;
+use self::attempts::{Attempts, Step};
 use crate::{
     LeaderLease, LeaderLeaseState,
     leader_lease::CallStart,
-    lock::{KEY, Lock, LockLoss, TTL_MAX},
+    lock::{KEY, Lock, LockLoss},
 };
 
 /// Maximum number of renewals that run at the same time.
@@ -64,6 +68,16 @@ impl Renewals {
         }
     }
 
+    /// Returns the time until the next renewal may start.
+    fn pause(&self, now: CallStart, reason: Reason) -> Duration {
+        let interval = match reason {
+            Reason::Interval => self.interval(),
+            Reason::Retry => self.interval() / 5,
+            Reason::Request => Duration::ZERO,
+        };
+        interval.saturating_sub(now.since(self.last_start))
+    }
+
     /// Records the start of a renewal. Returns the shortest time to live that is unsettled.
     fn begin(&mut self, start: CallStart, ttl: Duration) -> Duration {
         self.last_start = start;
@@ -80,8 +94,8 @@ impl Renewals {
 
     /// Returns the time to live for the next renewal. It never ends before that of an earlier call,
     /// because the node may rely on that call.
-    fn next_ttl(&self, wanted: Duration) -> Duration {
-        let left = self.last_ttl.saturating_sub(self.last_start.elapsed());
+    fn next_ttl(&self, now: CallStart, wanted: Duration) -> Duration {
+        let left = self.last_ttl.saturating_sub(now.since(self.last_start));
         let whole_seconds = Duration::from_secs(left.as_secs().saturating_add(1));
         wanted.max(whole_seconds.min(self.last_ttl))
     }
@@ -122,61 +136,43 @@ impl Renewer {
 
     async fn renew_repeatedly(&self) -> LockLoss {
         let mut running = FuturesUnordered::new();
-        // Starts of the running renewals that no success has overtaken. The others no longer matter.
-        let mut awaited = Vec::new();
-        // Start of the last renewal that a request has asked for.
-        let mut asked = None;
-        let mut failure = None;
-        let mut held_at = CallStart::now();
-        while self.lease.state() != LeaderLeaseState::Ended {
-            let holds = self.lease.state().allows_changes();
-            if holds {
-                held_at = CallStart::now();
-            } else if awaited.is_empty()
-                && let Some(error) =
-                    failure.take().or_else(|| self.error_after_long_lapse(&mut held_at))
-            {
-                return LockLoss::Expired(error);
-            }
+        let mut attempts = Attempts::new(CallStart::now());
 
-            // After a lapse, further renewals would put off the decision without end. So only a
-            // request starts one, only one at a time, and only until there is a reason to give up.
-            let is_undecided = !holds && failure.is_none() && held_at.elapsed() < TTL_MAX;
-            let is_asked = is_undecided
-                && asked.is_none_or(|start| !awaited.contains(&start))
-                && self.lease.is_asked_since(self.renewals.lock().last_start);
-            let is_due = holds || is_asked || awaited.is_empty();
-            let may_start = is_due && running.len() < self.parallel_max();
-            let pause = match is_asked {
-                true => Duration::ZERO,
-                false => self.time_until_renewal(failure.as_ref()),
+        while self.lease.state() != LeaderLeaseState::Ended {
+            let now = CallStart::now();
+            let holds = self.lease.state().allows_changes();
+            let is_asked = self.lease.is_asked_since(self.renewals.lock().last_start);
+
+            let pause = match attempts.next(now, holds, is_asked) {
+                Step::Renew(reason) if running.len() < self.parallel_max() => {
+                    let pause = self.time_until_renewal(now, reason);
+                    if pause.is_zero() {
+                        attempts.begin(now, reason);
+                        running.push(self.renew().map(move |renewed| (now, renewed)));
+                        continue;
+                    }
+                    Some(pause)
+                }
+                Step::Renew(_) | Step::Wait => None,
+                Step::GiveUp(error) => return LockLoss::Expired(error),
+                Step::ReportLongLapse => match self.report_long_lapse() {
+                    Some(error) => return LockLoss::Expired(error),
+                    None => continue,
+                },
             };
-            if may_start && pause.is_zero() {
-                let start = CallStart::now();
-                awaited.push(start);
-                asked = is_asked.then_some(start);
-                running.push(self.renew().map(move |renewed| (start, renewed)));
-                continue;
-            }
 
             let (start, renewed) = tokio::select! {
-                () = sleep(pause), if may_start => continue,
+                () = sleep(pause.unwrap_or_default()), if pause.is_some() => continue,
                 () = self.lease.asked() => continue,
                 Some(ended) = running.next() => ended,
             };
             match renewed {
-                Ok(()) => {
-                    awaited.retain(|other| *other > start);
-                    failure = None;
-                }
+                Ok(()) => attempts.succeed(start),
                 Err(LockLoss::Taken) => return LockLoss::Taken,
-                Err(LockLoss::Expired(_)) if !awaited.contains(&start) => {}
                 Err(LockLoss::Expired(error)) => {
-                    if failure.is_none() {
+                    if attempts.fail(start, &error) {
                         tracing::warn!(%error, "cannot renew the HA lock; retrying until it expires");
                     }
-                    awaited.retain(|other| *other != start);
-                    failure = Some(error);
                 }
             }
         }
@@ -187,24 +183,17 @@ impl Renewer {
         if self.lock.provider.renews_in_any_order() { PARALLEL_MAX } else { 1 }
     }
 
-    pub(crate) fn time_until_renewal(&self, failure: Option<&Error>) -> Duration {
-        let renewals = self.renewals.lock();
-        let interval = renewals.interval() / if failure.is_some() { 5 } else { 1 };
-        interval.saturating_sub(renewals.last_start.elapsed())
+    pub(crate) fn time_until_renewal(&self, now: CallStart, reason: Reason) -> Duration {
+        self.renewals.lock().pause(now, reason)
     }
 
-    /// Returns a reason to give up the lock although its renewals succeed. A lapse that has lasted
-    /// long `since` its start, or since the last report, is logged.
-    fn error_after_long_lapse(&self, since: &mut CallStart) -> Option<Error> {
-        if since.elapsed() < TTL_MAX {
-            return None;
-        }
-
-        *since = CallStart::now();
+    /// Logs a long lapse. Returns a reason to give up the lock although its renewals succeed.
+    fn report_long_lapse(&self) -> Option<Error> {
         tracing::warn!(
             "the HA lock is not renewed in time, so revocations, rotations and external plugins \
              pause; check the latency of the storage, and upgrade older nodes"
         );
+
         // Some providers grant a longer time only with a new acquisition.
         let has_grown = self.lock.ttl() > self.renewals.lock().first_ttl;
         has_grown.then(|| Error::new(ErrorKind::Timeout, "its renewals take too long"))
@@ -213,8 +202,8 @@ impl Renewer {
     /// Begins a renewal. Its time counts from this call, not from the first poll.
     pub(crate) fn renew(&self) -> impl Future<Output = Result<(), LockLoss>> {
         let wanted = self.lock.ttl();
-        let ttl = self.renewals.lock().next_ttl(wanted);
         let start = CallStart::now();
+        let ttl = self.renewals.lock().next_ttl(start, wanted);
         let shortest = self.renewals.lock().begin(start, ttl);
         let reliable = if self.lock.provider.renews_in_any_order() { ttl } else { shortest };
 

@@ -6,6 +6,7 @@ use std::{
 };
 
 use plugin_api::{ErrorKind, Settings};
+use simulation::on_simulated_time;
 
 use super::{
     formats::files,
@@ -86,55 +87,61 @@ async fn repaired(nodes: &Nodes, number: usize) {
     assert!(!nodes.folder(number).join("raft/lost-entries").exists());
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_follower_with_an_older_disk_catches_up() {
-    let mut nodes = steady(3).await;
-    roll_back(&mut nodes).await;
-    nodes.restart(1).await;
-    wait_for_value(&nodes, 1, "lost", "1").await;
-    repaired(&nodes, 1).await;
-    nodes.stop(2).await;
-    put(&nodes, 0, "later", "2").await;
+#[test]
+fn a_follower_with_an_older_disk_catches_up() {
+    on_simulated_time(async || {
+        let mut nodes = steady(3).await;
+        roll_back(&mut nodes).await;
+        nodes.restart(1).await;
+        wait_for_value(&nodes, 1, "lost", "1").await;
+        repaired(&nodes, 1).await;
+        nodes.stop(2).await;
+        put(&nodes, 0, "later", "2").await;
+    });
 }
 
 /// Checks that a write survives although only the leader, which is down, still has it.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_knows_its_loss_elects_nobody() {
-    let mut nodes = steady(3).await;
-    // A full disk keeps the entries away from a node, but the leader keeps its majority.
-    set_full(&nodes, 2, true);
-    roll_back(&mut nodes).await;
-    learn_loss_and_stop(&mut nodes, 3).await;
+#[test]
+fn a_node_that_knows_its_loss_elects_nobody() {
+    on_simulated_time(async || {
+        let mut nodes = steady(3).await;
+        // A full disk keeps the entries away from a node, but the leader keeps its majority.
+        set_full(&nodes, 2, true);
+        roll_back(&mut nodes).await;
+        learn_loss_and_stop(&mut nodes, 3).await;
 
-    nodes.restart(1).await;
-    nodes.restart(2).await;
-    assert!(nodes.cluster(1).problem().unwrap().contains("has lost writes"));
-    let is_free = async || nodes.node(1).promise.remaining().is_zero();
-    until("the pause after the restart has ended", is_free).await;
-    let vote = Vote::new(99, nodes.node(2).id.clone()).into();
-    let last = nodes.node(2).log.last_log_id().map(Into::into);
-    let reply = nodes.node(1).answer_vote(Candidacy { vote, last, is_transfer: false }).await;
-    let Ok(ReplyBody::Refused(refusal)) = reply else { panic!("the node has voted") };
-    assert!(refusal.reason.contains("has lost entries"));
-    assert!(!nodes.node(1).is_leader() && !nodes.node(2).is_leader());
+        nodes.restart(1).await;
+        nodes.restart(2).await;
+        assert!(nodes.cluster(1).problem().unwrap().contains("has lost writes"));
+        let is_free = async || nodes.node(1).promise.remaining().is_zero();
+        until("the pause after the restart has ended", is_free).await;
+        let vote = Vote::new(99, nodes.node(2).id.clone()).into();
+        let last = nodes.node(2).log.last_log_id().map(Into::into);
+        let reply = nodes.node(1).answer_vote(Candidacy { vote, last, is_transfer: false }).await;
+        let Ok(ReplyBody::Refused(refusal)) = reply else { panic!("the node has voted") };
+        assert!(refusal.reason.contains("has lost entries"));
+        assert!(!nodes.node(1).is_leader() && !nodes.node(2).is_leader());
 
-    nodes.restart(0).await;
-    for number in 0..3 {
-        wait_for_value(&nodes, number, "lost", "1").await;
-    }
-    repaired(&nodes, 1).await;
+        nodes.restart(0).await;
+        for number in 0..3 {
+            wait_for_value(&nodes, number, "lost", "1").await;
+        }
+        repaired(&nodes, 1).await;
+    });
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn of_two_voters_the_one_with_a_loss_elects_the_other() {
-    let mut nodes = steady(2).await;
-    roll_back(&mut nodes).await;
-    learn_loss_and_stop(&mut nodes, 2).await;
-    nodes.restart(1).await;
-    assert!(nodes.node(1).loss_forbids_vote(nodes.node(1).log.last_log_id()));
-    nodes.restart(0).await;
-    wait_for_value(&nodes, 1, "lost", "1").await;
-    repaired(&nodes, 1).await;
+#[test]
+fn of_two_voters_the_one_with_a_loss_elects_the_other() {
+    on_simulated_time(async || {
+        let mut nodes = steady(2).await;
+        roll_back(&mut nodes).await;
+        learn_loss_and_stop(&mut nodes, 2).await;
+        nodes.restart(1).await;
+        assert!(nodes.node(1).loss_forbids_vote(nodes.node(1).log.last_log_id()));
+        nodes.restart(0).await;
+        wait_for_value(&nodes, 1, "lost", "1").await;
+        repaired(&nodes, 1).await;
+    });
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -189,22 +196,25 @@ async fn a_log_that_is_cut_before_a_change_of_the_members_is_repaired() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_node_with_a_damaged_log_follows_no_leader_without_a_majority() {
-    let mut nodes = steady(3).await;
-    put(&nodes, 0, "first-key", "1").await;
-    wait_for_value(&nodes, 1, "first-key", "1").await;
-    crash(&mut nodes, 1).await;
-    damage(nodes.folder(1), "first-key", Vec::truncate);
-    nodes.stop(2).await;
-    until("no majority confirms the leader", async || nodes.node(0).leadership().is_none()).await;
-    nodes.restart(1).await;
-    nodes.node(1).ask_members().await;
-    let vote = Vote::new(nodes.cluster(0).progress().term, nodes.node(0).id.clone());
-    assert!(!nodes.node(1).admits(&RequestBody::Snapshot(vote.into())));
-    assert_eq!(nodes.storage(1).get(op(), "first-key").await.unwrap(), None);
-    nodes.restart(2).await;
-    wait_for_value(&nodes, 1, "first-key", "1").await;
+#[test]
+fn a_node_with_a_damaged_log_follows_no_leader_without_a_majority() {
+    on_simulated_time(async || {
+        let mut nodes = steady(3).await;
+        put(&nodes, 0, "first-key", "1").await;
+        wait_for_value(&nodes, 1, "first-key", "1").await;
+        crash(&mut nodes, 1).await;
+        damage(nodes.folder(1), "first-key", Vec::truncate);
+        nodes.stop(2).await;
+        until("no majority confirms the leader", async || nodes.node(0).leadership().is_none())
+            .await;
+        nodes.restart(1).await;
+        nodes.node(1).ask_members().await;
+        let vote = Vote::new(nodes.cluster(0).progress().term, nodes.node(0).id.clone());
+        assert!(!nodes.node(1).admits(&RequestBody::Snapshot(vote.into())));
+        assert_eq!(nodes.storage(1).get(op(), "first-key").await.unwrap(), None);
+        nodes.restart(2).await;
+        wait_for_value(&nodes, 1, "first-key", "1").await;
+    });
 }
 
 fn settings(nodes: &Nodes) -> Settings {

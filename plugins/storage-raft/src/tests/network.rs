@@ -184,7 +184,8 @@ impl MessageSender for Sender {
         let condition = *self.1.borrow();
         let arrival = Instant::now() + self.2.0.lock().round_trip / 2;
         match condition {
-            Condition::Works => self.0.send((arrival, message)).await.map_err(|_| broken()),
+            // As in TCP, a peer's last message is still read after it has closed the connection.
+            Condition::Works => self.0.send((arrival, message)).await.or(Ok(())),
             Condition::Silent => Ok(()),
             Condition::Broken => Err(broken()),
         }

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use plugin_api::Op;
+use simulation::on_simulated_time;
 use tokio::time::sleep;
 
 use super::nodes::{Configure, Nodes, op, until};
@@ -24,67 +25,72 @@ async fn lease_end(nodes: &Nodes) -> Instant {
     called + nodes.node(0).confirm_state(op()).await.unwrap().unwrap().remaining
 }
 
-/// Isolates a leader whose followers have shorter timeouts. Reports whether its lease outlasts the
-/// election of another leader.
-async fn outlasts_election(leader: Configure) -> bool {
-    let nodes = Nodes::start_each(&[leader, QUICK, QUICK]).await;
-    let granted_until = lease_end(&nodes).await;
-    nodes.network.isolate(nodes.address(0));
-    nodes.leader_except(0).await;
-    Instant::now() < granted_until
+#[test]
+fn the_lease_ends_with_the_shortest_promise() {
+    on_simulated_time(async || {
+        let nodes = Nodes::start_each(&[PATIENT, QUICK, QUICK]).await;
+        let granted_until = lease_end(&nodes).await;
+
+        nodes.network.isolate(nodes.address(0));
+        nodes.leader_except(0).await;
+        assert!(Instant::now() >= granted_until);
+    });
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_lease_ends_with_the_shortest_promise() {
-    assert!(!outlasts_election(PATIENT).await);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_node_keeps_its_promise_after_a_restart_with_shorter_timeouts() {
-    let mut nodes = Nodes::start_with(3, PATIENT).await;
-    let granted_until = lease_end(&nodes).await;
-    assert!(granted_until > Instant::now() + Duration::from_secs(2), "the promises do not count");
-    nodes.network.isolate(nodes.address(0));
-    for number in [1, 2] {
-        nodes.stop(number).await;
-        nodes.configure(number, QUICK);
-        nodes.restart(number).await;
-        // The late transfer of an earlier leader changes nothing.
-        nodes.node(number).promise.release(0);
-    }
-    nodes.leader_except(0).await;
-    assert!(Instant::now() > granted_until);
-
-    let file = nodes.folder(1).join("raft/promise");
-    let is_lowered =
-        async || std::fs::read_to_string(&file).unwrap().parse::<u32>().unwrap() < 4800;
-    until("the next restart pauses only briefly", is_lowered).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_second_voter_waits_until_the_unlimited_lease_has_become_short() {
-    let mut nodes = Nodes::start_with(1, PATIENT).await;
-    assert!(take_lock(&nodes).await > Instant::now() + TTL / 2);
-    let second = nodes.add_node().await;
-    nodes.stop(second).await;
-    nodes.configure(second, QUICK);
-    nodes.restart(second).await;
-    nodes.join(second).await;
-    let id = nodes.cluster(second).this_node().id;
-
-    let without_renewal = nodes.cluster(0).promote(Op::within(Duration::from_secs(1)), &id).await;
-    assert!(without_renewal.unwrap_err().message.contains("has not renewed its HA lock"));
-    assert_eq!(nodes.node(0).members().voter_ids().count(), 1);
-
-    let renew = async {
-        loop {
-            let granted = nodes.lock(0).renew(op(), "lock", "owner", TTL).await.ok().flatten();
-            assert!(granted <= Some(TIMEOUT_MIN), "{granted:?}");
-            sleep(Duration::from_millis(50)).await;
+#[test]
+fn a_node_keeps_its_promise_after_a_restart_with_shorter_timeouts() {
+    on_simulated_time(async || {
+        let mut nodes = Nodes::start_with(3, PATIENT).await;
+        let granted_until = lease_end(&nodes).await;
+        assert!(
+            granted_until > Instant::now() + Duration::from_secs(2),
+            "the promises do not count"
+        );
+        nodes.network.isolate(nodes.address(0));
+        for number in [1, 2] {
+            nodes.stop(number).await;
+            nodes.configure(number, QUICK);
+            nodes.restart(number).await;
+            // The late transfer of an earlier leader changes nothing.
+            nodes.node(number).promise.release(0);
         }
-    };
-    tokio::select! {
-        promoted = nodes.cluster(0).promote(op(), &id) => promoted.unwrap(),
-        () = renew => {}
-    }
+        nodes.leader_except(0).await;
+        assert!(Instant::now() > granted_until);
+
+        let file = nodes.folder(1).join("raft/promise");
+        let is_lowered =
+            async || std::fs::read_to_string(&file).unwrap().parse::<u32>().unwrap() < 4800;
+        until("the next restart pauses only briefly", is_lowered).await;
+    });
+}
+
+#[test]
+fn a_second_voter_waits_until_the_unlimited_lease_has_become_short() {
+    on_simulated_time(async || {
+        let mut nodes = Nodes::start_with(1, PATIENT).await;
+        assert!(take_lock(&nodes).await > Instant::now() + TTL / 2);
+        let second = nodes.add_node().await;
+        nodes.stop(second).await;
+        nodes.configure(second, QUICK);
+        nodes.restart(second).await;
+        nodes.join(second).await;
+        let id = nodes.cluster(second).this_node().id;
+
+        let without_renewal =
+            nodes.cluster(0).promote(Op::within(Duration::from_secs(1)), &id).await;
+        assert!(without_renewal.unwrap_err().message.contains("has not renewed its HA lock"));
+        assert_eq!(nodes.node(0).members().voter_ids().count(), 1);
+
+        let renew = async {
+            loop {
+                let granted = nodes.lock(0).renew(op(), "lock", "owner", TTL).await.ok().flatten();
+                assert!(granted <= Some(TIMEOUT_MIN), "{granted:?}");
+                sleep(Duration::from_millis(50)).await;
+            }
+        };
+        tokio::select! {
+            promoted = nodes.cluster(0).promote(op(), &id) => promoted.unwrap(),
+            () = renew => {}
+        }
+    });
 }

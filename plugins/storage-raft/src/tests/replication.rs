@@ -1,9 +1,7 @@
-//! Tests that all nodes have the same data, after failures too.
+//! Tests that all nodes get the same data. The simulation tests that with failures.
 
 use bytes::Bytes;
-use plugin_api::{
-    Check, EntryStream, ErrorKind, Result, Write, async_trait, transport::MESSAGE_BYTES_MAX,
-};
+use plugin_api::{EntryStream, ErrorKind, Result, async_trait, transport::MESSAGE_BYTES_MAX};
 
 use super::nodes::{Nodes, op, until};
 
@@ -29,69 +27,6 @@ pub(super) async fn wait_for_value(nodes: &Nodes, node: usize, key: &str, value:
         entry.is_some_and(|entry| entry.value == value.as_bytes())
     })
     .await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_majority_continues_without_a_stopped_leader() {
-    let mut nodes = Nodes::start(3).await;
-    for round in 0..3 {
-        let leader = nodes.leader().await;
-        let value = round.to_string();
-        put(&nodes, leader, "a/b", &value).await;
-        nodes.stop(leader).await;
-        let next = nodes.leader_except(leader).await;
-        // A new leader has everything that was acknowledged.
-        let entry = nodes.storage(next).get(op(), "a/b").await.unwrap().unwrap();
-        assert_eq!(entry.value, value.as_bytes());
-        put(&nodes, next, "c", &value).await;
-        nodes.restart(leader).await;
-        wait_for_value(&nodes, leader, "c", &value).await;
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_write_without_majority_takes_no_effect_later() {
-    let nodes = Nodes::start(3).await;
-    let old = nodes.leader().await;
-    put(&nodes, old, "a", "1").await;
-    nodes.network.isolate(nodes.address(old));
-    let next = nodes.leader_except(old).await;
-    let before = nodes.storage(next).get(op(), "a").await.unwrap().unwrap();
-    // The old leader does not know yet that there is another one.
-    let late = nodes.storage(old);
-    let late = tokio::spawn(async move {
-        let checks = [Check::VersionIs("a".to_owned(), before.version)];
-        let write = Write::Put("a".to_owned(), Bytes::from_static(b"late"));
-        late.apply(op(), &checks, &[write]).await
-    });
-    put(&nodes, next, "a", "2").await;
-    nodes.network.heal(nodes.address(old));
-    assert!(late.await.unwrap().is_err());
-    for node in 0..3 {
-        wait_for_value(&nodes, node, "a", "2").await;
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_full_restart_keeps_all_data() {
-    let mut nodes = Nodes::start(3).await;
-    let leader = nodes.leader().await;
-    for number in 0..200 {
-        put(&nodes, leader, &format!("key/{number}"), "value").await;
-    }
-    for node in 0..3 {
-        nodes.stop(node).await;
-    }
-    for node in 0..3 {
-        nodes.restart(node).await;
-    }
-    let leader = nodes.leader().await;
-    put(&nodes, leader, "last", "value").await;
-    for node in 0..3 {
-        wait_for_value(&nodes, node, "last", "value").await;
-        let page = nodes.storage(node).list(op(), "key/", "", 1000).await.unwrap();
-        assert_eq!(page.keys.len(), 200);
-    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -16,12 +16,10 @@ mod servers;
 /// The schedules of the usual run, and the number of new ones in a full run.
 const FIXED_SCHEDULES: u64 = 60;
 const NEW_SCHEDULES: u64 = 1000;
-/// Number of schedules within which each deliberate bug must be found.
-const SCHEDULES_PER_BUG: u64 = 2000;
 
 /// Runs a schedule with the deliberate bug that the variant names, if there is one.
 async fn random_faults(random: Random, folder: &Path, variant: &str) {
-    if let Some(bug) = Bug::SIMULATED.into_iter().find(|bug| format!("{bug:?}") == variant) {
+    if let Some(bug) = Simulation::bug_of(variant, &Bug::SIMULATED, &[""]) {
         bugs::plant(bug);
     }
     schedule::run(random, folder).await;
@@ -60,19 +58,7 @@ fn a_seed_repeats_its_run_exactly() {
 #[ignore = "slow: tests/run full runs it"]
 fn each_deliberate_bug_is_found() {
     let Some(simulation) = Simulation::of_this_test(random_faults) else { return };
-
-    let mut missed = Vec::new();
-    for name in Bug::SIMULATED.map(|bug| format!("{bug:?}")) {
-        let runs = simulation.run_until_failure(0..SCHEDULES_PER_BUG, &name);
-        let Some(run) = runs.iter().find(|run| !run.has_passed) else {
-            missed.push(name);
-            continue;
-        };
-
-        println!("{name}: schedule {}: {}", run.seed + 1, run.failure());
-        assert!(simulation.run(run.seed, "").has_passed, "SEED={} fails without a bug", run.seed);
-    }
-    assert_eq!(missed, [""; 0]);
+    simulation.find_bugs(&Bug::SIMULATED, "");
 }
 
 #[test]

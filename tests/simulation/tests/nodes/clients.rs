@@ -5,11 +5,13 @@ use std::{sync::Arc, time::Duration};
 use conformance::Random;
 use logical::{Code, Operation, Request, Response, Result};
 use node::Node;
+use parking_lot::Mutex;
 use plugin_api::Secret;
 use serde_json::json;
 use simulation::{
     faults::{millis, one_of},
     history::{History, KEYS, Outcome},
+    now,
 };
 use tokio::time::{sleep, timeout};
 
@@ -19,14 +21,44 @@ const CLIENTS: usize = 3;
 /// Time after which the client with the tokens gives up a request.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// Starts the clients, and returns what they will see of the secrets.
-pub(crate) fn start(servers: &Servers, random: &mut Random) -> History {
-    let history = History::default();
-    for _ in 0..CLIENTS {
-        tokio::spawn(use_secrets(servers.clone(), history.clone(), Random::new(random.next_u64())));
+/// The tokens whose revocation was acknowledged.
+type Revoked = Arc<Mutex<Vec<String>>>;
+
+/// What the clients have seen.
+pub(crate) struct Clients {
+    pub(crate) history: History,
+    revoked: Revoked,
+}
+
+impl Clients {
+    pub(crate) fn start(servers: &Servers, random: &mut Random) -> Self {
+        let history = History::default();
+        for _ in 0..CLIENTS {
+            let random = Random::new(random.next_u64());
+            tokio::spawn(use_secrets(servers.clone(), history.clone(), random));
+        }
+
+        let revoked = Revoked::default();
+        tokio::spawn(use_tokens(servers.clone(), revoked.clone(), Random::new(random.next_u64())));
+        Self { history, revoked }
     }
-    tokio::spawn(use_tokens(servers.clone(), Random::new(random.next_u64())));
-    history
+
+    /// Fails unless each node accepts the root token within `limit`, and then no revoked one.
+    pub(crate) async fn check_each_node(&self, servers: &Servers, limit: Duration) {
+        let revoked = self.revoked.lock().clone();
+        for server in servers.all() {
+            let start = now();
+            while !is_accepted(servers, &server, None).await {
+                assert!(now() - start < limit, "{} answers no read", server.process.machine());
+                sleep(Duration::from_millis(100)).await;
+            }
+
+            read(servers, &self.history, &server, KEYS[0]).await;
+            for token in &revoked {
+                assert!(!is_accepted(servers, &server, Some(token)).await, "a revoked token works");
+            }
+        }
+    }
 }
 
 /// Returns any of the servers that consider themselves active.
@@ -58,7 +90,7 @@ async fn serve_read(node: Arc<Node>, request: Request) -> Option<Result<Response
     }
 }
 
-pub(crate) async fn read(servers: &Servers, history: &History, server: &Server, key: &'static str) {
+async fn read(servers: &Servers, history: &History, server: &Server, key: &'static str) {
     let Some(node) = server.node.get().cloned() else { return };
     let request = servers.request(Operation::Read, &format!("kv/data/{key}"), json!({}));
     let outcome = async move {
@@ -69,7 +101,7 @@ pub(crate) async fn read(servers: &Servers, history: &History, server: &Server, 
     history.record(&server.process, key, None, outcome).await;
 }
 
-pub(crate) async fn write(
+async fn write(
     servers: &Servers,
     history: &History,
     server: &Server,
@@ -90,10 +122,13 @@ pub(crate) async fn write(
 }
 
 /// Creates tokens and lets all nodes cache them. Then revokes one at a time, and tries it on all nodes.
-async fn use_tokens(servers: Servers, mut random: Random) {
+async fn use_tokens(servers: Servers, revoked: Revoked, mut random: Random) {
     let mut valid: Vec<String> = Vec::new();
     loop {
         sleep(millis(&mut random, 200, 2000)).await;
+        if let Some(earlier) = random.choose(&revoked.lock()) {
+            try_everywhere(&servers, earlier, true);
+        }
         let Some(active) = any_active(&servers, &mut random) else { continue };
 
         if valid.len() < 2 {
@@ -104,9 +139,10 @@ async fn use_tokens(servers: Servers, mut random: Random) {
             try_everywhere(&servers, &token, false);
             valid.push(token);
         } else {
-            let revoked = servers.write(&active, "auth/token/revoke", json!({"token": valid[0]}));
-            if let Ok(Ok(_)) = timeout(PATIENCE, revoked).await {
-                try_everywhere(&servers, &valid.remove(0), true);
+            let sent = servers.write(&active, "auth/token/revoke", json!({"token": valid[0]}));
+            if let Ok(Ok(_)) = timeout(PATIENCE, sent).await {
+                try_everywhere(&servers, &valid[0], true);
+                revoked.lock().push(valid.remove(0));
             }
         }
     }
@@ -114,13 +150,20 @@ async fn use_tokens(servers: Servers, mut random: Random) {
 
 fn try_everywhere(servers: &Servers, token: &str, is_revoked: bool) {
     for server in servers.all() {
-        let Some(node) = server.node.get().cloned() else { continue };
-        let mut request = servers.request(Operation::Read, "auth/token/lookup-self", json!({}));
-        request.token = Some(Secret::new(token.to_owned()));
-
-        server.process.spawn(async move {
-            let works = matches!(serve_read(node, request).await, Some(Ok(_)));
+        let servers = servers.clone();
+        let token = token.to_owned();
+        tokio::spawn(async move {
+            let works = is_accepted(&servers, &server, Some(&token)).await;
             assert!(!(works && is_revoked), "a revoked token works");
         });
     }
+}
+
+/// Reports whether a node itself accepts a token, or else the root token.
+async fn is_accepted(servers: &Servers, server: &Server, token: Option<&String>) -> bool {
+    let Some(node) = server.node.get().cloned() else { return false };
+    let mut request = servers.request(Operation::Read, "auth/token/lookup-self", json!({}));
+    request.token = token.cloned().map(Secret::new).or(request.token);
+
+    matches!(server.process.run(serve_read(node, request)).await, Some(Some(Ok(_))))
 }

@@ -50,5 +50,7 @@ pub(crate) async fn run(mut random: Random, _: &Path, _: &str) {
             written = now();
         }
     }
+
+    assert!(gap < GAP_MAX, "writes have stopped for {gap:?}");
     measure(GAP, gap.as_secs_f64());
 }

@@ -10,6 +10,8 @@ mod services;
 
 use simulation::{Run, Simulation};
 
+use crate::services::Bug;
+
 /// The schedules of the usual run, and the number of new ones in a full run, for each backend.
 const FIXED_SCHEDULES: u64 = 12;
 const NEW_SCHEDULES: u64 = 200;
@@ -26,16 +28,24 @@ fn fixed_schedules_on_raft() {
 
 #[test]
 fn fixed_schedules_on_a_shared_backend() {
-    check("shared", 0..FIXED_SCHEDULES);
+    check(&std::env::var("BUG").unwrap_or("shared".into()), 0..FIXED_SCHEDULES);
 }
 
 #[test]
 #[ignore = "slow: tests/run full runs it"]
 fn new_schedules() {
+    let Some(simulation) = Simulation::of_this_test(schedule::run) else { return };
     for backend in ["raft", "shared"] {
         let first = Simulation::new_seed();
-        check(backend, first..first + NEW_SCHEDULES);
+        simulation.check(first..first + NEW_SCHEDULES, backend);
     }
+}
+
+#[test]
+#[ignore = "slow: tests/run full runs it"]
+fn each_deliberate_bug_is_found() {
+    let Some(simulation) = Simulation::of_this_test(schedule::run) else { return };
+    simulation.find_bugs(&Bug::ALL, "shared");
 }
 
 #[test]

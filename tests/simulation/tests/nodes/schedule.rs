@@ -5,7 +5,7 @@ use std::{path::Path, sync::Arc, time::Duration};
 use conformance::Random;
 use serde_json::{Value, json};
 use simulation::{
-    Machine,
+    Machine, Simulation,
     faults::{Faults, millis, one_of},
     history::History,
     measure,
@@ -15,9 +15,9 @@ use simulation::{
 use tokio::time::sleep;
 
 use crate::{
-    clients,
+    clients::Clients,
     servers::{Backend, Server, Servers},
-    services::{LockKind, Services, Troubles},
+    services::{Bug, LockKind, Services, Troubles},
 };
 
 /// Name of the time from the end of all faults until clients write again.
@@ -27,13 +27,17 @@ const RECOVERY_MAX: Duration = Duration::from_secs(65);
 /// Number of the steps of a schedule. Each causes a fault, or ends some.
 const STEPS: usize = 12;
 
-pub(crate) async fn run(mut random: Random, folder: &Path, backend: &str) {
+/// Runs a schedule. The variant is `raft`, `shared`, or a deliberate bug of the shared backend.
+pub(crate) async fn run(mut random: Random, folder: &Path, variant: &str) {
     let network = Network::new(Random::new(random.next_u64()));
     let kinds = [LockKind::Waiting, LockKind::Polled, LockKind::Polled, LockKind::Unguaranteed];
     let lock_kind = one_of(&mut random, &kinds);
     let services = Services::start(&network, lock_kind, Random::new(random.next_u64())).await;
+    if let Some(bug) = Simulation::bug_of(variant, &Bug::ALL, &["raft", "shared"]) {
+        services.plant(bug);
+    }
 
-    let is_raft = backend == "raft";
+    let is_raft = variant == "raft";
     let backend = if is_raft {
         Backend::Raft { folder: folder.to_owned() }
     } else {
@@ -46,27 +50,36 @@ pub(crate) async fn run(mut random: Random, folder: &Path, backend: &str) {
     let mut faults = Faults::new(random, &network, count);
     faults.let_clocks_drift();
     let servers = Servers::form(&services, backend, &faults.machines).await;
-    let history = clients::start(&servers, &mut faults.random);
+    let clients = Clients::start(&servers, &mut faults.random);
+    let history = &clients.history;
 
     for _ in 0..STEPS {
         sleep(millis(&mut faults.random, 20, 8000)).await;
-        step(&mut faults, &servers, &services, is_raft);
+        step(&mut faults, &servers, &services, is_raft).await;
     }
     sleep(millis(&mut faults.random, 20, 8000)).await;
     *services.troubles.lock() = Troubles::default();
+
+    // The scenario for Raft alone knows whether the others are a quorum.
+    if !is_raft {
+        let victim = faults.victim(servers.active().map(|it| it.process.machine()));
+        faults.end_all_but(&servers, victim);
+        recover(history).await;
+    }
     faults.end_all(&servers);
-    measure(RECOVERY, recover(&history).await);
+    measure(RECOVERY, recover(history).await);
 
     note("all nodes start anew");
     for machine in faults.machines.clone() {
         faults.cut_power(&servers, machine);
     }
     faults.end_all(&servers);
-    recover(&history).await;
-    until("all nodes are unsealed", RECOVERY_MAX, || {
-        servers.all_are(|it| !it.seal_status().sealed)
-    })
-    .await;
+    recover(history).await;
+
+    let are_unsealed = || servers.all_are(|it| !it.seal_status().sealed);
+    until("all nodes are unsealed", RECOVERY_MAX, are_unsealed).await;
+    clients.check_each_node(&servers, RECOVERY_MAX).await;
+    history.check();
 }
 
 /// Waits until clients write, and checks all that they have seen. Returns the time of the wait.
@@ -77,7 +90,7 @@ async fn recover(history: &History) -> f64 {
     time
 }
 
-fn step(faults: &mut Faults, servers: &Servers, services: &Services, is_raft: bool) {
+async fn step(faults: &mut Faults, servers: &Servers, services: &Services, is_raft: bool) {
     let active = servers.active();
     let victim = faults.victim(active.as_ref().map(|it| it.process.machine()));
 
@@ -104,6 +117,7 @@ fn step(faults: &mut Faults, servers: &Servers, services: &Services, is_raft: bo
             note("FAULT: the KMS is down");
             services.troubles.lock().is_kms_down = true;
         }
+        (11, _) if is_raft => faults.interrupt_sync(servers, victim).await,
         (11..14, _) if !is_raft => disturb_backend(faults, services, victim),
         _ => faults.cause_any(servers, victim),
     }

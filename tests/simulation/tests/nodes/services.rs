@@ -1,7 +1,11 @@
 //! The services that the nodes share: a storage backend, an HA lock and a KMS. They run on the
 //! machine of the test, and the nodes reach them through the simulated network.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use conformance::Random;
 use parking_lot::Mutex;
@@ -32,6 +36,22 @@ pub(crate) enum LockKind {
     Unguaranteed,
 }
 
+/// A deliberate bug of a provider, which the checks of a schedule must detect.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Bug {
+    /// The lock expires long before the time that it has granted.
+    LockExpiresEarly,
+    /// The backend ignores the checks of a batch, and so the fencing.
+    ChecksIgnored,
+    /// The provider reports a write whose reply was lost as not applied.
+    LostReplyIsRefusal,
+}
+
+impl Bug {
+    pub(crate) const ALL: [Self; 3] =
+        [Self::LockExpiresEarly, Self::ChecksIgnored, Self::LostReplyIsRefusal];
+}
+
 pub(crate) struct Services {
     pub(crate) network: Network,
     pub(crate) lock: InmemLock,
@@ -43,6 +63,7 @@ pub(crate) struct Services {
     kms: Arc<dyn Seal>,
     runtime: Handle,
     random: Mutex<Random>,
+    bug: OnceLock<Bug>,
 }
 
 /// The faults of the services.
@@ -80,7 +101,16 @@ impl Services {
             kms: kms.seal.unwrap(),
             runtime: Handle::current(),
             random: Mutex::new(random),
+            bug: OnceLock::new(),
         })
+    }
+
+    pub(crate) fn plant(&self, bug: Bug) {
+        self.bug.set(bug).unwrap();
+    }
+
+    fn has(&self, bug: Bug) -> bool {
+        self.bug.get() == Some(&bug)
     }
 
     /// Promotes a synchronous replica of the backend. While `machine` is cut off from the new primary,
@@ -142,7 +172,8 @@ impl Remote {
 
     fn granted(&self, time: Option<Duration>) -> Option<Duration> {
         let is_guaranteed = self.services.lock_kind != LockKind::Unguaranteed;
-        time.map(|time| if is_guaranteed { time } else { Duration::ZERO })
+        let factor = if self.services.has(Bug::LockExpiresEarly) { 3 } else { 1 };
+        time.map(|time| if is_guaranteed { time * factor } else { Duration::ZERO })
     }
 }
 
@@ -171,7 +202,8 @@ impl Storage for Remote {
     }
 
     async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {
-        let checks = checks.to_vec();
+        let checks =
+            if self.services.has(Bug::ChecksIgnored) { Vec::new() } else { checks.to_vec() };
         let writes = writes.to_vec();
         let applied = self.call(op, async move |it, op| {
             let versions = it.storage.apply(op, &checks, &writes).await?;
@@ -185,7 +217,9 @@ impl Storage for Remote {
             }
             Ok(versions)
         });
-        applied.await
+
+        let is_hidden = self.services.has(Bug::LostReplyIsRefusal);
+        applied.await.map_err(|it| Error { maybe_applied: it.maybe_applied && !is_hidden, ..it })
     }
 }
 

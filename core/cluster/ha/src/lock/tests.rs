@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 
 use plugin_api::ErrorKind;
+use simulation::on_simulated_time;
 use tokio::time::timeout;
 
 use super::*;
@@ -94,12 +95,14 @@ fn renewer(lock: &Lock, granted: Duration) -> (Renewer, Arc<LeaderLease>) {
 
 /// Checks that the HA lock is renewed within the granted time. With an interval based on the TTL,
 /// the first renewal would come 20 minutes too late.
-#[tokio::test]
-async fn a_lock_is_renewed_before_the_granted_time_ends() {
-    let service = Service::granting(Duration::from_millis(1500));
-    let held = acquire(&service).await;
-    renew_until(&held, || service.renewals.load(SeqCst) >= 3).await;
-    assert_eq!(held.lease().state(), LeaderLeaseState::Valid);
+#[test]
+fn a_lock_is_renewed_before_the_granted_time_ends() {
+    on_simulated_time(async || {
+        let service = Service::granting(Duration::from_millis(1500));
+        let held = acquire(&service).await;
+        renew_until(&held, || service.renewals.load(SeqCst) >= 3).await;
+        assert_eq!(held.lease().state(), LeaderLeaseState::Valid);
+    });
 }
 
 #[tokio::test]
@@ -112,7 +115,7 @@ async fn the_interval_of_renewals_follows_the_granted_time() {
     ] {
         let start = CallStart::now();
         let (renewer, _) = renewer(&Lock::new(Service::granting(granted), TTL), granted);
-        let found = renewer.time_until_renewal(None);
+        let found = renewer.time_until_renewal(CallStart::now(), crate::renewal::Reason::Interval);
         let least = interval.saturating_sub(start.elapsed());
         assert!(least <= found && found <= interval, "{granted:?}: {found:?}");
     }
@@ -153,40 +156,47 @@ async fn renew_until(held: &HeldLock, condition: impl Fn() -> bool) {
     }
 }
 
-#[tokio::test]
-async fn the_ttl_grows_if_renewals_take_longer_than_the_lock_lasts() {
-    let ttl = Duration::from_millis(100);
-    let service = Service::granting(TTL);
-    let held = acquire_for(&service, ttl).await;
+#[test]
+fn the_ttl_grows_if_renewals_take_longer_than_the_lock_lasts() {
+    on_simulated_time(async || {
+        let ttl = Duration::from_millis(100);
+        let service = Service::granting(TTL);
+        let held = acquire_for(&service, ttl).await;
 
-    *service.delay.lock() = 3 * ttl;
-    renew_until(&held, || held.lease().remaining() > Some(3 * ttl)).await;
+        *service.delay.lock() = 3 * ttl;
+        renew_until(&held, || held.lease().remaining() > Some(3 * ttl)).await;
+    });
 }
 
-#[tokio::test]
-async fn a_hanging_renewal_does_not_delay_the_next() {
-    let service =
-        Arc::new(Service { granted: TTL, renews_in_any_order: true, ..Service::default() });
-    let held = acquire_for(&service, Duration::from_secs(4)).await;
-    let before = service.renewals.load(SeqCst);
+#[test]
+fn a_hanging_renewal_does_not_delay_the_next() {
+    on_simulated_time(async || {
+        let service =
+            Arc::new(Service { granted: TTL, renews_in_any_order: true, ..Service::default() });
+        let held = acquire_for(&service, Duration::from_secs(4)).await;
+        let before = service.renewals.load(SeqCst);
 
-    *service.delay.lock() = TTL;
-    renew_until(&held, || service.renewals.load(SeqCst) > before + 1).await;
+        *service.delay.lock() = TTL;
+        renew_until(&held, || service.renewals.load(SeqCst) > before + 1).await;
+    });
 }
 
-#[tokio::test]
-async fn a_request_during_a_lapse_does_not_wait_for_a_hanging_renewal() {
-    let granted = Duration::from_nanos(1);
-    let service = Arc::new(Service { granted, renews_in_any_order: true, ..Service::default() });
-    let held = acquire(&service).await;
-    *held.lock.call_timeout.lock() = AdaptiveTimeout::new(TTL, TTL);
-    let before = service.renewals.load(SeqCst);
+#[test]
+fn a_request_during_a_lapse_does_not_wait_for_a_hanging_renewal() {
+    on_simulated_time(async || {
+        let granted = Duration::from_nanos(1);
+        let service =
+            Arc::new(Service { granted, renews_in_any_order: true, ..Service::default() });
+        let held = acquire(&service).await;
+        *held.lock.call_timeout.lock() = AdaptiveTimeout::new(TTL, TTL);
+        let before = service.renewals.load(SeqCst);
 
-    *service.delay.lock() = TTL;
-    renew_until(&held, || service.renewals.load(SeqCst) > before).await;
+        *service.delay.lock() = TTL;
+        renew_until(&held, || service.renewals.load(SeqCst) > before).await;
 
-    *service.delay.lock() = Duration::ZERO;
-    assert_eq!(timeout(TEST_TIMEOUT, held.lease().is_still_owner()).await, Ok(true));
+        *service.delay.lock() = Duration::ZERO;
+        assert_eq!(timeout(TEST_TIMEOUT, held.lease().is_still_owner()).await, Ok(true));
+    });
 }
 
 /// A lock service that cannot wait for the lock, which another node holds.
@@ -210,21 +220,25 @@ impl HaLock for FarService {
     }
 }
 
-#[tokio::test]
-async fn the_last_call_of_a_round_has_time_for_its_answer() {
-    let lock = Lock::new(Arc::new(FarService), TTL);
-    assert!(lock.acquire(POLL * 11 / 2).await.unwrap().is_none());
+#[test]
+fn the_last_call_of_a_round_has_time_for_its_answer() {
+    on_simulated_time(async || {
+        let lock = Lock::new(Arc::new(FarService), TTL);
+        assert!(lock.acquire(POLL * 11 / 2).await.unwrap().is_none());
+    });
 }
 
-#[tokio::test]
-async fn a_lapsed_lease_ends_when_the_renewals_have_failed() {
-    let service = Service::granting(TTL);
-    let held = acquire_for(&service, Duration::from_millis(100)).await;
+#[test]
+fn a_lapsed_lease_ends_when_the_renewals_have_failed() {
+    on_simulated_time(async || {
+        let service = Service::granting(TTL);
+        let held = acquire_for(&service, Duration::from_millis(100)).await;
 
-    service.is_down.store(true, SeqCst);
-    let loss = timeout(TEST_TIMEOUT, held.lost()).await.unwrap();
-    assert!(matches!(loss, LockLoss::Expired(_)), "{loss:?}");
-    assert_eq!(held.lease().state(), LeaderLeaseState::Ended);
+        service.is_down.store(true, SeqCst);
+        let loss = timeout(TEST_TIMEOUT, held.lost()).await.unwrap();
+        assert!(matches!(loss, LockLoss::Expired(_)), "{loss:?}");
+        assert_eq!(held.lease().state(), LeaderLeaseState::Ended);
+    });
 }
 
 #[tokio::test]
@@ -333,23 +347,24 @@ async fn a_rejected_release_does_not_block_the_next_acquisition() {
     assert!(lock.acquire(TEST_TIMEOUT).await.unwrap().is_some());
 }
 
-#[tokio::test]
-#[ignore = "slow: tests/run full runs it"]
-async fn a_long_lapse_ends_the_lock_only_if_a_new_acquisition_would_ask_for_more_time() {
-    // Each renewal succeeds, but takes longer than the time that it grants.
-    let renew_slowly = |ttl, delay| {
-        let granted = Duration::from_millis(1);
-        let service = Service::granting(granted);
-        *service.delay.lock() = delay;
-        renewer(&Lock::new(service, ttl), granted).0.run()
-    };
-    let second = Duration::from_secs(1);
-    let constant = tokio::spawn(renew_slowly(TTL, second / 100));
-    sleep(second).await;
+#[test]
+fn a_long_lapse_ends_the_lock_only_if_a_new_acquisition_would_ask_for_more_time() {
+    on_simulated_time(async || {
+        // Each renewal succeeds, but takes longer than the time that it grants.
+        let renew_slowly = |ttl, delay| {
+            let granted = Duration::from_millis(1);
+            let service = Service::granting(granted);
+            *service.delay.lock() = delay;
+            renewer(&Lock::new(service, ttl), granted).0.run()
+        };
+        let second = Duration::from_secs(1);
+        let constant = tokio::spawn(renew_slowly(TTL, second / 100));
+        sleep(second).await;
 
-    let growing = renew_slowly(second, second);
-    let loss = timeout(TTL_MAX + TEST_TIMEOUT, growing).await.unwrap();
-    let expected = Error::new(ErrorKind::Timeout, "its renewals take too long");
-    assert!(matches!(&loss, LockLoss::Expired(error) if *error == expected), "{loss:?}");
-    assert!(!constant.is_finished());
+        let growing = renew_slowly(second, second);
+        let loss = timeout(TTL_MAX + TEST_TIMEOUT, growing).await.unwrap();
+        let expected = Error::new(ErrorKind::Timeout, "its renewals take too long");
+        assert!(matches!(&loss, LockLoss::Expired(error) if *error == expected), "{loss:?}");
+        assert!(!constant.is_finished());
+    });
 }

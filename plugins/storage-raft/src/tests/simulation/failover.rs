@@ -15,8 +15,8 @@ use tokio::time::{sleep, timeout};
 use super::{clients, servers::Servers};
 
 pub(super) const FAULTS: [&str; 3] = ["crash", "pause", "partition"];
-/// The longest failover that the manual allows on a healthy network.
-const FAILOVER_MAX: Duration = Duration::from_millis(2400);
+/// Limit of a failover on a healthy network. Split votes would need more, but are too rare.
+const FAILOVER_MAX: Duration = Duration::from_millis(1100);
 /// The time after which a leader without a quorum resigns, with a margin.
 const RESIGNATION_MAX: Duration = Duration::from_secs(4);
 
@@ -24,6 +24,7 @@ pub(super) async fn run(mut random: Random, folder: &Path, fault: &str) {
     let network = Network::new(Random::new(random.next_u64()));
     let count = one_of(&mut random, &[3, 5]);
     let mut faults = Faults::new(random, &network, count);
+    crate::log::use_small_segments(64 << 10);
     let servers = Servers::form(folder, &network, &faults.machines, |_, _| ()).await;
     let history = clients::start(&servers, &mut faults.random);
 

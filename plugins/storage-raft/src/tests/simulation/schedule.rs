@@ -18,7 +18,7 @@ use super::{
     clients, op,
     servers::{Server, Servers},
 };
-use crate::{log, node::Node, settings::Timing};
+use crate::{log, node::Node, settings::Timing, types::NodeId};
 
 /// Name of the time from the end of all faults until clients write again.
 pub(super) const RECOVERY: &str = "recovery";
@@ -43,13 +43,19 @@ pub(super) async fn run(mut random: Random, folder: &Path) {
         }
 
         sleep(millis(&mut faults.random, 5, 5000)).await;
-        step(&mut faults, &servers, &network);
+        step(&mut faults, &servers, &network).await;
     }
 
     sleep(millis(&mut faults.random, 5, 5000)).await;
     servers.all().iter().for_each(|server| set_free_space(server, None));
-    faults.end_all(&servers);
 
+    let victim = faults.victim(servers.leader().map(|it| it.machine));
+    faults.end_all_but(&servers, victim);
+    let healed = now();
+    let serves = || history.has_writes_since(healed) || is_needed(&servers, victim);
+    until("a quorum serves", RECOVERY_MAX, serves).await;
+
+    faults.end_all(&servers);
     let healed = now();
     let recovery = until("clients write", RECOVERY_MAX, || history.has_writes_since(healed));
     measure(RECOVERY, recovery.await);
@@ -83,7 +89,7 @@ async fn form(faults: &mut Faults, folder: &Path, network: &Network) -> Servers 
     .await
 }
 
-fn step(faults: &mut Faults, servers: &Servers, network: &Network) {
+async fn step(faults: &mut Faults, servers: &Servers, network: &Network) {
     let leader = servers.leader();
     let victim = faults.victim(leader.as_ref().map(|it| it.machine));
 
@@ -103,9 +109,13 @@ fn step(faults: &mut Faults, servers: &Servers, network: &Network) {
             note(format_args!("FAULT: {victim} has {free} free bytes"));
             servers.get(victim).inspect(|server| set_free_space(server, Some(free)));
         }
-        (11..13, _) => {
-            faults.cut_power(servers, victim);
-            faults.revive(servers, victim);
+        (11..14, leader) => {
+            // In an election, the sync may be that of a vote.
+            if let Some(leader) = leader.filter(|_| faults.random.percent(30)) {
+                note(format_args!("{} is told to step down", leader.machine));
+                leader.step_down.notify_one();
+            }
+            faults.interrupt_sync(servers, victim).await;
         }
         _ => faults.cause_any(servers, victim),
     }
@@ -163,6 +173,18 @@ async fn change_member(
         servers.start(member);
         note(format_args!("{member} joins again: {:?}", servers.add_voter(&leader, member).await));
     }
+}
+
+/// Reports whether some node knows of voters that have no quorum without this machine.
+fn is_needed(servers: &Servers, machine: Machine) -> bool {
+    let nodes: Vec<_> = servers.all().iter().filter_map(|it| it.node.get().cloned()).collect();
+    let name = machine.to_string();
+
+    nodes.iter().map(|node| node.members()).any(|members| {
+        let is_other = |id: &&NodeId| members.get_node(id).is_some_and(|it| it.name != name);
+        let mut groups = members.get_joint_config().iter();
+        groups.any(|voters| 2 * voters.iter().filter(is_other).count() <= voters.len())
+    })
 }
 
 /// Reports whether all members have applied the same log. Fails if their entries differ then.

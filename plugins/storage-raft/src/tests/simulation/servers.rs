@@ -9,6 +9,7 @@ use std::{
 };
 
 use ha::{HeldLock, LeaderLease, LeaderLeaseState, Lock};
+use openraft::async_runtime::WatchReceiver as _;
 use parking_lot::Mutex;
 use plugin_api::{Candidate, Check, ClusteredStorage, Result, Settings, Storage, Version, Write};
 use simulation::{Machine, Process, faults, network::Network, note, until};
@@ -20,6 +21,7 @@ use tokio::{
 use super::op;
 use crate::{
     cluster::RaftCluster, lock::RaftLock, node::Node, settings::RaftSettings, storage::RaftStorage,
+    types::LogId,
 };
 
 const CLAIM: &str = "claim";
@@ -38,7 +40,12 @@ struct Shared {
     network: Network,
     configure: Configure,
     running: Mutex<BTreeMap<Machine, Arc<Server>>>,
+    durable: Mutex<BTreeMap<Machine, Durable>>,
 }
+
+/// A term, and the last entry of this term, that openraft has taken for durable. It may have told
+/// others of them, so no restart may go back. Only a later term can replace such an entry.
+type Durable = (u64, Option<LogId>);
 
 /// One process of a machine.
 pub(super) struct Server {
@@ -73,6 +80,7 @@ impl Servers {
             network: network.clone(),
             configure: Box::new(configure),
             running: Mutex::default(),
+            durable: Mutex::default(),
         }));
         for machine in machines {
             faults::Servers::start(&servers, *machine);
@@ -121,6 +129,7 @@ impl Servers {
     /// Deletes the data of a machine whose process is killed.
     pub(super) fn wipe(&self, machine: Machine) {
         fs::remove_dir_all(self.path(machine)).ok();
+        self.0.durable.lock().remove(&machine);
     }
 
     /// Fails if two servers may answer from memory at this moment.
@@ -128,6 +137,15 @@ impl Servers {
         let valid = self.all().into_iter().filter(|it| it.has_valid_lease());
         let machines: Vec<_> = valid.map(|it| it.machine).collect();
         assert!(machines.len() <= 1, "{machines:?} have valid leases at the same time");
+    }
+
+    /// Fails if a node that has just started has lost something durable.
+    fn check_disk(&self, machine: Machine, node: &Node) {
+        let term = node.log.vote_term();
+        let found = (term, node.last_entry().filter(|it| *it.leader_id == term));
+
+        let before = self.0.durable.lock().insert(machine, found).unwrap_or_default();
+        assert!(found >= before, "the disk has gone back from {before:?} to {found:?}");
     }
 
     fn path(&self, machine: Machine) -> PathBuf {
@@ -144,6 +162,7 @@ impl Servers {
         let node = Node::start(settings, self.0.network.transport(machine)).await;
         let node = node.unwrap_or_else(|error| panic!("the node does not start: {error}"));
         assert!(!node.lost_entries.is_open(), "the node reports that its disk has lost writes");
+        self.check_disk(machine, &node);
         server.node.set(node.clone()).ok();
 
         let storage = Arc::new(RaftStorage::new(node.clone()));
@@ -228,8 +247,13 @@ impl Server {
 
 impl faults::Servers for Servers {
     fn kill(&self, machine: Machine) {
-        if let Some(server) = self.0.running.lock().remove(&machine) {
-            server.process.kill();
+        let Some(server) = self.0.running.lock().remove(&machine) else { return };
+        server.process.kill();
+
+        // The metrics show a vote only after its sync.
+        if let Some(node) = server.node.get() {
+            let voted = (node.metrics.borrow_watched().vote.leader_id.term, None);
+            self.0.durable.lock().entry(machine).and_modify(|it| *it = voted.max(*it));
         }
     }
 
