@@ -12,8 +12,8 @@
 //!    stood is kept.
 //! 6. A request for a vote overrides its lease only if it names its present vote as the source of a
 //!    transfer. The terms and the logs still count.
-//! 7. It answers a heartbeat while entries wait for the disk.
-//! 8. It handles nothing else while it syncs a vote.
+//! 7. It accepts a heartbeat in memory at once, even if its reply must wait for the disk.
+//! 8. It handles nothing else while it syncs a vote or a truncation.
 //! 9. Its metrics show the stored members soon after its start, without any event.
 //! 10. It ignores the transfer of a leader that it no longer follows.
 //!
@@ -23,15 +23,16 @@
 use std::{sync::Arc, time::Duration};
 
 use openraft::{
-    Config, SnapshotPolicy, StepDownPolicy,
+    Config, Instant as _, SnapshotPolicy, StepDownPolicy, TokioInstant,
     async_runtime::WatchReceiver as _,
     raft::{TransferLeaderRequest, VoteRequest},
 };
 use plugin_api::{Error, ErrorKind, Result};
+use tokio::sync::oneshot;
 
 use crate::{
     machine::Raft,
-    message::{Append, Candidacy, Empty, ReplyBody, Transfer, VoteReply, millis},
+    message::{Append, Candidacy, Empty, LogMatch, ReplyBody, Transfer, VoteReply, millis},
     node::{Node, corrupt},
     settings::{RaftSettings, TIMEOUT_MAX},
     types::{Metrics, NodeId, Vote},
@@ -117,9 +118,29 @@ impl Node {
         })
     }
 
-    /// Gives openraft a heartbeat (assumptions 5 and 7).
+    /// Gives openraft a heartbeat (assumptions 5 and 7). The lease needs only the promise, so this
+    /// does not wait for openraft's reply, which a snapshot or a restart can delay.
     pub(crate) async fn deliver_heartbeat(&self, heartbeat: Append) -> Result<ReplyBody> {
-        let response = self.raft.append_entries(heartbeat.into()).await;
+        let received_at = TokioInstant::now();
+        let vote = Vote::from(heartbeat.vote.clone());
+        // A heartbeat names an entry that this node has acknowledged before, so this adds nothing.
+        let accepted = ReplyBody::Matches(LogMatch { last: heartbeat.previous });
+
+        // `with_raft_state` would log an error whenever the other branch wins.
+        let is_accepted = async {
+            let (sender, receiver) = oneshot::channel();
+            let request = self.raft.external_request(move |state| {
+                let is_fresh = state.vote_last_modified() >= Some(received_at);
+                sender.send(*state.vote_ref() == vote && is_fresh).ok();
+            });
+            request.await.is_ok() && receiver.await.unwrap_or(false)
+        };
+
+        let response = tokio::select! {
+            biased;
+            response = self.raft.append_entries(heartbeat.into()) => response,
+            true = is_accepted => return Ok(accepted),
+        };
         Ok(response.map_err(|error| self.failure(&error))?.into())
     }
 }

@@ -64,7 +64,7 @@ impl Simulation {
             return None;
         }
 
-        // The files are real, so they belong into memory.
+        // The files are real, so they belong in memory.
         let memory = rustix::fs::statvfs("/dev/shm");
         let has_space = memory.is_ok_and(|it| it.f_bavail * it.f_frsize > FREE_BYTES_MIN);
         let folder = if has_space { TempDir::new_in("/dev/shm") } else { TempDir::new() }.unwrap();

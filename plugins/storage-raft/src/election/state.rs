@@ -186,7 +186,8 @@ impl Election {
         self.stands_at = at.now + at.promised + extra + share;
     }
 
-    /// The cluster has a leader. The share of the timeout is shorter for the first attempt to replace it.
+    /// The cluster has a leader. The first attempt to replace it waits for a shorter share of the
+    /// timeout, so that a failover takes less than a second.
     fn record_winner(&mut self, at: Moment) {
         self.has_had_leader = true;
         self.ballot = Ballot::Decided;

@@ -149,7 +149,7 @@ fn assumption_6_a_transfer_overrides_only_the_lease() {
 }
 
 #[test]
-fn assumption_7_a_heartbeat_does_not_wait_for_entries() {
+fn assumption_7_a_heartbeat_is_accepted_before_the_disk_answers() {
     on_simulated_time(async || {
         let nodes = without_timers().await;
         let leader = nodes.node(0).clone();
@@ -164,9 +164,16 @@ fn assumption_7_a_heartbeat_does_not_wait_for_entries() {
         sleep(SECOND).await;
         assert!(follower.last_entry() > acknowledged);
 
-        let reply =
-            timeout(SECOND, follower.deliver_heartbeat(heartbeat(vote, acknowledged))).await;
+        let unsynced = heartbeat(vote.clone(), follower.last_entry());
+        assert!(
+            timeout(SECOND, follower.raft.append_entries(unsynced.clone().into())).await.is_err()
+        );
+        let reply = timeout(SECOND, follower.deliver_heartbeat(unsynced)).await;
         assert!(matches!(reply, Ok(Ok(ReplyBody::Matches(_)))));
+
+        let former = Vote::new_committed(vote.leader_id.term - 1, NodeId::new("former"));
+        let reply = follower.deliver_heartbeat(heartbeat(former, None)).await.unwrap();
+        assert!(!matches!(reply, ReplyBody::Matches(_)));
     });
 }
 

@@ -20,6 +20,8 @@ use crate::servers::{Server, Servers, data};
 const CLIENTS: usize = 3;
 /// Time after which the client with the tokens gives up a request.
 const PATIENCE: Duration = Duration::from_secs(2);
+/// Time for which the answer to a lookup is awaited. A paused node may still give a wrong one.
+const LOOKUP_MAX: Duration = Duration::from_secs(60);
 
 /// The tokens whose revocation was acknowledged.
 type Revoked = Arc<Mutex<Vec<String>>>;
@@ -165,5 +167,6 @@ async fn is_accepted(servers: &Servers, server: &Server, token: Option<&String>)
     let mut request = servers.request(Operation::Read, "auth/token/lookup-self", json!({}));
     request.token = token.cloned().map(Secret::new).or(request.token);
 
-    matches!(server.process.run(serve_read(node, request)).await, Some(Some(Ok(_))))
+    let answer = timeout(LOOKUP_MAX, server.process.run(serve_read(node, request))).await;
+    matches!(answer, Ok(Some(Some(Ok(_)))))
 }

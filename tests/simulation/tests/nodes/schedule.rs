@@ -63,6 +63,7 @@ pub(crate) async fn run(mut random: Random, folder: &Path, variant: &str) {
     // The scenario for Raft alone knows whether the others are a quorum.
     if !is_raft {
         let victim = faults.victim(servers.active().map(|it| it.process.machine()));
+        faults.cause_any(&servers, victim);
         faults.end_all_but(&servers, victim);
         recover(history).await;
     }

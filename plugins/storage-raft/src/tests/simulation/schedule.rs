@@ -50,6 +50,7 @@ pub(super) async fn run(mut random: Random, folder: &Path) {
     servers.all().iter().for_each(|server| set_free_space(server, None));
 
     let victim = faults.victim(servers.leader().map(|it| it.machine));
+    faults.cause_any(&servers, victim);
     faults.end_all_but(&servers, victim);
     let healed = now();
     let serves = || history.has_writes_since(healed) || is_needed(&servers, victim);

@@ -43,8 +43,8 @@ struct Shared {
     durable: Mutex<BTreeMap<Machine, Durable>>,
 }
 
-/// A term, and the last entry of this term, that openraft has taken for durable. It may have told
-/// others of them, so no restart may go back. Only a later term can replace such an entry.
+/// The term of a synced vote, and the last entry of this term that a start has found. The node may
+/// have told others of them, so no restart may go back. Only a later term can replace such an entry.
 type Durable = (u64, Option<LogId>);
 
 /// One process of a machine.
