@@ -115,9 +115,11 @@ impl EtcdLock {
     async fn try_acquire(&self, request: LockRequest<'_>) -> Result<Option<Duration>> {
         let mut last = self.take_turn(request.op).await?;
         let lease = self.new_lease(request.op, request.ttl).await?;
+
+        let start = Instant::now();
         match self.attach(request, lease, 0).await {
             Ok(Some(held)) => {
-                *last = Some(request.grant(lease, held, Instant::now()));
+                *last = Some(self.grant(request, lease, held, start));
                 Ok(Some(request.ttl.min(lease.ttl)))
             }
             failed => {
@@ -174,8 +176,7 @@ impl EtcdLock {
         };
 
         let needed_until = start + lease.ttl_for(start, request.ttl).min(lease.ttl);
-        let usable_from = Instant::now() + start.elapsed();
-        let grant = request.grant(Lease { needed_until, ..lease }, held, usable_from);
+        let grant = self.grant(request, Lease { needed_until, ..lease }, held, start);
         Ok(Outcome::Renewed(grant, lasts))
     }
 
@@ -201,10 +202,26 @@ impl EtcdLock {
             (Err(error), _) => return Err(error),
         };
 
+        let start = Instant::now();
         Ok(match self.attach(request, lease, held.modified).await? {
-            Some(held) => Outcome::Renewed(request.grant(lease, held, Instant::now()), lease.ttl),
+            Some(held) => Outcome::Renewed(self.grant(request, lease, held, start), lease.ttl),
             None => Outcome::Continue(Renewal::Move),
         })
+    }
+
+    /// Returns the grant after a successful call, whose last keep-alive was sent at `start`.
+    fn grant(
+        &self,
+        request: LockRequest<'_>,
+        lease: Lease,
+        held: HeldLock,
+        start: Instant,
+    ) -> Grant {
+        let pause = if self.cluster.has_proxy() { start.elapsed() } else { Duration::ZERO };
+        let usable_from = Instant::now() + pause;
+
+        let state = State::Confirmed { baseline: held.baseline, usable_from };
+        Grant { name: request.name.to_owned(), owner: request.owner.to_owned(), lease, state }
     }
 
     /// Renews a lease and reads the HA lock, on the same member. Returns the lock and whether its
@@ -283,7 +300,13 @@ impl EtcdLock {
                 // The same request may have succeeded through another member.
                 .or_else([TxnOp::get(name, None)]);
 
-            let response = kv(&client).txn(transaction).await?;
+            // The lease is one round trip old already. On a slow network, it would expire before
+            // the first renewal arrives. No granted time rests on this keep-alive.
+            let mut leases = client.lease_client();
+            let mut keys = kv(&client);
+            let (response, _) = tokio::join!(keys.txn(transaction), leases.keep_alive(lease.id));
+            let response = response?;
+
             let Some(TxnOpResponse::Get(found)) = response.op_responses().pop() else {
                 return Ok(None);
             };
@@ -414,14 +437,6 @@ impl HeldLock {
                 client: Arc::downgrade(client),
             },
         })
-    }
-}
-
-impl LockRequest<'_> {
-    /// Returns the grant after a successful call.
-    fn grant(self, lease: Lease, held: HeldLock, usable_from: Instant) -> Grant {
-        let state = State::Confirmed { baseline: held.baseline, usable_from };
-        Grant { name: self.name.to_owned(), owner: self.owner.to_owned(), lease, state }
     }
 }
 

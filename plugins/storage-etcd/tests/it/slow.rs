@@ -72,6 +72,37 @@ async fn each_call_takes_one_round_trip_with_three_slow_addresses() {
     panic!("a read or a renewal needs more than one round trip");
 }
 
+/// A lock must outlast round trips that take most of its time to live.
+#[tokio::test(flavor = "multi_thread")]
+async fn slow_renewals_keep_their_lease_and_a_new_one_is_renewed_with_its_key() {
+    const ROUND_TRIP: Duration = Duration::from_secs(2);
+    let cluster = Cluster::start(1, &[]).await;
+    let delay = Delay::default();
+    let lock = open_at(&[delay.relay_to(cluster.host(0)).await], "60s").await.ha_lock.unwrap();
+    lock.acquire(op(), LOCK, "one", TTL).await.unwrap().unwrap();
+
+    let before = revision(&cluster).await;
+    delay.set_round_trip(ROUND_TRIP);
+    for _ in 0..2 {
+        lock.renew(op(), LOCK, "one", TTL).await.unwrap().unwrap();
+    }
+    assert_eq!(revision(&cluster).await, before);
+
+    // The new lease is created three seconds before the answer, and renewed one second before it.
+    // One fast round is enough, because the machine may be busy.
+    let mut client = cluster.client(0).await;
+    for ttl in (2..20).map(|factor| TTL * factor) {
+        lock.renew(op(), LOCK, "one", ttl).await.unwrap().unwrap();
+
+        let lease = client.get(format!("/vault//{LOCK}"), None).await.unwrap().kvs()[0].lease();
+        let left = client.lease_time_to_live(lease, None).await.unwrap().ttl();
+        if left.cast_unsigned() >= ttl.as_secs() - 2 {
+            return;
+        }
+    }
+    panic!("a new lease is not renewed");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_silent_member_is_overtaken() {
     let cluster = Cluster::start(1, &[]).await;
@@ -108,9 +139,11 @@ async fn the_lock_works_behind_the_grpc_proxy() {
 
     let proxy = Proxy::start(&host).await.unwrap();
     let lock = open_at(&[proxy.address()], "60s").await.ha_lock.unwrap();
+    let start = Instant::now();
     lock.acquire(op(), LOCK, "one", TTL).await.unwrap().unwrap();
 
     // An ordinary renewal writes nothing.
+    sleep(start.elapsed()).await;
     let before = revision(&cluster).await;
     let start = Instant::now();
     let granted = lock.renew(op(), LOCK, "one", TTL).await.unwrap().unwrap();
@@ -118,6 +151,7 @@ async fn the_lock_works_behind_the_grpc_proxy() {
     assert!(granted > TTL / 2 && granted <= TTL - Duration::from_secs(1) + start.elapsed());
     assert_eq!(revision(&cluster).await, before);
     assert_eq!(lock.renew(op(), LOCK, "one", TTL * 2).await.unwrap(), Some(TTL * 2));
+    sleep(start.elapsed()).await;
 
     // The proxy repeats a keep-alive after 500 ms. The second renewal could get that response, so it
     // must move the key.
