@@ -115,11 +115,9 @@ impl EtcdLock {
     async fn try_acquire(&self, request: LockRequest<'_>) -> Result<Option<Duration>> {
         let mut last = self.take_turn(request.op).await?;
         let lease = self.new_lease(request.op, request.ttl).await?;
-
-        let start = Instant::now();
         match self.attach(request, lease, 0).await {
             Ok(Some(held)) => {
-                *last = Some(self.grant(request, lease, held, start));
+                *last = Some(request.grant(lease, held, Instant::now()));
                 Ok(Some(request.ttl.min(lease.ttl)))
             }
             failed => {
@@ -176,7 +174,8 @@ impl EtcdLock {
         };
 
         let needed_until = start + lease.ttl_for(start, request.ttl).min(lease.ttl);
-        let grant = self.grant(request, Lease { needed_until, ..lease }, held, start);
+        let usable_from = Instant::now() + self.pause_after(start);
+        let grant = request.grant(Lease { needed_until, ..lease }, held, usable_from);
         Ok(Outcome::Renewed(grant, lasts))
     }
 
@@ -196,32 +195,21 @@ impl EtcdLock {
             // after the pause that a proxy needs. No move has to void earlier ones, because etcd
             // rejects those too. Behind a proxy, `confirm` notices a deposed leader.
             (Err(error), Some(old)) if error.kind == ErrorKind::Full && is_alive => {
-                sleep(start.elapsed().min(request.op.remaining())).await;
+                sleep(self.pause_after(start).min(request.op.remaining())).await;
                 return Ok(Outcome::Continue(Renewal::KeepAlive(old, held.baseline)));
             }
             (Err(error), _) => return Err(error),
         };
 
-        let start = Instant::now();
         Ok(match self.attach(request, lease, held.modified).await? {
-            Some(held) => Outcome::Renewed(self.grant(request, lease, held, start), lease.ttl),
+            Some(held) => Outcome::Renewed(request.grant(lease, held, Instant::now()), lease.ttl),
             None => Outcome::Continue(Renewal::Move),
         })
     }
 
-    /// Returns the grant after a successful call, whose last keep-alive was sent at `start`.
-    fn grant(
-        &self,
-        request: LockRequest<'_>,
-        lease: Lease,
-        held: HeldLock,
-        start: Instant,
-    ) -> Grant {
-        let pause = if self.cluster.has_proxy() { start.elapsed() } else { Duration::ZERO };
-        let usable_from = Instant::now() + pause;
-
-        let state = State::Confirmed { baseline: held.baseline, usable_from };
-        Grant { name: request.name.to_owned(), owner: request.owner.to_owned(), lease, state }
+    /// Returns the time that must pass between a keep-alive from `start` and the next one.
+    fn pause_after(&self, start: Instant) -> Duration {
+        if self.cluster.has_proxy() { start.elapsed() } else { Duration::ZERO }
     }
 
     /// Renews a lease and reads the HA lock, on the same member. Returns the lock and whether its
@@ -301,10 +289,14 @@ impl EtcdLock {
                 .or_else([TxnOp::get(name, None)]);
 
             // The lease is one round trip old already. On a slow network, it would expire before
-            // the first renewal arrives. No granted time rests on this keep-alive.
-            let mut leases = client.lease_client();
+            // the first renewal arrives. A proxy would hold this keep-alive back for too long.
+            let keep_alive = async {
+                if !self.cluster.has_proxy() {
+                    client.lease_client().keep_alive(lease.id).await.ok();
+                }
+            };
             let mut keys = kv(&client);
-            let (response, _) = tokio::join!(keys.txn(transaction), leases.keep_alive(lease.id));
+            let (response, ()) = tokio::join!(keys.txn(transaction), keep_alive);
             let response = response?;
 
             let Some(TxnOpResponse::Get(found)) = response.op_responses().pop() else {
@@ -437,6 +429,14 @@ impl HeldLock {
                 client: Arc::downgrade(client),
             },
         })
+    }
+}
+
+impl LockRequest<'_> {
+    /// Returns the grant after a successful call.
+    fn grant(self, lease: Lease, held: HeldLock, usable_from: Instant) -> Grant {
+        let state = State::Confirmed { baseline: held.baseline, usable_from };
+        Grant { name: self.name.to_owned(), owner: self.owner.to_owned(), lease, state }
     }
 }
 

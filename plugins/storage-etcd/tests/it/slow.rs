@@ -67,12 +67,10 @@ async fn each_call_takes_one_round_trip_with_three_slow_addresses() {
         if read.is_ok() && start.elapsed() < ROUND_TRIP * 2 {
             return;
         }
-        sleep(start.elapsed()).await;
     }
     panic!("a read or a renewal needs more than one round trip");
 }
 
-/// A lock must outlast round trips that take most of its time to live.
 #[tokio::test(flavor = "multi_thread")]
 async fn slow_renewals_keep_their_lease_and_a_new_one_is_renewed_with_its_key() {
     const ROUND_TRIP: Duration = Duration::from_secs(2);
@@ -139,11 +137,9 @@ async fn the_lock_works_behind_the_grpc_proxy() {
 
     let proxy = Proxy::start(&host).await.unwrap();
     let lock = open_at(&[proxy.address()], "60s").await.ha_lock.unwrap();
-    let start = Instant::now();
     lock.acquire(op(), LOCK, "one", TTL).await.unwrap().unwrap();
 
     // An ordinary renewal writes nothing.
-    sleep(start.elapsed()).await;
     let before = revision(&cluster).await;
     let start = Instant::now();
     let granted = lock.renew(op(), LOCK, "one", TTL).await.unwrap().unwrap();
@@ -151,7 +147,6 @@ async fn the_lock_works_behind_the_grpc_proxy() {
     assert!(granted > TTL / 2 && granted <= TTL - Duration::from_secs(1) + start.elapsed());
     assert_eq!(revision(&cluster).await, before);
     assert_eq!(lock.renew(op(), LOCK, "one", TTL * 2).await.unwrap(), Some(TTL * 2));
-    sleep(start.elapsed()).await;
 
     // The proxy repeats a keep-alive after 500 ms. The second renewal could get that response, so it
     // must move the key.
