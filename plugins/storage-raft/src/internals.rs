@@ -123,7 +123,7 @@ impl Node {
     pub(crate) async fn deliver_heartbeat(&self, heartbeat: Append) -> Result<ReplyBody> {
         let received_at = TokioInstant::now();
         let vote = Vote::from(heartbeat.vote.clone());
-        // A heartbeat names an entry that this node has acknowledged before, so this adds nothing.
+        // A heartbeat names an entry that this node has acknowledged, so the reply adds no new one.
         let accepted = ReplyBody::Matches(LogMatch { last: heartbeat.previous });
 
         // `with_raft_state` would log an error whenever the other branch wins.

@@ -42,14 +42,19 @@ impl History {
 
     /// Reports whether each key has been written by a request that began after a time.
     pub fn has_writes_since(&self, time: Duration) -> bool {
+        let written = self.written_since(time);
+        KEYS.iter().all(|key| written.contains(key))
+    }
+
+    /// Returns the keys of the acknowledged writes that began after a time.
+    pub fn written_since(&self, time: Duration) -> Vec<&'static str> {
         let events = self.0.lock();
         let recent = events.iter().rev().take_while(|(_, it)| it.end > nanos(time));
         let writes = recent.filter(|(_, it)| {
             it.begin > nanos(time) && matches!(it.outcome, Outcome::Written { .. })
         });
 
-        let written: Vec<_> = writes.map(|(key, _)| key).collect();
-        KEYS.iter().all(|key| written.contains(&key))
+        writes.map(|(key, _)| *key).collect()
     }
 
     /// Fails unless the history of each key is linearizable. A lost write shows as an old state.

@@ -162,7 +162,7 @@ impl Simulation {
             "ulimit -t {PROCESSOR_SECONDS_MAX}; export LD_PRELOAD=\"$0\"; exec \"$@\" 2>&1"
         );
 
-        let mut command = Command::new("sh");
+        let mut command = Command::new("/bin/sh");
         command.args(["-c", &script]).arg(&self.library).arg(env::current_exe().unwrap());
         command.args([
             "--exact",
@@ -171,6 +171,8 @@ impl Simulation {
             "--nocapture",
             "--test-threads=1",
         ]);
+        // Even `TERM` would change the run, because it changes the order of later hash maps.
+        command.env_clear();
         command.env(SEED, seed.to_string()).env(VARIANT, variant).env("TMPDIR", folder.path());
         // aws-lc would mix the processor's random numbers into those of the kernel.
         command.env("OPENSSL_ia32cap", "~0x4000000000000000:~0x40000");

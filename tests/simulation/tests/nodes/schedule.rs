@@ -65,7 +65,10 @@ pub(crate) async fn run(mut random: Random, folder: &Path, variant: &str) {
         let victim = faults.victim(servers.active().map(|it| it.process.machine()));
         faults.cause_any(&servers, victim);
         faults.end_all_but(&servers, victim);
-        recover(history).await;
+
+        let healed = now();
+        until("another node serves", RECOVERY_MAX, || !history.written_since(healed).is_empty())
+            .await;
     }
     faults.end_all(&servers);
     measure(RECOVERY, recover(history).await);

@@ -53,7 +53,8 @@ pub(super) async fn run(mut random: Random, folder: &Path) {
     faults.cause_any(&servers, victim);
     faults.end_all_but(&servers, victim);
     let healed = now();
-    let serves = || history.has_writes_since(healed) || is_needed(&servers, victim);
+    // One write is enough, because the clients spend most of their time waiting for a paused server.
+    let serves = || !history.written_since(healed).is_empty() || is_needed(&servers, victim);
     until("a quorum serves", RECOVERY_MAX, serves).await;
 
     faults.end_all(&servers);
@@ -197,7 +198,9 @@ fn have_same_data(servers: &Servers) -> bool {
     };
 
     let entries = |node: &Node| KEYS.map(|key| node.state.get(key).unwrap());
-    let mut members = nodes.into_iter().filter(|node| leader.is_member(&node.id));
+    // A node whose join was interrupted before it got its membership must join again.
+    let has_joined = |node: &&Arc<Node>| leader.is_member(&node.id) && node.is_member(&node.id);
+    let mut members = nodes.into_iter().filter(has_joined);
     members.all(|node| {
         let is_level = node.state.applied_index() == leader.state.applied_index();
         assert!(!is_level || entries(node) == entries(&leader), "{} has other entries", node.name);
