@@ -2,7 +2,7 @@
 //! machine of the test, and the nodes reach them through the simulated network.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, OnceLock},
     time::Duration,
 };
@@ -64,6 +64,8 @@ pub(crate) struct Services {
     runtime: Handle,
     random: Mutex<Random>,
     bug: OnceLock<Bug>,
+    /// The machines whose last call got no answer. They need a new connection.
+    disconnected: Mutex<BTreeSet<Machine>>,
 }
 
 /// The faults of the services.
@@ -102,6 +104,7 @@ impl Services {
             runtime: Handle::current(),
             random: Mutex::new(random),
             bug: OnceLock::new(),
+            disconnected: Mutex::default(),
         })
     }
 
@@ -141,6 +144,13 @@ impl Remote {
         let Self { services, machine } = self.clone();
         let wait = op.remaining();
         let exchange = self.services.runtime.spawn(async move {
+            // A machine that gets no packets cannot connect, so its requests stop arriving too.
+            let must_connect = services.disconnected.lock().contains(&machine);
+            if must_connect {
+                services.deliver(Machine::TEST, machine).await.then_some(())?;
+                services.disconnected.lock().remove(&machine);
+            }
+
             services.deliver(machine, Machine::TEST).await.then_some(())?;
             let result = request(services.clone(), Op::within(wait * 4 / 5)).await;
 
@@ -149,7 +159,10 @@ impl Remote {
             (services.deliver(Machine::TEST, machine).await && !is_lost).then_some(result)
         });
 
-        let failed = |kind, problem| Err(Error::new(kind, problem).maybe_applied());
+        let failed = |kind, problem| {
+            self.services.disconnected.lock().insert(machine);
+            Err(Error::new(kind, problem).maybe_applied())
+        };
         match timeout(wait, exchange).await {
             Ok(Ok(Some(result))) => result,
             Ok(_) => failed(ErrorKind::Unavailable, "the connection to the service is broken"),
