@@ -1,4 +1,9 @@
-# The load balancer. It passes TLS through to the data nodes.
+# The load balancer. It passes TLS through to the data nodes. With a third-party certificate, it
+# terminates TLS and opens a second TLS connection to a node.
+
+locals {
+  protocol = var.certificate == null ? "TCP" : "TLS"
+}
 
 resource "aws_lb" "this" {
   name               = var.name
@@ -6,7 +11,7 @@ resource "aws_lb" "this" {
   internal           = length(var.public_subnet_ids) == 0
   subnets            = coalescelist(var.public_subnet_ids, var.subnet_ids)
   security_groups    = [aws_security_group.load_balancer.id]
-  # A zone has at most one data node, so its address must also lead to the other zones.
+  # A zone may have no working data node, so its address must also lead to the other zones.
   enable_cross_zone_load_balancing = true
   tags                             = var.tags
 }
@@ -15,7 +20,7 @@ resource "aws_lb_target_group" "api" {
   name        = var.name
   vpc_id      = local.vpc_id
   target_type = "ip"
-  protocol    = "TCP"
+  protocol    = local.protocol
   port        = 8200
   # The audit log needs the addresses of clients. As a result, a node cannot reach itself through the
   # load balancer, so the nodes join by their own addresses.
@@ -42,7 +47,9 @@ resource "aws_lb_target_group_attachment" "node" {
 
 resource "aws_lb_listener" "api" {
   load_balancer_arn = aws_lb.this.arn
-  protocol          = "TCP"
+  protocol          = local.protocol
+  certificate_arn   = var.certificate == null ? null : var.certificate.arn
+  ssl_policy        = var.certificate == null ? null : "ELBSecurityPolicy-TLS13-1-2-Res-2021-06"
   port              = 8200
   tags              = var.tags
 

@@ -26,7 +26,9 @@ data "aws_ami" "ubuntu" {
 
 locals {
   # The subnet of each node, by the node's name.
-  nodes      = zipmap(["node-1", "node-2", var.witness ? "witness" : "node-3"], var.subnet_ids)
+  nodes = {
+    for index in range(var.node_count) : (var.witness && index == 2 ? "witness" : "node-${index + 1}") => element(var.subnet_ids, index)
+  }
   data_nodes = toset([for name in keys(local.nodes) : name if name != "witness"])
 }
 
@@ -41,12 +43,13 @@ module "nodes" {
   package_sha256 = var.package_sha256
   recovery       = var.recovery
 
+  # certificate shares the entry of tls_names, because a new entry would change existing plans.
   fixed = {
     name              = var.name
     witness           = var.witness
     subnet_ids        = jsonencode(var.subnet_ids)
     public_subnet_ids = jsonencode(var.public_subnet_ids)
-    tls_names         = jsonencode(var.tls_names)
+    tls_names         = var.certificate == null ? jsonencode(var.tls_names) : "${jsonencode(var.tls_names)} with certificate"
     "The region"      = data.aws_region.current.region
   }
 

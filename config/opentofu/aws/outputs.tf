@@ -1,6 +1,11 @@
 output "address" {
   description = "URL of the load balancer, for VAULT_ADDR."
-  value       = "https://${lower(aws_lb.this.dns_name)}:8200"
+  value       = "https://${var.certificate == null ? lower(aws_lb.this.dns_name) : try(var.tls_names[0], "")}:8200"
+
+  precondition {
+    condition     = var.certificate == null || length(var.tls_names) > 0
+    error_message = "With certificate, set tls_names to a host name in that certificate."
+  }
 }
 
 output "load_balancer" {
@@ -11,6 +16,11 @@ output "load_balancer" {
 output "nodes" {
   description = "Instance ID and private address of each machine, by its node ID."
   value       = { for name, node in aws_instance.node : name => { id = node.id, address = aws_network_interface.node[name].private_ip } }
+
+  precondition {
+    condition     = !var.witness || var.node_count == 3
+    error_message = "A witness completes a pair of data nodes. Leave out witness or node_count."
+  }
 }
 
 output "key_id" {

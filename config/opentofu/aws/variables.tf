@@ -15,7 +15,7 @@ variable "subnet_ids" {
 
   validation {
     condition     = length(var.subnet_ids) == 3
-    error_message = "subnet_ids must have three subnets, one for each machine."
+    error_message = "subnet_ids must have three subnets, one in each zone, even for five machines."
   }
 }
 
@@ -24,6 +24,18 @@ variable "public_subnet_ids" {
   type        = list(string)
   default     = []
   nullable    = false
+}
+
+variable "node_count" {
+  description = "Number of machines, 3 or 5. Before you lower it, remove node-4 and node-5 from the cluster."
+  type        = number
+  default     = 3
+  nullable    = false
+
+  validation {
+    condition     = contains([3, 5], var.node_count)
+    error_message = "node_count must be 3, which tolerates one failure, or 5, which tolerates two."
+  }
 }
 
 variable "witness" {
@@ -68,6 +80,18 @@ variable "tls_names" {
   type        = list(string)
   default     = []
   nullable    = false
+}
+
+variable "certificate" {
+  description = "Certificate in AWS Certificate Manager for the first of tls_names, with which the load balancer terminates TLS. It can be replaced, but not added or removed later. By default, clients see certificates of the cluster's own authority."
+  # With an object, the plan knows that there is a certificate, even if the same apply creates it.
+  type    = object({ arn = string })
+  default = null
+
+  validation {
+    condition     = var.certificate == null ? true : can(regex("^arn:[a-z-]+:acm:[a-z0-9-]+:[0-9]{12}:certificate/.", var.certificate.arn))
+    error_message = "certificate.arn must be the ARN of a certificate in AWS Certificate Manager. Import yours with \"aws acm import-certificate\"."
+  }
 }
 
 variable "recovery" {

@@ -3,9 +3,6 @@
 locals {
   key_name = "seal"
   key_id   = "${azurerm_key_vault.seal.id}/keys/${local.key_name}"
-  certificate_url = (
-    var.certificate == null ? null : "https://${basename(var.certificate.key_vault_id)}.vault.azure.net/secrets/${var.certificate.name}"
-  )
 }
 
 # Unlike a system-assigned identity, this one gets its roles before the machines start.
@@ -22,7 +19,7 @@ resource "azurerm_key_vault" "seal" {
   location                   = var.location
   tenant_id                  = data.azurerm_client_config.current.tenant_id
   sku_name                   = "standard"
-  rbac_authorization_enabled = true
+  rbac_authorization_enabled = !var.access_policies
   purge_protection_enabled   = true
   soft_delete_retention_days = 90
   tags                       = var.tags
@@ -63,6 +60,8 @@ resource "azurerm_resource_group_template_deployment" "key" {
 
 # On a key, this role allows get, wrapKey and unwrapKey, which are the calls of the seal.
 resource "azurerm_role_assignment" "seal" {
+  count = var.access_policies ? 0 : 1
+
   scope                = local.key_id
   role_definition_name = "Key Vault Crypto Service Encryption User"
   principal_id         = azurerm_user_assigned_identity.node.principal_id
@@ -72,24 +71,18 @@ resource "azurerm_role_assignment" "seal" {
   depends_on = [azurerm_resource_group_template_deployment.key]
 }
 
-# Key Vault serves a certificate with its private key as the secret of the same name.
-resource "azurerm_role_assignment" "certificate" {
-  count = var.certificate == null ? 0 : 1
+moved {
+  from = azurerm_role_assignment.seal
+  to   = azurerm_role_assignment.seal[0]
+}
 
-  scope                = "${var.certificate.key_vault_id}/secrets/${var.certificate.name}"
-  role_definition_name = "Key Vault Secrets User"
-  principal_id         = azurerm_user_assigned_identity.node.principal_id
-  principal_type       = "ServicePrincipal"
+resource "azurerm_key_vault_access_policy" "seal" {
+  count = var.access_policies ? 1 : 0
 
-  lifecycle {
-    precondition {
-      condition     = length(var.tls_names) > 0
-      error_message = "With certificate, set tls_names to a host name in that certificate."
-    }
+  key_vault_id    = azurerm_key_vault.seal.id
+  tenant_id       = data.azurerm_client_config.current.tenant_id
+  object_id       = azurerm_user_assigned_identity.node.principal_id
+  key_permissions = ["Get", "UnwrapKey", "WrapKey"]
 
-    precondition {
-      condition     = !var.witness
-      error_message = "A witness has no identity with which it could read the certificate. Leave out certificate or witness."
-    }
-  }
+  depends_on = [azurerm_resource_group_template_deployment.key]
 }

@@ -4,7 +4,7 @@
 locals {
   host = var.public ? azurerm_public_ip.this[0].fqdn : azurerm_lb.this.private_ip_address
   # The machines have no public addresses, so a public load balancer forwards one port to SSH of each.
-  ssh_ports = { for name, zone in local.nodes : name => 2200 + tonumber(zone) if var.public && length(var.admin_cidrs) > 0 }
+  ssh_ports = { for name, index in local.nodes : name => 2201 + index if var.public && length(var.admin_cidrs) > 0 }
 }
 
 resource "azurerm_public_ip" "this" {

@@ -14,9 +14,9 @@ terraform {
 data "azurerm_client_config" "current" {}
 
 locals {
-  zones = ["1", "2", "3"]
-  # The zone of each node, by the node's name.
-  nodes      = zipmap(["node-1", "node-2", var.witness ? "witness" : "node-3"], local.zones)
+  zones = var.zones ? ["1", "2", "3"] : null
+  # The index of each node, by the node's name.
+  nodes      = { for index in range(var.node_count) : (var.witness && index == 2 ? "witness" : "node-${index + 1}") => index }
   data_nodes = toset([for name in keys(local.nodes) : name if name != "witness"])
   # The names of key vaults and public addresses must differ from those of all other customers.
   unique_name = "${var.name}-${substr(sha256("${data.azurerm_client_config.current.subscription_id}/${var.resource_group_name}"), 0, 8)}"
@@ -29,28 +29,37 @@ module "nodes" {
   addresses      = { for name, interface in azurerm_network_interface.node : name => interface.private_ip_address }
   seal           = "azurekeyvault"
   seal_settings  = merge(local.login, { vault_name = azurerm_key_vault.seal.name, key_name = local.key_name })
-  tls            = var.certificate == null ? "own" : "azurekeyvault"
-  tls_settings   = var.certificate == null ? {} : merge(local.login, { certificate_id = local.certificate_url })
-  tls_names      = var.certificate == null ? concat(var.tls_names, [local.host]) : var.tls_names
+  tls            = local.has_certificate ? "azurekeyvault" : "own"
+  tls_settings   = local.has_certificate ? merge(local.login, { certificate_id = local.certificate_url }) : {}
+  tls_names      = local.has_certificate ? var.tls_names : concat(var.tls_names, [local.host])
   package_url    = var.package_url
   package_sha256 = var.package_sha256
   recovery       = var.recovery
 
   certificate_authority = var.certificate_authority
 
+  # zones and pfx share the entries of other variables, because a new entry would change existing plans.
   fixed = {
     name                = var.name
     witness             = var.witness
     resource_group_name = var.resource_group_name
-    location            = var.location
+    location            = var.zones ? var.location : "${var.location} with zones = false and fault_domains = ${var.fault_domains}"
     subnet_id           = var.subnet_id
     public              = var.public
     tls_names           = jsonencode(var.tls_names)
-    certificate         = jsonencode(var.certificate)
+    certificate = (
+      var.pfx != null ? "null with pfx" :
+      jsonencode(var.certificate == null ? null : { key_vault_id = var.certificate.key_vault_id, name = var.certificate.name })
+    )
   }
 
   # If one of these fails, the next apply is still the one that founds the cluster.
   depends_on = [
+    azurerm_availability_set.node,
+    azurerm_key_vault_access_policy.certificate,
+    azurerm_key_vault_access_policy.pfx_nodes,
+    azurerm_key_vault_access_policy.seal,
+    azurerm_key_vault_certificate.pfx,
     azurerm_lb_rule.api,
     azurerm_network_interface_application_security_group_association.node,
     azurerm_network_interface_backend_address_pool_association.node,
@@ -58,8 +67,21 @@ module "nodes" {
     azurerm_network_interface_security_group_association.node,
     azurerm_network_security_rule.this,
     azurerm_role_assignment.certificate,
+    azurerm_role_assignment.pfx_nodes,
     azurerm_role_assignment.seal,
   ]
+}
+
+# Without zones, this set spreads the machines over racks, and lets Azure restart only one at a time.
+resource "azurerm_availability_set" "node" {
+  count = var.zones ? 0 : 1
+
+  name                         = "${var.name}-nodes"
+  resource_group_name          = var.resource_group_name
+  location                     = var.location
+  platform_fault_domain_count  = var.fault_domains
+  platform_update_domain_count = 5
+  tags                         = var.tags
 }
 
 resource "azurerm_linux_virtual_machine" "node" {
@@ -68,7 +90,8 @@ resource "azurerm_linux_virtual_machine" "node" {
   name                  = "${var.name}-${each.key}"
   resource_group_name   = var.resource_group_name
   location              = var.location
-  zone                  = each.value
+  zone                  = var.zones ? element(local.zones, each.value) : null
+  availability_set_id   = one(azurerm_availability_set.node[*].id)
   size                  = each.key == "witness" ? var.witness_size : var.size
   network_interface_ids = [azurerm_network_interface.node[each.key].id]
   admin_username        = "azureuser"

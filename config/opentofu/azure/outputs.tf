@@ -1,10 +1,25 @@
 output "address" {
   description = "URL of the load balancer, for VAULT_ADDR."
-  value       = "https://${var.certificate == null ? local.host : try(var.tls_names[0], local.host)}:8200"
+  value       = "https://${local.has_certificate ? try(var.tls_names[0], local.host) : local.host}:8200"
 
   precondition {
-    condition     = var.certificate != null || var.certificate_authority == null
-    error_message = "certificate_authority is the issuer of certificate. Set both, or leave certificate_authority out."
+    condition     = local.has_certificate || var.certificate_authority == null
+    error_message = "certificate_authority is the issuer of certificate or pfx. Set one of them, or leave certificate_authority out."
+  }
+
+  precondition {
+    condition     = var.certificate == null || var.pfx == null
+    error_message = "certificate and pfx are two sources of the same certificate. Leave out one of them."
+  }
+
+  precondition {
+    condition     = var.pfx != null || var.pfx_password == ""
+    error_message = "pfx_password is the password of pfx.file. Set pfx, or leave pfx_password out."
+  }
+
+  precondition {
+    condition     = !local.has_certificate || length(var.tls_names) > 0
+    error_message = "With certificate or pfx, set tls_names to a host name in that certificate."
   }
 }
 
@@ -21,6 +36,16 @@ output "nodes" {
       address = azurerm_network_interface.node[name].private_ip_address
       ssh     = try("ssh -p ${local.ssh_ports[name]} azureuser@${local.host}", "ssh azureuser@${azurerm_network_interface.node[name].private_ip_address}")
     }
+  }
+
+  precondition {
+    condition     = !var.witness || var.node_count == 3
+    error_message = "A witness completes a pair of data nodes. Leave out witness or node_count."
+  }
+
+  precondition {
+    condition     = !var.witness || !local.has_certificate
+    error_message = "A witness has no identity with which it could read the certificate. Leave out witness, or certificate and pfx."
   }
 }
 

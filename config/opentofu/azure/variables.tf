@@ -15,8 +15,27 @@ variable "resource_group_name" {
 }
 
 variable "location" {
-  description = "Region with the availability zones 1, 2 and 3. It cannot change later."
+  description = "Region of all resources. It cannot change later."
   type        = string
+}
+
+variable "zones" {
+  description = "Whether the region has the availability zones 1, 2 and 3. If not, the machines are in an availability set. It cannot change later."
+  type        = bool
+  default     = true
+  nullable    = false
+}
+
+variable "fault_domains" {
+  description = "With zones = false, the number of fault domains of the region. With 2, the loss of one can stop the cluster. It cannot change later."
+  type        = number
+  default     = 3
+  nullable    = false
+
+  validation {
+    condition     = contains([2, 3], var.fault_domains)
+    error_message = "fault_domains must be 3, or 2 if the region has only two."
+  }
 }
 
 variable "subnet_id" {
@@ -34,6 +53,18 @@ variable "public" {
 variable "ssh_public_key" {
   description = "Public SSH key of the user azureuser on new machines."
   type        = string
+}
+
+variable "node_count" {
+  description = "Number of machines, 3 or 5. Before you lower it, remove node-4 and node-5 from the cluster."
+  type        = number
+  default     = 3
+  nullable    = false
+
+  validation {
+    condition     = contains([3, 5], var.node_count)
+    error_message = "node_count must be 3, which tolerates one failure, or 5, which tolerates two."
+  }
 }
 
 variable "witness" {
@@ -105,14 +136,57 @@ variable "tags" {
   nullable    = false
 }
 
+variable "access_policies" {
+  description = "Whether the key vaults that the module creates use access policies instead of Azure RBAC."
+  type        = bool
+  default     = false
+  nullable    = false
+}
+
 variable "certificate" {
-  description = "Certificate for the first of tls_names, in a key vault with Azure RBAC. It cannot change later. By default, the cluster's own authority issues the certificates."
-  type        = object({ key_vault_id = string, name = string })
+  description = "Certificate for the first of tls_names, in your key vault. Set access_policies in it if that vault does not use Azure RBAC. The vault and the name cannot change later. By default, the cluster's own authority issues the certificates."
+  type        = object({ key_vault_id = string, name = string, access_policies = optional(bool, false) })
   default     = null
 }
 
+variable "pfx" {
+  description = "PFX (PKCS#12) file with the certificate for the first of tls_names, its chain and its private key. The state contains the file. It can be renewed, but not added or removed later."
+  type = object({
+    file = string
+    # Public IPv4 networks from which OpenTofu runs. The default is admin_cidrs.
+    importer_cidrs = optional(set(string))
+    # Object ID of the user, group or application that runs OpenTofu. The default is the current one.
+    importer_id = optional(string)
+  })
+  default = null
+
+  validation {
+    condition     = var.pfx == null ? true : try(fileexists(pathexpand(var.pfx.file)), false)
+    error_message = "pfx.file must be the path of an existing file. A relative path starts in the directory in which OpenTofu runs."
+  }
+
+  validation {
+    # The pattern is the start of a PKCS#12 structure of version 3, in DER or BER.
+    condition     = try(length(regexall("^MI([I-L]..[AQgw]IBAz|ACAQMw)", filebase64(pathexpand(var.pfx.file)))) > 0, true)
+    error_message = "pfx.file is not a binary PKCS#12 file. Convert PEM files with \"openssl pkcs12 -export -in chain.pem -inkey key.pem -out server.pfx\", or decode base64 text with \"base64 -d\"."
+  }
+
+  validation {
+    condition     = try(alltrue([for cidr in var.pfx.importer_cidrs : can(cidrnetmask(cidr))]), true)
+    error_message = "Each entry of pfx.importer_cidrs must be an IPv4 network, such as 203.0.113.7/32."
+  }
+}
+
+variable "pfx_password" {
+  description = "Password of pfx.file, if it has one. The state contains the password."
+  type        = string
+  default     = ""
+  nullable    = false
+  sensitive   = true
+}
+
 variable "certificate_authority" {
-  description = "Private authority that has issued certificate, or the self-signed certificate itself, in PEM. A later change has no effect."
+  description = "Private authority that has issued certificate or pfx, or the self-signed certificate itself, in PEM. A later change has no effect."
   type        = string
   default     = null
 }

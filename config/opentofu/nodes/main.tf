@@ -24,7 +24,7 @@ resource "terraform_data" "fixed" {
 
     postcondition {
       condition     = self.input == each.value
-      error_message = "${each.key} cannot change after the cluster is created. Set it to ${self.input} again, or create a second cluster and restore a snapshot."
+      error_message = "${each.key} cannot change after the cluster is created. Set it to ${self.input} again, or create a second cluster and restore a snapshot. This plan has ${each.value}."
     }
   }
 }

@@ -31,6 +31,21 @@ variable "witness" {
   default = false
 }
 
+variable "node_count" {
+  type    = number
+  default = 3
+}
+
+variable "tls_names" {
+  type    = list(string)
+  default = []
+}
+
+variable "certificate" {
+  type    = object({ arn = string })
+  default = null
+}
+
 provider "aws" {
   region = var.region
 }
@@ -45,10 +60,18 @@ module "strongroom" {
   witness           = var.witness
   package_url       = var.package_url
   package_sha256    = var.package_sha256
+
+  node_count  = var.node_count
+  tls_names   = var.tls_names
+  certificate = var.certificate
 }
 
 output "address" {
   value = module.strongroom.address
+}
+
+output "load_balancer" {
+  value = module.strongroom.load_balancer
 }
 
 output "ssh" {

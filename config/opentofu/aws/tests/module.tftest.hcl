@@ -86,6 +86,10 @@ run "three_nodes" {
     error_message = "The load balancer must be internal, and use all nodes."
   }
   assert {
+    condition     = aws_lb_listener.api.protocol == "TCP" && aws_lb_target_group.api.protocol == "TCP"
+    error_message = "By default, the load balancer must pass TLS through."
+  }
+  assert {
     condition     = aws_lb_target_group.api.health_check[0].path == "/v1/sys/health?standbyok=true"
     error_message = "The health check must accept standbys."
   }
@@ -131,4 +135,46 @@ run "two_subnets_in_one_zone" {
   }
 
   expect_failures = [aws_security_group.node]
+}
+
+run "five_nodes_with_certificate" {
+  command = plan
+
+  variables {
+    node_count  = 5
+    tls_names   = ["secrets.example"]
+    certificate = { arn = "arn:aws:acm:us-east-1:123456789012:certificate/0f1e2d3c-4b5a-4968-8776-655443322110" }
+  }
+
+  assert {
+    condition     = [for interface in aws_network_interface.node : interface.subnet_id] == ["subnet-1", "subnet-2", "subnet-3", "subnet-1", "subnet-2"]
+    error_message = "No zone must have a majority of the nodes."
+  }
+  assert {
+    condition     = length(aws_lb_target_group_attachment.node) == 5
+    error_message = "The load balancer must use all nodes."
+  }
+  assert {
+    condition = (
+      aws_lb_listener.api.certificate_arn == var.certificate.arn &&
+      aws_lb_listener.api.protocol == "TLS" && aws_lb_target_group.api.protocol == "TLS"
+    )
+    error_message = "The load balancer must present the certificate, and encrypt its connections to the nodes."
+  }
+  assert {
+    condition     = output.address == "https://secrets.example:8200"
+    error_message = "The address must have the name in the certificate."
+  }
+}
+
+run "certificate_without_names_and_five_nodes_with_witness" {
+  command = plan
+
+  variables {
+    node_count  = 5
+    witness     = true
+    certificate = { arn = "arn:aws:acm:us-east-1:123456789012:certificate/0f1e2d3c-4b5a-4968-8776-655443322110" }
+  }
+
+  expect_failures = [output.address, output.nodes]
 }

@@ -1,4 +1,5 @@
-# A new virtual network with a Strongroom cluster, whose public load balancer admits only your network.
+# A new virtual network with a Strongroom cluster. By default, its public load balancer admits only your
+# network. ../variables.tf describes the variables.
 
 terraform {
   required_providers {
@@ -35,6 +36,53 @@ variable "witness" {
   default = false
 }
 
+variable "node_count" {
+  type    = number
+  default = 3
+}
+
+variable "zones" {
+  type    = bool
+  default = true
+}
+
+variable "fault_domains" {
+  type    = number
+  default = 3
+}
+
+variable "access_policies" {
+  type    = bool
+  default = false
+}
+
+variable "client_cidrs" {
+  description = "IPv4 networks that may connect to the load balancer, besides my_cidr."
+  type        = set(string)
+  default     = []
+}
+
+variable "tls_names" {
+  type    = list(string)
+  default = []
+}
+
+variable "pfx" {
+  type    = any
+  default = null
+}
+
+variable "pfx_password" {
+  type      = string
+  default   = ""
+  sensitive = true
+}
+
+variable "certificate_authority" {
+  type    = string
+  default = null
+}
+
 provider "azurerm" {
   features {}
 }
@@ -46,16 +94,30 @@ module "strongroom" {
   location            = azurerm_resource_group.this.location
   subnet_id           = azurerm_subnet_nat_gateway_association.nodes.subnet_id
   public              = true
-  client_cidrs        = [var.my_cidr]
+  client_cidrs        = setunion([var.my_cidr], var.client_cidrs)
   admin_cidrs         = [var.my_cidr]
   ssh_public_key      = var.ssh_public_key
   witness             = var.witness
   package_url         = var.package_url
   package_sha256      = var.package_sha256
+
+  node_count      = var.node_count
+  zones           = var.zones
+  fault_domains   = var.fault_domains
+  access_policies = var.access_policies
+
+  tls_names             = var.tls_names
+  pfx                   = var.pfx
+  pfx_password          = var.pfx_password
+  certificate_authority = var.certificate_authority
 }
 
 output "address" {
   value = module.strongroom.address
+}
+
+output "load_balancer" {
+  value = module.strongroom.load_balancer
 }
 
 output "ssh" {

@@ -5,6 +5,7 @@ mock_provider "azurerm" {
     defaults = {
       tenant_id       = "11111111-2222-3333-4444-555555555555"
       subscription_id = "00000000-0000-0000-0000-000000000000"
+      object_id       = "44444444-4444-4444-4444-444444444444"
     }
   }
   mock_resource "azurerm_user_assigned_identity" {
@@ -33,6 +34,11 @@ mock_provider "azurerm" {
   mock_resource "azurerm_network_security_group" {
     defaults = {
       id = "/subscriptions/00000000-0000-0000-0000-000000000000/resourceGroups/group/providers/Microsoft.Network/networkSecurityGroups/nodes"
+    }
+  }
+  mock_resource "azurerm_availability_set" {
+    defaults = {
+      id = "/subscriptions/00000000-0000-0000-0000-000000000000/resourceGroups/group/providers/Microsoft.Compute/availabilitySets/nodes"
     }
   }
   mock_resource "azurerm_public_ip" {
@@ -88,8 +94,8 @@ run "three_nodes" {
   }
   assert {
     condition = (
-      azurerm_role_assignment.seal.role_definition_name == "Key Vault Crypto Service Encryption User" &&
-      endswith(azurerm_role_assignment.seal.scope, "/vaults/seal/keys/seal") && length(azurerm_role_assignment.certificate) == 0
+      azurerm_role_assignment.seal[0].role_definition_name == "Key Vault Crypto Service Encryption User" &&
+      endswith(azurerm_role_assignment.seal[0].scope, "/vaults/seal/keys/seal") && length(azurerm_role_assignment.certificate) == 0
     )
     error_message = "The identity must have one role, on the key alone."
   }
@@ -112,6 +118,13 @@ run "three_nodes" {
   assert {
     condition     = [for name, rule in azurerm_network_security_rule.this : name if contains(rule.destination_port_ranges, "8201")] == ["cluster"]
     error_message = "Only nodes must reach the cluster port."
+  }
+  assert {
+    condition = (
+      azurerm_key_vault.seal.rbac_authorization_enabled &&
+      length(concat(azurerm_key_vault_access_policy.seal, azurerm_key_vault.pfx, azurerm_availability_set.node)) == 0
+    )
+    error_message = "By default, there must be one vault with Azure RBAC, and no availability set."
   }
 }
 
@@ -180,4 +193,154 @@ run "authority_without_certificate" {
   }
 
   expect_failures = [output.address]
+}
+
+# tests/header.der has only the first bytes of a PFX file, because only Key Vault reads the rest.
+run "five_nodes_with_pfx_and_access_policies" {
+  command = plan
+
+  variables {
+    node_count            = 5
+    public                = true
+    access_policies       = true
+    admin_cidrs           = ["203.0.113.7/32"]
+    tls_names             = ["secrets.example"]
+    pfx                   = { file = "tests/header.der" }
+    pfx_password          = "the password"
+    certificate_authority = "-----BEGIN CERTIFICATE-----"
+  }
+
+  assert {
+    condition     = [for node in azurerm_linux_virtual_machine.node : node.zone] == ["1", "2", "3", "1", "2"]
+    error_message = "No zone must have a majority of the nodes."
+  }
+  assert {
+    condition = (
+      length(azurerm_network_interface_backend_address_pool_association.node) == 5 &&
+      [for rule in azurerm_lb_nat_rule.ssh : rule.frontend_port] == [2201, 2202, 2203, 2204, 2205]
+    )
+    error_message = "The load balancer must use all nodes, and have an SSH port for each."
+  }
+  assert {
+    condition = (
+      !azurerm_key_vault.seal.rbac_authorization_enabled && !azurerm_key_vault.pfx[0].rbac_authorization_enabled &&
+      length(concat(azurerm_role_assignment.seal, azurerm_role_assignment.pfx_importer, azurerm_role_assignment.pfx_nodes)) == 0
+    )
+    error_message = "With access policies, the module must assign no roles."
+  }
+  assert {
+    condition = (
+      azurerm_key_vault_access_policy.seal[0].key_permissions == tolist(["Get", "UnwrapKey", "WrapKey"]) &&
+      azurerm_key_vault_access_policy.pfx_nodes[0].secret_permissions == tolist(["Get"]) &&
+      azurerm_key_vault_access_policy.pfx_importer[0].object_id == "44444444-4444-4444-4444-444444444444"
+    )
+    error_message = "The nodes must have only the permissions that they use, and the caller must be the importer."
+  }
+  assert {
+    condition = (
+      azurerm_key_vault.pfx[0].network_acls[0].default_action == "Deny" &&
+      azurerm_key_vault.pfx[0].network_acls[0].ip_rules == toset(var.admin_cidrs) &&
+      azurerm_key_vault.seal.network_acls[0].ip_rules == null
+    )
+    error_message = "Administrators must reach the vault of the certificate, but not that of the seal."
+  }
+  assert {
+    condition     = azurerm_key_vault_certificate.pfx[0].certificate[0] == { contents = filebase64("tests/header.der"), password = "the password" }
+    error_message = "Key Vault must get the file and its password."
+  }
+  assert {
+    condition = alltrue([
+      for text in module.nodes.cloud_config :
+      strcontains(text, "https://${azurerm_key_vault.pfx[0].name}.vault.azure.net/secrets/${azurerm_key_vault_certificate.pfx[0].name}") &&
+      !strcontains(text, "the password") && !strcontains(text, filebase64("tests/header.der"))
+    ])
+    error_message = "User data must name the certificate, and contain neither the file nor its password."
+  }
+}
+
+run "no_zones_and_pfx_without_password" {
+  command = plan
+
+  variables {
+    zones         = false
+    fault_domains = 2
+    public        = true
+    tls_names     = ["secrets.example"]
+    pfx           = { file = "tests/header.der", importer_cidrs = ["203.0.113.7/32"], importer_id = "55555555-5555-5555-5555-555555555555" }
+  }
+
+  assert {
+    condition = azurerm_public_ip.this[0].zones == null && azurerm_availability_set.node[0].platform_fault_domain_count == 2 && alltrue([
+      for node in azurerm_linux_virtual_machine.node : node.zone == null && node.availability_set_id == azurerm_availability_set.node[0].id
+    ])
+    error_message = "Nothing must name a zone, and all nodes must be in the availability set."
+  }
+  assert {
+    condition = (
+      azurerm_role_assignment.pfx_importer[0].principal_id == var.pfx.importer_id &&
+      azurerm_role_assignment.pfx_nodes[0].role_definition_name == "Key Vault Secrets User" &&
+      length(concat(azurerm_key_vault_access_policy.pfx_importer, azurerm_key_vault_access_policy.pfx_nodes)) == 0
+    )
+    error_message = "The vault of the certificate must use roles."
+  }
+}
+
+run "no_zones_and_certificate_with_access_policies" {
+  command = plan
+
+  variables {
+    zones     = false
+    tls_names = ["secrets.example"]
+    certificate = {
+      key_vault_id    = "/subscriptions/00000000-0000-0000-0000-000000000000/resourceGroups/group/providers/Microsoft.KeyVault/vaults/certificates"
+      name            = "secrets"
+      access_policies = true
+    }
+  }
+
+  assert {
+    condition     = azurerm_lb.this.frontend_ip_configuration[0].zones == null
+    error_message = "The internal load balancer must not name a zone."
+  }
+  assert {
+    condition = (
+      azurerm_key_vault_access_policy.certificate[0].key_vault_id == var.certificate.key_vault_id &&
+      length(azurerm_role_assignment.certificate) == 0 && azurerm_key_vault.seal.rbac_authorization_enabled
+    )
+    error_message = "Only the vault of the certificate must get an access policy."
+  }
+}
+
+run "wrong_numbers_and_text_as_pfx" {
+  command = plan
+
+  variables {
+    node_count    = 4
+    fault_domains = 1
+    pfx           = { file = "main.tf" }
+  }
+
+  expect_failures = [var.node_count, var.fault_domains, var.pfx]
+}
+
+run "pfx_from_a_private_network" {
+  command = plan
+
+  variables {
+    tls_names = ["secrets.example"]
+    pfx       = { file = "tests/header.der" }
+  }
+
+  expect_failures = [azurerm_key_vault.pfx]
+}
+
+run "pfx_without_names_and_with_witness" {
+  command = plan
+
+  variables {
+    witness = true
+    pfx     = { file = "tests/header.der", importer_cidrs = ["203.0.113.7/32"] }
+  }
+
+  expect_failures = [output.address, output.nodes]
 }

@@ -1,6 +1,6 @@
 //! Starts real nodes with the user data that the modules plan, against emulations of the KMS.
 
-use std::{collections::BTreeMap, fs, os::unix::fs::PermissionsExt, process::Command};
+use std::{array, collections::BTreeMap, fs, os::unix::fs::PermissionsExt, process::Command};
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -18,12 +18,12 @@ const NO_ROLE: &str = "The role is not assigned yet";
 const PUBLIC_NAME: &str = "secrets.example";
 const KEYS_FILE: &str = "root/strongroom-keys.json";
 
-/// The emulated services of a cloud, and the loopback addresses of three machines.
+/// The emulated services of a cloud, and the loopback addresses of up to five machines.
 struct Cloud {
     _kms: Emulation,
     /// Environment variables that give a machine its identity.
     identity: Variables,
-    addresses: [String; 3],
+    addresses: [String; 5],
     folder: TempDir,
 }
 
@@ -48,9 +48,10 @@ impl Cloud {
         let faults = json!({"wrapkey": {"status": 403, "message": NO_ROLE, "times": 3}});
         let issued = rcgen::generate_simple_self_signed([PUBLIC_NAME.to_owned()]).unwrap();
         let value = issued.signing_key.serialize_pem() + &issued.cert.pem();
+        let versions = json!([{"value": value, "contentType": "application/x-pem-file"}]);
         let state = json!({
             "keys": {"seal": golden["key"]}, "identities": identities, "faults": faults,
-            "secrets": {"secrets": [{"value": value, "contentType": "application/x-pem-file"}]},
+            "secrets": {"secrets": versions, "listener": versions},
         });
         fs::write(folder.path().join("state.json"), state.to_string()).unwrap();
         let path = folder.path().to_str().unwrap();
@@ -67,7 +68,7 @@ impl Cloud {
         Self { _kms: kms, identity, addresses, folder }
     }
 
-    /// Creates and boots one of the three machines.
+    /// Creates and boots one of the machines.
     fn boot(&self, user_data: &UserData, index: usize) -> Machine {
         let (name, text) = user_data.iter().nth(index).unwrap();
         let data_nodes = user_data.keys().zip(&self.addresses);
@@ -81,8 +82,12 @@ impl Cloud {
 
     /// Boots all machines, the first one last. Returns them with a client that expects the name
     /// of the load balancer in all certificates.
-    fn create(&self, user_data: &UserData, load_balancer: &str) -> ([Machine; 3], Operator) {
-        let mut machines = [2, 1, 0].map(|index| self.boot(user_data, index));
+    fn create<const N: usize>(
+        &self,
+        user_data: &UserData,
+        load_balancer: &str,
+    ) -> ([Machine; N], Operator) {
+        let mut machines: [_; N] = array::from_fn(|index| self.boot(user_data, N - 1 - index));
         machines.reverse();
         let logs = machines.each_mut().map(finish_with_restarts).concat();
         let keys = machines[0].json(KEYS_FILE);
@@ -98,7 +103,7 @@ impl Cloud {
             ("STRONGROOM_CACERT", ca_file.display().to_string()),
             ("STRONGROOM_TLS_SERVER_NAME", load_balancer.to_owned()),
         ];
-        (machines, Operator { variables, addresses: self.addresses.clone() })
+        (machines, Operator { variables, addresses: self.addresses[..N].to_vec() })
     }
 }
 
@@ -113,16 +118,16 @@ fn finish_with_restarts(machine: &mut Machine) -> String {
     }
 }
 
-/// Returns three loopback addresses that no other test has, because the modules use fixed ports.
-fn addresses() -> [String; 3] {
+/// Returns five loopback addresses that no other test has, because the modules use fixed ports.
+fn addresses() -> [String; 5] {
     let [high, low] = conformance::free_port().unwrap().to_be_bytes();
-    [1, 2, 3].map(|number| format!("127.{high}.{low}.{number}"))
+    [1, 2, 3, 4, 5].map(|number| format!("127.{high}.{low}.{number}"))
 }
 
 /// The command line with the root token.
 struct Operator {
     variables: Variables,
-    addresses: [String; 3],
+    addresses: Vec<String>,
 }
 
 impl Operator {
@@ -134,12 +139,12 @@ impl Operator {
         testkit::poll::retry(|| output(&mut command).map_err(|error| format!("{line}: {error}")))
     }
 
-    /// Checks that three nodes are connected.
+    /// Checks that all nodes are connected.
     fn check(&self) {
         let report: Value =
             serde_json::from_str(&self.run(1, "operator connectivity -format=json")).unwrap();
         assert_eq!(report["Connected"], true);
-        assert_eq!(report["Nodes"].as_array().unwrap().len(), 3, "{report}");
+        assert_eq!(report["Nodes"].as_array().unwrap().len(), self.addresses.len(), "{report}");
     }
 }
 
@@ -155,7 +160,7 @@ fn plan(module: &str) -> BTreeMap<String, UserData> {
 
 /// Creates three nodes. Then resets the disk of the first one, which gets its old user data again.
 fn three_nodes(cloud: &Cloud, user_data: &UserData, load_balancer: &str) {
-    let ([first, _second, _third], operator) = cloud.create(user_data, load_balancer);
+    let ([first, _second, _third], operator) = cloud.create::<3>(user_data, load_balancer);
     operator.check();
     operator.run(0, "secrets enable kv");
     operator.run(0, "kv put kv/app password=s3cret");
@@ -175,7 +180,7 @@ fn three_nodes(cloud: &Cloud, user_data: &UserData, load_balancer: &str) {
 
 /// Creates a pair, adds the witness with the command that its log shows, and ends the first node.
 fn pair_with_witness(cloud: &Cloud, user_data: &UserData) {
-    let ([first, _second, mut witness], operator) = cloud.create(user_data, PUBLIC_NAME);
+    let ([first, _second, mut witness], operator) = cloud.create::<3>(user_data, PUBLIC_NAME);
     let log = fs::read_to_string(witness.path("log")).unwrap();
     let command = log.split_once("Run: sudo ").unwrap().1.trim();
     let credential = operator.run(0, "operator peer create -field=peer_credential");
@@ -186,6 +191,21 @@ fn pair_with_witness(cloud: &Cloud, user_data: &UserData) {
 
     drop(first);
     operator.run(1, "kv put kv/app password=s3cret");
+}
+
+/// Creates `N` nodes that download their certificate from Key Vault.
+fn third_party_certificate<const N: usize>(user_data: &UserData) {
+    let cloud = Cloud::azure();
+
+    // The plan has only the first line of a certificate as `certificate_authority`.
+    let authority = json!(fs::read_to_string(cloud.folder.path().join("issued.pem")).unwrap());
+    let mut user_data = user_data.clone();
+    for text in user_data.values_mut() {
+        *text = text.replace("\"-----BEGIN CERTIFICATE-----\"", &authority.to_string());
+    }
+
+    let (_machines, operator) = cloud.create::<N>(&user_data, PUBLIC_NAME);
+    operator.check();
 }
 
 #[test]
@@ -209,16 +229,9 @@ fn a_pair_with_a_witness_on_aws() {
 
 #[test]
 #[ignore = "slow: tests/run full runs it"]
-fn three_nodes_on_azure_with_both_sources_of_certificates() {
+fn clusters_on_azure_with_each_source_of_certificates() {
     let runs = plan("azure");
     three_nodes(&Cloud::azure(), &runs["three_nodes"], "10.0.0.9");
-    let cloud = Cloud::azure();
-    // The plan has only the first line of a certificate as `certificate_authority`.
-    let authority = json!(fs::read_to_string(cloud.folder.path().join("issued.pem")).unwrap());
-    let mut user_data = runs["certificate_from_key_vault"].clone();
-    for text in user_data.values_mut() {
-        *text = text.replace("\"-----BEGIN CERTIFICATE-----\"", &authority.to_string());
-    }
-    let (_machines, operator) = cloud.create(&user_data, PUBLIC_NAME);
-    operator.check();
+    third_party_certificate::<3>(&runs["certificate_from_key_vault"]);
+    third_party_certificate::<5>(&runs["five_nodes_with_pfx_and_access_policies"]);
 }
