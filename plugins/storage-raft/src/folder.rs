@@ -24,6 +24,22 @@ const PROMISE_FILE: &str = "promise";
 /// Files by which the Raft storage and the file storage of Vault and OpenBao are recognized.
 const FOREIGN_FILES: [&str; 3] = ["vault.db", "raft/raft.db", "core/_keyring"];
 
+/// Returns the end of the error message for a data folder that cannot be opened.
+fn remedy(configured: &Path, error: &io::Error) -> String {
+    let folder = configured.display();
+    match error.kind() {
+        io::ErrorKind::ReadOnlyFilesystem => format!(
+            "; under systemd, create {folder} for the server's user, run \"systemctl edit \
+             strongroom\", and add the line ReadWritePaths={folder} below [Service]"
+        ),
+        io::ErrorKind::PermissionDenied => format!(
+            "; if {folder} has data of Vault, set path to an empty folder; otherwise give it to \
+             the server's user, for example with \"chown -R strongroom: {folder}\""
+        ),
+        _ => String::new(),
+    }
+}
+
 /// The folder `raft` below the configured path.
 #[derive(Clone)]
 pub(crate) struct NodeFolder {
@@ -38,8 +54,8 @@ impl NodeFolder {
     pub(crate) fn open(configured: &Path) -> Result<(Self, File)> {
         let path = configured.join(Self::NAME);
         let failed = |error: io::Error| {
-            let problem = format!("cannot open the folder {}: {error}", path.display());
-            Error::config(problem)
+            let remedy = remedy(configured, &error);
+            Error::config(format!("cannot open the folder {}: {error}{remedy}", path.display()))
         };
         if !path.join("state.redb").exists() {
             Self::refuse_foreign_data(configured)?;
