@@ -101,6 +101,15 @@ impl Capabilities {
         let bytes = writes.iter().map(Write::bytes).fold(0, usize::saturating_add);
         check_limit("the batch has too many bytes", bytes, self.max_batch_bytes)
     }
+
+    /// Works like [`check_batch`](Self::check_batch), for a storage that declares
+    /// [`own_key_checks`](crate::Properties::own_key_checks).
+    pub fn check_batch_or_swap(&self, checks: &[Check], writes: &[Write]) -> Result<()> {
+        match (checks, writes) {
+            ([check], [Write::Put(key, _)]) if check.key() == key => self.check_batch(&[], writes),
+            _ => self.check_batch(checks, writes),
+        }
+    }
 }
 
 fn check_limit(problem: &str, size: usize, limit: usize) -> Result<()> {

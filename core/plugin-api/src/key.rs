@@ -10,6 +10,14 @@ pub const SERIES_PREFIX: &str = "core/check-series-";
 /// never exists, so a storage without a reserve needs no code for it.
 pub const RESERVE_KEY: &str = "core/reserve";
 
+/// Key of the HA lock.
+pub const LOCK_KEY: &str = "core/lock";
+
+/// Key that names the only node that may write to a storage without batches or checks. After a
+/// successful write of this key, another node may write at once. So a storage that has repeated a
+/// write without an answer delays this one until the first attempt can no longer arrive.
+pub const WRITER_KEY: &str = "core/writer";
+
 /// Maximum length of a storage key, in bytes.
 pub const KEY_BYTES_MAX: usize = 32_768;
 

@@ -48,6 +48,9 @@ pub struct Properties {
     pub group_commit: bool,
     /// Whether the backend offers its HA lock if the stanza does not set `ha_enabled`.
     pub lock_by_default: bool,
+    /// Whether the backend can compare and swap one key, although it has no
+    /// [`checks`](crate::Capabilities::checks) of other keys.
+    pub own_key_checks: bool,
 }
 
 impl Default for Properties {
@@ -66,6 +69,7 @@ impl Properties {
             spare_directory: None,
             group_commit: true,
             lock_by_default: matches!(placement, Placement::Clustered),
+            own_key_checks: false,
         }
     }
 
@@ -104,6 +108,15 @@ impl Properties {
     #[must_use]
     pub const fn with_lock_by_default(mut self) -> Self {
         self.lock_by_default = true;
+        self
+    }
+
+    /// Declares that [`apply`](crate::Storage::apply) accepts one put with one check of the same key.
+    /// The server builds an HA lock on that. It passes `ha_enabled = true` whenever it has any lock,
+    /// so a backend that keeps other servers out knows when to admit them.
+    #[must_use]
+    pub const fn with_own_key_checks(mut self) -> Self {
+        self.own_key_checks = true;
         self
     }
 }

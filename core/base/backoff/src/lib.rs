@@ -5,9 +5,10 @@ use std::time::Duration;
 use backon::{BackoffBuilder, ExponentialBuilder};
 
 mod adaptive;
+mod moment;
 pub mod throttling;
 
-pub use crate::adaptive::AdaptiveTimeout;
+pub use crate::{adaptive::AdaptiveTimeout, moment::Moment};
 
 /// Number of doublings after which any pause has reached its maximum.
 const DOUBLINGS_MAX: u32 = 96;

@@ -32,7 +32,7 @@ pub struct Config {
     /// Time to live of the HA lock while this node holds it. If the node stops without releasing
     /// the lock, another node can become active after this time.
     pub ha_lock_ttl: Duration,
-    /// Settings for joining a cluster, if the storage is clustered, such as Raft.
+    /// Settings for joining a cluster, if the storage or the HA lock is clustered, such as Raft.
     pub raft: Option<RaftJoin>,
     /// Whether this node is a witness: a Raft voter without a seal, which never becomes active.
     pub witness: bool,
@@ -72,6 +72,8 @@ pub struct Config {
     /// Whether this node takes no connections of other nodes. While it is active, standbys redirect
     /// clients instead of forwarding their requests.
     pub disable_clustering: bool,
+    /// Whether this node, as a standby, redirects clients instead of forwarding their requests.
+    pub disable_request_forwarding: bool,
     /// Whether this node forwards reads too while it is a standby.
     pub disable_standby_reads: bool,
     /// Name of the cluster. Default: a random name, made when the server is initialized.
@@ -177,6 +179,11 @@ const REQUEST_DURATION: Duration = RequestLimits::DEFAULT.max_request_duration;
 const CACHE_SIZE: u64 = 131_072;
 
 impl Config {
+    /// Reports whether each node has its own copy of the data, as with `storage "raft"`.
+    pub const fn has_clustered_storage(&self) -> bool {
+        self.raft.is_some() && self.ha_storage.is_none()
+    }
+
     /// Reads the configuration from the top-level keys of all its files. `files` lists their names
     /// for error messages.
     pub(crate) fn read(
@@ -213,6 +220,7 @@ impl Config {
             api_addr,
             cluster_addr,
             disable_clustering: disable_clustering(root, &storages)?,
+            disable_request_forwarding: root.is_on("disable_request_forwarding")?,
             disable_standby_reads: disable_standby_reads(root)?,
             cluster_name: root.text("cluster_name")?,
             default_lease_ttl,
@@ -319,10 +327,12 @@ fn disable_clustering(root: &mut Section<'_>, storages: &storage::Storages) -> R
     let is_disabled = root.flag(key)?.or(storages.disable_clustering).unwrap_or(false);
     if is_disabled && storages.raft.is_some() {
         let entry = root.entry(key).map(|entry| entry.location());
-        let location = entry.unwrap_or_else(|| storages.storage.location.clone());
-        let label = &storages.storage.label;
-        let problem =
-            format!("storage {label:?} needs connections between its nodes: remove this key");
+        let (name, Stanza { label, location, .. }) = storages.of_lock();
+        let location = entry.unwrap_or_else(|| location.clone());
+        let problem = format!(
+            "{name} {label:?} needs connections between its nodes: remove this key, or replace it \
+             with disable_request_forwarding"
+        );
         return Err(Error::Setting { location, key: key.to_owned(), problem });
     }
     Ok(is_disabled)

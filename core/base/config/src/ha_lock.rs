@@ -12,7 +12,7 @@ const HA_LOCK_TTL_MIN: Duration = Duration::from_secs(2);
 /// default `max_request_duration`.
 pub const HA_LOCK_TTL_MAX: Duration = Duration::from_secs(60);
 
-/// Reads the time to live of the HA lock. Warns if it is set although the storage is clustered.
+/// Reads the time to live of the HA lock. Warns if it is set although the lock is clustered.
 pub(crate) fn read_ttl(
     root: &mut Section<'_>,
     storages: &Storages,
@@ -26,11 +26,12 @@ pub(crate) fn read_ttl(
         return Err(entry.error(format!("must be from {HA_LOCK_TTL_MIN:?} to {HA_LOCK_TTL_MAX:?}")));
     }
     if storages.raft.is_some() {
+        let (name, stanza) = storages.of_lock();
         warnings.push(format!(
-            "{}: {key} has no effect with storage {:?}, whose failover time depends on \
+            "{}: {key} has no effect with {name} {:?}, whose failover time depends on \
              its own settings, such as Raft's performance_multiplier",
             entry.location(),
-            storages.storage.label
+            stanza.label
         ));
         return Ok(HA_LOCK_TTL);
     }

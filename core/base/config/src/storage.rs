@@ -21,6 +21,13 @@ pub(crate) struct Storages {
     pub(crate) disable_clustering: Option<bool>,
 }
 
+impl Storages {
+    /// Returns the name and the content of the stanza that provides the HA lock, if any does.
+    pub(crate) fn of_lock(&self) -> (&'static str, &Stanza) {
+        self.ha_storage.as_ref().map_or(("storage", &self.storage), |lock| ("ha_storage", lock))
+    }
+}
+
 /// Reads the stanzas `storage` and `ha_storage`, and applies their environment variables. `files`
 /// lists the names of the files for an error.
 pub(crate) fn read(
@@ -41,15 +48,6 @@ pub(crate) fn read(
         ha_storage: None,
     };
     if let Some(section) = &mut ha {
-        let label = section.label(0);
-        if env.is_clustered(&label) {
-            let problem = format!(
-                "{label:?} has a lock only for its own data: use storage {label:?} without \
-                 ha_storage, or another ha_storage. \"strongroom operator import\" moves the data \
-                 of Vault or OpenBao to the new storage"
-            );
-            return Err(section.error("ha_storage", problem));
-        }
         if storages.raft.is_some() {
             let problem = format!(
                 "storage {:?} has its own lock: remove this stanza",
@@ -57,6 +55,7 @@ pub(crate) fn read(
             );
             return Err(section.error("ha_storage", problem));
         }
+        storages.raft = raft::read(section, env, warnings)?;
         storages.api_addr = section.located("redirect_addr")?.or(storages.api_addr);
         storages.cluster_addr = section.located("cluster_addr")?.or(storages.cluster_addr);
         storages.disable_clustering =

@@ -24,7 +24,7 @@ pub(crate) fn read(
         let (location, key) = (seal.stanza.location.clone(), "seal".to_owned());
         return Err(Error::Setting { location, key, problem: problem.to_owned() });
     }
-    let problem = match &storages.raft {
+    let problem = match storages.raft.as_ref().filter(|_| storages.ha_storage.is_none()) {
         None => {
             "needs the storage \"raft\" or another clustered one, because nodes on other storages \
              do not vote: remove this key"

@@ -2,7 +2,7 @@
 
 use cloud::settings::{ACCESS_KEY, CA_FILE, SECRET_KEY, SESSION_TOKEN};
 use plugin_api::{
-    Declaration, Setting,
+    Declaration, Placement, Properties, Setting,
     settings::{asked, optional, required},
 };
 
@@ -13,7 +13,10 @@ const PATH: Setting = optional("path", "The prefix of all objects, up to 200 byt
 const PARALLEL: Setting =
     optional("max_parallel", "The maximum number of concurrent requests.").or("128");
 const LEASE_TTL: Setting =
-    optional("lease_ttl", "The TTL of the single-writer lease, from `3s` to `60s`.").or("15s");
+    optional("lease_ttl", "The TTL of a single server's lease, from `3s` to `60s`.").or("15s");
+const HA_ENABLED: Setting =
+    optional("ha_enabled", "Whether several nodes share the data, with an HA lock in it.")
+        .or("false");
 
 const S3: &[Setting] = &[
     BUCKET,
@@ -28,6 +31,7 @@ const S3: &[Setting] = &[
     optional("server_side_encryption", "`AES256` or `aws:kms`, instead of the bucket's default."),
     PATH,
     PARALLEL,
+    HA_ENABLED,
     LEASE_TTL,
     CA_FILE,
 ];
@@ -45,6 +49,7 @@ const AZURE: &[Setting] = &[
     optional("endpoint", "The URL of the blob service, for example in Azure Stack Hub."),
     PATH,
     PARALLEL,
+    HA_ENABLED,
     LEASE_TTL,
     CA_FILE,
 ];
@@ -56,6 +61,7 @@ const GCS: &[Setting] = &[
     optional("endpoint", "The URL of the service.").or("https://storage.googleapis.com"),
     PATH,
     PARALLEL,
+    HA_ENABLED,
     LEASE_TTL,
     CA_FILE,
 ];
@@ -63,17 +69,11 @@ const GCS: &[Setting] = &[
 impl Cloud {
     /// Returns the declaration of the cloud's storage provider.
     pub const fn declaration(self) -> Declaration {
-        match self {
-            Self::S3 => Declaration::new(
-                "A bucket in Amazon S3 or a compatible service, for a single server.",
-                S3,
-            ),
-            Self::Azure => {
-                Declaration::new("A container in Azure Blob Storage, for a single server.", AZURE)
-            }
-            Self::Gcs => {
-                Declaration::new("A bucket in Google Cloud Storage, for a single server.", GCS)
-            }
-        }
+        let declaration = match self {
+            Self::S3 => Declaration::new("A bucket in Amazon S3 or a compatible service.", S3),
+            Self::Azure => Declaration::new("A container in Azure Blob Storage.", AZURE),
+            Self::Gcs => Declaration::new("A bucket in Google Cloud Storage.", GCS),
+        };
+        declaration.with_properties(Properties::new(Placement::Shared).with_own_key_checks())
     }
 }

@@ -16,7 +16,7 @@ use plugin_api::{
 
 use crate::{
     Bucket, Cloud,
-    storage::{Holder, ObjectStorage, Options, ServiceCheck, TTL_MAX, send_timeout},
+    storage::{Holder, ObjectStorage, Options, ServiceCheck, TTL_MAX, Tenancy},
 };
 
 /// Shortest time to live of the lease. GCS takes one write of an object per second.
@@ -24,7 +24,7 @@ const TTL_MIN: Duration = Duration::from_secs(3);
 const PARALLEL_MAX: usize = 4096;
 const PATH_BYTES_MAX: usize = 200;
 
-/// Provider of a storage for one server in a bucket.
+/// Provider of a storage in a bucket, for one server or one cluster.
 ///
 /// The storages that one provider opens count as one server, so the server can open a new instance
 /// before it closes the old one.
@@ -43,7 +43,7 @@ impl ObjectProvider {
 
     async fn connect(&self, mut settings: Settings, check: ServiceCheck) -> Result<Opened> {
         let (cloud, options) = (self.cloud, options(self.cloud, &mut settings)?);
-        let (environment, timeout) = (self.environment.clone(), send_timeout(options.ttl));
+        let (environment, timeout) = (self.environment.clone(), options.tenancy.send_timeout());
         let bucket = Bucket::with_send_timeout(cloud, &mut settings, environment, timeout).await?;
         settings.finish()?;
         let storage =
@@ -89,12 +89,7 @@ impl Provider for ObjectProvider {
 
 fn options(cloud: Cloud, settings: &mut Settings) -> Result<Options> {
     settings.declare(cloud.declaration().settings);
-    if settings.take_bool("ha_enabled")? == Some(true) {
-        let problem = "is not supported, because this storage serves one server; remove it, or use \
-                       a storage for clusters, such as raft. \"strongroom operator import\" moves \
-                       the data of Vault there";
-        return invalid("ha_enabled", problem);
-    }
+    let is_cluster = settings.require_with("ha_enabled", Settings::take_bool)?;
     if cloud == Cloud::Gcs {
         let ignored = [("chunk_size", "each value is written with one request")];
         for warning in settings.take_without_effect(&ignored) {
@@ -117,7 +112,7 @@ fn options(cloud: Cloud, settings: &mut Settings) -> Result<Options> {
     }
     Ok(Options {
         root: if path.is_empty() { String::new() } else { format!("{path}/") },
-        ttl,
+        tenancy: if is_cluster { Tenancy::Cluster } else { Tenancy::Server { ttl } },
         parallel: parallel.min(PARALLEL_MAX),
     })
 }

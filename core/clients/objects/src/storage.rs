@@ -1,4 +1,5 @@
-//! The storage contract in a bucket: one object for each key, without batches and checks.
+//! The storage contract in a bucket: one object for each key, without batches. A put can check
+//! only its own key.
 //!
 //! The version of an entry is the digest of its value, because ETags differ between services and
 //! can repeat. ETags and generations serve only as conditions of writes.
@@ -27,7 +28,7 @@ use tokio::{
     time::{sleep, timeout_at},
 };
 
-pub(crate) use self::lease::{Holder, TTL_MAX, send_timeout};
+pub(crate) use self::lease::{Holder, TTL_MAX, Tenancy};
 use self::{
     lease::Lease,
     names::{Layout, Names},
@@ -54,7 +55,7 @@ const CORE: &str = "core/";
 pub(crate) struct Options {
     /// Prefix of all objects. It is empty or ends in `/`.
     pub(crate) root: String,
-    pub(crate) ttl: Duration,
+    pub(crate) tenancy: Tenancy,
     pub(crate) parallel: usize,
 }
 
@@ -85,7 +86,7 @@ impl ObjectStorage {
     pub(crate) async fn open(
         cloud: Cloud,
         bucket: Bucket,
-        Options { root, ttl, parallel }: Options,
+        Options { root, tenancy, parallel }: Options,
         holder: Arc<Holder>,
         check: ServiceCheck,
     ) -> Result<Self> {
@@ -101,7 +102,7 @@ impl ObjectStorage {
             }
         };
         let names = Names::new(&root, layout);
-        let lease = Arc::new(Lease::observe(remote.unlimited(), &names, holder, ttl).await?);
+        let lease = Arc::new(Lease::observe(remote.unlimited(), &names, holder, tenancy).await?);
         if check == ServiceCheck::AtOpen {
             let may_be_foreign = has_plain_data && layout != Layout::Marked;
             lease.check_service(Op::within(OPEN_TIMEOUT), may_be_foreign).await?;
@@ -111,7 +112,7 @@ impl ObjectStorage {
         Ok(Self {
             capabilities: basic.with_entry_limits(names.key_bytes_max(), basic.max_value_bytes),
             renewal: tokio::spawn(lease.clone().keep()).abort_handle(),
-            unconfirmed: Unconfirmed::new(send_timeout(ttl)),
+            unconfirmed: Unconfirmed::new(tenancy.send_timeout()),
             tags: Mutex::default(),
             writing: KeyedLimiter::default(),
             is_open: RwLock::new(true),
@@ -151,6 +152,24 @@ impl ObjectStorage {
         Err(Error::new(ErrorKind::Unavailable, message))
     }
 
+    /// Writes an object if its value has the version that `check` names.
+    async fn swap_object(
+        &self,
+        op: Op,
+        path: &Path,
+        check: &Check,
+        value: &Bytes,
+    ) -> Result<Version> {
+        let found = self.remote.get(op, path).await?;
+        if !check.holds(found.as_ref().map(|it| Version::of_value(&it.content)).as_ref()) {
+            return Err(Error::check_failed(0));
+        }
+
+        let tag = self.remote.put(op, path, value.clone(), found.map(|it| it.tag)).await?;
+        self.remember(path, Some(tag.ok_or_else(|| Error::check_failed(0))?));
+        Ok(Version::of_value(value))
+    }
+
     /// Waits for the other writes of an object.
     async fn lock(&self, op: Op, path: &Path) -> Result<Ticket> {
         timeout_at(op.deadline.into(), self.writing.lock(path)).await.map_err(|_| {
@@ -162,7 +181,7 @@ impl ObjectStorage {
     /// server repeats the other failures. A failed attempt stays unconfirmed after a later success.
     async fn write(&self, op: Op, path: &Path, write: &Write) -> Result<Version> {
         let is_only_writer = self.lease.watch_writers();
-        let mut result = self.attempt(op, path, write).await;
+        let mut result = self.attempt(op, path, None, write).await;
         for pause in RETRY_PAUSES {
             let repeats = result.as_ref().is_err_and(|error| {
                 error.maybe_applied && error.retryable && error.kind != ErrorKind::Timeout
@@ -175,23 +194,36 @@ impl ObjectStorage {
             if !is_only_writer() {
                 break;
             }
-            result = self.attempt(op, path, write).await.map_err(Error::maybe_applied);
+            result = self.attempt(op, path, None, write).await.map_err(Error::maybe_applied);
         }
         result
     }
 
-    async fn attempt(&self, op: Op, path: &Path, write: &Write) -> Result<Version> {
+    async fn attempt(
+        &self,
+        op: Op,
+        path: &Path,
+        check: Option<&Check>,
+        write: &Write,
+    ) -> Result<Version> {
         self.lease.hold(op).await?;
         let attempt = self.unconfirmed.begin(write);
-        let result = self.lease.while_valid(write.key(), self.send(op, path, write)).await;
+        let result = self.lease.while_valid(write.key(), self.send(op, path, check, write)).await;
         attempt.end(&result);
         result
     }
 
-    async fn send(&self, op: Op, path: &Path, write: &Write) -> Result<Version> {
-        match write {
-            Write::Put(_, value) => self.put_object(op, path, value).await,
-            Write::Delete(_) => {
+    async fn send(
+        &self,
+        op: Op,
+        path: &Path,
+        check: Option<&Check>,
+        write: &Write,
+    ) -> Result<Version> {
+        match (write, check) {
+            (Write::Put(_, value), Some(check)) => self.swap_object(op, path, check, value).await,
+            (Write::Put(_, value), None) => self.put_object(op, path, value).await,
+            (Write::Delete(_), _) => {
                 self.remember(path, None);
                 self.remote.delete(op, path).await.map(|()| Version::NONE)
             }
@@ -228,7 +260,7 @@ impl Storage for ObjectStorage {
     }
 
     async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {
-        self.capabilities.check_batch(checks, writes)?;
+        self.capabilities.check_batch_or_swap(checks, writes)?;
         let Some(write) = writes.first() else { return Ok(Vec::new()) };
         let path = match (self.names.object(write.key()), write) {
             (Some(path), _) => path,
@@ -241,7 +273,13 @@ impl Storage for ObjectStorage {
         }
         let _lock = self.lock(op, &path).await?;
         self.unconfirmed.wait(op, write).await?;
-        Ok(vec![self.write(op, &path, write).await?])
+
+        // A second attempt could not tell the effect of the first one from a conflict.
+        let written = match checks.first() {
+            Some(check) => self.attempt(op, &path, Some(check), write).await,
+            None => self.write(op, &path, write).await,
+        };
+        Ok(vec![written?])
     }
 
     /// Returns `conflict` once another server has written to the bucket.

@@ -18,8 +18,7 @@ use crate::{
     renewal::Renewer,
 };
 
-/// Storage key of the HA lock.
-pub(crate) const KEY: &str = "core/lock";
+pub(crate) const KEY: &str = plugin_api::key::LOCK_KEY;
 /// Pause between two calls of `acquire`, for a provider that does not wait until the lock is free.
 const POLL: Duration = Duration::from_millis(200);
 /// Limits of the timeout for renewing or releasing the HA lock.

@@ -36,7 +36,8 @@ const PROPERTIES: Properties = Properties::new(Placement::Local)
     .with_subdirectory("data")
     .with_spare_directory("")
     .without_group_commit()
-    .with_lock_by_default();
+    .with_lock_by_default()
+    .with_own_key_checks();
 const EMPTY: Declaration = Declaration::new("A storage, and a lock.", &[]);
 const FULL: Declaration = Declaration::new(EMPTY.description, SETTINGS)
     .with_properties(PROPERTIES)

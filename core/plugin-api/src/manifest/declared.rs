@@ -26,6 +26,7 @@ struct ManifestProperties {
     spare_directory: Option<String>,
     group_commit: Option<bool>,
     lock_by_default: Option<bool>,
+    own_key_checks: Option<bool>,
 }
 
 impl ManifestDeclaration {
@@ -61,6 +62,7 @@ impl ManifestDeclaration {
             spare_directory: declared.spare_directory.as_deref(),
             group_commit: declared.group_commit.unwrap_or(default.group_commit),
             lock_by_default: declared.lock_by_default.unwrap_or(default.lock_by_default),
+            own_key_checks: declared.own_key_checks.unwrap_or(default.own_key_checks),
         };
 
         Declaration { description, settings: &self.settings, properties, wrap_mode: self.wrap_mode }

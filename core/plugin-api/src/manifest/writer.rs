@@ -40,6 +40,7 @@ impl<const N: usize> Writer<N> {
         self.key("spare_directory").optional(properties.spare_directory);
         self.key("group_commit").boolean(properties.group_commit);
         self.key("lock_by_default").boolean(properties.lock_by_default);
+        self.key("own_key_checks").boolean(properties.own_key_checks);
         self.raw("}");
     }
 

@@ -176,7 +176,7 @@ impl Import {
             let entries = imported::copy(Arc::new(new), catalog, config, unchanged, reporter);
             ImportState::Written(entries.await?)
         };
-        let is_clustered = config.raft.is_some();
+        let is_clustered = config.has_clustered_storage();
         let needs_setup = config.peer_directory.as_ref().is_some_and(|folder| !folder.exists());
         let (weakening_skips, report) = (report.weakening_skips(), report.to_string());
         Ok(Imported { report, weakening_skips, state, unseal, is_clustered, needs_setup })

@@ -85,7 +85,7 @@ impl Restore {
 
     /// Reports whether each node has its own copy of the data, as with Raft.
     pub fn is_clustered(&self) -> bool {
-        self.config.raft.is_some()
+        self.config.has_clustered_storage()
     }
 
     /// Saves the present data, and replaces it. `server` has the log settings.

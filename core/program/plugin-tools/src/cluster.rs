@@ -32,7 +32,7 @@ const SUITE_FOLDER: &str = "conformance/";
 /// Key that each initialized server has.
 const KEYRING: &str = "core/keyring";
 /// Key of a cluster's HA lock.
-const LOCK: &str = "core/lock";
+const LOCK: &str = plugin_api::key::LOCK_KEY;
 /// Owner with which the command checks that the HA lock is free.
 const OWNER: &str = "plugin-test";
 /// Pause before a further attempt.

@@ -109,7 +109,6 @@ fn fit(report: &Report, facts: Facts, wanted: Use) -> Fit {
     let failed = cases
         .filter(|case| matches!(case.outcome, CaseOutcome::Fail(_) | CaseOutcome::Excused { .. }));
     let failed: Vec<&str> = failed.map(|case| case.id).collect();
-    let lacks_checks = report.capabilities.is_some_and(|it| !it.checks || !it.atomic_batch());
     let mut missing: Vec<&str> =
         skipped_faults(report, facts, wanted).map(|fault| fault.name).collect();
     missing.extend(lacks_kill(report, facts).then_some(KILL));
@@ -119,8 +118,6 @@ fn fit(report: &Report, facts: Facts, wanted: Use) -> Fit {
         Fit::No("the provider keeps its data in memory (-volatile)".into())
     } else if wanted == Use::Cluster && facts.is_local {
         Fit::No("only one process can open a local storage backend".into())
-    } else if wanted == Use::Cluster && lacks_checks {
-        Fit::No("the storage does not declare batches and checks".into())
     } else if facts.is_partial {
         Fit::NotShown("only selected cases ran".into())
     } else if wanted == Use::Cluster && is_clustered(report) {

@@ -78,7 +78,7 @@ pub fn available_providers(
                 settings,
                 properties,
                 has_lock: properties.lock_by_default
-                    || catalog.find(ProviderKind::HaLock, &name).is_ok(),
+                    || catalog.labels(ProviderKind::HaLock).contains(&name),
                 plugin_stanza: None,
                 name,
             });

@@ -58,7 +58,7 @@ impl Values {
 pub(crate) fn at_start(config: &Config, storage: &Capabilities) -> BTreeMap<String, String> {
     let mut all = settings(config);
     // The limits of a shared storage backend belong to its service, and not to a node.
-    if config.raft.is_some() {
+    if config.has_clustered_storage() {
         all.insert("storage.max_entry_size".to_owned(), storage.max_value_bytes.to_string());
         all.insert("storage.max_transaction_size".to_owned(), storage.max_batch_bytes.to_string());
     }
@@ -113,7 +113,7 @@ fn top_level(values: &mut Values, config: &Config) {
         raft: None | Some(RaftJoin { retry_join: _, retry_join_as_non_voter: _ }),
         // Settings that depend on the machine, or change only the speed.
         ha_lock_ttl: _, disable_standby_reads: _, disable_cache: _, cache_size: _,
-        disable_plugin_cache: _, disable_mlock: _,
+        disable_plugin_cache: _, disable_mlock: _, disable_request_forwarding: _,
         usage_gauge_period: _, maximum_gauge_cardinality: _,
         log: LogSettings { level: _, format: _, file: _ },
     } = config;

@@ -53,7 +53,7 @@ pub(crate) async fn watch(
         let served: Vec<Served> =
             listeners.filter_map(|(stanza, server)| Served::new(config, stanza, server)).collect();
         let folder = local_folder(&config.storage, storage).map(Path::to_owned);
-        let is_clustered = config.raft.is_some();
+        let is_clustered = config.has_clustered_storage();
 
         let check = move || {
             let disk = folder.and_then(|folder| {

@@ -5,7 +5,6 @@ use std::{sync::Arc, time::Duration};
 use api::{Backlog, Server};
 use config::{Config, LoadedConfig};
 use node::Node;
-use plugin_api::Storage;
 use tokio::time::{Instant, sleep};
 
 use crate::{
@@ -21,7 +20,8 @@ use crate::{
     process::{self, PidFile},
     registration::Registrations,
     reload::{self, Reload},
-    self_init, setup,
+    self_init,
+    setup::{self, Storages},
     signals::Signals,
     startup::{Prepared, health::StartCheck},
     storage_health, systemd,
@@ -90,7 +90,7 @@ async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Re
         Some(_) => listeners::open_cluster_ports(&config, &shared, peers.clone()).await?,
         None => Vec::new(),
     };
-    let (node, storage) = tokio::select! {
+    let (node, storages) = tokio::select! {
         started = setup::node(&config, &telemetry, &plugins, &programs, peers.clone(), join, options.commit) => started?,
         // A storage or plugin that hangs must not delay the end of the process.
         () = signals.stop.received() => return Ok(()),
@@ -121,9 +121,9 @@ async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Re
         in_effect: config.clone().into(),
     };
     let registrations = Registrations::start(&config, &node);
-    let outcome = run_until_stop(&node, &storage, signals, &reload).await;
+    let outcome = run_until_stop(&node, &storages, signals, &reload).await;
     let servers = link_ports.with_servers(servers);
-    tokio::join!(registrations.stop(), stop(servers, &shared.backlog, &node, &*storage, &log));
+    tokio::join!(registrations.stop(), stop(servers, &shared.backlog, &node, &storages, &log));
     upkeep.abort();
     outcome
 }
@@ -183,7 +183,7 @@ async fn prepare_dev(
 /// or a failed self-initialization stops the server.
 async fn run_until_stop(
     node: &Arc<Node>,
-    storage: &Arc<dyn Storage>,
+    storages: &Storages,
     signals: Signals,
     reload: &Reload<'_>,
 ) -> Result {
@@ -197,12 +197,13 @@ async fn run_until_stop(
     });
     let (config, servers) = (reload.started_with, reload.servers);
     let properties = setup::properties(reload.plugins, config);
-    let check = StartCheck::new(reload.options, config, node, reload.plugins, storage);
+    let check = StartCheck::new(reload.options, config, node, reload.plugins, &storages.data);
 
     let serving = async {
         tokio::select! {
             () = signals.wait_for_stop(reload, &check) => Ok(()),
-            error = storage_health::wait_for_damage(storage.as_ref(), node) => Err(error),
+            error = storage_health::wait_for_damage(storages.data.as_ref(), node) => Err(error),
+            error = storage_health::wait_for_damaged_lock(storages.of_lock.as_deref()) => Err(error),
             error = self_init::run(node, reload.started_with) => Err(error),
             never = conditions::watch(node, config, properties, servers) => match never {},
             never = crate::peer::renewal::run(node, reload.started_with, reload.servers),
@@ -233,7 +234,7 @@ async fn stop(
     servers: Vec<Server>,
     backlog: &Backlog,
     node: &Node,
-    storage: &dyn Storage,
+    storages: &Storages,
     log: &Log,
 ) {
     let deadline = Instant::now() + STOP_TIMEOUT;
@@ -246,9 +247,7 @@ async fn stop(
     }
     seal(node.seal(), STOP_TIMEOUT).await;
     log.ignore_raft_library();
-    if let Err(error) = storage.close().await {
-        tracing::error!(%error, "cannot close the storage; the server stops anyway");
-    }
+    storages.close().await;
 }
 
 /// Waits for requests that have no connection any more. They may have committed, and still need

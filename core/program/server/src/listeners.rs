@@ -39,7 +39,8 @@ pub(crate) fn shared_state(config: &Config, open_files: u64) -> SharedState {
         memory: Arc::new(MemoryBudget::for_requests(limits)),
         forwarder: Arc::new(
             Forwarder::new(lock_ttl + ACTIVATION_MAX)
-                .with_standby_reads(!config.disable_standby_reads),
+                .with_standby_reads(!config.disable_standby_reads)
+                .with_redirects(config.disable_request_forwarding),
         ),
         relay: Arc::default(),
     }
@@ -120,8 +121,8 @@ fn needs_restart(running: &ListenerSettings, new: &ListenerSettings) -> bool {
     running.tls.is_some() != new.tls.is_some() || without_tls(running) != without_tls(new)
 }
 
-/// Creates the transport for the nodes of a clustered storage. Returns `None` if the configured
-/// storage is not clustered.
+/// Creates the transport for the nodes of a clustered storage. Returns `None` if neither the
+/// storage nor the HA lock is clustered.
 pub fn peer_transport(config: &Config) -> Result<Option<Arc<PeerTransport>>> {
     if config.raft.is_none() {
         return Ok(None);

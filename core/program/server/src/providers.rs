@@ -117,6 +117,16 @@ pub fn properties(catalog: &Catalog, stanza: &Stanza) -> Properties {
     catalog.properties(provider_name(&stanza.label))
 }
 
+/// Returns the `storage` stanza as a server opens it. A backend that can only compare and swap learns
+/// from `ha_enabled` that it serves a cluster, also if the HA lock is elsewhere.
+pub fn storage_stanza(catalog: &Catalog, config: &Config) -> Stanza {
+    let mut stanza = config.storage.clone();
+    if config.ha_storage.is_some() && properties(catalog, &stanza).own_key_checks {
+        stanza.settings.insert("ha_enabled".to_owned(), "true".to_owned());
+    }
+    stanza
+}
+
 /// Returns the properties of the configured storage backend, without loading its plugin file. The
 /// start of the server reports a file that cannot be read.
 pub fn properties_before_loading(catalog: &Catalog, config: &Config) -> Properties {
@@ -138,7 +148,9 @@ pub fn open_error(stanza: &Stanza, error: &plugin_host::Error) -> Error {
 /// Returns advice for the operator, to append to the error of opening a storage, HA lock or seal.
 pub fn remedy(error: &plugin_host::Error) -> String {
     match error {
-        plugin_host::Error::NotFound { kind, label, .. } if is_optional(*kind, label) => {
+        plugin_host::Error::NotFound { kind, label, .. }
+            if is_optional(*kind, label) || (*kind == HaLock && is_optional(Storage, label)) =>
+        {
             format!("; to add it, build the server with: cargo build --release --features {label}")
         }
         plugin_host::Error::NotFound { kind, label, .. } => {
@@ -167,7 +179,7 @@ fn migration_path(kind: ProviderKind, label: &str) -> &'static str {
              migrate\". Then run \"strongroom operator import\""
         }
         (Storage, "file_transactional") => IMPORT,
-        (HaLock, _) if is_only_in_vault || is_optional(Storage, label) => IMPORT,
+        (HaLock, _) if is_only_in_vault => IMPORT,
         _ => "",
     }
 }

@@ -143,6 +143,7 @@ fn changes_that_need_a_restart(old: &Config, new: &Config) -> Vec<&'static str> 
         disable_cache,
         disable_clustering,
         disable_mlock,
+        disable_request_forwarding,
         disable_server_identity_in_namespaces,
         disable_standby_reads,
         ha_lock_ttl,

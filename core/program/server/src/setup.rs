@@ -15,11 +15,11 @@ use node::{
     DeclaredDevice, DeviceOptions, DeviceRestrictions, Lock, MetricsFormat, Node, NodeAddresses,
     NodeComponents, NodeSettings, RenderMetrics, SysSettings, SystemTtls,
 };
-use plugin_api::{Capabilities, HaLock, Placement, Properties, Storage, Transport};
+use plugin_api::{HaLock, Placement, Properties, Storage, Transport};
 use plugin_host::{OpenedStorage, Runtime};
 use seal::Protection;
 use serde_json::{Value, json};
-use storage::{CacheOptions, StackOptions, stack};
+use storage::{CacheOptions, StackOptions, WriteGate, stack};
 use tokio::time::sleep;
 
 use crate::{
@@ -27,7 +27,7 @@ use crate::{
     listeners,
     logging::ProcessLog,
     plugins, process,
-    providers::{is_optional, open_error, provider_name},
+    providers::{open_error, provider_name, storage_stanza},
     seals,
     snapshot_buckets::CloudBuckets,
     telemetry::Telemetry,
@@ -36,8 +36,25 @@ use crate::{
 /// Time between two attempts to open a provider whose service cannot be reached.
 const OPEN_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Opens storage and seal, and starts a node. Also returns the storage, which the caller must close
-/// when the server stops. A clustered storage reaches its other nodes through `peers`.
+/// The storages of a server, which it must close when it stops.
+pub(crate) struct Storages {
+    pub(crate) data: Arc<dyn Storage>,
+    /// A clustered storage that serves only as the HA lock.
+    pub(crate) of_lock: Option<Arc<dyn Storage>>,
+}
+
+impl Storages {
+    pub(crate) async fn close(&self) {
+        for storage in self.of_lock.iter().chain([&self.data]) {
+            if let Err(error) = storage.close().await {
+                tracing::error!(%error, "cannot close the storage; the server stops anyway");
+            }
+        }
+    }
+}
+
+/// Opens storage and seal, and starts a node. A clustered storage reaches its other nodes through
+/// `peers`.
 pub(crate) async fn node(
     config: &Config,
     telemetry: &Telemetry,
@@ -46,68 +63,80 @@ pub(crate) async fn node(
     peers: Option<Arc<PeerTransport>>,
     join: node::JoinSettings,
     commit: &'static str,
-) -> Result<(Arc<Node>, Arc<dyn Storage>)> {
-    let opened = open_storage(plugins, config, peers).await?;
-    let storage = Arc::clone(&opened.storage);
-    let started = start(config, telemetry, plugins, programs, opened, join, commit).await;
-    if started.is_err()
-        && let Err(error) = storage.close().await
-    {
-        tracing::warn!(
-            %error,
-            "cannot close the storage after a failed start; the server stops anyway"
-        );
-    }
-    started
-}
+) -> Result<(Arc<Node>, Storages)> {
+    let transport = peers.map(|peers| peers as Arc<dyn Transport>);
+    let of_data = transport.clone().filter(|_| config.has_clustered_storage());
+    let OpenedStorage { storage, ha_lock } = open_storage(plugins, config, of_data).await?;
+    let mut storages = Storages { data: storage, of_lock: None };
 
-/// Starts a node on an open storage.
-async fn start(
-    config: &Config,
-    telemetry: &Telemetry,
-    plugins: &Arc<Runtime>,
-    programs: &ExternalPlugins,
-    opened: OpenedStorage,
-    join: node::JoinSettings,
-    commit: &'static str,
-) -> Result<(Arc<Node>, Arc<dyn Storage>)> {
-    let OpenedStorage { storage, ha_lock } = opened;
-    let lock = open_lock(plugins, config, storage.as_ref(), ha_lock).await?;
-    let layers = layers(config, properties(plugins, config));
-    let compared = crate::compared::at_start(config, &storage.capabilities());
-    let stack = stack(storage, &layers);
-    let protection = Protection::new(seals::start(plugins, config).await?);
     let settings = NodeSettings {
         commit,
         join,
         programs: Some(Arc::new(programs.clone())),
         ..settings(config, plugins, metrics(config, telemetry))
     };
+    let started = async {
+        let lock = open_lock(plugins, config, &mut storages, ha_lock, transport).await?;
+        start(config, plugins, &mut storages, lock, settings).await
+    };
+
+    match started.await {
+        Ok(node) => {
+            telemetry.observe(&node);
+            Ok((node, storages))
+        }
+        Err(error) => {
+            storages.close().await;
+            Err(error)
+        }
+    }
+}
+
+/// Wraps the storage of the data in its layers, and starts a node on it.
+async fn start(
+    config: &Config,
+    plugins: &Arc<Runtime>,
+    storages: &mut Storages,
+    mut lock: Option<Arc<dyn HaLock>>,
+    settings: NodeSettings,
+) -> Result<Arc<Node>> {
+    let properties = properties(plugins, config);
+    let compared = crate::compared::at_start(config, &storages.data.capabilities());
     settings.compared.store(Arc::new(compared));
+
+    let gate = lock.as_ref().and_then(|_| WriteGate::new(&storages.data, properties));
+    if let Some(gate) = &gate {
+        lock = lock.map(|lock| gate.tie_to(lock));
+        storages.data = gate.clone();
+    }
+    let stack = stack(Arc::clone(&storages.data), &layers(config, properties));
+    storages.data = stack.storage();
+
     let components = NodeComponents {
         storage: stack.storage(),
         cache: stack.cache().cloned(),
-        lock,
-        protection,
+        lock: lock.map(|lock| match config.raft {
+            Some(_) => Lock::clustered(lock),
+            None => Lock::new(lock, config.ha_lock_ttl),
+        }),
+        lock_storage: storages.of_lock.clone(),
+        gate,
+        protection: Protection::new(seals::start(plugins, config).await?),
         settings,
         clock: Clock::System,
     };
     // A node fails to start only because of what the storage contains.
-    let node = Node::start(components)
-        .await
-        .map_err(|error| Error::at(&config.storage.location, error))?;
-    telemetry.observe(&node);
-    Ok((node, stack.storage()))
+    Node::start(components).await.map_err(|error| Error::at(&config.storage.location, error))
 }
 
 async fn open_storage(
     plugins: &Runtime,
     config: &Config,
-    peers: Option<Arc<PeerTransport>>,
+    transport: Option<Arc<dyn Transport>>,
 ) -> Result<OpenedStorage> {
-    let label = provider_name(&config.storage.label);
-    let transport = peers.map(|peers| peers as Arc<dyn Transport>);
-    open(&config.storage, |settings| plugins.storage(label, settings, transport.clone())).await
+    let stanza = storage_stanza(&plugins.catalog(), config);
+    let label = provider_name(&stanza.label);
+    open(&stanza, |settings| plugins.storage(label, settings, transport.clone())).await
 }
 
 /// Opens the provider of a stanza. Waits as long as its service cannot be reached.
@@ -142,48 +171,42 @@ where
 async fn open_lock(
     plugins: &Runtime,
     config: &Config,
-    storage: &dyn Storage,
+    storages: &mut Storages,
     own: Option<Arc<dyn HaLock>>,
-) -> Result<Option<Lock>> {
-    let lock = match &config.ha_storage {
-        None => own,
-        Some(stanza) => {
-            // An error of the lock would hide the migration path. For example, Vault's IAM policy
-            // lacks a permission for DynamoDB. `ha_lock` has its own error for older plugins.
-            if is_optional(plugin_host::ProviderKind::Storage, &config.storage.label)
-                && let Some(problem) = storage_problem(&storage.capabilities())
-            {
-                return Err(Error::at(&config.storage.location, problem));
-            }
+    transport: Option<Arc<dyn Transport>>,
+) -> Result<Option<Arc<dyn HaLock>>> {
+    let lock = match (&config.ha_storage, transport) {
+        (None, _) => own,
+        (Some(stanza), None) => {
             let label = provider_name(&stanza.label);
             Some(open(stanza, |settings| plugins.ha_lock(label, settings)).await?)
         }
+        (Some(stanza), Some(transport)) => {
+            let attempt = |it| plugins.clustered_lock(&stanza.label, it, Arc::clone(&transport));
+            let OpenedStorage { storage, ha_lock } = open(stanza, attempt).await?;
+            storages.of_lock = Some(storage);
+            ha_lock
+        }
     };
-    let Some(lock) = lock else { return Ok(None) };
-    let capabilities = storage.capabilities();
-    if let Some(problem) = lock_problem(config, &capabilities) {
-        return Err(Error::at(&config.storage.location, problem));
-    }
-    if capabilities.clustered && config.ha_storage.is_none() {
-        return Ok(Some(Lock::clustered(lock)));
-    }
-    Ok(Some(Lock::new(lock, config.ha_lock_ttl)))
-}
 
-/// Returns the reason why a node cannot use an HA lock, if there is one.
-pub fn lock_problem(config: &Config, storage: &Capabilities) -> Option<&'static str> {
-    storage_problem(storage).or_else(|| address_problem(config))
-}
+    let Stanza { label, location, .. } = &config.storage;
+    if let Some(problem) = lock.as_ref().and(address_problem(config)) {
+        return Err(Error::at(location, problem));
+    }
 
-/// Returns the reason why several nodes cannot share a storage, if there is one.
-pub fn storage_problem(capabilities: &Capabilities) -> Option<&'static str> {
-    (!capabilities.atomic_batch() || !capabilities.checks).then_some(
-        "this storage cannot check and write in one step, so a node that is no longer active could \
-         still change data; use another storage for several nodes, such as raft or dynamodb, or \
-         remove ha_enabled and ha_storage for a single server. To move the data of Vault or \
-         OpenBao, configure an empty storage in a new file, and run \"strongroom operator import \
-         -from=OLD.hcl -config=NEW.hcl\"",
-    )
+    let is_enabled = plugin_api::Settings::new(config.storage.flat()).take_bool("ha_enabled");
+    match properties(plugins, config).placement {
+        Placement::Shared if lock.is_none() && is_enabled == Ok(Some(true)) => tracing::warn!(
+            "{location}: ha_enabled has no effect, because the storage {label:?} cannot compare and \
+             swap a key; add an ha_storage stanza for a cluster"
+        ),
+        Placement::Local | Placement::Memory if config.ha_storage.is_some() => tracing::warn!(
+            "{location}: no second node can use the storage {label:?}, so ha_storage gives no \
+             failover; use a shared storage or raft for a cluster"
+        ),
+        _ => {}
+    }
+    Ok(lock)
 }
 
 /// Returns an error text if a node of a cluster does not know its own address.
@@ -321,6 +344,7 @@ fn sanitized(config: &Config) -> Data {
         "disable_clustering": config.disable_clustering,
         "disable_mlock": config.disable_mlock,
         "disable_performance_standby": config.disable_standby_reads,
+        "disable_request_forwarding": config.disable_request_forwarding,
         "disable_server_identity_in_namespaces": config.disable_server_identity_in_namespaces,
         "cache_size": config.cache_size,
         "enable_response_header_hostname": config.enable_response_header_hostname,

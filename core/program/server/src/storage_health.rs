@@ -61,6 +61,17 @@ pub(crate) async fn wait_for_damage(storage: &dyn Storage, node: &Node) -> Error
     .await
 }
 
+/// Works like [`wait_for_damage`], for the clustered storage of an HA lock.
+pub(crate) async fn wait_for_damaged_lock(storage: Option<&dyn Storage>) -> Error {
+    let Some(storage) = storage else { return std::future::pending().await };
+
+    repeat(INTERVAL, async move || {
+        let result = storage.health(Op::within(TIMEOUT)).await;
+        result.err().as_ref().and_then(reason_to_stop).map_or(Next::After(INTERVAL), Next::Stop)
+    })
+    .await
+}
+
 /// Logs and returns the reason to stop the server after a failed health check, if there is one.
 fn reason_to_stop(error: &plugin_api::Error) -> Option<Error> {
     match error.kind {

@@ -7,7 +7,7 @@
 use std::{
     fmt,
     sync::{
-        Arc,
+        Arc, OnceLock,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -37,6 +37,8 @@ const FIRST_CONTACT_WAIT: Duration = Duration::from_millis(250);
 pub struct Forwarder {
     /// Maximum time until another node is active after the active one has crashed, on a fast storage.
     takeover_max: Duration,
+    /// Further time that the next active node waits for the writes of the last one.
+    takeover_wait: OnceLock<Duration>,
     /// Durations of the last two successful lookups of the active node.
     storage_round_trips: Mutex<[Duration; 2]>,
     target: watch::Sender<Target>,
@@ -47,6 +49,8 @@ pub struct Forwarder {
     has_served: AtomicBool,
     /// Whether this node answers reads while it is a standby.
     has_standby_reads: bool,
+    /// Whether this node redirects clients although it could forward their requests.
+    pub(crate) redirects: bool,
 }
 
 /// Destination of the requests that a standby receives.
@@ -73,12 +77,14 @@ impl Forwarder {
     pub fn new(takeover_max: Duration) -> Self {
         Self {
             takeover_max,
+            takeover_wait: OnceLock::new(),
             storage_round_trips: Mutex::default(),
             target: watch::Sender::new(Target::Unknown),
             wake: Notify::new(),
             is_started: AtomicBool::new(false),
             has_served: AtomicBool::new(false),
             has_standby_reads: false,
+            redirects: false,
         }
     }
 
@@ -88,10 +94,17 @@ impl Forwarder {
         Self { has_standby_reads, ..self }
     }
 
+    /// Sets whether this node redirects clients to the active node instead of forwarding.
+    #[must_use]
+    pub fn with_redirects(self, redirects: bool) -> Self {
+        Self { redirects, ..self }
+    }
+
     /// Starts the task that finds the active node, unless the task already runs or this is a single
     /// server. The task ends when the node is dropped.
     pub(crate) fn start(self: &Arc<Self>, node: &Arc<Node>) {
         if node.has_ha() && !self.is_started.swap(true, Ordering::Relaxed) {
+            self.takeover_wait.get_or_init(|| node.takeover_wait());
             tokio::spawn(finder::run(Arc::clone(self), Arc::downgrade(node)));
             if self.has_standby_reads {
                 let link = Arc::new(validation::Caller(Arc::clone(self)));
@@ -110,7 +123,8 @@ impl Forwarder {
         // One slow lookup does not show a slow storage.
         let [previous, last] = *self.storage_round_trips.lock();
         let storage_time = previous.min(last) * TAKEOVER_ROUND_TRIPS;
-        self.takeover_max + storage_time.min(SLOW_TAKEOVER_MAX)
+        let wait = self.takeover_wait.get().copied().unwrap_or_default();
+        self.takeover_max + wait + storage_time.min(SLOW_TAKEOVER_MAX)
     }
 
     /// Reports whether this standby has a link to the active node, or needs none.

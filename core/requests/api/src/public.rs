@@ -52,6 +52,7 @@ pub(crate) async fn handle(handler: PublicHandler, call: PublicCall<'_>) -> Hand
         PublicHandler::SealStatus => {
             Ok(sys_json::seal_status(&call.router.node.seal_status(), &call.router.shared.build))
         }
+        PublicHandler::Bootstrap => Box::pin(bootstrap(call)).await,
         PublicHandler::Join => Box::pin(join(call)).await,
         PublicHandler::Unseal => Box::pin(unseal(call)).await,
     }
@@ -149,6 +150,12 @@ async fn leader(call: PublicCall<'_>) -> HandlerResult {
         call.router.node.storage_progress(),
         call.router.node.reads_on_standby(),
     ))
+}
+
+async fn bootstrap(call: PublicCall<'_>) -> HandlerResult {
+    let node = Arc::clone(&call.router.node);
+    call.run(async move { node.bootstrap().await }).await.map_err(logged)?;
+    Ok(HttpResponse::empty(StatusCode::OK))
 }
 
 /// Lets this node join a cluster that the request names.

@@ -140,10 +140,13 @@ impl Router {
         head: &RequestHead<'_>,
         deadline: Instant,
     ) -> Result<Option<Arc<Link>>, HttpResponse> {
+        // The active node only checks the token for this node's metrics.
+        let redirects = (self.shared.forwarder.redirects && !is_metrics(head))
+            || wants_redirect(&head.parts.headers)
+            || is_not_forwarded(head);
+
         match self.shared.forwarder.target(&self.node, deadline).await {
-            Target::Node(link) if wants_redirect(&head.parts.headers) || is_not_forwarded(head) => {
-                Err(redirect(head, &link.active))
-            }
+            Target::Node(link) if redirects => Err(redirect(head, &link.active)),
             Target::Node(link) => Ok(Some(link)),
             Target::ForwardingDisabled(active) => Err(redirect(head, &active)),
             // The last active node that this node knows has probably failed with the others.

@@ -53,9 +53,7 @@ use crate::{
     status::Cluster,
 };
 
-/// Storage key of the claim, a fencing token. A node writes a new value when it becomes active, and
-/// each of its commits checks that this value is still there.
-pub(crate) const ACTIVATION: &str = "core/activation";
+pub(crate) const ACTIVATION: &str = barrier::CLAIM_KEY;
 /// Storage key of the active node's addresses.
 pub(crate) const LEADER: &str = "core/leader";
 

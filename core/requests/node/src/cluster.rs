@@ -6,7 +6,8 @@
 //!
 //! The other modules serve a clustered storage such as Raft. A new node uses `join`, the active node
 //! answers in `admission`, and `autopilot` gives the new member a vote. `monitor` logs changes of the
-//! members. `witness` has the rules for a voter without a seal.
+//! members. `witness` has the rules for a voter without a seal, and `lock_cluster` those for a
+//! clustered storage that serves only as the HA lock.
 //!
 //! `enrolled` serves the nodes that join with a peer credential instead of the seal.
 
@@ -18,6 +19,7 @@ pub(crate) mod enrolled;
 pub(crate) mod join;
 pub(crate) mod known_nodes;
 pub(crate) mod leader;
+pub(crate) mod lock_cluster;
 pub(crate) mod metrics;
 pub(crate) mod monitor;
 pub(crate) mod witness;

@@ -53,7 +53,7 @@ pub(crate) struct Facts {
     pub(crate) cache: Option<Arc<Cache>>,
     pub(crate) protection: Arc<Protection>,
     pub(crate) clock: Clock,
-    has_ha: bool,
+    locking: Locking,
 
     pub(crate) state: CurrentState,
     /// The flag `-hold`, as long as it applies.
@@ -71,6 +71,15 @@ pub(crate) struct Facts {
     pub(crate) probes: Mutex<ProbeProgress>,
     /// Why a standby forwards all requests, if an operator can change that.
     pub(crate) standby_problem: Mutex<Option<&'static str>>,
+}
+
+/// What decides which node is active.
+pub(crate) enum Locking {
+    /// The server is alone.
+    None,
+    Lock,
+    /// The HA lock of a clustered storage that does not have the data.
+    Cluster(Arc<dyn Storage>),
 }
 
 /// The flag `-hold` of this process.
@@ -97,7 +106,7 @@ impl Facts {
         cache: Option<Arc<Cache>>,
         protection: Protection,
         clock: Clock,
-        has_ha: bool,
+        locking: Locking,
         state: State,
     ) -> Self {
         Self {
@@ -109,7 +118,7 @@ impl Facts {
             cache,
             protection: Arc::new(protection),
             clock,
-            has_ha,
+            locking,
             state: CurrentState::new(state),
             hold_flag: Mutex::default(),
             join_key: Mutex::default(),
@@ -124,7 +133,7 @@ impl Facts {
 
     /// Reports whether this node has an HA lock, so that other nodes may use the same storage.
     pub(crate) fn has_ha(&self) -> bool {
-        self.has_ha
+        !matches!(self.locking, Locking::None)
     }
 
     /// Reports whether the storage is initialized. This is also true for a node that joins a
@@ -148,31 +157,43 @@ impl Facts {
         }
     }
 
-    /// Returns the cluster management of the storage. Fails if the nodes do not store the data
-    /// themselves.
-    pub(crate) fn clustered(&self) -> Result<&dyn ClusteredStorage> {
-        self.storage.clustered().ok_or_else(|| Error::invalid("raft storage is not in use"))
+    /// Returns the clustered storage that serves only as the HA lock.
+    pub(crate) fn lock_storage(&self) -> Option<&dyn Storage> {
+        match &self.locking {
+            Locking::Cluster(storage) => Some(storage.as_ref()),
+            Locking::None | Locking::Lock => None,
+        }
     }
 
-    /// Reports whether this node was removed from the cluster of its storage.
+    /// Returns the members and the leader, if the storage or the HA lock is clustered. Code that needs
+    /// the data of a clustered storage asks `storage` instead.
+    pub(crate) fn cluster(&self) -> Option<&dyn ClusteredStorage> {
+        self.lock_storage().unwrap_or(self.storage.as_ref()).clustered()
+    }
+
+    /// Works like [`cluster`](Self::cluster), but fails if there is none.
+    pub(crate) fn clustered(&self) -> Result<&dyn ClusteredStorage> {
+        self.cluster().ok_or_else(|| Error::invalid("raft storage is not in use"))
+    }
+
+    /// Reports whether this node was removed from its cluster.
     pub(crate) fn is_removed(&self) -> bool {
-        let clustered = self.storage.clustered();
-        clustered.is_some_and(|clustered| clustered.membership() == Membership::Removed)
+        self.cluster().is_some_and(|cluster| cluster.membership() == Membership::Removed)
     }
 
     /// Reports whether a former member runs a second cluster, after a take-over or a recovery.
     pub(crate) fn has_split_brain(&self) -> bool {
-        self.storage.clustered().is_some_and(|clustered| clustered.has_split_brain())
+        self.cluster().is_some_and(|cluster| cluster.has_split_brain())
     }
 
     /// Returns the indexes of the last committed and the last applied write of a clustered storage.
     pub(crate) fn storage_progress(&self) -> Option<Progress> {
-        self.storage.clustered().map(|clustered| clustered.progress())
+        self.cluster().map(|cluster| cluster.progress())
     }
 
     /// Explains why this node of a clustered storage cannot become active, such as a full disk.
     pub(crate) fn storage_problem(&self) -> Option<String> {
-        self.storage.clustered()?.problem()
+        self.cluster()?.problem()
     }
 
     /// Reports whether the storage can lose commits without this process, and can prove that it has

@@ -77,6 +77,7 @@ pub use sys::{
 
 pub use crate::{
     background::presence::{HEARTBEAT_KEY, HEARTBEAT_PERIOD},
+    cluster::lock_cluster::LOCK_CLUSTER_MARKER,
     cluster::{connections::UnsealedPeriod, connectivity::LocalConnectivity, join::JOIN_ANSWER},
     lifecycle::self_init::{FounderRule, InitScript, InitSession, SelfInitOutcome},
     links::{LinkPort, Replication},

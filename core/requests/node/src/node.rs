@@ -26,7 +26,7 @@ use logical::{Clock, Error, Flag, NodeAction, Raw, Request, Response, Result};
 use metrics::gauge;
 use plugin_api::Storage;
 use seal::{Protection, SHAMIR, SealName};
-use storage::Cache;
+use storage::{Cache, WriteGate};
 use sys::{InFlight, LogControl, MetricsFormat, UiHeaders};
 use tokio::sync::Mutex;
 
@@ -38,7 +38,7 @@ use crate::{
         witness,
     },
     errors::{no_longer_active, removed},
-    facts::{Facts, state::State, transition::Transitions},
+    facts::{Facts, Locking, state::State, transition::Transitions},
     health::{self, rollback::RollbackDetector, seals::SealProofs},
     links::Replication,
     node::initialization::Initialization,
@@ -58,6 +58,10 @@ pub struct NodeComponents {
     pub cache: Option<Arc<Cache>>,
     /// The HA lock; `None` for a single server.
     pub lock: Option<Lock>,
+    /// The clustered storage that provides the HA lock, unless it also has the data.
+    pub lock_storage: Option<Arc<dyn Storage>>,
+    /// The write gate among the storage layers. The HA lock is [tied](WriteGate::tie_to) to it.
+    pub gate: Option<Arc<WriteGate>>,
     /// The seals that protect the root key.
     pub protection: Protection,
     /// The node's settings from the configuration file.
@@ -126,12 +130,27 @@ impl Node {
     ///
     /// Finishes an interrupted restore first. Waits as long as the storage cannot be reached.
     pub async fn start(components: NodeComponents) -> Result<Arc<Self>, StartError> {
-        let NodeComponents { storage, cache, lock, protection, settings, clock } = components;
-        let store = Store::new(Arc::clone(&storage));
+        let NodeComponents {
+            storage,
+            cache,
+            lock,
+            lock_storage,
+            gate,
+            protection,
+            settings,
+            clock,
+        } = components;
+        let locking = match (&lock, lock_storage) {
+            (None, _) => Locking::None,
+            (Some(_), None) => Locking::Lock,
+            (Some(_), Some(storage)) => Locking::Cluster(storage),
+        };
+        let lock = lock.unwrap_or_else(Lock::always_free);
+
+        let store = Store::new(storage).behind(gate);
         let (state, pending_cleanup) =
-            stored::await_state(&store, &storage, cache.as_deref(), &protection, &settings).await?;
-        let facts =
-            Arc::new(Facts::new(settings, store, cache, protection, clock, lock.is_some(), state));
+            stored::await_state(&store, &lock, cache.as_deref(), &protection, &settings).await?;
+        let facts = Arc::new(Facts::new(settings, store, cache, protection, clock, locking, state));
         let archives =
             Archives::new(&facts.storage, facts.cache.clone(), &facts.protection, &facts.settings);
         let archives = Arc::new(archives);
@@ -143,7 +162,7 @@ impl Node {
             rollback: Arc::new(RollbackDetector::new(&facts)),
             rounds: Arc::new(Rounds::new(&facts, &archives)),
             facts,
-            lock: lock.unwrap_or_else(Lock::always_free),
+            lock,
             transition,
             archives,
             local_connectivity: Mutex::default(),

@@ -103,7 +103,9 @@ impl Node {
         let lock = self.lock.acquire(LOCK_WAIT).await.map_err(|it| not_locked(lock_error(it)))?;
         let lock = lock.ok_or_else(|| not_locked(Error::invalid("the HA lock is not free")))?;
         let write = async {
+            self.open_write_gate().await?;
             self.forget_cached(barrier).await?;
+            barrier.recover().await.map_err(translate)?;
             if barrier.find_claim(ACTIVATION).await.is_err_and(|error| error.is_damage()) {
                 barrier.delete(ACTIVATION).await.map_err(translate)?;
             }

@@ -30,6 +30,7 @@ pub(crate) mod undo;
 
 use std::{sync::Arc, time::Duration};
 
+use barrier::Barrier;
 use bytes::Bytes;
 use logical::{Error, Result};
 use plugin_api::{Op, Secret, Storage};
@@ -38,7 +39,7 @@ use storage::Cache;
 use tokio::{sync::Mutex, task::spawn_blocking};
 
 use self::{bucket::SnapshotBuckets, replace::Marker};
-use crate::{active::Active, errors::seal_error};
+use crate::errors::seal_error;
 
 /// Maximum time for a clustered storage to export or import all entries.
 const TRANSFER_TIME_MAX: Duration = Duration::from_secs(24 * 3600);
@@ -90,11 +91,11 @@ impl Archives {
 /// Returns the combined unseal key of a Shamir seal.
 pub(crate) async fn combined_key(
     protection: &Protection,
-    active: &Active,
+    barrier: &Barrier,
 ) -> Result<Option<Secret<Vec<u8>>>> {
     match protection.is_auto() {
         true => Ok(None),
-        false => seal::stored_seal_key(&active.barrier).await.map_err(seal_error),
+        false => seal::stored_seal_key(barrier).await.map_err(seal_error),
     }
 }
 

@@ -37,7 +37,6 @@ const UNCHECKED: &[&str] = &[
     "core/init-unfinished",
     "core/journal/",
     "core/keyring-next",
-    "core/lock",
     "core/plugin-reload-probe-",
     "core/recovery-config",
     "core/seal-config",

@@ -1,15 +1,10 @@
-//! `sys/storage/raft/bootstrap`: lets a new node join the cluster of a clustered storage.
+//! `sys/storage/raft/bootstrap/…`: lets a new node join the cluster of a clustered storage.
 //!
 //! The endpoints need no token, because the new node has none. Instead, it proves that it has the
 //! same seal as the cluster.
-//!
-//! `bootstrap` itself only returns an error. In OpenBao, it creates a cluster of nodes that use
-//! Raft only for the HA lock. Strongroom does not support this.
 
 use plugin_api::{Candidate, NodeIdentity};
-use sdk::{
-    Context, Data, Error, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Writes,
-};
+use sdk::{Context, Data, Error, Flag, JsonSchema, PathAuth, Reply, Result, Routes, Writes};
 use serde::Deserialize;
 
 use crate::Services;
@@ -39,12 +34,6 @@ struct Solution {
 }
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
-    routes
-        .at("storage/raft/bootstrap", "Returns an error that says how to add a node.")
-        .flags(&[Flag::OnDrSecondaries])
-        .auth(PathAuth::None)
-        .write(bootstrap)
-        .writes(Writes::Nothing);
     let help = "Returns a challenge for a node that wants to join the cluster.";
     routes
         .at("storage/raft/bootstrap/challenge", help)
@@ -59,14 +48,6 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .auth(PathAuth::None)
         .write(answer)
         .writes(Writes::Local);
-}
-
-async fn bootstrap(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> {
-    sys.control.storage_cluster()?;
-    Err(Error::invalid(
-        "no bootstrap is needed, because sys/init creates the cluster; to add a node, use \
-         sys/storage/raft/join on the new node, or retry_join in its configuration",
-    ))
 }
 
 async fn challenge(sys: &Services, _: Context<'_>, input: ChallengeRequest) -> Result<Reply<Data>> {

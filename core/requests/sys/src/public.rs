@@ -24,6 +24,7 @@ pub enum PublicHandler {
     Leader,
     SealBackendStatus,
     SealStatus,
+    Bootstrap,
     Join,
     Unseal,
 }
@@ -63,6 +64,13 @@ pub(crate) const ENDPOINTS: &[PublicEndpoint] = &[
         flags: &[Flag::OnEveryNode, Flag::Redacted],
         operations: &[Operation::Read],
         handler: PublicHandler::SealStatus,
+    },
+    PublicEndpoint {
+        path: "storage/raft/bootstrap",
+        help: "Creates the Raft cluster of the HA lock, for existing data.",
+        flags: &[Flag::OnEveryNode, Flag::OnDrSecondaries],
+        operations: &[Operation::Update],
+        handler: PublicHandler::Bootstrap,
     },
     PublicEndpoint {
         path: "storage/raft/join",

@@ -19,6 +19,7 @@ const PROTECTED: &[&str] = &[
     "core/hold",
     "core/keyring",
     "core/root-key",
+    "core/writer",
     "core/hsm/",
     "core/seal-config",
     "core/seals",

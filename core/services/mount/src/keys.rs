@@ -105,6 +105,7 @@ const PREFIXES: &[(&str, Class, OnRestore)] = &[
     ("core/activation", Private, Replaced),
     ("core/leader", Private, Replaced),
     ("core/lock", Private, Replaced),
+    ("core/writer", Private, Replaced),
     ("core/in-use", Private, Replaced),
     ("core/reserve", Private, Replaced),
     ("core/cluster/local/info", Private, Replaced),

@@ -16,6 +16,7 @@ use crate::{
     claim::written,
     commit::{Batch, put, unchanged},
     keyring::{KEYRING, Keyring, ROOT_KEY, UPGRADES},
+    open::next_keyring,
 };
 
 /// Lock guard for one change of the keyring. While it exists, this node makes no other change.
@@ -88,6 +89,10 @@ impl Barrier {
             }
             state.undo.remove(0);
         }
+        if self.inner.store.has_gate() {
+            // Until its journal record is deleted, a change of the root key can still be undone.
+            drop(self.inner.store.settled().await?);
+        }
         self.reread(&mut state).await?;
         Ok(KeyringGuard { barrier: self, state })
     }
@@ -110,6 +115,12 @@ impl Barrier {
         }
         let next = match Keyring::open(current.root_key(), KEYRING, &stored.value) {
             Err(Error::WrongRootKey) => {
+                // The next writer completes or undoes a change to the present root key.
+                let store = &self.inner.store;
+                if store.has_gate() && next_keyring(store, current.root_key()).await?.is_some() {
+                    return Ok(current);
+                }
+
                 let root_key = self.read_new_root_key(&current).await?;
                 Keyring::open(&root_key, KEYRING, &stored.value)?
             }

@@ -14,7 +14,8 @@ use plugin_api::{Check, Entry, ErrorKind, Version};
 use crate::{
     Barrier, Error, Result, Stream,
     barrier::check_entry_key,
-    commit::{Batch, unchanged},
+    commit::{Batch, put, unchanged},
+    journal,
     rollback::Stamp,
 };
 
@@ -179,11 +180,17 @@ impl Barrier {
         let stamp = evidence.successor(found.stamp, owner);
         let lineage = found.lineage.unwrap_or_else(crypto::random::bytes);
 
-        let writes = vec![self.encrypt_write(key.clone(), Some(encode(stamp, lineage).into()))?];
+        let value = self.with_keyring(|it| it.encrypt(key.as_bytes(), &encode(stamp, lineage)))?;
+        let record_stamp = journal::stamp(&value);
+
+        let writes = vec![put(&key, value.into())];
         let batch = Batch { checks: vec![found.unchanged.clone()], writes, ..Batch::default() };
         let versions = self.commit_detached(batch).await?;
         let version = *versions.first().ok_or_else(no_version)?;
 
+        if self.inner.store.has_gate() {
+            *self.inner.store.record_stamp.lock() = record_stamp;
+        }
         evidence.note_written(stamp);
         evidence.writer.store(None);
         Ok(Claim { key, version, stamp, lineage, stream: None })

@@ -85,7 +85,7 @@ impl Store {
         let record = match self.mode == Mode::Journaled && batch.writes.len() > 1 {
             true => {
                 let keyring = keyring.ok_or(Error::Sealed)?;
-                Some(EncryptedRecord::new(keyring, self.limits.max_value_bytes, &batch.writes)?)
+                Some(EncryptedRecord::new(self, keyring, &batch.writes)?)
             }
             false => None,
         };
@@ -121,11 +121,23 @@ impl Store {
             };
             return applied.map_err(Error::Storage);
         }
-        Box::pin(self.apply_in_turn(prepared)).await
+
+        let has_claim = prepared.has_claim;
+        let is_shut_out = || self.gate.as_ref().is_some_and(|gate| !gate.is_open());
+        match Box::pin(self.apply_in_turn(prepared)).await {
+            Err(Error::Storage(error)) if has_claim && !error.maybe_applied && is_shut_out() => {
+                Err(Error::Storage(deposed()))
+            }
+            applied => applied,
+        }
     }
 
     /// Passes the values that a commit will replace to a running snapshot.
-    async fn keep_old_values(&self, old_values: &OldValues, writes: &[Write]) -> Result<()> {
+    pub(crate) async fn keep_old_values(
+        &self,
+        old_values: &OldValues,
+        writes: &[Write],
+    ) -> Result<()> {
         for key in writes.iter().map(Write::key) {
             if old_values.wait_if_needed(key).await {
                 old_values.keep(key, self.get(key).await?.map(|entry| entry.value));

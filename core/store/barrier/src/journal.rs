@@ -7,6 +7,9 @@
 //!
 //! A record that is too long for one value has parts at `core/journal/<id>/<number>`, which are
 //! written first. There is at most one record: each commit first completes the one before.
+//!
+//! Behind a write gate, the ID begins with a digest of the stored claim and `_`. So a record that
+//! arrives after another node has taken over is never applied.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -16,13 +19,14 @@ use std::{
 use bytes::Bytes;
 use crypto::random;
 use futures_util::future::join_all;
-use plugin_api::{Check, Entry, Version, Write};
+use plugin_api::{Check, Entry, ErrorKind, Version, Write};
+use storage::bugs::{Bug, is_planted};
 
 use crate::{
     Corruption, Error, Result,
     entry::{self, OVERHEAD},
     keyring::Keyring,
-    store::{JournalRecord, PendingWrites, Store, UnfinishedWork},
+    store::{CLAIM_KEY, JournalRecord, PendingWrites, Store, UnfinishedWork},
 };
 
 pub(crate) mod form;
@@ -32,11 +36,13 @@ mod tests;
 /// Storage folder of the journal records.
 pub(crate) const FOLDER: &str = "core/journal/";
 /// Storage folder of the seal's records and the keyring, which are read before the journal.
-const CORE: &str = "core/";
+pub(crate) const CORE: &str = "core/";
 /// Maximum number of concurrent calls of the storage for one record.
 pub(crate) const PARALLEL_MAX: usize = 128;
 /// The same after a failure, whose cause may have been too many calls.
 const RETRY_PARALLEL_MAX: usize = 4;
+/// Last character of the stamp in the ID of a record.
+const STAMP_END: char = '_';
 
 /// An encrypted journal record that is not written yet.
 pub(crate) struct EncryptedRecord {
@@ -53,15 +59,15 @@ pub(crate) struct Journal<'a> {
 // === impl EncryptedRecord ===
 
 impl EncryptedRecord {
-    /// Encrypts a journal record of these writes. `value_bytes` is the maximum length of a stored
-    /// value.
-    pub(crate) fn new(keyring: &Keyring, value_bytes: usize, writes: &[Write]) -> Result<Self> {
+    /// Encrypts a journal record of these writes.
+    pub(crate) fn new(store: &Store, keyring: &Keyring, writes: &[Write]) -> Result<Self> {
         let seal = |key: &str, plaintext: &[u8]| -> Result<Bytes> {
             Ok(keyring.encrypt(key.as_bytes(), plaintext)?.into())
         };
         let payload = form::encode(writes);
-        let mut record = JournalRecord { key: format!("{FOLDER}{}", random::uuid()), parts: 0 };
-        let room = value_bytes.saturating_sub(OVERHEAD + form::HEAD_BYTES).max(1);
+        let key = format!("{FOLDER}{}{}", store.record_stamp.lock(), random::uuid());
+        let mut record = JournalRecord { key, parts: 0 };
+        let room = store.limits.max_value_bytes.saturating_sub(OVERHEAD + form::HEAD_BYTES).max(1);
         if payload.len() <= room {
             let head = seal(&record.key, &form::head(0, &payload))?;
             return Ok(Self { record, head, parts: Vec::new() });
@@ -88,23 +94,7 @@ impl Journal<'_> {
         encrypted: EncryptedRecord,
         writes: &[Write],
     ) -> Result<Vec<Version>> {
-        let EncryptedRecord { record, head, parts } = encrypted;
-        for (number, part) in parts.into_iter().enumerate() {
-            if let Err(error) = self.store.put(&record.part(number), part).await {
-                self.remove_parts(&record).await;
-                return Err(not_applied(error));
-            }
-        }
-        if let Err(error) = self.store.put(&record.key, head).await {
-            *unfinished = UnfinishedWork::Uncertain(record);
-            // After the record was deleted, it is certain that the commit had no effect.
-            return match self.settle(unfinished).await {
-                Ok(()) => Err(not_applied(error)),
-                Err(_) => Err(error),
-            };
-        }
-        self.store.set_pending(Some(pending(writes)));
-        *unfinished = UnfinishedWork::Unapplied(record.clone(), writes.to_vec());
+        let record = self.begin(unfinished, encrypted, writes).await?;
         Ok(match self.apply(writes, PARALLEL_MAX).await {
             Ok(versions) => {
                 self.store.set_pending(None);
@@ -122,6 +112,54 @@ impl Journal<'_> {
         })
     }
 
+    /// Does `steps` one after the other, and returns the version of the last one. The record has the
+    /// writes `undo`, so whoever finds it undoes the steps. Its deletion commits them.
+    pub(crate) async fn commit_or_undo(
+        &self,
+        unfinished: &mut UnfinishedWork,
+        encrypted: EncryptedRecord,
+        undo: &[Write],
+        steps: &[Write],
+    ) -> Result<Version> {
+        let record = self.begin(unfinished, encrypted, undo).await?;
+        let mut version = Version::NONE;
+        for step in steps {
+            version = self.store.write(step).await?;
+        }
+
+        self.store.set_pending(None);
+        *unfinished = UnfinishedWork::Applied(record);
+        self.settle(unfinished).await.map(|()| version)
+    }
+
+    /// Stores a record. From then on, its writes count as done.
+    async fn begin(
+        &self,
+        unfinished: &mut UnfinishedWork,
+        encrypted: EncryptedRecord,
+        writes: &[Write],
+    ) -> Result<JournalRecord> {
+        let EncryptedRecord { record, head, parts } = encrypted;
+        for (number, part) in parts.into_iter().enumerate() {
+            if let Err(error) = self.store.put(&record.part(number), part).await {
+                self.remove_parts(&record).await;
+                return Err(not_applied(error));
+            }
+        }
+        if let Err(error) = self.store.put(&record.key, head).await {
+            *unfinished = UnfinishedWork::Uncertain(record);
+            // After the record was deleted, it is certain that the commit had no effect.
+            return match self.settle(unfinished).await {
+                Ok(()) => Err(not_applied(error)),
+                Err(_) => Err(error),
+            };
+        }
+
+        self.store.set_pending(Some(pending(writes)));
+        *unfinished = UnfinishedWork::Unapplied(record.clone(), writes.to_vec());
+        Ok(record)
+    }
+
     /// Deletes the record of the last commit if its writes are applied.
     pub(crate) async fn tidy(&self, unfinished: &mut UnfinishedWork) {
         if matches!(unfinished, UnfinishedWork::Applied(_))
@@ -135,6 +173,11 @@ impl Journal<'_> {
     pub(crate) async fn settle(&self, unfinished: &mut UnfinishedWork) -> Result<()> {
         match unfinished {
             UnfinishedWork::None => return Ok(()),
+            UnfinishedWork::Unknown => {
+                let message = "this node is becoming active; retry the request";
+                let error = plugin_api::Error::new(ErrorKind::Unavailable, message);
+                return Err(Error::Storage(error));
+            }
             UnfinishedWork::Uncertain(record) | UnfinishedWork::Applied(record) => {
                 self.store.delete(&record.key).await?;
             }
@@ -201,9 +244,19 @@ impl Journal<'_> {
 /// the record still exists, and [`Error::Conflict`] means that another node has applied it.
 pub(crate) async fn recover(store: &Store, keyring: &Keyring) -> Result<()> {
     let names = store.names(FOLDER).await?;
-    let mut heads = names.iter().filter(|name| !name.ends_with('/'));
-    let head = heads.next().map(|name| format!("{FOLDER}{name}"));
-    if heads.next().is_some() {
+    let mut heads = Vec::new();
+    for name in names.iter().filter(|name| !name.ends_with('/')) {
+        let key = format!("{FOLDER}{name}");
+        if is_outdated(store, name).await? {
+            tracing::warn!(key, "discarding a commit that has arrived after a failover");
+            store.delete(&key).await?;
+        } else {
+            heads.push(key);
+        }
+    }
+
+    let head = heads.pop();
+    if !heads.is_empty() {
         let reason = Corruption::Content("there is more than one journal record");
         return Err(Error::corrupt(FOLDER, reason));
     }
@@ -225,6 +278,24 @@ pub(crate) async fn recover(store: &Store, keyring: &Keyring) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// Returns the start of the IDs of the records under a claim with this stored value.
+pub(crate) fn stamp(claim: &[u8]) -> String {
+    let digest = crypto::sha256(claim);
+    let digits: String = digest.iter().take(8).map(|byte| format!("{byte:02x}")).collect();
+    format!("{digits}{STAMP_END}")
+}
+
+/// Reports whether the record with this ID was written under a claim that is replaced.
+async fn is_outdated(store: &Store, id: &str) -> Result<bool> {
+    if !id.contains(STAMP_END) || is_planted(Bug::StampIgnored) {
+        return Ok(false);
+    }
+
+    // The commit of a repair deletes the claim.
+    let claim = store.get(CLAIM_KEY).await?;
+    Ok(claim.is_some_and(|claim| !id.starts_with(&stamp(&claim.value))))
 }
 
 async fn read(store: &Store, keyring: &Keyring, key: &str) -> Result<Vec<Write>> {

@@ -45,6 +45,7 @@ mod rollback;
 mod root_key;
 mod rotate;
 mod stream;
+mod take_over;
 mod transaction;
 mod turns;
 
@@ -65,7 +66,7 @@ pub use crate::{
     reads::ReadSet,
     rollback::RollbackOptions,
     rotation::{KeyInfo, RotationChange, RotationConfig, RotationReason},
-    store::Store,
+    store::{CLAIM_KEY, Store},
     stream::{
         ActivationId, Change, ChangedKeys, Commit, CommitLimits, CommitLog, Cursor, Ending,
         EntryLimits, KeyList, LogOptions, LoggedKeys, Position, Scan, Stream, StreamOptions,

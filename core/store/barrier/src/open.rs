@@ -1,5 +1,6 @@
 //! Initialization of an empty store, and opening of an initialized one with its root key.
 
+use bytes::Bytes;
 use crypto::RootKey;
 use jiff::Timestamp;
 use plugin_api::{Check, Entry, Version, Write};
@@ -65,13 +66,18 @@ impl Barrier {
 
     /// Opens the barrier of a store.
     ///
-    /// Only one node may use a storage that does not support checks (preconditions). On such a
-    /// storage, this function first waits for commits of an earlier barrier on the same store.
+    /// On a storage without checks (preconditions), this function first waits for commits of an
+    /// earlier barrier on the same store.
     ///
     /// It also completes the commits that a crash has interrupted on a storage without atomic
-    /// batches. A migration may have copied them to any other storage.
+    /// batches. A migration may have copied them to any other storage. Behind a write gate, it
+    /// writes nothing, and leaves that to [`recover`](Self::recover).
     pub async fn open(store: impl Into<Store>, root_key: &RootKey) -> Result<Self> {
         let store = store.into();
+        if store.has_gate() {
+            return Self::open_as_standby(store, root_key).await;
+        }
+
         // Another node may finish first: once the change of the root key, and once the journal.
         for _ in 0..2 {
             match Self::try_open(store.clone(), root_key).await {
@@ -80,6 +86,18 @@ impl Barrier {
             }
         }
         Self::try_open(store, root_key).await
+    }
+
+    async fn open_as_standby(store: Store, root_key: &RootKey) -> Result<Self> {
+        let stored = store.get(KEYRING).await?.ok_or(Error::NotInitialized)?;
+        match Keyring::open(root_key, KEYRING, &stored.value) {
+            Err(Error::WrongRootKey) => {
+                let next = next_keyring(&store, root_key).await?.ok_or(Error::WrongRootKey)?;
+                let unread = Entry { value: Bytes::new(), version: Version::NONE };
+                Ok(Self::from_parts(store, next, unread))
+            }
+            opened => Ok(Self::from_parts(store, opened?, stored)),
+        }
     }
 
     async fn try_open(store: Store, root_key: &RootKey) -> Result<Self> {
@@ -99,13 +117,19 @@ impl Barrier {
     }
 }
 
-async fn has_interrupted_commit(store: &Store) -> Result<bool> {
+/// Returns the keyring of an unfinished change to this root key.
+pub(crate) async fn next_keyring(store: &Store, root_key: &RootKey) -> Result<Option<Keyring>> {
+    let next = store.get(NEXT_KEYRING).await?;
+    Ok(next.and_then(|next| Keyring::open(root_key, NEXT_KEYRING, &next.value).ok()))
+}
+
+pub(crate) async fn has_interrupted_commit(store: &Store) -> Result<bool> {
     Ok(store.get(NEXT_KEYRING).await?.is_some() || !store.names(journal::FOLDER).await?.is_empty())
 }
 
 /// Completes or drops a change of the root key that a crash has interrupted. Returns the keyring
 /// that belongs to `root_key`.
-async fn finish_root_key_change(
+pub(crate) async fn finish_root_key_change(
     store: &Store,
     root_key: &RootKey,
     opened: Result<Keyring>,

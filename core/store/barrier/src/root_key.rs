@@ -10,16 +10,21 @@
 //! After a crash in between, the store has a keyring for both root keys. Then [`Barrier::open`]
 //! completes or drops the change, depending on the root key that the seal returns. After an error
 //! in between, the change is undone.
+//!
+//! Behind a write gate, an unsealed standby takes over, which does not ask the seal. So a journal
+//! record first stores the writes that undo the steps, and any interrupted change is undone.
 
 use std::sync::Arc;
 
 use crypto::RootKey;
 use plugin_api::{Check, Entry, Version, Write};
+use storage::bugs::{Bug, is_planted};
 
 use crate::{
-    Barrier, Error, Result, SavedCount,
+    Barrier, Error, Result, SavedCount, Store,
     change::KeyringGuard,
     commit::{Batch, put},
+    journal::{CORE, EncryptedRecord, Journal},
     keyring::{KEYRING, Keyring, NEXT_KEYRING, ROOT_KEY},
     store::Mode,
 };
@@ -52,6 +57,17 @@ impl Barrier {
                 drop(keys);
                 done
             }
+            Mode::Journaled
+                if self.inner.store.has_gate() && !is_planted(Bug::RootKeyNotUndone) =>
+            {
+                // These entries contain the keys of the seals, which must match their records.
+                let of_seals = batch.writes.extract_if(.., |write| write.key().starts_with(CORE));
+                let records = of_seals.chain(records).collect();
+
+                let claim = batch.claim.clone();
+                self.commit(batch).await?;
+                commit_with_undo(keys, next, records, claim).await.map_err(after_other_writes)
+            }
             Mode::Journaled => {
                 self.commit(batch).await?;
                 commit_in_steps(keys, next, records).await.map_err(after_other_writes)
@@ -76,6 +92,58 @@ fn after_other_writes(error: Error) -> Error {
     }
 }
 
+/// Returns the writes that give the keys of `writes` their present values back, in reverse order.
+async fn undo_of(store: &Store, writes: &[Write]) -> Result<Vec<Write>> {
+    let mut undo = Vec::new();
+    for key in writes.iter().rev().map(Write::key) {
+        undo.push(match store.get(key).await? {
+            Some(before) => put(key, before.value),
+            None => Write::Delete(key.to_owned()),
+        });
+    }
+    Ok(undo)
+}
+
+/// Changes the root key in steps that the next writer can undo.
+async fn commit_with_undo(
+    mut keys: KeyringGuard<'_>,
+    next: Keyring,
+    records: Vec<Write>,
+    claim: Option<Check>,
+) -> Result<()> {
+    let barrier = keys.barrier;
+    let store = &barrier.inner.store;
+    let stored = next.encrypted(SavedCount::Estimate)?;
+
+    // The root key precedes the keyring, so that a standby can open the keyring at any time.
+    let mut steps = vec![put(NEXT_KEYRING, stored.clone())];
+    steps.extend(records);
+    steps.extend([put(ROOT_KEY, next.encrypted_root_key()?), put(KEYRING, stored.clone())]);
+
+    let snapshot = store.old_values.read().await;
+    if let Some(old_values) = snapshot.upgrade() {
+        store.keep_old_values(&old_values, &steps).await?;
+    }
+
+    let mut unfinished = store.settled().await?;
+    if let Some(claim) = &claim
+        && !store.holds(claim).await?
+    {
+        return Err(Error::Deposed);
+    }
+
+    let undo = undo_of(store, &steps).await?;
+    let record = barrier.with_keyring(|keyring| EncryptedRecord::new(store, keyring, &undo))?;
+    let committed = Journal { store }.commit_or_undo(&mut unfinished, record, &undo, &steps).await;
+    barrier.forget_parsed_values(steps.iter().map(Write::key));
+    keys.set_current(Arc::new(next), Entry { value: stored, version: committed? });
+
+    if let Err(error) = store.delete(NEXT_KEYRING).await {
+        tracing::debug!(%error, "cannot delete the copy of the keyring; the next activation does");
+    }
+    Ok(())
+}
+
 /// Changes the root key with one commit for each write, for a storage without atomic batches.
 async fn commit_in_steps(
     mut keys: KeyringGuard<'_>,
@@ -88,13 +156,7 @@ async fn commit_in_steps(
     let delete_next = Write::Delete(NEXT_KEYRING.to_owned());
     // The old keyring comes first, because the seal returns the old root key after these writes.
     let mut undo = vec![put(KEYRING, keys.stored())];
-    for record in records.iter().rev() {
-        let key = record.key();
-        undo.push(match barrier.inner.store.get(key).await? {
-            Some(before) => put(key, before.value),
-            None => Write::Delete(key.to_owned()),
-        });
-    }
+    undo.extend(undo_of(&barrier.inner.store, &records).await?);
     undo.push(delete_next.clone());
     let mut steps = vec![put(NEXT_KEYRING, stored.clone())];
     steps.extend(records);

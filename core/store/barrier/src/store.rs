@@ -12,6 +12,7 @@ use std::{
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 use plugin_api::{Capabilities, Check, Entry, Op, Page, Storage, Version, Write, async_trait};
+use storage::WriteGate;
 
 use crate::{
     Result,
@@ -21,6 +22,9 @@ use crate::{
     turns::Waiting,
 };
 
+/// Storage key of the claim, a fencing token. A node writes a new value when it becomes active, and
+/// each of its commits checks that this value is still there.
+pub const CLAIM_KEY: &str = "core/activation";
 /// Deadline of one call of the storage.
 const CALL_TIME_MAX: Duration = Duration::from_secs(30);
 /// Maximum number of writes in a journal record.
@@ -53,6 +57,9 @@ pub struct Store {
     /// Lock that each [`PointInTime`](crate::PointInTime) holds.
     pub(crate) views: Arc<tokio::sync::Mutex<()>>,
     pub(crate) rollback: Arc<rollback::Evidence>,
+    pub(crate) gate: Option<Arc<WriteGate>>,
+    /// Start of the names of new journal records. Behind a gate, it identifies the claim.
+    pub(crate) record_stamp: Arc<Mutex<String>>,
 }
 
 /// Pending storage entries by key; `None` for a deleted key.
@@ -83,6 +90,8 @@ pub(crate) enum UnfinishedWork {
     Unapplied(JournalRecord, Vec<Write>),
     /// The writes of the journal record are applied. It must be deleted.
     Applied(JournalRecord),
+    /// Other nodes have written since the last commit, and the journal is not recovered yet.
+    Unknown,
 }
 
 /// Storage key of a journal record and the number of its parts.
@@ -114,8 +123,19 @@ impl Store {
                 (Mode::Journaled, limits)
             }
         };
-        let (commits, waiting, pending, old_values, views, rollback) = Default::default();
-        Self { storage, limits, mode, commits, waiting, pending, old_values, views, rollback }
+        Self {
+            storage,
+            limits,
+            mode,
+            commits: Arc::default(),
+            waiting: Arc::default(),
+            pending: Arc::default(),
+            old_values: Arc::default(),
+            views: Arc::default(),
+            rollback: Arc::default(),
+            gate: None,
+            record_stamp: Arc::default(),
+        }
     }
 
     /// Returns the storage below this store.
@@ -146,7 +166,7 @@ impl Store {
         Ok(versions.first().copied().unwrap_or(Version::NONE))
     }
 
-    /// Does one storage write if `check` holds. A storage without checks has only one server, so
+    /// Does one storage write if `check` holds. A storage without checks has only one writer, so
     /// it writes in any case.
     pub(crate) async fn write_if(&self, check: &Check, write: Write) -> Result<()> {
         let checks = if self.limits.checks { std::slice::from_ref(check) } else { &[] };
@@ -180,6 +200,8 @@ impl Store {
     fn pending(&self) -> Option<Arc<PendingWrites>> {
         match self.mode {
             Mode::Checked | Mode::Batched => None,
+            // The next writer applies these writes, and then changes their keys.
+            Mode::Journaled if self.gate.as_ref().is_some_and(|gate| gate.is_closed()) => None,
             Mode::Journaled => self.pending.read().clone(),
         }
     }

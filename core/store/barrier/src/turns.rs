@@ -140,7 +140,7 @@ impl Store {
         // The keyring is gone after a rotation or the sealing. The first commit then uses its own record.
         let keyring = waiting.first().filter(|_| group.len() > 1).map(|it| &it.batch.keyring);
         let record = keyring.and_then(|keyring| {
-            EncryptedRecord::new(&*keyring.upgrade()?, value_bytes, group.writes()).ok()
+            EncryptedRecord::new(self, &*keyring.upgrade()?, group.writes()).ok()
         });
         let Some(record) = record else { return Vec::new() };
         let result = self.write_record(unfinished, group.checks(), group.writes(), record).await;

@@ -1,7 +1,7 @@
 //! The catalog of providers: bundled ones and loaded plugins.
 
 mod bundled_name;
-mod tolerant;
+mod linked;
 
 use std::sync::Arc;
 
@@ -10,7 +10,10 @@ use plugin_api::{
     Storage, Transport,
 };
 
-use self::bundled_name::{NamedPlugin, inherited};
+use self::{
+    bundled_name::{NamedPlugin, inherited},
+    linked::Linked,
+};
 use crate::{Error, LoadedPlugin, PluginSpec, ProviderKind};
 
 /// All providers of a server, identified by kind and label.
@@ -25,7 +28,8 @@ pub struct Catalog {
 impl Catalog {
     /// Creates a catalog of bundled providers.
     pub fn new(bundled: Vec<(ProviderKind, Arc<dyn Provider>)>) -> Self {
-        let named = bundled.into_iter().map(|(kind, it)| (kind, it.name().to_owned(), it));
+        let named = bundled.into_iter();
+        let named = named.map(|(kind, it)| (kind, it.name().to_owned(), Linked::strict(kind, it)));
         Self { providers: named.collect(), ..Self::default() }
     }
 
@@ -176,12 +180,17 @@ impl Catalog {
         found.map(|(.., provider)| provider).ok_or_else(absent)
     }
 
-    /// Returns the kind under which a stanza's provider is listed. A storage plugin serves
-    /// `ha_storage`, unless an HA lock has the same name.
+    /// Returns the kind under which a stanza's provider is listed. A storage serves `ha_storage` if
+    /// it is a plugin or other nodes can reach it, unless an HA lock has the same name.
     pub(crate) fn listed_kind(&self, kind: ProviderKind, label: &str) -> ProviderKind {
-        let uses_storage = kind == ProviderKind::HaLock
-            && !self.labels(kind).iter().any(|it| it == label)
-            && self.loaded_as(ProviderKind::Storage, label).is_some();
+        if kind != ProviderKind::HaLock || self.labels(kind).iter().any(|it| it == label) {
+            return kind;
+        }
+
+        let is_reachable = self.find(ProviderKind::Storage, label).is_ok_and(|storage| {
+            matches!(storage.properties().placement, Placement::Shared | Placement::Clustered)
+        });
+        let uses_storage = is_reachable || self.loaded_as(ProviderKind::Storage, label).is_some();
         if uses_storage { ProviderKind::Storage } else { kind }
     }
 

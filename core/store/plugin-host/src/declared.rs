@@ -79,7 +79,14 @@ impl Provider for Declared {
         match (self.kind, earlier_contract) {
             (ProviderKind::Seal, _) => provider.open(settings).await,
             (_, Some(contract)) => contract.open(provider.as_ref(), settings).await,
-            (_, None) => ha_enabled::open(provider.as_ref(), settings).await,
+            (_, None) => {
+                let is_lock =
+                    |kind: &String| ProviderKind::from_word(kind) == Some(ProviderKind::HaLock);
+                let has_lock = manifest.kinds.iter().any(is_lock);
+
+                let lockless = (!has_lock).then_some(self.declaration.properties);
+                ha_enabled::open(provider.as_ref(), lockless, settings).await
+            }
         }
     }
 }

@@ -35,7 +35,7 @@ impl EarlierContract {
             return Err(Error::new(ErrorKind::ConfigInvalid, self.single_node(adapter.name())));
         }
 
-        let mut opened = ha_enabled::open(adapter, settings).await?;
+        let mut opened = ha_enabled::open(adapter, None, settings).await?;
         opened.storage = opened.storage.map(|adapter| Arc::new(EarlierStorage { adapter }) as _);
         Ok(opened)
     }

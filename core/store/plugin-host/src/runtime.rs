@@ -152,17 +152,39 @@ impl Runtime {
     /// Opens the provider of an `ha_storage` stanza. Fails if the open storage serves only a single
     /// node.
     pub async fn ha_lock(&self, label: &str, settings: Settings) -> Result<Arc<dyn HaLock>, Error> {
+        let source = self.source_of_lock(label, settings.clone())?;
+        let opened = self.catalog().ha_lock(label, settings).await?;
+        Ok(self.add_lock(source, opened))
+    }
+
+    /// Opens a clustered storage for an `ha_storage` stanza. The result has an HA lock.
+    pub async fn clustered_lock(
+        &self,
+        label: &str,
+        settings: Settings,
+        transport: Arc<dyn Transport>,
+    ) -> Result<OpenedStorage, Error> {
+        let source = self.source_of_lock(label, settings.clone())?;
+        let (storage, lock) = self.catalog().storage(label, settings, Some(transport)).await?;
+
+        let kind = ProviderKind::HaLock;
+        let lock = lock.ok_or_else(|| Error::WrongKind { kind, label: label.to_owned() })?;
+        Ok(OpenedStorage { storage, ha_lock: Some(self.add_lock(source, lock)) })
+    }
+
+    fn source_of_lock(&self, label: &str, settings: Settings) -> Result<Source, Error> {
         self.all().iter().try_for_each(|open| open.source().check_serves_cluster())?;
+        Source::new(&self.catalog(), ProviderKind::HaLock, label, settings)
+    }
 
-        let catalog = self.catalog();
-        let source = Source::new(&catalog, ProviderKind::HaLock, label, settings.clone())?;
-        let opened = catalog.ha_lock(label, settings).await?;
-
-        let metrics = ProviderMetrics::new(ProviderKind::HaLock, label);
+    fn add_lock(&self, source: Source, opened: Arc<dyn HaLock>) -> Arc<dyn HaLock> {
+        let label = source.label.clone();
+        let metrics = ProviderMetrics::new(ProviderKind::HaLock, &label);
         let lock = Arc::new(ReloadableHaLock::new(opened, &metrics));
+
         let contract = Contract::HaLock(Arc::clone(&lock));
-        self.open.lock().push(OpenProvider::new(label, source, contract, metrics));
-        Ok(lock)
+        self.open.lock().push(OpenProvider::new(&label, source, contract, metrics));
+        lock
     }
 
     /// Opens the provider of a `seal` stanza anew, without putting it into service. If its KMS is down

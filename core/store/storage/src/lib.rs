@@ -3,12 +3,16 @@
 //!
 //! - [`stack`] builds the whole chain of layers. Start reading there.
 //! - [`Cache`], [`Limits`], [`GroupCommit`] and [`Retry`]: one layer each around any storage.
+//! - [`WriteGate`] lets a cluster use a storage without batches or checks, and [`lock_on`] builds
+//!   an HA lock on a storage.
 //! - [`Group`] merges batches, for [`GroupCommit`] and for the sequencer of the barrier.
 //! - [`EntryScan`] and [`KeyScan`] read all entries of a cluster, and skip [`Foreign`] ones.
 //! - [`Inmem`] is a storage in memory for development and tests, and [`InmemLock`] is its HA lock.
 //!
 //! All values are ciphertext. Metrics of storage calls are recorded in `plugin-host`.
 
+#[doc(hidden)]
+pub mod bugs;
 mod cache;
 mod group_commit;
 mod inmem;
@@ -19,7 +23,9 @@ mod ownership;
 mod retry;
 mod scan;
 mod stack;
+mod storage_lock;
 mod tenants;
+mod write_gate;
 
 pub use crate::{
     cache::{Cache, CacheOptions, PinGuard},
@@ -28,11 +34,13 @@ pub use crate::{
     inmem_lock::InmemLock,
     large_values::LargeValues,
     limits::{Limits, PARALLEL_MAX},
-    ownership::{Foreign, OWN_PREFIXES, folders_of, has_own_prefix},
+    ownership::{Foreign, HEARTBEAT_KEY, OWN_PREFIXES, folders_of, has_own_prefix, is_lock_entry},
     retry::Retry,
     scan::{EntryScan, KeyScan, probe::is_cluster},
     stack::{Stack, StackOptions, stack},
+    storage_lock::{can_swap, lock_on},
     tenants::order_fairly,
+    write_gate::{TAKEOVER_WAIT, WriteGate},
 };
 
 pub use plugin_api::key::RESERVE_KEY;

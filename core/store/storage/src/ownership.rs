@@ -10,6 +10,10 @@
 
 use std::collections::BTreeSet;
 
+use plugin_api::key::{LOCK_KEY, WRITER_KEY};
+
+/// Key of the heartbeat, by which a command recognizes a running server. Any node may write it.
+pub const HEARTBEAT_KEY: &str = "core/in-use";
 /// The top-level folders in which the server stores its data.
 pub const OWN_PREFIXES: [&str; 7] =
     ["audit/", "auth/", "core/", "local/", "logical/", "namespaces/", "sys/"];
@@ -41,6 +45,12 @@ pub struct Foreign {
 /// Reports whether a key or a folder is below one of the [`OWN_PREFIXES`].
 pub fn has_own_prefix(key: &str) -> bool {
     OWN_PREFIXES.iter().any(|prefix| key.starts_with(prefix))
+}
+
+/// Reports whether an entry decides which node may write. It belongs to the running nodes and not to
+/// the data, so nothing may copy, replace or delete it.
+pub fn is_lock_entry(key: &str) -> bool {
+    [LOCK_KEY, WRITER_KEY].contains(&key)
 }
 
 /// Reports whether a value begins with the term and the version of a barrier entry.

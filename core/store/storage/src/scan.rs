@@ -1,5 +1,5 @@
 //! Reads all keys or all entries of a cluster from any storage, in the byte order of the keys.
-//! No scan returns a [foreign](crate::ownership) entry.
+//! No scan returns a [foreign](crate::ownership) entry, or a [lock entry](is_lock_entry).
 //!
 //! A storage lists one folder and reads one value with each call. So a scan sends many calls at
 //! the same time. Its memory depends on their number and on the depth of the folders, and not on
@@ -12,7 +12,7 @@ use bytes::Bytes;
 use plugin_api::{EntryStream, Error, ErrorKind, Op, Result, Storage, key::check_key};
 use tokio::task::JoinHandle;
 
-use crate::ownership::{Foreign, folders_of, has_own_prefix};
+use crate::ownership::{Foreign, folders_of, has_own_prefix, is_lock_entry};
 
 pub(crate) mod probe;
 #[cfg(test)]
@@ -132,6 +132,7 @@ impl KeyScan {
     async fn advance(&mut self) -> Result<Option<String>> {
         let storage = self.storage.as_ref();
         match self.waiting.pop_front_if(|first| !matches!(first, Waiting::Folder { .. })) {
+            Some(Waiting::Key(key)) if is_lock_entry(&key) => {}
             Some(Waiting::Key(key)) if has_own_prefix(&key) => {
                 if self.foreign.overlap.is_none() {
                     self.foreign.overlap = probe::overlap(storage, &key).await?;

@@ -32,7 +32,7 @@ pub struct Stack {
 ///    │  group     writes concurrent batches together
 ///    │  retry     repeats calls that failed and had no effect
 ///    ▼
-/// storage
+/// storage      or a write gate in front of it
 /// ```
 pub fn stack(storage: Arc<dyn Storage>, options: &StackOptions) -> Arc<Stack> {
     let mut inner: Arc<dyn Storage> = Arc::new(Retry::new(storage));

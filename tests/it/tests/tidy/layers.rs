@@ -38,6 +38,7 @@ const SAME_LAYER: &[(&str, &[&str])] = &[
     ("enrollment", &["peering"]),
     ("seal", &["barrier", "storage"]),
     ("barrier", &["storage"]),
+    ("plugin-host", &["storage"]),
     ("client", &["outbound"]),
     ("kubernetes", &["outbound"]),
     ("objects", &["cloud", "outbound"]),

@@ -9,6 +9,9 @@
 //!    it in the same way. If this fails, another server may have written, and this one stops.
 //! 3. A server renews after a third of the time to live, and gives up its writes after two thirds.
 //!    The last third is for requests that are still on their way.
+//!
+//! The nodes of a cluster count as one server, and the server's write gate separates them. Whichever
+//! node writes also renews. None of them releases the lease, because another one may rely on it.
 
 use std::{
     collections::BTreeSet,
@@ -20,6 +23,7 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
+use backoff::Moment;
 use bytes::Bytes;
 use object_store::{UpdateVersion, path::Path};
 use parking_lot::Mutex;
@@ -42,10 +46,18 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 const AGE_ERROR_MAX: Duration = Duration::from_secs(3);
 /// Maximum number of writes for one renewal.
 const ATTEMPTS_MAX: usize = 8;
+/// Time to live of a cluster's lease. It outlasts a failover.
+const CLUSTER_TTL: Duration = Duration::from_secs(30);
+/// The delay of a write that the server's write gate expects at most.
+const CLUSTER_SEND_TIMEOUT: Duration = Duration::from_secs(5);
+/// ID of the holder that all nodes of a cluster share.
+const CLUSTER: &str = "cluster";
 
-/// Returns the time for which a request may be on its way after the storage has given it up.
-pub(crate) fn send_timeout(ttl: Duration) -> Duration {
-    ttl / 3
+/// Who uses a bucket.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(crate) enum Tenancy {
+    Server { ttl: Duration },
+    Cluster,
 }
 
 /// The identity of a server.
@@ -67,10 +79,12 @@ struct Record {
     released: bool,
 }
 
-/// A time on two clocks. The monotonic clock stands still while the machine is suspended, and the
-/// system's clock can be set back.
-#[derive(Clone, Copy)]
-struct Moment(Instant, SystemTime);
+/// The content of `!!owner` for a cluster. This is a stored format. Releases without clusters on
+/// buckets cannot parse it, so they do not start.
+#[derive(Deserialize, Serialize)]
+struct ClusterRecord {
+    cluster_nonce: String,
+}
 
 #[derive(Default)]
 struct State {
@@ -88,13 +102,40 @@ pub(super) struct Lease {
     path: Path,
     probe: Path,
     holder: Arc<Holder>,
+    tenancy: Tenancy,
     ttl: Duration,
+    /// Start of the last write of an entry.
+    last_write: Mutex<Instant>,
     /// The object as this storage has last read or written it. Each request for it holds the lock.
     seen: tokio::sync::Mutex<Option<(Bytes, UpdateVersion)>>,
     state: Mutex<State>,
     is_service_checked: AtomicBool,
     /// Whether this storage counts in [`Holder::writers`].
     is_writer: AtomicBool,
+}
+
+impl Tenancy {
+    /// Returns the time for which a request may be on its way after the storage has given it up.
+    pub(crate) fn send_timeout(self) -> Duration {
+        match self {
+            Self::Server { ttl } => ttl / 3,
+            Self::Cluster => CLUSTER_SEND_TIMEOUT,
+        }
+    }
+
+    const fn ttl(self) -> Duration {
+        match self {
+            Self::Server { ttl } => ttl,
+            Self::Cluster => CLUSTER_TTL,
+        }
+    }
+}
+
+impl Record {
+    fn new(holder: &str, ttl: Duration, released: bool) -> Self {
+        let ttl_ms = u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX);
+        Self { holder: holder.to_owned(), nonce: random(), ttl_ms, released }
+    }
 }
 
 impl Holder {
@@ -109,16 +150,6 @@ fn random() -> String {
     format!("{:016x}{:016x}", half(), half())
 }
 
-impl Moment {
-    fn now() -> Self {
-        Self(Instant::now(), SystemTime::now())
-    }
-
-    fn elapsed(self) -> Duration {
-        self.0.elapsed().max(self.1.elapsed().unwrap_or_default())
-    }
-}
-
 impl Lease {
     /// Waits until no other server holds the lease. Fails with `conflict` if one renews it. Writes
     /// nothing.
@@ -126,7 +157,7 @@ impl Lease {
         remote: Remote,
         names: &Names,
         holder: Arc<Holder>,
-        ttl: Duration,
+        tenancy: Tenancy,
     ) -> Result<Self> {
         let mut lease = Self {
             path: names.internal("owner"),
@@ -137,7 +168,9 @@ impl Lease {
             is_writer: AtomicBool::new(false),
             remote,
             holder,
-            ttl,
+            tenancy,
+            ttl: tenancy.ttl(),
+            last_write: Mutex::new(Instant::now()),
         };
         *lease.seen.get_mut() = lease.wait_until_free().await?.map(|it| (it.content, it.tag));
         Ok(lease)
@@ -151,8 +184,7 @@ impl Lease {
             let Some(found) = found else { return Ok(None) };
             let (record, url) = (self.parse(&found.content)?, self.remote.url());
             let ttl = Duration::from_millis(record.ttl_ms).min(TTL_MAX);
-            if record.released || record.holder == self.holder.id || found.age > ttl + AGE_ERROR_MAX
-            {
+            if record.released || record.holder == self.id() || found.age > ttl + AGE_ERROR_MAX {
                 return Ok(Some(found));
             }
             match &first {
@@ -163,10 +195,14 @@ impl Lease {
                     first = Some((found.content, Instant::now()));
                 }
                 Some((content, _)) if *content != found.content => {
-                    let message = format!(
-                        "{url} is in use by another server; stop that server, or set another \
-                         bucket or path"
-                    );
+                    let advice = match record.holder.as_str() {
+                        CLUSTER => {
+                            "a cluster; give this server the HA lock of its nodes, stop them"
+                        }
+                        _ => "another server; stop that server",
+                    };
+                    let message =
+                        format!("{url} is in use by {advice}, or set another bucket or path");
                     return Err(Error::new(ErrorKind::Conflict, message));
                 }
                 Some((_, since)) if asked.duration_since(*since) >= ttl => return Ok(Some(found)),
@@ -176,7 +212,18 @@ impl Lease {
         }
     }
 
+    fn id(&self) -> &str {
+        match self.tenancy {
+            Tenancy::Server { .. } => &self.holder.id,
+            Tenancy::Cluster => CLUSTER,
+        }
+    }
+
     fn parse(&self, content: &[u8]) -> Result<Record> {
+        if serde_json::from_slice::<ClusterRecord>(content).is_ok() {
+            return Ok(Record::new(CLUSTER, CLUSTER_TTL, false));
+        }
+
         serde_json::from_slice(content).map_err(|_| {
             let message = format!(
                 "the object {:?} in {} is damaged; stop all servers, and delete this object",
@@ -216,7 +263,7 @@ impl Lease {
             return Ok(());
         }
         let mut message = format!(
-            "another server has taken over {}; run only one server on this storage",
+            "another server has taken over {}; run only one server or cluster on this storage",
             self.remote.url()
         );
         for key in &state.late_keys {
@@ -231,6 +278,7 @@ impl Lease {
     /// Takes or renews the lease, unless it leaves enough time for a write.
     pub(super) async fn hold(&self, op: Op) -> Result<()> {
         self.check_not_lost()?;
+        *self.last_write.lock() = Instant::now();
         if !self.time_until(self.ttl / 2).is_zero() {
             return Ok(());
         }
@@ -244,7 +292,7 @@ impl Lease {
         key: &str,
         write: impl Future<Output = Result<T>>,
     ) -> Result<T> {
-        let time_left = || self.time_until(self.ttl - send_timeout(self.ttl));
+        let time_left = || self.time_until(self.ttl - self.ttl / 3);
         let expiry = async {
             while !time_left().is_zero() {
                 sleep(time_left()).await;
@@ -270,6 +318,11 @@ impl Lease {
         while self.check_not_lost().is_ok() {
             let wait = self.time_until(self.ttl / 3);
             sleep(if wait.is_zero() { RETRY_INTERVAL } else { wait }).await;
+
+            // A node that has become a standby leaves the lease to the active one.
+            if self.tenancy == Tenancy::Cluster && self.last_write.lock().elapsed() > self.ttl / 2 {
+                self.abandon();
+            }
             if !self.is_writer.load(Ordering::Relaxed) {
                 continue;
             }
@@ -320,9 +373,12 @@ impl Lease {
         seen: &mut Option<(Bytes, UpdateVersion)>,
         released: bool,
     ) -> Result<()> {
-        let ttl_ms = u64::try_from(self.ttl.as_millis()).unwrap_or(u64::MAX);
-        let record = Record { holder: self.holder.id.clone(), nonce: random(), ttl_ms, released };
-        let content = Bytes::from(serde_json::to_vec(&record).unwrap_or_default());
+        let content = match self.tenancy {
+            Tenancy::Server { ttl } => serde_json::to_vec(&Record::new(self.id(), ttl, released)),
+            Tenancy::Cluster => serde_json::to_vec(&ClusterRecord { cluster_nonce: random() }),
+        };
+
+        let content = Bytes::from(content.unwrap_or_default());
         for _ in 0..ATTEMPTS_MAX {
             let expected = seen.as_ref().map(|(_, tag)| tag.clone());
             if let Some(tag) = self.remote.put(op, &self.path, content.clone(), expected).await? {
@@ -344,7 +400,7 @@ impl Lease {
         let found = self.remote.get(op, &self.path).await?.map(|it| (it.content, it.tag));
         let content = found.as_ref().map(|(content, _)| content);
         let record = content.and_then(|content| self.parse(content).ok());
-        let is_own = record.is_some_and(|record| record.holder == self.holder.id);
+        let is_own = record.is_some_and(|record| record.holder == self.id());
         if is_own || content == seen.as_ref().map(|(content, _)| content) {
             *seen = found;
         } else {
@@ -385,7 +441,7 @@ impl Lease {
     /// Lets the next server begin at once.
     pub(super) async fn release(&self, op: Op) -> Result<()> {
         let mut seen = self.lock(op).await?;
-        if !self.abandon() || self.check_not_lost().is_err() {
+        if !self.abandon() || self.tenancy == Tenancy::Cluster || self.check_not_lost().is_err() {
             return Ok(());
         }
         loop {

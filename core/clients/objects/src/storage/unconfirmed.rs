@@ -2,6 +2,7 @@
 //!
 //! The condition of a put protects a later put. But a late put could undo a later deletion, and a
 //! deletion has no condition. So a put and a deletion of one key keep a distance after such a write.
+//! Other nodes do not know these writes, so the handover to them waits for all.
 
 use std::{
     collections::HashMap,
@@ -9,7 +10,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use plugin_api::{Error, ErrorKind, Op, Result, Write};
+use plugin_api::{Error, ErrorKind, Op, Result, Write, key::WRITER_KEY};
 use tokio::time::sleep_until;
 
 pub(super) struct Unconfirmed {
@@ -38,7 +39,12 @@ impl Unconfirmed {
     /// Waits until no earlier write can undo this one.
     pub(super) async fn wait(&self, op: Op, write: &Write) -> Result<()> {
         let opposite = (write.key().to_owned(), !is_deletion(write));
-        let Some(end) = self.ends.lock().get(&opposite).copied() else { return Ok(()) };
+        let end = match write.key() {
+            WRITER_KEY => self.ends.lock().values().max().copied(),
+            _ => self.ends.lock().get(&opposite).copied(),
+        };
+
+        let Some(end) = end else { return Ok(()) };
         if end >= op.deadline {
             let message =
                 "an earlier write of the key has no answer and may still arrive; try again";

@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 use server::criteria::local_folder;
 use server::{
     ProviderInfo, plugins,
-    providers::{provider_name, remedy},
-    setup::lock_problem,
+    providers::{provider_name, remedy, storage_stanza},
+    setup::address_problem,
 };
 
 use super::{Checked, Outcome, TIMEOUT, disk, limit};
@@ -77,7 +77,8 @@ pub(super) fn storage(catalog: &Catalog, config: &Config, time: Duration) -> Out
     let (catalog, config) = (catalog.clone(), config.clone());
     let subject = format!("storage \"{}\"", config.storage.label);
     limit::run(&subject.clone(), time, move |op| async move {
-        let (stanza, name) = (&config.storage, provider_name(&config.storage.label));
+        let stanza = &storage_stanza(&catalog, &config);
+        let name = provider_name(&stanza.label);
         let provider = catalog.find(ProviderKind::Storage, name).map_err(not_opened)?;
         let properties = provider.properties();
         let folder = local_folder(stanza, properties);
@@ -113,7 +114,7 @@ async fn use_storage(
     storage.health(op).await.map_err(failed)?;
     let is_initialized = storage.get(op, KEYRING).await.map_err(failed)?.is_some();
     if (own_lock.is_some() || config.ha_storage.is_some())
-        && let Some(problem) = lock_problem(config, &storage.capabilities())
+        && let Some(problem) = address_problem(config)
     {
         return Err(Outcome::failure(problem));
     }
@@ -136,6 +137,13 @@ pub(super) fn lock(catalog: &Catalog, stanza: &Stanza, time: Duration) -> Outcom
     let subject = format!("ha_storage \"{}\"", stanza.label);
     limit::run(&subject.clone(), time, move |op| async move {
         let kind = ProviderKind::HaLock;
+        let provider = catalog.find(kind, provider_name(&stanza.label)).map_err(not_opened)?;
+        if provider.properties().placement == Placement::Clustered {
+            let inspected = provider.inspect(Settings::new(stanza.flat()));
+            inspected.map_err(|error| Outcome::failure(format!("{subject}: {error}")))?;
+            return Ok(Outcome::ok(format!("{subject} has valid settings")));
+        }
+
         let lock = open(&catalog, kind, &stanza, &subject).await?.ha_lock;
         let lock = lock.ok_or_else(|| wrong_kind(kind, &stanza))?;
         use_lock(op, &subject, lock.as_ref()).await?;
@@ -190,7 +198,8 @@ pub(super) fn stored_key(catalog: &Catalog, config: &Config, time: Duration) -> 
     let config = config.clone();
     limit::within("the storage or a seal", time, move |_| async move {
         // The check of the storage has reported why it does not open.
-        let opened = open(&catalog, ProviderKind::Storage, &config.storage, "").await;
+        let opened =
+            open(&catalog, ProviderKind::Storage, &storage_stanza(&catalog, &config), "").await;
         let Ok(Opened { storage: Some(storage), .. }) = opened else { return Ok(()) };
         let keys = seal::StoredKeys::read(storage.as_ref()).await;
         drop(storage.close().await);

@@ -9,7 +9,7 @@ use rustix::fs::Access;
 use server::{
     error::{Error, Result},
     providers::open_error,
-    setup::{address_problem, storage_problem},
+    setup::address_problem,
 };
 
 use crate::migration::{imported, open};
@@ -113,7 +113,7 @@ async fn open_existing(catalog: &Catalog, config: &Config) -> Result<Opened> {
     };
     let limits = declared.unwrap_or_else(|| storage.capabilities());
     if (opened.ha_lock.is_some() || config.ha_storage.is_some())
-        && let Some(problem) = storage_problem(&limits).or(address_problem(config))
+        && let Some(problem) = address_problem(config)
     {
         open::close(storage.as_ref(), "the destination").await;
         return Err(Error::at(&stanza.location, problem));

@@ -46,7 +46,7 @@ pub(super) fn check_stanzas(catalog: &Catalog, config: &MigrationConfig) -> Resu
 pub(crate) fn check_server(catalog: &Catalog, config: &Config) -> Result {
     let problem = if config.witness {
         "a witness cannot be unsealed; use the configuration of another node"
-    } else if config.raft.is_some() && config.cluster_addr.is_none() {
+    } else if config.has_clustered_storage() && config.cluster_addr.is_none() {
         "a clustered storage needs the address of this node: set cluster_addr"
     } else {
         return check_durable(catalog, &config.storage);

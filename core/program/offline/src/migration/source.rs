@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use barrier::{Barrier, Store};
 use bytes::Bytes;
 use config::HA_LOCK_TTL_MAX;
-use node::{HEARTBEAT_KEY, HEARTBEAT_PERIOD, RESTORE_MARKER};
+use node::{HEARTBEAT_KEY, HEARTBEAT_PERIOD, LOCK_CLUSTER_MARKER, RESTORE_MARKER};
 use plugin_api::{ErrorKind, Storage, digest};
 use server::error::{Error, Result};
 use storage::{EntryScan, Foreign};
@@ -17,11 +17,12 @@ use tokio::{
 use super::{KEYRING, Reporter, failed, op};
 
 /// Entry that each activation replaces.
-pub(super) const CLAIM: &str = "core/activation";
+pub(super) const CLAIM: &str = barrier::CLAIM_KEY;
 /// Entries that show the work of a server.
 const WATCHED: [&str; 3] = [CLAIM, HEARTBEAT_KEY, KEYRING];
 /// Entries about the nodes that have used the source. The nodes of the destination write their own.
-const LEFT_OUT: [&str; 3] = [HEARTBEAT_KEY, LEADER, "core/cluster/local/nodes"];
+const LEFT_OUT: [&str; 4] =
+    [HEARTBEAT_KEY, LEADER, LOCK_CLUSTER_MARKER, "core/cluster/local/nodes"];
 /// Entry with the address of the active node. Only nodes with an HA lock write it.
 const LEADER: &str = "core/leader";
 /// Entry that exists while an initialization is incomplete.

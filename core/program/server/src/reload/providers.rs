@@ -20,7 +20,7 @@ use super::{Outcome, Reload, needs_restart};
 use crate::{
     error::{Error, Result},
     plugins,
-    providers::{open_error, provider_name},
+    providers::{open_error, provider_name, storage_stanza},
     seals::NewSeals,
 };
 
@@ -106,9 +106,10 @@ impl Reload<'_> {
 /// changing. They give `Refused` for a plugin, and a request for a restart for a bundled provider.
 async fn replace_backends(staged: &mut StagedProviders<'_>, config: &Config) -> Result<Outcome> {
     let mut outcome = Outcome::Accepted;
+    let storage = storage_stanza(staged.catalog(), config);
     for (key, kind, stanza) in [
         ("ha_storage", ProviderKind::HaLock, config.ha_storage.as_ref()),
-        ("storage", ProviderKind::Storage, Some(&config.storage)),
+        ("storage", ProviderKind::Storage, Some(&storage)),
     ] {
         let Some(stanza) = stanza else { continue };
         let settings = Settings::new(stanza.flat());

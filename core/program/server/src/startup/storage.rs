@@ -13,7 +13,7 @@ use super::{
 use crate::{
     Error,
     criteria::local_folder,
-    providers::{open_error, provider_name},
+    providers::{open_error, provider_name, storage_stanza},
     setup,
 };
 
@@ -43,7 +43,7 @@ impl Directories {
 
 impl Rehearsal {
     pub(super) async fn try_storage(&self, config: &Config, applied: &Config) -> Step {
-        let stanza = &config.storage;
+        let stanza = &storage_stanza(&self.plugins.catalog(), config);
         self.check_loaded(config, applied, ProviderKind::Storage, stanza)?;
 
         // A plugin would create a directory that is gone.
@@ -69,7 +69,7 @@ impl Rehearsal {
         }
 
         if (ha_lock.is_some() || config.ha_storage.is_some() || config.raft.is_some())
-            && let Some(problem) = setup::lock_problem(config, &self.storage.capabilities())
+            && let Some(problem) = setup::address_problem(config)
         {
             return Err(Error::at(&stanza.location, problem).into());
         }

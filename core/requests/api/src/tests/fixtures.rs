@@ -100,7 +100,16 @@ pub(super) async fn node(
     };
     let clock = Clock::manual("2026-01-02T03:04:05Z".parse().unwrap());
     let protection = Protection::shamir();
-    let components = NodeComponents { storage, cache: None, lock, protection, settings, clock };
+    let components = NodeComponents {
+        storage,
+        cache: None,
+        lock,
+        lock_storage: None,
+        gate: None,
+        protection,
+        settings,
+        clock,
+    };
     Node::start(components).await.unwrap()
 }
 

@@ -1,7 +1,7 @@
 //! The heartbeat in a shared storage, by which `operator migrate` recognizes a running server.
 //!
 //! The command has no keys and must not take the HA lock, and a single server has no lock at all.
-//! So the active node replaces a plain entry regularly, and deletes it when it is sealed. The entry
+//! So the active node replaces a random entry regularly, and deletes it when it is sealed. The entry
 //! does not check the claim: its failure must not end an activation.
 //!
 //! While the active node cannot write the entry, its standbys try. A value from a standby proves
@@ -14,12 +14,11 @@ use std::{
 
 use logical::Result;
 use plugin_api::{Op, Storage};
+pub use storage::HEARTBEAT_KEY;
 use tokio::time::sleep;
 
 use crate::{active::Active, background::workers::StepResult, storage_calls::op};
 
-/// Storage key of the heartbeat. Its value is random.
-pub const HEARTBEAT_KEY: &str = "core/in-use";
 /// Time between two heartbeats in the storage.
 pub const HEARTBEAT_PERIOD: Duration = Duration::from_secs(10);
 /// Maximum time that sealing waits for the deletion of the heartbeat.

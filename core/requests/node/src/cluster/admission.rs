@@ -64,7 +64,7 @@ pub(crate) async fn enrollment_key(facts: &Facts) -> Result<Option<SharedKey>> {
 
 /// Returns the members of a clustered storage, or `None` if the nodes share a storage.
 pub(crate) async fn storage_members(facts: &Facts) -> Result<Option<Vec<Member>>> {
-    let Some(clustered) = facts.storage.clustered() else { return Ok(None) };
+    let Some(clustered) = facts.cluster() else { return Ok(None) };
     clustered.members(op()).await.map(Some).map_err(storage_error)
 }
 
@@ -139,7 +139,7 @@ async fn issue_secret(
     seal_config: SealConfig,
 ) -> Result<IssuedSecret> {
     let (secret, bytes) = JoinSecret::generate();
-    let kek = combined_key(&facts.protection, active).await?;
+    let kek = combined_key(&facts.protection, &active.barrier).await?;
     let wrapped = facts.protection.wrap(kek.as_ref(), &bytes).await.map_err(seal_error)?;
     let created = Instant::now();
     Ok(IssuedSecret { secret, wrapped, seal_config, created, members: BTreeSet::new() })

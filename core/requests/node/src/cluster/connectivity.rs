@@ -61,7 +61,7 @@ pub(crate) async fn test_connections(
         }
         verdict::of_active_node(nodes, health::cluster_conditions(facts), notes)
     };
-    let Some(clustered) = facts.storage.clustered() else {
+    let Some(clustered) = facts.cluster() else {
         let present = leader::cluster_nodes(facts).iter().map(KnownNode::from).collect();
         let known = known_nodes::remember(&active, present).await?;
         let nodes = shared::test_shared(facts, &known).await?;
@@ -96,7 +96,7 @@ pub(crate) async fn test_locally(
     if let Some(last) = last.as_ref().filter(|it| it.created.elapsed() < LOCAL_AGE_MAX) {
         return Ok(Arc::clone(last));
     }
-    let clustered = facts.storage.clustered().filter(|it| it.membership() == Membership::Member);
+    let clustered = facts.cluster().filter(|it| it.membership() == Membership::Member);
     let mut nodes = match clustered {
         Some(clustered) => members::test_members(facts, clustered, false).await?,
         None => {

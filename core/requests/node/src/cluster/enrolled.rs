@@ -3,19 +3,12 @@
 //! The node's ticket replaces the challenge of `join`: it proves the members to the node, and the
 //! node to the cluster.
 
-use std::sync::Arc;
-
 use logical::{Code, Error, Result};
 use peering::{ADMIT, CHECK_IN, CheckIn, StorageMember, Ticket};
 use plugin_api::{Membership, NodeIdentity};
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::{
-    cluster::join::Joining,
-    facts::state::State,
-    settings::ClusterContact,
-    storage_calls::{op, storage_error},
-};
+use crate::{cluster::join::Joining, settings::ClusterContact};
 
 impl Joining {
     /// Asks the cluster at `address` to add this node to its members.
@@ -34,8 +27,7 @@ impl Joining {
                 return Err(Error::invalid("cannot join: this node already belongs to a cluster"));
             }
             let members = found.members.into_iter().map(identity).collect();
-            clustered.join(op(), members).await.map_err(storage_error)?;
-            transition.enter(Arc::new(State::Joining));
+            self.accept_members(&transition, members).await?;
         }
         exchange::<()>(contact, address, ticket, ADMIT, &member(clustered.this_node())).await?;
         tracing::info!(

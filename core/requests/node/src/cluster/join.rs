@@ -9,6 +9,8 @@
 //!    can connect to the node.
 //! 5. The members send the data, and the node unseals itself.
 //!
+//! A node joins the cluster of an HA lock when it is unsealed, so it has the data and the keys already.
+//!
 //! After a failure, the node starts again from the beginning. `admission` contains the side of the
 //! active node, and `proof` the proofs of both sides.
 
@@ -20,7 +22,7 @@ use std::{
 use base64::{Engine, engine::general_purpose::STANDARD};
 use logical::{Code, Error, Result};
 use parking_lot::Mutex;
-use plugin_api::{Candidate, Membership, Secret};
+use plugin_api::{Candidate, Membership, NodeIdentity, Secret};
 use serde_json::{Value, json};
 use tokio::{sync::Notify, time::timeout};
 
@@ -28,9 +30,14 @@ use crate::{
     JoinRequest, JoinResult,
     cluster::witness,
     errors::{removed, seal_error},
-    facts::{Facts, JoinKey, state::State, transition::Transitions},
+    facts::{
+        Facts, JoinKey,
+        state::State,
+        transition::{Transition, Transitions},
+    },
     proof::{Challenge, JoinSecret},
     settings::{ClusterContact, JoinTarget},
+    snapshots::combined_key,
     storage_calls::{op, storage_error},
 };
 
@@ -148,7 +155,7 @@ impl Joining {
             // Clients would repeat the request after the status of a sealed node.
             return Err(Error::invalid(removed().public));
         }
-        if self.facts.has_data() {
+        if self.facts.has_data() && self.facts.lock_storage().is_none() {
             return Ok(JoinResult::HasData);
         }
         let target = (self.facts.settings.join.requested)(request)?;
@@ -291,9 +298,13 @@ impl Joining {
         if clustered.membership() != Membership::None {
             return Err(Error::invalid("cannot join: this node was initialized in the meantime"));
         }
-        let kek = self.combined_key();
+        let kek = match self.facts.as_standby() {
+            Some(unsealed) => combined_key(&self.facts.protection, &unsealed.barrier).await?,
+            None => self.combined_key(),
+        };
         let secret = match self.facts.protection.unwrap(kek.as_ref(), &wrapped).await {
             Ok(bytes) => JoinSecret::parse(&bytes).ok_or_else(unexpected)?,
+            Err(error) if self.facts.has_data() => return Err(seal_error(error)),
             Err(error) => {
                 self.facts.protection.check_kind(&challenge.seal_config).map_err(seal_error)?;
                 if challenge.seal_config.kind != seal::SHAMIR {
@@ -311,11 +322,25 @@ impl Joining {
             }
         };
         let members = secret.open_members(&challenge.members, request).ok_or_else(unexpected)?;
-        // Only the seal status needs the main seal, which this node may not have.
-        let _ = self.facts.protection.adopt(challenge.seal_config);
-        clustered.join(op(), members).await.map_err(storage_error)?;
-        transition.enter(Arc::new(State::Joining));
+        if !self.facts.has_data() {
+            // Only the seal status needs the main seal, which this node may not have.
+            let _ = self.facts.protection.adopt(challenge.seal_config);
+        }
+        self.accept_members(&transition, members).await?;
         Ok(Some(secret))
+    }
+
+    /// Lets the members of the cluster connect to this node, and send it their data.
+    pub(super) async fn accept_members(
+        &self,
+        transition: &Transition<'_>,
+        members: Vec<NodeIdentity>,
+    ) -> Result<()> {
+        self.facts.clustered()?.join(op(), members).await.map_err(storage_error)?;
+        if !self.facts.has_data() {
+            transition.enter(Arc::new(State::Joining));
+        }
+        Ok(())
     }
 
     /// Sends a request to an address, and repeats it if a load balancer may have passed it to a

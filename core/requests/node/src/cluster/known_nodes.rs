@@ -110,9 +110,9 @@ pub(crate) async fn remember(active: &Active, present: Vec<KnownNode>) -> Result
 
 /// Removes a node from the list. If the node still runs, its next heartbeat adds it again.
 pub(crate) async fn forget_node(facts: &Facts, address: &str) -> Result<()> {
-    if facts.storage.clustered().is_some() {
+    if facts.cluster().is_some() {
         return Err(Error::invalid(
-            "the storage raft has its own list of members; use \"strongroom operator raft \
+            "Raft has its own list of members; use \"strongroom operator raft \
              remove-peer\"",
         ));
     }

@@ -17,7 +17,7 @@ pub(crate) fn set_gauges(facts: &Facts) {
         active.schedules.set_gauges(facts.clock.now());
         active.replication_metrics.set_gauges(active.roles);
     }
-    let Some(clustered) = facts.storage.clustered() else { return };
+    let Some(clustered) = facts.cluster() else { return };
     let (this, progress) = (clustered.this_node().id, clustered.progress());
     let mut labels = Vec::new();
     if let Some(cluster) = state.unsealed().and_then(|unsealed| unsealed.cluster.get()) {

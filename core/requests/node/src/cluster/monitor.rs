@@ -7,7 +7,7 @@ use health_checks::{Next, repeat};
 use plugin_api::Member;
 
 use crate::{
-    cluster::{metrics, witness},
+    cluster::{lock_cluster, metrics, witness},
     facts::Facts,
     health,
     storage_calls::op,
@@ -27,6 +27,14 @@ const CHECKS_WITHOUT_MAJORITY: u32 = 10;
 /// voter only after this one has passed a health check.
 const START_GRACE: Duration = Duration::from_secs(10);
 
+/// Whether this node could continue alone after the loss of a second voter.
+#[derive(Clone, Copy)]
+enum TakeOver {
+    Possible,
+    AsWitness,
+    Impossible,
+}
+
 /// Watches the members of a clustered storage until this node is removed from its cluster.
 pub(crate) async fn run(facts: Arc<Facts>) {
     let start = tokio::time::Instant::now();
@@ -37,7 +45,7 @@ pub(crate) async fn run(facts: Arc<Facts>) {
             facts.members.store(Arc::default());
             return Next::Stop(());
         }
-        let Some(clustered) = facts.storage.clustered() else { return Next::After(PERIOD) };
+        let Some(clustered) = facts.cluster() else { return Next::After(PERIOD) };
         let Ok(members) = clustered.members(op()).await else { return Next::After(PERIOD) };
 
         let members = Arc::new(members);
@@ -58,8 +66,13 @@ pub(crate) async fn run(facts: Arc<Facts>) {
 /// Explains that no node can be active because this node does not reach a majority of a
 /// clustered storage.
 pub(crate) fn majority_problem(facts: &Facts) -> Option<String> {
-    let this = facts.storage.clustered()?.this_node().id;
-    missing_majority(&facts.members.load(), &this, facts.is_witness())
+    let this = facts.cluster()?.this_node().id;
+    let take_over = match facts.lock_storage() {
+        Some(_) => TakeOver::Impossible,
+        None if facts.is_witness() => TakeOver::AsWitness,
+        None => TakeOver::Possible,
+    };
+    missing_majority(&facts.members.load(), &this, take_over)
 }
 
 /// Returns all known reasons why no node is active, or `None` if there is none.
@@ -72,6 +85,7 @@ pub(crate) fn outage_cause(facts: &Facts) -> Option<String> {
     let causes = [
         facts.storage_problem().map(|it| format!("on this node, {it}")).or_else(failing),
         majority_problem(facts),
+        lock_cluster::is_outside(facts).then(|| lock_cluster::NOT_JOINED.to_owned()),
     ];
     causes.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"))
 }
@@ -81,7 +95,7 @@ pub(crate) fn responds(member: &Member) -> bool {
     member.last_contact.is_some_and(|time| time < SILENCE_MAX)
 }
 
-fn missing_majority(members: &[Member], this: &str, is_witness: bool) -> Option<String> {
+fn missing_majority(members: &[Member], this: &str, take_over: TakeOver) -> Option<String> {
     let voters = || members.iter().filter(|member| member.voter);
     let (all, reached) = (voters().count(), voters().filter(|member| responds(member)).count());
     let majority = all / 2 + 1;
@@ -95,13 +109,14 @@ fn missing_majority(members: &[Member], this: &str, is_witness: bool) -> Option<
     };
     let on_witness =
         format!("start the other node or repair its connection; {}", witness::TAKE_OVER);
-    let remedy = match all == 2 && voters().any(|member| member.node.id == this) {
-        true if is_witness => on_witness.as_str(),
-        true => {
+    let is_one_of_two = all == 2 && voters().any(|member| member.node.id == this);
+    let remedy = match take_over {
+        TakeOver::AsWitness if is_one_of_two => on_witness.as_str(),
+        TakeOver::Possible if is_one_of_two => {
             "start the other node or repair its connection, or run \"strongroom operator raft \
              take-over\" on this node if the other one is lost"
         }
-        false => {
+        _ => {
             "start the other nodes or repair their connections, or recover the cluster with \
              peers.json if they are lost"
         }

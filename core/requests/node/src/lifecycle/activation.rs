@@ -19,7 +19,7 @@ use crate::{
         intents, keyring, namespaces, periodic, presence, stream,
         workers::{Workers, start, with},
     },
-    cluster::{autopilot, known_nodes, leader},
+    cluster::{autopilot, known_nodes, leader, lock_cluster},
     errors::{seal_error, unfinished_restore},
     facts::{
         HoldFlag,
@@ -95,6 +95,7 @@ impl Node {
             unsealed.forget_seal_key();
         }
         if self.has_ha() {
+            lock_cluster::mark(&self.facts, &active).await?;
             leader::announce(&active, &self.facts.id, &self.facts.settings).await?;
         }
         Ok(active)
@@ -152,6 +153,7 @@ impl Node {
             start(active, "metrics of replication", with(node, replication_metrics::run)),
             start(active, "autopilot", with(facts, autopilot::run)),
             start(active, "storing the known nodes", with(facts, known_nodes::run)),
+            start(active, "forgetting a former HA lock", with(facts, lock_cluster::unmark)),
             start(active, "automatic snapshots", with(archives, schedules::run)),
             start(active, "deleting the copy of a restored snapshot", with(archives, stage::clean)),
             start(active, "reloading the server state from the storage", with(node, reopen::run)),

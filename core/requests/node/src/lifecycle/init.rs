@@ -49,6 +49,10 @@ impl Node {
             self.refuse_in_recovery_mode()?;
             witness::refuse(&self.facts, "it cannot be initialized; initialize another node")?;
             self.refuse_beside_self_initialization()?;
+            // Otherwise this node would create a second cluster for its HA lock.
+            if self.facts.lock_storage().is_some() {
+                self.find_initialization().await?;
+            }
             let transition = self.transition.lock().await;
             if self.is_initialized() {
                 return Err(already_initialized());
@@ -151,7 +155,7 @@ impl Node {
     /// Creates the cluster of a clustered storage, with this node as its only member. An
     /// interrupted initialization may have done this already.
     pub(super) async fn create_cluster(&self) -> Result<()> {
-        match self.facts.storage.clustered() {
+        match self.facts.cluster() {
             Some(clustered) if clustered.membership() == Membership::None => {
                 clustered.bootstrap(op()).await.map_err(storage_error)
             }
@@ -238,6 +242,8 @@ impl Node {
         if self.is_initialized() {
             return Ok(false);
         }
+        self.open_write_gate().await?;
+
         let storage = self.facts.storage.as_ref();
         let mut pending = self.initialization.pending_cleanup.lock().await;
         if let Some(cleanup) = pending.as_ref() {

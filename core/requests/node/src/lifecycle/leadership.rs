@@ -13,14 +13,15 @@ use tokio::time::{sleep, timeout};
 
 use crate::{
     Node,
-    errors::{explain_damage, lock_error},
+    cluster::lock_cluster,
+    errors::{barrier_error, explain_damage, lock_error, unfinished_restore},
     facts::{
         state::{LeadershipCommand, Unsealed},
         transition::Transition,
     },
     lifecycle::checks,
     metrics,
-    storage_calls::STORAGE_TIMEOUT,
+    storage_calls::{STORAGE_TIMEOUT, storage_error},
 };
 
 /// Maximum duration of one attempt to acquire the HA lock.
@@ -40,6 +41,43 @@ impl Node {
     pub(crate) fn start_leadership(&self, unsealed: &Arc<Unsealed>) {
         tokio::spawn(run(self.weak_self.clone(), Arc::clone(unsealed)));
         checks::start_while_unsealed(self, Arc::clone(unsealed));
+
+        if let Some(node) =
+            self.weak_self.upgrade().filter(|it| lock_cluster::is_outside(&it.facts))
+        {
+            let unsealed = Arc::clone(unsealed);
+            tokio::spawn(async move {
+                tokio::select! {
+                    () = node.keep_joining_lock_cluster() => {}
+                    () = unsealed.wait_for_seal() => {}
+                }
+            });
+        }
+    }
+
+    /// Makes this node the only one that writes, if the storage does not fence writes itself. The
+    /// caller has just acquired the HA lock.
+    pub(crate) async fn open_write_gate(&self) -> Result<()> {
+        // A node of another lock cluster must not disturb the active node.
+        lock_cluster::check(&self.facts).await?;
+        if !self.facts.store.has_gate() {
+            return Ok(());
+        }
+
+        self.facts.store.take_over().await.map_err(storage_error)?;
+        if let Some(cache) = &self.facts.cache {
+            cache.purge();
+        }
+        self.archives.finish_restore(None).await.map_err(unfinished_restore)
+    }
+
+    /// Completes what the last active node has left unfinished behind the write gate.
+    async fn take_over_storage(&self, unsealed: &Unsealed) -> Result<()> {
+        self.open_write_gate().await?;
+        if self.facts.store.has_gate() {
+            self.refresh_keys(unsealed).await?;
+        }
+        unsealed.barrier.recover().await.map_err(barrier_error)
     }
 
     /// Acquires the HA lock when no other node is expected to hold it.
@@ -109,6 +147,7 @@ impl Node {
         unsealed: &Arc<Unsealed>,
         held_lock: &Arc<HeldLock>,
     ) -> Result<()> {
+        self.take_over_storage(unsealed).await.map_err(explain_damage)?;
         let active = self.activate(unsealed, held_lock.lease(), None).await;
         let active = active.map_err(explain_damage)?;
         // A command for an earlier activation must not end this one.
@@ -178,7 +217,7 @@ async fn run(node: Weak<Node>, unsealed: Arc<Unsealed>) {
 
 /// Logs why an active node has lost the HA lock. The lock of a clustered storage is its leadership.
 fn log_loss(node: &Weak<Node>, loss: &LockLoss) {
-    let is_clustered = node.upgrade().is_some_and(|node| node.facts.storage.clustered().is_some());
+    let is_clustered = node.upgrade().is_some_and(|node| node.facts.cluster().is_some());
     let reason = match loss {
         LockLoss::Taken if is_clustered => {
             "it is no longer the leader of the storage cluster".to_owned()

@@ -205,6 +205,7 @@ impl Node {
         let marked = stage.mark(storage, active).await;
         if matches!(&marked, Err(barrier::Error::Storage(error)) if error.maybe_applied)
             && !self.facts.storage.capabilities().checks
+            && !self.facts.store.has_gate()
         {
             self.archives.note_uncertain_marker().await;
         }

@@ -123,7 +123,7 @@ impl Node {
 
     /// Returns the ID of this node in a clustered storage.
     pub fn storage_node_id(&self) -> Option<String> {
-        self.facts.storage.clustered().map(|clustered| clustered.this_node().id)
+        self.facts.cluster().map(|clustered| clustered.this_node().id)
     }
 
     pub(super) fn refuse_beside_self_initialization(&self) -> Result<()> {

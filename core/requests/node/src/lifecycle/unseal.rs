@@ -20,6 +20,7 @@ use crate::{
         transition::Transition,
     },
     lifecycle::activation::has_seal_key,
+    snapshots::replace,
     status::{NodeSealStatus, UnsealRequest},
 };
 
@@ -94,7 +95,15 @@ impl Node {
     /// OpenBao has arrived since the start, because the keys of that data would be accepted.
     async fn load_seals(&self) -> Result<()> {
         self.await_committed_writes().await;
-        self.archives.finish_restore(None).await.map_err(unfinished_restore)?;
+        let finished = match self.facts.store.has_gate() {
+            true => {
+                replace::finish_in_turn(&self.facts.store, &self.lock, self.facts.cache.as_deref())
+                    .await
+            }
+            false => self.archives.finish_restore(None).await,
+        };
+        finished.map_err(unfinished_restore)?;
+
         self.facts.store.check_origin().await.map_err(barrier_error)?;
         self.facts.protection.load(self.facts.storage.as_ref()).await.map(drop).map_err(seal_error)
     }
@@ -191,9 +200,10 @@ impl Node {
         }
     }
 
-    /// Tries to join each known cluster once, unless this node is being initialized.
+    /// Tries to join each known cluster once, unless this node is being initialized. Only an unsealed
+    /// node joins the cluster of an HA lock.
     pub(crate) async fn try_to_join(&self) -> Result<Option<JoinOutcome>> {
-        if self.initialization.is_running() {
+        if self.initialization.is_running() || self.facts.lock_storage().is_some() {
             return Ok(None);
         }
         self.joining.try_to_join().await

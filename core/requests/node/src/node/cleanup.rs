@@ -167,7 +167,7 @@ async fn keys(storage: &Arc<dyn Storage>) -> Result<(BTreeSet<String>, Foreign)>
 }
 
 /// Applies writes if the checks hold, and returns the last version. A storage without checks has
-/// only one server, so it writes in any case.
+/// only one writer, so it writes in any case.
 async fn apply(storage: &Arc<dyn Storage>, checks: &[Check], writes: &[Write]) -> Result<Version> {
     let capabilities = storage.capabilities();
     let is_checked = capabilities.checks && capabilities.atomic_batch();

@@ -1,10 +1,10 @@
 //! The entry points of `cluster` for the server and the HTTP layer.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use ::cluster::ClusterSecret;
 use futures_util::future::BoxFuture;
-use logical::Result;
+use logical::{Error, Result};
 use plugin_api::Progress;
 use sys::HaNode;
 
@@ -13,9 +13,13 @@ use crate::{
     cluster::{
         connections::{self, UnsealedPeriod},
         connectivity::{self, LocalConnectivity, join_targets},
-        leader, metrics, monitor,
+        leader, lock_cluster, metrics, monitor,
     },
+    errors::removed,
 };
+
+/// Member of a join request with the address of a node of the cluster.
+const LEADER_ADDRESS: &str = "leader_api_addr";
 
 impl Node {
     /// Joins the cluster that a client describes. Does nothing if this node already belongs to a
@@ -25,13 +29,69 @@ impl Node {
         Box::pin(async move {
             self.facts.clustered()?;
             self.refuse_in_recovery_mode()?;
-            self.joining.join(request).await
+            match self.facts.lock_storage() {
+                Some(_) => self.join_lock_cluster(request).await,
+                None => self.joining.join(request).await,
+            }
         })
+    }
+
+    /// Joins the cluster of the HA lock, at the address that the active node has stored.
+    async fn join_lock_cluster(&self, request: &JoinRequest) -> Result<JoinResult> {
+        let is_given = |key| request.cluster.get(key).is_some_and(|it| !it.is_null() && it != "");
+        if is_given(LEADER_ADDRESS) || is_given("auto_join") {
+            return Err(Error::invalid(
+                "leader API address and auto-join metadata must be unset when raft is used \
+                 exclusively for HA; repeat the request without an address",
+            ));
+        }
+        if self.facts.is_removed() {
+            return Err(Error::invalid(removed().public));
+        }
+        if self.facts.state.load().unsealed().is_none() {
+            return Err(Error::invalid("node must be unsealed before joining"));
+        }
+        if !lock_cluster::is_outside(&self.facts) {
+            return Ok(JoinResult::Joined);
+        }
+
+        let why = "no node is active yet; retry when one is, or write to sys/storage/raft/bootstrap \
+                   if this is the first node";
+        let active = self.active_node().await?.ok_or_else(|| Error::invalid(why))?;
+
+        let mut cluster = request.cluster.clone();
+        cluster.insert(LEADER_ADDRESS.to_owned(), active.api_addr.into());
+        self.joining.join(&JoinRequest { cluster, ..*request }).await
+    }
+
+    /// Creates the cluster of the HA lock for existing data, with this node as its only member.
+    pub fn bootstrap(&self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            let _transition = self.transition.lock().await;
+            lock_cluster::bootstrap(&self.facts).await
+        })
+    }
+
+    /// Tries the known addresses of the HA lock's cluster until this unsealed node is a member.
+    pub(crate) async fn keep_joining_lock_cluster(&self) {
+        if lock_cluster::is_outside(&self.facts) && self.facts.settings.join.targets.is_empty() {
+            tracing::warn!("{}", lock_cluster::NOT_JOINED);
+        }
+
+        let mut logged = String::new();
+        while lock_cluster::is_outside(&self.facts) {
+            self.joining.pause_after(self.joining.try_to_join().await, &mut logged).await;
+        }
     }
 
     /// Returns the indexes of the last committed and the last applied write of a clustered storage.
     pub fn storage_progress(&self) -> Option<Progress> {
         self.facts.storage_progress()
+    }
+
+    /// Returns the time that a node waits for the writes of its predecessor before it becomes active.
+    pub fn takeover_wait(&self) -> Duration {
+        if self.facts.store.has_gate() { storage::TAKEOVER_WAIT } else { Duration::ZERO }
     }
 
     /// Reports whether the configuration makes this node a witness.
@@ -82,7 +142,7 @@ impl Node {
     /// Returns at once with any other storage.
     pub fn monitor_cluster(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            if self.facts.storage.clustered().is_none() {
+            if self.facts.cluster().is_none() {
                 return;
             }
             monitor::run(Arc::clone(&self.facts)).await;
@@ -105,7 +165,7 @@ impl Node {
 
     /// Reports whether this node votes. Returns `None` if the storage is not clustered.
     pub fn is_voter(&self) -> Option<bool> {
-        let this = self.facts.storage.clustered()?.this_node().id;
+        let this = self.facts.cluster()?.this_node().id;
         Some(self.facts.members.load().iter().any(|member| member.voter && member.node.id == this))
     }
 }

@@ -1,8 +1,9 @@
 //! The state of a node that follows from the content of its storage.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use barrier::{Barrier, Store};
+use ha::Lock;
 use plugin_api::{Membership, Storage};
 use seal::Protection;
 use storage::Cache;
@@ -29,14 +30,14 @@ const CATCH_UP_MAX: Duration = Duration::from_secs(30);
 /// Returns the [`state`] at the start. Waits as long as the storage cannot be reached.
 pub(super) async fn await_state(
     store: &Store,
-    storage: &Arc<dyn Storage>,
+    lock: &Lock,
     cache: Option<&Cache>,
     protection: &Protection,
     settings: &NodeSettings,
 ) -> Result<(State, Option<Cleanup>), StartError> {
     let mut catch_up_end = None;
     loop {
-        let found = match replace::finish(storage, cache, None).await {
+        let found = match replace::finish_in_turn(store, lock, cache).await {
             Ok(()) => state(store, protection, settings).await,
             Err(error) => Err(barrier::Error::Storage(error).into()),
         };
@@ -47,7 +48,7 @@ pub(super) async fn await_state(
             // After a crash, an absence or with an older disk, the node may lack a change of the seal.
             Err(StartError::Seal(seal::Error::KindMismatch { .. }))
                 if catch_up_end.is_none_or(|end| Instant::now() < end)
-                    && awaits_data(storage.as_ref()).await.unwrap_or(false) =>
+                    && awaits_data(store.storage().as_ref()).await.unwrap_or(false) =>
             {
                 catch_up_end.get_or_insert_with(|| {
                     tracing::warn!(

@@ -8,7 +8,7 @@ use crate::facts::Facts;
 
 /// Returns the size of this active node's cluster. A voter counts even while it is down.
 pub(super) fn of(facts: &Facts) -> ClusterSize {
-    if facts.storage.clustered().is_some() {
+    if facts.cluster().is_some() {
         let voters = facts.members.load().iter().filter(|member| member.voter).count();
         return ClusterSize { nodes: voters.max(1), needed: Some(3) };
     }

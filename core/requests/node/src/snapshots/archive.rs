@@ -155,6 +155,7 @@ async fn check_key(storage: &dyn Storage, key: &str) -> Result<()> {
 /// its heartbeat at any time, and only an operator ends the report of a rollback.
 pub(super) fn is_skipped(key: &str) -> bool {
     [ACTIVATION, HEARTBEAT_KEY].contains(&key)
+        || storage::is_lock_entry(key)
         || key.starts_with(CHECK_KEYS)
         || stage::is_staged(key)
 }

@@ -32,7 +32,7 @@ pub(super) async fn match_seal(
     active: &Active,
     summary: &Summary,
 ) -> Result<Option<bool>> {
-    let key = super::combined_key(protection, active).await?;
+    let key = super::combined_key(protection, &active.barrier).await?;
     match protection.unwrap(key.as_ref(), &summary.sealed).await {
         Ok(checksums) => Ok(Some(summary.has_checksums(checksums.expose()))),
         Err(seal::Error::Seal(error)) if error.retryable => {

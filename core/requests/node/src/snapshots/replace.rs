@@ -5,13 +5,15 @@
 //!
 //! Several nodes may work at the same time, because each of them writes only the final values. Each
 //! write checks the marker, and the first node that is done deletes the marker. So no late write
-//! changes the restored data.
+//! changes the restored data. Behind a write gate, only the node with the HA lock works.
 
-use std::{fs::File, mem, sync::Arc};
+use std::{fs::File, mem, sync::Arc, time::Duration};
 
+use barrier::Store;
 use bytes::Bytes;
 use futures_util::future::join_all;
-use plugin_api::{Check, EntryStream, Error, Result, Storage, Write};
+use ha::Lock;
+use plugin_api::{Check, EntryStream, Error, ErrorKind, Result, Storage, Write};
 use storage::{Cache, EntryScan, Foreign, folders_of};
 
 use super::{
@@ -26,6 +28,8 @@ use crate::{active::LEADER, storage_calls::op};
 const BATCH_WRITES_MAX: usize = 128;
 /// Size at which a batch is complete, in bytes.
 const BATCH_BYTES_MAX: usize = 512 << 10;
+/// Time for which a sealed node waits for the HA lock before it looks at the marker again.
+const LOCK_WAIT: Duration = Duration::from_secs(5);
 
 /// What this node knows about its last write of the marker.
 #[derive(Debug, Default, Eq, PartialEq)]
@@ -62,6 +66,36 @@ impl Archives {
         let is_possible = self.storage.clustered().is_none();
         Ok(is_possible && self.storage.get(op(), RESTORE_MARKER).await?.is_some())
     }
+}
+
+/// Finishes a restore on a sealed node. Behind a write gate, this competes for the HA lock until any
+/// node has finished it.
+pub(crate) async fn finish_in_turn(
+    store: &Store,
+    lock: &Lock,
+    cache: Option<&Cache>,
+) -> Result<()> {
+    let storage = store.storage();
+    if !store.has_gate() {
+        return finish(storage, cache, None).await;
+    }
+
+    while storage.get(op(), RESTORE_MARKER).await?.is_some() {
+        let Some(held) = lock.acquire(LOCK_WAIT).await? else { continue };
+        let finished = async {
+            store.take_over().await?;
+            finish(storage, cache, None).await
+        };
+
+        let finished = finished.await;
+        held.release().await;
+        // Another node may have taken over, and be restoring.
+        finished.map_err(|it| Error {
+            retryable: it.retryable || it.kind == ErrorKind::Unavailable,
+            ..it
+        })?;
+    }
+    Ok(())
 }
 
 /// Finishes a restore, if the storage has the marker of one. `known` is the value of a marker with

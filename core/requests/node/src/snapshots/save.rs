@@ -36,7 +36,7 @@ impl Archives {
         self.protection.prove_any(&keys, &active.barrier).await.map_err(unusable)?;
         let ended = blocking(move || writer.end()).await?;
         let checksums = Secret::new(ended.checksums().as_bytes().to_vec());
-        let key = super::combined_key(&self.protection, active).await?;
+        let key = super::combined_key(&self.protection, &active.barrier).await?;
         let sealed = self.protection.wrap(key.as_ref(), &checksums).await.map_err(cannot_wrap)?;
         let sealed = super::checksums::add_copy(&active.barrier, checksums.expose(), sealed)?;
         blocking(move || ended.finish(&sealed)).await

@@ -143,7 +143,12 @@ impl Stage {
         }
 
         let checks = if limits.checks { checks } else { &[] };
-        storage.apply(op(), checks, &writes).await.map(drop)
+        storage.apply(op(), checks, &writes).await?;
+        match limits.atomic_batch() {
+            true => Ok(()),
+            // The claim would also invalidate a journal record in the snapshot.
+            false => storage.delete(op(), ACTIVATION).await,
+        }
     }
 
     /// Stores the marker under the claim, which decides that the restore takes place. The caller
@@ -152,7 +157,7 @@ impl Stage {
         let transaction = active.begin();
         let absent = Check::Absent(RESTORE_MARKER.to_owned());
         transaction.write_plain(absent, Write::Put(RESTORE_MARKER.to_owned(), self.marker()));
-        // Other storages have only one node, and their journal needs the keyring.
+        // The journal of other storages needs the keyring.
         if storage.capabilities().atomic_batch() {
             let keyring = storage.get(op(), KEYRING).await?;
             let version = keyring.ok_or(barrier::Error::NotInitialized)?.version;

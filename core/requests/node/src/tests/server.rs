@@ -177,7 +177,16 @@ impl Server {
             log: None,
         };
         let clock = Clock::System;
-        NodeComponents { storage, cache: None, lock: None, protection, settings, clock }
+        NodeComponents {
+            storage,
+            cache: None,
+            lock: None,
+            lock_storage: None,
+            gate: None,
+            protection,
+            settings,
+            clock,
+        }
     }
 
     /// Initializes and unseals a node.

@@ -27,6 +27,8 @@ pub(super) fn inherited(name: &str, loader: Loader, mut replaced: Declaration) -
     if replaced.properties.placement == Placement::Clustered {
         replaced.properties = Properties::default();
     }
+    // A file without a declaration is older than this property.
+    replaced.properties.own_key_checks = false;
     if ENVELOPE_SEALS.contains(&name) {
         replaced.wrap_mode = WrapMode::Envelope;
     }

@@ -69,7 +69,7 @@ async fn the_result_is_a_lock_or_the_error_about_the_wrong_setting() {
     ] {
         let pairs = stanza.split(' ').filter_map(|pair| pair.split_once('='));
         let pairs = pairs.map(|(name, value)| (name.to_owned(), value.to_owned()));
-        let found = match super::open(&plugin, Settings::new(pairs.collect())).await {
+        let found = match super::open(&plugin, None, Settings::new(pairs.collect())).await {
             Ok(opened) if opened.ha_lock.is_some() => "a lock".to_owned(),
             Ok(_) => "no lock".to_owned(),
             Err(error) => error.message,

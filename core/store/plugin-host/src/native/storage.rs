@@ -52,7 +52,7 @@ impl Storage for NativeStorage {
     }
 
     async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {
-        self.capabilities.check_batch(checks, writes)?;
+        self.capabilities.check_batch_or_swap(checks, writes)?;
         let call = NativeCall::Apply { checks: checks.to_vec(), writes: writes.to_vec() };
         match self.instance.call(op, call).await? {
             Output::Applied(versions) => Ok(versions),

@@ -83,7 +83,7 @@ impl Description {
 
 /// Tells a clustered storage the role of this node, and how to describe it to other members.
 pub(crate) fn describe_to_storage(facts: &Arc<Facts>) {
-    let Some(clustered) = facts.storage.clustered() else { return };
+    let Some(clustered) = facts.cluster() else { return };
     clustered.set_witness(facts.is_witness());
     let facts = Arc::downgrade(facts);
     clustered.set_description(Arc::new(move || {

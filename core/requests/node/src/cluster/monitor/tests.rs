@@ -25,20 +25,26 @@ fn the_leader_counts_the_voters_that_respond() {
         voter("c", false, None),
         learner,
     ];
-    assert_eq!(missing_majority(&members, "a", false), None);
+    assert_eq!(missing_majority(&members, "a", super::TakeOver::Possible), None);
     members[1] = voter("b", false, Some(9));
-    let problem = missing_majority(&members, "a", false).unwrap();
+    let problem = missing_majority(&members, "a", super::TakeOver::Possible).unwrap();
     assert!(problem.contains("2 of its 3 voters, and this node reaches only 1"), "{problem}");
 }
 
 #[test]
 fn a_follower_needs_a_leader_that_responds() {
-    let is_missing =
-        |first| missing_majority(&[first, voter("b", false, Some(0))], "b", false).is_some();
+    let is_missing = |first| {
+        missing_majority(&[first, voter("b", false, Some(0))], "b", super::TakeOver::Possible)
+            .is_some()
+    };
     assert!(!is_missing(voter("a", true, Some(1))));
     assert!(is_missing(voter("a", true, Some(9))));
     assert!(is_missing(voter("a", false, None)));
-    assert_eq!(missing_majority(&[], "b", false), None, "a node without a cluster");
+    assert_eq!(
+        missing_majority(&[], "b", super::TakeOver::Possible),
+        None,
+        "a node without a cluster"
+    );
 }
 
 #[test]

@@ -1,6 +1,8 @@
-//! Turns unknown settings of bundled providers into warnings, because Vault ignores such settings.
+//! What the host adds to the providers that are linked into the binary.
 //!
-//! Plugins decide about their own settings, and the conformance suite opens all providers strictly.
+//! A shared storage without an HA lock gets one. On request, unknown settings become warnings,
+//! because Vault ignores such settings. Plugins decide about their own settings, and the conformance
+//! suite opens all providers strictly.
 
 use std::{
     collections::BTreeSet,
@@ -13,7 +15,7 @@ use plugin_api::{
 };
 
 use super::Catalog;
-use crate::ProviderKind;
+use crate::{ProviderKind, ha_enabled};
 
 /// Keys of the stanzas `storage` and `ha_storage` that the server reads itself.
 const STORAGE_KEYS: &[&str] = &["cluster_addr", "disable_clustering", "redirect_addr"];
@@ -38,23 +40,28 @@ impl Catalog {
     pub fn tolerating_unknown_settings(mut self) -> Self {
         for (kind, _, provider) in &mut self.providers {
             let inner = Arc::clone(provider);
-            *provider = Arc::new(Tolerant { kind: *kind, inner, logged: Arc::default() });
+            *provider = Arc::new(Linked { kind: *kind, inner, logged: Some(Arc::default()) });
         }
         self
     }
 }
 
-/// A provider whose unknown settings cause warnings.
-struct Tolerant {
+/// A linked provider, with the additions of the host.
+pub(super) struct Linked {
     kind: ProviderKind,
     inner: Arc<dyn Provider>,
-    /// Warnings that are in the log. The server opens a provider again and again while its service
-    /// is down.
-    logged: Arc<Mutex<BTreeSet<String>>>,
+    /// Warnings that are in the log, or `None` if unknown settings are errors. The server opens a
+    /// provider again and again while its service is down.
+    logged: Option<Arc<Mutex<BTreeSet<String>>>>,
 }
 
-impl Tolerant {
+impl Linked {
+    pub(super) fn strict(kind: ProviderKind, inner: Arc<dyn Provider>) -> Arc<dyn Provider> {
+        Arc::new(Self { kind, inner, logged: None })
+    }
+
     fn prepare(&self, mut settings: Settings) -> Settings {
+        let Some(logged) = self.logged.clone() else { return settings };
         let server_keys = match (self.kind, self.properties().placement) {
             (ProviderKind::Seal, _) => SEAL_KEYS,
             (_, Placement::Clustered) => CLUSTERED_KEYS,
@@ -65,8 +72,12 @@ impl Tolerant {
             }
         };
         let stanza = format!("{} \"{}\"", self.kind, self.name());
-        let logged = Arc::clone(&self.logged);
+        let is_shared =
+            self.kind != ProviderKind::Seal && self.properties().placement == Placement::Shared;
         settings.tolerating_unknown(server_keys, move |warning| {
+            if is_shared && warning.starts_with(&format!("the setting {:?}", ha_enabled::NAME)) {
+                return;
+            }
             if logged.lock().is_ok_and(|mut logged| logged.insert(warning.clone())) {
                 tracing::warn!("{stanza}: {warning}");
             }
@@ -75,13 +86,14 @@ impl Tolerant {
 }
 
 #[async_trait]
-impl Provider for Tolerant {
+impl Provider for Linked {
     fn name(&self) -> &str {
         self.inner.name()
     }
 
     async fn open(&self, settings: Settings) -> Result<Opened> {
-        self.inner.open(self.prepare(settings)).await
+        let opened = self.inner.open(self.prepare(settings.clone())).await?;
+        Ok(ha_enabled::with_lock(opened, self.properties(), &settings))
     }
 
     async fn open_clustered(
@@ -109,6 +121,11 @@ impl Provider for Tolerant {
     }
 
     async fn open_existing(&self, settings: Settings) -> Result<Existing> {
-        self.inner.open_existing(self.prepare(settings)).await
+        Ok(match self.inner.open_existing(self.prepare(settings.clone())).await? {
+            Existing::Open(opened) => {
+                Existing::Open(ha_enabled::with_lock(opened, self.properties(), &settings))
+            }
+            without_tables @ Existing::NoTables(_) => without_tables,
+        })
     }
 }

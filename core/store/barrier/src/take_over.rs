@@ -1,0 +1,75 @@
+//! The store of a cluster whose storage cannot fence writes, so that a [`WriteGate`] does.
+//!
+//! Only the node behind the open gate writes, so the journal works as on a single server. But other
+//! nodes write between two of its turns. A node that has acquired the HA lock therefore forgets its
+//! own unfinished work ([`Store::take_over`]), and finishes what the storage has ([`Barrier::recover`]).
+
+use std::sync::Arc;
+
+use storage::{
+    WriteGate,
+    bugs::{Bug, is_planted},
+};
+
+use crate::{
+    Barrier, Error, Result, Store, journal,
+    keyring::{KEYRING, Keyring},
+    open::{finish_root_key_change, has_interrupted_commit},
+    store::UnfinishedWork,
+};
+
+impl Store {
+    /// Tells the store that its storage is behind this gate.
+    #[must_use]
+    pub fn behind(mut self, gate: Option<Arc<WriteGate>>) -> Self {
+        self.gate = gate;
+        self
+    }
+
+    /// Reports whether only the node that has called [`take_over`](Self::take_over) can write.
+    pub const fn has_gate(&self) -> bool {
+        self.gate.is_some()
+    }
+
+    /// Opens the gate, if there is one. Commits then fail until a barrier recovers or initializes
+    /// the store. The caller has just acquired the HA lock.
+    pub async fn take_over(&self) -> plugin_api::Result<()> {
+        let Some(gate) = &self.gate else { return Ok(()) };
+
+        let mut unfinished = self.commits.lock().await;
+        if !is_planted(Bug::UnfinishedWorkKept) {
+            *unfinished = UnfinishedWork::Unknown;
+            self.set_pending(None);
+        }
+        drop(unfinished);
+
+        gate.open(crypto::random::uuid()).await
+    }
+}
+
+impl Barrier {
+    /// Completes the last commit of the previous writer, after [`Store::take_over`]. The caller has
+    /// refreshed the keys, and replaces the claim next.
+    pub async fn recover(&self) -> Result<()> {
+        let store = &self.inner.store;
+        if !store.has_gate() {
+            return Ok(());
+        }
+
+        if has_interrupted_commit(store).await? && !is_planted(Bug::JournalNotReplayed) {
+            journal::recover(store, &*self.keyring()?).await?;
+            self.refresh().await?;
+
+            let root_key = self.with_keyring(|keyring| Ok(keyring.root_key().clone()))?;
+            let stored = store.get(KEYRING).await?.ok_or(Error::NotInitialized)?;
+            let opened = Keyring::open(&root_key, KEYRING, &stored.value);
+            finish_root_key_change(store, &root_key, opened).await?;
+        }
+
+        let mut unfinished = store.commits.lock().await;
+        if matches!(*unfinished, UnfinishedWork::Unknown) {
+            *unfinished = UnfinishedWork::None;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,50 @@
+//! Deliberate bugs, each of which removes one safeguard of the write gate. They show that the
+//! simulation needs the safeguard. Only tests enable the feature `deliberate-bugs`.
+
+/// A deliberate bug of a cluster behind the write gate.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Bug {
+    /// A node writes although it has not read its ID for longer than the window.
+    EndlessWindow,
+    /// The window begins with the answer to a read.
+    WindowFromAnswer,
+    /// The next node waits only for delayed writes.
+    NoWaitForWindow,
+    /// The next node waits only for the end of the window.
+    NoWaitForDelay,
+    /// A node continues to write while one of its writes is in doubt.
+    OwnDoubtIgnored,
+    /// A node frees the gate while a write is in doubt.
+    FreedInDoubt,
+    /// Nodes free the gate on a storage that cannot compare and swap.
+    HandoverWithoutSwap,
+    /// A node keeps the unfinished journal work of its last activation.
+    UnfinishedWorkKept,
+    /// The next node does not replay the journal.
+    JournalNotReplayed,
+    /// The next node replays a journal record of an earlier claim.
+    StampIgnored,
+    /// The next node cannot undo an interrupted change of the root key.
+    RootKeyNotUndone,
+}
+
+#[cfg(feature = "deliberate-bugs")]
+static PLANTED: std::sync::OnceLock<Bug> = std::sync::OnceLock::new();
+
+/// Switches a bug on for the whole process.
+#[cfg(feature = "deliberate-bugs")]
+pub fn plant(bug: Bug) {
+    PLANTED.get_or_init(|| bug);
+}
+
+/// Reports whether a test has switched a bug on.
+#[cfg(feature = "deliberate-bugs")]
+pub fn is_planted(bug: Bug) -> bool {
+    PLANTED.get() == Some(&bug)
+}
+
+/// Reports whether a test has switched a bug on.
+#[cfg(not(feature = "deliberate-bugs"))]
+pub const fn is_planted(_: Bug) -> bool {
+    false
+}

@@ -1,0 +1,113 @@
+//! The HA lock that the server builds on a shared storage without a lock of its own.
+//!
+//! The lock is a plain entry under its key. The value is a stored format: the time to live in
+//! milliseconds, a nonce and the owner, separated by spaces. A free lock has an empty owner, because
+//! few services can delete an entry conditionally.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use async_trait::async_trait;
+use plugin_api::{
+    Capabilities, Check, Entry, Error, ErrorKind, HaLock, Op, Placement, Properties, Result,
+    Storage, Version, Write, digest::sha256,
+};
+use record_lock::{Record, RecordLock, Records};
+use tokio::time::sleep;
+
+use crate::Retry;
+
+#[cfg(test)]
+mod tests;
+
+/// Time between two reads of a waiting node. Cloud services charge for each one.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// Time to live of a record that cannot be parsed. No node asks for a longer one.
+const UNKNOWN_TTL: Duration = Duration::from_secs(60);
+/// Start of the random keys with which the server tests a lock.
+const TEST_PREFIX: &str = "core/check-";
+
+struct StoredRecords {
+    storage: Retry,
+    /// Number of writes so far, which makes concurrent renewals differ.
+    writes: AtomicU64,
+}
+
+/// Reports whether a storage can compare and swap one key.
+pub fn can_swap(capabilities: &Capabilities, properties: Properties) -> bool {
+    capabilities.checks || properties.own_key_checks
+}
+
+/// Returns an HA lock in the entries of a storage, if the storage is shared and can compare and swap.
+pub fn lock_on(storage: &Arc<dyn Storage>, properties: Properties) -> Option<Arc<dyn HaLock>> {
+    if properties.placement != Placement::Shared || !can_swap(&storage.capabilities(), properties) {
+        return None;
+    }
+
+    let records = StoredRecords { storage: Retry::new(Arc::clone(storage)), writes: 0.into() };
+    Some(Arc::new(RecordLock::new(records)))
+}
+
+fn parse(Entry { value, version }: &Entry) -> Record {
+    let fields = || {
+        let (ttl, rest) = str::from_utf8(value).ok()?.split_once(' ')?;
+        let (_nonce, owner) = rest.split_once(' ')?;
+        Some((owner, Duration::from_millis(ttl.parse().ok()?)))
+    };
+
+    let (owner, ttl) = fields().unwrap_or(("unknown", UNKNOWN_TTL));
+    Record { owner: owner.to_owned(), ttl, version: hex::encode(version.as_bytes()) }
+}
+
+fn unchanged(key: &str, previous: Option<&str>) -> Result<Check> {
+    let Some(previous) = previous else { return Ok(Check::Absent(key.to_owned())) };
+
+    let version = hex::decode(previous).ok().and_then(|bytes| Version::new(&bytes));
+    let invalid = || Error::new(ErrorKind::Internal, "the HA lock has an invalid version");
+    Ok(Check::VersionIs(key.to_owned(), version.ok_or_else(invalid)?))
+}
+
+#[async_trait]
+impl Records for StoredRecords {
+    async fn read(&self, op: Op, key: &str) -> Result<Option<Record>> {
+        Ok(self.storage.get(op, key).await?.as_ref().map(parse))
+    }
+
+    async fn write(
+        &self,
+        op: Op,
+        key: &str,
+        previous: Option<&str>,
+        owner: &str,
+        ttl: Duration,
+    ) -> Result<Option<String>> {
+        // A version may be the digest of the value, so no value may come back.
+        let number = self.writes.fetch_add(1, Ordering::Relaxed);
+        let nonce = hex::encode(sha256(format!("{previous:?} {number}").as_bytes()));
+        let value = format!("{} {nonce:.32} {owner}", ttl.as_micros().div_ceil(1000));
+
+        let write = Write::Put(key.to_owned(), value.into());
+        match self.storage.apply(op, &[unchanged(key, previous)?], &[write]).await {
+            Ok(versions) => Ok(versions.first().map(|version| hex::encode(version.as_bytes()))),
+            Err(error) if error.kind == ErrorKind::Conflict && !error.maybe_applied => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    async fn delete(&self, op: Op, key: &str, version: &str) -> Result<bool> {
+        // Nobody competes for the lock of a test, whose entry must not stay.
+        if key.starts_with(TEST_PREFIX) {
+            return self.storage.delete(op, key).await.map(|()| true);
+        }
+        Ok(self.write(op, key, Some(version), "", Duration::ZERO).await?.is_some())
+    }
+
+    async fn wait_for_change(&self, op: Op, _key: &str, _version: &str) {
+        sleep(op.remaining().min(POLL_INTERVAL)).await;
+    }
+}

@@ -1,0 +1,379 @@
+//! The write gate admits one writer at a time to a shared storage that cannot fence writes itself.
+//!
+//! The plain entry [`WRITER_KEY`] holds a random ID. The rules do not depend on the HA lock:
+//!
+//! 1. To take over, a node stores a new ID, waits for [`TAKEOVER_WAIT`], and reads the ID back.
+//! 2. A read that shows its ID lets the node write for [`WINDOW`], counted from the start of that
+//!    read. The end of the window is the deadline of each write.
+//! 3. After a write without an answer, the node writes nothing until that one can no longer arrive.
+//! 4. A node that stops writing, and has no write in doubt, swaps its ID for a mark. Whoever swaps
+//!    that mark for a new ID does not wait. Only a storage that can compare and swap allows this.
+//!
+//! The rules assume that a write takes effect within [`DELAY_MAX`] after its deadline or never, and
+//! that the rates of the clocks differ by less than a tenth.
+
+use std::{
+    mem,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use async_trait::async_trait;
+use backoff::Moment;
+use plugin_api::{
+    Bytes, Capabilities, Check, Entry, Error, ErrorKind, HaLock, Op, Page, Placement, Properties,
+    Result, Storage, Version, Write, key::WRITER_KEY,
+};
+use tokio::{
+    sync::{Mutex, RwLock, watch},
+    task::AbortHandle,
+    time::{Instant, sleep_until, timeout_at},
+};
+
+use crate::{
+    HEARTBEAT_KEY, Retry,
+    bugs::{Bug, is_planted},
+    can_swap,
+};
+
+mod lock;
+#[cfg(test)]
+mod tests;
+
+/// Time for which one read of its ID lets a node write.
+const WINDOW: Duration = Duration::from_secs(4);
+/// Time after its deadline in which a write may still take effect: 5 s, and a tenth for the clocks.
+const DELAY_MAX: Duration = Duration::from_millis(5500);
+/// Time that a node waits for the writes of its predecessor: the window with a tenth, and the delay.
+pub const TAKEOVER_WAIT: Duration = Duration::from_secs(10);
+/// Time between the starts of two reads of the ID.
+const READ_PERIOD: Duration = Duration::from_secs(1);
+/// The shortest rest of a window in which a write begins. A slower read of the ID is therefore useless.
+const WRITE_TIME_MIN: Duration = Duration::from_secs(2);
+/// Time before the end of the window in which a provider reports its own, more exact error.
+const REPORT_TIME: Duration = Duration::from_millis(100);
+/// Time limit of each call with which a node takes over.
+const CALL_TIME_MAX: Duration = Duration::from_secs(30);
+/// Start of the mark of a node that has stopped writing. Its former ID follows.
+const FREE: &[u8] = b"free ";
+
+/// Storage layer that passes writes only while this node is the only writer.
+pub struct WriteGate {
+    inner: Arc<dyn Storage>,
+    /// The same storage, for the calls of the gate itself.
+    retrying: Retry,
+    can_swap: bool,
+    state: watch::Sender<State>,
+    /// The entry that this node has stored last. Opening and closing hold this mutex.
+    own: Mutex<Option<Entry>>,
+    /// Each write holds a read lock.
+    writing: RwLock<()>,
+}
+
+struct State {
+    phase: Phase,
+    /// The time from which no earlier write of any node can arrive.
+    settled_at: Instant,
+    /// The task that reads the ID.
+    reader: Option<AbortHandle>,
+}
+
+#[derive(Clone, Copy)]
+enum Phase {
+    Closed,
+    /// A read that began at this moment has shown the ID of this node.
+    Open(Moment),
+    /// Another node has replaced the ID, and this node has not closed the gate yet.
+    Taken,
+}
+
+/// Writes that are on their way. Dropping this value puts them in doubt.
+struct Unanswered<'a> {
+    gate: &'a WriteGate,
+    writes: &'a [Write],
+    deadline: Instant,
+}
+
+impl WriteGate {
+    /// Returns a closed gate for the storage of a cluster. Returns `None` if the storage fences writes
+    /// itself, or no other node can reach it.
+    pub fn new(storage: &Arc<dyn Storage>, properties: Properties) -> Option<Arc<Self>> {
+        let capabilities = storage.capabilities();
+        let is_fenced = capabilities.atomic_batch() && capabilities.checks;
+        if is_fenced || properties.placement != Placement::Shared {
+            return None;
+        }
+
+        let state = State { phase: Phase::Closed, settled_at: Instant::now(), reader: None };
+        Some(Arc::new(Self {
+            inner: Arc::clone(storage),
+            retrying: Retry::new(Arc::clone(storage)),
+            can_swap: can_swap(&capabilities, properties),
+            state: watch::Sender::new(state),
+            own: Mutex::default(),
+            writing: RwLock::default(),
+        }))
+    }
+
+    /// Returns an HA lock whose release closes this gate, and which is lost with the gate.
+    pub fn tie_to(self: &Arc<Self>, lock: Arc<dyn HaLock>) -> Arc<dyn HaLock> {
+        Arc::new(lock::TiedLock::new(Arc::clone(self), lock))
+    }
+
+    /// Makes this node the only writer. `id` is random. The caller holds the HA lock.
+    pub async fn open(self: &Arc<Self>, id: String) -> Result<()> {
+        let mut own = self.own.lock().await;
+        let found = self.read(CALL_TIME_MAX).await?;
+        if !is_same(found.as_ref(), own.as_ref()) {
+            *own = None;
+            *own = Some(self.replace(found, id.into()).await?);
+        }
+
+        let settled_at = self.state.borrow().settled_at;
+        if settled_at > Instant::now() {
+            tracing::info!("waiting until no write of the last active node can arrive any more");
+            sleep_until(settled_at).await;
+        }
+
+        let start = Moment::now();
+        let found = self.read(CALL_TIME_MAX).await?;
+        let stored = found.filter(|it| is_same(Some(it), own.as_ref())).ok_or_else(not_writer)?;
+
+        let reader = tokio::spawn(keep_open(Arc::downgrade(self), stored)).abort_handle();
+        self.enter(Phase::Open(start), Some(reader));
+        Ok(())
+    }
+
+    /// Reports whether this node is the only writer, as far as it knows.
+    pub fn is_open(&self) -> bool {
+        matches!(self.state.borrow().phase, Phase::Open(_))
+    }
+
+    /// Reports whether this node has given up the gate, or has never had it.
+    pub fn is_closed(&self) -> bool {
+        matches!(self.state.borrow().phase, Phase::Closed)
+    }
+
+    /// Refuses further writes. If none is in doubt, lets the next node write at once.
+    async fn close_gate(&self, op: Op) -> Result<()> {
+        self.enter(Phase::Closed, None);
+
+        let handover = async {
+            let mut own = self.own.lock().await;
+            drop(self.writing.write().await);
+
+            let is_settled = self.state.borrow().settled_at <= Instant::now();
+            let may_free =
+                self.has_fast_handover() && (is_settled || is_planted(Bug::FreedInDoubt));
+            // The mark may arrive late, so this ID must never open the gate again.
+            let Some(entry) = own.take_if(|_| may_free) else { return Ok(()) };
+            self.swap(op, Some(&entry), [FREE, &entry.value].concat().into()).await.map(drop)
+        };
+        timeout_at(op.deadline.into(), handover).await.unwrap_or_else(|_| Err(no_answer()))
+    }
+
+    fn enter(&self, phase: Phase, reader: Option<AbortHandle>) {
+        self.state.send_modify(|state| {
+            state.phase = phase;
+            if let Some(previous) = mem::replace(&mut state.reader, reader) {
+                previous.abort();
+            }
+        });
+    }
+
+    fn has_fast_handover(&self) -> bool {
+        self.can_swap || is_planted(Bug::HandoverWithoutSwap)
+    }
+
+    async fn read(&self, time: Duration) -> Result<Option<Entry>> {
+        let op = Op::within(time);
+        let read = timeout_at(op.deadline.into(), self.retrying.get(op, WRITER_KEY)).await;
+        read.unwrap_or_else(|_| Err(no_answer()))
+    }
+
+    /// Replaces the entry of another writer, and notes until when its writes can arrive.
+    async fn replace(&self, found: Option<Entry>, id: Bytes) -> Result<Entry> {
+        let op = Op::within(CALL_TIME_MAX);
+        let swapped = timeout_at(op.deadline.into(), self.swap(op, found.as_ref(), id)).await;
+        let entry = swapped.unwrap_or_else(|_| Err(no_answer()))?;
+
+        let was_free = found.is_none_or(|it| it.value.starts_with(FREE));
+        if !(was_free && self.has_fast_handover()) {
+            self.settle_at(Instant::now() + takeover_wait());
+        }
+        Ok(entry)
+    }
+
+    /// Writes the entry of the gate. A storage that can compare replaces only the entry `before`.
+    async fn swap(&self, op: Op, before: Option<&Entry>, value: Bytes) -> Result<Entry> {
+        let check = match before {
+            None => Check::Absent(WRITER_KEY.to_owned()),
+            Some(entry) => Check::VersionIs(WRITER_KEY.to_owned(), entry.version),
+        };
+        let checks = Vec::from_iter(self.can_swap.then_some(check));
+
+        let write = Write::Put(WRITER_KEY.to_owned(), value.clone());
+        match self.retrying.apply(op, &checks, &[write]).await {
+            Ok(versions) => Ok(Entry { value, version: *versions.first().ok_or_else(no_answer)? }),
+            Err(error) if error.kind == ErrorKind::Conflict => Err(not_writer()),
+            Err(error) => Err(error),
+        }
+    }
+
+    fn settle_at(&self, time: Instant) {
+        self.state.send_modify(|state| state.settled_at = state.settled_at.max(time));
+    }
+
+    /// Returns the rest of the window, or `None` if a write must wait for another one.
+    fn window(&self) -> Result<Option<Duration>> {
+        let state = self.state.borrow();
+        let Phase::Open(start) = state.phase else { return Err(not_writer()) };
+
+        let rest = match is_planted(Bug::EndlessWindow) {
+            true => WINDOW,
+            false => WINDOW.saturating_sub(start.elapsed()),
+        };
+        let is_settled = state.settled_at <= Instant::now() || is_planted(Bug::OwnDoubtIgnored);
+        Ok((is_settled && rest >= WRITE_TIME_MIN).then_some(rest))
+    }
+
+    /// Sends writes that must end within the rest of the window.
+    async fn send(&self, op: Op, rest: Duration, writes: &[Write]) -> Result<Vec<Version>> {
+        let start = Moment::now();
+        let deadline = Instant::now() + rest;
+        let mut unanswered = Unanswered { gate: self, writes, deadline };
+
+        let op = Op { deadline: op.deadline.min((deadline - REPORT_TIME).into_std()) };
+        let answer = timeout_at(deadline, self.inner.apply(op, &[], writes)).await.ok();
+        // A process that was paused finds the answer before the timeout.
+        let answer = answer.filter(|_| start.elapsed() <= rest);
+        let result = answer.unwrap_or_else(|| Err(no_answer().maybe_applied()));
+
+        if !result.as_ref().is_err_and(|error| error.maybe_applied) {
+            unanswered.writes = &[];
+        }
+        result
+    }
+}
+
+/// Reads the ID again and again, until another node has replaced it.
+async fn keep_open(gate: Weak<WriteGate>, own: Entry) {
+    let mut next = Instant::now() + READ_PERIOD;
+    loop {
+        sleep_until(next).await;
+        next = Instant::now() + READ_PERIOD;
+        let Some(gate) = gate.upgrade() else { return };
+
+        let start = Moment::now();
+        let phase = match gate.read(WINDOW - WRITE_TIME_MIN).await {
+            Ok(found) if !is_same(found.as_ref(), Some(&own)) => Phase::Taken,
+            Ok(_) if is_planted(Bug::WindowFromAnswer) => Phase::Open(Moment::now()),
+            Ok(_) => Phase::Open(start),
+            Err(error) => {
+                // Other log lines report a storage that fails.
+                tracing::debug!(%error, "cannot read which node may write, retrying");
+                continue;
+            }
+        };
+
+        gate.state.send_modify(|state| {
+            if matches!(state.phase, Phase::Open(_)) {
+                state.phase = phase;
+            }
+        });
+        if matches!(phase, Phase::Taken) {
+            tracing::warn!("another node has taken over the storage, so this node stops writing");
+            return;
+        }
+    }
+}
+
+fn takeover_wait() -> Duration {
+    if is_planted(Bug::NoWaitForWindow) {
+        DELAY_MAX
+    } else if is_planted(Bug::NoWaitForDelay) {
+        TAKEOVER_WAIT - DELAY_MAX
+    } else {
+        TAKEOVER_WAIT
+    }
+}
+
+fn is_same(found: Option<&Entry>, own: Option<&Entry>) -> bool {
+    found.zip(own).is_some_and(|(found, own)| found.value == own.value)
+}
+
+fn not_writer() -> Error {
+    let message = "this node is not the active one, so it cannot write; retry the request";
+    Error { retryable: false, ..Error::new(ErrorKind::Unavailable, message) }
+}
+
+fn no_answer() -> Error {
+    let message = "the storage did not answer in time; check the network and the service";
+    Error::new(ErrorKind::Timeout, message)
+}
+
+impl Drop for Unanswered<'_> {
+    fn drop(&mut self) {
+        if self.writes.is_empty() {
+            return;
+        }
+
+        self.gate.settle_at(self.deadline.max(Instant::now()) + DELAY_MAX);
+        let keys: Vec<_> = self.writes.iter().map(Write::key).collect();
+        tracing::warn!(
+            ?keys,
+            "a write to the storage is in doubt, so further writes wait for it; if it arrives more \
+             than 5 s after its deadline, it can undo later changes of these keys"
+        );
+    }
+}
+
+#[async_trait]
+impl Storage for WriteGate {
+    /// Hides the checks of a storage without batches, so that all writes take turns in the barrier.
+    fn capabilities(&self) -> Capabilities {
+        let mut capabilities = self.inner.capabilities();
+        capabilities.checks = false;
+        capabilities
+    }
+
+    async fn get(&self, op: Op, key: &str) -> Result<Option<Entry>> {
+        self.inner.get(op, key).await
+    }
+
+    async fn list(&self, op: Op, prefix: &str, after: &str, limit: usize) -> Result<Page> {
+        self.inner.list(op, prefix, after, limit).await
+    }
+
+    async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {
+        self.capabilities().check_batch(checks, writes)?;
+        if writes.iter().all(|write| write.key() == HEARTBEAT_KEY) {
+            return self.inner.apply(op, checks, writes).await;
+        }
+
+        let _writing = self.writing.read().await;
+        let mut changes = self.state.subscribe();
+        loop {
+            if let Some(rest) = self.window()? {
+                match self.send(op, rest, writes).await {
+                    // The write has not begun, for example because it has waited for a connection.
+                    Err(error) if error.kind == ErrorKind::Timeout && !error.maybe_applied => {}
+                    result => return result,
+                }
+            }
+
+            if timeout_at(op.deadline.into(), changes.changed()).await.is_err() {
+                return Err(no_answer());
+            }
+        }
+    }
+
+    async fn health(&self, op: Op) -> Result<()> {
+        self.inner.health(op).await
+    }
+
+    async fn close(&self) -> Result<()> {
+        self.enter(Phase::Closed, None);
+        self.inner.close().await
+    }
+}

@@ -1,0 +1,67 @@
+//! Ties the write gate to the HA lock, so that a node gives up both together.
+
+use std::{sync::Arc, time::Duration};
+
+use async_trait::async_trait;
+use parking_lot::Mutex;
+use plugin_api::{HaLock, Op, Result};
+
+use super::{Phase, WriteGate};
+
+pub(super) struct TiedLock {
+    gate: Arc<WriteGate>,
+    lock: Arc<dyn HaLock>,
+    /// The last owner that has got the lock. The late release of an earlier one leaves the gate open.
+    owner: Mutex<String>,
+}
+
+impl TiedLock {
+    pub(super) fn new(gate: Arc<WriteGate>, lock: Arc<dyn HaLock>) -> Self {
+        Self { gate, lock, owner: Mutex::default() }
+    }
+}
+
+#[async_trait]
+impl HaLock for TiedLock {
+    async fn acquire(
+        &self,
+        op: Op,
+        key: &str,
+        owner: &str,
+        ttl: Duration,
+    ) -> Result<Option<Duration>> {
+        let granted = self.lock.acquire(op, key, owner, ttl).await?;
+        if granted.is_some() {
+            owner.clone_into(&mut self.owner.lock());
+        }
+        Ok(granted)
+    }
+
+    async fn renew(
+        &self,
+        op: Op,
+        key: &str,
+        owner: &str,
+        ttl: Duration,
+    ) -> Result<Option<Duration>> {
+        if matches!(self.gate.state.borrow().phase, Phase::Taken) {
+            return Ok(None);
+        }
+        self.lock.renew(op, key, owner, ttl).await
+    }
+
+    async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()> {
+        let is_last_owner = *self.owner.lock() == owner;
+        if is_last_owner
+            && let Err(error) = self.gate.close_gate(Op::within(op.remaining() / 2)).await
+        {
+            tracing::debug!(%error, "cannot free the write gate, so the next node waits");
+        }
+
+        self.lock.release(op, key, owner).await
+    }
+
+    fn renews_in_any_order(&self) -> bool {
+        self.lock.renews_in_any_order()
+    }
+}
