@@ -4,6 +4,9 @@
 storage "s3" {
   bucket = "my-secrets"
   region = "eu-central-1"
+
+  # For a cluster, set this on every node, and give each node its own api_addr.
+  # ha_enabled = true
 }
 
 # For another cloud, use one of these stanzas instead.
