@@ -89,6 +89,11 @@ impl Options {
         options
     }
 
+    /// Returns the key prefix of the conformance run, which ends in `/`.
+    pub(crate) fn run_prefix(&self) -> String {
+        format!("conformance/{:08x}/", self.seed as u32)
+    }
+
     /// Reports whether a conformance case is selected.
     pub(crate) fn selects(&self, id: &str) -> bool {
         self.only.is_empty() || self.only.iter().any(|name| matches(name, id))

@@ -45,12 +45,7 @@ impl<'a> Runner<'a> {
 
     /// Returns the key prefix of a conformance case, which ends in `/`.
     pub(crate) fn prefix(&self, id: &str) -> String {
-        format!("{}{id}/", self.run_prefix())
-    }
-
-    /// Returns the key prefix of the conformance run, which ends in `/`.
-    pub(crate) fn run_prefix(&self) -> String {
-        format!("conformance/{:08x}/", self.options.seed as u32)
+        format!("{}{id}/", self.options.run_prefix())
     }
 
     /// Runs a conformance case if it is selected, and adds its result to the report.

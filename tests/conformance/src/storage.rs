@@ -13,7 +13,7 @@ use plugin_api::{Capabilities, Check, Entry, Op, Result, Storage, Version, Write
 pub use crate::storage::factory::Factory;
 use crate::{
     Class, Options, Random, Report,
-    case::{Verdict, ensure, equal, fail, skip},
+    case::{Stop, Verdict, ensure, equal, fail, skip},
     recorder::Recorder,
     runner::Runner,
 };
@@ -34,6 +34,7 @@ mod list;
 mod model;
 mod observer;
 mod service;
+mod swap;
 mod undeclared;
 mod versions;
 
@@ -62,6 +63,7 @@ pub async fn run(factory: &dyn Factory, options: &Options) -> Report {
     checks::run(&mut suite).await;
     largest::run(&mut suite).await;
     fencing::run(&mut suite).await;
+    swap::run(&mut suite).await;
     undeclared::run(&mut suite).await;
     consistency::run(&mut suite).await;
     let lacks_kill = durability::run(&mut suite).await;
@@ -75,6 +77,13 @@ pub async fn run(factory: &dyn Factory, options: &Options) -> Report {
         crate::rules::add_missing_kill(&mut report);
     }
     report
+}
+
+/// Deletes all keys of a run with these options. An HA lock that is built on a storage leaves the
+/// entries of its released locks there.
+pub async fn delete_keys_of_run(storage: &dyn Storage, options: &Options) -> Result<(), String> {
+    let cleaned = clean(storage, &options.run_prefix()).await;
+    cleaned.map_err(|(Stop::Fail(why) | Stop::Skip(why))| why)
 }
 
 /// A run of the storage conformance suite.
@@ -138,7 +147,7 @@ impl Suite<'_> {
     ) {
         let (factory, recorder) = (self.factory, self.runner.recorder.clone());
         let (class, seed) = (self.runner.options.class, self.runner.seed(id));
-        let (prefix, run_prefix) = (self.runner.prefix(id), self.runner.run_prefix());
+        let (prefix, run_prefix) = (self.runner.prefix(id), self.runner.options.run_prefix());
         let mut declared = None;
         let attempt = async {
             let storage = factory.open().await?;

@@ -7,9 +7,13 @@ pub(super) const RULES: &[Rule] = &[
         "The HA lock contract. The node that holds the lock tries to become the active node.",
     ),
     Rule::note(
-        "The lock does not protect the data: the storage does, because each commit checks that no \
-         other node has become active. The lock decides which node tries, and for how long it may \
+        "The lock does not protect the data: the server does, because it checks for each write that \
+         no other node has become active. The lock decides which node tries, and for how long it may \
          answer reads from memory.",
+    ),
+    Rule::note(
+        "A shared storage that can compare and swap one key needs no lock of its own: the server \
+         builds one.",
     ),
     Rule::note("The server renews the lock and repeats failed attempts."),
     Rule::tested(NO_BACKGROUND_WORK, "H06", "NeverExpires"),

@@ -112,6 +112,11 @@ pub(super) const RULES: &[Rule] = &[
         "B03 B09 B13 B15",
         "NamesFirstCheck KeepsOneCheckPerKey SkipsBatchesWithoutWrites DeletesDespiteConflict",
     ),
+    Rule::tested(
+        "Declares that `apply` accepts one put with one check of the same key.",
+        "B17",
+        "IgnoresSwapCheck WritesDespiteConflict ChecksFirst",
+    ),
     Rule::tested("Deleting a missing key succeeds.", "S02", "RefusesMissingKeys"),
     Rule::note(
         "The server passes no more writes and checks than `Capabilities` allow. So a storage \

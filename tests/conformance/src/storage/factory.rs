@@ -49,6 +49,12 @@ pub trait Factory: Send + Sync {
         None
     }
 
+    /// Reports whether the provider declares
+    /// [`own_key_checks`](plugin_api::Properties::own_key_checks).
+    fn own_key_checks(&self) -> bool {
+        false
+    }
+
     /// Returns access to the service behind the tested storage, if the storage connects to it over
     /// TCP.
     fn network(&self) -> Option<&dyn Network<dyn Storage>> {

@@ -94,6 +94,11 @@ async fn check_store(fault: StoreFault, id: &str, words: &str) {
     assert_found(&format!("{fault:?}"), words, run).await;
 }
 
+async fn check_swap(fault: StoreFault, id: &str, words: &str) {
+    let run = async || storage::run(&Store::swapping(Some(fault)), &options(&[id])).await;
+    assert_found(&format!("{fault:?}"), words, run).await;
+}
+
 async fn check_lock(fault: LockFault, id: &str, words: &str) {
     let run = async || ha_lock::run(&Locks::new(Some(fault)), &options(&[id])).await;
     assert_found(&format!("{fault:?}"), words, run).await;
@@ -144,7 +149,9 @@ async fn correct_storages_pass() {
     let simple = Store::new(Capabilities::basic(), None);
     let report = storage::run(&simple, &options(&["B", "U", "V"])).await;
     let batches = ["B01", "B02", "B03", "B04", "B05", "B07", "B08", "B09", "B10", "B11"];
-    assert_conforms(&report, &[&batches[..], &["B12", "B13", "B14", "B15", "B16"]].concat());
+    assert_conforms(&report, &[&batches[..], &["B12", "B13", "B14", "B15", "B16", "B17"]].concat());
+    let report = storage::run(&Store::swapping(None), &options(&["B17", "U"])).await;
+    assert_conforms(&report, &[]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -175,6 +182,9 @@ async fn faults_of_storages_are_found() {
         check_store(StoreFault::ChecksFirst, "B04", "the counter"),
         check_store(StoreFault::ChecksFirst, "B05", "both batches succeeded"),
         check_store(StoreFault::ChecksFirst, "B11", "after the checked key was replaced"),
+        check_swap(StoreFault::ChecksFirst, "B17", "concurrent swaps succeeded"),
+        check_swap(StoreFault::IgnoresSwapCheck, "B17", "want the error Conflict"),
+        check_swap(StoreFault::WritesDespiteConflict, "B17", "the value after a swap that"),
         check_store(StoreFault::WritesOneByOne, "B07", "writes"),
         check_store(StoreFault::WritesOneByOne, "B10", "always equal"),
         check_store(StoreFault::SplitsBatches, "U01", "want the error TooLarge"),

@@ -28,6 +28,10 @@ const PART: usize = 100;
 pub(crate) enum StoreFault {
     /// Deliberate bug: a batch's checks are evaluated some time before the writes.
     ChecksFirst,
+    /// Deliberate bug: the storage accepts a check, but does not evaluate it.
+    IgnoresSwapCheck,
+    /// Deliberate bug: the storage reports a failed check, but writes.
+    WritesDespiteConflict,
     /// Deliberate bug: the writes of a batch become visible one after the other.
     WritesOneByOne,
     /// Deliberate bug: the storage declares single writes, but accepts a batch with several.
@@ -69,6 +73,7 @@ pub(crate) enum StoreFault {
 pub(crate) struct Store {
     state: Arc<Mutex<State>>,
     capabilities: Capabilities,
+    own_key_checks: bool,
     fault: Option<StoreFault>,
 }
 
@@ -80,7 +85,12 @@ struct State {
 
 impl Store {
     pub(crate) fn new(capabilities: Capabilities, fault: Option<StoreFault>) -> Self {
-        Self { state: Arc::default(), capabilities, fault }
+        Self { state: Arc::default(), capabilities, own_key_checks: false, fault }
+    }
+
+    /// Returns a storage that has neither batches nor checks, but can compare and swap one key.
+    pub(crate) fn swapping(fault: Option<StoreFault>) -> Self {
+        Self { own_key_checks: true, ..Self::new(Capabilities::basic(), fault) }
     }
 
     fn has(&self, fault: StoreFault) -> bool {
@@ -108,6 +118,7 @@ impl Store {
         let count = if self.has(StoreFault::IgnoresLateChecks) { PART } else { usize::MAX };
         match checks.iter().take(count).position(|check| !holds(check)) {
             None => Ok(()),
+            Some(_) if self.has(StoreFault::IgnoresSwapCheck) => Ok(()),
             Some(_) if self.has(StoreFault::NamesFirstCheck) => Err(Error::check_failed(0)),
             Some(index) => Err(Error::check_failed(index)),
         }
@@ -186,7 +197,9 @@ impl Storage for Store {
     }
 
     async fn apply(&self, _op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {
-        if !self.has(StoreFault::SplitsBatches) {
+        if self.own_key_checks {
+            self.capabilities.check_batch_or_swap(checks, writes)?;
+        } else if !self.has(StoreFault::SplitsBatches) {
             self.capabilities.check_batch(checks, writes)?;
         }
         if self.has(StoreFault::ChecksFirst) {
@@ -204,6 +217,10 @@ impl Storage for Store {
             return Ok(versions);
         }
         let mut state = self.state.lock();
+        if self.has(StoreFault::WritesDespiteConflict) {
+            let checked = self.check(&state, checks);
+            return checked.and(Ok(self.write(&mut state, writes)));
+        }
         self.check(&state, checks)?;
         Ok(self.write(&mut state, writes))
     }
@@ -225,6 +242,10 @@ impl Factory for Store {
             self.state.lock().revision = 0;
         }
         self.open().await.map(Some)
+    }
+
+    fn own_key_checks(&self) -> bool {
+        self.own_key_checks
     }
 
     fn environment(&self) -> &dyn Environment {

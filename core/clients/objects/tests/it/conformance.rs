@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use conformance::{Direction, Environment, Network, Options, Proxy, Report, storage::Factory};
 use objects::ObjectProvider;
-use plugin_api::{ErrorKind, Op, Result, Storage};
+use plugin_api::{ErrorKind, Op, Provider as _, Result, Storage};
 use tempfile::NamedTempFile;
 use testkit::objects::{ACCOUNT_KEY, BUCKET, Cloud, EMAIL, SECRET_KEY, Service};
 use tokio::{task::JoinSet, time::sleep};
@@ -18,7 +18,7 @@ use crate::{
 
 const PARALLEL: usize = 20;
 /// The cases of the default run. The others send many thousands of requests.
-const SHORT_CASES: &str = "S L01 L02 L03 L04 L05 L06 L08 V01 V02 U D03 F01 F06 F08 Y01 Y04 Y05";
+const SHORT_CASES: &str = "S L01 L02 L03 L04 L05 L06 L08 V01 V02 B17 U D03 F01 F06 F08 Y01 Y04 Y05";
 
 /// All instances come from one provider, so they share the lease.
 struct ObjectFactory {
@@ -71,6 +71,10 @@ impl Factory for ObjectFactory {
             open_with(&self.provider, with(self.settings(&self.upstream()), &[(name, value)]))
                 .await,
         )
+    }
+
+    fn own_key_checks(&self) -> bool {
+        self.provider.properties().own_key_checks
     }
 
     fn network(&self) -> Option<&dyn Network<dyn Storage>> {
