@@ -1,13 +1,11 @@
-"""`storage "valkey"`: a storage and an HA lock on one Valkey server.
+"""`storage "valkey"`: a storage on one Valkey server. The Strongroom server builds the HA lock on its checks.
 
 Each call is one Lua script, because Valkey runs nothing else during a script. The keys in Valkey, after the prefix:
 
     values, versions    hashes with one field for each entry
     keys                sorted set of the keys of all entries, for listings
-    lock:NAME           the owner of a lock; expires with the lock
 """
 
-from collections.abc import Sequence
 from typing import Any
 
 from valkey import Argument, Client, fail
@@ -61,22 +59,14 @@ for i = 2 * checks + 2, #ARGV, 3 do
 end
 """
 
-# Arguments: owner, time to live. With two separate commands, the lock could pass to another owner between them.
-ACQUIRE = """
-if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('PEXPIRE', KEYS[1], ARGV[2]) end
-return redis.call('SET', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2])
-"""
-RENEW = "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('PEXPIRE', KEYS[1], ARGV[2]) end"
-RELEASE = "if redis.call('GET', KEYS[1]) == ARGV[1] then redis.call('DEL', KEYS[1]) end"
-
 # `Provider.open` sets both. Each instance of the component has its own.
 client: Client
 key_prefix: str
 
 
-def run(op: Op, script: str, keys: Sequence[str], *arguments: Argument, writes: bool = False) -> Any:
-    """Runs a script on these keys of Valkey, and returns its result."""
-    names = [key_prefix + key for key in keys]
+def run(op: Op, script: str, *arguments: Argument, writes: bool = False) -> Any:
+    """Runs a script on the three keys in Valkey, and returns its result."""
+    names = [key_prefix + key for key in ("values", "versions", "keys")]
     return client.call(op.remaining_ms, "EVAL", script, len(names), *names, *arguments, writes=writes)
 
 
@@ -108,18 +98,16 @@ class Provider(exports.Provider):
             max_value_bytes=VALUE_BYTES_MAX,
             clustered=False,
         )
-        return Opened(storage=capabilities, ha_lock=True, seal=False, shareable=True)
+        return Opened(storage=capabilities, ha_lock=False, seal=False, shareable=True)
 
     def close(self) -> None:
         client.close()
 
 
 class Storage(exports.Storage):
-    KEYS = ("values", "versions", "keys")
-
     def get(self, op: Op, key: str) -> Entry | None:
         check_key(key)
-        value, version = run(op, GET, self.KEYS, key)
+        value, version = run(op, GET, key)
         return Entry(value, version) if version else None
 
     def apply(self, op: Op, checks: list[Check], writes: list[Write]) -> list[bytes]:
@@ -141,7 +129,7 @@ class Storage(exports.Storage):
             size += len(key.encode()) + len(value)
         if max(len(checks), len(writes)) > BATCH_OPS_MAX or size > BATCH_BYTES_MAX:
             fail(ErrorKind.TOO_LARGE, "the batch has too many checks, writes or bytes")
-        failed = run(op, APPLY, self.KEYS, *arguments, writes=True)
+        failed = run(op, APPLY, *arguments, writes=True)
         if failed is not None:
             fail(ErrorKind.CONFLICT, "another writer has changed a checked key", failed_check=failed)
         return versions
@@ -154,24 +142,8 @@ class Storage(exports.Storage):
         limit = min(limit or PAGE_MAX, PAGE_MAX)
         name, slash, _ = after.partition("/")
         start = f"[{prefix}{name}0" if slash else f"({prefix}{name}"
-        names = run(op, LIST, self.KEYS, prefix, start, limit + 1)
+        names = run(op, LIST, prefix, start, limit + 1)
         return Page([name.decode() for name in names[:limit]], more=len(names) > limit)
 
     def health(self, op: Op) -> None:
         client.call(op.remaining_ms, "PING")
-
-
-class HaLock(exports.HaLock):
-    def acquire(self, op: Op, key: str, owner: str, ttl_ms: int) -> int | None:
-        return self.hold(op, ACQUIRE, key, owner, ttl_ms)
-
-    def renew(self, op: Op, key: str, owner: str, ttl_ms: int) -> int | None:
-        return self.hold(op, RENEW, key, owner, ttl_ms)
-
-    def release(self, op: Op, key: str, owner: str) -> None:
-        run(op, RELEASE, [f"lock:{key}"], owner, writes=True)
-
-    def hold(self, op: Op, script: str, key: str, owner: str, ttl_ms: int) -> int | None:
-        """Returns the granted time. It is 1 % shorter than requested, because the clock of Valkey may run faster."""
-        is_held = run(op, script, [f"lock:{key}"], owner, ttl_ms, writes=True)
-        return ttl_ms * 99 // 100 if is_held else None

@@ -21,7 +21,7 @@ REFUSALS = {
     "LOADING": ErrorKind.UNAVAILABLE,
     "BUSY": ErrorKind.UNAVAILABLE,
 }
-# With other values, Valkey can lose an acknowledged write or a held lock.
+# With other values, Valkey can lose an acknowledged write.
 REQUIRED_CONFIG = {
     "appendonly": "yes",
     "appendfsync": "always",

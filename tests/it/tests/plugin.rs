@@ -9,6 +9,7 @@ pub(crate) mod kms;
 pub(crate) mod projects;
 mod registry;
 mod sdk_version;
+mod server_lock;
 mod stanzas;
 pub(crate) mod tutorial;
 
@@ -26,7 +27,7 @@ use crate::{
     support::{TestServer, mount_kv, one_recovery_key, repository},
 };
 
-/// The kind of a project with a storage and an HA lock.
+/// The kind of a project with a storage that uses the HA lock of the server.
 const BOTH: &str = "storage,ha-lock";
 
 /// Creates and builds a plugin project, runs the conformance suite on it, and starts a server with
@@ -64,22 +65,12 @@ async fn check_in(projects: Projects, kind: &str, lang: Lang) {
     let junit = fs::read_to_string(projects.path("r.xml")).unwrap();
     assert!(junit.contains("<testsuites ") && junit.contains("failures=\"0\""), "{junit}");
     if kind == BOTH {
-        check_storage_and_lock_in_server(&projects, &built).await;
+        server_lock::check_in_server(&projects, &built).await;
     } else if kind != "ha-lock" {
         check_in_server(&projects, kind, &built, lang).await;
     } else if lang.loader() == "native" {
         check_lock_in_server(&built).await;
     }
-}
-
-/// Starts a server with the stanzas of a storage that has an HA lock.
-async fn check_storage_and_lock_in_server(projects: &Projects, built: &BuiltPlugin) {
-    let rest =
-        format!("plugin_cache_directory = {:?}\ndisable_clustering = true", projects.code_cache());
-    let (_server, root, _) = TestServer::unsealed(&format!("{}\n{rest}\n", built.stanza)).await;
-    let shown = root.read(&format!("sys/plugins/runtime/{}", built.name)).await.unwrap().unwrap();
-    let calls = &shown.data().unwrap()["calls"];
-    assert!(calls["apply"].is_object() && calls["lock-acquire"].is_object(), "{calls:#}");
 }
 
 /// Starts a server with the stanzas of an HA lock from `plugin build`.
@@ -170,7 +161,7 @@ async fn a_seal_in_rust() {
 }
 
 #[tokio::test]
-async fn a_storage_with_a_lock_in_go() {
+async fn a_storage_in_go_with_the_lock_of_the_server() {
     check(BOTH, Lang::Go).await;
 }
 
@@ -182,7 +173,7 @@ async fn a_seal_in_go() {
 #[tokio::test]
 #[ignore = "slow: tests/run full runs it"]
 async fn other_kinds_of_native_plugins() {
-    for (kind, lang) in [("storage", Lang::Go), ("ha-lock", Lang::Go), (BOTH, Lang::Rust)] {
+    for (kind, lang) in [("ha-lock", Lang::Go), (BOTH, Lang::C)] {
         check(kind, lang).await;
     }
 }
@@ -190,7 +181,7 @@ async fn other_kinds_of_native_plugins() {
 #[test]
 fn each_template_can_be_created() {
     let projects = Projects::new();
-    for lang in ["rust", "go", "python", "js"] {
+    for lang in ["rust", "go", "c", "python", "js"] {
         for (number, kind) in
             ["storage", "ha_lock", "seal", BOTH, "ha-lock,storage"].iter().enumerate()
         {
@@ -202,7 +193,7 @@ fn each_template_can_be_created() {
 #[tokio::test]
 #[ignore = "slow: tests/run full runs it"]
 async fn components_in_rust() {
-    for kind in ["storage", "ha-lock", "seal", BOTH] {
+    for kind in [BOTH, "ha-lock", "seal"] {
         check(kind, Lang::RustWasm).await;
     }
 }
@@ -235,7 +226,7 @@ fn the_suite_keeps_compiled_code_unless_the_cache_is_disabled() {
 #[tokio::test]
 #[ignore = "slow: tests/run full runs it"]
 async fn components_in_python() {
-    for kind in ["storage", "ha-lock", "seal", BOTH] {
+    for kind in [BOTH, "ha-lock", "seal"] {
         check(kind, Lang::Python).await;
     }
 }
@@ -243,7 +234,7 @@ async fn components_in_python() {
 #[tokio::test]
 #[ignore = "slow: tests/run full runs it"]
 async fn components_in_javascript() {
-    for kind in ["storage", "ha-lock", "seal", BOTH] {
+    for kind in [BOTH, "ha-lock", "seal"] {
         check(kind, Lang::Js).await;
     }
 }
@@ -394,7 +385,6 @@ fn an_error_is_one_line() {
         ("new -kind=database x", "the kinds are storage, ha-lock and seal"),
         ("new -lang=cobol x", "the languages are rust, go, c, python and js"),
         ("new -kind=storage,seal x", "or storage,ha-lock for both"),
-        ("new -kind=storage,ha-lock -lang=c x", "C has no template with a storage and an HA lock"),
         ("new -lang=c Big.Name", "cannot be the name of a plugin"),
         ("new -lang=c full", "is not empty"),
         ("new -lang=rust -sdk=/nowhere x", "is not the source tree of Strongroom"),

@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use config::PluginGrant;
+use config::Config;
 use plugin_api::{Manifest, bounded, manifest::WASM_SECTION};
 use serde::Serialize;
 use serde_json::Value;
@@ -68,7 +68,7 @@ pub fn build(folder: &Path, target: &str, report: &dyn Fn(&str)) -> Result<Built
         kinds: manifest.kinds.clone(),
         name: manifest.name.clone(),
         loader: file.loader(),
-        stanza: file.stanza_with(&tested_grants(folder, &file, report))?,
+        stanza: file.stanza_with(test_config(folder, report).as_ref())?,
         test_commands: test_command::commands(folder, &file.path, &manifest.kinds),
     })
 }
@@ -83,22 +83,13 @@ fn check(file: &PluginFile) -> Result<()> {
     }
 }
 
-/// Returns the grants that the plugin has in the project's `test.hcl`. The imports of a component do
-/// not show all that it needs.
-fn tested_grants(folder: &Path, file: &PluginFile, report: Report<'_>) -> Vec<PluginGrant> {
-    let path = folder.join("test.hcl");
-    if file.loader() != "wasm" || !path.is_file() {
-        return Vec::new();
-    }
-    match subject::load_config(&path) {
-        Ok(config) => {
-            subject::stanza(file, &config).map(|it| it.grants.clone()).unwrap_or_default()
-        }
-        Err(error) => {
-            report(&format!("the stanza lacks the grants of test.hcl: {error}"));
-            Vec::new()
-        }
-    }
+/// Returns the project's `test.hcl`. It shows what the file cannot: which grants a component needs,
+/// and whether a storage uses the server's HA lock.
+fn test_config(folder: &Path, report: Report<'_>) -> Option<Config> {
+    let path = Some(folder.join("test.hcl")).filter(|path| path.is_file())?;
+
+    let loaded = subject::load_config(&path);
+    loaded.inspect_err(|error| report(&format!("the stanza ignores test.hcl: {error}"))).ok()
 }
 
 fn language(folder: &Path) -> Result<Language> {

@@ -8,8 +8,11 @@ use std::{
 
 use conformance::{Class, Environment, Options, Report};
 use futures_util::future::select_all;
-use plugin_api::Op;
-use storage::KeyScan;
+use plugin_api::{
+    Capabilities, Op, Storage,
+    key::{LOCK_KEY, WRITER_KEY},
+};
+use storage::{KeyScan, is_lock_entry};
 use tokio::{
     signal::unix::{SignalKind, signal},
     time::sleep,
@@ -31,8 +34,8 @@ mod nodes;
 const SUITE_FOLDER: &str = "conformance/";
 /// Key that each initialized server has.
 const KEYRING: &str = "core/keyring";
-/// Key of a cluster's HA lock.
-const LOCK: &str = plugin_api::key::LOCK_KEY;
+/// Folder with the entries of the HA lock and the write gate.
+const CORE_FOLDER: &str = "core/";
 /// Owner with which the command checks that the HA lock is free.
 const OWNER: &str = "plugin-test";
 /// Pause before a further attempt.
@@ -41,6 +44,11 @@ const RETRY_PAUSE: Duration = Duration::from_millis(50);
 const CLEANING_TIME_MAX: Duration = Duration::from_secs(10);
 /// Number of folders that are listed at the same time when the storage is emptied.
 const PARALLEL_LISTINGS: usize = 4;
+
+/// Reports whether a cluster on a shared storage with these capabilities uses the timed write gate.
+pub(crate) fn uses_write_gate(capabilities: Capabilities) -> bool {
+    !(capabilities.atomic_batch() && capabilities.checks)
+}
 
 /// Runs the case, and empties the storage afterwards.
 pub(crate) async fn run(plan: &Plan, factory: &Factory, options: &Options) -> Result<Report> {
@@ -70,9 +78,7 @@ pub(crate) async fn ensure_unused(plan: &Plan, factory: &Factory) -> Result<()> 
     let (storage, lock) = plan.open(factory).await?;
     let failed =
         |error| Error::new(format!("-cluster: cannot check that the storage is empty: {error}"));
-    let mut names = storage.list(op(), "", "", 2).await.map_err(failed)?.keys;
-    names.extend(storage.get(op(), KEYRING).await.map_err(failed)?.map(|_| KEYRING.to_owned()));
-    if let Some(name) = names.iter().find(|name| *name != SUITE_FOLDER) {
+    if let Some(name) = find_data(&*storage).await.map_err(failed)? {
         return Err(Error::new(format!(
             "-cluster initializes a server in the storage and then deletes all keys, but the storage \
              already contains {name:?}; configure an empty one"
@@ -81,15 +87,42 @@ pub(crate) async fn ensure_unused(plan: &Plan, factory: &Factory) -> Result<()> 
     // The lock of an earlier run expires in this time.
     let (wait, mut is_free) = (Op::within(plan.lock_ttl * 2), false);
     while !is_free && !wait.remaining().is_zero() {
-        is_free = matches!(lock.acquire(wait, LOCK, OWNER, plan.lock_ttl).await, Ok(Some(_)));
+        is_free = matches!(lock.acquire(wait, LOCK_KEY, OWNER, plan.lock_ttl).await, Ok(Some(_)));
         sleep(RETRY_PAUSE).await;
     }
-    let released = lock.release(op(), LOCK, OWNER).await;
+    let released = lock.release(op(), LOCK_KEY, OWNER).await;
     released.map_err(|error| Error::new(format!("-cluster: cannot use the HA lock: {error}")))?;
-    if is_free {
-        return Ok(());
+    if !is_free {
+        return Err(Error::new(
+            "-cluster: a server holds the HA lock; configure a lock that no cluster uses",
+        ));
     }
-    Err(Error::new("-cluster: a server holds the HA lock; configure a lock that no cluster uses"))
+
+    delete_lock_entries(&*storage).await.map_err(failed)
+}
+
+/// Returns the name of a key or folder with data, if the storage has any. Entries of the suite, of the
+/// HA lock and of the write gate do not count.
+async fn find_data(storage: &dyn Storage) -> plugin_api::Result<Option<String>> {
+    // Each listing has at most two names that do not count.
+    let core = storage.list(op(), CORE_FOLDER, "", 3).await?.keys;
+    if core.iter().any(|name| !is_lock_entry(&format!("{CORE_FOLDER}{name}"))) {
+        return Ok(Some(CORE_FOLDER.to_owned()));
+    }
+
+    let mut names = storage.list(op(), "", "", 3).await?.keys;
+    names.extend(storage.get(op(), KEYRING).await?.map(|_| KEYRING.to_owned()));
+    Ok(names.into_iter().find(|name| name != SUITE_FOLDER && name != CORE_FOLDER))
+}
+
+/// Deletes the entries of the server's HA lock and of the write gate, which no scan returns.
+async fn delete_lock_entries(storage: &dyn Storage) -> plugin_api::Result<()> {
+    for key in [LOCK_KEY, WRITER_KEY] {
+        if storage.get(op(), key).await?.is_some() {
+            storage.delete(op(), key).await?;
+        }
+    }
+    Ok(())
 }
 
 async fn run_nodes(
@@ -98,6 +131,9 @@ async fn run_nodes(
     options: &Options,
     has_data: &AtomicBool,
 ) -> Result<()> {
+    let (storage, _) = plan.open(factory).await?;
+    let is_gated = uses_write_gate(storage.capabilities());
+
     let mut nodes = Nodes::start(plan, factory).await?;
     let survived = async {
         nodes.until_listening().await?;
@@ -106,7 +142,7 @@ async fn run_nodes(
         nodes.initialize().await.inspect_err(|_| has_data.store(false, SeqCst))?;
         nodes.prepare().await?;
         nodes.ensure_proxied()?;
-        cause_faults(&mut nodes, factory, options).await
+        cause_faults(&mut nodes, factory, options, is_gated).await
     };
     let survived = survived.await;
     // A failure shows the logs, which must not repeat a secret.
@@ -114,14 +150,19 @@ async fn run_nodes(
     survived.map_err(|error| Error::new(format!("{error}{}", nodes.log_tails())))
 }
 
-async fn cause_faults(nodes: &mut Nodes, factory: &Factory, options: &Options) -> Result<()> {
+async fn cause_faults(
+    nodes: &mut Nodes,
+    factory: &Factory,
+    options: &Options,
+    is_gated: bool,
+) -> Result<()> {
     let mut workload = Workload::start(nodes.clients(), options.seed).await.map_err(Error::new)?;
     let rounds = match options.class {
         Class::Quick => 1,
         Class::Full => 3,
         Class::Soak => 100,
     };
-    for fault in (0..rounds).flat_map(|_| Fault::possible(factory.options())) {
+    for fault in (0..rounds).flat_map(|_| Fault::possible(factory.options(), is_gated)) {
         options.progress.show(&format!("N01 {fault}"));
         let failed = |error: String| Error::new(format!("after the fault \"{fault}\": {error}"));
         fault.cause(nodes, factory).await.map_err(|error| failed(error.to_string()))?;
@@ -154,7 +195,7 @@ async fn delete_all(plan: &Plan, factory: &Factory) -> Result<()> {
                 storage.delete(op(), &key).await?;
             }
         }
-        plugin_api::Result::<()>::Ok(())
+        delete_lock_entries(&*storage).await
     };
     let limit = Op::within(CLEANING_TIME_MAX);
     while let Err(error) = attempt().await {

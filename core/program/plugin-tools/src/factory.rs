@@ -291,6 +291,10 @@ impl storage::Factory for Factory {
         Some(opened.and_then(|opened| required("storage", opened.storage)))
     }
 
+    fn own_key_checks(&self) -> bool {
+        self.subject.own_key_checks()
+    }
+
     fn network(&self) -> Option<&dyn Network<dyn Storage>> {
         self.has_network().then_some(self)
     }

@@ -2,6 +2,8 @@
 
 use conformance::{CaseOutcome, Fit, Fitness, Report};
 
+use crate::cluster::uses_write_gate;
+
 #[cfg(test)]
 mod tests;
 
@@ -39,6 +41,8 @@ struct Fault {
 
 const KILL: &str = "a kill of the process that runs the provider";
 const ADD_CLUSTER: &str = "add -cluster";
+const LATE_WRITES: &str = "writes that take effect more than 5 s after their deadline; without batches \
+                           and checks, a cluster uses the timed write gate, which assumes none";
 
 const FAULTS: [Fault; 5] = [
     Fault {
@@ -181,6 +185,12 @@ fn untested(report: &Report, facts: Facts) -> Vec<String> {
     if report.capabilities.is_some() {
         if is_clustered(report) {
             all.push("several nodes".to_owned());
+        }
+        if testable == Use::Cluster
+            && !is_unshared
+            && report.capabilities.is_some_and(uses_write_gate)
+        {
+            all.push(LATE_WRITES.to_owned());
         }
         if lacks_kill(report, facts) {
             all.push(format!("{KILL}; D01 must pass, and -config must not be a pipe"));

@@ -111,16 +111,28 @@ impl Subject {
         let Target { name, bundled, .. } = target;
         let config = target.config.as_deref().map(|path| load_config_for(path, bundled));
         let config = config.transpose()?;
-        let catalog = with_programs(bundled, config.as_ref())?;
+        let mut subject = Self::find(name, bundled, config.as_ref())?;
+
+        // A server tells such a backend that it serves a cluster, also if the HA lock is elsewhere.
+        let has_other_lock = config
+            .is_some_and(|it| it.storage.label == subject.about.name && it.ha_storage.is_some());
+        if has_other_lock && subject.own_key_checks() {
+            subject.settings.insert("ha_enabled".into(), "true".into());
+        }
+        Ok(subject)
+    }
+
+    fn find(name: &str, bundled: &Catalog, config: Option<&Config>) -> Result<Self> {
+        let catalog = with_programs(bundled, config)?;
         if (!Path::new(name).is_file() || catalog.is_program(ProviderKind::Seal, name))
-            && let Some(subject) = Self::bundled(name, &catalog, config.as_ref())?
+            && let Some(subject) = Self::bundled(name, &catalog, config)?
         {
             return Ok(subject);
         }
         let file = PluginFile::read(name)?;
-        let mut spec = spec(&file, config.as_ref())?;
+        let mut spec = spec(&file, config)?;
         // The suite loads a file several times, and a large component takes seconds to compile.
-        spec.code_cache = plugin_host::cache_folder(config.as_ref());
+        spec.code_cache = plugin_host::cache_folder(config);
         // The suite searches the log for secrets, so no line may be dropped.
         spec.limits.log_lines_per_second = u32::MAX;
         let before = file.process_before_loading();
@@ -134,7 +146,7 @@ impl Subject {
         };
         Ok(Self {
             about,
-            settings: config.map(|it| settings(&it, spec.kind, &spec.name)).unwrap_or_default(),
+            settings: config.map(|it| settings(it, spec.kind, &spec.name)).unwrap_or_default(),
             directory: None,
             source: Source::File(Arc::new(LoadedFile {
                 provider: loaded.provider,
@@ -179,6 +191,11 @@ impl Subject {
     /// Reports whether the provider is a storage backend that only one process can open.
     pub(crate) fn is_local(&self) -> bool {
         self.declaration().properties.placement == Placement::Local
+    }
+
+    /// Reports whether the provider declares that it can compare and swap one key.
+    pub(crate) fn own_key_checks(&self) -> bool {
+        self.declaration().properties.own_key_checks
     }
 
     /// Returns what the provider declares.

@@ -7,13 +7,14 @@
 
 mod edits;
 
-use crate::error::{Error, Result};
+use crate::error::Result;
 
 /// The providers that a plugin project contains.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum ProjectKind {
     Storage,
     HaLock,
+    /// A storage whose `test.hcl` turns on the HA lock that the server builds on it.
     StorageAndLock,
     Seal,
 }
@@ -164,17 +165,15 @@ fn dependencies(kind: ProjectKind) -> &'static str {
 /// Returns the kinds for the manifest, as the elements of a JSON array.
 fn manifest_kinds(kind: ProjectKind) -> &'static str {
     match kind {
-        ProjectKind::Storage => r#""storage""#,
+        ProjectKind::Storage | ProjectKind::StorageAndLock => r#""storage""#,
         ProjectKind::HaLock => r#""ha-lock""#,
-        ProjectKind::StorageAndLock => r#""storage", "ha-lock""#,
         ProjectKind::Seal => r#""seal""#,
     }
 }
 
 /// Returns the path and the content of all files of a plugin project.
 pub(crate) fn files(kind: ProjectKind, lang: Language) -> Result<Vec<(&'static str, String)>> {
-    let lock = if kind == ProjectKind::StorageAndLock { lock_beside_storage(lang)? } else { &[] };
-    let specific = specific_files(kind, lang).iter().chain(lock).copied();
+    let specific = specific_files(kind, lang).iter().copied();
     let complete = |(path, content): File| {
         let content = edits::apply(kind, lang, path, content)?
             .replace("{{dependencies}}", dependencies(kind))
@@ -208,23 +207,6 @@ pub(crate) fn common_files(kind: ProjectKind, lang: Language) -> impl Iterator<I
     };
     let common = common.iter().flat_map(|files| files.iter().copied());
     common.chain([("test.hcl", test), ("README.md", readme)])
-}
-
-/// Returns the files that add an HA lock to the project of a storage.
-fn lock_beside_storage(lang: Language) -> Result<&'static [File]> {
-    match lang {
-        Language::Rust => Ok(&[
-            ("src/ha_lock.rs", template!("rust/ha_lock.rs")),
-            ("tests/lock_conformance.rs", template!("rust/ha_lock_test.rs")),
-        ]),
-        Language::Go => Ok(&[go!("lock.go")]),
-        Language::Python => Ok(&[("ha_lock.py", template!("python/ha_lock.py"))]),
-        Language::JavaScript => Ok(&[("ha_lock.js", template!("js/ha_lock.js"))]),
-        Language::C => Err(Error::new(
-            "C has no template with a storage and an HA lock; create a project for each kind, or \
-             choose rust, go, python or js",
-        )),
-    }
 }
 
 /// Returns the files that only this kind of plugin in this language has.

@@ -126,6 +126,9 @@ async fn run(target: &Target, factory: &Factory, options: &Options) -> Result<Re
     if factory.is_loaded() {
         add(loaded::run(factory, options).await);
     }
+    if storage && lock {
+        delete_lock_entries(factory, options).await;
+    }
     let mut whole = whole.ok_or_else(|| {
         Error::new("the provider opened neither a storage nor an HA lock nor a seal")
     })?;
@@ -134,6 +137,18 @@ async fn run(target: &Target, factory: &Factory, options: &Options) -> Result<Re
         whole.append(cluster::run(&plan, factory, options).await?);
     }
     Ok(whole)
+}
+
+/// Deletes the entries that the cases have left in the storage, if the HA lock is built on it.
+async fn delete_lock_entries(factory: &Factory, options: &Options) {
+    let deleted = match storage::Factory::open(factory).await {
+        Ok(opened) => storage::delete_keys_of_run(&*opened, options).await,
+        Err(error) => Err(error.to_string()),
+    };
+
+    if let Err(why) = deleted {
+        tracing::warn!("cannot delete the keys of this run below conformance/: {why}");
+    }
 }
 
 /// Runs the cases for a seal. If they include K06 and none fails, saves its blobs for later versions.

@@ -25,11 +25,13 @@ const TRAPS: [(&[u8], &str); 3] = [
 
 /// Builds the plugin `go/probe.go`, and returns the path of its file.
 fn build_probe(projects: &Projects) -> String {
-    projects.plugin("new -lang=go -kind=storage,ha-lock probe").exits(0);
+    projects.plugin("new -lang=go -kind=storage probe").exits(0);
     let project = projects.path("probe");
+    let lock = repository().join("core/program/plugin-tools/templates/go/lock.go");
+    fs::copy(lock, project.join("lock.go")).unwrap();
     fs::write(project.join("probe.go"), include_str!("go/probe.go")).unwrap();
     let manifest = fs::read_to_string(project.join("manifest.go")).unwrap();
-    let manifest = manifest.replace("\"ha-lock\"]", "\"ha-lock\", \"seal\"]");
+    let manifest = manifest.replace("\"storage\"]", "\"storage\", \"ha-lock\", \"seal\"]");
     fs::write(project.join("manifest.go"), manifest).unwrap();
     projects.rebuild("probe")
 }
@@ -43,7 +45,8 @@ fn the_sdk_passes_calls_errors_and_log_lines() {
         fs::write(projects.path("p.hcl"), config).unwrap();
         projects.plugin(&format!("test -volatile -config=p.hcl -only={cases} {file}"))
     };
-    test("log", "G,A03").exits(0).prints(&[
+    test("log", "G,H01,H05,H21,A03").exits(0).prints(&[
+        "H21 pass",
         "G01 pass",
         "G04 pass",
         "WARN a line a=\"1\" g.b=\"two words\"",

@@ -34,6 +34,7 @@ fn run(command: &mut Command) -> String {
 }
 
 #[test]
+#[ignore = "slow: tests/run full runs it"]
 fn a_project_in_rust_builds_without_the_repository() {
     let projects = create_project("storage");
     // The author can move the project, or check it out on another machine.

@@ -23,7 +23,7 @@ pub(crate) struct Projects {
 
 /// A service that `plugin test` can kill and start with shell commands. It is killed on drop.
 pub(crate) struct Service {
-    address: String,
+    pub(super) address: String,
     kill: String,
     start: String,
     _folder: TempDir,
@@ -121,13 +121,7 @@ impl Projects {
     /// Builds the C template of a kind of plugin with these text replacements in one of its files.
     pub(super) fn modified(&self, kind: &str, file: &str, changes: &[(&str, &str)]) -> String {
         let name = self.build(kind, Lang::C).name;
-        let source = self.path(&format!("{name}/src/{file}"));
-        let mut text = fs::read_to_string(&source).unwrap();
-        for (from, to) in changes {
-            assert!(text.contains(from), "the template has no {from:?} any more");
-            text = text.replacen(from, to, 1);
-        }
-        fs::write(&source, text).unwrap();
+        modify(&self.path(&format!("{name}/src/{file}")), changes);
         self.rebuild(&name)
     }
 
@@ -141,12 +135,23 @@ impl Projects {
     /// Builds `go/etcd.go` as the plugin `gateway`, a storage with an HA lock. Its setting `address`
     /// names an etcd server. Returns the path of the library.
     pub(crate) fn build_etcd_in_go(&self) -> String {
-        self.plugin("new -lang=go -kind=storage,ha-lock gateway").exits(0);
+        self.modified_etcd_in_go(&[], ("[\"storage\"]", "[\"storage\", \"ha-lock\"]"))
+    }
+
+    /// Builds `go/etcd.go` with these text replacements, and with one in the manifest of a storage.
+    pub(super) fn modified_etcd_in_go(
+        &self,
+        code: &[(&str, &str)],
+        manifest: (&str, &str),
+    ) -> String {
+        self.plugin("new -lang=go -kind=storage gateway").exits(0);
+
         let project = self.path("gateway");
         fs::write(project.join("main.go"), include_str!("go/etcd.go")).unwrap();
-        for example in ["storage.go", "lock.go"] {
-            fs::remove_file(project.join(example)).unwrap();
-        }
+        fs::remove_file(project.join("storage.go")).unwrap();
+
+        modify(&project.join("main.go"), code);
+        modify(&project.join("manifest.go"), &[manifest]);
         self.rebuild("gateway")
     }
 
@@ -205,6 +210,16 @@ impl Projects {
         let test_commands = serde_json::from_value(built["test_commands"].clone()).unwrap();
         BuiltPlugin { name, path: text("path"), stanza, test_commands }
     }
+}
+
+/// Makes text replacements in a file of a project.
+fn modify(file: &Path, changes: &[(&str, &str)]) {
+    let mut text = fs::read_to_string(file).unwrap();
+    for (from, to) in changes {
+        assert!(text.contains(from), "the template has no {from:?} any more");
+        text = text.replacen(from, to, 1);
+    }
+    fs::write(file, text).unwrap();
 }
 
 /// Returns a `plugin` stanza for a file. `rights` has its grants, or the setting `trust`.

@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// The cases of the default run: one or more of each rule that the page explains.
-const SELECTION: &str = "-only=S01,L03,L04,V03,B01,B04,F03,F06,F10,D05,H01,H03,H09";
+const SELECTION: &str = "-only=S01,L03,L04,V03,B01,B04,F03,F06,F10,D05,H01";
 const FILE: &str = "valkey/build/valkey.wasm";
 
 /// A reader of the page, with free ports in place of those of the page.
@@ -172,6 +172,7 @@ impl Reader {
         let warning = "WARN cannot read the configuration of valkey";
         self.test(&stanzas, "-only=S01").exits(0).prints(&[warning, "1 passed"]);
 
+        fs::write(self.projects.path("other.hcl"), with_lock(&stanzas)).unwrap();
         let crash = |cases: &str, kill: &str| {
             let start = valkey.start_command();
             let flags = [format!("-kill-command={kill}"), format!("-start-command={start}")];
@@ -191,7 +192,7 @@ impl Reader {
 
     /// Kills Valkey under a server, and starts it with a certificate of another authority.
     async fn check_new_authority(&self, valkey: &Valkey) {
-        let (server, root, keys) = TestServer::unsealed(&self.stanzas(valkey)).await;
+        let (server, root, keys) = TestServer::unsealed(&with_lock(&self.stanzas(valkey))).await;
         mount_kv(&root).await;
         root.write("kv/before", &json!({"n": 1})).await.unwrap();
         let info = format!("info -running valkey -address={}", server.url());
@@ -226,7 +227,12 @@ pub(crate) fn valkey_node(valkey: &Valkey) -> Option<(Projects, String)> {
     let stanzas = reader.stanzas(valkey);
     // This fills the cache, so that the nodes do not all compile the component.
     reader.test(&stanzas, "-only=S01").exits(0);
-    Some((reader.projects, stanzas.replace("\npassword =", "\nha_enabled = true\npassword =")))
+    Some((reader.projects, with_lock(&stanzas)))
+}
+
+/// Turns on the HA lock that the server builds on the plugin.
+fn with_lock(stanzas: &str) -> String {
+    stanzas.replace("\npassword =", "\nha_enabled = true\npassword =")
 }
 
 /// One test has all checks, because each build of the component must be compiled again.

@@ -43,8 +43,9 @@ impl Plan {
         let mut config = load_config(path)?;
         let label = factory.subject().about.name.clone();
         let is_storage = config.storage.label == label;
-        if is_storage && opened.ha_lock.is_some() {
-            // The report speaks of the plugin's own lock.
+        // A backend with `own_key_checks` gets `ha_enabled`, and thus a lock, beside each `ha_storage`.
+        if is_storage && opened.ha_lock.is_some() && !factory.subject().own_key_checks() {
+            // The report speaks of the lock of the tested provider.
             config.ha_storage = None;
         }
         // Another seal would unseal the nodes in place of the tested one.
@@ -111,9 +112,14 @@ impl Plan {
             }
             None => self.bundled.find(kind, &stanza.label).cloned(),
         };
-        let opened =
-            provider.map_err(|error| failed(&error))?.open(Settings::new(stanza.flat())).await;
-        opened.map_err(|error| failed(&error))
+        let provider = provider.map_err(|error| failed(&error))?;
+
+        // Without the setting, such a backend would keep the nodes out.
+        let mut settings = stanza.flat();
+        if provider.properties().own_key_checks {
+            settings.insert("ha_enabled".into(), "true".into());
+        }
+        provider.open(Settings::new(settings)).await.map_err(|error| failed(&error))
     }
 
     /// Returns the configuration file of a node, in JSON.

@@ -5,6 +5,7 @@ use std::fmt;
 use conformance::{Environment, Proxy};
 use rustix::process::Signal;
 use serde_json::json;
+use storage::TAKEOVER_WAIT;
 
 use super::nodes::{Node, Nodes, WAIT_MAX};
 use crate::{
@@ -18,6 +19,7 @@ pub(super) enum Fault {
     Kill,
     Pause,
     Isolate,
+    Partition,
     Disconnect,
     RestartService,
     CrashService,
@@ -25,14 +27,19 @@ pub(super) enum Fault {
 }
 
 impl Fault {
-    /// Returns the faults that a run with these options can cause.
-    pub(super) fn possible(options: &TestOptions) -> impl Iterator<Item = Self> + use<> {
+    /// Returns the faults that a run with these options can cause. `is_gated` says whether the
+    /// nodes use the timed write gate, which assumes that no command arrives very late.
+    pub(super) fn possible(
+        options: &TestOptions,
+        is_gated: bool,
+    ) -> impl Iterator<Item = Self> + use<> {
         let has_proxies = options.address_setting.is_some();
         let all = [
             (Self::StepDown, true),
             (Self::Kill, true),
             (Self::Pause, true),
-            (Self::Isolate, has_proxies),
+            (Self::Isolate, has_proxies && !is_gated),
+            (Self::Partition, has_proxies && is_gated),
             (Self::Disconnect, has_proxies),
             (Self::RestartService, options.stop_command.is_some()),
             (Self::CrashService, options.kill_command.is_some()),
@@ -69,6 +76,14 @@ impl Fault {
                 nodes.successor(active, wait).await?;
                 nodes.node(active)?.proxy.iter().for_each(Proxy::pass);
             }
+            Self::Partition => {
+                nodes.node(active)?.proxy.iter().for_each(Proxy::black_hole);
+
+                let wait = nodes.lock_ttl * 3 + TAKEOVER_WAIT;
+                nodes.successor(active, wait).await?;
+
+                nodes.node(active)?.proxy.iter().for_each(Proxy::reset);
+            }
             Self::Disconnect => {
                 nodes.all().iter().filter_map(|node| node.proxy.as_ref()).for_each(Proxy::reset);
             }
@@ -95,6 +110,7 @@ impl fmt::Display for Fault {
             Self::Kill => "the active node is killed",
             Self::Pause => "the active node is paused until another one is active",
             Self::Isolate => "the commands of the active node reach the service late",
+            Self::Partition => "the commands of the active node are lost",
             Self::Disconnect => "all connections to the service break",
             Self::RestartService => "the service restarts",
             Self::CrashService => "the service is killed",

@@ -1,12 +1,14 @@
 //! The stanzas that add a plugin file to the configuration of a server.
 
-use config::PluginGrant;
+use config::{Config, PluginGrant};
+use plugin_api::{Manifest, Placement, Settings};
 use plugin_host::LoadError;
 use serde_json::Value;
 
 use crate::{
     error::Result,
     file::{Format, PluginFile},
+    subject,
 };
 
 /// Prefixes of imports that work only with a grant, and an example of each grant. The runtimes of
@@ -20,17 +22,25 @@ const OPTIONAL_GRANTS: [(&str, &str); 3] = [
     ("wasi:cli/environment", "grant \"env\" \"VARIABLE\" {}"),
 ];
 
+const HA_ENABLED: &str = "  ha_enabled = true\n";
+/// Only an open storage shows whether it has checks, so the setting is a comment.
+const HA_POSSIBLE: &str =
+    "  # For a cluster, if the storage can compare and swap:\n  # ha_enabled = true\n";
+
 impl PluginFile {
     /// Returns the stanzas for a server's configuration, with an example of each grant that the
     /// plugin needs or may need.
     pub(crate) fn stanza(&self) -> Result<String> {
-        self.stanza_with(&[])
+        self.stanza_with(None)
     }
 
-    /// Returns the stanzas like [`stanza`](Self::stanza). The grants of the plugin's test replace
-    /// the examples of their kinds.
-    pub(crate) fn stanza_with(&self, tested: &[PluginGrant]) -> Result<String> {
+    /// Returns the stanzas like [`stanza`](Self::stanza). The grants in the configuration of the
+    /// plugin's test replace the examples of their kinds.
+    pub(crate) fn stanza_with(&self, test: Option<&Config>) -> Result<String> {
         let manifest = self.manifest()?;
+        let tested = test.and_then(|config| subject::stanza(self, config));
+        let tested = tested.map(|stanza| stanza.grants.as_slice()).unwrap_or_default();
+
         let has = |kind: &str| manifest.kinds.iter().any(|it| it == kind);
         let rights = match &self.format {
             Format::Library(_) => vec![
@@ -46,8 +56,11 @@ impl PluginFile {
         let data = if has("storage") { "storage" } else { "ha-lock" };
         for kind in [data, "seal"].into_iter().filter(|kind| has(kind)) {
             let used = if kind == "ha-lock" { "ha_storage" } else { kind };
-            let settings =
-                if kind == data && has("ha-lock") { "  ha_enabled = true\n" } else { "" };
+            let settings = match kind {
+                "seal" => "",
+                _ if has("ha-lock") => HA_ENABLED,
+                _ => lockless_settings(manifest, test),
+            };
             text.push_str(&format!(
                 "plugin \"{kind}\" \"{name}\" {{\n  path   = \"{path}\"\n  sha256 = \
                  \"{sha256}\"{rights}\n}}\n\n{used} \"{name}\" {{\n{settings}}}\n\n"
@@ -81,6 +94,18 @@ impl PluginFile {
         }
         Ok(lines)
     }
+}
+
+/// Returns the lines about the server's HA lock, for the stanza of a storage without its own.
+fn lockless_settings(manifest: &Manifest, test: Option<&Config>) -> &'static str {
+    let tested = test.map(|config| &config.storage).filter(|it| it.label == manifest.name);
+    let mut settings = Settings::new(tested.map(|stanza| stanza.flat()).unwrap_or_default());
+    if settings.take_bool("ha_enabled") == Ok(Some(true)) {
+        return HA_ENABLED;
+    }
+
+    let properties = manifest.leak_declaration().unwrap_or_default().properties;
+    if properties.placement == Placement::Shared { HA_POSSIBLE } else { "" }
 }
 
 fn grant_line(grant: &PluginGrant) -> String {

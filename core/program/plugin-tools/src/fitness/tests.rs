@@ -74,9 +74,20 @@ async fn failures_count_for_the_uses_that_they_affect() {
     assert_says(&lock, SERVICE, &["Fit for one node: yes", "Fit for a cluster: no, because H15"]);
     let excused = report("storage", &STORAGE.replace("F15", "F15~")).await;
     assert_says(&excused, SERVICE, &["Fit for one node: no, because F15 failed"]);
-    let mut simple = report("storage", &format!("{STORAGE} N01")).await;
-    simple.capabilities = Some(Capabilities::basic());
-    assert_says(&simple, SERVICE, &["Fit for one node: yes", "Fit for a cluster: no,"]);
+}
+
+#[tokio::test]
+async fn a_storage_without_batches_and_checks_serves_a_cluster_behind_the_write_gate() {
+    let mut report = report("storage", &format!("{STORAGE} N01")).await;
+    let names_gate = |report: &Report, facts| of(report, facts).to_string().contains("write gate");
+    assert!(!names_gate(&report, SERVICE));
+
+    for capabilities in [Capabilities::basic(), Capabilities::basic().with_checks()] {
+        report.capabilities = Some(capabilities);
+        assert_says(&report, SERVICE, &["Fit for one node: yes", "Fit for a cluster: yes"]);
+        assert!(names_gate(&report, SERVICE));
+        assert!(!names_gate(&report, Facts { is_local: true, ..SERVICE }));
+    }
 }
 
 #[tokio::test]

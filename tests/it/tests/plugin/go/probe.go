@@ -1,4 +1,4 @@
-// This file extends the project of a storage with an HA lock, for tests of the SDK and of the Go
+// This file extends the project of a storage, with lock.go, for tests of the SDK and of the Go
 // runtime inside a server. The setting "probe" selects what the function open does.
 
 package main

@@ -9,7 +9,7 @@ const FLAGS: &[Flag] = &[
     Flag::text(
         "kind",
         "The kind of provider: storage, ha-lock or seal, or storage,ha-lock for a storage backend \
-         with its own HA lock. The default is storage.",
+         with the HA lock that the server builds on it. The default is storage.",
     ),
     Flag::text("lang", "The language: rust, go, c, python or js. The default is rust."),
     Flag::text("name", "The name of the provider. The default is the directory name."),

@@ -44,7 +44,8 @@ type Storage interface {
 	Apply(ctx context.Context, checks []Check, writes []Write) ([]Version, error)
 }
 
-// Capabilities describes a storage. A cluster needs Checks, and a MaxBatchOps of more than 1.
+// Capabilities describes a storage. With Checks, the server can build its HA lock on the storage.
+// Without Checks and a MaxBatchOps of more than 1, a cluster uses the slower timed write gate.
 type Capabilities struct {
 	// Checks declares that Apply evaluates checks atomically with the writes.
 	Checks bool
