@@ -39,7 +39,10 @@ const AUTO_JOIN_KEYS: [&str; 2] = ["auto_join_scheme", "auto_join_port"];
 
 /// Returns how this server joins a cluster. Fails if a search is invalid.
 pub fn settings(config: &Config) -> Result<JoinSettings, crate::Error> {
-    let mut settings = JoinSettings { requested: requested_target, ..JoinSettings::default() };
+    let ha_storage_kind = config.ha_storage.as_ref().map(|stanza| stanza.label.clone());
+    let mut settings =
+        JoinSettings { targets: Vec::new(), requested: requested_target, ha_storage_kind };
+
     settings.targets.extend(crate::peer::contact::target(config));
     if let Some(raft) = &config.raft {
         for block in &raft.retry_join {

@@ -133,6 +133,8 @@ pub struct JoinSettings {
     pub targets: Vec<JoinTarget>,
     /// Callback that returns a client for the cluster that a join request names.
     pub requested: fn(&JoinRequest) -> Result<JoinTarget>,
+    /// Type of the `ha_storage` stanza, which each node that joins this one needs too.
+    pub ha_storage_kind: Option<String>,
 }
 
 impl JoinSettings {
@@ -146,6 +148,10 @@ impl JoinSettings {
 /// By default, a node has no cluster to join.
 impl Default for JoinSettings {
     fn default() -> Self {
-        Self { targets: Vec::new(), requested: |_| Err(Error::unsupported_path()) }
+        Self {
+            targets: Vec::new(),
+            requested: |_| Err(Error::unsupported_path()),
+            ha_storage_kind: None,
+        }
     }
 }

@@ -44,15 +44,22 @@ pub struct ClusterState {
     pub has_ha: bool,
     /// Type of the storage.
     pub storage_kind: String,
+    /// Type of the HA lock, if the storage does not provide it.
+    pub ha_storage_kind: Option<String>,
     /// Type of the main seal.
     pub seal_kind: String,
-    /// Members of a clustered storage. `None` if the nodes share a storage.
+    /// Members of a clustered storage or HA lock. `None` if the cluster has neither.
     pub members: Option<Vec<StorageMember>>,
     /// The active node, and the standbys with a recent heartbeat.
     pub nodes: Vec<HaNode>,
 }
 
 impl ClusterState {
+    /// Reports whether each member has its own copy of the data.
+    const fn has_clustered_storage(&self) -> bool {
+        self.members.is_some() && self.ha_storage_kind.is_none()
+    }
+
     fn member(&self, id: &str) -> Option<&StorageMember> {
         self.members.iter().flatten().find(|member| member.id == id)
     }

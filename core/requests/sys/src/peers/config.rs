@@ -78,16 +78,19 @@ impl PeerConfig {
         AUTHORITY_KEY.get(view).await?.map(parse).transpose().map_err(Error::internal)
     }
 
-    /// Returns the settings for a new node. If the stored storage or seal is not the one in use, for
-    /// example after a migration, the node learns only the present type.
+    /// Returns the settings for a new node. If the stored storage, HA lock or seal is not the one in
+    /// use, for example after a migration, the node learns only the present type.
     pub(super) fn for_node(&self, cluster: &ClusterState, is_witness: bool) -> SharedSettings {
         let present = |stored: Option<Provider>, kind: &str| {
             let bare = || Provider { kind: kind.to_owned(), ..Provider::default() };
             stored.filter(|stored| stored.kind == kind).unwrap_or_else(bare)
         };
         let stored = self.settings.clone();
+        let lock_kind = cluster.ha_storage_kind.as_deref();
+
         SharedSettings {
             storage: present(Some(stored.storage), &cluster.storage_kind),
+            ha_storage: lock_kind.map(|kind| present(stored.ha_storage, kind)),
             seal: (!is_witness).then(|| present(stored.seal, &cluster.seal_kind)),
             tls_names: if is_witness { Vec::new() } else { stored.tls_names },
             ..stored

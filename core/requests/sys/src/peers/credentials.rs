@@ -132,7 +132,7 @@ async fn create(sys: &Services, cx: Context<'_>, input: CreateRequest) -> Result
     } else if !cluster.has_ha {
         return Err(Error::invalid(
             "this server has no HA lock, so no node can join it; a cluster needs the storage raft, \
-             or etcd or postgresql with ha_enabled",
+             or a shared storage with ha_enabled or an ha_storage stanza",
         ));
     }
     let seconds = match input.ttl.0 {

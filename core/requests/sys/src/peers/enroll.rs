@@ -63,9 +63,9 @@ async fn enroll(sys: &Services, cx: Context<'_>, request: Envelope) -> Result<Re
             tracing::warn!(credential = request.id, %client, "refused a new node: {error}");
         })?;
     }
-    if is_witness && cluster.members.is_none() {
+    if is_witness && !cluster.has_clustered_storage() {
         return Err(Error::invalid(
-            "only a cluster with the storage raft needs a witness; join this node as a data node",
+            "only a cluster with the storage raft can have a witness; join this node as a data node",
         ));
     }
     let config = PeerConfig::read(view).await?;

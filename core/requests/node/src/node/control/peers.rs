@@ -29,6 +29,7 @@ impl PeerAccess for NodeControl {
             id,
             has_ha: node.has_ha(),
             storage_kind: node.facts.settings.storage_kind.clone(),
+            ha_storage_kind: node.facts.settings.join.ha_storage_kind.clone(),
             seal_kind: node.facts.protection.config().map(|config| config.kind).unwrap_or_default(),
             members: members.map(|all| all.into_iter().map(|it| member(it.node)).collect()),
             nodes: leader::cluster_nodes(&node.facts),
