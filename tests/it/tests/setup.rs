@@ -4,6 +4,7 @@ mod answers;
 mod edited;
 mod existing_data;
 mod faults;
+mod locks;
 pub(crate) mod machine;
 mod providers;
 mod terminal;

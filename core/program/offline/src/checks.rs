@@ -20,7 +20,7 @@ pub use self::{
     diagnose::{Check, DiagnoseOptions, Finding, diagnose},
     disk::disk,
     limit::TIMEOUT,
-    provider::provider,
+    provider::{offers_lock, provider, storage_beside_lock},
 };
 use server::criteria::one_line;
 

@@ -15,6 +15,9 @@ pub const KEY_VAULT_CERTIFICATE_SETTINGS: &[Setting] = &[];
 
 /// Description of a linked provider that declares none.
 const ADDED: &str = "A custom provider of this binary.";
+/// Description of a clustered storage that serves only as the HA lock.
+const CLUSTERED_LOCK: &str =
+    "The nodes elect the active one themselves. Failover needs three nodes.";
 const SHAMIR: Declaration = Declaration::new("People enter unseal keys after each start.", &[]);
 /// The order in which providers are offered. The recommended ones come first, and unlisted ones last.
 const ORDER: [&str; 18] = [
@@ -51,7 +54,7 @@ pub struct ProviderInfo {
     pub settings: &'static [Setting],
     /// Properties of a storage backend.
     pub properties: Properties,
-    /// Whether the provider has an HA lock. Most offer it only with `ha_enabled = true`.
+    /// Whether the provider has an HA lock of its own. Most offer it only with `ha_enabled = true`.
     pub has_lock: bool,
     /// The `plugin` stanza that the configuration needs, if the provider is not bundled.
     pub plugin_stanza: Option<String>,
@@ -85,12 +88,10 @@ pub fn available_providers(
         }
     }
 
-    for plugin in plugin_directory.map(plugin_files::find).unwrap_or_default() {
-        let is_same = |it: &ProviderInfo| (it.kind, &it.name) == (plugin.kind, &plugin.name);
-        if !all.iter().any(is_same) {
-            all.push(plugin);
-        }
-    }
+    add_new(&mut all, plugin_directory.map(plugin_files::find).unwrap_or_default());
+
+    let locks = all.iter().filter_map(ProviderInfo::as_lock).collect();
+    add_new(&mut all, locks);
 
     all.retain(|it| {
         it.kind != ProviderKind::Storage || it.properties.placement != Placement::Memory
@@ -98,7 +99,31 @@ pub fn available_providers(
     all
 }
 
+/// Adds the providers whose names are not taken.
+fn add_new(all: &mut Vec<ProviderInfo>, providers: Vec<ProviderInfo>) {
+    for provider in providers {
+        let is_same = |it: &ProviderInfo| (it.kind, &it.name) == (provider.kind, &provider.name);
+        if !all.iter().any(is_same) {
+            all.push(provider);
+        }
+    }
+}
+
 impl ProviderInfo {
+    /// Returns a storage as an HA lock, if its properties show that it can serve as `ha_storage`.
+    fn as_lock(&self) -> Option<Self> {
+        let description = match (self.kind, self.properties.placement) {
+            (ProviderKind::Storage, Placement::Clustered) => CLUSTERED_LOCK,
+            (ProviderKind::Storage, Placement::Shared) if self.properties.own_key_checks => {
+                &self.description
+            }
+            _ => return None,
+        };
+
+        let description = description.to_owned();
+        Some(Self { kind: ProviderKind::HaLock, description, has_lock: true, ..self.clone() })
+    }
+
     /// Reports whether the value of a setting may be a secret. An undeclared setting counts as secret.
     pub fn is_secret(&self, setting: &str) -> bool {
         if self.kind != ProviderKind::Seal && setting == "ha_enabled" {

@@ -9,7 +9,7 @@ use std::{
 };
 
 use client::{ApiRequest, Client, Method, NodeSealStatus, Reply, Token, Transfer};
-use serde_json::Value;
+use serde_json::{Value, json};
 use terminal::{Failure, Outcome, pairs, pasted};
 
 use super::{
@@ -123,12 +123,17 @@ fn finish(wizard: &Wizard, record: &Record, node: &LocalNode<'_>) -> Outcome {
     let (layout, plan) = (&wizard.layout, &record.plan);
     keys::forget(layout)?;
     unseal::if_possible(wizard, plan, node)?;
-    if node.status().is_none_or(|status| status.sealed) {
+    if !node.is_unsealed() {
         let problem = "the set-up is not finished, because the node is sealed; run the command \
                        again with the unseal keys of the existing data";
         return Err(wizard.answers.refuse(UNSEAL_KEYS_FILE, problem));
     }
+
+    if plan.origin == Origin::Import && plan.clustered_lock().is_some() {
+        bootstrap_lock(wizard, node)?;
+    }
     node.wait_until_active()?;
+
     let root = node.client.with_token(Some(accepted_token(wizard, node)?));
     first::store_settings(wizard, plan, &root)?;
     warn_of_hold(wizard, &root);
@@ -145,6 +150,15 @@ fn finish(wizard: &Wizard, record: &Record, node: &LocalNode<'_>) -> Outcome {
         ));
     }
     report::node(wizard, plan, &node, false)
+}
+
+/// Creates the cluster of the HA lock, unless an earlier run has. Imported data has no initialization
+/// that would create it.
+fn bootstrap_lock(wizard: &Wizard, node: &LocalNode<'_>) -> Outcome {
+    match wizard.runtime.block_on(node.client.write("sys/storage/raft/bootstrap", &json!({}))) {
+        Err(error) if !node.is_voter() => Err(again(error.summary())),
+        _ => Ok(()),
+    }
 }
 
 /// Prints why the cluster holds its work, as after the restore of a secondary or of a test copy.

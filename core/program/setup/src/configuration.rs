@@ -96,7 +96,8 @@ pub(super) fn render(layout: &Layout, plan: &Plan) -> String {
     let settings = storage_settings(layout, &plan.storage, &plan.node.id);
     parts.push(stanza("storage", &plan.storage.kind, &assignments(&settings, 1)));
     if let Some(lock) = &plan.ha_storage {
-        parts.push(stanza("ha_storage", &lock.kind, &assignments(&lock.settings, 1)));
+        let settings = storage_settings(layout, lock, &plan.node.id);
+        parts.push(stanza("ha_storage", &lock.kind, &assignments(&settings, 1)));
     }
     if let Some(seal) = plan.seal.as_ref().filter(|seal| seal.kind != SHAMIR) {
         parts.push(stanza("seal", &seal.kind, &assignments(&seal.settings, 1)));
@@ -116,7 +117,7 @@ pub(super) fn render_seal(seal: &Selection) -> String {
     format!("storage \"inmem\" {{}}\n{plugin}\n{seal}")
 }
 
-/// Returns the settings of the storage, with those that differ on each node.
+/// Returns the settings of a storage or HA lock, with those that differ on each node.
 pub(super) fn storage_settings(layout: &Layout, storage: &Selection, node_id: &str) -> Settings {
     let mut settings = storage.settings.clone();
     if let Some(name) = storage.directory_setting() {

@@ -1,6 +1,6 @@
 //! Adapts the plan of a finished node to what its operator has changed in the configuration.
 
-use config::Config;
+use config::{Config, Stanza};
 use server::{Properties, providers::properties_before_loading};
 
 use super::{
@@ -10,8 +10,9 @@ use super::{
     questions::ADDRESS,
 };
 
-/// Takes over the storage and the seal after a migration. Also takes over a new `-address` if the
-/// configuration has it and the node `can_enroll`, because only an enrollment changes its certificate.
+/// Takes over the storage, the HA lock and the seal after a migration. Also takes over a new
+/// `-address` if the configuration has it and the node `can_enroll`, because only an enrollment
+/// changes its certificate.
 pub(super) fn follow(wizard: &Wizard, plan: &mut Plan, can_enroll: bool) {
     let path = configuration::node_file(&wizard.layout, plan).config;
     let clustered = wizard.providers.clustered_labels();
@@ -21,13 +22,16 @@ pub(super) fn follow(wizard: &Wizard, plan: &mut Plan, can_enroll: bool) {
         return;
     };
     let config = loaded.config;
-    replace_kind(&mut plan.storage, &config.storage.label);
-    plan.storage.properties = properties_before_loading(&wizard.providers, &config);
-    if let Some(name) = plan.storage.directory_setting()
-        && let Some(path) = config.storage.settings.get(name)
-    {
-        plan.storage.settings.insert(name.to_owned(), path.clone());
+
+    let properties = properties_before_loading(&wizard.providers, &config);
+    follow_stanza(&mut plan.storage, &config.storage, properties);
+
+    let recorded_lock = plan.ha_storage.take();
+    if let Some(stanza) = &config.ha_storage {
+        let lock = plan.ha_storage.insert(recorded_lock.unwrap_or_default());
+        follow_stanza(lock, stanza, wizard.providers.properties(&stanza.label));
     }
+
     if let Some(seal) = &mut plan.seal {
         let enabled = config.seals.iter().filter(|it| !it.disabled);
         let mut kinds = enabled.map(|it| it.stanza.label.as_str());
@@ -58,6 +62,18 @@ pub(super) fn recorded_properties(wizard: &Wizard, storage: &Selection) -> Prope
     match loaded {
         Some(loaded) => properties_before_loading(&wizard.providers, &loaded.config),
         None => wizard.providers.properties(&storage.kind),
+    }
+}
+
+/// Takes over the type and the directory of a `storage` or `ha_storage` stanza.
+fn follow_stanza(selection: &mut Selection, stanza: &Stanza, properties: Properties) {
+    replace_kind(selection, &stanza.label);
+    selection.properties = properties;
+
+    if let Some(name) = selection.directory_setting()
+        && let Some(path) = stanza.settings.get(name)
+    {
+        selection.settings.insert(name.to_owned(), path.clone());
     }
 }
 

@@ -271,15 +271,15 @@ fn key_plan(plan: &Plan) -> Outcome<&KeyPlan> {
     plan.keys.as_ref().ok_or_else(|| Failure::local("The record of the first node has no keys."))
 }
 
-/// Removes what this run has created. Except after an import, the data folder was empty before it,
-/// and has nothing that anybody needs.
+/// Removes what this run has created. Unless it may hold an import, the data folder was empty before
+/// the run, and has nothing that anybody needs.
 pub(super) fn undo(wizard: &Wizard, plan: &Plan, was_packaged: bool) {
     let layout = &wizard.layout;
     if Service::new(layout).stop().is_err() {
         return;
     }
     // The error of the run matters more than a file that remains.
-    if plan.origin != Origin::Import {
+    if plan.origin != Origin::Import || plan.clustered_lock().is_some() {
         drop(fs::remove_dir_all(layout.data_folder()));
     }
     drop(fs::remove_dir(layout.snapshot_folder()));

@@ -50,8 +50,8 @@ const PAIRS: [Choice<'static>; 3] = [
     Choice { value: "witness", label: "With a witness", hint: "a small third machine; automatic" },
     Choice {
         value: "shared",
-        label: "With a shared etcd or PostgreSQL",
-        hint: "automatic while it runs",
+        label: "With a shared storage backend",
+        hint: "a database or a bucket; automatic",
     },
     Choice {
         value: "take-over",
@@ -115,9 +115,9 @@ impl Interview<'_> {
         let topology = self.topology()?;
         let node = self.addresses(&[])?;
         let (storage, ha_storage) = self.storages(topology, &node.id)?;
-        self.check_space(&storage)?;
+        self.check_space(&storage, ha_storage.as_ref())?;
         let seal = self.seal(None)?;
-        let origin = self.origin(&storage, &seal)?;
+        let origin = self.origin(&storage, ha_storage.as_ref(), &seal)?;
         let tls = self.certificate(&node, None)?;
         let keys = (origin == Origin::New).then(|| self.key_holders()).transpose()?;
         let (role, topology, seal, duties) =
@@ -154,9 +154,9 @@ impl Interview<'_> {
         let (invitation, proven_seal, shared) = self.invitation(role)?;
         let node = self.addresses(invitation.addresses())?;
         let SharedSettings { storage, ha_storage, seal, .. } = &shared;
-        let storage = self.inherited_storage(storage, &node.id)?;
-        self.check_space(&storage)?;
-        let ha_storage = self.inherited_lock(ha_storage.as_ref())?;
+        let storage = self.inherited_storage(storage, ha_storage.is_some(), &node.id)?;
+        let ha_storage = self.inherited_lock(ha_storage.as_ref(), &node.id)?;
+        self.check_space(&storage, ha_storage.as_ref())?;
         let seal = match (proven_seal, seal) {
             (None, Some(seal)) if role != Role::Witness => {
                 Some(self.cluster_seal(seal, &invitation)?)
@@ -183,7 +183,9 @@ impl Interview<'_> {
             self.answers.forbid(&[PAIR], "applies only to two machines; remove it or -nodes")?;
             return Ok(if count == 1 { Topology::Single } else { Topology::ThreeOrMore });
         }
-        Ok(match self.select(PAIR, &PAIRS, "witness")?.as_str() {
+
+        let default = if self.is_shared_storage_given() { "shared" } else { "witness" };
+        Ok(match self.select(PAIR, &PAIRS, default)?.as_str() {
             "shared" => Topology::PairWithSharedStorage,
             "take-over" => Topology::PairWithTakeOver,
             _ => Topology::PairWithWitness,
@@ -195,18 +197,19 @@ impl Interview<'_> {
         self.report(outcome).map_err(|problem| Failure::Local(sentence(&problem)))
     }
 
-    fn check_space(&self, storage: &Selection) -> Outcome {
+    fn check_space(&self, storage: &Selection, lock: Option<&Selection>) -> Outcome {
+        let clustered = lock.into_iter().chain([storage]).find(|it| it.is_clustered());
+        let Some(storage) = clustered else { return Ok(()) };
+
         let folder = self.layout.data_folder();
         let disk = folder.ancestors().find_map(|path| rustix::fs::statvfs(path).ok());
         match disk.map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) >> 20) {
-            Some(free) if storage.is_clustered() && free < RAFT_FREE_MIB_MIN => {
-                Err(Failure::Local(format!(
-                    "The storage {} needs {RAFT_FREE_MIB_MIN} MiB to start, and {} has {free} MiB; \
+            Some(free) if free < RAFT_FREE_MIB_MIN => Err(Failure::Local(format!(
+                "The storage {} needs {RAFT_FREE_MIB_MIN} MiB to start, and {} has {free} MiB; \
                  free some space, or use another disk.",
-                    storage.kind,
-                    folder.display()
-                )))
-            }
+                storage.kind,
+                folder.display()
+            ))),
             _ => Ok(()),
         }
     }

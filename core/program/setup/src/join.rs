@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use client::{Client, ClientSettings};
 use config::Config;
-use serde_json::Value;
-use server::peer::{self, Admission, Credential, Patience, SharedSettings};
+use server::peer::{self, Admission, Credential, Patience, SharedSettings, Standing};
 use terminal::{Failure, Outcome};
 
 use super::{
@@ -128,13 +127,11 @@ pub(super) fn finish(wizard: &Wizard, record: Record) -> Outcome {
         return Err(Failure::Local(format!(
             "The node was removed from its cluster; stop its server, move {} away, and run the \
              command again.",
-            layout.storage_folder(&plan.storage).display()
+            layout.storage_folder(plan.node_storage()).display()
         )));
     }
     let advice = match plan.storage.is_clustered() {
-        true => {
-            format!("check that the other nodes can connect to {}", plan.node.cluster.advertised)
-        }
+        true => connection_advice(plan),
         false => "check that its storage is that of the cluster".to_owned(),
     };
     let limit = wizard.answers.duration(JOIN_TIMEOUT)?.unwrap_or(STEP_TIMEOUT);
@@ -145,15 +142,50 @@ pub(super) fn finish(wizard: &Wizard, record: Record) -> Outcome {
     wizard.dialog.step("The node has the data of the cluster.");
     // A node without its vote may still replay the log, and so have the keys from before a rekey.
     if plan.storage.is_clustered() {
-        node.wait_to("get its vote from autopilot", |node| {
-            node.health().is_some_and(|reply| reply.member("voter") == Some(&Value::Bool(true)))
-        })?;
-        wizard.dialog.step("The node votes.");
+        wait_for_vote(wizard, plan, &node)?;
     }
+
     unseal::if_possible(wizard, plan, &node)?;
+    // Only an unsealed node joins the cluster of an HA lock.
+    if plan.clustered_lock().is_some() && node.is_unsealed() {
+        wait_for_vote(wizard, plan, &node)?;
+    }
     record.finish(layout)?;
+
     let is_other = |address: &&String| **address != plan.url();
     let others = layout.enrollment()?.map(|it| it.addresses.iter().filter(is_other).count());
-    let is_second = plan.role == Role::Member && plan.storage.is_clustered() && others == Some(1);
+    let is_second =
+        plan.role == Role::Member && plan.node_storage().is_clustered() && others == Some(1);
     report::node(wizard, plan, &node, is_second)
+}
+
+/// Reports whether the node will join the cluster of its HA lock by itself, once it is unsealed.
+pub(super) fn is_about_to_join_lock(
+    wizard: &Wizard,
+    plan: &Plan,
+    node: &LocalNode<'_>,
+) -> Outcome<bool> {
+    if plan.clustered_lock().is_none() || node.is_voter() {
+        return Ok(false);
+    }
+    let Some(enrollment) = wizard.layout.enrollment()?.filter(|it| !it.founder) else {
+        return Ok(false);
+    };
+
+    let folder = wizard.layout.peer_folder();
+    let (standing, _) = wizard.runtime.block_on(peer::standing(&folder, &enrollment));
+    Ok(standing == Standing::Enrolled)
+}
+
+/// Waits until the node votes in the cluster of its storage or HA lock.
+pub(super) fn wait_for_vote(wizard: &Wizard, plan: &Plan, node: &LocalNode<'_>) -> Outcome {
+    let goal = "get its vote from autopilot";
+    node.wait_with_advice(goal, &connection_advice(plan), STEP_TIMEOUT, LocalNode::is_voter)?;
+
+    wizard.dialog.step("The node votes.");
+    Ok(())
+}
+
+fn connection_advice(plan: &Plan) -> String {
+    format!("check that the other nodes can connect to {}", plan.node.cluster.advertised)
 }

@@ -143,6 +143,10 @@ fn run(wizard: &Wizard) -> Outcome {
 /// Continues with a node that an earlier run has set up, completely or in part.
 fn resume(wizard: &Wizard, mut record: Record) -> Outcome {
     record.plan.storage.properties = edited::recorded_properties(wizard, &record.plan.storage);
+    if let Some(lock) = &mut record.plan.ha_storage {
+        lock.properties = edited::recorded_properties(wizard, lock);
+    }
+
     let credential = interview::given_credential(&wizard.answers)?;
     let former_url = record.plan.url();
     if record.is_finished {
@@ -182,6 +186,11 @@ fn start_again(wizard: &Wizard, plan: &Plan) -> Outcome {
     configuration::install_node_file(&wizard.layout, plan)?;
     let node = local_node::LocalNode::new(wizard, plan)?;
     node.start()?;
+
+    let joins_lock = join::is_about_to_join_lock(wizard, plan, &node)?;
     unseal::if_possible(wizard, plan, &node)?;
+    if joins_lock && node.is_unsealed() {
+        join::wait_for_vote(wizard, plan, &node)?;
+    }
     report::node(wizard, plan, &node, false)
 }

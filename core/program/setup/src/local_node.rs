@@ -113,6 +113,15 @@ impl<'w> LocalNode<'w> {
         self.health()?.member(name).and_then(Value::as_bool)
     }
 
+    pub(super) fn is_unsealed(&self) -> bool {
+        self.status().is_some_and(|status| !status.sealed)
+    }
+
+    /// Reports whether the node votes in the cluster of its storage or HA lock.
+    pub(super) fn is_voter(&self) -> bool {
+        self.health_field("voter") == Some(true)
+    }
+
     /// Reports whether the storage of the node knows that it was removed from its cluster.
     pub(super) fn is_removed(&self) -> bool {
         self.health_field("removed_from_cluster") == Some(true)

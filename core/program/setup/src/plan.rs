@@ -155,6 +155,16 @@ impl Plan {
         self.storage.is_clustered() || self.ha_storage.is_some() || is_enabled
     }
 
+    /// Returns the HA lock if the nodes run it themselves, as with `ha_storage "raft"`.
+    pub(super) fn clustered_lock(&self) -> Option<&Selection> {
+        self.ha_storage.as_ref().filter(|lock| lock.is_clustered())
+    }
+
+    /// Returns the provider that may keep files on the node: a clustered HA lock, or else the storage.
+    pub(super) fn node_storage(&self) -> &Selection {
+        self.clustered_lock().unwrap_or(&self.storage)
+    }
+
     pub(super) fn new_node(&self) -> NewNode {
         // The cluster adds the names of the first node to all certificates by itself.
         let has_own_names = self.role != Role::First && self.tls.is_own();

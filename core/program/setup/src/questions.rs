@@ -64,12 +64,13 @@ questions! {
         "The default is the package's directories and systemd unit.";
     NODES: "nodes", Number, "How many machines will run Strongroom?",
         "The number of machines determines which failures the cluster can tolerate.",
-        "It affects the storage backends offered and the final advice. The default is 3.";
+        "It affects the storage backends offered and the final advice. The default is 3, or 1 for \
+         a bucket without -ha-storage.";
     PAIR: "pair", Text, "How should the two nodes fail over?",
         "Two nodes alone cannot tell a dead peer from a network partition, so both stop if one \
          fails.",
-        "The options are witness, shared (etcd or PostgreSQL) and take-over. The default is \
-         witness.";
+        "The options are witness, shared (a database or a bucket) and take-over. The default is \
+         witness, or shared with such a -storage.";
     ADDRESS: "address", Text, "Which address do clients use to reach this node?",
         "HOST:PORT, where the host is a name or an IP address of this machine.",
         "It may be a template, such as {{ GetPrivateIP }}:8200, which is the default.";
@@ -86,7 +87,7 @@ questions! {
         "A storage backend setting, as name=value. May be repeated.";
     HA_STORAGE: "ha-storage", Text, "Which HA lock elects the active node?",
         "The node that holds the HA lock is active, and the others are standbys.",
-        "The default is the storage backend's own lock.";
+        "With raft, the nodes run the lock themselves. The default is a lock in the storage backend.";
     HA_STORAGE_SETTING: "ha-storage-setting", Pairs, "",
         "An HA lock setting, as name=value. May be repeated.";
     SEAL: "seal", Text, "Which seal protects the root key?",

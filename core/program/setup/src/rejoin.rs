@@ -1,7 +1,7 @@
 //! Gives a finished node a new enrollment: after the loss of its disk, a restore or a move.
 
 use client::NodeSealStatus;
-use server::peer::{self, Credential, Standing};
+use server::peer::{self, Credential, Enrollment, Standing};
 use terminal::{Failure, Outcome};
 
 use super::{
@@ -19,6 +19,7 @@ pub(super) struct Rejoin {
     standing: Standing,
     /// The status of the server, if it responds.
     status: Option<NodeSealStatus>,
+    is_voter: bool,
 }
 
 impl Rejoin {
@@ -31,10 +32,14 @@ impl Rejoin {
     ) -> Outcome<Option<Self>> {
         let (layout, plan) = (&wizard.layout, &record.plan);
         let (enrollment, folder) = (layout.enrollment()?, layout.peer_folder());
-        let ask = |enrollment| wizard.runtime.block_on(peer::standing(&folder, enrollment));
+        let ask = |enrollment| {
+            let enrollment = with_addresses_of(credential, enrollment);
+            wizard.runtime.block_on(peer::standing(&folder, &enrollment))
+        };
         let (standing, url) = enrollment.as_ref().map_or((Standing::Refused, None), ask);
+
         let node = LocalNode::new(wizard, plan)?;
-        let found = Self { standing, status: node.status() };
+        let found = Self { standing, status: node.status(), is_voter: node.is_voter() };
         let known = enrollment.as_ref().map(|it| &it.cluster_id).or(record.cluster_id.as_ref());
         let is_needed = if known.is_some_and(|id| id == credential.cluster_id()) {
             // A restore can bring back the address from before a move.
@@ -57,10 +62,12 @@ impl Rejoin {
     }
 
     fn has_empty_storage(&self, wizard: &Wizard, plan: &Plan) -> bool {
-        plan.storage.is_clustered()
-            && ((plan.storage.is_local()
-                && !files::has_content(&wizard.layout.storage_folder(&plan.storage)))
-                || self.status.as_ref().is_some_and(|status| !status.initialized))
+        let storage = plan.node_storage();
+        let folder = wizard.layout.storage_folder(storage);
+        let lacks_files = storage.is_local() && !files::has_content(&folder);
+        let is_uninitialized = self.status.as_ref().is_some_and(|status| !status.initialized);
+
+        storage.is_clustered() && (lacks_files || is_uninitialized)
     }
 
     fn waits_for_data(&self, plan: &Plan) -> bool {
@@ -100,10 +107,22 @@ impl Rejoin {
         }
         // The server reads only at its start which cluster it has to join.
         let service = Service::new(layout);
-        match (is_empty || self.waits_for_data(plan)) && service.is_running() {
+        let waits_for_lock = plan.clustered_lock().is_some() && !self.is_voter;
+        match (is_empty || waits_for_lock || self.waits_for_data(plan)) && service.is_running() {
             true => service.stop()?,
             false => service.reload()?,
         }
         join::finish(wizard, record)
     }
+}
+
+/// Returns an enrollment with the addresses in a credential of the same cluster. Until its next
+/// check-in, a first node knows only its own address.
+fn with_addresses_of(credential: &Credential, enrollment: &Enrollment) -> Enrollment {
+    let mut extended = enrollment.clone();
+    if enrollment.cluster_id == credential.cluster_id() {
+        let is_new = |address: &&String| !enrollment.addresses.contains(address);
+        extended.addresses.extend(credential.addresses().iter().filter(is_new).cloned());
+    }
+    extended
 }

@@ -30,7 +30,13 @@ Two nodes alone survive no failure: if one fails, the other stops too. Choose:
   - add a third node, or a witness (operator setup -witness), for automatic
     failover;
   - after a failure, run \"strongroom operator raft take-over\" on the survivor;
-  - or build the pair on a shared etcd or PostgreSQL (-storage).";
+  - or build the pair on a shared database or bucket (-pair=shared).";
+const TWO_NODES_WITH_LOCK: &str = "\
+Two nodes with a Raft lock survive no failure: if one fails, the other stops
+too. Add a third node, or use another HA lock.";
+const JOINS_LOCK_LATER: &str = "\
+A new node joins the Raft cluster of the HA lock when it is unsealed. After an
+hour, it needs a new join token for that.";
 
 /// The result of setting up the first node.
 pub(super) struct FirstNode<'k> {
@@ -236,10 +242,18 @@ pub(super) fn after_keys(wizard: &Wizard, plan: &Plan, result: &FirstNode<'_>) {
 /// Returns what the intended cluster survives.
 fn outlook(plan: &Plan) -> &'static str {
     match plan.topology {
-        _ if !plan.has_lock() => {
+        _ if !plan.has_lock() && plan.storage.is_local() => {
             "This storage backend serves a single node, so there is no failover."
         }
+        _ if !plan.has_lock() => {
+            "This server has no HA lock, so there is no failover. A cluster needs ha_enabled\n\
+             or an ha_storage stanza in the configuration."
+        }
         Some(Topology::Single) => "A single node has no failover. Save snapshots or backups.",
+        _ if plan.clustered_lock().is_some() => {
+            "Add two more nodes for automatic failover. Two nodes with a Raft lock survive no\n\
+             failure."
+        }
         _ if !plan.storage.is_clustered() => {
             "Two nodes fail over automatically, as long as their storage and its lock run."
         }
@@ -269,17 +283,24 @@ pub(super) fn node(wizard: &Wizard, plan: &Plan, node: &LocalNode<'_>, is_second
     };
     let (id, exports) = (&plan.node.id, exports(&wizard.layout, plan));
     let check = "Check the cluster, after \"strongroom login\":";
+    let awaits_vote = plan.clustered_lock().is_some() && !node.is_voter();
     let (closing, heading, command) = match state {
         "witness" => ("is a witness. It votes, and stays sealed", check, "connectivity"),
         "sealed" => ("is sealed, and cannot become active yet", "Unseal it:", "unseal"),
         "active" => ("is active", check, "connectivity"),
+        _ if awaits_vote => ("is a standby, and does not vote yet", check, "connectivity"),
         _ => ("is a member of the cluster", check, "connectivity"),
     };
     wizard.dialog.close(&format!("The node {id} {closing}."));
     let mut text = format!("{heading}\n\n{exports}\n  strongroom operator {command}");
-    if is_second {
-        text.push_str(&format!("\n\n{TWO_NODES}"));
+    if awaits_vote && state == "sealed" {
+        text.push_str(&format!("\n\n{JOINS_LOCK_LATER}"));
     }
+    if is_second {
+        let advice = if plan.storage.is_clustered() { TWO_NODES } else { TWO_NODES_WITH_LOCK };
+        text.push_str(&format!("\n\n{advice}"));
+    }
+
     let mut fields = fields(&wizard.layout, plan);
     fields.insert("state".into(), json!(state));
     print(wizard, &text, &fields)

@@ -27,8 +27,7 @@ const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Unseals the node if it has a KMS, or if somebody gives the keys. Otherwise it stays sealed.
 pub(super) fn if_possible(wizard: &Wizard, plan: &Plan, node: &LocalNode<'_>) -> Outcome {
-    let is_unsealed = |node: &LocalNode<'_>| node.status().is_some_and(|status| !status.sealed);
-    if plan.role == Role::Witness || is_unsealed(node) {
+    if plan.role == Role::Witness || node.is_unsealed() {
         return Ok(());
     }
     if plan.has_shamir_seal() {
@@ -45,7 +44,7 @@ pub(super) fn if_possible(wizard: &Wizard, plan: &Plan, node: &LocalNode<'_>) ->
             return Ok(());
         }
     }
-    node.wait_to("unseal", is_unsealed)?;
+    node.wait_to("unseal", LocalNode::is_unsealed)?;
     wizard.dialog.step("The node is unsealed.");
     Ok(())
 }

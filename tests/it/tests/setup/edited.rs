@@ -6,7 +6,7 @@ use super::machine::{Cluster, Machine, eventually, text};
 use crate::support::{KillOnDrop, binary, free_address};
 
 /// Stops a node, and replaces a text in its configuration.
-fn edit(node: &Machine, old: &str, new: &str) {
+pub(super) fn edit(node: &Machine, old: &str, new: &str) {
     node.kill_server();
     let file = node.dir.join("strongroom.hcl");
     let content = fs::read_to_string(&file).unwrap();

@@ -23,6 +23,9 @@ const LOCK_TTL: Duration = Duration::from_secs(10);
 const KEYRING: &str = "core/keyring";
 /// Name of the configuration that [`provider`] generates, in its errors.
 const SOURCE: &str = "the settings";
+const NO_STANZA: &str = "{}";
+/// A stanza that makes a storage open as that of a cluster. No check opens this lock.
+const ANY_LOCK: &str = "ha_storage \"inmem\" {}";
 
 /// Checks a provider with these settings and the environment variables of this process. A setting
 /// that a bundled provider does not know is a failure.
@@ -31,23 +34,60 @@ pub fn provider(
     provider: &ProviderInfo,
     settings: &BTreeMap<String, String>,
 ) -> Outcome {
-    let check = || -> Checked {
-        let LoadedConfig { config, warnings } = configuration(provider, settings)?;
-        let catalog = load(providers.clone(), &config)?;
-        let outcome = match (provider.kind, &config.ha_storage, config.seals.first()) {
-            (ProviderKind::HaLock, Some(stanza), _) => lock(&catalog, stanza, TIMEOUT),
-            (ProviderKind::Seal, _, Some(stanza)) => seal(&catalog, &stanza.stanza, TIMEOUT),
-            _ => storage(&catalog, &config, TIMEOUT),
-        };
-        Ok(outcome.with_warnings(&warnings))
-    };
-    check().unwrap_or_else(|problem| problem)
+    let loaded = configuration(provider, settings, NO_STANZA);
+    loaded.and_then(|it| check(providers, provider.kind, &it)).unwrap_or_else(|problem| problem)
 }
 
-/// Returns a configuration with only this provider, so that the server's rules for variables apply.
+/// Works like [`provider`], for the storage of a cluster whose HA lock is another provider.
+pub fn storage_beside_lock(
+    providers: &Catalog,
+    storage: &ProviderInfo,
+    settings: &BTreeMap<String, String>,
+) -> Outcome {
+    let loaded = configuration(storage, settings, ANY_LOCK);
+    loaded.and_then(|it| check(providers, storage.kind, &it)).unwrap_or_else(|problem| problem)
+}
+
+/// Reports whether a storage opens with these settings, and then offers an HA lock.
+pub fn offers_lock(
+    providers: &Catalog,
+    storage: &ProviderInfo,
+    settings: &BTreeMap<String, String>,
+) -> bool {
+    let Ok(LoadedConfig { config, .. }) = configuration(storage, settings, NO_STANZA) else {
+        return false;
+    };
+    let Ok(catalog) = load(providers.clone(), &config) else { return false };
+
+    let offered = limit::within("the storage", TIMEOUT, move |_| async move {
+        let opened = open(&catalog, ProviderKind::Storage, &config.storage, "").await?;
+        if let Some(storage) = opened.storage {
+            drop(storage.close().await);
+        }
+        Ok(opened.ha_lock.is_some())
+    });
+    offered.unwrap_or(false)
+}
+
+/// Checks the provider of this kind in a configuration.
+fn check(providers: &Catalog, kind: ProviderKind, loaded: &LoadedConfig) -> Checked {
+    let LoadedConfig { config, warnings } = loaded;
+    let catalog = load(providers.clone(), config)?;
+
+    let outcome = match (kind, &config.ha_storage, config.seals.first()) {
+        (ProviderKind::HaLock, Some(stanza), _) => lock(&catalog, stanza, TIMEOUT),
+        (ProviderKind::Seal, _, Some(stanza)) => seal(&catalog, &stanza.stanza, TIMEOUT),
+        _ => storage(&catalog, config, TIMEOUT),
+    };
+    Ok(outcome.with_warnings(warnings))
+}
+
+/// Returns a configuration with only this provider and the `other` stanza, so that the server's rules
+/// for variables apply.
 fn configuration(
     provider: &ProviderInfo,
     settings: &BTreeMap<String, String>,
+    other: &str,
 ) -> Checked<LoadedConfig> {
     let stanza = json!({ provider.name.as_str(): settings });
     // A storage with a lock needs the address of the node. Nothing connects to it.
@@ -57,7 +97,7 @@ fn configuration(
         ProviderKind::HaLock => json!({ "storage": inmem, "ha_storage": stanza }),
         ProviderKind::Seal => json!({ "storage": inmem, "seal": stanza }),
     };
-    let texts = [&text.to_string(), provider.plugin_stanza.as_deref().unwrap_or("{}")];
+    let texts = [&text.to_string(), provider.plugin_stanza.as_deref().unwrap_or(NO_STANZA), other];
     Config::from_texts(SOURCE, &texts, &plugin_api::variables::get).map_err(Outcome::failure)
 }
 

@@ -31,6 +31,15 @@ fn every_bundled_provider_is_offered() {
     assert_eq!(first(ProviderKind::Seal).name, "shamir");
 }
 
+#[cfg(all(feature = "raft", feature = "gcs"))]
+#[test]
+fn raft_and_buckets_are_offered_as_locks() {
+    let all = available_providers(&catalog(), None);
+    let is_lock = |name| all.iter().any(|it| it.kind == ProviderKind::HaLock && it.name == name);
+
+    assert_eq!(["raft", "gcs", "file", "inmem"].map(is_lock), [true, true, false, false]);
+}
+
 /// Returns the path of a provider's reference page, below `docs/`.
 fn reference_page(provider: &str) -> String {
     let seal = format!("reference/seals/{provider}.md");

@@ -24,7 +24,12 @@ const OTHER_SEALS: &str = "core/seals";
 
 impl Interview<'_> {
     /// Returns where the data of the first node comes from, and checks that the node can use it.
-    pub(super) fn origin(&self, storage: &Selection, seal: &Selection) -> Outcome<Origin> {
+    pub(super) fn origin(
+        &self,
+        storage: &Selection,
+        lock: Option<&Selection>,
+        seal: &Selection,
+    ) -> Outcome<Origin> {
         let answers = self.answers;
         let origin = match answers.text(RESTORE).map(layout::absolute) {
             Some(path) => Origin::Snapshot(path.map_err(|it| answers.refuse(RESTORE, it))?),
@@ -41,6 +46,9 @@ impl Interview<'_> {
             self.check_snapshot(path, seal)?;
         } else if storage.is_local() && !files::has_content(&folder) {
             let problem = format!("{} is empty; import into this folder first", folder.display());
+            return Err(answers.refuse(IMPORTED, problem));
+        } else if lock.is_some_and(Selection::is_clustered) && files::has_content(&folder) {
+            let problem = format!("the HA lock needs {}; move its content away", folder.display());
             return Err(answers.refuse(IMPORTED, problem));
         }
         unseal::check_file(answers)?;

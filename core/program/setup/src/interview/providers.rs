@@ -20,6 +20,20 @@ use crate::{
 
 /// Answer to the question for the HA lock that selects the lock of the storage.
 const OWN_LOCK: &str = "storage";
+/// The setting that makes a provider offer its HA lock.
+const HA_ENABLED: &str = "ha_enabled";
+
+/// What a provider has to do with the HA lock.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum LockRole {
+    None,
+    /// The provider offers its own lock, if it has one.
+    Own,
+    /// The provider offers its own lock, or else the one that the server can build on it.
+    OwnOrBuilt,
+    /// The provider is the storage of a cluster whose lock is another provider.
+    Elsewhere,
+}
 
 /// The stanza for which a provider is selected.
 #[derive(Clone, Copy)]
@@ -30,8 +44,7 @@ struct Slot<'a> {
     /// The question for its settings.
     settings: &'static Question,
     node_id: &'a str,
-    /// Whether the provider must offer its HA lock.
-    enables_lock: bool,
+    lock: LockRole,
     /// What the cluster uses, if this node joins one.
     inherited: Option<&'a Provider>,
 }
@@ -41,14 +54,14 @@ const STORAGE_SLOT: Slot<'static> = Slot {
     question: STORAGE,
     settings: STORAGE_SETTING,
     node_id: "",
-    enables_lock: false,
+    lock: LockRole::None,
     inherited: None,
 };
 const LOCK_SLOT: Slot<'static> = Slot {
     kind: ProviderKind::HaLock,
     question: HA_STORAGE,
     settings: HA_STORAGE_SETTING,
-    enables_lock: true,
+    lock: LockRole::Own,
     ..STORAGE_SLOT
 };
 const SEAL_SLOT: Slot<'static> =
@@ -62,8 +75,11 @@ impl Interview<'_> {
         node_id: &str,
     ) -> Outcome<(Selection, Option<Selection>)> {
         // A given storage overrides the default number of machines, but not a given one.
-        let is_open =
-            self.answers.has(STORAGE) && !self.answers.has(NODES) && !self.answers.has(PAIR);
+        let is_counted = self.answers.has(NODES) || self.answers.has(PAIR);
+        let is_open = self.answers.has(STORAGE) && !is_counted;
+        // The server's lock slows down each start, so only those who ask for several nodes get it.
+        let wants_cluster = topology != Topology::Single && (is_counted || self.dialog.asks());
+
         let fits = |storage: &ProviderInfo| match topology {
             _ if is_open => true,
             Topology::Single => true,
@@ -75,23 +91,47 @@ impl Interview<'_> {
         };
         self.until_accepted(STORAGE, || {
             let storage = self.provider(STORAGE_SLOT, &fits)?;
-            let lock = self.lock_of(storage)?;
-            let slot = Slot { node_id, enables_lock: lock.is_none(), ..STORAGE_SLOT };
+            let lock = self.lock_of(storage, wants_cluster)?;
+            let role = match lock {
+                Some(_) => LockRole::Elsewhere,
+                None if wants_cluster => LockRole::OwnOrBuilt,
+                None => LockRole::Own,
+            };
+
+            let slot = Slot { node_id, lock: role, ..STORAGE_SLOT };
             let Some(storage) = self.configure(slot, storage)? else { return Ok(None) };
             let Some(lock) = lock else { return Ok(Some((storage, None))) };
-            Ok(self.configure(LOCK_SLOT, lock)?.map(|lock| (storage, Some(lock))))
+
+            let lock = self.configure(Slot { node_id, ..LOCK_SLOT }, lock)?;
+            Ok(lock.map(|lock| (storage, Some(lock))))
         })
     }
 
+    /// Reports whether the answers name a storage that all nodes share.
+    pub(super) fn is_shared_storage_given(&self) -> bool {
+        let given = self.answers.text(STORAGE);
+        let storage = self.of_kind(ProviderKind::Storage).find(|it| Some(&*it.name) == given);
+        storage.is_some_and(|it| it.properties.placement == Placement::Shared)
+    }
+
     /// Returns the provider of the HA lock, unless the storage has its own or serves one node.
-    fn lock_of(&self, storage: &ProviderInfo) -> Outcome<Option<&ProviderInfo>> {
+    fn lock_of(
+        &self,
+        storage: &ProviderInfo,
+        wants_cluster: bool,
+    ) -> Outcome<Option<&ProviderInfo>> {
         if storage.properties.placement != Placement::Shared {
             let problem =
                 format!("the storage {} takes no other lock; remove this answer", storage.name);
             return self.answers.forbid(&[HA_STORAGE, HA_STORAGE_SETTING], &problem).map(|()| None);
         }
-        let label =
-            if storage.has_lock { "The storage backend's own lock" } else { "None: a single node" };
+
+        let label = match (storage.has_lock, wants_cluster) {
+            (true, _) => "The storage backend's own lock",
+            (false, false) => "None: a single node",
+            (false, true) if storage.properties.own_key_checks => "A lock in the storage backend",
+            (false, true) => "A lock in the storage backend, if it can compare and swap a key",
+        };
         let mut choices = vec![Choice { value: OWN_LOCK, label, hint: "" }];
         choices.extend(self.of_kind(ProviderKind::HaLock).map(choice));
         let name = self.select(HA_STORAGE, &choices, OWN_LOCK)?;
@@ -101,16 +141,27 @@ impl Interview<'_> {
         Ok(self.of_kind(ProviderKind::HaLock).find(|lock| lock.name == name))
     }
 
-    pub(super) fn inherited_storage(&self, shared: &Provider, node_id: &str) -> Outcome<Selection> {
-        self.inherited(Slot { node_id, inherited: Some(shared), ..STORAGE_SLOT })
+    pub(super) fn inherited_storage(
+        &self,
+        shared: &Provider,
+        has_other_lock: bool,
+        node_id: &str,
+    ) -> Outcome<Selection> {
+        // The stored settings lack `ha_enabled` if an operator has added it to the configuration.
+        let lock = if has_other_lock { LockRole::Elsewhere } else { LockRole::OwnOrBuilt };
+        self.inherited(Slot { node_id, lock, inherited: Some(shared), ..STORAGE_SLOT })
     }
 
-    pub(super) fn inherited_lock(&self, shared: Option<&Provider>) -> Outcome<Option<Selection>> {
+    pub(super) fn inherited_lock(
+        &self,
+        shared: Option<&Provider>,
+        node_id: &str,
+    ) -> Outcome<Option<Selection>> {
         if shared.is_none() {
             let problem = "the cluster has no separate HA lock; remove this answer";
             return self.answers.forbid(&[HA_STORAGE, HA_STORAGE_SETTING], problem).map(|()| None);
         }
-        self.inherited(Slot { inherited: shared, ..LOCK_SLOT }).map(Some)
+        self.inherited(Slot { node_id, inherited: shared, ..LOCK_SLOT }).map(Some)
     }
 
     /// Returns the seal of a new cluster, or the inherited one with its secrets.
@@ -202,7 +253,7 @@ impl Interview<'_> {
             properties: provider.properties,
             ..Selection::default()
         };
-        let is_local = slot.kind == ProviderKind::Storage && selection.is_local();
+        let is_local = slot.kind != ProviderKind::Seal && selection.is_local();
         let given = self.answers.map(slot.settings);
         let mut of_node = selection.directory_setting().into_iter().chain(["node_id"]);
         if let Some(name) = of_node.find(|it| is_local && given.contains_key(*it)) {
@@ -219,26 +270,65 @@ impl Interview<'_> {
         if provider.settings.is_empty() && slot.inherited.is_none() && given.is_empty() {
             self.ask_free_settings(&provider.name, &mut selection.settings)?;
         }
-        // The stored settings of a cluster that the wizard has not made are only its providers.
-        let enables_lock = slot.enables_lock || slot.inherited.is_some_and(is_bare);
-        if enables_lock && provider.has_lock && !is_local && slot.kind != ProviderKind::Seal {
-            selection.settings.entry("ha_enabled".to_owned()).or_insert_with(|| "true".to_owned());
+        if let Err(problem) = self.resolve_paths(&mut selection.settings) {
+            return self.reject(slot.settings, &problem);
         }
+
+        let text = format!("Checking the {} {}", slot.kind, provider.name);
+        let outcome = self.dialog.during(&text, |_| {
+            if !is_local {
+                self.enable_lock(slot.lock, provider, &mut selection.settings);
+            }
+            self.check(slot, provider, &selection)
+        });
+        if (!is_local || outcome.is_failure())
+            && let Err(problem) = self.report(outcome)
+        {
+            return self.reject(slot.settings, &problem);
+        }
+
         let is_secret = |name: &&String| provider.is_secret(name);
         selection.secret_names = selection.settings.keys().filter(is_secret).cloned().collect();
-        let checked = self.resolve_paths(&mut selection.settings).and_then(|()| {
-            let settings = match is_local {
-                true => configuration::storage_settings(self.layout, &selection, slot.node_id),
-                false => selection.settings.clone(),
-            };
-            let text = format!("Checking the {} {}", slot.kind, provider.name);
-            let catalog = &self.wizard.providers;
-            match self.dialog.during(&text, |_| checks::provider(catalog, provider, &settings)) {
-                passed if is_local && !passed.is_failure() => Ok(()),
-                outcome => self.report(outcome),
-            }
-        });
-        checked.map_or_else(|it| self.reject(slot.settings, &it), |()| Ok(Some(selection)))
+        Ok(Some(selection))
+    }
+
+    /// Adds `ha_enabled` to the settings of a provider that must offer an HA lock, and can.
+    fn enable_lock(&self, role: LockRole, provider: &ProviderInfo, settings: &mut Settings) {
+        if settings.contains_key(HA_ENABLED) {
+            return;
+        }
+
+        let mut enabled = settings.clone();
+        enabled.insert(HA_ENABLED.to_owned(), "true".to_owned());
+        let offers_lock = match role {
+            LockRole::None | LockRole::Elsewhere => false,
+            LockRole::Own => provider.has_lock,
+            LockRole::OwnOrBuilt if provider.has_lock || provider.properties.own_key_checks => true,
+            // Only an open storage reports whether it has checks.
+            LockRole::OwnOrBuilt => checks::offers_lock(&self.wizard.providers, provider, &enabled),
+        };
+        if offers_lock {
+            *settings = enabled;
+        }
+    }
+
+    /// Checks a provider with the settings that the server of this node would give it.
+    fn check(
+        &self,
+        slot: Slot<'_>,
+        provider: &ProviderInfo,
+        selection: &Selection,
+    ) -> checks::Outcome {
+        let settings = match slot.kind {
+            ProviderKind::Seal => selection.settings.clone(),
+            _ => configuration::storage_settings(self.layout, selection, slot.node_id),
+        };
+
+        let catalog = &self.wizard.providers;
+        match slot.lock {
+            LockRole::Elsewhere => checks::storage_beside_lock(catalog, provider, &settings),
+            _ => checks::provider(catalog, provider, &settings),
+        }
     }
 
     /// Returns the inherited settings, the given ones, and those that the user types.
@@ -341,6 +431,7 @@ fn names_file(setting: &str) -> bool {
     setting.ends_with("_file") || setting.ends_with("_filename") || setting == "cert_path"
 }
 
+/// Reports whether a cluster has told only the type of a provider, as it does without stored settings.
 fn is_bare(shared: &Provider) -> bool {
     shared.settings.is_empty() && shared.secret_names.is_empty()
 }

@@ -1,0 +1,234 @@
+//! Tests of the wizard with the server's lock in a storage, and with Raft as the HA lock.
+
+use std::fs;
+
+use serde_json::{Value, json};
+use testkit::{
+    objects::{BUCKET, Cloud, Service},
+    postgresql,
+};
+
+use super::{
+    edited::edit,
+    machine::{Cluster, Machine, eventually, text},
+};
+use crate::{
+    import::recorded::{SNAPSHOT_KEYS, SNAPSHOT_ROOT_TOKEN},
+    support::{binary, repository},
+};
+
+const RAFT_LOCK: &str = "-ha-storage=raft";
+
+/// A bucket, and the flags of the wizard for it.
+struct Bucket {
+    _service: Service,
+    flags: Vec<String>,
+    /// The flag with the only setting that the cluster does not hand out.
+    secret: String,
+}
+
+impl Bucket {
+    fn start() -> Self {
+        let service = Service::start(Cloud::Gcs);
+        let settings = service.settings(BUCKET);
+        let flag = |name: &String| format!("-storage-setting={name}={}", settings[name]);
+
+        let flags = settings.keys().map(flag).chain(["-storage=gcs".to_owned()]).collect();
+        Self { flags, secret: flag(&"credentials".to_owned()), _service: service }
+    }
+
+    fn with<'a>(&'a self, others: &[&'a str]) -> Vec<&'a str> {
+        self.flags.iter().map(String::as_str).chain(others.iter().copied()).collect()
+    }
+}
+
+/// Starts PostgreSQL. Returns it with the flag for its URL.
+fn database() -> (postgresql::Server, String) {
+    let server = postgresql::Server::start().unwrap();
+    let flag = format!("-storage-setting=connection_url={}", server.url());
+    (server, flag)
+}
+
+/// Returns the configuration that a first node would get.
+fn configuration(node: &Machine, flags: &[&str]) -> String {
+    let shown = node.json(&[&["-first", "-dry-run"], flags].concat());
+    shown["configuration"].as_str().unwrap().to_owned()
+}
+
+/// Runs the wizard, which must succeed. Returns its messages and its result as a person sees them.
+fn report(node: &Machine, flags: &[&str]) -> String {
+    let output = node.wizard(flags).arg("-format=table").output().unwrap();
+    let printed = text(&output.stderr) + &text(&output.stdout);
+
+    assert!(output.status.success(), "{printed}\n{}", node.log());
+    printed
+}
+
+/// Returns the flag `-join` with a new credential that has these parameters.
+fn join_flag_with(cluster: &Cluster, parameter: &str) -> String {
+    let create = ["write", "-field=peer_credential", "sys/peers/credentials", parameter];
+    format!("-join={}", cluster.run(&cluster.first, &create))
+}
+
+#[test]
+fn three_nodes_share_postgresql_and_run_a_raft_lock() {
+    let (_database, url) = database();
+    let cluster = Cluster::found(&["-storage=postgresql", &url, RAFT_LOCK]);
+    let (first, second, third) = (&cluster.first, Machine::new(), Machine::new());
+    let keys = cluster.unseal_flag();
+    cluster.write_secret();
+    assert!(first.dir.join("data/raft").is_dir());
+
+    // A sealed node cannot join the lock, so the run that unseals it waits for its vote.
+    let join = cluster.join_flag();
+    second.leaves_nothing(&[&join, "-witness"], "can have a witness");
+    second.leaves_nothing(&[&join, &url, "-ha-storage-setting=path=/srv"], "use -dir");
+    let printed = report(&second, &[&join, &url]);
+    assert!(printed.contains("when it is unsealed"), "{printed}");
+    assert!(printed.contains("Two nodes with a Raft lock survive no failure"), "{printed}");
+
+    edit(&second, "\napi_addr", "\ndisable_request_forwarding = true\napi_addr");
+    assert_eq!(second.json(&[&keys])["state"], "standby");
+    assert_eq!(cluster.voters(), 2);
+
+    // The third node knows only a standby that redirects.
+    let join = join_flag_with(&cluster, &format!("addresses=https://{}", second.address));
+    assert_eq!(third.json(&[&join, &url, &keys])["state"], "standby");
+    assert_eq!(cluster.voters(), 3);
+    assert_eq!(first.json(&["-first", RAFT_LOCK])["state"], "active");
+
+    first.kill_server();
+    cluster.expect_secret(&third);
+}
+
+#[test]
+fn a_bucket_gets_the_lock_of_the_server_only_for_several_nodes() {
+    let (bucket, first, second) = (Bucket::start(), Machine::new(), Machine::new());
+    for flags in [&[][..], &["-nodes=1"]] {
+        assert!(!configuration(&first, &bucket.with(flags)).contains("ha_enabled"), "{flags:?}");
+    }
+
+    let cluster = Cluster::found_on(first, &bucket.with(&["-nodes=2"]));
+    cluster.write_secret();
+    let joined = second.json(&[&cluster.join_flag(), &bucket.secret, &cluster.unseal_flag()]);
+    assert_eq!(joined["state"], "standby");
+
+    cluster.run(&cluster.first, &["operator", "step-down"]);
+    cluster.first.kill_server();
+    cluster.expect_secret(&second);
+}
+
+#[test]
+#[ignore = "slow: tests/run full runs it"]
+fn a_bucket_takes_an_import_and_a_raft_lock() {
+    let (bucket, first, second) = (Bucket::start(), Machine::new(), Machine::new());
+    let flags = bucket.with(&[RAFT_LOCK]);
+    fs::write(first.home().join("new.hcl"), stanzas(&first, &bucket, &flags)).unwrap();
+    fs::write(first.home().join("keys"), SNAPSHOT_KEYS.join("\n")).unwrap();
+    fs::write(first.home().join("token"), SNAPSHOT_ROOT_TOKEN).unwrap();
+
+    let snapshot = repository().join("core/store/snapshot/tests/golden/cluster.snap");
+    let mut import = first.command(&binary());
+    import.args(["operator", "import", "-config=new.hcl", "-keys-file=keys", "-from"]);
+    let output = import.arg(snapshot).output().unwrap();
+    assert!(output.status.success(), "{}", text(&output.stderr));
+
+    // The second run finds the lock that the first one has created.
+    let flags = [&flags[..], &["-first", "-imported", "-unseal-keys-file=keys"]].concat();
+    fs::write(first.home().join("wrong"), "s.wrong").unwrap();
+    first.refuses(&[&flags[..], &["-token-file=wrong"]].concat(), "has no such token");
+    assert_eq!(first.json(&[&flags[..], &["-token-file=token"]].concat())["state"], "active");
+
+    let keys = json!({ "keys": SNAPSHOT_KEYS, "root_token": SNAPSHOT_ROOT_TOKEN });
+    let cluster = Cluster { first, keys };
+    let printed = report(&second, &[&cluster.join_flag(), &bucket.secret, &cluster.unseal_flag()]);
+    assert!(printed.contains("answers and is initialized."), "{printed}");
+    assert_eq!(cluster.voters(), 2);
+    assert_eq!(cluster.run(&second, &["read", "-field=password", "kv1/alpha"]), "kv1-alpha-secret");
+}
+
+/// Returns the configuration of a first node on a bucket, with the secret that a dry run hides.
+fn stanzas(node: &Machine, bucket: &Bucket, flags: &[&str]) -> String {
+    let credentials = bucket.secret.trim_start_matches("-storage-setting=credentials=");
+    configuration(node, flags).replace("\"(secret)\"", &Value::from(credentials).to_string())
+}
+
+#[test]
+#[ignore = "slow: tests/run full runs it"]
+fn a_node_that_has_lost_the_folder_of_its_raft_lock_joins_again() {
+    let (_database, url) = database();
+    let mut cluster = Cluster::found(&["-storage=postgresql", &url, RAFT_LOCK, "-node-id=first"]);
+    let (mut other, third) = (Machine::new(), Machine::new());
+    let keys = cluster.unseal_flag();
+    other.json(&[&cluster.join_flag(), &url, &keys]);
+    third.json(&[&cluster.join_flag(), &url, &keys]);
+    cluster.write_secret();
+
+    std::mem::swap(&mut cluster.first, &mut other);
+    other.kill_server();
+    fs::remove_dir_all(other.dir.join("data")).unwrap();
+    cluster.expect_secret(&cluster.first);
+
+    let join = join_flag_with(&cluster, "node_id=first");
+    other.refuses(&[&join], "raft remove-peer");
+    assert!(report(&other, &[&keys]).contains("does not vote yet"));
+
+    cluster.run(&cluster.first, &["operator", "raft", "remove-peer", "first"]);
+    assert_eq!(other.json(&[&join, &keys])["state"], "standby");
+    assert_eq!(cluster.voters(), 3);
+}
+
+#[test]
+#[ignore = "slow: tests/run full runs it"]
+fn a_snapshot_is_restored_beside_a_raft_lock() {
+    let (old, new) = (Cluster::found(&[]), Machine::new());
+    old.write_secret();
+    old.run(&old.first, &["operator", "snapshot", "save", "backup.snap"]);
+    old.first.kill_server();
+
+    let (_database, url) = database();
+    let restore = format!("-restore={}", old.first.home().join("backup.snap").display());
+    let keys = old.unseal_flag();
+    let token = keys.replace("-unseal-keys-file", "-token-file");
+    let flags = ["-first", "-storage=postgresql", &url, RAFT_LOCK, &restore, &keys, &token];
+    assert_eq!(new.json(&flags)["state"], "active");
+    old.expect_secret(&new);
+}
+
+#[test]
+#[ignore = "slow: tests/run full runs it"]
+fn a_new_node_learns_the_lock_that_an_operator_has_added() {
+    let (bucket, second) = (Bucket::start(), Machine::new());
+    let cluster = Cluster::found(&bucket.with(&[]));
+    let (first, keys) = (&cluster.first, cluster.unseal_flag());
+    assert_eq!(cluster.keys["peer_credential"], Value::Null);
+
+    let lock = format!("\nha_storage \"raft\" {{ path = {:?} }}\nlistener", first.dir.join("data"));
+    edit(first, "\nlistener", &lock);
+    first.json(&[&keys]);
+    cluster.run(first, &["write", "-force", "sys/storage/raft/bootstrap"]);
+    eventually("the active node", || {
+        cluster.attempt(first, &["token", "lookup"]).status.success().then_some(())
+    });
+
+    assert_eq!(second.json(&[&cluster.join_flag(), &bucket.secret, &keys])["state"], "standby");
+    assert_eq!(cluster.voters(), 2);
+}
+
+#[test]
+#[ignore = "slow: tests/run full runs it"]
+fn a_plugin_without_a_lock_gets_one_only_if_it_can_serve_a_cluster() {
+    let node = Machine::new();
+    let component = repository().join("tests/components/storage-rust-mem.wasm");
+    fs::copy(component, node.home().join("storage.wasm")).unwrap();
+    fs::copy(testkit::native::abi_0_2(&[]), node.home().join("earlier.so")).unwrap();
+
+    for (storage, nodes, has_lock) in [
+        ("-storage=mem-rust", "-nodes=3", true),
+        ("-storage=mem-rust", "-nodes=1", false),
+        ("-storage=mem-c", "-nodes=3", false),
+    ] {
+        let shown = configuration(&node, &["-plugin-directory=.", storage, nodes]);
+        assert_eq!(shown.contains("ha_enabled = true"), has_lock, "{shown}");
+    }
+}
