@@ -68,6 +68,8 @@ pub(crate) enum ServiceCheck {
 
 pub(crate) struct ObjectStorage {
     remote: Remote,
+    /// The client for the HA lock and the write gate, which must not wait behind other requests.
+    urgent: Remote,
     names: Names,
     capabilities: Capabilities,
     lease: Arc<Lease>,
@@ -116,6 +118,7 @@ impl ObjectStorage {
             tags: Mutex::default(),
             writing: KeyedLimiter::default(),
             is_open: RwLock::new(true),
+            urgent: remote.unlimited(),
             remote,
             names,
             lease,
@@ -143,6 +146,7 @@ impl ObjectStorage {
                 return Ok(Version::of_value(value));
             }
             expected = self.remote.head(op, path).await?;
+            self.remember(path, expected.clone());
         }
         let message = format!(
             "cannot write {:?} in {}: the object changes all the time; stop other writers",
@@ -160,12 +164,12 @@ impl ObjectStorage {
         check: &Check,
         value: &Bytes,
     ) -> Result<Version> {
-        let found = self.remote.get(op, path).await?;
+        let found = self.urgent.get(op, path).await?;
         if !check.holds(found.as_ref().map(|it| Version::of_value(&it.content)).as_ref()) {
             return Err(Error::check_failed(0));
         }
 
-        let tag = self.remote.put(op, path, value.clone(), found.map(|it| it.tag)).await?;
+        let tag = self.urgent.put(op, path, value.clone(), found.map(|it| it.tag)).await?;
         self.remember(path, Some(tag.ok_or_else(|| Error::check_failed(0))?));
         Ok(Version::of_value(value))
     }
@@ -207,8 +211,14 @@ impl ObjectStorage {
         write: &Write,
     ) -> Result<Version> {
         self.lease.hold(op).await?;
+        let sent = self.lease.while_valid(write.key(), self.send(op, path, check, write));
+        // The caller of a swap expects that it may arrive late.
+        if check.is_some() {
+            return sent.await;
+        }
+
         let attempt = self.unconfirmed.begin(write);
-        let result = self.lease.while_valid(write.key(), self.send(op, path, check, write)).await;
+        let result = sent.await;
         attempt.end(&result);
         result
     }
@@ -248,7 +258,10 @@ impl Storage for ObjectStorage {
         self.lease.check_not_lost()?;
         // A restore relies on this error to find such keys before it writes.
         let path = self.names.object(key).ok_or_else(too_long)?;
-        let found = self.remote.get(op, &path).await?;
+
+        let is_urgent = [key::LOCK_KEY, key::WRITER_KEY].contains(&key);
+        let remote = if is_urgent { &self.urgent } else { &self.remote };
+        let found = remote.get(op, &path).await?;
         self.remember(&path, found.as_ref().map(|it| it.tag.clone()));
         Ok(found.map(|it| Entry::hashed(it.content)))
     }

@@ -9,10 +9,10 @@ use std::{
 use conformance::{Class, Environment, Options, Report};
 use futures_util::future::select_all;
 use plugin_api::{
-    Capabilities, Op, Storage,
+    Op, Storage,
     key::{LOCK_KEY, WRITER_KEY},
 };
-use storage::{KeyScan, is_lock_entry};
+use storage::{KeyScan, is_lock_entry, needs_write_gate};
 use tokio::{
     signal::unix::{SignalKind, signal},
     time::sleep,
@@ -44,11 +44,6 @@ const RETRY_PAUSE: Duration = Duration::from_millis(50);
 const CLEANING_TIME_MAX: Duration = Duration::from_secs(10);
 /// Number of folders that are listed at the same time when the storage is emptied.
 const PARALLEL_LISTINGS: usize = 4;
-
-/// Reports whether a cluster on a shared storage with these capabilities uses the timed write gate.
-pub(crate) fn uses_write_gate(capabilities: Capabilities) -> bool {
-    !(capabilities.atomic_batch() && capabilities.checks)
-}
 
 /// Runs the case, and empties the storage afterwards.
 pub(crate) async fn run(plan: &Plan, factory: &Factory, options: &Options) -> Result<Report> {
@@ -132,7 +127,7 @@ async fn run_nodes(
     has_data: &AtomicBool,
 ) -> Result<()> {
     let (storage, _) = plan.open(factory).await?;
-    let is_gated = uses_write_gate(storage.capabilities());
+    let is_gated = needs_write_gate(storage.capabilities());
 
     let mut nodes = Nodes::start(plan, factory).await?;
     let survived = async {

@@ -2,8 +2,6 @@
 
 use conformance::{CaseOutcome, Fit, Fitness, Report};
 
-use crate::cluster::uses_write_gate;
-
 #[cfg(test)]
 mod tests;
 
@@ -188,7 +186,7 @@ fn untested(report: &Report, facts: Facts) -> Vec<String> {
         }
         if testable == Use::Cluster
             && !is_unshared
-            && report.capabilities.is_some_and(uses_write_gate)
+            && report.capabilities.is_some_and(storage::needs_write_gate)
         {
             all.push(LATE_WRITES.to_owned());
         }

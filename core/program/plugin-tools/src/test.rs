@@ -127,7 +127,7 @@ async fn run(target: &Target, factory: &Factory, options: &Options) -> Result<Re
         add(loaded::run(factory, options).await);
     }
     if storage && lock {
-        delete_lock_entries(factory, options).await;
+        delete_keys_of_run(factory, options).await;
     }
     let mut whole = whole.ok_or_else(|| {
         Error::new("the provider opened neither a storage nor an HA lock nor a seal")
@@ -140,7 +140,7 @@ async fn run(target: &Target, factory: &Factory, options: &Options) -> Result<Re
 }
 
 /// Deletes the entries that the cases have left in the storage, if the HA lock is built on it.
-async fn delete_lock_entries(factory: &Factory, options: &Options) {
+async fn delete_keys_of_run(factory: &Factory, options: &Options) {
     let deleted = match storage::Factory::open(factory).await {
         Ok(opened) => storage::delete_keys_of_run(&*opened, options).await,
         Err(error) => Err(error.to_string()),

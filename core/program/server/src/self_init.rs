@@ -60,7 +60,7 @@ fn usable_stanzas<'a>(config: &'a Config, node: &Node) -> Result<&'a [InitStanza
 
 /// Returns the rule by which this node may create the cluster, or the reason why it only joins.
 async fn founder_rule(config: &Config, node: &Node) -> Result<FounderRule, String> {
-    // On a shared storage, the HA lock chooses the node.
+    // Without Raft, the HA lock chooses the node.
     let Some(id) = node.storage_node_id() else { return Ok(FounderRule::Named) };
     match &config.initialize_first_node {
         Some(FirstNode::Other) => Err("initialize_first_node is false".to_owned()),

@@ -200,8 +200,8 @@ async fn open_lock(
             "{location}: ha_enabled has no effect, because the storage {label:?} cannot compare and \
              swap a key; add an ha_storage stanza for a cluster"
         ),
-        Placement::Local | Placement::Memory if config.ha_storage.is_some() => tracing::warn!(
-            "{location}: no second node can use the storage {label:?}, so ha_storage gives no \
+        Placement::Local if lock.is_some() => tracing::warn!(
+            "{location}: no second node can use the storage {label:?}, so the HA lock gives no \
              failover; use a shared storage or raft for a cluster"
         ),
         _ => {}

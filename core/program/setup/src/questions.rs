@@ -64,8 +64,8 @@ questions! {
         "The default is the package's directories and systemd unit.";
     NODES: "nodes", Number, "How many machines will run Strongroom?",
         "The number of machines determines which failures the cluster can tolerate.",
-        "It affects the storage backends offered and the final advice. The default is 3, or 1 for \
-         a bucket without -ha-storage.";
+        "It affects the storage backends offered and the final advice. The default is 3, but with \
+         -yes it is 1 for a bucket without -ha-storage.";
     PAIR: "pair", Text, "How should the two nodes fail over?",
         "Two nodes alone cannot tell a dead peer from a network partition, so both stop if one \
          fails.",

@@ -25,6 +25,7 @@ mod damage;
 mod data_format;
 pub(crate) mod database;
 mod engines;
+mod flaky;
 pub(crate) mod identity;
 mod init;
 mod intents;

@@ -16,7 +16,7 @@ use crate::{
     claim::written,
     commit::{Batch, put, unchanged},
     keyring::{KEYRING, Keyring, ROOT_KEY, UPGRADES},
-    open::next_keyring,
+    open::{next_keyring, open_keyring},
 };
 
 /// Lock guard for one change of the keyring. While it exists, this node makes no other change.
@@ -113,7 +113,7 @@ impl Barrier {
             state.stored = stored;
             return Ok(current);
         }
-        let next = match Keyring::open(current.root_key(), KEYRING, &stored.value) {
+        let (next, stored) = match Keyring::open(current.root_key(), KEYRING, &stored.value) {
             Err(Error::WrongRootKey) => {
                 // The next writer completes or undoes a change to the present root key.
                 let store = &self.inner.store;
@@ -122,9 +122,9 @@ impl Barrier {
                 }
 
                 let root_key = self.read_new_root_key(&current).await?;
-                Keyring::open(&root_key, KEYRING, &stored.value)?
+                open_keyring(store, &root_key, stored).await?
             }
-            other => other?,
+            other => (other?, stored),
         };
         next.adopt_counts(&current);
         state.stored = stored;

@@ -112,8 +112,10 @@ impl Journal<'_> {
         })
     }
 
-    /// Does `steps` one after the other, and returns the version of the last one. The record has the
-    /// writes `undo`, so whoever finds it undoes the steps. Its deletion commits them.
+    /// Does `steps` one after the other, and returns the version of the last one.
+    ///
+    /// The journal record holds the writes `undo`, so a node that finds it undoes the steps. They are
+    /// committed once the record is deleted. After an error, the next commit undoes them.
     pub(crate) async fn commit_or_undo(
         &self,
         unfinished: &mut UnfinishedWork,
@@ -121,15 +123,21 @@ impl Journal<'_> {
         undo: &[Write],
         steps: &[Write],
     ) -> Result<Version> {
+        let head = encrypted.head.clone();
         let record = self.begin(unfinished, encrypted, undo).await?;
+
         let mut version = Version::NONE;
         for step in steps {
             version = self.store.write(step).await?;
         }
 
+        *unfinished = UnfinishedWork::Unrecorded(record.clone(), head, undo.to_vec());
+        self.store.delete(&record.key).await?;
+
+        *unfinished = UnfinishedWork::None;
         self.store.set_pending(None);
-        *unfinished = UnfinishedWork::Applied(record);
-        self.settle(unfinished).await.map(|()| version)
+        self.remove_parts(&record).await;
+        Ok(version)
     }
 
     /// Stores a record. From then on, its writes count as done.
@@ -185,10 +193,16 @@ impl Journal<'_> {
                 self.apply(writes, RETRY_PARALLEL_MAX).await?;
                 self.store.delete(&record.key).await?;
             }
+            UnfinishedWork::Unrecorded(record, head, writes) => {
+                self.store.put(&record.key, head.clone()).await?;
+                self.apply(writes, RETRY_PARALLEL_MAX).await?;
+                self.store.delete(&record.key).await?;
+            }
         }
         self.store.set_pending(None);
         if let UnfinishedWork::Uncertain(record)
         | UnfinishedWork::Unapplied(record, _)
+        | UnfinishedWork::Unrecorded(record, ..)
         | UnfinishedWork::Applied(record) = mem::take(unfinished)
         {
             self.remove_parts(&record).await;

@@ -75,7 +75,9 @@ impl Barrier {
     pub async fn open(store: impl Into<Store>, root_key: &RootKey) -> Result<Self> {
         let store = store.into();
         if store.has_gate() {
-            return Self::open_as_standby(store, root_key).await;
+            let stored = store.get(KEYRING).await?.ok_or(Error::NotInitialized)?;
+            let (keyring, stored) = open_keyring(&store, root_key, stored).await?;
+            return Ok(Self::from_parts(store, keyring, stored));
         }
 
         // Another node may finish first: once the change of the root key, and once the journal.
@@ -86,18 +88,6 @@ impl Barrier {
             }
         }
         Self::try_open(store, root_key).await
-    }
-
-    async fn open_as_standby(store: Store, root_key: &RootKey) -> Result<Self> {
-        let stored = store.get(KEYRING).await?.ok_or(Error::NotInitialized)?;
-        match Keyring::open(root_key, KEYRING, &stored.value) {
-            Err(Error::WrongRootKey) => {
-                let next = next_keyring(&store, root_key).await?.ok_or(Error::WrongRootKey)?;
-                let unread = Entry { value: Bytes::new(), version: Version::NONE };
-                Ok(Self::from_parts(store, next, unread))
-            }
-            opened => Ok(Self::from_parts(store, opened?, stored)),
-        }
     }
 
     async fn try_open(store: Store, root_key: &RootKey) -> Result<Self> {
@@ -114,6 +104,22 @@ impl Barrier {
         let keyring = opened?;
         drop(settled);
         Ok(Self::from_parts(store, keyring, stored))
+    }
+}
+
+/// Opens the stored keyring, and returns it with its entry. Behind a write gate, only the next writer
+/// ends a change of the root key. Until then, the keyring of that change serves, with an empty entry.
+pub(crate) async fn open_keyring(
+    store: &Store,
+    root_key: &RootKey,
+    stored: Entry,
+) -> Result<(Keyring, Entry)> {
+    match Keyring::open(root_key, KEYRING, &stored.value) {
+        Err(Error::WrongRootKey) if store.has_gate() => {
+            let next = next_keyring(store, root_key).await?.ok_or(Error::WrongRootKey)?;
+            Ok((next, Entry { value: Bytes::new(), version: Version::NONE }))
+        }
+        opened => Ok((opened?, stored)),
     }
 }
 

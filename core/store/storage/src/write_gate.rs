@@ -37,8 +37,6 @@ use crate::{
 };
 
 mod lock;
-#[cfg(test)]
-mod tests;
 
 /// Time for which one read of its ID lets a node write.
 const WINDOW: Duration = Duration::from_secs(4);
@@ -48,7 +46,7 @@ const DELAY_MAX: Duration = Duration::from_millis(5500);
 pub const TAKEOVER_WAIT: Duration = Duration::from_secs(10);
 /// Time between the starts of two reads of the ID.
 const READ_PERIOD: Duration = Duration::from_secs(1);
-/// The shortest rest of a window in which a write begins. A slower read of the ID is therefore useless.
+/// Minimum time left in the window for a write to begin. A read of the ID gets the other time.
 const WRITE_TIME_MIN: Duration = Duration::from_secs(2);
 /// Time before the end of the window in which a provider reports its own, more exact error.
 const REPORT_TIME: Duration = Duration::from_millis(100);
@@ -87,7 +85,7 @@ enum Phase {
     Taken,
 }
 
-/// Writes that are on their way. Dropping this value puts them in doubt.
+/// Writes in flight. Dropping this value puts them in doubt.
 struct Unanswered<'a> {
     gate: &'a WriteGate,
     writes: &'a [Write],
@@ -99,8 +97,7 @@ impl WriteGate {
     /// itself, or no other node can reach it.
     pub fn new(storage: &Arc<dyn Storage>, properties: Properties) -> Option<Arc<Self>> {
         let capabilities = storage.capabilities();
-        let is_fenced = capabilities.atomic_batch() && capabilities.checks;
-        if is_fenced || properties.placement != Placement::Shared {
+        if !needs_write_gate(capabilities) || properties.placement != Placement::Shared {
             return None;
         }
 
@@ -224,7 +221,7 @@ impl WriteGate {
         self.state.send_modify(|state| state.settled_at = state.settled_at.max(time));
     }
 
-    /// Returns the rest of the window, or `None` if a write must wait for another one.
+    /// Returns the time left in the window, or `None` if a write must wait for another one.
     fn window(&self) -> Result<Option<Duration>> {
         let state = self.state.borrow();
         let Phase::Open(start) = state.phase else { return Err(not_writer()) };
@@ -237,7 +234,7 @@ impl WriteGate {
         Ok((is_settled && rest >= WRITE_TIME_MIN).then_some(rest))
     }
 
-    /// Sends writes that must end within the rest of the window.
+    /// Sends writes that must end within the time left in the window.
     async fn send(&self, op: Op, rest: Duration, writes: &[Write]) -> Result<Vec<Version>> {
         let start = Moment::now();
         let deadline = Instant::now() + rest;
@@ -254,6 +251,11 @@ impl WriteGate {
         }
         result
     }
+}
+
+/// Reports whether a shared storage with these capabilities cannot fence writes itself.
+pub fn needs_write_gate(capabilities: Capabilities) -> bool {
+    !(capabilities.atomic_batch() && capabilities.checks)
 }
 
 /// Reads the ID again and again, until another node has replaced it.
@@ -282,7 +284,10 @@ async fn keep_open(gate: Weak<WriteGate>, own: Entry) {
             }
         });
         if matches!(phase, Phase::Taken) {
-            tracing::warn!("another node has taken over the storage, so this node stops writing");
+            tracing::warn!(
+                "another node has taken over the storage, so this node stops writing; if this \
+                 repeats, give all nodes the same HA lock"
+            );
             return;
         }
     }

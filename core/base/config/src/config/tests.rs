@@ -279,12 +279,14 @@ fn storages_are_parsed() {
     );
     let error = load_whole("c.hcl", "storage \"raft\" {}\nha_storage \"etcd\" {}").unwrap_err();
     assert_eq!(error, "c.hcl:2: ha_storage: storage \"raft\" has its own lock: remove this stanza");
-    let error = load_whole("c.hcl", "storage \"x\" {}\nha_storage \"raft\" {}").unwrap_err();
-    assert!(error.contains("use storage \"raft\" without ha_storage"), "{error}");
     let error = load_whole("c.hcl", "storage \"x\" { a { b { c = 1 } } }").unwrap_err();
     assert_eq!(error, "c.hcl:1: b: must be a string or a list of strings, not an object");
     let error = load_whole("c.hcl", "storage \"x\" { a \"b\" { } }").unwrap_err();
     assert_eq!(error, "c.hcl:1: a: must have no labels");
+
+    let config = load_whole("c.hcl", "storage \"x\" {}\nha_storage \"raft\" {}").unwrap().config;
+    assert!(config.raft.is_some() && !config.has_clustered_storage());
+    load_whole("c.hcl", "storage \"raft\" {}\nha_storage \"raft\" {}").unwrap_err();
 }
 
 #[test]

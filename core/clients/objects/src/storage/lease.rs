@@ -196,9 +196,7 @@ impl Lease {
                 }
                 Some((content, _)) if *content != found.content => {
                     let advice = match record.holder.as_str() {
-                        CLUSTER => {
-                            "a cluster; give this server the HA lock of its nodes, stop them"
-                        }
+                        CLUSTER => "a cluster; use its HA lock, or stop all its nodes",
                         _ => "another server; stop that server",
                     };
                     let message =
@@ -305,9 +303,10 @@ impl Lease {
             result = write => if !time_left().is_zero() { return result },
         }
         self.state.lock().late_keys.insert(key.to_owned());
+        let advice = if self.tenancy == Tenancy::Cluster { "" } else { ", or raise lease_ttl" };
         let message = format!(
             "the lease on {} ran out during the write of {key:?}; check the network and the \
-             service, or raise lease_ttl",
+             service{advice}",
             self.remote.url()
         );
         Err(Error::new(ErrorKind::Timeout, message).maybe_applied())

@@ -126,7 +126,7 @@ async fn wrong_settings_are_refused() {
         ("server_side_encryption", "none", "AES256"),
         ("path", "a/../b", "\"path\" must be"),
         ("lease_ttl", "1s", "from \"3s\""),
-        ("ha_enabled", "true", "serves one server"),
+        ("ha_enabled", "perhaps", "\"ha_enabled\" must be"),
         ("tls_ca_file", "/nonexistent", "\"tls_ca_file\" names"),
     ];
     check(Cloud::S3, &[("bucket", "b"), ("access_key", "a"), ("secret_key", "s")], &s3).await;

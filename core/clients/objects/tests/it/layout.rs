@@ -8,7 +8,7 @@ use testkit::objects::{BUCKET, Cloud, Service};
 
 use crate::support::{op, open, put, refusal, text};
 
-const FIXTURE: &str = include_str!("../../../../../tests/golden/objects/layout.json");
+pub(crate) const FIXTURE: &str = include_str!("../../../../../tests/golden/objects/layout.json");
 /// Names around each rule for escapes and marks.
 const NAMES: [&str; 17] = [
     "\tx", " ", "!", "!!", "!!owner", "!#", "a", "a\n", "a ", "a-b", "a.", "a.b", "a.~", "a.é",

@@ -7,7 +7,7 @@ use std::{
 
 use bytes::Bytes;
 use conformance::Proxy;
-use plugin_api::{ErrorKind, Op, Provider, Settings, Storage};
+use plugin_api::{ErrorKind, Op, Provider, Settings, Storage, key::WRITER_KEY};
 use serde_json::json;
 use testkit::objects::{BUCKET, Cloud, Service};
 use testkit::poll::until;
@@ -15,6 +15,7 @@ use testkit::poll::until;
 use crate::support::{op, open, open_with, provider, put, refusal, text, with};
 
 const SHORT: (&str, &str) = ("lease_ttl", "3s");
+const CLUSTER: (&str, &str) = ("ha_enabled", "true");
 const TAKEN: &str = "another server has taken over";
 
 /// Repeats a write, because a busy machine can let a short lease run out.
@@ -173,4 +174,38 @@ async fn a_check_beside_a_running_storage_only_reads() {
     // A reload and an offline command still test the service.
     assert!(server.open(settings("used")).await.is_err());
     assert!(provider(Cloud::Gcs, &[]).open_existing(settings("empty")).await.is_err());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_nodes_of_a_cluster_share_the_lease_and_exclude_a_single_server() {
+    let service = Service::start(Cloud::Gcs);
+    let early = open(Cloud::Gcs, &service, &[]).await.unwrap();
+    let fixture: serde_json::Value = serde_json::from_str(crate::layout::FIXTURE).unwrap();
+    service.put(BUCKET, "!!owner", fixture["cluster_owner"].as_str().unwrap().as_bytes());
+
+    let first = open(Cloud::Gcs, &service, &[CLUSTER]).await.unwrap();
+    let second = open(Cloud::Gcs, &service, &[CLUSTER]).await.unwrap();
+    let single = open(Cloud::Gcs, &service, &[]);
+    let nodes = async {
+        put(&*first, "k", "first").await.unwrap();
+        put(&*second, "k", "second").await.unwrap();
+    };
+    refusal(tokio::join!(single, nodes).0, ErrorKind::Conflict, "in use by a cluster");
+    refusal(put(&*early, "k", "early").await, ErrorKind::Unavailable, TAKEN);
+
+    second.close().await.unwrap();
+    first.health(op()).await.unwrap();
+    let owner = service.get(BUCKET, "!!owner").unwrap();
+    assert!(owner.starts_with(b"{\"cluster_nonce\":"), "a node has released the lease");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_without_an_answer_delays_the_handover_to_another_node() {
+    let service = Service::start(Cloud::Gcs);
+    let storage = open(Cloud::Gcs, &service, &[CLUSTER]).await.unwrap();
+    service.set_faults(&json!({"fail": [[500, false]]}));
+    put(&*storage, "k", "repeated").await.unwrap();
+
+    let handover = storage.put(Op::within(Duration::from_millis(200)), WRITER_KEY, Bytes::new());
+    refusal(handover.await, ErrorKind::Timeout, "may still arrive");
 }

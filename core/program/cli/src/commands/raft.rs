@@ -19,12 +19,14 @@ pub(super) const COMMANDS: &[Command] = &[
     Command {
         name: "operator raft join",
         summary: "Join a node to a Raft cluster",
-        usage: "[options] ADDRESS",
+        usage: "[options] [ADDRESS]",
         about: "Joins an empty server to a cluster. Send this command to the new server. ADDRESS \
                 is the API address of any node of the cluster, or a hostname that resolves to the \
                 addresses of its nodes.\n\n\
                 Unless it uses auto-unseal, the new server must then be unsealed with the \
-                cluster's keys. It becomes a voter once it has caught up.",
+                cluster's keys. It becomes a voter once it has caught up.\n\n\
+                If Raft is only the HA lock (ha_storage), unseal the new server first, and give no \
+                ADDRESS.",
         examples: &[
             ("Join node-1's cluster:", "strongroom operator raft join https://node-1:8200"),
             (

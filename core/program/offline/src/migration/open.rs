@@ -173,7 +173,14 @@ pub(crate) async fn writable(
     let transport = address.map(|address| {
         Arc::new(PeerTransport::new(address.trim_start_matches("https://"))) as Arc<dyn Transport>
     });
-    let opened = catalog.storage(&stanza.label, Settings::new(stanza.flat()), transport).await;
+
+    // A command has no write gate, so it must not share a bucket with the nodes of a cluster.
+    let mut settings = stanza.flat();
+    if properties(catalog, stanza).own_key_checks {
+        settings.remove("ha_enabled");
+    }
+
+    let opened = catalog.storage(&stanza.label, Settings::new(settings), transport).await;
     let (storage, _lock) = opened.map_err(|error| match &error {
         // The provider's own text advises a second server to use another path.
         plugin_host::Error::Open { source, .. } if source.kind == ErrorKind::Conflict => {

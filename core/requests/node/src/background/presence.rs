@@ -1,8 +1,8 @@
 //! The heartbeat in a shared storage, by which `operator migrate` recognizes a running server.
 //!
 //! The command has no keys and must not take the HA lock, and a single server has no lock at all.
-//! So the active node replaces a random entry regularly, and deletes it when it is sealed. The entry
-//! does not check the claim: its failure must not end an activation.
+//! So the active node writes a new random value regularly, and deletes it when it is sealed. The
+//! write does not check the claim: its failure must not end an activation.
 //!
 //! While the active node cannot write the entry, its standbys try. A value from a standby proves
 //! that a failover would help.
@@ -60,6 +60,15 @@ async fn write(active: &Active, storage: &dyn Storage) -> bool {
         format!("the storage accepts no writes: {error}; check its space and its permissions")
     });
     is_written
+}
+
+/// Reports whether a node is writing heartbeats. If the storage has one, this waits for the next.
+pub(crate) async fn is_renewed(storage: &dyn Storage) -> plugin_api::Result<bool> {
+    let Some(first) = storage.get(op(), HEARTBEAT_KEY).await? else { return Ok(false) };
+    sleep(HEARTBEAT_PERIOD * 3 / 2).await;
+
+    let second = storage.get(op(), HEARTBEAT_KEY).await?;
+    Ok(second.is_some_and(|it| it.value != first.value))
 }
 
 /// Shows the active node that this standby can write.

@@ -11,8 +11,8 @@ use plugin_api::{Bytes, Check, Entry, Membership, Placement, Storage, Write};
 
 use crate::{
     active::Active,
-    background::workers::StepResult,
-    facts::Facts,
+    background::{presence, workers::StepResult},
+    facts::{Facts, transition::Transition},
     storage_calls::{op, storage_error},
 };
 
@@ -31,8 +31,25 @@ pub(crate) fn is_outside(facts: &Facts) -> bool {
 }
 
 /// Creates the lock cluster for existing data, with this node as its only member.
-pub(crate) async fn bootstrap(facts: &Facts) -> Result<()> {
-    let cluster = facts.clustered()?;
+pub(crate) async fn bootstrap(facts: &Facts, _transition: &Transition<'_>) -> Result<()> {
+    check_bootstrap(facts).await?;
+    facts.clustered()?.bootstrap(op()).await.map_err(storage_error)
+}
+
+/// Fails unless this node may bootstrap, and no other node is active. The request needs no token, so
+/// it must not take the data from a running cluster. This check can take longer than a heartbeat.
+pub(crate) async fn check_unused(facts: &Facts) -> Result<()> {
+    check_bootstrap(facts).await?;
+    if presence::is_renewed(facts.storage.as_ref()).await.map_err(storage_error)? {
+        return Err(Error::invalid(
+            "a node with another HA lock is active on this storage; stop all such nodes first",
+        ));
+    }
+    Ok(())
+}
+
+async fn check_bootstrap(facts: &Facts) -> Result<()> {
+    facts.clustered()?;
     if facts.lock_storage().is_none() {
         return Err(Error::invalid(
             "no bootstrap is needed, because sys/init creates the cluster; to add a node, use \
@@ -49,7 +66,17 @@ pub(crate) async fn bootstrap(facts: &Facts) -> Result<()> {
              If all its nodes have lost their Raft data, unseal one node without ha_storage first",
         ));
     }
-    cluster.bootstrap(op()).await.map_err(storage_error)
+    Ok(())
+}
+
+/// Fails if the data belongs to another lock cluster, as far as the entries of this member show.
+pub(crate) async fn check_id(facts: &Facts) -> Result<()> {
+    let Some(own) = facts.lock_storage() else { return Ok(()) };
+
+    match marker(own).await.ok().flatten().zip(marker(facts.storage.as_ref()).await?) {
+        Some((id, stored)) if id.value != stored.value => Err(other_cluster()),
+        _ => Ok(()),
+    }
 }
 
 /// Fails if the data belongs to another lock cluster. Returns the ID of this one, unless the data has
@@ -68,11 +95,15 @@ pub(crate) async fn check(facts: &Facts) -> Result<Option<Bytes>> {
     match marker(facts.storage.as_ref()).await? {
         None => Ok(Some(id)),
         Some(stored) if stored.value == id => Ok(None),
-        Some(_) => Err(Error::invalid(
-            "the storage has the HA lock of another Raft cluster; stop this node, delete the \
-             directory raft below the path of its ha_storage, start it, and join that cluster",
-        )),
+        Some(_) => Err(other_cluster()),
     }
+}
+
+fn other_cluster() -> Error {
+    Error::invalid(
+        "the storage has the HA lock of another Raft cluster; stop this node, delete the directory \
+         raft below the path of its ha_storage, start it, and join that cluster",
+    )
 }
 
 /// Ties the data to the lock cluster of a node that is becoming active.
@@ -95,6 +126,7 @@ pub(crate) async fn unmark(active: Arc<Active>, facts: Weak<Facts>) -> Result<St
         let transaction = active.begin();
         transaction.write_plain(Check::VersionIs(key.clone(), stored.version), Write::Delete(key));
         active.commit(transaction).await?;
+        tracing::info!("the data no longer belongs to the Raft cluster of a former HA lock");
     }
     Ok(StepResult::Done)
 }

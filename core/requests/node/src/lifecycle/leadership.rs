@@ -198,8 +198,9 @@ async fn run(node: Weak<Node>, unsealed: Arc<Unsealed>) {
             node.try_to_lead(&unsealed).await
         };
         let attempt = tokio::select! {
-            attempt = attempt => attempt,
+            biased;
             () = unsealed.wait_for_seal() => return,
+            attempt = attempt => attempt,
         };
         pause = match attempt {
             Ok(()) => Duration::ZERO,

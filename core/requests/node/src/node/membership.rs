@@ -52,7 +52,7 @@ impl Node {
             return Err(Error::invalid("node must be unsealed before joining"));
         }
         if !lock_cluster::is_outside(&self.facts) {
-            return Ok(JoinResult::Joined);
+            return lock_cluster::check_id(&self.facts).await.map(|()| JoinResult::Joined);
         }
 
         let why = "no node is active yet; retry when one is, or write to sys/storage/raft/bootstrap \
@@ -67,8 +67,10 @@ impl Node {
     /// Creates the cluster of the HA lock for existing data, with this node as its only member.
     pub fn bootstrap(&self) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
-            let _transition = self.transition.lock().await;
-            lock_cluster::bootstrap(&self.facts).await
+            lock_cluster::check_unused(&self.facts).await?;
+
+            let transition = self.transition.lock().await;
+            lock_cluster::bootstrap(&self.facts, &transition).await
         })
     }
 
@@ -165,7 +167,9 @@ impl Node {
 
     /// Reports whether this node votes. Returns `None` if the storage is not clustered.
     pub fn is_voter(&self) -> Option<bool> {
-        let this = self.facts.cluster()?.this_node().id;
-        Some(self.facts.members.load().iter().any(|member| member.voter && member.node.id == this))
+        // A node that replays the log sees the vote of a former member with its ID.
+        let this = self.facts.cluster()?.this_node().fingerprint;
+        let members = self.facts.members.load();
+        Some(members.iter().any(|member| member.voter && member.node.fingerprint == this))
     }
 }

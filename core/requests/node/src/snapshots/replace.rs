@@ -47,8 +47,8 @@ impl Archives {
     pub(crate) async fn finish_restore(&self, archive: Option<(Bytes, Arc<File>)>) -> Result<()> {
         // A storage without checks cannot refuse the late writes of a second attempt.
         let mut marker = self.replacing.lock().await;
-        // Such a storage has only one node, so no entry is replaced yet. A marker that arrived after
-        // the next activation would lack its parts.
+        // Only one node writes to such a storage, so no entry is replaced yet. A marker that arrived
+        // after the next activation would lack its parts.
         if *marker == Marker::Uncertain {
             self.storage.delete(op(), RESTORE_MARKER).await?;
             *marker = Marker::Settled;
@@ -80,8 +80,18 @@ pub(crate) async fn finish_in_turn(
         return finish(storage, cache, None).await;
     }
 
+    let mut is_logged = false;
     while storage.get(op(), RESTORE_MARKER).await?.is_some() {
-        let Some(held) = lock.acquire(LOCK_WAIT).await? else { continue };
+        let Some(held) = lock.acquire(LOCK_WAIT).await? else {
+            if !std::mem::replace(&mut is_logged, true) {
+                tracing::info!(
+                    "waiting until the node with the HA lock has finished a restore; if no node \
+                     can get that lock, start one node once without ha_storage"
+                );
+            }
+            continue;
+        };
+
         let finished = async {
             store.take_over().await?;
             finish(storage, cache, None).await

@@ -146,7 +146,7 @@ impl Stage {
         storage.apply(op(), checks, &writes).await?;
         match limits.atomic_batch() {
             true => Ok(()),
-            // The claim would also invalidate a journal record in the snapshot.
+            // A claim that stayed would invalidate a journal record in the snapshot.
             false => storage.delete(op(), ACTIVATION).await,
         }
     }

@@ -102,7 +102,11 @@ async fn authenticate<T: DeserializeOwned>(
              \"strongroom operator peer create -node-id=ID\"",
         ));
     };
-    if cluster.members.is_some() && !record.is_member(cluster) && !record.is_joining(cx.now) {
+
+    // The nodes of a shared storage keep their certificates when the HA lock changes.
+    let needs_membership = cluster.has_clustered_storage() || path == ADMIT;
+    let is_outside = !record.is_member(cluster) && !record.is_joining(cx.now);
+    if needs_membership && is_outside && cluster.members.is_some() {
         return Err(Error::invalid(
             "this node was removed from the cluster, or has not joined it within an hour; repeat \
              \"strongroom operator setup\" on it with -join and a new peer credential",

@@ -393,15 +393,6 @@ async fn members_are_checked_before_they_are_changed() {
 }
 
 #[tokio::test]
-async fn the_bootstrap_endpoint_says_how_to_add_a_node() {
-    let server = Server::start(&[]).await;
-    let sent = TestRequest::new(Operation::Update, "sys/storage/raft/bootstrap", json!({}));
-    let (status, body) = server.send(sent).await;
-    assert_eq!(status, 400);
-    assert!(body.to_string().contains("use sys/storage/raft/join on the new node"), "{body}");
-}
-
-#[tokio::test]
 async fn snapshots_can_be_scheduled() {
     use Operation::{Delete, List, Read, Update};
     let server = Server::start(&[]).await;

@@ -63,9 +63,8 @@ struct PoolState {
     max: usize,
     /// One permit for each WASM instance. Closed with the pool.
     permits: Arc<Semaphore>,
-    /// Held by the only other call that waits for a permit beside those of the HA lock. `None` if
-    /// the provider has no lock.
-    queue: Option<tokio::sync::Mutex<()>>,
+    /// Held by the only other call that waits for a permit beside those of the HA lock.
+    queue: tokio::sync::Mutex<()>,
     /// Idle WASM instances. The one used last is at the end.
     idle: Mutex<Vec<PooledInstance>>,
     failures: Mutex<Failures>,
@@ -95,7 +94,8 @@ struct Failures {
 pub(crate) enum Effect {
     Read,
     Write,
-    /// A write of the HA lock. It overtakes the waiting calls, so that load cannot end the lock.
+    /// A call for the HA lock or the write gate. It overtakes the waiting calls, so that load cannot
+    /// cause a failover.
     Lock,
 }
 
@@ -122,7 +122,7 @@ impl Pool {
             shareable: opened.shareable,
             max,
             permits: Arc::new(Semaphore::new(max)),
-            queue: opened.ha_lock.then(Default::default),
+            queue: tokio::sync::Mutex::default(),
             idle: Mutex::new(vec![PooledInstance::new(first)]),
             failures: Mutex::default(),
             folders: Mutex::new(Some(folders)),
@@ -290,9 +290,9 @@ impl PoolState {
         // runs. If new calls joined the queue at once, it would never become empty under load.
         tokio::task::yield_now().await;
         let waiting = async {
-            let _turn = match &self.queue {
-                Some(queue) if effect != Effect::Lock => Some(queue.lock().await),
-                Some(_) | None => None,
+            let _turn = match effect {
+                Effect::Read | Effect::Write => Some(self.queue.lock().await),
+                Effect::Lock => None,
             };
             Arc::clone(&self.permits).acquire_owned().await
         };

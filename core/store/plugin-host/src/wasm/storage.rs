@@ -11,6 +11,7 @@ use outlined::outlined;
 use plugin_api::{
     Capabilities, Changes, Check, Entry, Error, Op, Page, Result, Storage, Version, Write,
 };
+use storage::is_lock_entry;
 
 use crate::wasm::{
     convert,
@@ -48,11 +49,13 @@ impl Storage for WasmStorage {
     }
 
     async fn get(&self, op: Op, key: &str) -> Result<Option<Entry>> {
+        let effect = if is_lock_entry(key) { Effect::Lock } else { Effect::Read };
         let key = key.to_owned();
         let call = guest_call(move |Instance { store, exports, .. }, op| {
             Box::pin(async move { exports.call_get(store, op, &key).await })
         });
-        let entry = self.pool.call(op, Effect::Read, call).await?;
+
+        let entry = self.pool.call(op, effect, call).await?;
         convert::entry(entry, self.capabilities.max_value_bytes)
     }
 
@@ -74,7 +77,10 @@ impl Storage for WasmStorage {
         let call = guest_call(move |Instance { store, exports, .. }, op| {
             Box::pin(async move { exports.call_apply(store, op, guest_checks, guest_writes).await })
         });
-        match self.pool.call(op, Effect::Write, call).await {
+
+        let is_for_lock = writes.iter().all(|write| is_lock_entry(write.key()));
+        let effect = if is_for_lock { Effect::Lock } else { Effect::Write };
+        match self.pool.call(op, effect, call).await {
             Ok(versions) => convert::versions(&versions, writes),
             Err(error) => Err(crate::check::batch_error(error, checks.len())),
         }

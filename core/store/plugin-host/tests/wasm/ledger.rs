@@ -168,6 +168,10 @@ async fn the_lock_overtakes_the_calls_that_wait_for_an_instance() {
     }
     writes.join_next().await.unwrap().unwrap().unwrap();
     lock.acquire(op(), "lock", "a", TTL).await.unwrap().unwrap();
+    // The lock of the server and the write gate use entries.
+    storage.put(op(), "core/writer", "a".into()).await.unwrap();
+    storage.get(op(), "core/lock").await.unwrap();
+
     while writes.try_join_next().is_some() {}
     assert!(writes.len() > WRITES / 2, "only {} writes still wait", writes.len());
 }

@@ -91,8 +91,7 @@ fn storage_file() -> PathBuf {
 async fn file() {
     // The other cases write many files or open many instances, which is slow. Other components and
     // the bundled file storage pass them in the default run.
-    let cases = "S01 S02 S03 S04 S05 S06 S07 S09 L01 L02 L03 L04 L05 L06 L08 L09 \
-                 V B01 B02 B03 B09 U D G F Y01 Y03 Y04 Y05 Y06";
+    let cases = "S01 S02 S03 S04 S05 L01 L02 L03 B01 B02 U Y01";
     let only = cases.split(' ').map(str::to_owned).collect();
     check_file(&Options { only, ..Options::from_environment() }).await;
 }

@@ -130,7 +130,7 @@ fn a_raft_node_has_addresses_without_settings() {
     check("", ["", ""]);
     let error = load_whole("c.hcl", &format!("{}\ndisable_clustering = true", raft("")));
     let want = "c.hcl:2: disable_clustering: storage \"raft\" needs connections between its nodes: \
-                remove this key";
+                remove this key, or replace it with disable_request_forwarding";
     assert_eq!(error.unwrap_err(), want);
 }
 
