@@ -48,7 +48,8 @@ impl Clients {
     /// Fails unless each node accepts the root token within `limit`, and then no revoked one.
     pub(crate) async fn check_each_node(&self, servers: &Servers, limit: Duration) {
         let revoked = self.revoked.lock().clone();
-        for server in servers.all() {
+        let answers = |server: &Arc<Server>| servers.has_standby_reads() || server.is_active();
+        for server in servers.all().into_iter().filter(answers) {
             let start = now();
             while !is_accepted(servers, &server, None).await {
                 assert!(now() - start < limit, "{} answers no read", server.process.machine());

@@ -1,4 +1,4 @@
-//! Measures how long writes stop when the round trip to a shared backend suddenly takes two seconds.
+//! Measures how long writes stop when the round trip to a shared backend suddenly grows.
 
 use std::{path::Path, time::Duration};
 
@@ -14,8 +14,9 @@ use simulation::{
 use tokio::time::sleep;
 
 use crate::{
-    servers::{Backend, Servers},
+    servers::{Backend, Servers, SharedLock},
     services::{LockKind, Services},
+    unfenced::Ability,
 };
 
 /// Name of the longest time without an acknowledged write.
@@ -23,19 +24,27 @@ pub(crate) const GAP: &str = "gap";
 /// Limit of that time. A write takes several round trips, and the active node must stay active.
 const GAP_MAX: Duration = Duration::from_secs(15);
 const ROUND_TRIP: Duration = Duration::from_secs(2);
+/// The longest round trip with which the write gate promises progress.
+const GATED_ROUND_TRIP: Duration = Duration::from_secs(1);
 const SLOW_TIME: Duration = Duration::from_secs(60);
 
-pub(crate) async fn run(mut random: Random, _: &Path, _: &str) {
+/// Runs a schedule. The variant is `shared` or `gated`.
+pub(crate) async fn run(mut random: Random, _: &Path, variant: &str) {
     let network = Network::new(Random::new(random.next_u64()));
     let lock_kind = one_of(&mut random, &[LockKind::Waiting, LockKind::Polled]);
     let services = Services::start(&network, lock_kind, Random::new(random.next_u64())).await;
     let mut faults = Faults::new(random, &network, 3);
-    let backend = Backend::Shared { lock_ttl: Duration::from_secs(3) };
+    let ttl = Duration::from_secs(3);
+    let (unfenced, lock, round_trip) = match variant {
+        "gated" => (Some(Ability::Swaps), SharedLock::Stored { ttl }, GATED_ROUND_TRIP),
+        _ => (None, SharedLock::Service { ttl }, ROUND_TRIP),
+    };
+    let backend = Backend::Shared { unfenced, lock };
     let servers = Servers::form(&services, backend, &faults.machines).await;
 
     sleep(millis(&mut faults.random, 1000, 4000)).await;
-    note(format_args!("FAULT: a round trip to the backend takes {ROUND_TRIP:?}"));
-    network.set_delay(Machine::TEST, ROUND_TRIP / 2);
+    note(format_args!("FAULT: a round trip to the backend takes {round_trip:?}"));
+    network.set_delay(Machine::TEST, round_trip / 2);
 
     let start = now();
     let mut written = start;

@@ -1,20 +1,25 @@
 //! Runs clusters of whole nodes in the deterministic simulation: the real crates `node`, `ha`,
-//! `barrier` and `seal`, on Raft or on a simulated shared backend.
+//! `barrier` and `seal`, on Raft or on a simulated shared backend. `gate.rs` tries the write gate alone.
 #![expect(clippy::unwrap_used, clippy::panic, clippy::indexing_slicing, reason = "this is a test")]
 
 mod clients;
+mod gate;
 mod latency;
 mod schedule;
 mod servers;
 mod services;
+mod unfenced;
 
 use simulation::{Run, Simulation};
 
 use crate::services::Bug;
 
 /// The schedules of the usual run, and the number of new ones in a full run, for each backend.
-const FIXED_SCHEDULES: u64 = 12;
+const FIXED_SCHEDULES: u64 = 8;
 const NEW_SCHEDULES: u64 = 200;
+/// The same for the write gate alone.
+const FIXED_GATE_SCHEDULES: u64 = 40;
+const NEW_GATE_SCHEDULES: u64 = 2000;
 
 fn check(backend: &str, seeds: std::ops::Range<u64>) {
     let Some(simulation) = Simulation::of_this_test(schedule::run) else { return };
@@ -32,10 +37,41 @@ fn fixed_schedules_on_a_shared_backend() {
 }
 
 #[test]
+fn fixed_schedules_on_a_backend_behind_the_gate() {
+    check("gated", 0..FIXED_SCHEDULES);
+}
+
+#[test]
+fn fixed_schedules_on_a_shared_backend_with_a_raft_lock() {
+    check("raft-lock", 0..FIXED_SCHEDULES / 2);
+}
+
+#[test]
+fn fixed_schedules_of_the_gate() {
+    let Some(simulation) = Simulation::of_this_test(gate::run) else { return };
+    simulation.check(0..FIXED_GATE_SCHEDULES, &std::env::var("BUG").unwrap_or("gate".into()));
+}
+
+#[test]
+#[ignore = "slow: tests/run full runs it"]
+fn new_schedules_of_the_gate() {
+    let Some(simulation) = Simulation::of_this_test(gate::run) else { return };
+    let first = Simulation::new_seed();
+    simulation.check(first..first + NEW_GATE_SCHEDULES, "gate");
+}
+
+#[test]
+#[ignore = "slow: tests/run full runs it"]
+fn each_safeguard_of_the_gate_is_needed() {
+    let Some(simulation) = Simulation::of_this_test(gate::run) else { return };
+    simulation.find_bugs(&gate::BUGS, "gate");
+}
+
+#[test]
 #[ignore = "slow: tests/run full runs it"]
 fn new_schedules() {
     let Some(simulation) = Simulation::of_this_test(schedule::run) else { return };
-    for backend in ["raft", "shared"] {
+    for backend in schedule::VARIANTS {
         let first = Simulation::new_seed();
         simulation.check(first..first + NEW_SCHEDULES, backend);
     }
@@ -59,5 +95,7 @@ fn a_seed_repeats_its_run_exactly() {
 #[test]
 fn writes_continue_when_the_shared_backend_becomes_slow() {
     let Some(simulation) = Simulation::of_this_test(latency::run) else { return };
-    Run::print_distribution(&simulation.check(0..4, ""), latency::GAP);
+    for variant in ["shared", "gated"] {
+        Run::print_distribution(&simulation.check(0..4, variant), latency::GAP);
+    }
 }

@@ -16,35 +16,41 @@ use tokio::time::sleep;
 
 use crate::{
     clients::Clients,
-    servers::{Backend, Server, Servers},
+    servers::{Backend, Server, Servers, SharedLock},
     services::{Bug, LockKind, Services, Troubles},
+    unfenced::Ability,
 };
 
 /// Name of the time from the end of all faults until clients write again.
 pub(crate) const RECOVERY: &str = "recovery";
-/// Limit of that time. A lock lasts up to 30 s, and a storage call that hangs ends after 30 s.
-const RECOVERY_MAX: Duration = Duration::from_secs(65);
+/// Limit of that time. A lock lasts up to 30 s, a storage call that hangs ends after 30 s, and the
+/// write gate waits for 10 s.
+const RECOVERY_MAX: Duration = Duration::from_secs(75);
 /// Number of the steps of a schedule. Each causes a fault, or ends some.
 const STEPS: usize = 12;
 
-/// Runs a schedule. The variant is `raft`, `shared`, or a deliberate bug of the shared backend.
+/// The combinations of backend and HA lock.
+pub(crate) const VARIANTS: [&str; 4] = ["raft", "shared", "gated", "raft-lock"];
+
+/// Runs a schedule. The variant is one of [`VARIANTS`], or a deliberate bug of the shared backend.
 pub(crate) async fn run(mut random: Random, folder: &Path, variant: &str) {
     let network = Network::new(Random::new(random.next_u64()));
     let kinds = [LockKind::Waiting, LockKind::Polled, LockKind::Polled, LockKind::Unguaranteed];
     let lock_kind = one_of(&mut random, &kinds);
     let services = Services::start(&network, lock_kind, Random::new(random.next_u64())).await;
-    if let Some(bug) = Simulation::bug_of(variant, &Bug::ALL, &["raft", "shared"]) {
+    if let Some(bug) = Simulation::bug_of(variant, &Bug::ALL, &VARIANTS) {
         services.plant(bug);
     }
 
-    let is_raft = variant == "raft";
-    let backend = if is_raft {
-        Backend::Raft { folder: folder.to_owned() }
-    } else {
-        let lock_ttl = Duration::from_secs(one_of(&mut random, &[3, 3, 10]));
-        note(format_args!("the lock is {lock_kind:?}, with a TTL of {lock_ttl:?}"));
-        Backend::Shared { lock_ttl }
-    };
+    let backend = choose_backend(&mut random, folder, variant);
+    match &backend {
+        Backend::Shared { unfenced, lock: SharedLock::Raft { .. } } => {
+            note(format_args!("the backend is {unfenced:?}"))
+        }
+        Backend::Shared { .. } => note(format_args!("{backend:?}; the service is {lock_kind:?}")),
+        Backend::Raft { .. } => {}
+    }
+    let is_raft = backend.has_raft();
 
     let count = one_of(&mut random, &[3, 3, 3, 5]);
     let mut faults = Faults::new(random, &network, count);
@@ -86,6 +92,23 @@ pub(crate) async fn run(mut random: Random, folder: &Path, variant: &str) {
     history.check();
 }
 
+fn choose_backend(random: &mut Random, folder: &Path, variant: &str) -> Backend {
+    let folder = folder.to_owned();
+    if variant == "raft" {
+        return Backend::Raft { folder };
+    }
+
+    let ttl = Duration::from_secs(one_of(random, &[3, 3, 10]));
+    let is_unfenced = variant == "gated" || (variant == "raft-lock" && random.percent(50));
+    let unfenced = is_unfenced.then(|| one_of(random, &Ability::ALL));
+    let lock = match unfenced {
+        _ if variant == "raft-lock" => SharedLock::Raft { folder },
+        Some(Ability::Swaps) if random.percent(70) => SharedLock::Stored { ttl },
+        _ => SharedLock::Service { ttl },
+    };
+    Backend::Shared { unfenced, lock }
+}
+
 /// Waits until clients write, and checks all that they have seen. Returns the time of the wait.
 async fn recover(history: &History) -> f64 {
     let start = now();
@@ -121,13 +144,17 @@ async fn step(faults: &mut Faults, servers: &Servers, services: &Services, is_ra
             note("FAULT: the KMS is down");
             services.troubles.lock().is_kms_down = true;
         }
+        (12..14, _) if !servers.has_standby_reads() => {
+            note("FAULT: the backend delays a twentieth of the writes");
+            services.troubles.lock().late_writes = 5;
+        }
         (11, _) if is_raft => faults.interrupt_sync(servers, victim).await,
-        (11..14, _) if !is_raft => disturb_backend(faults, services, victim),
+        (11..14, _) if !is_raft => disturb_backend(faults, servers, services, victim),
         _ => faults.cause_any(servers, victim),
     }
 }
 
-fn disturb_backend(faults: &mut Faults, services: &Services, victim: Machine) {
+fn disturb_backend(faults: &mut Faults, servers: &Servers, services: &Services, victim: Machine) {
     match faults.random.below(4) {
         0 => {
             note("FAULT: the lock service is down");
@@ -141,6 +168,8 @@ fn disturb_backend(faults: &mut Faults, services: &Services, victim: Machine) {
             note("FAULT: the lock service forgets the owner");
             services.lock.forget_owners();
         }
+        // The write gate needs a backend whose reads are linearizable.
+        _ if !servers.has_standby_reads() => faults.isolate(victim),
         _ => {
             note(format_args!(
                 "FAULT: the backend fails over, and {victim} stays with the former primary"

@@ -3,7 +3,7 @@
 
 use std::{
     collections::BTreeMap,
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::{Arc, OnceLock},
     time::Duration,
 };
@@ -15,15 +15,20 @@ use node::{
     NodeAddresses, NodeComponents, NodeSettings, SystemTtls,
 };
 use parking_lot::Mutex;
-use plugin_api::{Candidate, Placement, Provider as _, Secret, Settings, Storage, async_trait};
+use plugin_api::{
+    Candidate, Opened, Placement, Provider as _, Secret, Settings, Storage, async_trait,
+};
 use seal::{AutoSeal, Protection, WrapMode};
 use serde_json::{Value, json};
 use simulation::{Machine, Process, faults, note, now, until};
-use storage::StackOptions;
+use storage::{StackOptions, WriteGate};
 use storage_raft::RaftProvider;
 use tokio::{sync::SetOnce, time::timeout};
 
-use crate::services::{Remote, Services};
+use crate::{
+    services::{Remote, Services},
+    unfenced::{Ability, Unfenced},
+};
 
 /// The limits of the crate `api` for the validation of standby reads.
 const CATCH_UP_MAX: Duration = Duration::from_millis(100);
@@ -34,8 +39,29 @@ const FORMING_MAX: Duration = Duration::from_secs(30);
 /// Where the nodes keep their data.
 #[derive(Debug)]
 pub(crate) enum Backend {
-    Raft { folder: PathBuf },
-    Shared { lock_ttl: Duration },
+    Raft {
+        folder: PathBuf,
+    },
+    /// Without an ability, the backend has batches and checks.
+    Shared {
+        unfenced: Option<Ability>,
+        lock: SharedLock,
+    },
+}
+
+/// The HA lock of nodes with a shared backend.
+#[derive(Debug)]
+pub(crate) enum SharedLock {
+    Service {
+        ttl: Duration,
+    },
+    /// The server builds the lock on the backend.
+    Stored {
+        ttl: Duration,
+    },
+    Raft {
+        folder: PathBuf,
+    },
 }
 
 /// All servers. A clone has the same ones.
@@ -63,6 +89,12 @@ struct Contact {
     active: Mutex<Option<Machine>>,
 }
 
+impl Backend {
+    pub(crate) const fn has_raft(&self) -> bool {
+        matches!(self, Self::Raft { .. } | Self::Shared { lock: SharedLock::Raft { .. }, .. })
+    }
+}
+
 impl Servers {
     /// Starts and initializes a cluster with a KV engine at `kv/`, and waits for all its nodes.
     pub(crate) async fn form(
@@ -70,7 +102,7 @@ impl Servers {
         backend: Backend,
         machines: &[Machine],
     ) -> Self {
-        let is_raft = matches!(backend, Backend::Raft { .. });
+        let is_raft = backend.has_raft();
         let servers = Self(Arc::new(Shared {
             services: services.clone(),
             backend,
@@ -163,40 +195,69 @@ impl Servers {
         let mut settings = settings(machine);
         let mut layers = StackOptions::default();
 
-        let storage: Arc<dyn Storage>;
-        let lock;
-        match &self.0.backend {
-            Backend::Shared { lock_ttl } => {
-                storage = remote.clone();
-                lock = Lock::new(remote.clone(), *lock_ttl);
-            }
-            Backend::Raft { folder } => {
-                let path = folder.join(machine.to_string()).display().to_string();
-                let given =
-                    [("path".to_owned(), path), ("node_id".to_owned(), machine.to_string())];
-                let transport = self.0.services.network.transport(machine);
-                let opened =
-                    RaftProvider.open_clustered(Settings::new(given.into()), transport).await;
-                let opened = opened.unwrap_or_else(|error| panic!("Raft does not start: {error}"));
-
-                storage = opened.storage.unwrap();
-                lock = Lock::clustered(opened.ha_lock.unwrap());
-                layers.group_commit = RaftProvider.declaration().properties.group_commit;
-                settings.storage_placement = Placement::Clustered;
-                let target = JoinTarget { contact: contact.clone(), candidate: Candidate::Voter };
-                settings.join.targets.extend((machine != Machine(1)).then_some(target));
-            }
+        if self.0.backend.has_raft() && machine != Machine(1) {
+            let target = JoinTarget { contact: contact.clone(), candidate: Candidate::Voter };
+            settings.join.targets.push(target);
         }
 
-        let stack = storage::stack(storage, &layers);
+        let mut storage: Arc<dyn Storage> = remote.clone();
+        let mut lock_storage = None;
+        let mut gate = None;
+        let lock = match &self.0.backend {
+            Backend::Raft { folder } => {
+                let opened = self.open_raft(machine, folder).await;
+                storage = opened.storage.unwrap();
+                layers.group_commit = RaftProvider.declaration().properties.group_commit;
+                settings.storage_placement = Placement::Clustered;
+                Lock::clustered(opened.ha_lock.unwrap())
+            }
+            Backend::Shared { unfenced, lock } => {
+                let properties = unfenced.map(Ability::properties).unwrap_or_default();
+                if let Some(ability) = unfenced {
+                    storage = Unfenced::connect(Remote::clone(&remote), *ability);
+                }
+                gate = WriteGate::new(&storage, properties);
+                let tied = |lock| gate.iter().fold(lock, |lock, gate| gate.tie_to(lock));
+
+                match lock {
+                    SharedLock::Service { ttl } => Lock::new(tied(remote.clone()), *ttl),
+                    SharedLock::Stored { ttl } => {
+                        Lock::new(tied(storage::lock_on(&storage, properties).unwrap()), *ttl)
+                    }
+                    SharedLock::Raft { folder } => {
+                        let opened = self.open_raft(machine, folder).await;
+                        lock_storage = opened.storage;
+                        Lock::clustered(tied(opened.ha_lock.unwrap()))
+                    }
+                }
+            }
+        };
+
+        let stack = storage::stack(gate.clone().map_or(storage, |gate| gate), &layers);
         NodeComponents {
             storage: stack.storage(),
             cache: stack.cache().cloned(),
             lock: Some(lock),
+            lock_storage,
+            gate,
             protection: Protection::auto(AutoSeal::new("static", remote, WrapMode::Direct)),
             settings,
             clock: Clock::System,
         }
+    }
+
+    async fn open_raft(&self, machine: Machine, folder: &Path) -> Opened {
+        let path = folder.join(machine.to_string()).display().to_string();
+        let given = [("path".to_owned(), path), ("node_id".to_owned(), machine.to_string())];
+        let transport = self.0.services.network.transport(machine);
+
+        let opened = RaftProvider.open_clustered(Settings::new(given.into()), transport).await;
+        opened.unwrap_or_else(|error| panic!("Raft does not start: {error}"))
+    }
+
+    /// Reports whether standbys answer reads themselves.
+    pub(crate) fn has_standby_reads(&self) -> bool {
+        !matches!(self.0.backend, Backend::Shared { unfenced: Some(_), .. })
     }
 }
 

@@ -14,12 +14,14 @@ use plugin_api::{
     Seal, SealStatus, Secret, Settings, Storage, Version, Write, async_trait,
 };
 use seal::StaticProvider;
-use simulation::{Machine, network::Network};
+use simulation::{Machine, faults::millis, network::Network, note};
 use storage::{Inmem, InmemLock};
 use tokio::{
     runtime::Handle,
     time::{sleep, timeout},
 };
+
+use crate::unfenced::Arrivals;
 
 /// Time after which TCP repeats a lost packet, and how often it does so.
 const RETRY: Duration = Duration::from_millis(500);
@@ -57,12 +59,13 @@ pub(crate) struct Services {
     pub(crate) lock: InmemLock,
     pub(crate) lock_kind: LockKind,
     pub(crate) troubles: Mutex<Troubles>,
-    storage: Inmem,
+    pub(crate) storage: Arc<Inmem>,
+    pub(crate) arrivals: Mutex<Arrivals>,
     /// The same entries as in `storage`.
     entries: Mutex<BTreeMap<String, Entry>>,
     kms: Arc<dyn Seal>,
-    runtime: Handle,
-    random: Mutex<Random>,
+    pub(crate) runtime: Handle,
+    pub(crate) random: Mutex<Random>,
     bug: OnceLock<Bug>,
     /// The machines whose last call got no answer. They need a new connection.
     disconnected: Mutex<BTreeSet<Machine>>,
@@ -75,6 +78,10 @@ pub(crate) struct Troubles {
     pub(crate) is_lock_down: bool,
     /// Per cent of the calls whose connection breaks after the service has acted.
     pub(crate) lost_replies: usize,
+    /// Per cent of the writes to an unfenced backend that arrive after their sender has given up.
+    pub(crate) late_writes: usize,
+    /// Per cent of the calls whose sender is paused for a while before it reads the reply.
+    pub(crate) pauses: usize,
     /// A machine that still reads from the former primary of the backend, and the entries there.
     former_primary: Option<(Machine, BTreeMap<String, Entry>)>,
 }
@@ -98,7 +105,8 @@ impl Services {
             lock: InmemLock::new(),
             lock_kind,
             troubles: Mutex::default(),
-            storage: Inmem::new(),
+            storage: Arc::new(Inmem::new()),
+            arrivals: Mutex::default(),
             entries: Mutex::default(),
             kms: kms.seal.unwrap(),
             runtime: Handle::current(),
@@ -122,6 +130,21 @@ impl Services {
         self.troubles.lock().former_primary = Some((machine, self.entries.lock().clone()));
     }
 
+    fn pause_sometimes(&self, machine: Machine) {
+        let pauses = self.troubles.lock().pauses;
+        if pauses == 0 || !self.random.lock().percent(pauses) {
+            return;
+        }
+
+        let time = millis(&mut self.random.lock(), 1000, 30_000);
+        note(format_args!("FAULT: {machine} is paused for {time:.0?}"));
+        machine.set_paused(true);
+        self.runtime.spawn(async move {
+            sleep(time).await;
+            machine.set_paused(false);
+        });
+    }
+
     /// Waits until a packet has arrived. Returns `false` if TCP gives up.
     pub(crate) async fn deliver(&self, from: Machine, to: Machine) -> bool {
         for _ in 0..RETRIES {
@@ -136,7 +159,7 @@ impl Services {
 
 impl Remote {
     /// Sends a request to a service. It can arrive after its caller has given up, or has been killed.
-    async fn call<T: Send + 'static, F: Future<Output = Result<T>> + Send>(
+    pub(crate) async fn call<T: Send + 'static, F: Future<Output = Result<T>> + Send>(
         &self,
         op: Op,
         request: impl FnOnce(Arc<Services>, Op) -> F + Send + 'static,
@@ -153,6 +176,8 @@ impl Remote {
 
             services.deliver(machine, Machine::TEST).await.then_some(())?;
             let result = request(services.clone(), Op::within(wait * 4 / 5)).await;
+
+            services.pause_sometimes(machine);
 
             let lost_replies = services.troubles.lock().lost_replies;
             let is_lost = services.random.lock().percent(lost_replies);
