@@ -10,7 +10,9 @@
 mod absence;
 mod acknowledged;
 mod address_templates;
+mod buckets;
 pub(crate) mod clock;
+pub(crate) mod combinations;
 mod connection;
 mod discovery;
 mod faults;
@@ -29,6 +31,7 @@ mod partition;
 pub(crate) mod paused_request;
 mod plugins;
 pub(crate) mod raft;
+mod raft_lock;
 mod reachability;
 mod record_locks;
 mod restored_etcd;

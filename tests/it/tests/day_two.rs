@@ -105,6 +105,7 @@ const FORMS: [Form; 3] = [Form::Bundled, Form::Native, Form::Wasm];
 const SHORT_SEED: u64 = 753_395;
 
 #[test]
+#[ignore = "slow: tests/run full runs it"]
 fn a_short_drill() {
     let seed = variable("DRILL_SEED").unwrap_or(SHORT_SEED);
     run(seed, variable("DRILL_STEPS").unwrap_or(4), None, false);

@@ -75,6 +75,7 @@ impl Dynamodb {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
 async fn large_work_fits_into_transactions() {
     let dynamodb = Dynamodb::start();
     let (mut server, root, keys) =

@@ -166,6 +166,7 @@ async fn a_storage_in_go_with_the_lock_of_the_server() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn a_seal_in_go() {
     check("seal", Lang::Go).await;
 }

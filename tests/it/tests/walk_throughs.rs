@@ -83,6 +83,7 @@ fn follow_all(mode: Mode) {
 }
 
 #[test]
+#[ignore = "slow: tests/run full runs it"]
 fn the_walk_throughs_work_in_folders() {
     follow_all(Mode::Plain);
 }

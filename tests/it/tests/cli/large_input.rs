@@ -29,6 +29,7 @@ async fn a_file_with_many_lines_is_read_and_gets_few_warnings() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn too_many_values_are_rejected_before_they_fill_the_memory() {
     let (server, _root) = TestServer::dev().await;
     let terminal = Terminal::new(&server.url(), "root");

@@ -5,10 +5,15 @@ use std::time::Duration;
 use client::{ApiRequest, Client};
 use conformance::Direction;
 use serde_json::{Value, json};
-use tokio::time::sleep;
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::TcpStream,
+    time::sleep,
+};
 
 use super::{
     nodes::{Cluster, NODES},
+    raft::RaftSettings,
     store::StoreKind,
 };
 
@@ -28,6 +33,29 @@ async fn writes_on_raft_happen_once() {
     check_without_answer(&cluster).await;
     cluster[0].root.delete("kv/metadata/a").await.unwrap();
     check_without_connection(&cluster).await;
+}
+
+#[tokio::test]
+async fn a_standby_on_raft_redirects_if_it_must_not_forward() {
+    let stanzas = "disable_request_forwarding = true\n";
+    let cluster =
+        Cluster::start_raft_with(&RaftSettings { stanzas, ..RaftSettings::new(NODES) }).await;
+    let active = cluster.active().await;
+    let standby = &cluster[(active + 1) % NODES];
+
+    let mut stream = TcpStream::connect(standby.server.address()).await.unwrap();
+    let request = "POST /v1/kv/data/a?b=c HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
+    stream.write_all(request.as_bytes()).await.unwrap();
+    let mut response = String::new();
+    stream.read_to_string(&mut response).await.unwrap();
+
+    let location = format!("location: {}/v1/kv/data/a?b=c", cluster[active].server.url());
+    assert!(response.starts_with("HTTP/1.1 307"), "{response}");
+    assert!(response.to_lowercase().contains(&location), "{response}");
+
+    // A standby needs the cluster port to answer reads.
+    cluster.put(active, "v").await;
+    cluster.read_on_standbys(async |node| assert_eq!(version(&node.root).await, 1)).await;
 }
 
 /// Checks that a standby does not repeat a forwarded write whose answer was lost.

@@ -43,6 +43,8 @@ pub(crate) enum Fault {
     /// The active node does not reach its store until another node is active. Its requests arrive
     /// afterwards.
     IsolateFromStore,
+    /// The same, but its requests are lost, as the write gate assumes.
+    CutFromStore,
     /// Another fault occurs while the round trip jumps between zero and a second.
     Delayed(&'static Self),
 }
@@ -122,6 +124,11 @@ impl Fault {
                 cluster.reconnect();
             }
             Self::IsolateFromStore => isolate_from_store(cluster, active).await,
+            Self::CutFromStore => {
+                cluster.store_links[active].black_hole();
+                cluster.active_except(active).await;
+                cluster.store_links[active].reset();
+            }
             Self::Delayed(fault) => cause_with_delays(cluster, *fault).await,
             Self::SlowDisks => slow_down_disks(cluster).await,
             Self::SlowActiveDisk(time) => slow_down_active(cluster, active, time).await,

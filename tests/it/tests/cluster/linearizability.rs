@@ -4,8 +4,10 @@ use std::time::{Duration, Instant};
 
 use client::ApiRequest;
 use serde_json::json;
+use testkit::objects::{Cloud, Service};
 
 use super::{
+    combinations::{bucket_stanza, raft_lock},
     delay::Delay,
     faults::{DELAYED_FAULTS, DELAYED_RAFT_FAULTS, DISK_FAULTS, FAULTS, Fault, RAFT_FAULTS},
     nodes::{Cluster, NODES, SHORT_LOCK_TTLS},
@@ -24,6 +26,7 @@ use crate::{
 const DURATION: Duration = Duration::from_secs(30);
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn clients_on_etcd_see_one_state_during_faults() {
     let faults = [
         Fault::StepDown,
@@ -94,6 +97,38 @@ async fn clients_on_dynamodb_see_one_state_during_faults() {
     let cluster = Cluster::start_with(&dynamodb.stanza(), Vec::new(), [4, 5, 6].map(Some)).await;
     dynamodb.control("faults", &json!(errors));
     check(cluster, &[Fault::StepDown, Fault::Disconnect, Fault::Kill, Fault::Pause]).await;
+}
+
+#[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
+async fn clients_on_s3_see_one_state_during_pauses_and_partitions() {
+    let service = Service::start(Cloud::S3);
+    let stanza = bucket_stanza("storage", Cloud::S3, &service);
+    let mut cluster = Cluster::start_behind_proxies(&stanza, &service.address(), binary()).await;
+    let faults =
+        [Fault::StepDown, Fault::Pause, Fault::CutFromStore, Fault::Disconnect, Fault::Kill];
+
+    let mut workload = Workload::start(&cluster).await;
+    let revocations = Revocations::start(&cluster);
+    let mut next = faults.iter().cycle();
+    while workload.needs_faults(faults.len(), DURATION) {
+        let fault = next.next().unwrap();
+        fault.cause(&mut cluster).await;
+        workload.survive(&format!("{fault:?}")).await;
+    }
+    revocations.finish().await;
+    workload.finish().await;
+}
+
+#[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
+async fn clients_on_etcd_see_one_state_with_the_lock_in_raft() {
+    let etcd = Store::start(StoreKind::Etcd).await;
+    let mut cluster =
+        Cluster::start_each(|number| etcd.stanza("storage") + &raft_lock(number)).await;
+    cluster.join_lock().await;
+    cluster.stores.push(etcd);
+    check(cluster, &FAULTS).await;
 }
 
 #[tokio::test]

@@ -106,24 +106,34 @@ impl Cluster {
     /// whose delay the test can change.
     pub(crate) async fn start_with_delay(kind: StoreKind, program: PathBuf) -> Self {
         let store = Store::start(kind).await;
-        let delay = Some(Delay::default());
         let mut stanza = store.stanza("storage");
         if kind == StoreKind::Etcd {
             // The nodes would otherwise learn the direct address from etcd.
             stanza = stanza.replace('}', " sync = false\n}");
         }
 
+        let cluster = Self::start_behind_proxies(&stanza, &store.address(), program).await;
+        Self { stores: vec![store], ..cluster }
+    }
+
+    /// Works like [`start_with_delay`](Self::start_with_delay) for a running service at `address`.
+    pub(crate) async fn start_behind_proxies(
+        stanza: &str,
+        address: &str,
+        program: PathBuf,
+    ) -> Self {
+        let delay = Some(Delay::default());
         let mut servers = Vec::new();
         let mut store_links = Vec::new();
         for ttl in SHORT_LOCK_TTLS.into_iter().flatten() {
-            let link = delay::proxy(&store.address(), delay.as_ref()).await;
-            let storage = stanza.replace(&store.address(), &link.address());
+            let link = delay::proxy(address, delay.as_ref()).await;
+            let storage = stanza.replace(address, &link.address());
             let stanzas = format!("{storage}ha_lock_ttl = {ttl}\n");
             servers.push(start_server(&stanzas, program.clone(), delay.as_ref()).await);
             store_links.push(link);
         }
 
-        Self { delay, store_links, ..Self::form(servers, vec![store]).await }
+        Self { delay, store_links, ..Self::form(servers, Vec::new()).await }
     }
 
     /// Initializes the first server, and unseals all of them. Each server comes with the proxy of

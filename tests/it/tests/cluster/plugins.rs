@@ -27,6 +27,7 @@ use crate::{
 const PLUGINS: [(&str, &str); 3] = [("storage", "data"), ("ha-lock", "lock"), ("seal", "key")];
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn clients_of_wasm_plugins_see_one_state_during_faults() {
     let (kms, folder) = (Kms::start(), repository().join("tests/components"));
     let grant = format!("grant \"http\" \"kms\" {{ origins = [{:?}] }}", kms.address);

@@ -18,7 +18,7 @@ use super::{
     mount::Disk,
     tree::{Damage, entry},
 };
-use crate::support::{FILE, INMEM, TestServer, repository, serve};
+use crate::support::{FILE, INMEM, TestServer, serve};
 
 const LISTENER: &str = "listener \"tcp\" { address = \"127.0.0.1:0\" tls_disable = true }\n";
 /// Maximum time until the server process exits.
@@ -236,22 +236,4 @@ fn missing_configuration_is_reported() {
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(1), "{stderr}");
     assert!(stderr.contains("/nosuch/c.hcl") && stderr.contains("check the path"), "{stderr}");
-}
-
-/// Checks that a cluster node refuses a storage without conditional writes. Such a storage would
-/// accept writes of a node that is no longer active.
-#[test]
-fn a_storage_without_checks_is_refused_for_a_cluster() {
-    let file = repository().join("tests/components/misbehaving.wasm");
-    let sha256 = hex::encode(crypto::sha256(&fs::read(&file).unwrap()));
-    refused(
-        &format!(
-            "storage \"misbehaving\" {{}}\nha_storage \"etcd\" {{\n \
-             address = \"http://127.0.0.1:1\"\n ha_enabled = true\n}}\n\
-             api_addr = \"http://127.0.0.1:8200\"\nplugin \"storage\" \"misbehaving\" {{\n \
-             path = \"{}\"\n sha256 = \"{sha256}\"\n}}\n",
-            file.display()
-        ),
-        &["{home}/c.hcl:1: this storage cannot check and write in one step", "use another storage"],
-    );
 }

@@ -223,6 +223,7 @@ async fn the_cluster_moves_to_azure() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
 async fn the_cluster_moves_to_aws() {
     let dynamodb = Dynamodb::start();
     let kms = Kms::aws().await;

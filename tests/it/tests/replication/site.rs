@@ -14,6 +14,7 @@ use tokio::time::timeout;
 
 use crate::{
     cluster::{
+        combinations::raft_lock,
         delay,
         nodes::{Cluster, Node},
         raft::node_id,
@@ -33,6 +34,8 @@ pub(crate) enum Storage {
     Raft,
     /// A storage server that the site starts.
     Server(StoreKind),
+    /// etcd, with Raft as the HA lock.
+    RaftLock,
     /// Any stanza `storage`.
     Stanza(String),
 }
@@ -79,6 +82,7 @@ impl SiteSettings {
     pub(crate) async fn start(self) -> Site {
         let stores = match self.storage {
             Storage::Server(kind) => vec![Store::start(kind).await],
+            Storage::RaftLock => vec![Store::start(StoreKind::Etcd).await],
             Storage::File | Storage::Raft | Storage::Stanza(_) => Vec::new(),
         };
         let addresses: Vec<String> = (0..self.nodes).map(|_| free_address()).collect();
@@ -88,6 +92,7 @@ impl SiteSettings {
                 Storage::File => FILE.to_owned(),
                 Storage::Raft => raft_stanza(number, &addresses, &self.program),
                 Storage::Server(_) => stores[0].stanza("storage"),
+                Storage::RaftLock => stores[0].stanza("storage") + &raft_lock(number),
                 Storage::Stanza(stanza) => stanza.clone(),
             };
             servers.push(self.launch(address, &storage).await);
@@ -101,6 +106,9 @@ impl SiteSettings {
             let path = "sys/storage/raft/autopilot/configuration";
             cluster[0].root.write(path, &autopilot).await.unwrap();
             cluster.all_vote().await;
+        }
+        if matches!(self.storage, Storage::RaftLock) {
+            cluster.join_lock().await;
         }
         Site { name: self.name, token: cluster.keys.root_token.clone(), cluster }
     }

@@ -35,7 +35,8 @@ struct Stored(Arc<dyn Storage>);
 #[async_trait]
 impl ha_lock::Factory for Stored {
     async fn open(&self) -> Result<Arc<dyn HaLock>> {
-        Ok(storage::lock_on(&self.0, Properties::default()).unwrap())
+        let lock = storage::lock_on(&self.0, Properties::default());
+        lock.ok_or_else(|| plugin_api::Error::unsupported("an HA lock"))
     }
 
     async fn second(&self) -> Result<Option<Arc<dyn HaLock>>> {

@@ -1,14 +1,45 @@
 //! Moves between real storages and seals, while clients use all nodes.
 
+use testkit::objects::{Cloud, Service};
+
 use super::{complete_move, start_empty};
 use crate::{
     auto_unseal::kms::Kms,
-    cluster::{store::StoreKind, workload::Workload},
+    cluster::{combinations::bucket_stanza, store::StoreKind, workload::Workload},
     plugin::tutorial::valkey_node,
     replication::site::{SiteSettings, Storage},
     support::create_token,
     valkey::{DURABLE, Valkey},
 };
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
+async fn no_request_fails_from_a_bucket_to_etcd_with_a_raft_lock_and_back() {
+    let service = Service::start(Cloud::Gcs);
+    let bucket = Storage::Stanza(bucket_stanza("storage", Cloud::Gcs, &service));
+    let (mut old, mut new) = tokio::join!(
+        SiteSettings { nodes: 2, ..SiteSettings::new("old", bucket) }.start(),
+        start_empty(SiteSettings { nodes: 3, ..SiteSettings::new("new", Storage::RaftLock) }),
+    );
+    let mut workload = Workload::start(&old).await;
+
+    complete_move(&old, &mut new);
+    workload.add(&new, &old.token).await;
+    workload.survive("the move to etcd").await;
+    workload.assert_no_failure();
+
+    for site in [&mut old, &mut new] {
+        let active = site.active().await;
+        site.end("KILL", &[active]);
+        site.restart(active).await;
+        site.active().await;
+        workload.survive("a failover").await;
+    }
+
+    complete_move(&new, &mut old);
+    workload.survive("the move back").await;
+    workload.finish().await;
+}
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: tests/run full runs it"]

@@ -1,0 +1,157 @@
+//! Tests of clusters on buckets, which run behind the write gate.
+
+use std::{fs, process::Command, time::Instant};
+
+use serde_json::json;
+use testkit::objects::{BUCKET, Cloud, Service};
+
+use super::{
+    combinations::bucket_stanza,
+    nodes::{Cluster, NODES, start_server},
+};
+use crate::support::{TestServer, Variables, binary, free_address, release};
+
+/// Commit of release 0.4.0, the last one without clusters on buckets.
+const ONLY_SINGLE: &str = "47d6f30b";
+
+async fn start(cloud: Cloud) -> (Service, Cluster) {
+    let service = Service::start(cloud);
+    let cluster = Cluster::start_each(|_| bucket_stanza("storage", cloud, &service)).await;
+    (service, cluster)
+}
+
+fn single_stanza(service: &Service) -> String {
+    bucket_stanza("storage", Cloud::Gcs, service).replace("ha_enabled = true", "")
+}
+
+/// Runs `operator snapshot` at a node, and returns standard error.
+fn snapshot(cluster: &Cluster, number: usize, words: &[&str]) -> String {
+    let mut command = Command::new(binary());
+    command.env_clear().args(["operator", "snapshot"]).args(words);
+    command.env("VAULT_ADDR", cluster[number].server.url());
+
+    let output = command.env("VAULT_TOKEN", &cluster.keys.root_token).output().unwrap();
+    let text = String::from_utf8(output.stderr).unwrap();
+    assert!(output.status.success(), "{text}");
+    text
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_and_its_undo_survive_failovers_and_leave_the_lock_alone() {
+    let (service, cluster) = start(Cloud::Gcs).await;
+    let file = cluster[0].server.folder().join("a.snap").display().to_string();
+    cluster.put(0, "saved").await;
+    snapshot(&cluster, 0, &["save", &file]);
+
+    let active = cluster.step_down().await;
+    assert!(!cluster[active].server.log().contains("waiting until no write"), "the handover waits");
+    cluster.put(active, "later").await;
+
+    let writer = service.get(BUCKET, "core/writer");
+    let printed = snapshot(&cluster, active, &["restore", &file]);
+    assert_eq!(service.get(BUCKET, "core/writer"), writer);
+    cluster.assert_value(0, "saved").await;
+
+    let undo =
+        printed.lines().find_map(|it| it.trim().strip_prefix("strongroom operator snapshot "));
+    snapshot(&cluster, active, &Vec::from_iter(undo.expect(&printed).split(' ')));
+    cluster[active].root.write("sys/rotate/root", &json!({})).await.unwrap();
+    cluster.assert_value(cluster.step_down().await, "later").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_standby_leaves_the_journal_and_a_restore_to_the_node_with_the_lock() {
+    let (service, mut cluster) = start(Cloud::Gcs).await;
+    cluster.put(0, "kept").await;
+
+    // A single server would delete this part of a record at its unseal.
+    let part = "core/journal/interrupted/000000";
+    service.put(BUCKET, part, b"part");
+    cluster.kill(1);
+    cluster.restart(1).await;
+    cluster.assert_value(1, "kept").await;
+    assert!(service.get(BUCKET, part).is_some());
+
+    cluster.step_down().await;
+    assert_eq!(service.get(BUCKET, part), None);
+
+    // Whoever tried to finish this restore would find no archive, and stop.
+    service.put(BUCKET, "core/restore", br#"{"id":"missing","parts":1}"#);
+    cluster.kill(0);
+    cluster[0].server.launch();
+    cluster[0].server.logged("waiting until the node with the HA lock has finished").await;
+    assert!(!cluster[0].server.log().contains("is damaged"));
+
+    cluster.end("TERM", &[1, 2]);
+    cluster[0].server.logged("the copy of the snapshot in the storage is damaged").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
+async fn a_single_server_becomes_a_cluster_and_goes_back() {
+    let service = Service::start(Cloud::Gcs);
+    let single = single_stanza(&service);
+    let old = start_server(&single, release(ONLY_SINGLE), None).await;
+    let mut cluster = Cluster::form(vec![old], Vec::new()).await;
+    cluster.put(0, "old").await;
+    cluster.end("TERM", &[0]);
+
+    let stanza = bucket_stanza("storage", Cloud::Gcs, &service);
+    let mut nodes = Vec::new();
+    for _ in 0..NODES {
+        let (node, link) = start_server(&stanza, binary(), None).await;
+        node.client(None).unseal(&cluster.keys.keys[0]).await.unwrap();
+        nodes.push((node, link));
+    }
+
+    let root = nodes[1].0.client(Some(&cluster.keys.root_token));
+    let patch = json!({"options": {"cas": 1}, "data": {"value": "new"}});
+    root.write("kv/data/a", &patch).await.unwrap();
+
+    for (program, refusal) in [(release(ONLY_SINGLE), "!!owner"), (binary(), "in use by a cluster")]
+    {
+        let mut other =
+            TestServer::launch_program(program, free_address(), &single, "", Variables::new());
+        other.logged(refusal).await;
+        assert_eq!(other.ended().code(), Some(1));
+    }
+
+    nodes.iter_mut().for_each(|(node, _)| assert!(node.stop().success()));
+    for program in [binary(), release(ONLY_SINGLE)] {
+        cluster[0].server.program = program;
+        cluster.restart(0).await;
+        cluster.assert_value(0, "new").await;
+        cluster.end("TERM", &[0]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
+async fn failovers_with_the_default_settings() {
+    let (_service, mut cluster) = start(Cloud::S3).await;
+    for _ in 0..5 {
+        let start = Instant::now();
+        let active = cluster.step_down().await;
+        let planned = start.elapsed();
+        cluster.put(active, "kept").await;
+
+        let start = Instant::now();
+        cluster.kill(active);
+        let next = cluster.active_except(active).await;
+        println!("planned: {planned:.1?}, after a crash: {:.1?}", start.elapsed());
+
+        cluster.assert_value(next, "kept").await;
+        cluster.restart(active).await;
+    }
+}
+
+#[tokio::test]
+async fn a_local_backend_with_a_lock_starts_and_warns() {
+    let text = format!("{}{}", crate::support::FILE, super::combinations::raft_lock(0));
+    let (server, link) = start_server(&text.replacen("/data", "/files", 1), binary(), None).await;
+    let cluster = Cluster::form(vec![(server, link)], Vec::new()).await;
+
+    cluster.put(0, "kept").await;
+    cluster[0].server.logged("no second node can use the storage \"file\"").await;
+    assert!(fs::exists(cluster[0].server.folder().join("files/core/_keyring")).unwrap());
+}
