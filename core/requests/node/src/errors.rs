@@ -32,7 +32,8 @@ pub(crate) fn explain_damage(error: Error) -> Error {
 /// Returns the error of a node that was removed from its cluster.
 pub(crate) fn removed() -> Error {
     let text = "this node was removed from its cluster, and its data is outdated; to add it again, \
-                stop it, delete the folder of its storage, and start it";
+                stop it, delete the folder of its storage (of its ha_storage, if it has one), and \
+                start it";
     Error::new(Code::Sealed, text)
 }
 

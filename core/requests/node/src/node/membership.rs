@@ -57,7 +57,10 @@ impl Node {
 
         let why = "no node is active yet; retry when one is, or write to sys/storage/raft/bootstrap \
                    if this is the first node";
-        let active = self.active_node().await?.ok_or_else(|| Error::invalid(why))?;
+        // The stored entry names this node if it was the last active one.
+        let own = &self.facts.settings.identity.cluster_addr;
+        let active = self.active_node().await?.filter(|it| it.cluster_addr != *own);
+        let active = active.ok_or_else(|| Error::invalid(why))?;
 
         let mut cluster = request.cluster.clone();
         cluster.insert(LEADER_ADDRESS.to_owned(), active.api_addr.into());
