@@ -27,8 +27,6 @@ const S3: Provider = Bucket(Cloud::S3);
 const AZURE: Provider = Bucket(Cloud::Azure);
 const GCS: Provider = Bucket(Cloud::Gcs);
 
-/// The backends that several nodes can reach.
-const BACKENDS: [Provider; 8] = [ETCD, CONSUL, POSTGRESQL, MYSQL, Dynamodb, S3, AZURE, GCS];
 /// The providers for `ha_storage`. A backend in both roles has one stanza with `ha_enabled`.
 const LOCKS: [Provider; 10] =
     [ETCD, CONSUL, POSTGRESQL, MYSQL, Dynamodb, S3, AZURE, GCS, Kubernetes, Raft];
@@ -173,7 +171,12 @@ async fn check(backend: Provider, lock: Provider) {
     let active = cluster.active_except(killed).await;
     println!("{backend:?} with {lock:?}: the failover took {:.1?}", start.elapsed());
 
+    // After a very slow failover, a standby redirects to the killed node until it finds the next one.
     let standby = NODES - killed - active;
+    while cluster[standby].root.read("sys/mounts").await.is_err() {
+        cluster.pause(start, "the standby does not answer").await;
+    }
+
     cluster.assert_value(standby, "before").await;
     cluster.put(standby, "after").await;
     cluster.assert_value(active, "after").await;
@@ -192,16 +195,33 @@ macro_rules! sample {
 sample!(s3_with_etcd: 0, gcs_alone: 1, consul_with_raft: 2);
 sample!(postgresql_with_azure: 3, mysql_with_dynamodb: 4, etcd_with_kubernetes: 5);
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow: tests/run full runs it"]
-async fn each_backend_fails_over_with_each_lock() {
-    for backend in BACKENDS {
-        // Most of the time is spent waiting, so two pairs run at once.
-        for locks in LOCKS.chunks(2) {
-            join_all(locks.iter().map(|lock| check(backend, *lock))).await;
-        }
-    }
+/// Defines the backends that several nodes can reach, and for each a test with all locks.
+macro_rules! backends {
+    ($($name:ident: $backend:expr),*) => {
+        const BACKENDS: &[Provider] = &[$($backend),*];
+        $(
+            #[tokio::test(flavor = "multi_thread")]
+            #[ignore = "slow: tests/run full runs it"]
+            async fn $name() {
+                // Most of the time is spent waiting, so two pairs run at once.
+                for locks in LOCKS.chunks(2) {
+                    join_all(locks.iter().map(|lock| check($backend, *lock))).await;
+                }
+            }
+        )*
+    };
 }
+
+backends!(
+    etcd_with_each_lock: ETCD,
+    consul_with_each_lock: CONSUL,
+    postgresql_with_each_lock: POSTGRESQL,
+    mysql_with_each_lock: MYSQL,
+    dynamodb_with_each_lock: Dynamodb,
+    s3_with_each_lock: S3,
+    azure_with_each_lock: AZURE,
+    gcs_with_each_lock: GCS
+);
 
 #[test]
 fn the_manual_has_the_tested_pairs() {
@@ -212,7 +232,7 @@ fn the_manual_has_the_tested_pairs() {
     let heads: String = LOCKS.iter().map(|lock| format!(" `{}` |", lock.name())).collect();
     let mut table =
         format!("| Backend | Protection |{heads}\n|---|---|{}", "---|".repeat(LOCKS.len()));
-    for backend in BACKENDS {
+    for &backend in BACKENDS {
         let protection = if matches!(backend, Bucket(_)) { "write gate" } else { "fencing" };
         table += &format!("\n| `{}` | {protection} |", backend.name());
         table.extend(LOCKS.map(|lock| if lock == backend { " own |" } else { " yes |" }));

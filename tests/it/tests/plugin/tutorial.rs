@@ -237,6 +237,7 @@ fn with_lock(stanzas: &str) -> String {
 
 /// One test has all checks, because each build of the component must be compiled again.
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn the_tutorial_works() {
     if !Lang::Python.is_installed() {
         return;
