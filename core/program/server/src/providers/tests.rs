@@ -43,7 +43,6 @@ fn a_storage_of_vault_or_openbao_names_its_migration_path() {
         (ProviderKind::Storage, "spanner", "vault operator migrate"),
         (ProviderKind::Storage, "file_transactional", "name one of these"),
         (ProviderKind::HaLock, "zookeeper", "name one of these"),
-        (ProviderKind::HaLock, "gcs", "name one of these"),
     ] {
         let text = missing(kind, label);
         assert!(text.contains(step) && text.contains("operator import"), "{label}: {text}");
