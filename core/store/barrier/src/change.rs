@@ -90,7 +90,7 @@ impl Barrier {
             state.undo.remove(0);
         }
         if self.inner.store.has_gate() {
-            // Until its journal record is deleted, a change of the root key can still be undone.
+            // The journal may still have to complete or drop a change of the root key.
             drop(self.inner.store.settled().await?);
         }
         self.reread(&mut state).await?;
@@ -115,7 +115,7 @@ impl Barrier {
         }
         let (next, stored) = match Keyring::open(current.root_key(), KEYRING, &stored.value) {
             Err(Error::WrongRootKey) => {
-                // The next writer completes or undoes a change to the present root key.
+                // The next writer completes a change to the present root key.
                 let store = &self.inner.store;
                 if store.has_gate() && next_keyring(store, current.root_key()).await?.is_some() {
                     return Ok(current);

@@ -10,6 +10,9 @@
 //!
 //! Behind a write gate, the ID begins with a digest of the stored claim and `_`. So a record that
 //! arrives after another node has taken over is never applied.
+//!
+//! A *conditional* record has an ID that ends in `-if`. Its first write commits it: the record is
+//! applied only if the storage shows that write. See `root_key.rs` for the reason.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -43,6 +46,8 @@ pub(crate) const PARALLEL_MAX: usize = 128;
 const RETRY_PARALLEL_MAX: usize = 4;
 /// Last character of the stamp in the ID of a record.
 const STAMP_END: char = '_';
+/// End of the ID of a conditional record.
+const CONDITIONAL: &str = "-if";
 
 /// An encrypted journal record that is not written yet.
 pub(crate) struct EncryptedRecord {
@@ -61,11 +66,25 @@ pub(crate) struct Journal<'a> {
 impl EncryptedRecord {
     /// Encrypts a journal record of these writes.
     pub(crate) fn new(store: &Store, keyring: &Keyring, writes: &[Write]) -> Result<Self> {
+        Self::with_suffix(store, keyring, writes, "")
+    }
+
+    /// Encrypts a record for [`Journal::commit_by_first_write`].
+    pub(crate) fn conditional(store: &Store, keyring: &Keyring, writes: &[Write]) -> Result<Self> {
+        Self::with_suffix(store, keyring, writes, CONDITIONAL)
+    }
+
+    fn with_suffix(
+        store: &Store,
+        keyring: &Keyring,
+        writes: &[Write],
+        suffix: &str,
+    ) -> Result<Self> {
         let seal = |key: &str, plaintext: &[u8]| -> Result<Bytes> {
             Ok(keyring.encrypt(key.as_bytes(), plaintext)?.into())
         };
         let payload = form::encode(writes);
-        let key = format!("{FOLDER}{}{}", store.record_stamp.lock(), random::uuid());
+        let key = format!("{FOLDER}{}{}{suffix}", store.record_stamp.lock(), random::uuid());
         let mut record = JournalRecord { key, parts: 0 };
         let room = store.limits.max_value_bytes.saturating_sub(OVERHEAD + form::HEAD_BYTES).max(1);
         if payload.len() <= room {
@@ -94,8 +113,40 @@ impl Journal<'_> {
         encrypted: EncryptedRecord,
         writes: &[Write],
     ) -> Result<Vec<Version>> {
-        let record = self.begin(unfinished, encrypted, writes).await?;
-        Ok(match self.apply(writes, PARALLEL_MAX).await {
+        let record = self.begin(unfinished, encrypted).await?;
+        Ok(self.complete(unfinished, record, writes).await)
+    }
+
+    /// Commits the writes through a conditional record. Returns `Ok` once the first write is done.
+    /// If that write fails, the next commit finds out whether it has taken effect.
+    pub(crate) async fn commit_by_first_write(
+        &self,
+        unfinished: &mut UnfinishedWork,
+        encrypted: EncryptedRecord,
+        writes: &[Write],
+    ) -> Result<Vec<Version>> {
+        let head = encrypted.head.clone();
+        let record = self.begin(unfinished, encrypted).await?;
+
+        *unfinished = UnfinishedWork::Undecided(record.clone(), head, writes.to_vec());
+        if let Some(first) = writes.first() {
+            self.store.write(first).await?;
+        }
+
+        Ok(self.complete(unfinished, record, writes).await)
+    }
+
+    /// Applies the writes of a committed record, and returns their versions.
+    async fn complete(
+        &self,
+        unfinished: &mut UnfinishedWork,
+        record: JournalRecord,
+        writes: &[Write],
+    ) -> Vec<Version> {
+        self.store.set_pending(Some(pending(writes)));
+        *unfinished = UnfinishedWork::Unapplied(record.clone(), writes.to_vec());
+
+        match self.apply(writes, PARALLEL_MAX).await {
             Ok(versions) => {
                 self.store.set_pending(None);
                 *unfinished = UnfinishedWork::Applied(record);
@@ -109,43 +160,14 @@ impl Journal<'_> {
                 );
                 writes.iter().map(pending_version).collect()
             }
-        })
-    }
-
-    /// Does `steps` one after the other, and returns the version of the last one.
-    ///
-    /// The journal record holds the writes `undo`, so a node that finds it undoes the steps. They are
-    /// committed once the record is deleted. After an error, the next commit undoes them.
-    pub(crate) async fn commit_or_undo(
-        &self,
-        unfinished: &mut UnfinishedWork,
-        encrypted: EncryptedRecord,
-        undo: &[Write],
-        steps: &[Write],
-    ) -> Result<Version> {
-        let head = encrypted.head.clone();
-        let record = self.begin(unfinished, encrypted, undo).await?;
-
-        let mut version = Version::NONE;
-        for step in steps {
-            version = self.store.write(step).await?;
         }
-
-        *unfinished = UnfinishedWork::Unrecorded(record.clone(), head, undo.to_vec());
-        self.store.delete(&record.key).await?;
-
-        *unfinished = UnfinishedWork::None;
-        self.store.set_pending(None);
-        self.remove_parts(&record).await;
-        Ok(version)
     }
 
-    /// Stores a record. From then on, its writes count as done.
+    /// Stores a record.
     async fn begin(
         &self,
         unfinished: &mut UnfinishedWork,
         encrypted: EncryptedRecord,
-        writes: &[Write],
     ) -> Result<JournalRecord> {
         let EncryptedRecord { record, head, parts } = encrypted;
         for (number, part) in parts.into_iter().enumerate() {
@@ -162,9 +184,6 @@ impl Journal<'_> {
                 Err(_) => Err(error),
             };
         }
-
-        self.store.set_pending(Some(pending(writes)));
-        *unfinished = UnfinishedWork::Unapplied(record.clone(), writes.to_vec());
         Ok(record)
     }
 
@@ -193,16 +212,19 @@ impl Journal<'_> {
                 self.apply(writes, RETRY_PARALLEL_MAX).await?;
                 self.store.delete(&record.key).await?;
             }
-            UnfinishedWork::Unrecorded(record, head, writes) => {
+            UnfinishedWork::Undecided(record, head, writes) => {
+                // The gate admits this write only when the first write can no longer arrive.
                 self.store.put(&record.key, head.clone()).await?;
-                self.apply(writes, RETRY_PARALLEL_MAX).await?;
+                if is_committed(self.store, &record.key, writes).await? {
+                    self.apply(writes, RETRY_PARALLEL_MAX).await?;
+                }
                 self.store.delete(&record.key).await?;
             }
         }
         self.store.set_pending(None);
         if let UnfinishedWork::Uncertain(record)
         | UnfinishedWork::Unapplied(record, _)
-        | UnfinishedWork::Unrecorded(record, ..)
+        | UnfinishedWork::Undecided(record, ..)
         | UnfinishedWork::Applied(record) = mem::take(unfinished)
         {
             self.remove_parts(&record).await;
@@ -277,10 +299,14 @@ pub(crate) async fn recover(store: &Store, keyring: &Keyring) -> Result<()> {
     if let Some(key) = &head {
         let version = store.get(key).await?.ok_or(Error::Conflict)?.version;
         let is_pending = Check::VersionIs(key.clone(), version);
-        let writes = match read(store, keyring, key).await {
+        let mut writes = match read(store, keyring, key).await {
             Err(_) if !store.holds(&is_pending).await? => return Err(Error::Conflict),
             writes => writes?,
         };
+        if !is_committed(store, key, &writes).await? {
+            writes.clear();
+        }
+
         for write in last_writes(&writes).into_iter().cloned().chain([Write::Delete(key.clone())]) {
             store.write_if(&is_pending, write).await?;
         }
@@ -292,6 +318,18 @@ pub(crate) async fn recover(store: &Store, keyring: &Keyring) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// Reports whether the writes of a stored record must be applied.
+async fn is_committed(store: &Store, key: &str, writes: &[Write]) -> Result<bool> {
+    let is_conditional = key.ends_with(CONDITIONAL) && !is_planted(Bug::ConditionIgnored);
+    let Some(first) = writes.first().filter(|_| is_conditional) else { return Ok(true) };
+
+    let stored = store.get(first.key()).await?;
+    Ok(match first {
+        Write::Put(_, value) => stored.is_some_and(|entry| entry.value == *value),
+        Write::Delete(_) => stored.is_none(),
+    })
 }
 
 /// Returns the start of the IDs of the records under a claim with this stored value.

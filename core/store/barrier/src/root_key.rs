@@ -11,8 +11,9 @@
 //! completes or drops the change, depending on the root key that the seal returns. After an error
 //! in between, the change is undone.
 //!
-//! Behind a write gate, an unsealed standby takes over, which does not ask the seal. So a journal
-//! record first stores the writes that undo the steps, and any interrupted change is undone.
+//! Behind a write gate, an unsealed standby takes over, which does not ask the seal. So a conditional
+//! journal record holds steps 3 and 4. Its first write is the record of the main seal, which decides
+//! which keys unseal a node. The next writer thus completes the change exactly if the new keys work.
 
 use std::sync::Arc;
 
@@ -23,6 +24,7 @@ use storage::bugs::{Bug, is_planted};
 use crate::{
     Barrier, Error, Result, SavedCount, Store,
     change::KeyringGuard,
+    claim::written,
     commit::{Batch, put},
     journal::{CORE, EncryptedRecord, Journal},
     keyring::{KEYRING, Keyring, NEXT_KEYRING, ROOT_KEY},
@@ -57,16 +59,14 @@ impl Barrier {
                 drop(keys);
                 done
             }
-            Mode::Journaled
-                if self.inner.store.has_gate() && !is_planted(Bug::RootKeyNotUndone) =>
-            {
+            Mode::Journaled if self.inner.store.has_gate() && !is_planted(Bug::RootKeyInSteps) => {
                 // These entries contain the keys of the seals, which must match their records.
                 let of_seals = batch.writes.extract_if(.., |write| write.key().starts_with(CORE));
-                let records = of_seals.chain(records).collect();
+                let records = records.into_iter().chain(of_seals).collect();
 
                 let claim = batch.claim.clone();
                 self.commit(batch).await?;
-                commit_with_undo(keys, next, records, claim).await.map_err(after_other_writes)
+                commit_behind_gate(keys, next, records, claim).await.map_err(after_other_writes)
             }
             Mode::Journaled => {
                 self.commit(batch).await?;
@@ -74,7 +74,7 @@ impl Barrier {
             }
         };
         let Err(error) = done else { return Ok(()) };
-        // The next change undoes a half-done one and reads the stored keyring again. If the new
+        // The next change ends a half-done one and reads the stored keyring again. If the new
         // root key is there, only the response of the storage was lost.
         match self.lock_keyring().await {
             Ok(keys) if *keys.keyring()?.root_key() == root_key => Ok(()),
@@ -104,8 +104,8 @@ async fn undo_of(store: &Store, writes: &[Write]) -> Result<Vec<Write>> {
     Ok(undo)
 }
 
-/// Changes the root key in steps that the next writer can undo.
-async fn commit_with_undo(
+/// Changes the root key so that the next writer can complete the change without a seal.
+async fn commit_behind_gate(
     mut keys: KeyringGuard<'_>,
     next: Keyring,
     records: Vec<Write>,
@@ -116,13 +116,14 @@ async fn commit_with_undo(
     let stored = next.encrypted(SavedCount::Estimate)?;
 
     // The root key precedes the keyring, so that a standby can open the keyring at any time.
-    let mut steps = vec![put(NEXT_KEYRING, stored.clone())];
-    steps.extend(records);
-    steps.extend([put(ROOT_KEY, next.encrypted_root_key()?), put(KEYRING, stored.clone())]);
+    let mut writes = records;
+    writes.extend([put(ROOT_KEY, next.encrypted_root_key()?), put(KEYRING, stored.clone())]);
+    let keyring_position = writes.len() - 1;
+    writes.push(Write::Delete(NEXT_KEYRING.to_owned()));
 
     let snapshot = store.old_values.read().await;
     if let Some(old_values) = snapshot.upgrade() {
-        store.keep_old_values(&old_values, &steps).await?;
+        store.keep_old_values(&old_values, &writes).await?;
     }
 
     let mut unfinished = store.settled().await?;
@@ -132,15 +133,14 @@ async fn commit_with_undo(
         return Err(Error::Deposed);
     }
 
-    let undo = undo_of(store, &steps).await?;
-    let record = barrier.with_keyring(|keyring| EncryptedRecord::new(store, keyring, &undo))?;
-    let committed = Journal { store }.commit_or_undo(&mut unfinished, record, &undo, &steps).await;
-    barrier.forget_parsed_values(steps.iter().map(Write::key));
-    keys.set_current(Arc::new(next), Entry { value: stored, version: committed? });
+    store.put(NEXT_KEYRING, stored.clone()).await?;
+    let record = barrier.with_keyring(|it| EncryptedRecord::conditional(store, it, &writes))?;
+    let journal = Journal { store };
+    let committed = journal.commit_by_first_write(&mut unfinished, record, &writes).await;
+    barrier.forget_parsed_values(writes.iter().map(Write::key));
 
-    if let Err(error) = store.delete(NEXT_KEYRING).await {
-        tracing::debug!(%error, "cannot delete the copy of the keyring; the next activation does");
-    }
+    keys.set_current(Arc::new(next), written(stored, committed?.get(keyring_position))?);
+    journal.tidy(&mut unfinished).await;
     Ok(())
 }
 

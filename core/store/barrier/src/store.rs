@@ -88,8 +88,8 @@ pub(crate) enum UnfinishedWork {
     /// The barrier's journal record is written. Its writes must be applied, then it must be
     /// deleted.
     Unapplied(JournalRecord, Vec<Write>),
-    /// Like `Unapplied`, but the record may be deleted, so this value must first be stored again.
-    Unrecorded(JournalRecord, Bytes, Vec<Write>),
+    /// A conditional record with this value is written, and its first write may have taken effect.
+    Undecided(JournalRecord, Bytes, Vec<Write>),
     /// The writes of the journal record are applied. It must be deleted.
     Applied(JournalRecord),
     /// Other nodes have written since the last commit, and the journal is not recovered yet.

@@ -13,7 +13,7 @@ use storage::{
 
 use crate::{
     Barrier, Error, Result, Store, journal,
-    keyring::{KEYRING, Keyring, NEXT_KEYRING},
+    keyring::{KEYRING, Keyring},
     open::{finish_root_key_change, has_interrupted_commit},
     store::UnfinishedWork,
 };
@@ -57,14 +57,7 @@ impl Barrier {
         }
 
         if has_interrupted_commit(store).await? && !is_planted(Bug::JournalNotReplayed) {
-            let is_changing_root_key = store.get(NEXT_KEYRING).await?.is_some();
             journal::recover(store, &*self.keyring()?).await?;
-            if is_changing_root_key && store.get(NEXT_KEYRING).await?.is_none() {
-                tracing::warn!(
-                    "a failover has interrupted a rekey or a change of the seal, so it is undone; \
-                     the previous keys and seal are valid"
-                );
-            }
             self.refresh().await?;
 
             let root_key = self.with_keyring(|keyring| Ok(keyring.root_key().clone()))?;

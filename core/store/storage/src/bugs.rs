@@ -1,7 +1,7 @@
-//! Deliberate bugs, each of which removes one safeguard of the write gate. They show that the
-//! simulation needs the safeguard. Only tests enable the feature `deliberate-bugs`.
+//! Deliberate bugs, each of which removes one safeguard of the write gate or the Raft lock. They
+//! show that the simulation needs the safeguard. Only tests enable the feature `deliberate-bugs`.
 
-/// A deliberate bug of a cluster behind the write gate.
+/// A deliberate bug of a cluster on a shared storage.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Bug {
     /// A node writes although it has not read its ID for longer than the window.
@@ -24,8 +24,22 @@ pub enum Bug {
     JournalNotReplayed,
     /// The next node replays a journal record of an earlier claim.
     StampIgnored,
-    /// The next node cannot undo an interrupted change of the root key.
-    RootKeyNotUndone,
+    /// A change of the root key has no journal record.
+    RootKeyInSteps,
+    /// A conditional journal record is applied although its first write is missing.
+    ConditionIgnored,
+    /// A node becomes active although the data belongs to another lock cluster.
+    OtherLockClusterIgnored,
+    /// A node of another lock cluster notices that only after it has taken the gate and the claim.
+    LockClusterCheckedLate,
+    /// A node of a new lock cluster retries at once when another node has taken the gate from it.
+    GateTakenInTurn,
+    /// A node creates a lock cluster although the data belongs to one.
+    SecondBootstrap,
+    /// A node creates a lock cluster although a node with another HA lock is active.
+    BootstrapBesideActiveNode,
+    /// An active node without a lock cluster keeps the marker of the former one.
+    FormerLockClusterKept,
 }
 
 #[cfg(feature = "deliberate-bugs")]

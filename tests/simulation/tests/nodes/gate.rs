@@ -31,7 +31,7 @@ use crate::{
     unfenced::{Ability, Unfenced},
 };
 
-pub(crate) const BUGS: [Bug; 11] = [
+pub(crate) const BUGS: [Bug; 12] = [
     Bug::EndlessWindow,
     Bug::WindowFromAnswer,
     Bug::NoWaitForWindow,
@@ -42,7 +42,8 @@ pub(crate) const BUGS: [Bug; 11] = [
     Bug::UnfinishedWorkKept,
     Bug::JournalNotReplayed,
     Bug::StampIgnored,
-    Bug::RootKeyNotUndone,
+    Bug::RootKeyInSteps,
+    Bug::ConditionIgnored,
 ];
 const STEPS: usize = 40;
 /// Limit of the time from the end of all faults until a node that is alone commits.
@@ -149,9 +150,13 @@ impl World {
     /// Takes over, checks the data, and commits for a while.
     async fn lead(&self, store: &Store, barrier: &Barrier, random: &mut Random) -> Result<()> {
         store.take_over().await?;
+        let found = root_key(store).await?;
         barrier.refresh().await?;
         barrier.recover().await?;
+
+        let recovered = root_key(store).await?;
         let mut claim = barrier.claim(barrier.find_claim(CLAIM_KEY).await?).await?;
+        assert!(recovered == found, "an activation has changed the keys that unseal a node");
         self.check(store, barrier, &claim).await?;
 
         for _ in 0..random.below(60) {
