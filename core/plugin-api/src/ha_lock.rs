@@ -63,4 +63,11 @@ pub trait HaLock: Send + Sync {
     fn renews_in_any_order(&self) -> bool {
         false
     }
+
+    /// Reports whether a node without an address runs alone, instead of failing. Only the lock that
+    /// the server builds on a storage says so.
+    #[doc(hidden)]
+    fn is_optional(&self) -> bool {
+        false
+    }
 }

@@ -38,6 +38,12 @@ pub struct Record {
 /// The service that stores the records of locks. All calls must be linearizable.
 #[async_trait]
 pub trait Records: Send + Sync {
+    /// Returns the value of [`HaLock::is_optional`].
+    #[doc(hidden)]
+    fn is_optional(&self) -> bool {
+        false
+    }
+
     /// Returns the record of a lock, if it exists.
     async fn read(&self, op: Op, key: &str) -> Result<Option<Record>>;
 
@@ -199,6 +205,10 @@ impl<R: Records> HaLock for RecordLock<R> {
 
     fn renews_in_any_order(&self) -> bool {
         true
+    }
+
+    fn is_optional(&self) -> bool {
+        self.records.is_optional()
     }
 }
 

@@ -175,8 +175,11 @@ async fn open_lock(
     own: Option<Arc<dyn HaLock>>,
     transport: Option<Arc<dyn Transport>>,
 ) -> Result<Option<Arc<dyn HaLock>>> {
+    let Stanza { label, location, .. } = &config.storage;
+    let has_own = own.is_some();
+
     let lock = match (&config.ha_storage, transport) {
-        (None, _) => own,
+        (None, _) => own.filter(|lock| uses_own_lock(config, lock.as_ref())),
         (Some(stanza), None) => {
             let label = provider_name(&stanza.label);
             Some(open(stanza, |settings| plugins.ha_lock(label, settings)).await?)
@@ -189,13 +192,16 @@ async fn open_lock(
         }
     };
 
-    let Stanza { label, location, .. } = &config.storage;
     if let Some(problem) = lock.as_ref().and(address_problem(config)) {
         return Err(Error::at(location, problem));
     }
 
     let is_enabled = plugin_api::Settings::new(config.storage.flat()).take_bool("ha_enabled");
     match properties(plugins, config).placement {
+        Placement::Shared if lock.is_none() && has_own => tracing::warn!(
+            "{location}: ha_enabled has no effect without api_addr, so this server must be the only \
+             one on its storage; set api_addr for a cluster"
+        ),
         Placement::Shared if lock.is_none() && is_enabled == Ok(Some(true)) => tracing::warn!(
             "{location}: ha_enabled has no effect, because the storage {label:?} cannot compare and \
              swap a key; add an ha_storage stanza for a cluster"
@@ -207,6 +213,11 @@ async fn open_lock(
         _ => {}
     }
     Ok(lock)
+}
+
+/// Reports whether a node without `ha_storage` uses this HA lock of its storage.
+pub fn uses_own_lock(config: &Config, lock: &dyn HaLock) -> bool {
+    config.api_addr.is_some() || !lock.is_optional()
 }
 
 /// Returns an error text if a node of a cluster does not know its own address.

@@ -74,6 +74,11 @@ fn unchanged(key: &str, previous: Option<&str>) -> Result<Check> {
 
 #[async_trait]
 impl Records for StoredRecords {
+    fn is_optional(&self) -> bool {
+        // A storage that only checks its own key has opened as that of a cluster.
+        self.storage.capabilities().checks
+    }
+
     async fn read(&self, op: Op, key: &str) -> Result<Option<Record>> {
         Ok(self.storage.get(op, key).await?.as_ref().map(parse))
     }

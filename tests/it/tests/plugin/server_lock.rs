@@ -29,6 +29,22 @@ pub(super) async fn check_in_server(projects: &Projects, built: &BuiltPlugin) {
     assert_eq!(leader.member("is_self"), Some(&json!(true)));
 }
 
+#[tokio::test]
+async fn a_server_without_an_address_warns_and_runs_alone() {
+    let projects = Projects::new();
+    let stanza = projects.build(BOTH, Lang::C).stanza;
+    let mut server = TestServer::with_config(&format!("{stanza}\ndisable_clustering = true")).await;
+
+    let config = fs::read_to_string(server.config()).unwrap();
+    let lines: Vec<_> = config.lines().filter(|line| !line.contains("api_addr")).collect();
+    fs::write(server.config(), lines.join("\n")).unwrap();
+    server.restart().await;
+
+    server.logged("ha_enabled has no effect without api_addr").await;
+    let leader = server.client(None).read("sys/leader").await.unwrap().unwrap();
+    assert_eq!(leader.member("ha_enabled"), Some(&json!(false)));
+}
+
 #[test]
 fn the_printed_stanza_turns_the_lock_on_if_the_test_does() {
     let projects = Projects::new();

@@ -10,7 +10,7 @@ use server::criteria::local_folder;
 use server::{
     ProviderInfo, plugins,
     providers::{provider_name, remedy, storage_stanza},
-    setup::address_problem,
+    setup::{address_problem, uses_own_lock},
 };
 
 use super::{Checked, Outcome, TIMEOUT, disk, limit};
@@ -153,6 +153,8 @@ async fn use_storage(
     let failed = |error| call_failed(subject, &error);
     storage.health(op).await.map_err(failed)?;
     let is_initialized = storage.get(op, KEYRING).await.map_err(failed)?.is_some();
+
+    let own_lock = own_lock.filter(|lock| uses_own_lock(config, *lock));
     if (own_lock.is_some() || config.ha_storage.is_some())
         && let Some(problem) = address_problem(config)
     {

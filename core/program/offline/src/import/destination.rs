@@ -9,7 +9,7 @@ use rustix::fs::Access;
 use server::{
     error::{Error, Result},
     providers::open_error,
-    setup::address_problem,
+    setup::{address_problem, uses_own_lock},
 };
 
 use crate::migration::{imported, open};
@@ -112,7 +112,9 @@ async fn open_existing(catalog: &Catalog, config: &Config) -> Result<Opened> {
         return Err(open_error(stanza, &plugin_host::Error::WrongKind { kind, label }));
     };
     let limits = declared.unwrap_or_else(|| storage.capabilities());
-    if (opened.ha_lock.is_some() || config.ha_storage.is_some())
+
+    let has_lock = opened.ha_lock.is_some_and(|lock| uses_own_lock(config, lock.as_ref()));
+    if (has_lock || config.ha_storage.is_some())
         && let Some(problem) = address_problem(config)
     {
         open::close(storage.as_ref(), "the destination").await;

@@ -68,7 +68,8 @@ impl Rehearsal {
             compared?;
         }
 
-        if (ha_lock.is_some() || config.ha_storage.is_some() || config.raft.is_some())
+        let has_lock = ha_lock.is_some_and(|lock| setup::uses_own_lock(config, lock.as_ref()));
+        if (has_lock || config.ha_storage.is_some() || config.raft.is_some())
             && let Some(problem) = setup::address_problem(config)
         {
             return Err(Error::at(&stanza.location, problem).into());

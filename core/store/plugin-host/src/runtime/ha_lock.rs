@@ -82,4 +82,8 @@ impl HaLock for ReloadableHaLock {
     fn renews_in_any_order(&self) -> bool {
         self.plugin().is_some_and(|lock| lock.renews_in_any_order())
     }
+
+    fn is_optional(&self) -> bool {
+        self.plugin().is_some_and(|lock| lock.is_optional())
+    }
 }
