@@ -1,10 +1,12 @@
 //! Runs clusters of whole nodes in the deterministic simulation: the real crates `node`, `ha`,
-//! `barrier` and `seal`, on Raft or on a simulated shared backend. `gate.rs` tries the write gate alone.
+//! `barrier` and `seal`, on Raft or on a simulated shared backend. `gate.rs` tries the write gate alone,
+//! and `lock_clusters.rs` several Raft clusters as the HA lock.
 #![expect(clippy::unwrap_used, clippy::panic, clippy::indexing_slicing, reason = "this is a test")]
 
 mod clients;
 mod gate;
 mod latency;
+mod lock_clusters;
 mod schedule;
 mod servers;
 mod services;
@@ -20,6 +22,9 @@ const NEW_SCHEDULES: u64 = 200;
 /// The same for the write gate alone.
 const FIXED_GATE_SCHEDULES: u64 = 40;
 const NEW_GATE_SCHEDULES: u64 = 2000;
+/// The same for several Raft clusters as the HA lock.
+const FIXED_LOCK_CLUSTER_SCHEDULES: u64 = 4;
+const NEW_LOCK_CLUSTER_SCHEDULES: u64 = 100;
 
 fn check(backend: &str, seeds: std::ops::Range<u64>) {
     let Some(simulation) = Simulation::of_this_test(schedule::run) else { return };
@@ -65,6 +70,28 @@ fn new_schedules_of_the_gate() {
 fn each_safeguard_of_the_gate_is_needed() {
     let Some(simulation) = Simulation::of_this_test(gate::run) else { return };
     simulation.find_bugs(&gate::BUGS, "gate");
+}
+
+#[test]
+fn fixed_schedules_of_lock_clusters() {
+    let Some(simulation) = Simulation::of_this_test(lock_clusters::run) else { return };
+    let variant = std::env::var("BUG").unwrap_or(lock_clusters::VARIANT.into());
+    simulation.check(0..FIXED_LOCK_CLUSTER_SCHEDULES, &variant);
+}
+
+#[test]
+#[ignore = "slow: tests/run full runs it"]
+fn new_schedules_of_lock_clusters() {
+    let Some(simulation) = Simulation::of_this_test(lock_clusters::run) else { return };
+    let first = Simulation::new_seed();
+    simulation.check(first..first + NEW_LOCK_CLUSTER_SCHEDULES, lock_clusters::VARIANT);
+}
+
+#[test]
+#[ignore = "slow: tests/run full runs it"]
+fn each_safeguard_of_the_raft_lock_is_needed() {
+    let Some(simulation) = Simulation::of_this_test(lock_clusters::run) else { return };
+    simulation.find_bugs(&lock_clusters::BUGS, lock_clusters::VARIANT);
 }
 
 #[test]

@@ -43,14 +43,10 @@ pub(crate) async fn run(mut random: Random, folder: &Path, variant: &str) {
     }
 
     let backend = choose_backend(&mut random, folder, variant);
-    match &backend {
-        Backend::Shared { unfenced, lock: SharedLock::Raft { .. } } => {
-            note(format_args!("the backend is {unfenced:?}"))
-        }
-        Backend::Shared { .. } => note(format_args!("{backend:?}; the service is {lock_kind:?}")),
-        Backend::Raft { .. } => {}
-    }
     let is_raft = backend.has_raft();
+    if !is_raft {
+        note(format_args!("{backend:?}; the service is {lock_kind:?}"));
+    }
 
     let count = one_of(&mut random, &[3, 3, 3, 5]);
     let mut faults = Faults::new(random, &network, count);
@@ -92,7 +88,7 @@ pub(crate) async fn run(mut random: Random, folder: &Path, variant: &str) {
     history.check();
 }
 
-fn choose_backend(random: &mut Random, folder: &Path, variant: &str) -> Backend {
+pub(crate) fn choose_backend(random: &mut Random, folder: &Path, variant: &str) -> Backend {
     let folder = folder.to_owned();
     if variant == "raft" {
         return Backend::Raft { folder };
@@ -102,7 +98,10 @@ fn choose_backend(random: &mut Random, folder: &Path, variant: &str) -> Backend 
     let is_unfenced = variant == "gated" || (variant == "raft-lock" && random.percent(50));
     let unfenced = is_unfenced.then(|| one_of(random, &Ability::ALL));
     let lock = match unfenced {
-        _ if variant == "raft-lock" => SharedLock::Raft { folder },
+        _ if variant == "raft-lock" => {
+            note(format_args!("the backend is {unfenced:?}"));
+            SharedLock::Raft { folder }
+        }
         Some(Ability::Swaps) if random.percent(70) => SharedLock::Stored { ttl },
         _ => SharedLock::Service { ttl },
     };
@@ -110,7 +109,7 @@ fn choose_backend(random: &mut Random, folder: &Path, variant: &str) -> Backend 
 }
 
 /// Waits until clients write, and checks all that they have seen. Returns the time of the wait.
-async fn recover(history: &History) -> f64 {
+pub(crate) async fn recover(history: &History) -> f64 {
     let start = now();
     let time = until("clients write", RECOVERY_MAX, || history.has_writes_since(start)).await;
     history.check();

@@ -3,6 +3,7 @@
 
 use std::{
     collections::BTreeMap,
+    fs,
     path::{Path, PathBuf},
     sync::{Arc, OnceLock},
     time::Duration,
@@ -64,6 +65,13 @@ pub(crate) enum SharedLock {
     },
 }
 
+/// A change that an operator has made to the `ha_storage` stanza of one machine.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum HaStanza {
+    WithoutRetryJoin,
+    Absent,
+}
+
 /// All servers. A clone has the same ones.
 #[derive(Clone)]
 pub(crate) struct Servers(Arc<Shared>);
@@ -72,6 +80,7 @@ struct Shared {
     services: Arc<Services>,
     backend: Backend,
     running: Mutex<BTreeMap<Machine, Arc<Server>>>,
+    stanzas: Mutex<BTreeMap<Machine, HaStanza>>,
     root_token: OnceLock<String>,
 }
 
@@ -107,6 +116,7 @@ impl Servers {
             services: services.clone(),
             backend,
             running: Mutex::default(),
+            stanzas: Mutex::default(),
             root_token: OnceLock::new(),
         }));
 
@@ -129,6 +139,20 @@ impl Servers {
         let is_ready = |node: &Node| !node.seal_status().sealed && node.is_voter() != Some(false);
         until("all nodes are ready", FORMING_MAX, || servers.all_are(is_ready)).await;
         servers
+    }
+
+    /// Changes the configuration for the next start of a machine.
+    pub(crate) fn configure(&self, machine: Machine, stanza: HaStanza) {
+        note(format_args!("the ha_storage of {machine} is {stanza:?}"));
+        self.0.stanzas.lock().insert(machine, stanza);
+    }
+
+    /// Deletes the data of the Raft lock on a machine whose process is killed.
+    pub(crate) fn wipe(&self, machine: Machine) {
+        note(format_args!("FAULT: {machine} loses its Raft data"));
+        if let Backend::Shared { lock: SharedLock::Raft { folder }, .. } = &self.0.backend {
+            fs::remove_dir_all(folder.join(machine.to_string())).unwrap();
+        }
     }
 
     pub(crate) fn get(&self, machine: Machine) -> Option<Arc<Server>> {
@@ -195,7 +219,8 @@ impl Servers {
         let mut settings = settings(machine);
         let mut layers = StackOptions::default();
 
-        if self.0.backend.has_raft() && machine != Machine(1) {
+        let stanza = self.0.stanzas.lock().get(&machine).copied();
+        if self.0.backend.has_raft() && machine != Machine(1) && stanza.is_none() {
             let target = JoinTarget { contact: contact.clone(), candidate: Candidate::Voter };
             settings.join.targets.push(target);
         }
@@ -209,7 +234,13 @@ impl Servers {
                 storage = opened.storage.unwrap();
                 layers.group_commit = RaftProvider.declaration().properties.group_commit;
                 settings.storage_placement = Placement::Clustered;
-                Lock::clustered(opened.ha_lock.unwrap())
+                Some(Lock::clustered(opened.ha_lock.unwrap()))
+            }
+            Backend::Shared { unfenced, .. } if stanza == Some(HaStanza::Absent) => {
+                if let Some(ability) = unfenced {
+                    storage = Unfenced::connect_alone(Remote::clone(&remote), *ability);
+                }
+                None
             }
             Backend::Shared { unfenced, lock } => {
                 let properties = unfenced.map(Ability::properties).unwrap_or_default();
@@ -219,7 +250,7 @@ impl Servers {
                 gate = WriteGate::new(&storage, properties);
                 let tied = |lock| gate.iter().fold(lock, |lock, gate| gate.tie_to(lock));
 
-                match lock {
+                Some(match lock {
                     SharedLock::Service { ttl } => Lock::new(tied(remote.clone()), *ttl),
                     SharedLock::Stored { ttl } => {
                         Lock::new(tied(storage::lock_on(&storage, properties).unwrap()), *ttl)
@@ -229,7 +260,7 @@ impl Servers {
                         lock_storage = opened.storage;
                         Lock::clustered(tied(opened.ha_lock.unwrap()))
                     }
-                }
+                })
             }
         };
 
@@ -237,7 +268,7 @@ impl Servers {
         NodeComponents {
             storage: stack.storage(),
             cache: stack.cache().cloned(),
-            lock: Some(lock),
+            lock,
             lock_storage,
             gate,
             protection: Protection::auto(AutoSeal::new("static", remote, WrapMode::Direct)),

@@ -46,7 +46,7 @@ pub(crate) struct Unfenced {
 /// What the backend knows about the writes that have taken effect.
 #[derive(Default)]
 pub(crate) struct Arrivals {
-    /// Number of the writes of the gate's entry.
+    /// Number of the writes of the gate's entry, and of the starts of single servers.
     turns: usize,
     /// The latest turn, and the latest time of sending, of any write of data.
     turn: usize,
@@ -79,6 +79,16 @@ impl Ability {
 impl Unfenced {
     pub(crate) fn connect(remote: Remote, ability: Ability) -> Arc<dyn Storage> {
         Arc::new(Self { remote, ability, turn: Arc::default() })
+    }
+
+    /// Connects a single server. It has no gate, so its turn begins with its start.
+    pub(crate) fn connect_alone(remote: Remote, ability: Ability) -> Arc<dyn Storage> {
+        let turn = {
+            let mut arrivals = remote.services.arrivals.lock();
+            arrivals.turns += 1;
+            arrivals.turns
+        };
+        Arc::new(Self { remote, ability, turn: Arc::new(turn.into()) })
     }
 
     /// Lets a request arrive shortly before `latest`. Its sender gets an error at once, or a timeout.

@@ -8,6 +8,11 @@ use std::sync::{Arc, Weak};
 
 use logical::{Error, Result};
 use plugin_api::{Bytes, Check, Entry, Membership, Placement, Storage, Write};
+use storage::{
+    TAKEOVER_WAIT,
+    bugs::{Bug, is_planted},
+};
+use tokio::time::sleep;
 
 use crate::{
     active::Active,
@@ -40,7 +45,9 @@ pub(crate) async fn bootstrap(facts: &Facts, _transition: &Transition<'_>) -> Re
 /// it must not take the data from a running cluster. This check can take longer than a heartbeat.
 pub(crate) async fn check_unused(facts: &Facts) -> Result<()> {
     check_bootstrap(facts).await?;
-    if presence::is_renewed(facts.storage.as_ref()).await.map_err(storage_error)? {
+
+    let is_used = presence::is_renewed(facts.storage.as_ref()).await.map_err(storage_error)?;
+    if is_used && !is_planted(Bug::BootstrapBesideActiveNode) {
         return Err(Error::invalid(
             "a node with another HA lock is active on this storage; stop all such nodes first",
         ));
@@ -60,7 +67,8 @@ async fn check_bootstrap(facts: &Facts) -> Result<()> {
         return Err(Error::invalid("node must be unsealed to bootstrap"));
     }
 
-    if !is_outside(facts) || marker(facts.storage.as_ref()).await?.is_some() {
+    let is_marked = marker(facts.storage.as_ref()).await?.is_some();
+    if !is_outside(facts) || (is_marked && !is_planted(Bug::SecondBootstrap)) {
         return Err(Error::invalid(
             "the HA lock is already bootstrapped; add nodes with \"strongroom operator raft join\". \
              If all its nodes have lost their Raft data, unseal one node without ha_storage first",
@@ -94,8 +102,16 @@ pub(crate) async fn check(facts: &Facts) -> Result<Option<Bytes>> {
 
     match marker(facts.storage.as_ref()).await? {
         None => Ok(Some(id)),
-        Some(stored) if stored.value == id => Ok(None),
+        Some(stored) if stored.value == id || is_planted(Bug::OtherLockClusterIgnored) => Ok(None),
         Some(_) => Err(other_cluster()),
+    }
+}
+
+/// Waits until the node that has taken the write gate from this one has had time to store its marker.
+/// Without a marker, two lock clusters would interrupt each other's wait at the gate for ever.
+pub(crate) async fn give_way() {
+    if !is_planted(Bug::GateTakenInTurn) {
+        sleep(2 * TAKEOVER_WAIT).await;
     }
 }
 
@@ -120,6 +136,7 @@ pub(crate) async fn mark(facts: &Facts, active: &Active) -> Result<()> {
 pub(crate) async fn unmark(active: Arc<Active>, facts: Weak<Facts>) -> Result<StepResult> {
     let facts = facts.upgrade().filter(|it| is_shared(it) && it.lock_storage().is_none());
     if let Some(facts) = facts
+        && !is_planted(Bug::FormerLockClusterKept)
         && let Some(stored) = marker(facts.storage.as_ref()).await?
     {
         let key = LOCK_CLUSTER_MARKER.to_owned();

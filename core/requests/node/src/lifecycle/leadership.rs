@@ -9,6 +9,7 @@ use std::{
 
 use ha::{HeldLock, LockLoss};
 use logical::{Error, Result};
+use storage::bugs::{Bug, is_planted};
 use tokio::time::{sleep, timeout};
 
 use crate::{
@@ -59,12 +60,20 @@ impl Node {
     /// caller has just acquired the HA lock.
     pub(crate) async fn open_write_gate(&self) -> Result<()> {
         // A node of another lock cluster must not disturb the active node.
-        lock_cluster::check(&self.facts).await?;
+        let needs_marker = match lock_cluster::check(&self.facts).await {
+            Err(_) if is_planted(Bug::LockClusterCheckedLate) => false,
+            checked => checked?.is_some(),
+        };
         if !self.facts.store.has_gate() {
             return Ok(());
         }
 
-        self.facts.store.take_over().await.map_err(storage_error)?;
+        let opened = self.facts.store.take_over().await;
+        if opened.is_err() && needs_marker {
+            lock_cluster::give_way().await;
+        }
+        opened.map_err(storage_error)?;
+
         if let Some(cache) = &self.facts.cache {
             cache.purge();
         }
