@@ -19,7 +19,7 @@ fn lose(cluster: &Cluster) -> String {
 }
 
 /// Checks that the first node gets a new certificate.
-fn expect_renewal(cluster: &Cluster) {
+pub(super) fn expect_renewal(cluster: &Cluster) {
     let node = &cluster.first;
     cluster.run(node, &["write", "sys/peers/config", "tls_names=renewed.test"]);
     assert!(node.command("kill".as_ref()).args(["-HUP", &node.pid()]).status().unwrap().success());

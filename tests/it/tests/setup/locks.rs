@@ -10,6 +10,7 @@ use testkit::{
 
 use super::{
     edited::edit,
+    existing_data::expect_renewal,
     machine::{Cluster, Machine, eventually, text},
 };
 use crate::{
@@ -176,6 +177,46 @@ fn a_node_that_has_lost_the_folder_of_its_raft_lock_joins_again() {
     cluster.run(&cluster.first, &["operator", "raft", "remove-peer", "first"]);
     assert_eq!(other.json(&[&join, &keys])["state"], "standby");
     assert_eq!(cluster.voters(), 3);
+}
+
+#[test]
+#[ignore = "slow: tests/run full runs it"]
+fn a_new_raft_lock_keeps_the_renewal_of_certificates_and_a_removal_ends_it() {
+    let (_database, url) = database();
+    let cluster = Cluster::found(&["-storage=postgresql", &url, RAFT_LOCK]);
+    let (first, second) = (&cluster.first, Machine::new());
+    let keys = cluster.unseal_flag();
+    let logs = |node: &Machine, line| eventually(line, || node.log().contains(line).then_some(()));
+
+    second.json(&[&cluster.join_flag(), &url, &keys, "-node-id=second"]);
+    cluster.run(first, &["operator", "raft", "remove-peer", "second"]);
+    assert!(
+        second.command("kill".as_ref()).args(["-HUP", &second.pid()]).status().unwrap().success()
+    );
+    logs(&second, "was removed from the cluster, or has not joined");
+    second.kill_server();
+
+    // The way back after the loss of all Raft data gives the node another fingerprint.
+    let file = first.dir.join("strongroom.hcl");
+    let original = fs::read_to_string(&file).unwrap();
+    let (before, rest) = original.split_once("\nha_storage").unwrap();
+    let (_lock, after) = rest.split_once('}').unwrap();
+
+    first.kill_server();
+    fs::remove_dir_all(first.dir.join("data/raft")).unwrap();
+    fs::write(&file, [before, after].concat()).unwrap();
+    first.json(&[&keys]);
+    logs(first, "the data no longer belongs to the Raft cluster");
+
+    first.kill_server();
+    fs::write(&file, &original).unwrap();
+    first.json(&[&keys]);
+    cluster.run(first, &["write", "-force", "sys/storage/raft/bootstrap"]);
+    eventually("the active node", || {
+        cluster.attempt(first, &["token", "lookup"]).status.success().then_some(())
+    });
+
+    expect_renewal(&cluster);
 }
 
 #[test]

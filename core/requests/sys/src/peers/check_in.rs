@@ -103,10 +103,15 @@ async fn authenticate<T: DeserializeOwned>(
         ));
     };
 
-    // The nodes of a shared storage keep their certificates when the HA lock changes.
-    let needs_membership = cluster.has_clustered_storage() || path == ADMIT;
-    let is_outside = !record.is_member(cluster) && !record.is_joining(cx.now);
-    if needs_membership && is_outside && cluster.members.is_some() {
+    let is_outside = if cluster.has_clustered_storage() || path == ADMIT {
+        !record.is_member(cluster) && !record.is_joining(cx.now)
+    } else {
+        // The nodes of a shared storage keep their certificates when the HA lock is added or created
+        // anew. Only a former member whose ID is gone counts as removed.
+        record.fingerprint.is_some() && cluster.member(&request.id).is_none()
+    };
+
+    if is_outside && cluster.members.is_some() {
         return Err(Error::invalid(
             "this node was removed from the cluster, or has not joined it within an hour; repeat \
              \"strongroom operator setup\" on it with -join and a new peer credential",
