@@ -2,6 +2,7 @@
 
 use serde_json::json;
 use tempfile::TempDir;
+use testkit::objects::{BUCKET, Cloud, Service};
 
 use super::{diagnose, write};
 use crate::{
@@ -64,6 +65,20 @@ async fn the_check_of_consul_and_its_lock_leaves_no_key() {
     // The stanza offers its lock without ha_enabled.
     check(&stanza).exits_with(1).expect("Check Cluster Address", "fail", "set api_addr");
     assert_eq!(consul.dump(), json!(null));
+}
+
+#[test]
+fn the_check_of_a_bucket_with_a_lock_takes_no_lease() {
+    let (service, folder) = (Service::start(Cloud::Gcs), TempDir::new().unwrap());
+    let check = |text: &str| diagnose(&write(folder.path(), text), &[], &[]);
+
+    let line = |(name, value): (String, String)| format!("{name} = {}\n", json!(value));
+    let settings: String = service.settings(BUCKET).into_iter().map(line).collect();
+    let stanza = format!("storage \"gcs\" {{\n{settings}ha_enabled = true\n}}\n{API_ADDR}");
+
+    check(&stanza).expect("Check Storage", "ok", "is not initialized yet");
+    check(&format!("{FILE}ha_{stanza}")).expect("HA Storage", "ok", "lock");
+    assert_eq!(service.get(BUCKET, "!!owner"), None);
 }
 
 #[tokio::test(flavor = "multi_thread")]

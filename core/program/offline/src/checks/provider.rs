@@ -3,7 +3,9 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use config::{Config, LoadedConfig, Stanza};
-use plugin_api::{ErrorKind, Existing, HaLock, Op, Opened, Placement, Settings, Storage};
+use plugin_api::{
+    ErrorKind, Existing, HaLock, Op, Opened, Placement, Properties, Settings, Storage,
+};
 use plugin_host::{Catalog, ProviderKind, Runtime};
 use serde_json::{Value, json};
 use server::criteria::local_folder;
@@ -134,8 +136,8 @@ pub(super) fn storage(catalog: &Catalog, config: &Config, time: Duration) -> Out
         let kind = ProviderKind::Storage;
         let Opened { storage, ha_lock, .. } = open(&catalog, kind, stanza, &subject).await?;
         let storage = storage.ok_or_else(|| wrong_kind(kind, stanza))?;
-        let (lock, placement) = (ha_lock.as_deref(), properties.placement);
-        let checked = use_storage(op, &config, &subject, storage.as_ref(), lock, placement).await;
+        let lock = ha_lock.as_deref();
+        let checked = use_storage(op, &config, &subject, storage.as_ref(), lock, properties).await;
         // The result of the calls says more than an error of `close`.
         drop(storage.close().await);
         checked
@@ -148,7 +150,7 @@ async fn use_storage(
     subject: &str,
     storage: &dyn Storage,
     own_lock: Option<&dyn HaLock>,
-    placement: Placement,
+    properties: Properties,
 ) -> Checked {
     let failed = |error| call_failed(subject, &error);
     storage.health(op).await.map_err(failed)?;
@@ -160,13 +162,14 @@ async fn use_storage(
     {
         return Err(Outcome::failure(problem));
     }
-    if placement == Placement::Memory {
+    if properties.placement == Placement::Memory {
         return Ok(Outcome::warning(format!(
             "{subject} loses all data when the server stops; use it only for tests"
         )));
     }
     let state = if is_initialized { "is initialized" } else { "is not initialized yet" };
-    let Some(lock) = own_lock.filter(|_| config.ha_storage.is_none()) else {
+    let tests_lock = config.ha_storage.is_none() && can_test_lock(properties);
+    let Some(lock) = own_lock.filter(|_| tests_lock) else {
         return Ok(Outcome::ok(format!("{subject} answers and {state}")));
     };
     use_lock(op, subject, lock).await?;
@@ -188,9 +191,19 @@ pub(super) fn lock(catalog: &Catalog, stanza: &Stanza, time: Duration) -> Outcom
 
         let lock = open(&catalog, kind, &stanza, &subject).await?.ha_lock;
         let lock = lock.ok_or_else(|| wrong_kind(kind, &stanza))?;
+        if !can_test_lock(provider.properties()) {
+            return Ok(Outcome::ok(format!("{subject} opens and offers a lock")));
+        }
+
         use_lock(op, &subject, lock.as_ref()).await?;
         Ok(Outcome::ok(format!("{subject} grants and releases a lock")))
     })
+}
+
+/// Reports whether a test of the provider's lock leaves no trace. Any write to a bucket would take its
+/// lease for a cluster, which stops a single server.
+const fn can_test_lock(properties: Properties) -> bool {
+    !properties.own_key_checks
 }
 
 /// Acquires and releases a lock with a random name, which no node waits for.
