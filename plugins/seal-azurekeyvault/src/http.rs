@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use azure_core::http::HttpClient;
 use cloud::azure::IdentityClient;
-use dial::http::DialSettings;
+use dial::{Resolver, http::DialSettings};
 use plugin_api::{Error, Result};
 
 use crate::config::Network;
@@ -24,7 +24,8 @@ impl HttpClients {
     pub(crate) fn new(network: &Network) -> Result<Self> {
         let trust = outbound::trust(network.ca_file.as_deref(), "the setting \"tls_ca_file\"")?;
         let azure = outbound::client(trust.clone(), None, network.proxies.clone())?;
-        let client = outbound::builder(trust, None)?.dial_timeout(IDENTITY_CONNECT_TIMEOUT).build();
+        let builder = outbound::builder(trust, None)?.dial_resolver(Resolver::ForProviders);
+        let client = builder.dial_timeout(IDENTITY_CONNECT_TIMEOUT).build();
         let client = client
             .map_err(|error| Error::config(format!("cannot create an HTTP client: {error}")))?;
         let identity = IdentityClient::new(Arc::new(client), network.identity_endpoint.as_deref())?;

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use cloud::gcp::Login;
 use http::{Request, Response, StatusCode, header::CONTENT_TYPE};
-use outbound::{BoundedClient, Limits, Pause, Proxies};
+use outbound::{BoundedClient, Limits, Pause, Proxies, Resolver};
 use plugin_api::{Error, ErrorKind, Op, Result};
 use serde_json::Value;
 use tokio::time::timeout;
@@ -26,7 +26,13 @@ impl Api {
     ) -> Result<Self> {
         let trust = outbound::trust(config.ca_file.as_deref(), "the setting \"tls_ca_file\"")?;
         let proxies = Proxies::from_environment(environment)?;
-        let client = BoundedClient::new(trust, None, proxies, Limits::default())?;
+        let client = BoundedClient::with_resolver(
+            Resolver::ForProviders,
+            trust,
+            None,
+            proxies,
+            Limits::default(),
+        )?;
         let login = Login::new(config.credentials.clone());
         Ok(Self { config, client, login, pause: Pause::default() })
     }

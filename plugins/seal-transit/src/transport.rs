@@ -4,7 +4,7 @@ use std::{fmt::Display, net::IpAddr, path::Path};
 
 use bytes::Bytes;
 use http::{HeaderValue, Request, Response, header::HOST};
-use outbound::{BoundedClient, Limits, Proxies};
+use outbound::{BoundedClient, DialSettings, Limits, Proxies, Resolver};
 use plugin_api::{Error, ErrorKind, Result, Secret, Settings, settings::invalid};
 use reqwest::Url;
 use tls::{Identity, Trust, Verification};
@@ -73,13 +73,15 @@ impl Transport {
 
     /// Creates the client for a server. It connects with its first request.
     pub(crate) fn connect(&self, address: &Address) -> Result<Connection> {
-        let mut builder = outbound::builder_with(self.verification.clone(), self.identity.clone())?;
+        let resolver = Resolver::ForProviders;
+        let builder = outbound::builder_with(self.verification.clone(), self.identity.clone())?;
+        let mut builder = builder.dial_resolver(resolver);
         let mut proxies = self.proxies.clone();
         let mut named = None;
         if let Some(name) = self.server_name.as_ref().filter(|_| address.url.scheme() == "https") {
             let tls = (self.verification.clone(), self.identity.clone());
             let (dialing, url) =
-                outbound::with_server_name(builder, name, &address.url, &proxies, tls)?;
+                outbound::with_server_name(builder, resolver, name, &address.url, &proxies, tls)?;
             builder = dialing;
             named = Some(url);
             // The builder now opens the tunnel through the proxy itself.

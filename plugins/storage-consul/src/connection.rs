@@ -3,7 +3,7 @@
 use std::{io, path::Path, sync::Arc, time::Duration};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use dial::http::DialSettings;
+use dial::{Resolver, http::DialSettings};
 use plugin_api::{Error, Result};
 use reqwest::{
     Client,
@@ -19,6 +19,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Creates a client. Reads files, and so blocks the thread.
 pub(crate) fn client(config: &Config) -> Result<Client> {
     let mut builder = outbound::builder(Trust::default(), None)?
+        .dial_resolver(Resolver::ForProviders)
         .dial_timeout(CONNECT_TIMEOUT)
         // A busy agent still counts closed connections against its limit, so a burst closes none.
         .pool_max_idle_per_host(config.max_parallel);

@@ -96,7 +96,8 @@ async fn connect(uri: Uri, connector: TlsConnector) -> io::Result<TokioIo<TlsStr
 async fn connect_tcp(uri: &Uri, default_port: u16) -> io::Result<TcpStream> {
     let host = uri.host().unwrap_or_default();
     let port = uri.port_u16().unwrap_or(default_port);
-    let socket = dial::timeout(CONNECT_TIMEOUT, dial::connect(host, port)).await??;
+    let connecting = dial::Resolver::ForProviders.connect(host, port);
+    let socket = dial::timeout(CONNECT_TIMEOUT, connecting).await??;
     socket.set_nodelay(true)?;
     Ok(socket)
 }

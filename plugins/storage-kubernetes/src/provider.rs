@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
-use kubernetes::Client;
+use kubernetes::{Client, Resolver};
 use plugin_api::{
     Declaration, EnvironmentLookup, Error, ErrorKind, Op, Opened, Provider, Result, Setting,
     Settings, async_trait,
@@ -41,8 +41,8 @@ impl KubernetesProvider {
     async fn client(&self, kubeconfig: Option<PathBuf>) -> Result<Client> {
         let environment = Arc::clone(&self.environment);
         let create = move || match kubeconfig {
-            Some(path) => Client::from_kubeconfig(&path, &*environment),
-            None => Client::in_cluster(&*environment).map_err(|error| {
+            Some(path) => Client::from_kubeconfig(Resolver::ForProviders, &path, &*environment),
+            None => Client::in_cluster(Resolver::ForProviders, &*environment).map_err(|error| {
                 let message = format!("{error}; outside a pod, set \"kubeconfig\"");
                 Error { message, ..error }
             }),

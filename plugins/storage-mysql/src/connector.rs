@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use ::sql::mysql::{self, Encryption};
+use ::sql::{
+    Resolver,
+    mysql::{self, Encryption},
+};
 use mysql_async::{Conn, OptsBuilder, Row, prelude::Queryable};
 use parking_lot::Mutex;
 use plugin_api::{Error, ErrorKind, Result};
@@ -79,7 +82,7 @@ impl Connector {
             // With these two values, the client does not ask the server for its own.
             .max_allowed_packet(Some(packet_bytes_max))
             .wait_timeout(Some(0));
-        mysql::connect(options, (host, *port), self.encryption().await?)
+        mysql::connect(Resolver::ForProviders, options, (host, *port), self.encryption().await?)
             .await
             .map_err(|error| Failure::Client(error).into())
     }

@@ -143,7 +143,7 @@ async fn resolve(host: &Host) -> Result<Vec<Option<IpAddr>>> {
     if host.is_socket() || host.ip.is_some() {
         return Ok(vec![host.ip]);
     }
-    match dial::lookup(&host.name, host.port).await {
+    match dial::Resolver::ForProviders.lookup(&host.name, host.port).await {
         Ok(found) => Ok(found.iter().map(|socket| Some(socket.ip())).collect()),
         Err(error) => {
             Err(Error::new(ErrorKind::Unavailable, format!("cannot look up the host: {error}")))

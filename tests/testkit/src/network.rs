@@ -2,7 +2,9 @@
 //!
 //! The namespace has only the loopback interface, so nothing in it reaches another machine.
 
-use std::{env, process::Command, thread};
+use std::{env, fs, process::Command, thread};
+
+use tempfile::NamedTempFile;
 
 /// Environment variable that the test program has in the namespace.
 const INSIDE: &str = "STRONGROOM_TEST_IN_NAMESPACE";
@@ -36,6 +38,29 @@ pub fn is_isolated() -> bool {
     let [printed, errors] = [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
     assert!(output.status.success() && printed.contains(" 1 passed"), "{printed}\n{errors}");
     false
+}
+
+/// A host name of 127.0.0.1, for a test in its namespace. Once the value is dropped, lookups get the
+/// answer "no such name".
+pub struct HostName(NamedTempFile);
+
+impl HostName {
+    /// Makes `name` the only entry of the namespace's `/etc/hosts`.
+    pub fn publish(name: &str) -> Self {
+        assert!(env::var_os(INSIDE).is_some(), "call is_isolated first");
+        let file = NamedTempFile::new().unwrap();
+        fs::write(&file, format!("127.0.0.1 {name}\n")).unwrap();
+
+        let mut mount = Command::new("mount");
+        assert!(mount.arg("--bind").arg(file.path()).arg("/etc/hosts").status().unwrap().success());
+        Self(file)
+    }
+}
+
+impl Drop for HostName {
+    fn drop(&mut self) {
+        fs::write(&self.0, "").unwrap();
+    }
 }
 
 fn in_namespace() -> Command {

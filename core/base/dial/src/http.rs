@@ -17,6 +17,8 @@ use reqwest::{
 };
 use tower::{BoxError, ServiceBuilder};
 
+use crate::Resolver;
+
 #[cfg(test)]
 mod tests;
 
@@ -30,7 +32,7 @@ static CAN_MAP: LazyLock<bool> =
 /// Returns a builder for a client that resolves names with [`lookup`](crate::lookup). It ignores the
 /// proxy variables, because `reqwest` has other rules for them than `outbound::Proxies`.
 pub fn builder() -> ClientBuilder {
-    Client::builder().no_proxy().dial_addresses(|host| async move { crate::lookup(&host, 0).await })
+    Client::builder().no_proxy().dial_resolver(Resolver::Standard)
 }
 
 /// Connection settings of a [`builder`].
@@ -43,12 +45,17 @@ pub trait DialSettings: Sized {
     where
         F: Future<Output = io::Result<Vec<SocketAddr>>> + Send + 'static;
 
+    /// Looks up names with this resolver.
+    fn dial_resolver(self, resolver: Resolver) -> Self {
+        self.dial_addresses(move |host| async move { resolver.lookup(&host, 0).await })
+    }
+
     /// Connects to `host`, so that the name in the URL is only the TLS server name.
-    fn dial_host(self, host: &str) -> Self {
+    fn dial_host(self, resolver: Resolver, host: &str) -> Self {
         let host = host.to_owned();
         self.dial_addresses(move |_| {
             let host = host.clone();
-            async move { crate::lookup(&host, 0).await }
+            async move { resolver.lookup(&host, 0).await }
         })
     }
 }
@@ -63,7 +70,7 @@ impl DialSettings for ClientBuilder {
     where
         F: Future<Output = io::Result<Vec<SocketAddr>>> + Send + 'static,
     {
-        self.dns_resolver(Resolver(move |host| find(host).boxed()))
+        self.dns_resolver(AddressSource(move |host| find(host).boxed()))
     }
 }
 
@@ -74,9 +81,9 @@ async fn within<T>(
     crate::timeout(limit, connecting).await.map_err(io::Error::from)?
 }
 
-struct Resolver<F>(F);
+struct AddressSource<F>(F);
 
-impl<F> Resolve for Resolver<F>
+impl<F> Resolve for AddressSource<F>
 where
     F: Fn(String) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>> + Send + Sync,
 {

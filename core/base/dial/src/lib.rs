@@ -1,7 +1,8 @@
 //! Host name lookups and outgoing TCP connections.
 //!
 //! [`connect`] tries every address of a name, and uses the last known addresses while DNS is slow
-//! or down. Limit it with [`timeout`], which does not count the time of lookups.
+//! or down. Limit it with [`timeout`], which does not count the time of lookups. Storage backends,
+//! HA locks and seals connect with [`Resolver::ForProviders`].
 
 mod attempts;
 #[cfg(feature = "http")]
@@ -15,7 +16,7 @@ use tokio::net::TcpStream;
 
 pub use crate::{
     attempts::{first_host, first_success},
-    lookup::{lookup, lookup_fresh},
+    lookup::{Resolver, lookup, lookup_fresh},
     time_limit::timeout,
 };
 
@@ -24,15 +25,27 @@ const HEAD_START: Duration = Duration::from_millis(250);
 /// Maximum number of sockets that one call opens at the same time.
 const SOCKETS_MAX: usize = 16;
 
-/// Connects to a host name or an IP address.
-pub async fn connect(host: &str, port: u16) -> io::Result<TcpStream> {
-    connect_any(&lookup(host, port).await?).await
+impl Resolver {
+    /// Connects to a host name or an IP address.
+    pub async fn connect(self, host: &str, port: u16) -> io::Result<TcpStream> {
+        connect_any(&self.lookup(host, port).await?).await
+    }
+
+    /// Connects to an address of the form `host:port`.
+    pub async fn connect_to(self, address: &str) -> io::Result<TcpStream> {
+        let (host, port) = split(address)?;
+        self.connect(host, port).await
+    }
 }
 
-/// Connects to an address of the form `host:port`.
+/// Connects to a host name or an IP address, with the standard resolver.
+pub async fn connect(host: &str, port: u16) -> io::Result<TcpStream> {
+    Resolver::Standard.connect(host, port).await
+}
+
+/// Connects to an address of the form `host:port`, with the standard resolver.
 pub async fn connect_to(address: &str) -> io::Result<TcpStream> {
-    let (host, port) = split(address)?;
-    connect(host, port).await
+    Resolver::Standard.connect_to(address).await
 }
 
 /// Connects to the address that accepts first. If all fail, returns the error of the last one.

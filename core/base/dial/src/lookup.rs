@@ -36,18 +36,37 @@ const WAIT_IF_OLD: Duration = Duration::from_secs(1);
 const STALE: Duration = Duration::from_hours(1);
 /// The wait before stale addresses are used. The system's resolver repeats a lost query after 5 s.
 const WAIT_IF_STALE: Duration = Duration::from_secs(6);
+/// Time for which providers use the known addresses after the first answer "no such name".
+const KEEP_IF_MISSING: Duration = Duration::from_mins(15);
 
 static SYSTEM: Lookups = Lookups::new(ask_system);
 
-/// The addresses of a name. The error kind `NotFound` means that DNS works and has no such record.
+/// The addresses of a name. The error kind `NotFound` stands for the answer "no such name".
 type Found = io::Result<Vec<SocketAddr>>;
 
-/// Returns the addresses of a host name or an IP address, which may be in brackets.
-///
-/// Every call asks the system, so a changed or deleted record takes effect at once. If the name
-/// servers are slow or fail, returns the last known addresses.
+/// The rule for the last known addresses of a name after the answer "no such name".
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Resolver {
+    /// Drops them at once, because the address of a deleted record may soon belong to another machine.
+    Standard,
+    /// Keeps them for 15 minutes, because the server cannot work without its storage backend, HA lock
+    /// and seal. With Red Hat's `hosts: files dns myhostname`, glibc gives this answer in a DNS outage.
+    ForProviders,
+}
+
+impl Resolver {
+    /// Returns the addresses of a host name or an IP address, which may be in brackets.
+    ///
+    /// Every call asks the system, so a changed record takes effect at once. If the name servers are
+    /// slow or fail, returns the last known addresses.
+    pub async fn lookup(self, host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+        SYSTEM.find(host, port, Accept::LastKnown(self)).await
+    }
+}
+
+/// Returns the addresses of a host name or an IP address, with the standard resolver.
 pub async fn lookup(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
-    SYSTEM.find(host, port, Accept::LastKnown).await
+    Resolver::Standard.lookup(host, port).await
 }
 
 /// Works like [`lookup`], but never returns the last known addresses. This is for checks of DNS.
@@ -75,7 +94,7 @@ fn ask_system(host: &str) -> Found {
 
 #[derive(Clone, Copy)]
 enum Accept {
-    LastKnown,
+    LastKnown(Resolver),
     OnlyFresh,
 }
 
@@ -92,15 +111,25 @@ struct Running {
     result: watch::Receiver<Option<Found>>,
 }
 
+#[derive(Clone)]
 struct Known {
     addresses: Vec<SocketAddr>,
     /// End of the last lookup, even if it failed.
     asked: Instant,
     /// End of the last successful lookup.
     answered: Instant,
+    /// Time of the first answer "no such name" since the last successful lookup.
+    missing_since: Option<Instant>,
 }
 
 impl Known {
+    /// Reports whether a resolver may use these addresses.
+    fn is_usable(&self, resolver: Resolver, now: Instant) -> bool {
+        self.missing_since.is_none_or(|since| {
+            resolver == Resolver::ForProviders && now.duration_since(since) < KEEP_IF_MISSING
+        })
+    }
+
     /// Returns the duration of a lookup after which callers use these addresses.
     fn wait(&self, now: Instant) -> Duration {
         // A recent failure counts too, so that a long DNS outage does not delay each connection.
@@ -127,21 +156,22 @@ impl Lookups {
 
         let _stopped = StoppedClocks::new();
         let mut addresses = match accept {
-            Accept::LastKnown => self.ask_or_recall(host).await?,
+            Accept::LastKnown(resolver) => self.ask_or_recall(host, resolver).await?,
             Accept::OnlyFresh => self.ask(host, LOOKUP_TIME_MAX).await?,
         };
         addresses.iter_mut().for_each(|address| address.set_port(port));
         Ok(addresses)
     }
 
-    async fn ask_or_recall(&'static self, host: &str) -> Found {
-        let wait = match self.known.lock().get(host) {
-            Some(known) => known.wait(Instant::now()),
-            None => LOOKUP_TIME_MAX,
+    async fn ask_or_recall(&'static self, host: &str, resolver: Resolver) -> Found {
+        let recall = || {
+            let known = self.known.lock();
+            known.get(host).filter(|known| known.is_usable(resolver, Instant::now())).cloned()
         };
 
+        let wait = recall().map_or(LOOKUP_TIME_MAX, |known| known.wait(Instant::now()));
         let found = self.ask(host, wait).await;
-        found.or_else(|error| Ok(self.known.lock().get(host).ok_or(error)?.addresses.clone()))
+        found.or_else(|error| Ok(recall().ok_or(error)?.addresses))
     }
 
     /// Waits until the lookup of a name has finished, or has run for the time `wait`.
@@ -186,12 +216,17 @@ impl Lookups {
         let mut known = self.known.lock();
         let now = Instant::now();
         let entry = match (found, known.remove(host)) {
-            (Ok(addresses), _) => Known { addresses: addresses.clone(), asked: now, answered: now },
-            (Err(error), Some(last)) if error.kind() != io::ErrorKind::NotFound => {
-                Known { asked: now, ..last }
+            (Ok(addresses), _) => Known {
+                addresses: addresses.clone(),
+                asked: now,
+                answered: now,
+                missing_since: None,
+            },
+            (Err(error), Some(last)) => {
+                let missing_now = (error.kind() == io::ErrorKind::NotFound).then_some(now);
+                Known { asked: now, missing_since: last.missing_since.or(missing_now), ..last }
             }
-            // The address of a deleted record may soon belong to another machine.
-            (Err(_), _) => return,
+            (Err(_), None) => return,
         };
 
         if known.len() >= KNOWN_MAX {

@@ -3,7 +3,7 @@
 
 use std::{error::Error as StdError, io, net::IpAddr, path::Path};
 
-use dial::http::DialSettings;
+use dial::{Resolver, http::DialSettings};
 use outbound::Proxies;
 use reqwest::{ClientBuilder, Url, redirect::Policy};
 use rustls::{AlertDescription, CertificateError, Error as TlsError, InvalidMessage};
@@ -34,8 +34,9 @@ pub(crate) fn connect_as(
         return Ok((finish(builder.proxy(proxies.clone().into_setting()))?, url.clone()));
     }
 
-    let (builder, named) = outbound::with_server_name(builder, name, url, proxies, certificates)
-        .map_err(|error| Error::Settings(error.message))?;
+    let (builder, named) =
+        outbound::with_server_name(builder, Resolver::Standard, name, url, proxies, certificates)
+            .map_err(|error| Error::Settings(error.message))?;
     Ok((finish(builder)?, named))
 }
 

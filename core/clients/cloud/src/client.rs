@@ -12,7 +12,7 @@ use std::{
 
 use bytes::Bytes;
 use http::{Request, Response, Uri};
-use outbound::{BoundedClient, Limits, Pause, Proxies, Retries};
+use outbound::{BoundedClient, Limits, Pause, Proxies, Resolver, Retries};
 use plugin_api::{Error, Op, Result, settings::with_default_host};
 use tls::Trust;
 
@@ -20,6 +20,9 @@ use crate::{Variables, failed};
 
 /// Maximum size of a response, in bytes. A page of Azure has up to 1000 network interfaces.
 const RESPONSE_BYTES_MAX: usize = 16 << 20;
+/// Time limit for a response. The AWS SDK gives a source of credentials this time, by the
+/// documentation of its `LazyCacheBuilder::load_timeout`.
+pub(crate) const RESPONSE_TIME_MAX: Duration = Duration::from_secs(22);
 /// Maximum length of a service's text in an error, in characters.
 const REASON_CHARS_MAX: usize = 500;
 
@@ -40,14 +43,24 @@ impl Http {
         let file = ca_file.map(PathBuf::from);
         let read = move || outbound::trust(file.as_deref(), "the CA setting");
         let trust = tokio::task::spawn_blocking(read).await;
-        Self::with_trust(trust.map_err(|error| failed(error.to_string()))??, proxies)
+        let trust = trust.map_err(|error| failed(error.to_string()))??;
+        Self::with_resolver(Resolver::Standard, trust, proxies)
     }
 
-    /// Creates a client with authorities that the caller has read.
+    /// Creates the client of a storage backend or a seal, with authorities that the caller has read.
     pub fn with_trust(trust: Trust, proxies: Proxies) -> Result<Self> {
-        let limits = Limits { response_bytes_max: RESPONSE_BYTES_MAX, ..Limits::default() };
+        Self::with_resolver(Resolver::ForProviders, trust, proxies)
+    }
+
+    /// Creates a client that looks up names with this resolver.
+    pub fn with_resolver(resolver: Resolver, trust: Trust, proxies: Proxies) -> Result<Self> {
+        let limits = Limits {
+            timeout: RESPONSE_TIME_MAX,
+            response_bytes_max: RESPONSE_BYTES_MAX,
+            ..Limits::default()
+        };
         let retries = Retries { count: 0, ..Retries::default() };
-        let client = BoundedClient::new(trust, None, proxies, limits)?;
+        let client = BoundedClient::with_resolver(resolver, trust, None, proxies, limits)?;
         Ok(Self { client, pause: None, retries, is_refused: Arc::default() })
     }
 

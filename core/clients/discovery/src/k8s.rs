@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use async_trait::async_trait;
-use kubernetes::{Client, Pod, Selectors};
+use kubernetes::{Client, Pod, Resolver, Selectors};
 use plugin_api::{Error, Result, units};
 
 use crate::{
@@ -54,8 +54,10 @@ impl K8s {
         let of_user = variable("HOME").map(|home| Path::new(&home).join(".kube/config"));
         let mut files = listed.split(':').map(PathBuf::from).chain(of_user);
         match self.kubeconfig.clone().or_else(|| files.find(|file| file.is_file())) {
-            Some(file) => Client::from_kubeconfig(&file, &variable),
-            None if variable("KUBERNETES_SERVICE_HOST").is_some() => Client::in_cluster(&variable),
+            Some(file) => Client::from_kubeconfig(Resolver::Standard, &file, &variable),
+            None if variable("KUBERNETES_SERVICE_HOST").is_some() => {
+                Client::in_cluster(Resolver::Standard, &variable)
+            }
             None => Err(Error::config(
                 "the server does not run in a pod, and ~/.kube/config does not exist; add the key \
                  kubeconfig with the path of a file",

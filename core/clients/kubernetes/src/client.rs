@@ -8,7 +8,7 @@ use std::{
 
 use bytes::Bytes;
 use http::{Method, Request, Response, Uri, header};
-use outbound::{BoundedClient, Limits, Pause, Proxies};
+use outbound::{BoundedClient, Limits, Pause, Proxies, Resolver};
 use plugin_api::{Error, ErrorKind, Op, Result};
 use serde::Deserialize;
 use watched::{Files, Watched};
@@ -77,20 +77,27 @@ struct Status {
 impl Client {
     /// Creates a client with the service account of the pod in which this process runs. Reads
     /// files, and so blocks the thread.
-    pub fn in_cluster(environment: Environment<'_>) -> Result<Self> {
+    pub fn in_cluster(resolver: Resolver, environment: Environment<'_>) -> Result<Self> {
         let server = in_cluster::server(environment)?;
         let directory = in_cluster::service_account_directory(environment);
-        Self::new(environment, move |files| in_cluster::settings(files, &server, &directory))
+        Self::new(resolver, environment, move |files| {
+            in_cluster::settings(files, &server, &directory)
+        })
     }
 
     /// Creates a client for the current context of a kubeconfig file. Reads files, and so blocks
     /// the thread.
-    pub fn from_kubeconfig(path: &Path, environment: Environment<'_>) -> Result<Self> {
+    pub fn from_kubeconfig(
+        resolver: Resolver,
+        path: &Path,
+        environment: Environment<'_>,
+    ) -> Result<Self> {
         let path = path.to_owned();
-        Self::new(environment, move |files| kubeconfig::settings(files, &path))
+        Self::new(resolver, environment, move |files| kubeconfig::settings(files, &path))
     }
 
     fn new(
+        resolver: Resolver,
         environment: Environment<'_>,
         read: impl Fn(&mut Files) -> Result<Settings> + Send + Sync + 'static,
     ) -> Result<Self> {
@@ -100,7 +107,7 @@ impl Client {
             check_reload(&settings, first.get_or_init(|| settings.clone()))?;
             let proxies = settings.proxy.clone().map_or_else(|| proxies.clone(), Ok)?;
             let (trust, identity) = (settings.trust.clone(), settings.identity.clone());
-            BoundedClient::new(trust, identity, proxies, LIMITS)
+            BoundedClient::with_resolver(resolver, trust, identity, proxies, LIMITS)
                 .map(|http| Connection { http, settings })
         })?;
         let settings = &connection.cached().settings;

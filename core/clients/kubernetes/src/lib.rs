@@ -11,6 +11,8 @@ mod leases;
 mod pods;
 mod settings;
 
+pub use outbound::Resolver;
+
 pub use crate::{
     client::Client,
     in_cluster::service_account_directory,

@@ -14,7 +14,9 @@ use tokio::{
 };
 
 fn with_variables(variables: &[(&str, String)]) -> Result<Client> {
-    Client::in_cluster(&|name| variables.iter().find(|it| it.0 == name).map(|it| it.1.clone()))
+    Client::in_cluster(kubernetes::Resolver::Standard, &|name| {
+        variables.iter().find(|it| it.0 == name).map(|it| it.1.clone())
+    })
 }
 
 fn in_cluster(account: &Account) -> Client {
@@ -55,7 +57,8 @@ async fn no_pods_are_listed_before_the_time_in_retry_after() {
     });
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&file, config.to_string()).unwrap();
-    let client = Client::from_kubeconfig(file.path(), &|_| None).unwrap();
+    let client =
+        Client::from_kubeconfig(kubernetes::Resolver::Standard, file.path(), &|_| None).unwrap();
     tokio::spawn(async move {
         let mut stream = BufReader::new(listener.accept().await.unwrap().0);
         while stream.read_line(&mut String::new()).await.unwrap() > 2 {}
@@ -80,7 +83,8 @@ async fn the_client_works_with_a_real_api_server() {
     pods_are_selected_and_labelled(&api, &client).await;
     refusals_are_explained(&api, &client).await;
     for path in [account.kubeconfig(), api.kubeconfig()] {
-        let client = Client::from_kubeconfig(&path, &|_| None).unwrap();
+        let client =
+            Client::from_kubeconfig(kubernetes::Resolver::Standard, &path, &|_| None).unwrap();
         assert_eq!(names(&client, "", "").await.unwrap(), ["one", "two"]);
     }
     // The kubelet replaces the token while the client exists.

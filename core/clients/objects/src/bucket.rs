@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use object_store::{ObjectStore, ObjectStoreExt, list::PaginatedListStore, path::Path};
-use outbound::Pause;
+use outbound::{Pause, Resolver};
 use plugin_api::{EnvironmentLookup, Error, Op, Result, Settings};
 
 use crate::{
@@ -37,18 +37,20 @@ impl Bucket {
         settings: &mut Settings,
         environment: EnvironmentLookup,
     ) -> Result<Self> {
-        Self::with_send_timeout(cloud, settings, environment, SEND_TIMEOUT).await
+        Self::open_with(cloud, settings, environment, Resolver::Standard, SEND_TIMEOUT).await
     }
 
-    pub(crate) async fn with_send_timeout(
+    pub(crate) async fn open_with(
         cloud: Cloud,
         settings: &mut Settings,
         environment: EnvironmentLookup,
+        resolver: Resolver,
         send_timeout: Duration,
     ) -> Result<Self> {
         settings.declare(cloud.declaration().settings);
         let ca_file = settings.take_filled("tls_ca_file");
-        let context = Context { environment, ca_file, send_timeout, pause: Arc::default() };
+        let context =
+            Context { environment, ca_file, resolver, send_timeout, pause: Arc::default() };
         match cloud {
             #[cfg(feature = "s3")]
             Cloud::S3 => service::s3::open(settings, &context).await,

@@ -44,7 +44,9 @@ impl ObjectProvider {
     async fn connect(&self, mut settings: Settings, check: ServiceCheck) -> Result<Opened> {
         let (cloud, options) = (self.cloud, options(self.cloud, &mut settings)?);
         let (environment, timeout) = (self.environment.clone(), options.tenancy.send_timeout());
-        let bucket = Bucket::with_send_timeout(cloud, &mut settings, environment, timeout).await?;
+        let resolver = outbound::Resolver::ForProviders;
+        let bucket =
+            Bucket::open_with(cloud, &mut settings, environment, resolver, timeout).await?;
         settings.finish()?;
         let storage =
             ObjectStorage::open(cloud, bucket, options, self.holder.clone(), check).await?;

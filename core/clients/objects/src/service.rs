@@ -11,7 +11,7 @@ mod tokens;
 use std::{path::Path, sync::Arc, time::Duration};
 
 use object_store::RetryConfig;
-use outbound::{Pause, Proxies};
+use outbound::{Pause, Proxies, Resolver};
 use plugin_api::{
     EnvironmentLookup, Error, Result, Settings,
     settings::{invalid, with_default_host},
@@ -54,6 +54,7 @@ impl Cloud {
 pub(crate) struct Context {
     pub(crate) environment: EnvironmentLookup,
     pub(crate) ca_file: Option<String>,
+    pub(crate) resolver: Resolver,
     /// Time after which the system gives up data that the service has not acknowledged.
     #[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "only Linux has this option"))]
     pub(crate) send_timeout: Duration,
@@ -89,7 +90,7 @@ impl Context {
         (trust, proxies): (Trust, Proxies),
         on_rejection: impl Fn() + Send + Sync + 'static,
     ) -> Result<Transport> {
-        let builder = outbound::cloud_builder(trust, None, proxies)?;
+        let builder = outbound::cloud_builder(self.resolver, trust, None, proxies)?;
         let builder = builder.pool_idle_timeout(IDLE_TIMEOUT);
         #[cfg(target_os = "linux")]
         let builder = builder.tcp_user_timeout(self.send_timeout);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use dial::http::DialSettings;
+use dial::{Resolver, http::DialSettings};
 use plugin_api::{Error, ErrorKind, Result};
 use reqwest::{Client, ClientBuilder, Url, redirect::Policy};
 use tls::{Identity, Trust};
@@ -52,7 +52,18 @@ impl BoundedClient {
         proxies: Proxies,
         limits: Limits,
     ) -> Result<Self> {
-        Self::from_builder(builder(trust, identity)?, proxies, limits)
+        Self::with_resolver(Resolver::Standard, trust, identity, proxies, limits)
+    }
+
+    /// Creates a client that looks up names with this resolver.
+    pub fn with_resolver(
+        resolver: Resolver,
+        trust: Trust,
+        identity: Option<Identity>,
+        proxies: Proxies,
+        limits: Limits,
+    ) -> Result<Self> {
+        Self::from_builder(builder(trust, identity)?.dial_resolver(resolver), proxies, limits)
     }
 
     /// Creates a client from a [`builder`] to which the caller has added settings.

@@ -2,7 +2,7 @@
 
 use std::{error::Error as StdError, iter::successors, path::Path, time::Duration};
 
-use dial::http::DialSettings;
+use dial::{Resolver, http::DialSettings};
 use plugin_api::{Error, ErrorKind, Result};
 use reqwest::{Client, ClientBuilder, redirect::Policy};
 use tls::{Identity, Trust, Verification};
@@ -40,19 +40,20 @@ pub fn builder_with(
     Ok(builder.user_agent(USER_AGENT).redirect(Policy::none()).retry(reqwest::retry::never()))
 }
 
-/// Creates a client for a cloud service.
+/// Creates the client of a seal for its cloud service.
 pub fn client(trust: Trust, identity: Option<Identity>, proxies: Proxies) -> Result<Client> {
-    cloud_builder(trust, identity, proxies)?.build().map_err(creation_error)
+    cloud_builder(Resolver::ForProviders, trust, identity, proxies)?.build().map_err(creation_error)
 }
 
-/// Returns a builder with the settings of [`client`].
+/// Returns a builder for a client of a cloud service.
 pub fn cloud_builder(
+    resolver: Resolver,
     trust: Trust,
     identity: Option<Identity>,
     proxies: Proxies,
 ) -> Result<ClientBuilder> {
     let proxy = proxies.into_setting();
-    Ok(builder(trust, identity)?.proxy(proxy).dial_timeout(CONNECT_TIMEOUT))
+    Ok(builder(trust, identity)?.proxy(proxy).dial_resolver(resolver).dial_timeout(CONNECT_TIMEOUT))
 }
 
 pub(crate) fn creation_error(error: impl std::fmt::Display) -> Error {

@@ -13,6 +13,8 @@ mod retries;
 mod server_name;
 mod text;
 
+pub use dial::{Resolver, http::DialSettings};
+
 pub use crate::{
     bounded::{BoundedClient, Limits},
     client::{builder, builder_with, client, cloud_builder, connection_error, trust},

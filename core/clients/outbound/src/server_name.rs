@@ -14,7 +14,7 @@ use std::{
     time::Duration,
 };
 
-use dial::http::DialSettings;
+use dial::{Resolver, http::DialSettings};
 use http::Uri;
 use hyper_util::{
     client::{
@@ -45,6 +45,7 @@ const ACCEPT_TIMEOUT: Duration = Duration::from_secs(30);
 /// The builder must get no proxy setting. The last argument applies to a proxy that has TLS itself.
 pub fn with_server_name(
     builder: ClientBuilder,
+    resolver: Resolver,
     name: &str,
     url: &Url,
     proxies: &Proxies,
@@ -57,7 +58,7 @@ pub fn with_server_name(
 
     let host = url.host_str().unwrap_or_default();
     let Some(proxy) = proxies.for_url(url).cloned() else {
-        return Ok((builder.dial_host(host), named));
+        return Ok((builder.dial_host(resolver, host), named));
     };
 
     let port = url.port_or_known_default().unwrap_or_default();
@@ -67,14 +68,19 @@ pub fn with_server_name(
 
     // A port in the URL would replace that of the relay.
     named.set_port(None).map_err(|()| creation_error("the URL has no host"))?;
-    let open = move |_| open_tunnel(proxy.clone(), tls.clone(), target.clone());
+    let open = move |_| open_tunnel(resolver, proxy.clone(), tls.clone(), target.clone());
     Ok((builder.dial_addresses(open), named))
 }
 
 /// Opens a tunnel through a proxy, and returns the address of its relay.
-async fn open_tunnel(proxy: Url, tls: TlsConnector, target: Uri) -> io::Result<Vec<SocketAddr>> {
+async fn open_tunnel(
+    resolver: Resolver,
+    proxy: Url,
+    tls: TlsConnector,
+    target: Uri,
+) -> io::Result<Vec<SocketAddr>> {
     let host = proxy.host_str().unwrap_or_default().trim_matches(['[', ']']);
-    let tcp = dial::connect(host, proxy.port_or_known_default().unwrap_or_default()).await?;
+    let tcp = resolver.connect(host, proxy.port_or_known_default().unwrap_or_default()).await?;
     tcp.set_nodelay(true)?;
 
     if proxy.scheme() != "https" {

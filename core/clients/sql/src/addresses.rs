@@ -2,6 +2,8 @@
 
 use std::{io, net::IpAddr, time::Duration};
 
+use dial::Resolver;
+
 /// Head start of the login at one address over the login at the next one.
 const HEAD_START: Duration = Duration::from_secs(1);
 /// Maximum number of logins that one call runs at the same time.
@@ -12,6 +14,7 @@ const LOGINS_MAX: usize = 8;
 ///
 /// The address is `None` for a Unix socket, and for an IPv6 address, which would lose its zone.
 pub async fn log_in_at_any<T, E, F: Future<Output = Result<T, E>>>(
+    resolver: Resolver,
     host: &str,
     log_in: impl Fn(Option<IpAddr>) -> F,
 ) -> io::Result<Result<T, E>> {
@@ -19,7 +22,7 @@ pub async fn log_in_at_any<T, E, F: Future<Output = Result<T, E>>>(
         return Ok(log_in(None).await);
     }
 
-    let addresses = dial::lookup(host, 0).await?;
+    let addresses = resolver.lookup(host, 0).await?;
     let logins = addresses.into_iter().map(|address| log_in(Some(address.ip()))).collect();
     match dial::first_success(logins, HEAD_START, LOGINS_MAX).await {
         Ok(session) => Ok(Ok(session)),

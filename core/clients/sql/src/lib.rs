@@ -13,4 +13,5 @@ pub mod notation;
 pub mod postgresql;
 
 pub use addresses::log_in_at_any;
+pub use dial::Resolver;
 pub use idle::IdleConnections;

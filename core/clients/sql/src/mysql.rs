@@ -4,6 +4,7 @@ mod relay;
 
 use std::{sync::Arc, time::Duration};
 
+use dial::Resolver;
 use mysql_async::{Conn, OptsBuilder};
 use tls::{Identity, Verification};
 use tokio_rustls::{TlsConnector, rustls::pki_types::ServerName};
@@ -39,6 +40,7 @@ impl Encryption {
 /// The client library panics if the server asks for the plugin `ed25519` or `parsec`, so the caller
 /// must catch the panic.
 pub async fn connect(
+    resolver: Resolver,
     options: OptsBuilder,
     (host, port): (&str, u16),
     encryption: Option<Encryption>,
@@ -50,10 +52,10 @@ pub async fn connect(
     }
     let options = options.ip_or_hostname(host).tcp_port(port);
     if let Some(encryption) = encryption {
-        return Box::pin(relay::connect(options, (host, port), encryption)).await;
+        return Box::pin(relay::connect(resolver, options, (host, port), encryption)).await;
     }
 
-    let connected = crate::log_in_at_any(host, |address| {
+    let connected = crate::log_in_at_any(resolver, host, |address| {
         let login = Conn::new(options.clone().resolved_ips(address.map(|it| vec![it])));
         async move {
             match login.await {

@@ -4,6 +4,7 @@
 
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
+use dial::Resolver;
 use rustls::{AlertDescription, CommonState, Error as TlsError, server::Acceptor};
 use rustls_pki_types::ServerName;
 use socket2::{SockRef, TcpKeepalive};
@@ -42,7 +43,8 @@ pub async fn connect(
     secret: &ClusterSecret,
     timeout: Duration,
 ) -> Result<Stream, ConnectError> {
-    let connecting = async { verify_server(open(address, &secret.key).await?, secret).await };
+    let opening = open(Resolver::Standard, address, &secret.key);
+    let connecting = async { verify_server(opening.await?, secret).await };
     within(timeout, address, connecting).await
 }
 
@@ -52,7 +54,8 @@ pub(crate) async fn connect_to_peer(
     key: &NodeKey,
     timeout: Duration,
 ) -> Result<(Stream, String), ConnectError> {
-    let connecting = async { with_fingerprint(open(address, key).await?.into()) };
+    let opening = open(Resolver::ForProviders, address, key);
+    let connecting = async { with_fingerprint(opening.await?.into()) };
     within(timeout, address, connecting).await
 }
 
@@ -130,10 +133,11 @@ async fn verify_client(tcp: TcpStream, keys: ServerKeys) -> Result<Option<Client
 
 /// Establishes a TCP connection and a TLS session.
 pub(crate) async fn open(
+    resolver: Resolver,
     address: &str,
     key: &NodeKey,
 ) -> Result<client::TlsStream<TcpStream>, Failure> {
-    let tcp = dial::connect_to(address).await.map_err(Failure::Unreachable)?;
+    let tcp = resolver.connect_to(address).await.map_err(Failure::Unreachable)?;
     set_options(&tcp)?;
     let name = ServerName::from(tcp.peer_addr()?.ip());
     let tls = key.connector.connect(name, tcp).await?;

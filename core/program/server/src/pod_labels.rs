@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use config::PodRegistration;
-use kubernetes::Client;
+use kubernetes::{Client, Resolver};
 use node::HealthState;
 use plugin_api::{Error, ErrorKind, Result, async_trait};
 use tokio::task::spawn_blocking;
@@ -52,9 +52,11 @@ impl Registry for PodLabels {
     async fn update(&mut self, state: HealthState, _is_dr_secondary: bool) -> Result<()> {
         let client = match self.client.take() {
             Some(client) => client,
-            None => spawn_blocking(|| Client::in_cluster(&plugin_api::variables::get))
-                .await
-                .map_err(|error| Error::new(ErrorKind::Internal, error.to_string()))??,
+            None => spawn_blocking(|| {
+                Client::in_cluster(Resolver::Standard, &plugin_api::variables::get)
+            })
+            .await
+            .map_err(|error| Error::new(ErrorKind::Internal, error.to_string()))??,
         };
         let namespace = self.pod.namespace.as_deref().or(client.namespace()).ok_or_else(|| {
             let text = "the namespace is unknown; set the variable STRONGROOM_K8S_NAMESPACE";

@@ -4,6 +4,9 @@ use std::sync::Barrier;
 
 use super::*;
 
+const STANDARD: Accept = Accept::LastKnown(Resolver::Standard);
+const FOR_PROVIDERS: Accept = Accept::LastKnown(Resolver::ForProviders);
+
 fn loopback(last: u8) -> Vec<SocketAddr> {
     vec![SocketAddr::from(([127, 0, 0, last], 80))]
 }
@@ -17,7 +20,7 @@ async fn a_hanging_name_has_one_lookup_whose_late_answer_is_kept() {
         }
         Ok(loopback(2))
     });
-    let find = async |host| LOOKUPS.find(host, 80, Accept::LastKnown).await.unwrap();
+    let find = async |host| LOOKUPS.find(host, 80, STANDARD).await.unwrap();
     LOOKUPS.remember("hanging", &Ok(loopback(1)));
 
     let mut first = LOOKUPS.start("hanging").unwrap().result;
@@ -43,8 +46,30 @@ async fn addresses_survive_an_outage_but_not_the_deletion_of_their_record() {
     for (host, expected) in [("outage", Some(loopback(1))), ("deleted", None)] {
         LOOKUPS.remember(host, &Ok(loopback(1)));
         LOOKUPS.find(host, 80, Accept::OnlyFresh).await.unwrap_err();
-        assert_eq!(LOOKUPS.find(host, 80, Accept::LastKnown).await.ok(), expected);
+        assert_eq!(LOOKUPS.find(host, 80, STANDARD).await.ok(), expected);
     }
+}
+
+#[tokio::test]
+async fn providers_keep_the_addresses_of_a_missing_name_for_a_while() {
+    static LOOKUPS: Lookups = Lookups::new(|_| Err(no_address()));
+    let find = async |accept| LOOKUPS.find("missing", 80, accept).await.ok();
+    let known = || LOOKUPS.known.lock()["missing"].clone();
+    assert_eq!(find(FOR_PROVIDERS).await, None);
+
+    LOOKUPS.remember("missing", &Ok(loopback(1)));
+    assert_eq!(find(STANDARD).await, None);
+    let first_answer = known().missing_since.unwrap();
+    assert_eq!(find(FOR_PROVIDERS).await, Some(loopback(1)));
+
+    // Further failures neither extend the time nor bring the addresses back for others.
+    LOOKUPS.remember("missing", &Err(io::Error::other("server failure")));
+    assert!(!known().is_usable(Resolver::Standard, first_answer));
+    assert!(known().is_usable(Resolver::ForProviders, first_answer + Duration::from_mins(14)));
+    assert!(!known().is_usable(Resolver::ForProviders, first_answer + Duration::from_mins(15)));
+
+    LOOKUPS.remember("missing", &Ok(loopback(2)));
+    assert!(known().is_usable(Resolver::Standard, first_answer + STALE));
 }
 
 #[tokio::test]
@@ -54,14 +79,15 @@ async fn a_slow_lookup_does_not_use_up_a_timeout() {
         Ok(loopback(1))
     });
 
-    let finding = LOOKUPS.find("slow", 80, Accept::LastKnown);
+    let finding = LOOKUPS.find("slow", 80, STANDARD);
     crate::timeout(Duration::from_millis(1), finding).await.unwrap().unwrap();
 }
 
 #[test]
 fn older_addresses_wait_longer_for_an_answer() {
     let start = Instant::now();
-    let known = Known { addresses: loopback(1), asked: start, answered: start };
+    let known =
+        Known { addresses: loopback(1), asked: start, answered: start, missing_since: None };
     assert_eq!(known.wait(start), WAIT_IF_RECENT);
     assert_eq!(known.wait(start + RECENT), WAIT_IF_OLD);
     assert_eq!(known.wait(start + STALE), WAIT_IF_STALE);

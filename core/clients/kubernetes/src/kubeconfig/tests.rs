@@ -36,7 +36,8 @@ fn a_reload_keeps_the_api_server() {
         fs::write(&config, file(&format!("server: 'https://127.0.0.1:{port}'"), user)).unwrap();
     };
     write(1, "token: first");
-    let client = Client::from_kubeconfig(config.path(), &|_| None).unwrap();
+    let client =
+        Client::from_kubeconfig(crate::Resolver::Standard, config.path(), &|_| None).unwrap();
     for (port, user, want) in
         [(2, "token: other", "first"), (1, "", "first"), (1, "token: next", "next")]
     {
@@ -76,7 +77,10 @@ fn mistakes_are_explained_without_secrets() {
         (" ".repeat(5 << 20), "has more than 4194304 bytes"),
     ] {
         fs::write(&path, text).unwrap();
-        let error = Client::from_kubeconfig(&path, &|_| None).err().expect(want).message;
+        let error = Client::from_kubeconfig(crate::Resolver::Standard, &path, &|_| None)
+            .err()
+            .expect(want)
+            .message;
         assert!(error.contains(want) && !error.contains("hunter2"), "{want}: {error}");
     }
 }

@@ -69,7 +69,10 @@ pub(crate) fn open(settings: &mut Settings, context: &Context) -> Result<Bucket>
         Some(key) => account_key(key)?,
         None => {
             let login = login(client_id, cloud.authority, context)?;
-            tokens(login, Http::with_trust(network.0.clone(), network.1.clone())?)
+            tokens(
+                login,
+                Http::with_resolver(context.resolver, network.0.clone(), network.1.clone())?,
+            )
         }
     };
     let provider = Arc::new(Tokens(credentials.clone()));

@@ -33,7 +33,7 @@ pub(crate) async fn open(settings: &mut Settings, context: &Context) -> Result<B
         .with_disable_bulk_delete(true)
         .with_retry(no_retries());
     let builder = with_encryption(builder, settings)?;
-    let http = Http::with_trust(network.0.clone(), network.1.clone())?;
+    let http = Http::with_resolver(context.resolver, network.0.clone(), network.1.clone())?;
     let credentials =
         aws::storage_credentials(settings, &context.environment, &region, http).await?;
     let store = builder

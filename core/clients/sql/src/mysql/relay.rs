@@ -9,6 +9,7 @@ use std::{
     io,
 };
 
+use dial::Resolver;
 use mysql_async::{Conn, DriverError, OptsBuilder, consts::CapabilityFlags};
 use socket2::{SockRef, TcpKeepalive};
 use tokio::{
@@ -40,11 +41,12 @@ struct Packet {
 
 /// Logs in over TLS. Sends no credentials before the certificate of the server is accepted.
 pub(super) async fn connect(
+    resolver: Resolver,
     options: OptsBuilder,
     (host, port): (&str, u16),
     Encryption { connector, name }: Encryption,
 ) -> mysql_async::Result<Conn> {
-    let mut server = dial::connect(host, port).await?;
+    let mut server = resolver.connect(host, port).await?;
     server.set_nodelay(true)?;
     SockRef::from(&server).set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE_TIME))?;
     let greeting = read(&mut server).await?.payload;

@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 use crypto::Secret;
 use rustls::{ClientConfig, RootCertStore, ServerConfig, crypto::aws_lc_rs};
 use rustls_pki_types::ServerName;
+use testkit::network::{HostName, is_isolated};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional},
     join,
@@ -12,7 +13,7 @@ use tokio::{
 };
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use super::{Client, ServerKeys, accept, connect};
+use super::{Client, ServerKeys, accept, connect, connect_to_peer};
 use crate::{AcceptError, ClusterSecret, ConnectError, Stream};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -206,4 +207,24 @@ async fn errors_name_a_port_that_is_not_a_cluster_port() {
     drop(listener);
     let error = connect(&address, &secret(1), TIMEOUT).await.unwrap_err();
     assert!(matches!(error, ConnectError::Unreachable { .. }), "{error:?}");
+}
+
+#[tokio::test]
+async fn only_a_storage_keeps_the_addresses_of_a_missing_name() {
+    if !is_isolated() {
+        return;
+    }
+    let (listener, address) = bind().await;
+    let address = address.replace("127.0.0.1", "node.test");
+    let node = secret(1);
+    let name = HostName::publish("node.test");
+    dial::lookup("node.test", 0).await.unwrap();
+
+    drop(name);
+    let error = connect(&address, &node, TIMEOUT).await.unwrap_err();
+    assert!(matches!(error, ConnectError::Unreachable { .. }), "{error}");
+    tokio::select! {
+        _ = listener.accept() => (),
+        connected = connect_to_peer(&address, &node.key, TIMEOUT) => panic!("{:?}", connected.err()),
+    }
 }

@@ -58,7 +58,7 @@ pub async fn connect(
     timeout: Duration,
 ) -> Result<LinkReply, ConnectError> {
     let connecting = async {
-        let tls = open(address, key()?).await?;
+        let tls = open(dial::Resolver::Standard, address, key()?).await?;
         let Proofs { client, server } = proofs(secret, &binding(tls.get_ref().1)?);
         let mut stream = Stream::new(tls.into())?;
         write(&mut stream, &client, greeting).await?;

@@ -5,7 +5,7 @@ use std::panic::AssertUnwindSafe;
 use futures_util::FutureExt;
 use mysql_async::{Conn, DriverError, OptsBuilder};
 use sdk::{Error, Result};
-use sql::mysql;
+use sql::{Resolver, mysql};
 use tls::{Identity, Trust, Verification};
 use tokio::task::spawn_blocking;
 
@@ -141,11 +141,11 @@ impl Options {
         let tls = self.tls.filter(|_| !host.is_socket());
         let tls = spawn_blocking(move || tls.map(|tls| tls.for_host(&name)).transpose());
         let tls = tls.await.map_err(Error::internal)??;
-        Ok(match mysql::connect(self.builder.clone(), address, tls).await {
+        Ok(match mysql::connect(Resolver::Standard, self.builder.clone(), address, tls).await {
             Err(mysql_async::Error::Driver(DriverError::NoClientSslFlagFromServer))
                 if self.is_tls_optional =>
             {
-                mysql::connect(self.builder, address, None).await
+                mysql::connect(Resolver::Standard, self.builder, address, None).await
             }
             other => other,
         })

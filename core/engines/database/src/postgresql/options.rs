@@ -122,7 +122,7 @@ impl Options {
         let connector = tokio::task::spawn_blocking(|| encryption.connector());
         let connector = connector.await.map_err(Error::internal)??;
 
-        let connected = sql::log_in_at_any(&host.name, |address| {
+        let connected = sql::log_in_at_any(sql::Resolver::Standard, &host.name, |address| {
             let mut config = config.clone();
             if let Some(address) = address {
                 config.hostaddr(address);

@@ -15,6 +15,22 @@
     feature = "s3",
     feature = "transit"
 ))]
+mod dns;
+#[cfg(all(
+    feature = "awskms",
+    feature = "azure",
+    feature = "azurekeyvault",
+    feature = "consul",
+    feature = "dynamodb",
+    feature = "etcd",
+    feature = "gcpckms",
+    feature = "gcs",
+    feature = "kubernetes",
+    feature = "mysql",
+    feature = "postgresql",
+    feature = "s3",
+    feature = "transit"
+))]
 mod rotation;
 
 use plugin_host::{Error, ProviderKind};

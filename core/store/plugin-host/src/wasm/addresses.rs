@@ -12,7 +12,7 @@ pub(crate) async fn resolve(host: String) -> io::Result<Vec<SocketAddr>> {
     let url = reqwest::Url::parse(&format!("http://{host}")).ok();
     let ascii = url.as_ref().and_then(reqwest::Url::domain).unwrap_or(&host);
 
-    let found = dial::lookup(ascii, 0).await?;
+    let found = dial::Resolver::ForProviders.lookup(ascii, 0).await?;
     let found = found.iter().map(|address| SocketAddr::new(address.ip().to_canonical(), 0));
     let (denied, allowed): (Vec<_>, Vec<_>) = found.partition(|address| is_denied(address.ip()));
 

@@ -1,6 +1,8 @@
-//! Tests of the addresses that are denied to all plugins.
+//! Tests of name resolution, and of the addresses that are denied to all plugins.
 
-use super::is_denied;
+use testkit::network::{HostName, is_isolated};
+
+use super::{is_denied, resolve};
 
 fn check(address: &str, denied: bool) {
     assert_eq!(is_denied(address.parse().unwrap()), denied, "{address}");
@@ -43,4 +45,17 @@ async fn a_lookup_returns_only_allowed_addresses() {
 
     let found = super::resolve("::ffff:127.0.0.1".to_owned()).await.unwrap();
     assert_eq!(found, ["127.0.0.1:0".parse().unwrap()]);
+}
+
+#[tokio::test]
+async fn a_missing_name_keeps_its_addresses() {
+    if !is_isolated() {
+        return;
+    }
+    let name = HostName::publish("service.test");
+    let known = resolve("service.test".to_owned()).await.unwrap();
+
+    drop(name);
+    dial::lookup("service.test", 0).await.unwrap_err();
+    assert_eq!(resolve("service.test".to_owned()).await.unwrap(), known);
 }
