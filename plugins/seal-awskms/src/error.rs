@@ -3,6 +3,7 @@
 use std::{error::Error as StdError, iter::successors};
 
 use aws_sdk_kms::error::{ErrorMetadata, ProvideErrorMetadata, SdkError};
+use cloud::aws::{credentials_failure, summary};
 use plugin_api::{Error, ErrorKind};
 
 /// Converts the error of an AWS KMS call. `action` describes the call in the message, for example
@@ -32,7 +33,8 @@ where
         }
         // The SDK gets the credentials before it connects to KMS.
         SdkError::DispatchFailure(_) => {
-            let message = format!("no credentials for AWS KMS to {action}: {cause}");
+            let reasons = credentials_failure(error);
+            let message = format!("no credentials for AWS KMS to {action}: {reasons}");
             // The source of the credentials may recover.
             Error { retryable: true, ..Error::new(ErrorKind::Unauthenticated, message) }
         }
@@ -80,22 +82,6 @@ fn root_cause(error: &(dyn StdError + 'static)) -> String {
     let cause = successors(Some(error), |&error| error.source()).last().unwrap_or(error);
     match cause.downcast_ref::<ErrorMetadata>() {
         Some(reason) => summary(reason).unwrap_or_else(|| "AWS gave no reason".to_owned()),
-        None => first_line(&cause.to_string()).to_owned(),
+        None => cloud::reason(&cause.to_string()),
     }
-}
-
-/// Returns the code and the message of an error response of AWS.
-fn summary(reason: &ErrorMetadata) -> Option<String> {
-    let message = reason.message().map(first_line).filter(|message| !message.is_empty());
-    match (reason.code(), message) {
-        (Some(code), Some(message)) => Some(format!("{code}: {message}")),
-        (Some(text), None) | (None, Some(text)) => Some(text.to_owned()),
-        (None, None) => None,
-    }
-}
-
-/// Returns the first line of an AWS error message without its full stop. If a signature is wrong,
-/// the other lines contain the session token.
-fn first_line(text: &str) -> &str {
-    text.lines().next().unwrap_or_default().trim_end_matches('.')
 }

@@ -3,11 +3,12 @@
 mod chain;
 mod errors;
 mod propagation;
+mod reasons;
 mod stanza;
 mod transport;
 pub mod xml;
 
-use std::{error::Error as StdError, iter::successors, time::SystemTime};
+use std::time::SystemTime;
 
 use aws_config::SdkConfig;
 pub use aws_credential_types::Credentials;
@@ -26,11 +27,12 @@ pub use self::{
     chain::{account, ca_file, endpoint_variant, profile_changes, sdk_config, variables},
     errors::{explanation, is_temporary, retries},
     propagation::Propagation,
+    reasons::{credentials_failure, summary},
     stanza::{storage_account, storage_credentials},
     transport::SdkSender,
 };
 pub use crate::aws_partitions::{EndpointVariant, domains, iam_endpoint, partition_of, url};
-use crate::{Http, Variables, failed, reason};
+use crate::{Http, Variables, failed};
 
 /// Header of the requests to APIs that take a form, such as STS, IAM and EC2.
 pub const FORM: (&str, &str) = ("content-type", "application/x-www-form-urlencoded; charset=utf-8");
@@ -46,6 +48,12 @@ pub struct Signer<'a> {
     pub service: &'a str,
     /// Region of the endpoint.
     pub region: &'a str,
+}
+
+impl From<SdkConfig> for Environment {
+    fn from(settings: SdkConfig) -> Self {
+        Self(settings)
+    }
 }
 
 impl Environment {
@@ -70,12 +78,7 @@ impl Environment {
         let provider = self.0.credentials_provider();
         let provider = provider.ok_or_else(|| missing("no source".to_owned()))?;
         let found = provider.provide_credentials().with_subscriber(NoSubscriber::new()).await;
-        found.map_err(|error| {
-            let causes = successors(Some(&error as &dyn StdError), |&error| error.source());
-            let mut causes: Vec<String> = causes.map(ToString::to_string).collect();
-            causes.dedup();
-            missing(reason(&causes.join(": ")))
-        })
+        found.map_err(|error| missing(credentials_failure(&error)))
     }
 }
 

@@ -49,7 +49,7 @@ struct Shared<T> {
     /// The last version for which a request has waited.
     tried: AtomicU64,
     /// Held during a request to the source.
-    fetching: Mutex<()>,
+    fetching: Arc<Mutex<()>>,
     /// Held during a renewal in the background, and the pause after it.
     renewing: Arc<Mutex<()>>,
 }
@@ -77,13 +77,13 @@ impl<T> Cache<T> {
             tried: AtomicU64::new(0),
             fetch: Box::new(move || Box::pin(fetch())),
             current: RwLock::default(),
-            fetching: Mutex::default(),
+            fetching: Arc::default(),
             renewing: Arc::default(),
         }))
     }
 }
 
-impl<T> Shared<T> {
+impl<T: Send + Sync + 'static> Shared<T> {
     fn valid_for(&self, margin: Duration, version: u64) -> Option<Arc<T>> {
         let ((credentials, expiry), _) =
             self.current.read().clone().filter(|(_, fetched)| *fetched >= version)?;
@@ -91,12 +91,25 @@ impl<T> Shared<T> {
     }
 
     /// Asks the source, unless another task has got credentials that last for `margin`.
-    async fn replace(&self, margin: Duration) -> Result<Arc<T>> {
-        let _fetching = self.fetching.lock().await;
+    async fn replace(self: &Arc<Self>, margin: Duration) -> Result<Arc<T>> {
+        let fetching = self.fetching.clone().lock_owned().await;
         let (version, is_rejected) = ((self.version)(), self.is_rejected.swap(false, Relaxed));
         if let Some(credentials) = self.valid_for(margin, version).filter(|_| !is_rejected) {
             return Ok(credentials);
         }
+
+        // In a task, a source that is too slow for this request still serves the next one.
+        let shared = self.clone();
+        let task = tokio::spawn(async move {
+            let _fetching = fetching;
+            shared.ask_source(version).await
+        });
+        task.await.map_err(|_| {
+            Error::new(ErrorKind::Panicked, "the request for credentials has failed")
+        })?
+    }
+
+    async fn ask_source(&self, version: u64) -> Result<Arc<T>> {
         let (credentials, expiry) =
             timeout(FETCH_TIME_MAX, (self.fetch)()).await.map_err(|_| {
                 let text =
@@ -165,6 +178,19 @@ pub fn classified(http: &Http, error: Error) -> Error {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn a_slow_source_outlasts_the_request_that_has_asked_it() {
+        static CALLS: AtomicU64 = AtomicU64::new(0);
+        let cache = Cache::new(async || {
+            let number = CALLS.fetch_add(1, Relaxed);
+            sleep(Duration::from_millis(200)).await;
+            Ok((number, None))
+        });
+
+        timeout(Duration::ZERO, cache.get()).await.ok();
+        assert_eq!(*cache.get().await.unwrap(), 0);
+    }
 
     #[tokio::test]
     async fn a_changed_source_that_fails_delays_only_the_first_request() {

@@ -8,6 +8,7 @@ use std::{
     },
 };
 
+use cloud::{Http, Variables, aws::Environment};
 use plugin_api::ErrorKind;
 
 use crate::{
@@ -26,7 +27,7 @@ fn describe_key(head: &str) -> String {
 }
 
 /// Returns a simulated response of the EC2 instance metadata service or of AWS KMS.
-fn instance(head: &str) -> (u16, String) {
+pub(crate) fn instance(head: &str) -> (u16, String) {
     const ROLE: &str = "/latest/meta-data/iam/security-credentials/";
     let body = match head.split(' ').nth(1).unwrap().strip_prefix(ROLE) {
         Some("") => "role".to_owned(),
@@ -143,6 +144,37 @@ async fn errors_tell_what_is_missing() {
         let seal = open_with(&settings, variables).await.unwrap();
         let error = seal.status(op()).await.unwrap_err();
         assert!(error.kind == kind && error.message.contains(part), "{error:?}");
+    }
+}
+
+#[tokio::test]
+async fn errors_have_the_reason_of_each_source() {
+    let without_role = stub::serve(|head| match head.contains("/latest/api/token") {
+        true => instance(head),
+        false => (404, String::new()),
+    })
+    .await;
+    let closed = format!("http://127.0.0.1:{}", conformance::free_port().unwrap());
+
+    for (url, reason) in [(without_role, "received 404"), (closed, "Connection refused")] {
+        let variables = [("AWS_EC2_METADATA_SERVICE_ENDPOINT", url.as_str()), VARIABLES[3]];
+        let seal = open_with(&[("kms_key_id", "k"), ("endpoint", &url)], &variables).await.unwrap();
+        let of_seal = seal.status(op()).await.unwrap_err().message;
+
+        // Storage backends, engines and `auto_join` get their credentials in this way.
+        let variables: Variables =
+            variables.map(|(name, value)| (name.into(), value.into())).into();
+        let http = Http::new(None, &variables).await.unwrap();
+        let environment = Environment::load(&http, variables).await;
+        let of_others = environment.credentials("set a key").await.unwrap_err().message;
+
+        for message in [of_seal, of_others] {
+            let (others, last) = message.split_once("; Ec2InstanceMetadata: ").expect(&message);
+            let sources =
+                ["Environment: ", "; Profile: ", "; WebIdentityToken: ", "; EcsContainer: "];
+            assert!(sources.iter().all(|source| others.contains(source)), "{message}");
+            assert!(last.contains(reason) && !message.contains('\n'), "{message}");
+        }
     }
 }
 

@@ -15,6 +15,8 @@ mod network;
 #[cfg(test)]
 mod secrets;
 #[cfg(test)]
+mod slow;
+#[cfg(test)]
 mod stub;
 
 /// Private modules of the library, with their unit tests.

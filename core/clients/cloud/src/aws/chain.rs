@@ -13,6 +13,7 @@ use aws_config::{
     BehaviorVersion, SdkConfig,
     profile::{Profile, ProfileSet},
     retry::RetryConfig,
+    timeout::TimeoutConfig,
 };
 use aws_runtime::env_config::{
     EnvConfigValue,
@@ -25,12 +26,12 @@ use watched::{Files, Watched};
 
 use super::{
     EndpointVariant,
-    transport::{SdkSender, Transport},
+    transport::{MetadataLimits, SdkSender, Transport},
 };
-use crate::Variables;
+use crate::{Variables, client::RESPONSE_TIME_MAX};
 
 /// Environment variables that affect the credentials and endpoints of a provider.
-const VARIABLES: [&str; 27] = [
+const VARIABLES: [&str; 29] = [
     "AWS_ACCESS_KEY_ID",
     "AWS_CA_BUNDLE",
     "AWS_CONFIG_FILE",
@@ -47,6 +48,8 @@ const VARIABLES: [&str; 27] = [
     "AWS_ENDPOINT_URL_SSO",
     "AWS_ENDPOINT_URL_SSO_OIDC",
     "AWS_ENDPOINT_URL_STS",
+    "AWS_METADATA_SERVICE_NUM_ATTEMPTS",
+    "AWS_METADATA_SERVICE_TIMEOUT",
     "AWS_PROFILE",
     "AWS_REGION",
     "AWS_ROLE_ARN",
@@ -104,18 +107,40 @@ pub fn variables(environment: &dyn Fn(&str) -> Option<String>) -> Variables {
 }
 
 /// Reads the settings of the SDK. Asks the instance for its region if no variable or profile names
-/// one. The result sends its requests with `http`, and repeats none.
+/// one. The result sends its requests with `http`, and leaves retries to its caller.
 pub async fn sdk_config(variables: Variables, http: impl SdkSender) -> SdkConfig {
     let variant = login_variant(&variables);
+    let transport = Transport::new(http, metadata_limits(&variables));
+    // Each client of the SDK waits for credentials twice as long as for a connection, times the number
+    // of attempts. Only this value also reaches the clients that the SDK creates for itself.
+    let timeouts = TimeoutConfig::builder().connect_timeout(RESPONSE_TIME_MAX / 2).build();
+
     let loader = aws_config::defaults(BehaviorVersion::latest())
         .profile_files(last_complete_files(&variables))
         .use_fips(variant.fips)
         .use_dual_stack(variant.dual_stack)
         .env(variables.into())
-        .http_client(Transport { http, time_limit: None })
+        .http_client(transport)
+        .timeout_config(timeouts)
         .retry_config(RetryConfig::disabled());
     // The SDK would write requests and profiles to the log.
     loader.load().with_subscriber(NoSubscriber::new()).await
+}
+
+/// Returns the limits for the instance metadata service that the variables or the profile set.
+fn metadata_limits(variables: &Variables) -> MetadataLimits {
+    let profiles = parse(variables, &last_complete_files(variables));
+    let environment = variables.clone().into();
+    let find = |variable: &str, key: &str| {
+        let value = EnvConfigValue::new().env(variable).profile(key);
+        let (text, _source) = value.load(&environment, profiles.as_ref())?;
+        text.trim().parse().ok()
+    };
+
+    MetadataLimits {
+        seconds: find("AWS_METADATA_SERVICE_TIMEOUT", "metadata_service_timeout"),
+        attempts: find("AWS_METADATA_SERVICE_NUM_ATTEMPTS", "metadata_service_num_attempts"),
+    }
 }
 
 /// Returns the variant that the variables or the profile select. Returns the default if they give
