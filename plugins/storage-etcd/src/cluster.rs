@@ -7,6 +7,7 @@
 
 mod connect;
 mod identity;
+mod membership;
 
 use std::{
     sync::{
@@ -16,7 +17,7 @@ use std::{
     time::Duration,
 };
 
-use etcd_client::{Client, Error as ClientError, KvClient, MemberListResponse};
+use etcd_client::{Client, Error as ClientError, KvClient};
 use parking_lot::Mutex;
 use plugin_api::{ErrorKind, Op, Result};
 use tokio::{
@@ -59,6 +60,8 @@ struct Members {
     ordered: Vec<Arc<Member>>,
     /// Duration of the last successful request.
     response_time: Duration,
+    /// The version of [`Shared::reported`] that `ordered` contains.
+    reported: Arc<[String]>,
 }
 
 /// State that all etcd connections of a provider share.
@@ -66,6 +69,8 @@ struct Shared {
     config: Config,
     tls: tokio::sync::OnceCell<tokio_rustls::TlsConnector>,
     identity: Mutex<identity::Identity>,
+    /// The URLs of the voting members, as etcd has last reported them.
+    reported: Mutex<Arc<[String]>>,
     /// Whether the warning about stale etcd reads was already logged.
     warned: AtomicBool,
     /// Whether the warning about an etcd without authentication was already logged.
@@ -114,6 +119,7 @@ impl Cluster {
             config,
             tls: Default::default(),
             identity: Mutex::default(),
+            reported: Mutex::default(),
             warned: AtomicBool::new(false),
             warned_of_authentication: AtomicBool::new(false),
             has_proxy: AtomicBool::new(false),
@@ -128,7 +134,11 @@ impl Cluster {
 
     fn with_shared(shared: Arc<Shared>) -> Self {
         let members = shared.config.endpoints.iter().map(|url| Arc::new(Member::new(url)));
-        let members = Members { ordered: members.collect(), response_time: Duration::ZERO };
+        let members = Members {
+            ordered: members.collect(),
+            response_time: Duration::ZERO,
+            reported: Arc::default(),
+        };
         let hedges = Arc::new(Semaphore::new(HEDGES_MAX));
         Self { members: Arc::new(Mutex::new(members)), hedges, shared }
     }
@@ -138,8 +148,14 @@ impl Cluster {
         self.shared.has_proxy.load(Ordering::Relaxed)
     }
 
-    /// Connects to the first etcd member that responds. Fails only if the settings are wrong,
-    /// because etcd may start later than the server.
+    /// Reports whether keep-alives may reach etcd without the login. The gRPC proxy sends them with a
+    /// client of its own, and never answers if etcd rejects them, as it does since 3.6.9.
+    pub(crate) fn may_lose_keep_alives(&self) -> bool {
+        self.has_proxy() && self.shared.config.credentials.is_some()
+    }
+
+    /// Connects to the first etcd member that responds, and starts to follow the list of members.
+    /// Fails only if the settings are wrong, because etcd may start later than the server.
     pub(crate) async fn open(&self) -> Result<()> {
         let connect = |member: Arc<Member>| async move {
             match self.client(&member).await {
@@ -157,6 +173,9 @@ impl Cluster {
 
         if let Ok(connected) = self.first_success(connect).await {
             self.members.lock().ask_first(&connected?);
+        }
+        if self.shared.config.sync {
+            self.follow_members();
         }
         Ok(())
     }
@@ -216,7 +235,7 @@ impl Cluster {
         &self,
         attempt: impl Fn(Arc<Member>) -> F,
     ) -> impl Future<Output = Result<T, Vec<E>>> {
-        let members = self.members.lock();
+        let members = self.current_members();
         let attempts: Vec<F> = members.ordered.iter().cloned().map(attempt).collect();
         let head_start = (members.response_time * 2).clamp(HEAD_START_MIN, HEAD_START_MAX);
         dial::first_success(attempts, head_start, PARALLEL_MAX)
@@ -375,18 +394,6 @@ impl Members {
 
     fn ask_last(&mut self, member: &Arc<Member>) {
         self.ordered.sort_by_key(|it| Arc::ptr_eq(it, member));
-    }
-
-    /// Adds the members that the member at `url` has reported, for failover.
-    fn add(&mut self, url: &str, reported: &MemberListResponse) {
-        let scheme = url.split_inclusive("://").next().unwrap_or_default();
-        let voters = reported.members().iter().filter(|member| !member.is_learner());
-        for url in voters.flat_map(|member| member.client_urls()) {
-            // A URL with another scheme would turn off TLS.
-            if url.starts_with(scheme) && self.ordered.iter().all(|member| member.url != *url) {
-                self.ordered.push(Arc::new(Member::new(url)));
-            }
-        }
     }
 }
 

@@ -5,6 +5,7 @@
 //! live after each renewal, even if it loses its connection.
 //!
 //! Each attempt to renew sends a keep-alive and a read together. [`Renewal`] says when that is enough.
+//! Behind etcd's gRPC proxy with a login, keep-alives may never arrive, so each renewal is a move.
 
 mod grant;
 
@@ -133,8 +134,12 @@ impl EtcdLock {
         let mut last = self.take_turn(request.op).await?;
         let grant = last.as_mut().filter(|it| it.name == request.name && it.owner == request.owner);
         let old = grant.as_ref().map(|it| it.lease);
-        let mut renewal =
-            grant.map_or(Renewal::Move, |it| it.begin_renewal(Instant::now(), request.ttl));
+        let mut renewal = match grant {
+            Some(grant) if !self.cluster.may_lose_keep_alives() => {
+                grant.begin_renewal(Instant::now(), request.ttl)
+            }
+            _ => Renewal::Move,
+        };
 
         loop {
             let outcome = match renewal {
@@ -185,16 +190,24 @@ impl EtcdLock {
         let ttl = old.map_or(request.ttl, |it| it.ttl_for(start, request.ttl));
 
         // The keep-alive lets the old lease outlast the move.
+        let extended = old.filter(|_| !self.cluster.may_lose_keep_alives());
         let (held, new) =
-            tokio::join!(self.keep_alive(request, old), self.new_lease(request.op, ttl));
+            tokio::join!(self.keep_alive(request, extended), self.new_lease(request.op, ttl));
         let Some((held, is_alive)) = held? else { return Ok(Outcome::Lost) };
 
         let lease = match (new, old) {
             (Ok(lease), _) => lease,
-            // A full etcd grants no leases, but accepts keep-alives. This answer is their baseline,
-            // after the pause that a proxy needs. No move has to void earlier ones, because etcd
-            // rejects those too. Behind a proxy, `confirm` notices a deposed leader.
-            (Err(error), Some(old)) if error.kind == ErrorKind::Full && is_alive => {
+            // A full etcd grants no leases, but accepts keep-alives. The answer to one is their
+            // baseline, after the pause that a proxy needs. No move has to void earlier ones, because
+            // etcd rejects those too. Behind a proxy, `confirm` notices a deposed leader.
+            (Err(error), Some(old)) if error.kind == ErrorKind::Full => {
+                let answer = match extended {
+                    Some(_) => Some((held, is_alive)),
+                    // An older etcd accepts it without the login.
+                    None => self.keep_alive(request, Some(old)).await.ok().flatten(),
+                };
+                let Some((held, true)) = answer else { return Err(error) };
+
                 sleep(self.pause_after(start).min(request.op.remaining())).await;
                 return Ok(Outcome::Continue(Renewal::KeepAlive(old, held.baseline)));
             }

@@ -44,7 +44,7 @@ impl Cluster {
         self.shared.has_proxy.fetch_or(is_proxy, Ordering::Relaxed);
 
         if let Some(reported) = reported.filter(|_| config.sync) {
-            self.members.lock().add(url, &reported);
+            self.record_members(url, &reported);
         }
         Ok((generation, client))
     }

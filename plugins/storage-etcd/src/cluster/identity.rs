@@ -107,7 +107,7 @@ impl Cluster {
     /// Returns the URL and the cluster ID of each known member that responds.
     async fn ask_for_ids(&self) -> Vec<(String, u64)> {
         let urls: Vec<String> =
-            self.members.lock().ordered.iter().map(|it| it.url.clone()).collect();
+            self.current_members().ordered.iter().map(|it| it.url.clone()).collect();
         let mut tasks = JoinSet::new();
         for url in urls {
             let cluster = self.clone();

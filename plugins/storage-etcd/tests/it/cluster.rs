@@ -3,8 +3,9 @@
 use std::{
     collections::BTreeMap,
     fs::File,
+    net::TcpStream,
     path::PathBuf,
-    process::{Child, Command},
+    process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
 
@@ -33,6 +34,23 @@ struct Member {
     client_port: u16,
     peer_port: u16,
     process: Mutex<Option<Child>>,
+}
+
+impl Member {
+    fn new() -> Self {
+        Self {
+            client_port: conformance::free_port().unwrap(),
+            peer_port: conformance::free_port().unwrap(),
+            process: Mutex::new(None),
+        }
+    }
+}
+
+/// etcd's gRPC proxy. Dropping it ends its process.
+pub(crate) struct GrpcProxy {
+    /// Address of the proxy, as `host:port`.
+    pub(crate) host: String,
+    _process: tokio::process::Child,
 }
 
 /// Returns the context, with a deadline, for one call to the storage or the HA lock.
@@ -67,12 +85,7 @@ impl Cluster {
         options: &[&str],
     ) -> Self {
         log::record(LevelFilter::INFO);
-        let member = |_| Member {
-            client_port: conformance::free_port().unwrap(),
-            peer_port: conformance::free_port().unwrap(),
-            process: Mutex::new(None),
-        };
-        let members = (0..members).map(member).collect();
+        let members = (0..members).map(|_| Member::new()).collect();
         let options = options.iter().map(|option| (*option).to_owned()).collect();
         let cluster = Self { program, folder, members, options };
         (0..cluster.members.len()).for_each(|n| cluster.run(n));
@@ -110,6 +123,34 @@ impl Cluster {
         self.options.push("--initial-cluster-token=restored".to_owned());
         self.run(0);
         self.ready(ConnectOptions::new()).await;
+    }
+
+    /// Adds a voting member to a cluster of one member.
+    pub(crate) async fn grow(&mut self) {
+        let member = Member::new();
+        let peer = format!("http://127.0.0.1:{}", member.peer_port);
+        self.client(0).await.member_add([peer], None).await.unwrap();
+
+        self.members.push(member);
+        self.options.push("--initial-cluster-state=existing".to_owned());
+        self.run(1);
+        self.ready(ConnectOptions::new()).await;
+    }
+
+    /// Starts etcd's gRPC proxy in front of the member at `host:port`.
+    pub(crate) fn start_proxy(&self, member: &str) -> GrpcProxy {
+        let host = format!("127.0.0.1:{}", conformance::free_port().unwrap());
+        let process = tokio::process::Command::new(&self.program)
+            .args(["grpc-proxy", "start", "--endpoints", member])
+            .args(["--listen-addr", &host, "--advertise-client-url", &host])
+            .current_dir(&self.folder)
+            .stderr(Stdio::null())
+            .kill_on_drop(true)
+            .spawn()
+            .unwrap();
+
+        testkit::poll::retry(|| TcpStream::connect(&host).map_err(|error| error.to_string()));
+        GrpcProxy { host, _process: process }
     }
 
     /// Stops the process of an etcd member, which keeps its connections open.

@@ -100,6 +100,32 @@ async fn a_stopped_leader_is_replaced() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
+async fn a_member_that_joins_later_replaces_the_configured_one() {
+    let mut cluster = Cluster::start(1, &["--strict-reconfig-check=false"]).await;
+    let old = cluster.client(0).await.member_list().await.unwrap().members()[0].id();
+    let opened = cluster.open().await;
+    let (storage, lock) = (opened.storage.unwrap(), opened.ha_lock.unwrap());
+    let ttl = Duration::from_secs(60);
+    lock.acquire(op(), "core/lock", "one", ttl).await.unwrap().unwrap();
+    let address = cluster.address(0);
+    let fixed = open(&[("address", &address), ("sync", "false")]).await.unwrap().storage.unwrap();
+
+    // The provider asks for the members every 5 s, even without requests.
+    cluster.grow().await;
+    sleep(Duration::from_secs(8)).await;
+
+    // The member may stop before it answers.
+    cluster.client(0).await.member_remove(old).await.ok();
+    cluster.kill(0);
+    cluster.ready(ConnectOptions::new()).await;
+
+    write(&storage, "k", "after").await;
+    assert_eq!(lock.renew(op(), "core/lock", "one", ttl).await.unwrap(), Some(ttl));
+    fixed.get(op(), "k").await.unwrap_err();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_stopped_single_member_delays_writes() {
     let cluster = Cluster::start(1, &[]).await;
     let storage = cluster.open().await.storage.unwrap();

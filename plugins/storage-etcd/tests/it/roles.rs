@@ -9,12 +9,12 @@ use std::{
 
 use bytes::Bytes;
 use etcd_client::{AlarmAction, AlarmOptions, AlarmType, Client, ConnectOptions};
-use plugin_api::{ErrorKind, Opened, Result};
+use plugin_api::{ErrorKind, Op, Opened, Result};
 use tempfile::TempDir;
 use testkit::log;
 
 use crate::{
-    cluster::{Cluster, op, open},
+    cluster::{Cluster, GrpcProxy, op, open},
     security::{PASSWORD, enable_users},
 };
 
@@ -62,6 +62,24 @@ async fn open_as_user(address: &str, path: &str) -> Result<Opened> {
     open(&[&user[..], &[("address", address), ("path", path), ("sync", "false")]].concat()).await
 }
 
+async fn start_3_6_11() -> Cluster {
+    // target/debug/deps/it-… → target/tools
+    let own = std::env::current_exe().unwrap();
+    let program = own.ancestors().nth(3).unwrap().join("tools/etcd-3.6.11/bin/etcd");
+    assert!(program.exists(), "{} is missing; `tests/run full` builds it", program.display());
+    let cluster = Cluster::spawn_program(program, tempfile::tempdir().unwrap(), 1, &[]);
+    cluster.ready(ConnectOptions::new()).await;
+    cluster
+}
+
+async fn raise_no_space(cluster: &Cluster) {
+    let root = ConnectOptions::new().with_user("root", PASSWORD);
+    let mut root = Client::connect([cluster.address(0)], Some(root)).await.unwrap();
+    let mut options = AlarmOptions::new();
+    options.with_member(root.status().await.unwrap().leader());
+    root.alarm(AlarmAction::Activate, AlarmType::Nospace, Some(options)).await.unwrap();
+}
+
 /// Uses all functions of the storage and the lock through `address`. Then raises the alarm NOSPACE.
 async fn works_without_the_status(cluster: &Cluster, address: &str) {
     let opened = open_as_user(address, "/vault").await.unwrap();
@@ -82,11 +100,7 @@ async fn works_without_the_status(cluster: &Cluster, address: &str) {
     let error = open_as_user(address, "/elsewhere").await.err().unwrap();
     assert!(error.kind == ErrorKind::PermissionDenied && error.message.contains("\"path\""));
 
-    let root = ConnectOptions::new().with_user("root", PASSWORD);
-    let mut root = Client::connect([cluster.address(0)], Some(root)).await.unwrap();
-    let mut options = AlarmOptions::new();
-    options.with_member(root.status().await.unwrap().leader());
-    root.alarm(AlarmAction::Activate, AlarmType::Nospace, Some(options)).await.unwrap();
+    raise_no_space(cluster).await;
     assert_eq!(storage.health(op()).await.unwrap_err().kind, ErrorKind::Full);
 }
 
@@ -107,12 +121,7 @@ async fn the_role_root_is_not_needed() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: tests/run full runs it"]
 async fn etcd_3_6_11_works_without_the_role_root() {
-    // target/debug/deps/it-… → target/tools
-    let own = std::env::current_exe().unwrap();
-    let program = own.ancestors().nth(3).unwrap().join("tools/etcd-3.6.11/bin/etcd");
-    assert!(program.exists(), "{} is missing; `tests/run full` builds it", program.display());
-    let cluster = Cluster::spawn_program(program, tempfile::tempdir().unwrap(), 1, &[]);
-    cluster.ready(ConnectOptions::new()).await;
+    let cluster = start_3_6_11().await;
     enable_users(&cluster, ConnectOptions::new()).await;
     works_without_the_status(&cluster, &cluster.address(0)).await;
 }
@@ -126,4 +135,47 @@ async fn a_user_can_be_set_before_authentication_is_enabled() {
     enable_users(&cluster, ConnectOptions::new()).await;
     storage.put(op(), "k", Bytes::from("2")).await.unwrap();
     assert_eq!(storage.get(op(), "k").await.unwrap().unwrap().value, "2");
+}
+
+/// Enables the authentication, and holds the lock through the gRPC proxy for longer than its TTL.
+async fn holds_the_lock_behind_the_proxy(cluster: &Cluster) -> GrpcProxy {
+    enable_users(cluster, ConnectOptions::new()).await;
+    let proxy = cluster.start_proxy(&cluster.host(0));
+    let address = format!("http://{}", proxy.host);
+    let lock = open_as_user(&address, "/vault").await.unwrap().ha_lock.unwrap();
+    let rival = open_as_user(&address, "/vault").await.unwrap().ha_lock.unwrap();
+    // The first call logs in, which is too slow for the short calls below.
+    rival.release(op(), "core/lock", "two").await.unwrap();
+
+    let ttl = Duration::from_secs(5);
+    assert_eq!(lock.acquire(op(), "core/lock", "one", ttl).await.unwrap(), Some(ttl));
+
+    for _ in 0..6 {
+        let wait = Op::within(Duration::from_millis(1100));
+        assert_eq!(rival.acquire(wait, "core/lock", "two", ttl).await.unwrap(), None);
+        assert_eq!(lock.renew(op(), "core/lock", "one", ttl).await.unwrap(), Some(ttl));
+    }
+
+    lock.release(op(), "core/lock", "one").await.unwrap();
+    assert_eq!(rival.acquire(op(), "core/lock", "two", ttl).await.unwrap(), Some(ttl));
+    proxy
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
+async fn etcd_3_6_11_keeps_the_lock_of_a_user_behind_the_grpc_proxy() {
+    holds_the_lock_behind_the_proxy(&start_3_6_11().await).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_old_etcd_keeps_the_lock_of_a_user_behind_the_grpc_proxy_even_if_full() {
+    let cluster = Cluster::start(1, &[]).await;
+    let proxy = holds_the_lock_behind_the_proxy(&cluster).await;
+    let address = format!("http://{}", proxy.host);
+    let lock = open_as_user(&address, "/vault").await.unwrap().ha_lock.unwrap();
+    let ttl = Duration::from_secs(60);
+    lock.acquire(op(), "other", "one", ttl).await.unwrap().unwrap();
+
+    raise_no_space(&cluster).await;
+    assert!(lock.renew(op(), "other", "one", ttl).await.unwrap().unwrap() > ttl / 2);
 }

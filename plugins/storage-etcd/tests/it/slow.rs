@@ -1,16 +1,12 @@
 //! Tests with slow networks, silent members and etcd's gRPC proxy.
 
-use std::{
-    net::TcpStream,
-    process::Stdio,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use conformance::{Direction, Proxy};
 use plugin_api::{Op, Opened};
 use testkit::delay::Delay;
-use tokio::{process::Command, task::JoinSet, time::sleep};
+use tokio::{task::JoinSet, time::sleep};
 
 use crate::cluster::{Cluster, op, open};
 
@@ -123,19 +119,9 @@ async fn the_lock_works_behind_the_grpc_proxy() {
     let cluster = Cluster::start(1, &[]).await;
     let delay = Delay::default();
     let member = delay.relay_to(cluster.host(0)).await;
-    let folder = tempfile::tempdir().unwrap();
-    let host = format!("127.0.0.1:{}", conformance::free_port().unwrap());
-    let _process = Command::new("etcd")
-        .args(["grpc-proxy", "start", "--endpoints", &member])
-        .args(["--listen-addr", &host, "--advertise-client-url", &host])
-        .current_dir(&folder)
-        .stderr(Stdio::null())
-        .kill_on_drop(true)
-        .spawn()
-        .unwrap();
-    testkit::poll::retry(|| TcpStream::connect(&host).map_err(|error| error.to_string()));
+    let grpc_proxy = cluster.start_proxy(&member);
 
-    let proxy = Proxy::start(&host).await.unwrap();
+    let proxy = Proxy::start(&grpc_proxy.host).await.unwrap();
     let lock = open_at(&[proxy.address()], "60s").await.ha_lock.unwrap();
     lock.acquire(op(), LOCK, "one", TTL).await.unwrap().unwrap();
 
