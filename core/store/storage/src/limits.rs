@@ -1,6 +1,7 @@
 //! The layer that enforces limits: keys, sizes, deadlines, and the number of concurrent calls.
 //!
-//! Providers check sizes too, but calls that fail here never reach a remote store.
+//! Providers check sizes too, but calls that fail here never reach a remote store. The server and the
+//! offline commands all use this layer, so it also keeps a limit of a service from ending a listing.
 
 use std::{
     pin::Pin,
@@ -26,6 +27,10 @@ mod tests;
 
 /// Default maximum of concurrent calls of the storage.
 pub const PARALLEL_MAX: usize = 128;
+
+/// Number of names from which a service may have cut a page at its own limit. The conformance suite
+/// finds smaller limits in any run.
+const CAPPED_NAMES_MIN: usize = 100;
 
 /// Storage layer that enforces the limits on calls, such as their concurrency.
 pub struct Limits {
@@ -82,6 +87,20 @@ impl Limits {
         })
     }
 
+    /// Lists one page. If a large page claims to be the last one, asks for a name after it.
+    ///
+    /// Some backends infer the end from a page that is not full, although their service has a lower
+    /// limit. A snapshot or a migration would then omit the other keys without an error.
+    async fn list_page(&self, op: Op, prefix: &str, after: &str, limit: usize) -> Result<Page> {
+        let mut page = self.inner.list(op, prefix, after, limit).await?;
+
+        let may_be_capped = !page.more && page.keys.len() >= CAPPED_NAMES_MIN;
+        if let Some(last) = page.keys.last().filter(|_| may_be_capped) {
+            page.more = !self.inner.list(op, prefix, last, 1).await?.keys.is_empty();
+        }
+        Ok(page)
+    }
+
     fn check_open(&self) -> Result<()> {
         match self.is_closed.load(Ordering::Acquire) {
             true => Err(Error::new(ErrorKind::Cancelled, "the storage is closed")),
@@ -117,7 +136,8 @@ impl Storage for Limits {
     async fn list(&self, op: Op, prefix: &str, after: &str, limit: usize) -> Result<Page> {
         key::check_prefix(prefix)?;
         let tenant = || tenants::of_key(prefix, Access::List);
-        self.run(op, Effect::Reads, tenant, self.inner.list(op, prefix, after, limit)).await
+        let page = Box::pin(self.list_page(op, prefix, after, limit));
+        self.run(op, Effect::Reads, tenant, page).await
     }
 
     async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {

@@ -28,7 +28,8 @@ pub struct Stack {
 /// ```text
 /// barrier
 ///    │  cache     returns cached values, which do not count towards the limits below
-///    │  limits    checks keys, sizes and the deadline, which all retries share; limits concurrency
+///    │  limits    checks keys, sizes and the deadline, which all retries share; limits concurrency;
+///    │            confirms the end of a large listing
 ///    │  group     writes concurrent batches together
 ///    │  retry     repeats calls that failed and had no effect
 ///    ▼

@@ -13,6 +13,7 @@ use plugin_api::{
 };
 
 use super::Limits;
+use crate::{Inmem, KeyScan};
 
 /// A storage whose calls never return, except the reads of keys named `quick`.
 struct HangingStorage(Capabilities);
@@ -119,5 +120,54 @@ async fn a_flood_of_calls_delays_only_its_own_mount() {
         ("core/quick", true),
     ] {
         assert_eq!(limits.get(op, key).as_mut().poll(&mut context).is_ready(), is_served, "{key}");
+    }
+}
+
+/// A storage whose service returns at most `cap` names. It reports more names only after a full page.
+struct CappedStorage {
+    entries: Inmem,
+    cap: usize,
+}
+
+#[async_trait]
+impl Storage for CappedStorage {
+    fn capabilities(&self) -> Capabilities {
+        self.entries.capabilities()
+    }
+
+    async fn get(&self, op: Op, key: &str) -> Result<Option<Entry>> {
+        self.entries.get(op, key).await
+    }
+
+    async fn list(&self, op: Op, prefix: &str, after: &str, limit: usize) -> Result<Page> {
+        let keys = self.entries.list(op, prefix, after, limit.min(self.cap)).await?.keys;
+        Ok(Page { more: keys.len() == limit, keys })
+    }
+
+    async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {
+        self.entries.apply(op, checks, writes).await
+    }
+}
+
+#[tokio::test]
+async fn the_limit_of_a_service_does_not_end_a_listing() {
+    let op = Op::within(Duration::from_secs(60));
+    let keys: Vec<String> = (0..600).map(|number| format!("logical/{number:03}")).collect();
+
+    for cap in [100, 250, 599, 600] {
+        let capped = CappedStorage { entries: Inmem::default(), cap };
+        let storage = Arc::new(Limits::new(Arc::new(capped), 1));
+        for key in &keys {
+            storage.put(op, key, Bytes::new()).await.unwrap();
+        }
+
+        let page = storage.list(op, "logical/", "", 1_000).await.unwrap();
+        assert_eq!((page.keys.len(), page.more), (cap, cap < keys.len()));
+
+        let mut scan = KeyScan::new(storage, 1);
+        for key in &keys {
+            assert_eq!(scan.next().await.unwrap().as_ref(), Some(key), "cap {cap}");
+        }
+        assert_eq!(scan.next().await.unwrap(), None);
     }
 }
