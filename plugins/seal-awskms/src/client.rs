@@ -1,8 +1,11 @@
 //! Creation of the client for AWS KMS.
 
-use aws_config::sts::AssumeRoleProvider;
+use aws_config::{SdkConfig, sts::AssumeRoleProvider};
 use aws_sdk_kms::{Client, config::SharedCredentialsProvider};
-use cloud::aws::{EndpointVariant, endpoint_variant, sdk_config};
+use cloud::{
+    Variables,
+    aws::{EndpointVariant, endpoint_variant, sdk_config},
+};
 use plugin_api::EnvironmentLookup;
 
 use crate::{config::Config, environment::variables, http::Http};
@@ -18,8 +21,15 @@ pub(crate) struct Kms {
     pub(crate) has_default_region: bool,
 }
 
-/// Creates an AWS KMS client. If no region is configured, asks the instance metadata service.
-pub(crate) async fn connect(config: &Config, environment: &EnvironmentLookup, http: &Http) -> Kms {
+/// The settings of the SDK, with the configured source of credentials.
+pub(crate) struct Login {
+    pub(crate) shared: SdkConfig,
+    variables: Variables,
+    has_default_region: bool,
+}
+
+/// Reads the settings of the SDK. If no region is configured, asks the instance metadata service.
+pub(crate) async fn login(config: &Config, environment: &EnvironmentLookup, http: &Http) -> Login {
     let mut variables = variables(config, environment);
     let mut shared = sdk_config(variables.clone(), http.clone()).await;
     let has_default_region = shared.region().is_none();
@@ -36,6 +46,12 @@ pub(crate) async fn connect(config: &Config, environment: &EnvironmentLookup, ht
         let provider = SharedCredentialsProvider::new(provider.build().await);
         shared = shared.into_builder().credentials_provider(provider).build();
     }
+    Login { shared, variables, has_default_region }
+}
+
+/// Creates an AWS KMS client.
+pub(crate) async fn connect(config: &Config, environment: &EnvironmentLookup, http: &Http) -> Kms {
+    let Login { shared, variables, has_default_region } = login(config, environment, http).await;
 
     let mut kms = aws_sdk_kms::config::Builder::from(&shared);
     let mut variant = endpoint_variant(&variables, Some("KMS"));

@@ -5,11 +5,13 @@
 
 use std::{collections::HashMap, path::Path, sync::Arc};
 
+use ::http::{Request, Response};
 use aws_smithy_runtime_api::{
     box_error::BoxError,
     client::orchestrator::{HttpRequest, HttpResponse},
 };
 use aws_smithy_types::body::SdkBody;
+use bytes::Bytes;
 use cloud::aws::SdkSender;
 use outbound::{Pause, Proxies};
 use plugin_api::{EnvironmentLookup, Error, Result};
@@ -38,17 +40,16 @@ impl Http {
         let client = outbound::client(trust, identity(environment)?, proxies)?;
         Ok(Self { client, pause: Arc::default() })
     }
-}
 
-impl SdkSender for Http {
-    async fn send_for_sdk(&self, request: HttpRequest) -> Result<HttpResponse, BoxError> {
-        let request = request.try_into_http1x()?;
-        // The requests of KMS, STS and SSO have no streamed bodies.
-        let request = request.map(|body| body.bytes().unwrap_or_default().to_vec());
-        let mut received = self.client.execute(request.try_into()?).await?;
-        let status = received.status().as_u16();
-        self.pause.note(status, |name| received.headers().get(name)?.to_str().ok());
-        let headers = received.headers().clone().try_into()?;
+    /// Sends a request once, and reads its whole response.
+    pub(crate) async fn send(
+        &self,
+        request: Request<Vec<u8>>,
+    ) -> Result<Response<Bytes>, BoxError> {
+        let mut received = self.client.execute(request.try_into()?).await.map_err(without_path)?;
+        let header = |name| received.headers().get(name)?.to_str().ok();
+        self.pause.note(received.status().as_u16(), header);
+
         let mut body = Vec::new();
         while let Some(chunk) = received.chunk().await? {
             if body.len() + chunk.len() > RESPONSE_BYTES_MAX {
@@ -56,12 +57,34 @@ impl SdkSender for Http {
             }
             body.extend_from_slice(&chunk);
         }
-        // At the level `trace`, the SDK logs a body that is not a stream. It may contain a key.
-        let body = SdkBody::from_body_1_x(reqwest::Body::from(body));
-        let mut response = HttpResponse::new(status.try_into()?, body);
-        *response.headers_mut() = headers;
+
+        let mut response = Response::new(Bytes::from(body));
+        *response.status_mut() = received.status();
+        *response.headers_mut() = std::mem::take(received.headers_mut());
         Ok(response)
     }
+}
+
+impl SdkSender for Http {
+    async fn send_for_sdk(&self, request: HttpRequest) -> Result<HttpResponse, BoxError> {
+        let request = request.try_into_http1x()?;
+        // The requests of KMS, STS and SSO have no streamed bodies.
+        let request = request.map(|body| body.bytes().unwrap_or_default().to_vec());
+        let response = self.send(request).await?;
+
+        // At the level `trace`, the SDK logs a body that is not a stream. It may contain a key.
+        let response = response.map(|body| SdkBody::from_body_1_x(reqwest::Body::from(body)));
+        Ok(response.try_into()?)
+    }
+}
+
+/// Removes the path and the query from the URL of an error. Those of a container's credentials are secret.
+fn without_path(mut error: reqwest::Error) -> reqwest::Error {
+    if let Some(url) = error.url_mut() {
+        url.set_path("");
+        url.set_query(None);
+    }
+    error
 }
 
 /// Reads the trusted authorities: the file of the setting, of the variable or of the profile.

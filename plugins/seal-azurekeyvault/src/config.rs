@@ -1,7 +1,7 @@
 //! The settings of the stanza `seal "azurekeyvault" { … }`. They have the names that Vault and
 //! OpenBao use.
 
-use std::path::PathBuf;
+use std::{collections::BTreeMap, path::PathBuf};
 
 use cloud::{azure::Identity, settings::CA_FILE};
 use outbound::Proxies;
@@ -18,6 +18,16 @@ mod tests;
 /// Settings of Vault that are accepted without effect, with the reason.
 const WITHOUT_EFFECT: [(&str, &str); 1] = [("key_not_required", "a seal always needs a key")];
 
+/// Settings with the variables that supply them if they are missing.
+const VARIABLES: [(&str, &str); 4] = [
+    ("tenant_id", "AZURE_TENANT_ID"),
+    ("client_id", "AZURE_CLIENT_ID"),
+    ("client_secret", "AZURE_CLIENT_SECRET"),
+    ("environment", "AZURE_ENVIRONMENT"),
+];
+
+/// Version of the Key Vault API for requests without the SDK, the same as that of the seal.
+pub(crate) const API_VERSION: &str = "2025-07-01";
 /// Newest version of the Key Vault API that Azure Stack Hub has.
 const STACK_HUB_API_VERSION: &str = "7.1";
 
@@ -109,6 +119,19 @@ pub(crate) struct Network {
 struct Source<'a> {
     settings: Settings,
     environment: &'a dyn Fn(&str) -> Option<String>,
+}
+
+/// Adds the variables for the login to the settings of a block. The server does this only for seals.
+pub(crate) fn with_login_variables(
+    mut settings: BTreeMap<String, String>,
+    environment: &dyn Fn(&str) -> Option<String>,
+) -> Settings {
+    for (setting, variable) in VARIABLES {
+        if let Some(value) = environment(variable) {
+            settings.entry(setting.to_owned()).or_insert(value);
+        }
+    }
+    Settings::new(settings)
 }
 
 // === impl Config ===

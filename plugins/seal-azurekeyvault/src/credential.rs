@@ -5,6 +5,10 @@ use std::sync::Arc;
 use azure_core::credentials::TokenCredential;
 use azure_security_keyvault_keys::{KeyClient, KeyClientOptions};
 use plugin_api::{Error, Result};
+use reqwest::{
+    Url,
+    header::{HeaderMap, WWW_AUTHENTICATE},
+};
 
 use crate::{config::Config, http::HttpClients};
 
@@ -33,4 +37,18 @@ pub(crate) fn credential(
     http: &HttpClients,
 ) -> azure_core::Result<Arc<dyn TokenCredential>> {
     config.identity.credential(&config.authority, &http.azure, &http.identity)
+}
+
+/// Returns the scope of the access token that the vault at `url` asks for in these headers. It must
+/// be the vault's own domain, so that a wrong URL gets no token for another service.
+pub(crate) fn scope(config: &Config, url: &str, headers: &HeaderMap) -> Option<String> {
+    let challenge = headers.get(WWW_AUTHENTICATE)?.to_str().ok()?;
+    let parameter = |name: &str| challenge.split_once(name)?.1.split('"').next();
+    let resource = || Some(format!("{}/.default", parameter("resource=\"")?));
+    let scope = parameter("scope=\"").map(str::to_owned).or_else(resource)?;
+
+    let host = |url: &str| Some(Url::parse(url).ok()?.host_str()?.to_owned());
+    let is_allowed =
+        !config.checks_audience || host(url)?.ends_with(&format!(".{}", host(&scope)?));
+    is_allowed.then_some(scope)
 }

@@ -7,34 +7,25 @@ use std::{collections::BTreeMap, time::Duration};
 use azure_core::base64;
 use outbound::Pause;
 use p12_keystore::{KeyStore, Pkcs12ImportPolicy::Strict};
-use plugin_api::{Error, ErrorKind, Op, Result, Secret, Settings, settings::invalid};
-use reqwest::{Client, Response, StatusCode, Url, header::WWW_AUTHENTICATE};
+use plugin_api::{Error, ErrorKind, Op, Result, Secret, settings::invalid};
+use reqwest::{Client, StatusCode, Url};
 use serde_json::Value;
 use tls::Identity;
 
 use crate::{
-    config::Config,
-    credential::credential,
+    config::{API_VERSION, Config, with_login_variables},
+    credential::{credential, scope},
     error::{convert, note_pause},
     http::HttpClients,
 };
 
 const ID: &str = "certificate_id";
-/// Version of the Key Vault API, the same as that of the seal.
-const API_VERSION: &str = "2025-07-01";
 /// Maximum size of a response of Key Vault.
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 /// Maximum length of Key Vault's own text in an error.
 const REASON_CHARS_MAX: usize = 300;
 /// Pauses before the repetitions of a download, unless Azure asks for longer ones.
 const RETRY_PAUSES: [Duration; 2] = [Duration::from_millis(200), Duration::from_millis(800)];
-/// Settings with the variables that supply them if they are missing.
-const VARIABLES: [(&str, &str); 4] = [
-    ("tenant_id", "AZURE_TENANT_ID"),
-    ("client_id", "AZURE_CLIENT_ID"),
-    ("client_secret", "AZURE_CLIENT_SECRET"),
-    ("environment", "AZURE_ENVIRONMENT"),
-];
 
 /// Returns the chain and the private key of a certificate as PEM.
 ///
@@ -42,15 +33,10 @@ const VARIABLES: [(&str, &str); 4] = [
 /// `ConfigInvalid` only if a setting is wrong.
 pub async fn download_certificate(
     op: Op,
-    mut settings: BTreeMap<String, String>,
+    settings: BTreeMap<String, String>,
     environment: &(dyn Fn(&str) -> Option<String> + Sync),
 ) -> Result<Secret<String>> {
-    for (setting, variable) in VARIABLES {
-        if let Some(value) = environment(variable) {
-            settings.entry(setting.to_owned()).or_insert(value);
-        }
-    }
-    let mut settings = Settings::new(settings);
+    let mut settings = with_login_variables(settings, environment);
     let url = secret_url(settings.require(ID)?.trim())?;
     let config = Config::for_login(settings, environment)?;
     let Ok(secret) =
@@ -110,7 +96,10 @@ async fn get(config: &Config, url: &Url, pause: &Pause) -> Result<Secret<String>
     let failed = |error: reqwest::Error| outbound::connection_error(url.as_str(), &error);
     let mut response = client.get(target.clone()).send().await.map_err(failed)?;
     if response.status() == StatusCode::UNAUTHORIZED {
-        let scope = scope(config, url, &response)?;
+        let scope = scope(config, url.as_str(), response.headers()).ok_or_else(|| {
+            let message = format!("{url}: this host does not answer like a key vault; check {ID}");
+            Error::new(ErrorKind::Unauthenticated, message)
+        })?;
         let token = credential.get_token(&[scope.as_str()], None).await;
         let token = token.inspect_err(|error| note_pause(pause, error));
         let token = token.map_err(|it| convert(url.as_str(), ErrorKind::InvalidArgument, &it))?;
@@ -134,23 +123,6 @@ async fn get(config: &Config, url: &Url, pause: &Pause) -> Result<Secret<String>
 fn client(config: &Config) -> Result<Client> {
     let trust = outbound::trust(config.network.ca_file.as_deref(), "the setting \"tls_ca_file\"")?;
     outbound::client(trust, None, config.network.proxies.clone())
-}
-
-/// Returns the scope of the access token that a vault asks for. It must be the vault's own domain,
-/// so that a wrong URL gets no token for another service.
-fn scope(config: &Config, url: &Url, response: &Response) -> Result<String> {
-    let challenge = response.headers().get(WWW_AUTHENTICATE).and_then(|it| it.to_str().ok());
-    let parameter = |name: &str| challenge?.split_once(name)?.1.split('"').next();
-    let resource = || Some(format!("{}/.default", parameter("resource=\"")?));
-    let scope = parameter("scope=\"").map(str::to_owned).or_else(resource);
-    let is_own = |scope: &String| {
-        let domain = Url::parse(scope).ok().and_then(|it| Some(format!(".{}", it.host_str()?)));
-        domain.zip(url.host_str()).is_some_and(|(domain, host)| host.ends_with(&domain))
-    };
-    scope.filter(|scope| !config.checks_audience || is_own(scope)).ok_or_else(|| {
-        let message = format!("{url}: this host does not answer like a key vault; check {ID}");
-        Error::new(ErrorKind::Unauthenticated, message)
-    })
 }
 
 fn refusal(url: &Url, status: StatusCode, json: &Value) -> Error {

@@ -4,19 +4,21 @@
 //! [`AzureKeyVaultProvider`] reads the settings and opens the seal. Start with `seal.rs`, which
 //! implements [`Seal`](plugin_api::Seal). The crate `cloud` chooses the identity with which the
 //! server asks for access tokens, and creates its credential. With the same identities,
-//! [`download_certificate`] gets the certificate of a listener.
+//! [`download_certificate`] gets the certificate of a listener, and [`GrantedVaultKey`] authorizes
+//! the requests of a sandboxed plugin.
 
 mod addresses;
 mod config;
 mod credential;
 mod download;
 mod error;
+mod grant;
 mod http;
 mod provider;
 mod seal;
 
 pub use crate::{
-    config::KEY_VAULT_CERTIFICATE_SETTINGS, download::download_certificate,
+    config::KEY_VAULT_CERTIFICATE_SETTINGS, download::download_certificate, grant::GrantedVaultKey,
     provider::AzureKeyVaultProvider,
 };
 

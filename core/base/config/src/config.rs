@@ -193,7 +193,8 @@ impl Config {
     ) -> Result<LoadedConfig> {
         let mut warnings = root.discard_negative(SIGNED_DURATIONS);
         let storages = storage::read(root, files, env, &mut warnings)?;
-        let seals = seal::read(root, env, &mut warnings)?;
+        let plugins = plugin::read(root)?;
+        let seals = seal::read(root, &plugins, env, &mut warnings)?;
         let (default_lease_ttl, max_lease_ttl) = lease_ttls(root)?;
 
         let duration =
@@ -214,7 +215,7 @@ impl Config {
             initialize: initialize::read(root, &mut warnings),
             initialize_first_node: initialize::first_node(root)?,
             audit: audit::read(root, &mut warnings)?,
-            plugins: plugin::read(root)?,
+            plugins,
             programs: crate::program::read(root)?,
             log: log::read(root, env, &mut warnings)?,
             api_addr,

@@ -38,6 +38,15 @@ pub struct PluginGrant {
     pub location: Location,
 }
 
+impl PluginStanza {
+    /// Reports whether the plugin is granted a cloud key, whose credentials the server keeps.
+    pub(crate) fn grants_key(&self) -> bool {
+        self.grants
+            .iter()
+            .any(|grant| ["aws-kms", "azure-key-vault"].contains(&grant.kind.as_str()))
+    }
+}
+
 /// Prints the keys of the settings without their values, which may be secrets.
 impl fmt::Debug for PluginStanza {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

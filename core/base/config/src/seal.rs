@@ -6,6 +6,7 @@ use crate::{
     env::{self, Environment},
     error::{Error, Result},
     limits::SEALS_MAX,
+    plugin::PluginStanza,
     section::Section,
     stanza::Stanza,
 };
@@ -65,6 +66,7 @@ impl Default for HealthChecks {
 /// seal.
 pub(crate) fn read(
     root: &mut Section<'_>,
+    plugins: &[PluginStanza],
     env: Environment<'_>,
     warnings: &mut Vec<String>,
 ) -> Result<Vec<SealStanza>> {
@@ -79,9 +81,13 @@ pub(crate) fn read(
             section.warn_without_effect(WITHOUT_EFFECT, warnings);
             let name = section.text("name")?;
             let priority = section.count("priority")?.unwrap_or(1);
-            let ignores_variables =
+            let disallows_variables =
                 variables::exist_for(&section.label(0)) && section.is_on("disallow_env_vars")?;
             let stanza = Stanza::rest_of(&section)?;
+            // A variable such as AZURE_CLIENT_SECRET would give the plugin the server's credential.
+            let uses_granted_key =
+                plugins.iter().any(|plugin| plugin.name == stanza.label && plugin.grants_key());
+            let ignores_variables = disallows_variables || uses_granted_key;
             let name = name.unwrap_or_else(|| stanza.label.clone());
             seals.push(SealStanza {
                 stanza,

@@ -92,7 +92,10 @@ impl Factory {
     /// Reports whether the provider may use a service. The sandbox shows this for a component.
     pub(crate) fn has_service(&self) -> bool {
         let is_network = |grant: &SandboxGrant| {
-            matches!(grant, SandboxGrant::Http { .. } | SandboxGrant::Tcp { .. })
+            matches!(
+                grant,
+                SandboxGrant::Http { .. } | SandboxGrant::Tcp { .. } | SandboxGrant::Key(_)
+            )
         };
         match self.subject.file().filter(|file| file.exports().is_none()) {
             Some(component) => component.spec().grants.iter().any(is_network),
@@ -210,8 +213,7 @@ impl Factory {
 
     fn upstream(&self) -> String {
         let setting = self.options.address_setting.as_deref().unwrap_or_default();
-        let address = self.subject.settings.get(setting).map(String::as_str).unwrap_or_default();
-        ServiceAddress::parse(address).target()
+        ServiceAddress::parse(&self.subject.address(setting).unwrap_or_default()).target()
     }
 
     fn has_network(&self) -> bool {

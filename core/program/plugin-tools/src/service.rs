@@ -66,6 +66,11 @@ impl<'a> ServiceAddress<'a> {
                     }
                     *address = ServiceAddress::parse(address).moved_to(proxy);
                 }
+                SandboxGrant::Key(key) => {
+                    if let Some(url) = key.setting("endpoint").filter(|url| is_service(url)) {
+                        key.settings.set("endpoint", &ServiceAddress::parse(&url).moved_to(proxy));
+                    }
+                }
                 _ => (),
             }
         }

@@ -10,7 +10,7 @@ use std::{
 use config::{Config, Stanza};
 use conformance::ProcessState;
 use plugin_api::{ErrorKind, Opened, Placement, Provider, Settings};
-use plugin_host::{Catalog, HostVersion, PluginSpec, ProviderKind};
+use plugin_host::{Catalog, HostVersion, PluginSpec, ProviderKind, SandboxGrant};
 
 use crate::{
     error::{Error, Result},
@@ -246,6 +246,18 @@ impl Subject {
         })
     }
 
+    /// Returns the address of the provider's service from this setting of its stanza or of a key
+    /// grant.
+    pub(crate) fn address(&self, setting: &str) -> Option<String> {
+        let granted = || {
+            self.file()?.spec.grants.iter().find_map(|grant| match grant {
+                SandboxGrant::Key(key) => key.setting(setting),
+                _ => None,
+            })
+        };
+        self.settings.get(setting).cloned().or_else(granted)
+    }
+
     /// Opens the tested provider so that it connects to the conformance suite's proxy instead of
     /// directly to its external service. `setting` names the setting with the address.
     pub(crate) async fn open_at(
@@ -254,9 +266,10 @@ impl Subject {
         proxy: &str,
         more: &[(&str, &str)],
     ) -> plugin_api::Result<Opened> {
-        let service = self.settings.get(setting).cloned().unwrap_or_default();
+        let service = self.address(setting).unwrap_or_default();
         let moved = ServiceAddress::parse(&service).moved_to(proxy);
-        let more = [&[(setting, moved.as_str())], more].concat();
+        let own = self.settings.contains_key(setting).then_some((setting, moved.as_str()));
+        let more = [own.as_slice(), more].concat();
         let Some(file) = self.file().cloned() else { return self.open(&more).await };
         let proxy = proxy.to_owned();
         let granted = tokio::task::spawn_blocking(move || {

@@ -86,7 +86,7 @@ fn check_service_flags(options: &TestOptions) -> Result<()> {
 /// Refuses flags that name a setting which the provider's stanza lacks.
 fn check_setting_names(subject: &Subject, options: &TestOptions) -> Result<()> {
     match &options.address_setting {
-        Some(name) if !subject.settings.contains_key(name) => Err(Error::new(format!(
+        Some(name) if subject.address(name).is_none() => Err(Error::new(format!(
             "-address-setting={name}: the stanza of {} in -config has no such setting; add it",
             subject.about.name
         ))),

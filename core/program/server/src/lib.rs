@@ -14,6 +14,7 @@
 
 mod allocator;
 mod available;
+mod cloud_keys;
 mod compared;
 mod conditions;
 #[cfg(feature = "consul")]

@@ -6,7 +6,8 @@
 //! code. [`Catalog`] finds a provider by kind and label. [`Runtime`] opens providers, measures
 //! their calls and replaces plugins by new versions while the server runs. `report.rs` and
 //! `telemetry.rs` handle the conformance report, the log lines and the metrics of a plugin.
-//! `earlier.rs` describes the adapters for plugins of earlier contracts.
+//! `earlier.rs` describes the adapters for plugins of earlier contracts. Through `cloud_key.rs`, the
+//! server supplies the credentials for the cloud keys that plugins are granted.
 //!
 //! Start with `catalog.rs`, `load.rs` and `runtime.rs`.
 
@@ -14,6 +15,7 @@ mod cache_folder;
 mod catalog;
 #[cfg(any(feature = "native", feature = "wasm"))]
 mod check;
+mod cloud_key;
 mod declared;
 mod describe;
 mod earlier;
@@ -45,6 +47,7 @@ pub use crate::wasm::ComponentError;
 pub use crate::{
     cache_folder::cache_folder,
     catalog::Catalog,
+    cloud_key::{CloudKey, KeyGrant, KeyOpener, KeyService, set_key_opener},
     describe::{PluginDescription, describe},
     earlier::EarlierContract,
     error::Error,

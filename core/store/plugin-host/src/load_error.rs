@@ -64,6 +64,12 @@ pub enum LoadError {
          native plugin; remove the grant and use the plugin's own TLS, or use its WASM build"
     )]
     TlsForLibrary(String),
+    /// The stanza of a native library has a key grant.
+    #[error(
+        "the grant \"{0}\" names a key, but the server cannot sign the requests of a native plugin; \
+         move the settings to the seal stanza, or use a WASM plugin"
+    )]
+    KeyForLibrary(String),
     /// The plugin's native library cannot be parsed.
     #[error("the library cannot be read ({0}); it may be cut off: copy or build it again")]
     Malformed(String),

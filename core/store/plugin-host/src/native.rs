@@ -119,10 +119,11 @@ pub(crate) fn load(
     })
 }
 
-/// Refuses a grant that promises TLS. A library opens its connections without the server.
+/// Refuses a grant that promises TLS or credentials. A library opens its connections without the server.
 fn check_grants(spec: &PluginSpec) -> Result<(), LoadError> {
     spec.grants.iter().try_for_each(|grant| match grant {
         SandboxGrant::Tcp { name, tls: Some(_), .. } => Err(LoadError::TlsForLibrary(name.clone())),
+        SandboxGrant::Key(grant) => Err(LoadError::KeyForLibrary(grant.name.clone())),
         _ => Ok(()),
     })
 }

@@ -4,7 +4,7 @@ use std::{fmt, path::PathBuf, sync::Arc, time::Duration};
 
 use plugin_api::{Manifest, Provider, bounded, digest};
 
-use crate::{EarlierContract, ProviderKind, ReportSummary, instances::InstanceCounts};
+use crate::{EarlierContract, KeyGrant, ProviderKind, ReportSummary, instances::InstanceCounts};
 
 /// A `plugin` stanza.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -85,6 +85,8 @@ pub enum SandboxGrant {
         /// Name of the environment variable that the plugin may read.
         variable: String,
     },
+    /// Allows a sandboxed plugin to use one key in a cloud, with the credentials of the server.
+    Key(KeyGrant),
 }
 
 impl SandboxGrant {
@@ -92,7 +94,7 @@ impl SandboxGrant {
         match self {
             Self::Http { tls, .. } => Some(tls),
             Self::Tcp { tls, .. } => tls.as_ref().map(|tls| &tls.files),
-            Self::Dir { .. } | Self::Env { .. } => None,
+            Self::Dir { .. } | Self::Env { .. } | Self::Key(_) => None,
         }
     }
 }

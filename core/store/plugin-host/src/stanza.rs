@@ -8,9 +8,11 @@ use std::{
 
 use config::{PluginGrant, PluginStanza};
 use hcl::units;
+use plugin_api::Settings;
 
 use crate::{
-    Error, GrantTls, PluginLimits, PluginSpec, ProviderKind, SandboxGrant, TcpTls, file::path_of,
+    Error, GrantTls, KeyGrant, KeyService, PluginLimits, PluginSpec, ProviderKind, SandboxGrant,
+    TcpTls, file::path_of,
 };
 
 type Values = BTreeMap<String, String>;
@@ -91,14 +93,28 @@ impl SandboxGrant {
                 writable: boolean(&mut settings, "writable")?,
             },
             "env" => Self::Env { variable: name },
-            other => {
-                return Err(format!(
-                    "the kind \"{other}\" is unknown; write http, tcp, dir or env"
-                ));
-            }
+            other => return KeyGrant::from_values(other, name, settings).map(Self::Key),
         };
         finish(&settings)?;
         Ok(grant)
+    }
+}
+
+impl KeyGrant {
+    /// Checks the kind and the name of a grant. The server checks the settings when it loads the plugin.
+    fn from_values(kind: &str, name: String, values: Values) -> Result<Self, String> {
+        let service = KeyService::from_word(kind).ok_or_else(|| {
+            format!(
+                "the kind \"{kind}\" is unknown; write http, tcp, dir or env, or aws-kms or \
+                 azure-key-vault"
+            )
+        })?;
+
+        let is_allowed = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-');
+        if name.is_empty() || !name.bytes().all(is_allowed) {
+            return Err("the plugin uses the name as a host name; write only a-z, 0-9 and -".into());
+        }
+        Ok(Self { name, service, settings: Settings::new(values) })
     }
 }
 

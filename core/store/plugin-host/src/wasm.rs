@@ -12,7 +12,7 @@
 //!
 //! - `outline.rs`, `component_error.rs`: imports and exports of a file, and errors of loading it.
 //! - `grants.rs`, `folders.rs`, `http.rs`, `tcp.rs`, `grant_tls.rs`, `addresses.rs`: access to the
-//!   machine and the network.
+//!   machine and the network. `key_grant.rs`: requests for a key in a cloud.
 //! - `limits.rs`: limits on memory and resources. `log_stream.rs`, `backtrace.rs`: the output and
 //!   the traps of a guest in the server's log.
 //! - `component.rs`, `engine.rs`, `bindings.rs`: the compiled component and its interfaces.
@@ -44,6 +44,7 @@ mod ha_lock;
 mod host_state;
 mod http;
 mod instance;
+mod key_grant;
 mod limits;
 mod linker;
 mod log_stream;

@@ -1,43 +1,57 @@
-//! `seal "azure-http"`: an example of a cloud seal that runs in a sandbox, without the SDK of the
-//! cloud. It uses a key in Azure Key Vault with the managed identity of the machine.
+//! `seal "azure-http"`: a seal for Azure Key Vault that runs in a sandbox, without the SDK of the
+//! cloud.
 //!
-//! Its blobs are those of the seal `azurekeyvault`, so either of them unwraps the secrets of the
-//! other.
+//! It sends its requests to the name of a grant "azure-key-vault". The server authorizes them and
+//! forwards them to the key, so the seal has no credentials. With `vault_url`, it instead gets its
+//! own access tokens (`own_login.rs`). Its blobs are those of the seal `azurekeyvault`, so either of
+//! them unwraps the secrets of the other.
 //!
 //! The provider `AzureHttp` reads the settings and opens an `AzureSeal`, which wraps and unwraps
-//! secrets. Start with `AzureSeal::request`, which gets an access token and calls Key Vault.
+//! secrets. Start with `AzureSeal::request`.
 
 #![cfg(target_family = "wasm")]
 
 #[path = "../../seal-rust-http/src/http.rs"]
 mod http;
+mod own_login;
 
-use std::sync::Arc;
+use std::{
+    sync::Arc,
+    time::{SystemTime, UNIX_EPOCH},
+};
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use plugin_api::{
-    Blob, Error, ErrorKind, Op, Opened, Provider, Result, Seal, SealStatus, Secret, Settings,
-    async_trait,
+    Blob, Declaration, Error, ErrorKind, Op, Opened, Provider, Result, Seal, SealStatus, Secret,
+    Setting, Settings, WrapMode, async_trait, settings::optional,
 };
 use serde_json::{Value, json};
 
-use crate::http::Method;
+use crate::{http::Method, own_login::OwnLogin};
 
-/// Address at which Azure gives access tokens to the machines that it runs.
-const IDENTITY_URL: &str = "http://169.254.169.254";
-const TOKEN_PATH: &str = "metadata/identity/oauth2/token?api-version=2018-02-01\
-                          &resource=https%3A%2F%2Fvault.azure.net";
-const API_VERSION: &str = "api-version=7.4";
+const DEFAULT_GRANT: &str = "key";
 /// Length of the longest secret that RSA-OAEP-256 encrypts with a key of 2048 bits, in bytes.
 const SECRET_BYTES_MAX: usize = 190;
 
+const SETTINGS: &[Setting] = &[
+    optional("grant", "The name of the plugin's azure-key-vault grant.").or(DEFAULT_GRANT),
+    optional("vault_url", "The URL of the vault, to use an http grant instead."),
+    optional("key_name", "With vault_url, the name of the key."),
+    optional("identity_url", "With vault_url, a proxy for the managed-identity endpoint."),
+];
+const DECLARATION: Declaration =
+    Declaration::new("A key in Azure Key Vault unseals the server.", SETTINGS)
+        .with_wrap_mode(WrapMode::Envelope)
+        .rejecting_unknown_settings()
+        .with_retry_of_rejected_credentials(true);
+
 struct AzureHttp;
 
-/// An open seal with the settings of its stanza.
-struct AzureSeal {
-    vault_url: String,
-    identity_url: String,
-    key: String,
+/// An open seal, with its way to the key.
+enum AzureSeal {
+    /// The server accepts the requests for the granted key at this URL.
+    Granted(String),
+    OwnLogin(OwnLogin),
 }
 
 plugin_api::export! {
@@ -48,6 +62,7 @@ plugin_api::export! {
         license: "Apache-2.0",
         description: "Wraps with a key in Azure Key Vault.",
     },
+    declaration = DECLARATION,
     shareable = true
 }
 
@@ -57,30 +72,31 @@ impl Provider for AzureHttp {
         "azure-http"
     }
 
+    fn declaration(&self) -> Declaration {
+        DECLARATION
+    }
+
     async fn open(&self, mut settings: Settings) -> Result<Opened> {
-        let seal = AzureSeal {
-            vault_url: settings.require("vault_url")?.trim_end_matches('/').to_owned(),
-            identity_url: settings.take("identity_url").unwrap_or_else(|| IDENTITY_URL.to_owned()),
-            key: settings.require("key_name")?,
+        let seal = match settings.take("vault_url") {
+            Some(vault_url) => AzureSeal::OwnLogin(OwnLogin::new(&vault_url, &mut settings)?),
+            None => {
+                let grant = settings.take_filled("grant");
+                AzureSeal::Granted(format!("https://{}", grant.as_deref().unwrap_or(DEFAULT_GRANT)))
+            }
         };
         settings.finish()?;
-        if !seal.vault_url.starts_with("https://") && !seal.vault_url.starts_with("http://") {
-            let message = "the setting \"vault_url\" must begin with https://";
-            return Err(Error::new(ErrorKind::ConfigInvalid, message));
-        }
+
         Ok(Opened { seal: Some(Arc::new(seal)), ..Opened::default() })
     }
 }
 
 impl AzureSeal {
-    /// Sends a request to an endpoint of the seal's Key Vault key. A seal makes few requests, so
-    /// each one gets a new access token.
+    /// Sends a request to a path below the URL of the key. Returns the JSON of the response.
     fn request(&self, op: Op, method: Method, path: &str, body: &str) -> Result<Value> {
-        let url = format!("{}/{TOKEN_PATH}", self.identity_url);
-        let token = send(op, Method::Get, &url, ("metadata", "true"), "")?;
-        let token = Secret::new(format!("Bearer {}", text(&token["access_token"])?));
-        let url = format!("{}/keys/{}{path}?{API_VERSION}", self.vault_url, self.key);
-        send(op, method, &url, ("authorization", token.expose()), body)
+        match self {
+            Self::Granted(url) => send(op, method, &format!("{url}{path}"), &[], body),
+            Self::OwnLogin(login) => login.request(op, method, path, body),
+        }
     }
 
     /// Wraps or unwraps a value with Azure Key Vault. Returns the result and the version of the
@@ -97,16 +113,25 @@ impl AzureSeal {
 impl Seal for AzureSeal {
     async fn status(&self, op: Op) -> Result<SealStatus> {
         let key = self.request(op, Method::Get, "", "")?;
-        let healthy = key["attributes"]["enabled"] != false;
-        let detail = if healthy { "" } else { "the key is disabled; enable it" };
-        Ok(SealStatus { healthy, key_id: version(&key["key"]["kid"])?, detail: detail.to_owned() })
+        let problem = problem(&key["attributes"]);
+
+        Ok(SealStatus {
+            healthy: problem.is_none(),
+            key_id: version(&key["key"]["kid"])?,
+            detail: problem.unwrap_or_default().to_owned(),
+        })
     }
 
     async fn wrap(&self, op: Op, plaintext: &Secret<Vec<u8>>, _: &[u8]) -> Result<Blob> {
+        if plaintext.expose().is_empty() {
+            let message = "Azure Key Vault cannot encrypt empty data";
+            return Err(Error::new(ErrorKind::InvalidArgument, message));
+        }
         if plaintext.expose().len() > SECRET_BYTES_MAX {
             let message = format!("a secret may have at most {SECRET_BYTES_MAX} bytes");
             return Err(Error::new(ErrorKind::TooLarge, message));
         }
+
         let (ciphertext, key_id) = self.convert(op, "/wrapkey", plaintext.expose())?;
         Ok(Blob { ciphertext: ciphertext.expose().clone(), key_id, ..Blob::default() })
     }
@@ -116,15 +141,25 @@ impl Seal for AzureSeal {
         if !blob.key_id.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
             return Err(Error::new(ErrorKind::Corrupt, "the wrapped secret is malformed"));
         }
-        let path = format!("/{}/unwrapkey", blob.key_id);
-        self.convert(op, &path, &blob.ciphertext).map(|(plaintext, _)| plaintext)
+        let path = match blob.key_id.as_str() {
+            "" => "/unwrapkey".to_owned(),
+            version => format!("/{version}/unwrapkey"),
+        };
+
+        // Old versions of Vault stored the ciphertext as base64url text.
+        let text = std::str::from_utf8(&blob.ciphertext).ok();
+        let decoded = text.and_then(|text| URL_SAFE_NO_PAD.decode(text.trim_end_matches('=')).ok());
+        let ciphertext = decoded.as_ref().unwrap_or(&blob.ciphertext);
+
+        self.convert(op, &path, ciphertext).map(|(plaintext, _)| plaintext)
     }
 }
 
-/// Sends a request with one header and a JSON body. Returns the JSON of the response.
-fn send(op: Op, method: Method, url: &str, header: (&str, &str), body: &str) -> Result<Value> {
-    let headers = [header, ("content-type", "application/json")];
+/// Sends a request with a JSON body. Returns the JSON of the response.
+fn send(op: Op, method: Method, url: &str, headers: &[(&str, &str)], body: &str) -> Result<Value> {
+    let headers = [headers, &[("content-type", "application/json")]].concat();
     let (status, response) = http::request(op, method, url, &headers, body.as_bytes())?;
+
     let response: Value = serde_json::from_slice(&response).unwrap_or_default();
     let kind = match status {
         200 => return Ok(response),
@@ -134,9 +169,28 @@ fn send(op: Op, method: Method, url: &str, header: (&str, &str), body: &str) -> 
         429 => ErrorKind::RateLimited,
         _ => ErrorKind::Unavailable,
     };
-    let reason = response["error"]["message"].as_str().unwrap_or("no reason");
+
+    // With a granted key, the server keeps the message of Azure, and appends it to this error.
+    let error = &response["error"];
+    let reason = error["message"].as_str().or(error["code"].as_str()).unwrap_or_default();
+    let message = format!("Azure answered with status {status} {reason}");
     // `maybe_applied` tells a sealed server to wait before its next attempt.
-    Err(Error::new(kind, format!("Azure answered with status {status}: {reason}")).maybe_applied())
+    Err(Error::new(kind, message.trim_end()).maybe_applied())
+}
+
+/// Returns why a key cannot be used, or `None` if it is usable.
+fn problem(attributes: &Value) -> Option<&'static str> {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+
+    if attributes["enabled"] == false {
+        Some("the key is disabled; enable it")
+    } else if attributes["exp"].as_u64().is_some_and(|time| time <= now) {
+        Some("the key has expired; rotate it, or set a later expiration date")
+    } else if attributes["nbf"].as_u64().is_some_and(|time| time > now) {
+        Some("the key is not active yet; set an earlier activation date")
+    } else {
+        None
+    }
 }
 
 fn text(value: &Value) -> Result<&str> {

@@ -1,12 +1,12 @@
-//! Tests of seals as plugins: the conformance suite runs on each seal as a native library, and on a
-//! seal for Azure as a WASM component.
+//! Tests of seals as plugins: the conformance suite runs on each seal as a native library, and on the
+//! seals for AWS and Azure as WASM components.
 
 use std::{fs, path::Path, process::Command};
 
 use tempfile::TempDir;
 use testkit::build;
 
-use super::{hsm, kms::Kms, services::Service};
+use super::{granted_keys, hsm, kms::Kms, services::Service};
 use crate::support::{Variables, binary, repository};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -57,6 +57,20 @@ async fn a_cloud_seal_conforms_as_a_component() {
         &Variables::new(),
         "-address-setting=vault_url",
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
+async fn cloud_seals_conform_as_components_with_a_granted_key() {
+    let (azure, aws) = (Kms::azure().await, Kms::aws_with(&["--ideal"]).await);
+
+    for (kms, option) in [(azure, "-only=K"), (aws, "-address-setting=endpoint")] {
+        let Kms { label, settings, variables, .. } = &kms;
+        let (component, grant) =
+            (granted_keys::component(label), granted_keys::grant(label, settings));
+        let seal = format!("seal \"{label}\" {{}}\n");
+        conforms(&component, label, &grant, &seal, variables, option);
+    }
 }
 
 /// Builds a seal as a native library, and runs the seal conformance cases on it.

@@ -16,7 +16,8 @@ use crate::support::Variables;
 /// Name of the key in Azure Key Vault.
 pub(super) const AZURE_KEY: &str = "vault-kv-0000-autounseal";
 /// ARN of the key that the emulation of AWS always has.
-const AWS_KEY: &str = "arn:aws:kms:us-east-1:123456789012:key/0f1e2d3c-4b5a-4968-8776-655443322110";
+pub(super) const AWS_KEY: &str =
+    "arn:aws:kms:us-east-1:123456789012:key/0f1e2d3c-4b5a-4968-8776-655443322110";
 
 /// A running emulation of AWS KMS or Azure Key Vault.
 pub(crate) struct Kms {
@@ -24,8 +25,8 @@ pub(crate) struct Kms {
     /// Proxy through which the servers reach the KMS.
     pub(crate) link: Proxy,
     /// Settings in the stanza of the seal.
-    settings: String,
-    label: &'static str,
+    pub(crate) settings: String,
+    pub(crate) label: &'static str,
     /// Environment variables that the servers need to use the emulated KMS.
     pub(crate) variables: Variables,
     _folder: TempDir,

@@ -187,6 +187,7 @@ fn tests_share_code_through_the_testkit() {
         // A feature selects one of two modules.
         "core/requests/api/src/tls.rs",
         // Examples are independent projects, so nothing can depend on them.
+        "plugins/examples/seal-aws-http/src/lib.rs",
         "plugins/examples/seal-azure-http/src/lib.rs",
         "tests/bench/src/bin/plugins.rs",
         "core/program/cli/examples/linked.rs",

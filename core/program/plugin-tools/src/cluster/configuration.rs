@@ -126,11 +126,13 @@ impl Plan {
     pub(super) fn node(&self, factory: &Factory, addresses: &Addresses) -> Value {
         let Self { config, lock_ttl, .. } = self;
         let setting = factory.options().address_setting.as_deref().unwrap_or_default();
-        let service = factory.subject().settings.get(setting).map(|it| ServiceAddress::parse(it));
+        let address = factory.subject().address(setting);
+        let service = address.as_deref().map(ServiceAddress::parse);
         let route = service.zip(addresses.proxy.as_deref());
         let provider = |stanza: &Stanza, more: Value| {
             let mut settings = object(&stanza.flat());
-            if let Some((service, proxy)) = route.filter(|_| stanza.label == self.label) {
+            let has_address = stanza.label == self.label && settings.contains_key(setting);
+            if let Some((service, proxy)) = route.filter(|_| has_address) {
                 settings.insert(setting.to_owned(), service.moved_to(proxy).into());
             }
             settings.extend(more.as_object().cloned().unwrap_or_default());
@@ -194,6 +196,9 @@ impl Plan {
                         set("tls_server_name", name);
                     }
                     set("address", address)
+                }
+                SandboxGrant::Key(key) => {
+                    key.setting("endpoint").and_then(|it| set("endpoint", it))
                 }
                 _ => None,
             };

@@ -44,6 +44,9 @@ impl Providers {
     /// Returns the catalog of the program. Fails if the name of a provider is invalid or taken.
     #[doc(hidden)]
     pub fn into_catalog(self) -> Result<Catalog> {
+        // Each command that loads plugins begins with this call.
+        plugin_host::set_key_opener(crate::cloud_keys::open);
+
         let environment: plugin_api::EnvironmentLookup = Arc::new(plugin_api::variables::get);
         let mut all = providers_in(&environment);
         for (kind, provider) in self.0 {

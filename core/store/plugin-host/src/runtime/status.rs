@@ -123,6 +123,11 @@ fn grant(grant: &SandboxGrant) -> Value {
         }
         // The value of the variable is left out: it may be a secret.
         SandboxGrant::Env { variable } => json!({ "kind": "env", "name": variable }),
+        SandboxGrant::Key(grant) => {
+            let names = grant.service.key_settings().iter();
+            let key: Value = names.map(|name| (*name, grant.setting(name))).collect();
+            json!({ "kind": grant.service.word(), "name": grant.name, "key": key })
+        }
     }
 }
 

@@ -31,7 +31,7 @@ pub(crate) struct CompiledComponent {
     pub(crate) kind: ProviderKind,
     pub(crate) limits: PluginLimits,
     pub(crate) grants: Grants,
-    http: Option<Arc<HttpGrants>>,
+    pub(crate) http: Option<Arc<HttpGrants>>,
     tcp: Arc<TcpGrants>,
     pub(crate) telemetry: Arc<PluginTelemetry>,
     pub(crate) instances: Arc<Counters>,

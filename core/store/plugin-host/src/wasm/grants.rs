@@ -47,7 +47,7 @@ const ALWAYS_ALLOWED: &[&str] = &[
 /// Prefix of the socket interfaces. Every component may import them, because the runtimes of some
 /// languages, such as Python, always do. Opening a socket needs a `tcp` grant (`tcp.rs`).
 const SOCKETS: &str = "wasi:sockets/";
-/// WASI interfaces that a plugin may import only with an `http` grant.
+/// WASI interfaces that a plugin may import only with an `http` grant or a key grant.
 const HTTP: &[&str] = &["wasi:http/types", "wasi:http/outgoing-handler"];
 /// Maximum number of random bytes that a guest may request at once.
 const RANDOM_BYTES_MAX: u64 = 64 << 10;
@@ -94,7 +94,10 @@ fn check_import(import: &str, spec: &PluginSpec) -> Result<(), ComponentError> {
         return Ok(());
     }
     if HTTP.contains(&name) {
-        if spec.grants.iter().any(|grant| matches!(grant, SandboxGrant::Http { .. })) {
+        let allows_http = |grant: &SandboxGrant| {
+            matches!(grant, SandboxGrant::Http { .. } | SandboxGrant::Key(_))
+        };
+        if spec.grants.iter().any(allows_http) {
             return Ok(());
         }
         return Err(ComponentError::NotGranted {
@@ -113,7 +116,7 @@ impl Grants {
         let code_cache = spec.code_cache.as_deref().and_then(|folder| private_folder(folder).ok());
         for grant in &spec.grants {
             match grant {
-                SandboxGrant::Http { .. } | SandboxGrant::Tcp { .. } => (),
+                SandboxGrant::Http { .. } | SandboxGrant::Tcp { .. } | SandboxGrant::Key(_) => (),
                 SandboxGrant::Dir { name, path, writable } => {
                     let unusable = |why: io::Error| {
                         refused("dir", name, &format!("{}: {why}", path.display()))

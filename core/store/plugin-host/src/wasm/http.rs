@@ -3,6 +3,7 @@
 //! The host resolves names, does TLS and reuses connections. Redirects are returned to the guest
 //! and not followed. Link-local addresses and metadata services are refused, even if the name of a
 //! granted origin resolves to them. `grant_tls.rs` has the certificates of a grant.
+//! A request for the name of a key grant goes to `key_grant.rs` instead.
 
 use std::{
     sync::Arc,
@@ -13,18 +14,21 @@ use ::http::{Method, Request, Response, Uri, header::HOST, uri::Scheme};
 use bytes::Bytes;
 use dial::http::DialSettings;
 use http_body_util::{BodyExt, Full};
+use parking_lot::Mutex;
+use plugin_api::{Account, ErrorKind};
 use reqwest::{Client, ClientBuilder, redirect::Policy};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tracing::Level;
 use wasmtime_wasi_http::{Error, RequestOptions, WasiBody, WasiHttpHooks};
 
 use crate::{
-    PluginSpec, SandboxGrant,
+    KeyGrant, PluginSpec, SandboxGrant,
     telemetry::PluginTelemetry,
     wasm::{
         addresses::{ip_literal, is_denied, resolve},
         component_error::ComponentError,
         grant_tls::{causes, client_config},
+        key_grant::{GrantedKey, KeyFailure, KeyResponse},
     },
 };
 
@@ -41,6 +45,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// instances.
 pub(crate) struct HttpGrants {
     clients: Vec<GrantedClient>,
+    keys: Vec<GrantedKey>,
     /// Time limit for a plugin's HTTP request.
     timeout: Duration,
     /// Memory budget for the HTTP bodies of all WASM instances of the plugin, in bytes.
@@ -78,12 +83,14 @@ pub(crate) struct HttpHooks {
     pub(crate) options: Option<RequestOptions>,
     /// The deadline of the current call to the WASM plugin.
     pub(crate) deadline: Instant,
+    /// Why the last request for a granted key has failed.
+    key_failure: Arc<Mutex<Option<KeyFailure>>>,
 }
 
 // === impl HttpGrants ===
 
 impl HttpGrants {
-    /// Reads the grants "http" of a `plugin` stanza. Returns `None` if there are none.
+    /// Reads the grants "http" and the key grants of a `plugin` stanza. Returns `None` if there are none.
     pub(crate) fn new(
         spec: &PluginSpec,
         telemetry: Arc<PluginTelemetry>,
@@ -104,14 +111,59 @@ impl HttpGrants {
                 clients.push(GrantedClient { origins, client });
             }
         }
-        Ok((!clients.is_empty()).then(|| Arc::new(Self { clients, timeout, memory, telemetry })))
+
+        let keys = open_keys(spec)?;
+        let has_grants = !clients.is_empty() || !keys.is_empty();
+        Ok(has_grants.then(|| Arc::new(Self { clients, keys, timeout, memory, telemetry })))
+    }
+
+    /// Returns the account behind the granted key. Returns `None` unless there is exactly one key.
+    pub(crate) fn key_account(&self) -> Option<plugin_api::Result<Option<Account>>> {
+        let [key] = self.keys.as_slice() else { return None };
+        Some(key.account())
+    }
+
+    /// Sends a request for a granted key, and records in `failure` why it has failed.
+    async fn send_for_key(
+        &self,
+        key: &GrantedKey,
+        request: Request<WasiBody>,
+        time_limit: Duration,
+        failure: &Mutex<Option<KeyFailure>>,
+    ) -> Result<Response<WasiBody>, Error> {
+        let (parts, body) = request.into_parts();
+        let body = self.collect(body, Error::HttpRequestBodySize, |error| error).await?;
+
+        let sent = key.send(&Request::from_parts(parts, body), time_limit).await;
+        let KeyResponse { response, reason } = sent.map_err(|error| {
+            let code = match error.kind {
+                ErrorKind::PermissionDenied => Error::HttpRequestDenied,
+                ErrorKind::Timeout => Error::HttpResponseTimeout,
+                _ => Error::DestinationUnavailable,
+            };
+            *failure.lock() = Some(KeyFailure::Unanswered(error));
+            code
+        })?;
+        *failure.lock() = reason.map(KeyFailure::Rejected);
+
+        // The response counts toward the plugin's memory for as long as the guest keeps it.
+        let (parts, body) = response.into_parts();
+        let body = Full::new(body);
+        let body = self.collect(body, Error::HttpResponseBodySize, |never| match never {}).await?;
+        Ok(Response::from_parts(parts, guest_body(body)))
+    }
+
+    /// Returns the time limit of a request, which ends before the `left` time of the guest's call.
+    fn time_limit(&self, options: Option<RequestOptions>, left: Duration) -> Duration {
+        let most = with_margin(left).min(self.timeout);
+        let requested = options.and_then(|it| it.first_byte_timeout).map_or(most, with_margin);
+        requested.min(most)
     }
 
     async fn send(
         &self,
         request: Request<WasiBody>,
-        options: Option<RequestOptions>,
-        left: Duration,
+        time_limit: Duration,
     ) -> Result<Response<WasiBody>, Error> {
         let (parts, body) = request.into_parts();
         let allows = |granted: &&GrantedClient| {
@@ -132,9 +184,7 @@ impl HttpGrants {
                 request = request.header(name, value);
             }
         }
-        let most = with_margin(left).min(self.timeout);
-        let requested = options.and_then(|it| it.first_byte_timeout).map_or(most, with_margin);
-        request = request.timeout(requested.min(most));
+        request = request.timeout(time_limit);
         let mut response = request.send().await.map_err(|error| self.failed(error))?;
         let mut answer = Response::builder().status(response.status());
         if let Some(headers) = answer.headers_mut() {
@@ -142,8 +192,7 @@ impl HttpGrants {
         }
         let body = reqwest::Body::from(response);
         let body = self.collect(body, Error::HttpResponseBodySize, |it| self.failed(it)).await?;
-        let body = Full::new(body).map_err(|never| match never {}).boxed_unsync();
-        answer.body(body).map_err(|_impossible| Error::HttpProtocolError)
+        answer.body(guest_body(body)).map_err(|_impossible| Error::HttpProtocolError)
     }
 
     /// Reads a complete HTTP body, if the plugin's memory limit allows it.
@@ -194,6 +243,28 @@ impl HttpGrants {
             Error::HttpProtocolError
         }
     }
+}
+
+/// Opens the keys that a `plugin` stanza grants.
+fn open_keys(spec: &PluginSpec) -> Result<Vec<GrantedKey>, ComponentError> {
+    let mut keys = Vec::new();
+    let mut names = Vec::new();
+
+    for grant in &spec.grants {
+        let SandboxGrant::Key(grant @ KeyGrant { name, service, .. }) = grant else { continue };
+        let refused = |why: &str| super::grants::refused(service.word(), name, why);
+        if names.contains(&name) {
+            return Err(refused("another key has this name; give each key its own"));
+        }
+
+        names.push(name);
+        keys.push(GrantedKey::open(grant).map_err(|why| refused(&why))?);
+    }
+    Ok(keys)
+}
+
+fn guest_body(bytes: Bytes) -> WasiBody {
+    Full::new(bytes).map_err(|never| match never {}).boxed_unsync()
 }
 
 impl AsRef<[u8]> for CollectedBody {
@@ -289,7 +360,12 @@ type ResponseWithDriver = (Response<WasiBody>, Box<dyn Future<Output = Result<()
 
 impl HttpHooks {
     pub(crate) fn new(http: Option<Arc<HttpGrants>>, deadline: Instant) -> Self {
-        Self { http, options: None, deadline }
+        Self { http, options: None, deadline, key_failure: Arc::default() }
+    }
+
+    /// Returns why the last request for a granted key has failed, and forgets it.
+    pub(crate) fn take_key_failure(&self) -> Option<KeyFailure> {
+        self.key_failure.lock().take()
     }
 }
 
@@ -302,9 +378,15 @@ impl WasiHttpHooks for HttpHooks {
     ) -> Box<dyn Future<Output = Result<ResponseWithDriver, Error>> + Send> {
         let (http, options) = (self.http.clone(), self.options.take());
         let left = self.deadline.saturating_duration_since(Instant::now());
+        let key_failure = Arc::clone(&self.key_failure);
         Box::new(async move {
             let http = http.ok_or(Error::HttpRequestDenied)?;
-            let response = http.send(request, options, left).await?;
+            let time_limit = http.time_limit(options, left);
+            let response = match http.keys.iter().find(|key| key.is_target_of(request.uri())) {
+                Some(key) => http.send_for_key(key, request, time_limit, &key_failure).await?,
+                None => http.send(request, time_limit).await?,
+            };
+
             let nothing: Box<dyn Future<Output = Result<(), Error>> + Send> =
                 Box::new(async { Ok(()) });
             Ok((response, nothing))

@@ -119,12 +119,16 @@ impl Instance {
         let op = convert::op(deadline.saturating_duration_since(Instant::now()));
         let ended = timeout_at(limit.into(), call(self, op)).await;
         let tls_failure = self.store.data().tcp_access.take_tls_failure();
+        let key_failure = self.store.data().http_hooks.take_key_failure();
         let mut failed = match ended {
             Ok(Ok(Ok(answer))) => return Ok(answer),
             Ok(Ok(Err(error))) => CallError::Returned(convert::error(error)),
             Ok(Err(trap)) => CallError::Fatal(self.trapped(&trap)),
             Err(_elapsed) => CallError::Fatal(self.component.call_time_exceeded("answer")),
         };
+        if let (Some(failure), CallError::Returned(error)) = (key_failure, &mut failed) {
+            failure.explain(error);
+        }
         // The guest has seen only a broken socket, so its own error cannot name the cause.
         if let Some(cause) = tls_failure {
             let (CallError::Returned(error) | CallError::Fatal(error)) = &mut failed;

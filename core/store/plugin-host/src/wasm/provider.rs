@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use outlined::outlined;
-use plugin_api::{Opened, Provider, Result, Settings};
+use plugin_api::{Account, Error, Opened, Provider, Result, Settings};
 
 use crate::{
     ProviderKind, check,
@@ -48,6 +48,12 @@ impl WasmProvider {
 impl Provider for WasmProvider {
     fn name(&self) -> &str {
         &self.component.name
+    }
+
+    /// Only a granted key has credentials that the server knows.
+    fn account(&self, _: Settings) -> Result<Option<Account>> {
+        let account = self.component.http.as_ref().and_then(|http| http.key_account());
+        account.unwrap_or_else(|| Err(Error::unsupported("reporting the account")))
     }
 
     async fn open(&self, settings: Settings) -> Result<Opened> {

@@ -17,6 +17,7 @@ use crate::telemetry::PluginTelemetry;
 async fn bodies() {
     let http = HttpGrants {
         clients: Vec::new(),
+        keys: Vec::new(),
         timeout: std::time::Duration::ZERO,
         memory: Arc::new(Semaphore::new(1000)),
         telemetry: Arc::new(PluginTelemetry::new("tested", 100)),

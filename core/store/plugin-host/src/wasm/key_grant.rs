@@ -1,0 +1,213 @@
+//! Requests of a guest for the cloud key that it is granted. This is a security boundary.
+//!
+//! Nothing passes through unchanged. `aws.rs` and `azure.rs` parse the request of the guest and
+//! build a new one from its checked parts. The server adds the address and the credentials. The
+//! response is rebuilt too, because AWS quotes the session token in its errors about signatures.
+
+mod aws;
+mod azure;
+
+use std::time::Duration;
+
+use ::http::{Request, Response, Uri};
+use bytes::Bytes;
+use plugin_api::{Account, Error, ErrorKind, Op, Result};
+use reqwest::Url;
+use serde_json::{Map, Value};
+use tokio::time::timeout;
+
+use crate::{
+    CloudKey, KeyGrant, KeyService,
+    wasm::addresses::{ip_literal, is_denied},
+};
+
+/// Maximum size of a request body. The longest ciphertext of AWS KMS has 8 KiB in base64.
+const REQUEST_BYTES_MAX: usize = 32 << 10;
+/// Maximum length of an error code that a guest gets.
+const CODE_BYTES_MAX: usize = 64;
+/// Maximum length of a service's text in an error.
+const REASON_CHARS_MAX: usize = 500;
+
+/// A granted key and the host name under which the guest reaches it.
+pub(crate) struct GrantedKey {
+    name: String,
+    service: KeyService,
+    api: &'static Api,
+    key: Box<dyn CloudKey>,
+}
+
+/// The part of a service's API that a guest may use.
+struct Api {
+    /// Builds the request for the key with this ID, or says which rule the guest has broken. The
+    /// text never quotes the request, which contains a secret.
+    rebuild: fn(&Request<Bytes>, &str) -> Result<AllowedRequest, &'static str>,
+    /// Members of a successful response that the guest gets.
+    results: &'static [&'static str],
+    /// JSON pointer to the code in an error response.
+    error_code: &'static str,
+    /// JSON pointers to the message in an error response.
+    error_messages: &'static [&'static str],
+    /// Returns an error response that has only this code.
+    error_body: fn(&str) -> Value,
+}
+
+/// The arguments of [`CloudKey::send`].
+#[derive(Debug, Eq, PartialEq)]
+struct AllowedRequest {
+    action: String,
+    body: String,
+}
+
+/// A response of the service, reduced to what the guest may see.
+#[derive(Debug)]
+pub(crate) struct KeyResponse {
+    pub(crate) response: Response<Bytes>,
+    /// The message of an error response. It is for the operator, and not for the guest.
+    pub(crate) reason: Option<String>,
+}
+
+/// What the server knows about a failed request for a key, and the guest does not.
+pub(crate) enum KeyFailure {
+    /// The service has rejected the request with this message.
+    Rejected(String),
+    /// The server has denied the request, has no credentials, or got no usable response.
+    Unanswered(Error),
+}
+
+// === impl GrantedKey ===
+
+impl GrantedKey {
+    /// Checks a grant and opens its key. Sends no request.
+    pub(crate) fn open(grant: &KeyGrant) -> Result<Self, String> {
+        Self::new(grant, grant.open().map_err(|error| error.message)?)
+    }
+
+    fn new(grant: &KeyGrant, key: Box<dyn CloudKey>) -> Result<Self, String> {
+        check_url(key.url())?;
+
+        let api = match grant.service {
+            KeyService::AwsKms => &aws::API,
+            KeyService::AzureKeyVault => &azure::API,
+        };
+        Ok(Self { name: grant.name.clone(), service: grant.service, api, key })
+    }
+
+    /// Reports whether a request of the guest is addressed to this key.
+    pub(crate) fn is_target_of(&self, uri: &Uri) -> bool {
+        uri.authority().is_some_and(|authority| *authority == *self.name)
+    }
+
+    pub(crate) fn account(&self) -> Result<Option<Account>> {
+        self.key.account()
+    }
+
+    /// Sends the rebuilt request if the grant allows it, and returns the rebuilt response.
+    pub(crate) async fn send(
+        &self,
+        request: &Request<Bytes>,
+        time_limit: Duration,
+    ) -> Result<KeyResponse> {
+        let AllowedRequest { action, body } = self.rebuild(request).map_err(|rule| {
+            let (kind, name) = (self.service.word(), &self.name);
+            let message = format!(
+                "the grant \"{kind}\" \"{name}\" does not allow a request of the plugin: {rule}"
+            );
+            Error::new(ErrorKind::PermissionDenied, message)
+        })?;
+
+        let sending = self.key.send(Op::within(time_limit), &action, body);
+        let Ok(response) = timeout(time_limit, sending).await else {
+            let message = format!("{}: no response before the deadline", self.description());
+            return Err(Error::new(ErrorKind::Timeout, message));
+        };
+        self.reduce(&response?)
+    }
+
+    fn rebuild(&self, request: &Request<Bytes>) -> Result<AllowedRequest, &'static str> {
+        if request.body().len() > REQUEST_BYTES_MAX {
+            return Err("the body may have at most 32 KiB");
+        }
+        if request.uri().query().is_some() {
+            return Err("the URL may have no query");
+        }
+        (self.api.rebuild)(request, self.key.id())
+    }
+
+    /// Returns the status with the known results or the error code, and no header.
+    fn reduce(&self, received: &Response<Bytes>) -> Result<KeyResponse> {
+        let json = serde_json::from_slice::<Map<String, Value>>(received.body());
+        let mut reason = None;
+
+        let body = if received.status().is_success() {
+            let mut members = json.map_err(|_malformed| {
+                let message = format!("{}: the response is not JSON", self.description());
+                Error::new(ErrorKind::Unavailable, message).maybe_applied()
+            })?;
+            members.retain(|name, _| self.api.results.contains(&name.as_str()));
+            Value::Object(members)
+        } else {
+            let json = Value::Object(json.unwrap_or_default());
+            let text = |pointer: &str| json.pointer(pointer).and_then(Value::as_str);
+            let message = self.api.error_messages.iter().find_map(|pointer| text(pointer));
+            let message = first_line(message.unwrap_or("the service gave no reason"));
+            reason = Some(format!("{}: {message}", self.description()));
+            (self.api.error_body)(plain_code(text(self.api.error_code).unwrap_or_default()))
+        };
+
+        let mut response = Response::new(Bytes::from(body.to_string()));
+        *response.status_mut() = received.status();
+        Ok(KeyResponse { response, reason })
+    }
+
+    fn description(&self) -> String {
+        format!("key \"{}\" in {}", self.key.id(), self.key.url())
+    }
+}
+
+/// Refuses the URL of a service if credentials and secrets would cross the network in plain text.
+fn check_url(text: &str) -> Result<(), String> {
+    let url = Url::parse(text).map_err(|why| format!("\"{text}\" is not a URL: {why}"))?;
+    let host = url.host_str().unwrap_or_default();
+    let address = ip_literal(host);
+
+    if address.is_some_and(is_denied) {
+        return Err(format!(
+            "\"{text}\" is a link-local or metadata address, which no plugin may reach"
+        ));
+    }
+
+    let is_loopback = host == "localhost" || address.is_some_and(|it| it.is_loopback());
+    if url.scheme() != "https" && !is_loopback {
+        return Err(format!("\"{text}\" is not encrypted; use https://, or a loopback address"));
+    }
+    Ok(())
+}
+
+/// Returns an error code without the namespace that AWS may add. Returns nothing for another text.
+fn plain_code(text: &str) -> &str {
+    let code = text.rsplit('#').next().unwrap_or_default();
+    let is_word = code.len() <= CODE_BYTES_MAX && code.bytes().all(|it| it.is_ascii_alphabetic());
+    if is_word { code } else { "" }
+}
+
+/// Returns the beginning of an error message. Its further lines may quote the session token.
+fn first_line(message: &str) -> String {
+    let line = message.split(char::is_control).next().unwrap_or_default();
+    line.trim_end_matches([' ', '.']).chars().take(REASON_CHARS_MAX).collect()
+}
+
+// === impl KeyFailure ===
+
+impl KeyFailure {
+    /// Completes the error that the guest has returned after this failure.
+    pub(crate) fn explain(self, returned: &mut Error) {
+        match self {
+            Self::Rejected(reason) => returned.message = format!("{}; {reason}", returned.message),
+            // The guest has seen only a failed request, so it cannot tell whether a retry helps.
+            Self::Unanswered(error) => *returned = error,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

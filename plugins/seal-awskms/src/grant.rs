@@ -1,0 +1,115 @@
+//! Signs and sends the requests of a sandboxed plugin that has a grant "aws-kms".
+
+use std::sync::Arc;
+
+use ::http::Response;
+use bytes::Bytes;
+use cloud::{
+    Variables,
+    aws::{Credentials, Environment, Signer, check_region, endpoint_variant, profile_changes},
+    cache::Cache,
+};
+use plugin_api::{Account, EnvironmentLookup, Op, Result, Settings, settings::invalid};
+use tokio::sync::OnceCell;
+
+use crate::{client::login, config::Config, environment::variables, http::Http};
+
+/// A key in AWS KMS, with the settings and the sources of credentials of the `awskms` seal.
+pub struct GrantedKmsKey {
+    config: Arc<Config>,
+    environment: EnvironmentLookup,
+    region: String,
+    url: String,
+    /// The first request creates the connection.
+    connection: OnceCell<Connection>,
+}
+
+struct Connection {
+    http: Http,
+    credentials: Cache<Credentials>,
+}
+
+impl GrantedKmsKey {
+    /// Reads the settings of a grant. Sends no request.
+    pub fn new(settings: Settings, environment: EnvironmentLookup) -> Result<Self> {
+        let config = Config::from_settings(settings, &*environment)?;
+        // Each region has its own aliases, so the region is a part of the key's name.
+        let Some(region) = config.region.clone() else {
+            return invalid("region", "is missing; set it, or name the key by its ARN");
+        };
+        check_region(&region)?;
+
+        let url = url(&config, &variables(&config, &environment), &region)?;
+        Ok(Self { config: Arc::new(config), environment, region, url, connection: OnceCell::new() })
+    }
+
+    /// Returns the URL of AWS KMS.
+    pub fn url(&self) -> &str {
+        &self.url
+    }
+
+    /// Returns the ID, ARN or alias of the key.
+    pub fn id(&self) -> &str {
+        &self.config.key_id
+    }
+
+    /// Returns the access key that signs, or `None` for the role of a machine.
+    pub fn account(&self) -> Result<Option<Account>> {
+        cloud::aws::account(&variables(&self.config, &self.environment))
+    }
+
+    /// Signs a request for an operation such as `Encrypt`, and sends it once. The caller must have
+    /// checked the operation and the key in the body.
+    pub async fn send(&self, op: Op, operation: &str, body: String) -> Result<Response<Bytes>> {
+        let connection = self.connection.get_or_try_init(|| self.connect()).await?;
+        connection.http.pause.wait(op, "AWS").await?;
+        let credentials = connection.credentials.get().await?;
+
+        let target = format!("TrentService.{operation}");
+        let headers = [("content-type", "application/x-amz-json-1.1"), ("x-amz-target", &target)];
+        let signer = Signer { credentials: &credentials, service: "kms", region: &self.region };
+        let request = signer.post(&format!("{}/", self.url), &headers, body)?;
+
+        let response = connection.http.send(request.map(Vec::from)).await.map_err(|error| {
+            outbound::connection_error(&format!("cannot reach AWS KMS at {}", self.url), &*error)
+        })?;
+        // KMS has no status of its own for revoked credentials. The cache limits the renewals.
+        if response.status().is_client_error() {
+            connection.credentials.note_rejection();
+        }
+        Ok(response)
+    }
+
+    async fn connect(&self) -> Result<Connection> {
+        let http = Http::new(&self.config, &self.environment).await?;
+
+        let profiles = profile_changes(variables(&self.config, &self.environment));
+        let config = Arc::clone(&self.config);
+        let version = move || profiles.version() + config.credentials.version();
+
+        let sources = (Arc::clone(&self.config), Arc::clone(&self.environment), http.clone());
+        let credentials = Cache::following(version, move || {
+            let (config, environment, http) = sources.clone();
+            async move {
+                let login = login(&config, &environment, &http).await;
+                let keys = "set \"access_key\" and \"secret_key\" in the grant";
+                let found = Environment::from(login.shared).credentials(keys).await?;
+                let expiry = found.expiry();
+                Ok((found, expiry))
+            }
+        });
+        Ok(Connection { http, credentials })
+    }
+}
+
+/// Returns the URL of KMS from the setting, the variables, or the region.
+fn url(config: &Config, variables: &Variables, region: &str) -> Result<String> {
+    let setting = config.endpoint.as_ref().map(|url| (url, "the setting \"endpoint\""));
+    let names = ["AWS_ENDPOINT_URL_KMS", "AWS_ENDPOINT_URL"];
+    let variable = names.into_iter().find_map(|name| Some((variables.get(name)?, name)));
+
+    match setting.or(variable) {
+        Some((url, source)) => cloud::endpoint(url, source, &["https", "http"]),
+        None => Ok(endpoint_variant(variables, None).url("kms", region)),
+    }
+}
