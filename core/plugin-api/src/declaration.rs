@@ -1,5 +1,7 @@
 //! What a provider declares about itself, whether it is linked or loaded from a file.
 
+use std::num::NonZeroU32;
+
 use serde::{Deserialize, Serialize};
 
 use crate::{Placement, Properties, Setting};
@@ -19,6 +21,12 @@ pub struct Declaration {
     pub properties: Properties,
     /// Wrap mode of a seal.
     pub wrap_mode: WrapMode,
+    /// Whether the server rejects a stanza with a setting that is not declared.
+    pub reject_unknown_settings: bool,
+    /// Maximum number of calls that run at the same time in all instances of a plugin file.
+    pub max_concurrent_calls: Option<NonZeroU32>,
+    /// Whether the server may go on with credentials that the service of a seal has rejected.
+    pub retry_rejected_credentials: Option<bool>,
 }
 
 /// How the server uses a seal for new secrets. It unwraps the stored secrets of both modes, so a
@@ -37,8 +45,15 @@ pub enum WrapMode {
 impl Declaration {
     /// Returns a declaration with the default properties and wrap mode.
     pub const fn new(description: &'static str, settings: &'static [Setting]) -> Self {
-        let properties = Properties::new(Placement::Shared);
-        Self { description, settings, properties, wrap_mode: WrapMode::Direct }
+        Self {
+            description,
+            settings,
+            properties: Properties::new(Placement::Shared),
+            wrap_mode: WrapMode::Direct,
+            reject_unknown_settings: false,
+            max_concurrent_calls: None,
+            retry_rejected_credentials: None,
+        }
     }
 
     /// Declares the properties of a storage backend.
@@ -51,6 +66,25 @@ impl Declaration {
     #[must_use]
     pub const fn with_wrap_mode(self, wrap_mode: WrapMode) -> Self {
         Self { wrap_mode, ..self }
+    }
+
+    /// Makes the server reject a stanza with a setting that is not declared.
+    #[must_use]
+    pub const fn rejecting_unknown_settings(self) -> Self {
+        Self { reject_unknown_settings: true, ..self }
+    }
+
+    /// Limits the calls that run at the same time in a plugin file. Zero means no limit.
+    #[must_use]
+    pub const fn with_max_concurrent_calls(self, calls: u32) -> Self {
+        Self { max_concurrent_calls: NonZeroU32::new(calls), ..self }
+    }
+
+    /// Declares whether the server may call a seal again after the error `unauthenticated`. Pass
+    /// `false` if the service locks itself after a few wrong logins, as an HSM does.
+    #[must_use]
+    pub const fn with_retry_of_rejected_credentials(self, may_retry: bool) -> Self {
+        Self { retry_rejected_credentials: Some(may_retry), ..self }
     }
 
     /// Returns the declared setting with this name.

@@ -58,7 +58,7 @@ pub use crate::{
     provider::{Existing, Opened, Provider},
     seal::{Blob, Seal, SealStatus},
     secret::Secret,
-    settings::{EnvironmentLookup, Setting, Settings},
+    settings::{EnvironmentLookup, Setting, SettingType, Settings},
     storage::{Changes, Check, Entry, Page, Storage, Version, Write},
     transport::{Connection, Fingerprint, MessageReceiver, MessageSender, PeerService, Transport},
 };

@@ -4,6 +4,7 @@ mod setting;
 mod spelling;
 #[cfg(test)]
 mod tests;
+mod value_type;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,6 +17,7 @@ use std::{
 pub use self::{
     setting::{Setting, asked, optional, required},
     spelling::{nearest, suggestion},
+    value_type::SettingType,
 };
 use crate::{Error, ErrorKind, Result, Secret, bounded, units};
 

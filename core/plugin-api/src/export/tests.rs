@@ -1,7 +1,7 @@
 //! Parses a manifest that `export!` has written.
 
 use crate::{
-    Declaration, Manifest, Placement, Properties, Setting, WrapMode, abi,
+    Declaration, Manifest, Placement, Properties, Setting, SettingType, WrapMode, abi,
     manifest::Writer,
     settings::{asked, optional, required},
 };
@@ -28,8 +28,8 @@ fn manifest() {
 
 const SETTINGS: &[Setting] = &[
     required("path", "A \"path\" such as C:\\größe."),
-    asked("token", "").secret(),
-    optional("limit", "A limit.").or("8"),
+    asked("token", "").secret().credential().resolved(),
+    optional("limit", "A limit.").or("8").of_type(SettingType::Integer),
 ];
 const PROPERTIES: Properties = Properties::new(Placement::Local)
     .with_directory("path")
@@ -41,6 +41,9 @@ const PROPERTIES: Properties = Properties::new(Placement::Local)
 const EMPTY: Declaration = Declaration::new("A storage, and a lock.", &[]);
 const FULL: Declaration = Declaration::new(EMPTY.description, SETTINGS)
     .with_properties(PROPERTIES)
+    .rejecting_unknown_settings()
+    .with_max_concurrent_calls(120)
+    .with_retry_of_rejected_credentials(false)
     .with_wrap_mode(WrapMode::Envelope);
 
 #[test]

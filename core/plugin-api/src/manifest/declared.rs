@@ -1,5 +1,7 @@
 //! The declaration in the manifest of a plugin file.
 
+use std::num::NonZeroU32;
+
 use serde::{Deserialize, Serialize};
 
 use crate::{Declaration, Placement, Properties, Setting, WrapMode};
@@ -16,6 +18,10 @@ pub struct ManifestDeclaration {
     pub checks_required: bool,
     properties: ManifestProperties,
     wrap_mode: WrapMode,
+    reject_unknown_settings: bool,
+    /// Maximum number of calls that run at the same time in all instances of the plugin.
+    pub max_concurrent_calls: Option<NonZeroU32>,
+    retry_rejected_credentials: Option<bool>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
@@ -47,6 +53,14 @@ impl ManifestDeclaration {
             }
         }
 
+        self.settings.iter().try_for_each(check_default)?;
+        if self.max_concurrent_calls.is_some() && properties.placement == Some(Placement::Clustered)
+        {
+            return Err("a clustered backend cannot have \"max_concurrent_calls\", because its \
+                        calls wait for each other"
+                .to_owned());
+        }
+
         let directories = properties.subdirectory.iter().chain(&properties.spare_directory);
         let directories = directories.filter(|name| !name.is_empty());
         directories.chain(&properties.directory_setting).try_for_each(|name| check_name(name))
@@ -65,8 +79,27 @@ impl ManifestDeclaration {
             own_key_checks: declared.own_key_checks.unwrap_or(default.own_key_checks),
         };
 
-        Declaration { description, settings: &self.settings, properties, wrap_mode: self.wrap_mode }
+        Declaration {
+            description,
+            settings: &self.settings,
+            properties,
+            wrap_mode: self.wrap_mode,
+            reject_unknown_settings: self.reject_unknown_settings,
+            max_concurrent_calls: self.max_concurrent_calls,
+            retry_rejected_credentials: self.retry_rejected_credentials,
+        }
     }
+}
+
+/// Fails if a default names a source. The setup wizard proposes defaults, so a sandboxed plugin could
+/// otherwise choose a file that the server reads for it.
+fn check_default(setting: &Setting) -> Result<(), String> {
+    let default = setting.default.as_deref().unwrap_or_default().trim_start();
+    if setting.is_resolved && ["env://", "file://"].iter().any(|it| default.starts_with(it)) {
+        let name = &setting.name;
+        return Err(format!("the default of {name:?} names a variable or a file; remove it"));
+    }
+    Ok(())
 }
 
 fn check_name(name: &str) -> Result<(), String> {

@@ -26,6 +26,13 @@ impl<const N: usize> Writer<N> {
             WrapMode::Direct => "direct",
             WrapMode::Envelope => "envelope",
         });
+        out.key("reject_unknown_settings").boolean(declaration.reject_unknown_settings);
+        if let Some(calls) = declaration.max_concurrent_calls {
+            out.key("max_concurrent_calls").number(calls.get());
+        }
+        if let Some(may_retry) = declaration.retry_rejected_credentials {
+            out.key("retry_rejected_credentials").boolean(may_retry);
+        }
         out.key("properties").properties(&declaration.properties);
         out.key("settings").settings(declaration.settings);
         out.raw("}}");
@@ -56,6 +63,11 @@ impl<const N: usize> Writer<N> {
             self.key("required").boolean(setting.is_required);
             self.key("asked").boolean(setting.is_asked);
             self.key("secret").boolean(setting.is_secret);
+            self.key("credential").boolean(setting.is_credential);
+            self.key("resolve").boolean(setting.is_resolved);
+            if let Some(value_type) = setting.value_type {
+                self.key("type").string(value_type.name());
+            }
             self.raw(if rest.is_empty() { "}" } else { "}," });
             settings = rest;
         }
@@ -72,6 +84,13 @@ impl<const N: usize> Writer<N> {
 
     const fn boolean(&mut self, value: bool) {
         self.raw(if value { "true" } else { "false" });
+    }
+
+    const fn number(&mut self, value: u32) {
+        if value >= 10 {
+            self.number(value / 10);
+        }
+        self.push(b'0' + (value % 10) as u8);
     }
 
     const fn optional(&mut self, value: Option<&str>) {

@@ -4,6 +4,8 @@ use std::{borrow::Cow, mem};
 
 use serde::{Deserialize, Serialize};
 
+use super::SettingType;
+
 /// The declaration of a provider's setting, for its parser, the setup wizard and the manual.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[non_exhaustive]
@@ -25,6 +27,15 @@ pub struct Setting {
     /// Whether the value may be a secret.
     #[serde(default, rename = "secret")]
     pub is_secret: bool,
+    /// Whether the setting belongs to the login, and selects neither the service nor its data.
+    #[serde(default, rename = "credential")]
+    pub is_credential: bool,
+    /// Whether the server replaces `env://NAME` and `file://PATH` with their text.
+    #[serde(default, rename = "resolve")]
+    pub is_resolved: bool,
+    /// Type that the server checks before it opens the provider.
+    #[serde(default, rename = "type", skip_serializing_if = "Option::is_none")]
+    pub value_type: Option<SettingType>,
 }
 
 /// Declares an optional setting that few operators need.
@@ -36,6 +47,9 @@ pub const fn optional(name: &'static str, help: &'static str) -> Setting {
         is_required: false,
         is_asked: false,
         is_secret: false,
+        is_credential: false,
+        is_resolved: false,
+        value_type: None,
     }
 }
 
@@ -58,6 +72,28 @@ impl Setting {
     #[must_use]
     pub const fn secret(mut self) -> Self {
         self.is_secret = true;
+        self
+    }
+
+    /// Marks the setting as part of the login, such as a user name, a PIN or the path of a PIN file.
+    #[must_use]
+    pub const fn credential(mut self) -> Self {
+        self.is_credential = true;
+        self
+    }
+
+    /// Makes the server resolve the value like [`take_secret`](crate::Settings::take_secret), each
+    /// time it opens the provider.
+    #[must_use]
+    pub const fn resolved(mut self) -> Self {
+        self.is_resolved = true;
+        self
+    }
+
+    /// Sets the type of the value.
+    #[must_use]
+    pub const fn of_type(mut self, value_type: SettingType) -> Self {
+        self.value_type = Some(value_type);
         self
     }
 

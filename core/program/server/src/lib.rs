@@ -52,8 +52,8 @@ mod web_ui;
 
 pub use external::{DeclaredPlugin, LAUNCHER, confinement_gaps, launch};
 pub use node::VerifyReport;
-pub use plugin_api::{Placement, Properties, Setting};
-pub use plugin_host::{Catalog, ProviderKind};
+pub use plugin_api::{Placement, Properties, Setting, SettingType};
+pub use plugin_host::{Catalog, ProviderKind, hcl_string};
 pub use safety_folders::safety_folders;
 
 pub use crate::{

@@ -179,7 +179,8 @@ pub(crate) async fn open_again(
 ) -> Result<Option<Arc<dyn Seal>>, plugin_host::Error> {
     let label = &seal.stanza.label;
     let settings = seal.stanza.flat();
-    // A KMS plugin reports a wrong PIN like an outage, so the retries would lock the HSM.
+    // A KMS plugin reports a wrong PIN like an outage, so the retries would lock the HSM. Its
+    // protocol has no declaration, so only the name of the setting shows a PIN.
     let repeats_pin =
         settings.contains_key("pin") && plugins.catalog().is_program(ProviderKind::Seal, label);
     if label == SHAMIR

@@ -2,6 +2,7 @@
 
 use std::{fmt::Write, path::Path};
 
+use server::hcl_string;
 use terminal::{Failure, Outcome, node_file::NodeFile};
 
 use super::{
@@ -184,7 +185,7 @@ fn text(path: &Path) -> String {
 }
 
 fn stanza(key: &str, label: &str, body: &str) -> String {
-    format!("{key} {} {{\n{body}}}\n", quoted(label))
+    format!("{key} {} {{\n{body}}}\n", hcl_string(label))
 }
 
 /// Returns one line for each setting, with the equals signs below each other.
@@ -192,28 +193,14 @@ fn assignments(settings: &Settings, depth: usize) -> String {
     let is_plain = |letter: char| letter.is_ascii_lowercase() || "_0123456789".contains(letter);
     let key = |name: &String| match name.starts_with(char::is_lowercase) {
         true if name.chars().all(is_plain) && name != "true" && name != "false" => name.clone(),
-        _ => quoted(name),
+        _ => hcl_string(name),
     };
     let width = settings.keys().map(|name| key(name).len()).max().unwrap_or_default();
     let mut lines = String::new();
     for (name, value) in settings {
-        let value = if value == "true" || value == "false" { value.clone() } else { quoted(value) };
+        let value =
+            if value == "true" || value == "false" { value.clone() } else { hcl_string(value) };
         let _ = writeln!(lines, "{}{:width$} = {value}", "  ".repeat(depth), key(name));
     }
     lines
-}
-
-/// Returns an HCL string that the parser reads as exactly this text.
-fn quoted(text: &str) -> String {
-    let mut quoted = String::from("\"");
-    for letter in text.chars() {
-        match letter {
-            '"' | '\\' => quoted.extend(['\\', letter]),
-            // After "${", the parser would ignore quotes and escapes.
-            '{' if quoted.ends_with('$') => quoted.push_str("\\u007b"),
-            _ if letter.is_control() => quoted.push_str(&format!("\\u{:04x}", u32::from(letter))),
-            _ => quoted.push(letter),
-        }
-    }
-    quoted + "\""
 }

@@ -237,8 +237,12 @@ fn other_setting(wizard: &Wizard, plan: &Plan) -> Option<Difference> {
     stored.into_iter().find_map(|(question, selection)| {
         let differs = |(name, value): &(String, String)| {
             selection.is_none_or(|stored| {
-                let value = interview::with_absolute_path(name, value).unwrap_or_default();
-                !stored.secret_names.contains(name) && stored.settings.get(name) != Some(&value)
+                // The record does not say which settings are paths.
+                let is_stored = |is_file| {
+                    let value = interview::with_absolute_path(name, value, is_file);
+                    stored.settings.get(name) == Some(&value.unwrap_or_default())
+                };
+                !stored.secret_names.contains(name) && !is_stored(false) && !is_stored(true)
             })
         };
         let (name, _) = answers.map(question).into_iter().find(differs)?;

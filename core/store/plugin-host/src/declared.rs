@@ -1,6 +1,8 @@
 //! Applies the declaration in the manifest of a plugin file.
 
-use std::sync::LazyLock;
+pub(crate) mod settings;
+
+use std::sync::{Arc, LazyLock};
 
 use parking_lot::RwLock;
 use plugin_api::{Declaration, Manifest, Opened, Provider, Result, Settings, async_trait};
@@ -41,8 +43,12 @@ pub(crate) struct Declared {
 }
 
 impl Declared {
-    pub(crate) fn new(plugin: LoadedPlugin, kind: ProviderKind, secrets: Secrets) -> Self {
+    pub(crate) fn new(mut plugin: LoadedPlugin, kind: ProviderKind, secrets: Secrets) -> Self {
         let declaration = of(&plugin.manifest, plugin.loader).unwrap_or_default();
+        if declaration.reject_unknown_settings && declaration.setting(ha_enabled::NAME).is_none() {
+            plugin.provider = Arc::new(ha_enabled::Undeclared(plugin.provider));
+        }
+
         Self { plugin, kind, declaration, secrets }
     }
 }
@@ -58,6 +64,8 @@ impl Provider for Declared {
     }
 
     async fn open(&self, settings: Settings) -> Result<Opened> {
+        let settings = settings::apply(self.declaration, self.kind, settings)?;
+
         let LoadedPlugin { provider, manifest, earlier_contract, .. } = &self.plugin;
         let plugin_checks_required =
             manifest.declaration.as_ref().is_some_and(|it| it.checks_required);

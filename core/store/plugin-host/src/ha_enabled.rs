@@ -3,9 +3,13 @@
 //! Operators write `ha_enabled` to turn the HA lock of a stanza on or off, as in Vault. Some
 //! plugins need the setting. Others refuse it, because they must refuse unknown settings.
 
+mod undeclared;
+
 use plugin_api::{
     Error, ErrorKind, Opened, Properties, Provider, Result, Settings, settings::is_about,
 };
+
+pub(crate) use self::undeclared::Undeclared;
 
 pub(crate) const NAME: &str = "ha_enabled";
 const NO_LOCK: &str = "the setting \"ha_enabled\" needs a shared storage that can compare and swap a \

@@ -16,12 +16,15 @@ mod catalog;
 #[cfg(any(feature = "native", feature = "wasm"))]
 mod check;
 mod cloud_key;
+#[cfg(any(feature = "native", feature = "wasm"))]
+mod concurrency;
 mod declared;
 mod describe;
 mod earlier;
 mod error;
 mod file;
 mod ha_enabled;
+mod hcl_string;
 mod host_version;
 mod instances;
 mod kind;
@@ -52,6 +55,7 @@ pub use crate::{
     earlier::EarlierContract,
     error::Error,
     file::FILE_BYTES_MAX,
+    hcl_string::hcl_string,
     host_version::HostVersion,
     kind::ProviderKind,
     load::{check_file, load, load_for},

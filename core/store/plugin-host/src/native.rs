@@ -168,7 +168,7 @@ impl Library {
         std::mem::forget(linked);
         let entry = entry.map_err(failed)?;
         let library: &'static Self =
-            Box::leak(Box::new(Self::new(spec, image::earlier_contract(manifest))?));
+            Box::leak(Box::new(Self::new(spec, manifest, image::earlier_contract(manifest))?));
         let table = host::table(library, host);
         // SAFETY: the entry point of a plugin, and a host table that is never freed.
         let tables = unsafe { Tables::read(entry(table), spec.kind, library.abi()) }?;

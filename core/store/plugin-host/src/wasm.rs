@@ -80,7 +80,8 @@ pub(crate) fn load(spec: &PluginSpec, file: PluginFile) -> Result<LoadedPlugin, 
     if let Some(error) = grants::missing_imports(&outline, spec).next() {
         return Err(error.into());
     }
-    let component = CompiledComponent::compile(spec, &bytes, earlier_contract)?;
+    let mut component = CompiledComponent::compile(spec, &bytes, earlier_contract)?;
+    component.concurrency = crate::concurrency::ConcurrencyLimit::new(&spec.name, &manifest);
     let instances = component.instances.clone();
     let provider = Arc::new(WasmProvider { component: Arc::new(component) });
     Ok(LoadedPlugin {

@@ -24,8 +24,9 @@ const ALLOWED: &[(&str, usize)] = &[
     ("program/server/src/snapshot_buckets/overlap.rs", 4),
     // The lifetime `'static`.
     ("base/outlined/", 1),
-    // The same words name secrets engines, auth methods, audit devices and other services.
+    // The same words name secrets engines, auth methods, audit devices, other services and a type.
     ("auth/", ANY),
+    ("plugin-api/src/settings/value_type.rs", 1),
     ("engines/", ANY),
     ("services/audit/", ANY),
     ("clients/cloud/src/aws_partitions.rs", 2),

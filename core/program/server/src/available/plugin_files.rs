@@ -6,8 +6,7 @@ use std::{
 };
 
 use plugin_api::bounded;
-use plugin_host::{Loader, PluginDescription, PluginLimits, PluginSpec, ProviderKind};
-use serde_json::Value;
+use plugin_host::{Loader, PluginDescription, PluginLimits, PluginSpec, ProviderKind, hcl_string};
 
 use super::ProviderInfo;
 use crate::criteria::one_line;
@@ -32,8 +31,7 @@ fn providers(path: &Path) -> Option<Vec<ProviderInfo>> {
     let plugin = plugin_host::describe(path).ok()?;
     let name = &plugin.manifest.name;
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_".contains(c);
-    // In HCL, `${` begins an expression.
-    let text = path.to_str().filter(|text| !text.contains("${"))?;
+    let text = path.to_str()?;
     if name.is_empty() || !name.chars().all(is_plain) {
         return None;
     }
@@ -43,7 +41,7 @@ fn providers(path: &Path) -> Option<Vec<ProviderInfo>> {
         Loader::Wasm => grants(&grants_file).unwrap_or_default(),
     };
     let kinds = plugin.manifest.kinds.iter().filter_map(|word| ProviderKind::from_word(word));
-    let (quoted, sha256) = (Value::from(text), hex::encode(plugin.digest));
+    let (quoted, sha256) = (hcl_string(text), hex::encode(plugin.digest));
     let declaration = plugin.leak_declaration();
     let provider = |kind| {
         let about = plugin.manifest.description.as_deref().unwrap_or("Plugin.");

@@ -71,7 +71,7 @@ impl Interview<'_> {
             let mut source = self.source_settings(kind, inherited.map(|shared| &shared.tls))?;
             let ca_pem = self.authority(inherited)?;
             let names = self.names(shared)?;
-            let checked = self.resolve_paths(&mut source.settings);
+            let checked = self.resolve_paths(&[], &mut source.settings);
             let tls = Tls { source, names, ca_pem };
             match checked.and_then(|()| self.check_certificate(&tls, &node.api.host)) {
                 Ok(()) => Ok(Some(tls)),

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use offline::checks;
-use server::{Placement, ProviderInfo, ProviderKind, Setting, peer::Provider};
+use server::{Placement, ProviderInfo, ProviderKind, Setting, SettingType, peer::Provider};
 use terminal::{Failure, Outcome};
 
 use super::{Interview, sentence};
@@ -270,7 +270,7 @@ impl Interview<'_> {
         if provider.settings.is_empty() && slot.inherited.is_none() && given.is_empty() {
             self.ask_free_settings(&provider.name, &mut selection.settings)?;
         }
-        if let Err(problem) = self.resolve_paths(&mut selection.settings) {
+        if let Err(problem) = self.resolve_paths(provider.settings, &mut selection.settings) {
             return self.reject(slot.settings, &problem);
         }
 
@@ -407,10 +407,16 @@ impl Interview<'_> {
     }
 
     /// Makes the paths in settings absolute, and checks that the server can read their files.
-    pub(super) fn resolve_paths(&self, settings: &mut Settings) -> Result<(), String> {
+    pub(super) fn resolve_paths(
+        &self,
+        known: &[Setting],
+        settings: &mut Settings,
+    ) -> Result<(), String> {
         for (name, value) in settings {
-            *value = with_absolute_path(name, value)?;
-            let path = value.strip_prefix("file://").or(names_file(name).then_some(value.as_str()));
+            let is_file = names_file(known, name);
+            *value = with_absolute_path(name, value, is_file)?;
+
+            let path = value.strip_prefix("file://").or(is_file.then_some(value.as_str()));
             path.map_or(Ok(()), |path| self.layout.check_readable(Path::new(path)))?;
         }
         Ok(())
@@ -418,17 +424,21 @@ impl Interview<'_> {
 }
 
 /// Returns the value of a setting. If it names a file, the path becomes absolute.
-pub(crate) fn with_absolute_path(name: &str, value: &str) -> Result<String, String> {
+pub(crate) fn with_absolute_path(name: &str, value: &str, is_file: bool) -> Result<String, String> {
     let absolute = |path| layout::absolute(path).map_err(|problem| format!("{name}: {problem}"));
     Ok(match value.strip_prefix("file://") {
         Some(path) => format!("file://{}", absolute(path)?.display()),
-        None if names_file(name) => absolute(value)?.display().to_string(),
+        None if is_file && !value.starts_with("env://") => absolute(value)?.display().to_string(),
         None => value.to_owned(),
     })
 }
 
-fn names_file(setting: &str) -> bool {
-    setting.ends_with("_file") || setting.ends_with("_filename") || setting == "cert_path"
+/// Reports whether a setting is the path of a file. Its name decides only if it has no declared type.
+fn names_file(known: &[Setting], name: &str) -> bool {
+    match known.iter().find(|it| it.name == name).and_then(|it| it.value_type) {
+        Some(declared) => declared == SettingType::File,
+        None => name.ends_with("_file") || name.ends_with("_filename") || name == "cert_path",
+    }
 }
 
 /// Reports whether a cluster has told only the type of a provider, as it does without stored settings.

@@ -176,7 +176,10 @@ impl Node {
                 let cause = cause.map_or(error.to_string(), ToString::to_string);
                 // One line is enough as long as the reason is the same.
                 if cause != logged {
-                    tracing::warn!("auto unseal failed, retrying until it succeeds: {cause}");
+                    // Rejected credentials may get no further attempt.
+                    let outlook =
+                        if is_rejection(&error) { "" } else { ", retrying until it succeeds" };
+                    tracing::warn!("auto unseal failed{outlook}: {cause}");
                     logged = cause;
                 }
                 self.wait_for_seals().await;
@@ -235,7 +238,12 @@ impl Node {
             None if self.facts.protection.providers().is_empty() => return Ok(()),
             None => self.facts.protection.auto_unseal(storage).await,
         };
-        let unsealed = unsealed.map_err(seal_error)?;
+        let unsealed = unsealed.map_err(|error| match &error {
+            seal::Error::Seal(cause) if cause.kind == plugin_api::ErrorKind::Unauthenticated => {
+                Error { source: Some(Box::new(error.clone())), ..seal_error(error) }
+            }
+            _ => seal_error(error),
+        })?;
         // Operators can enter unseal keys while a KMS does not answer.
         let transition = self.transition.lock().await;
         if is_sealed() {
@@ -329,4 +337,11 @@ impl Node {
             tokio::spawn(async move { node.auto_unseal().await });
         }
     }
+}
+
+/// Reports whether the service of a seal has rejected its credentials.
+fn is_rejection(error: &Error) -> bool {
+    let cause = error.source.as_ref().and_then(|source| source.downcast_ref::<seal::Error>());
+    matches!(cause, Some(seal::Error::Seal(error))
+        if error.kind == plugin_api::ErrorKind::Unauthenticated && !error.retryable)
 }

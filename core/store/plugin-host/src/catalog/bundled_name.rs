@@ -29,6 +29,8 @@ pub(super) fn inherited(name: &str, loader: Loader, mut replaced: Declaration) -
     }
     // A file without a declaration is older than this property.
     replaced.properties.own_key_checks = false;
+    // Only the bundled code is known not to repeat a wrong PIN.
+    replaced.retry_rejected_credentials = None;
     if ENVELOPE_SEALS.contains(&name) {
         replaced.wrap_mode = WrapMode::Envelope;
     }

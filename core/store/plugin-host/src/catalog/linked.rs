@@ -15,7 +15,7 @@ use plugin_api::{
 };
 
 use super::Catalog;
-use crate::{ProviderKind, ha_enabled};
+use crate::{ProviderKind, declared, ha_enabled};
 
 /// Keys of the stanzas `storage` and `ha_storage` that the server reads itself.
 const STORAGE_KEYS: &[&str] = &["cluster_addr", "disable_clustering", "redirect_addr"];
@@ -60,8 +60,12 @@ impl Linked {
         Arc::new(Self { kind, inner, logged: None })
     }
 
-    fn prepare(&self, mut settings: Settings) -> Settings {
-        let Some(logged) = self.logged.clone() else { return settings };
+    fn prepare(&self, mut settings: Settings) -> Result<Settings> {
+        // A tolerant provider wraps a strict one, so the declaration is applied once.
+        let Some(logged) = self.logged.clone() else {
+            return declared::settings::apply(self.declaration(), self.kind, settings);
+        };
+
         let server_keys = match (self.kind, self.properties().placement) {
             (ProviderKind::Seal, _) => SEAL_KEYS,
             (_, Placement::Clustered) => CLUSTERED_KEYS,
@@ -74,14 +78,14 @@ impl Linked {
         let stanza = format!("{} \"{}\"", self.kind, self.name());
         let is_shared =
             self.kind != ProviderKind::Seal && self.properties().placement == Placement::Shared;
-        settings.tolerating_unknown(server_keys, move |warning| {
+        Ok(settings.tolerating_unknown(server_keys, move |warning| {
             if is_shared && warning.starts_with(&format!("the setting {:?}", ha_enabled::NAME)) {
                 return;
             }
             if logged.lock().is_ok_and(|mut logged| logged.insert(warning.clone())) {
                 tracing::warn!("{stanza}: {warning}");
             }
-        })
+        }))
     }
 }
 
@@ -92,7 +96,7 @@ impl Provider for Linked {
     }
 
     async fn open(&self, settings: Settings) -> Result<Opened> {
-        let opened = self.inner.open(self.prepare(settings.clone())).await?;
+        let opened = self.inner.open(self.prepare(settings.clone())?).await?;
         Ok(ha_enabled::with_lock(opened, self.properties(), &settings))
     }
 
@@ -101,7 +105,7 @@ impl Provider for Linked {
         settings: Settings,
         transport: Arc<dyn Transport>,
     ) -> Result<Opened> {
-        self.inner.open_clustered(self.prepare(settings), transport).await
+        self.inner.open_clustered(self.prepare(settings)?, transport).await
     }
 
     fn declaration(&self) -> Declaration {
@@ -113,15 +117,15 @@ impl Provider for Linked {
     }
 
     fn account(&self, settings: Settings) -> Result<Option<Account>> {
-        self.inner.account(self.prepare(settings))
+        self.inner.account(self.prepare(settings)?)
     }
 
     fn inspect(&self, settings: Settings) -> Result<Option<Capabilities>> {
-        self.inner.inspect(self.prepare(settings))
+        self.inner.inspect(self.prepare(settings)?)
     }
 
     async fn open_existing(&self, settings: Settings) -> Result<Existing> {
-        Ok(match self.inner.open_existing(self.prepare(settings.clone())).await? {
+        Ok(match self.inner.open_existing(self.prepare(settings.clone())?).await? {
             Existing::Open(opened) => {
                 Existing::Open(ha_enabled::with_lock(opened, self.properties(), &settings))
             }

@@ -7,7 +7,10 @@ use plugin_api::{
     abi::{self, SrBatch, SrBlob, SrBytes, SrCall, SrCheck, SrSetting, SrWrite, struct_size},
 };
 
-use crate::native::{abi_0_2, call::NativeCall, instance::InstanceGuard, tables::Handle};
+use crate::{
+    concurrency::CallPermit,
+    native::{abi_0_2, call::NativeCall, instance::InstanceGuard, tables::Handle},
+};
 
 /// The arguments of a call to a native plugin. The structs of the ABI contain pointers into `call`
 /// and into the vectors.
@@ -18,6 +21,8 @@ pub(super) struct Arguments {
     pub(super) handle: Handle,
     /// Guard that keeps the plugin instance open. `None` when an instance is opened or closed.
     pub(super) instance: Option<InstanceGuard>,
+    /// A call counts until it is completed and its function has returned, even after its deadline.
+    _permit: CallPermit,
     pub(super) settings: Vec<SrSetting>,
     pub(super) batch: SrBatch,
     /// The same batch for a plugin of ABI 0.2.
@@ -34,6 +39,7 @@ impl Arguments {
         context: SrCall,
         handle: Handle,
         instance: Option<InstanceGuard>,
+        permit: CallPermit,
     ) -> Self {
         let (mut settings, mut checks, mut writes) = (Vec::new(), Vec::new(), Vec::new());
         let (mut cursor, mut blob) = (None, None);
@@ -62,6 +68,7 @@ impl Arguments {
             context,
             handle,
             instance,
+            _permit: permit,
             settings,
             batch,
             batch_0_2: abi_0_2::Batch::of(batch),

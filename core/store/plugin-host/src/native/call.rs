@@ -5,6 +5,7 @@ use std::time::Duration;
 use plugin_api::{
     Blob, Capabilities, Changes, Check, Entry, Page, SealStatus, Secret, Version, Write,
 };
+use storage::is_lock_entry;
 
 use crate::native::instance::Instance;
 
@@ -59,6 +60,16 @@ impl NativeCall {
             self,
             Self::Apply { .. } | Self::Acquire { .. } | Self::Renew { .. } | Self::Release { .. }
         )
+    }
+
+    /// Reports whether this call serves the plugin's HA lock, or the one that the server builds.
+    pub(super) fn is_for_lock(&self) -> bool {
+        match self {
+            Self::Acquire { .. } | Self::Renew { .. } | Self::Release { .. } => true,
+            Self::Get { key } => is_lock_entry(key),
+            Self::Apply { writes, .. } => writes.iter().all(|write| is_lock_entry(write.key())),
+            _ => false,
+        }
     }
 
     /// Returns the name of the plugin function that is called.

@@ -12,7 +12,7 @@ use std::{
 
 use parking_lot::Mutex;
 use plugin_api::{
-    Error, ErrorKind, Op, Result,
+    Error, ErrorKind, Manifest, Op, Result,
     abi::{ABI_MAJOR, ABI_MINOR, SrCall, struct_size},
 };
 use tokio::{
@@ -23,6 +23,7 @@ use tokio::{
 use crate::{
     EarlierContract, LoadError, PluginSpec, ProviderKind,
     check::violation,
+    concurrency::{CallPermit, ConcurrencyLimit},
     instances::{InstanceCounts, Instances},
     native::{
         abi_0_2,
@@ -62,6 +63,7 @@ pub(super) struct Library {
     /// Limits the number of concurrent calls on the plugin's threads.
     permits: Semaphore,
     lock_permits: Semaphore,
+    concurrency: ConcurrencyLimit,
     calls: Mutex<PendingCalls>,
     /// The number of open plugin instances.
     pub(super) open: AtomicUsize,
@@ -92,6 +94,7 @@ pub(super) fn clock_ns(time: Instant) -> u64 {
 impl Library {
     pub(super) fn new(
         spec: &PluginSpec,
+        manifest: &Manifest,
         earlier_contract: Option<EarlierContract>,
     ) -> Result<Self, LoadError> {
         Ok(Self {
@@ -104,6 +107,7 @@ impl Library {
                 .map_err(|error| LoadError::Refused(error.to_string()))?,
             permits: Semaphore::new(CALLS_MAX),
             lock_permits: Semaphore::new(LOCK_CALLS_MAX),
+            concurrency: ConcurrencyLimit::new(&spec.name, manifest),
             calls: Mutex::default(),
             open: AtomicUsize::new(0),
             tables: OnceLock::new(),
@@ -152,6 +156,8 @@ impl Library {
                 format!("the deadline passed before {name} of the plugin {} was called", self.name);
             return Err(Error::new(ErrorKind::Timeout, message));
         }
+
+        let admitted = self.concurrency.permit(call.is_for_lock(), deadline).await?;
         let permit = if in_place { None } else { Some(self.permit(&call, deadline).await?) };
 
         let handle = instance.as_ref().map_or(Handle::NULL, |instance| instance.handle());
@@ -161,7 +167,7 @@ impl Library {
             NativeCall::Acquire { .. } => start + (deadline - start) / 10 * 9,
             _ => deadline,
         };
-        let (arguments, answer) = self.register(call, plugin_deadline, handle, instance);
+        let (arguments, answer) = self.register(call, plugin_deadline, handle, instance, admitted);
         let _cancel = CancelOnDrop { library: self, op_id: arguments.context.op_id };
         if in_place {
             self.run(&arguments);
@@ -184,13 +190,16 @@ impl Library {
         }
     }
 
-    /// Closes a plugin instance. This does not wait for a permit, so that an instance can be closed
-    /// while other calls block.
+    /// Closes a plugin instance. This does not wait for a free thread, so that an instance can be
+    /// closed while other calls block.
     pub(super) fn close(&'static self, handle: Handle) -> oneshot::Receiver<NativeResult> {
         self.open.fetch_sub(1, Ordering::Relaxed);
         let deadline = Instant::now() + self.call_time;
-        let (arguments, answer) = self.register(NativeCall::Close, deadline, handle, None);
-        self.threads.run(move || self.run(&arguments));
+        let (arguments, answer) = self.register(NativeCall::Close, deadline, handle, None, None);
+        self.threads.run(move || {
+            let _admitted = self.concurrency.permit_blocking(deadline);
+            self.run(&arguments);
+        });
         answer
     }
 
@@ -258,6 +267,7 @@ impl Library {
         deadline: Instant,
         handle: Handle,
         instance: Option<InstanceGuard>,
+        admitted: CallPermit,
     ) -> (Arc<Arguments>, oneshot::Receiver<NativeResult>) {
         let (answer, receiver) = oneshot::channel();
         let mut calls = self.calls.lock();
@@ -265,7 +275,7 @@ impl Library {
         let op_id = calls.last_id;
         let deadline_ns = clock_ns(deadline);
         let context = SrCall { struct_size: struct_size::<SrCall>(), flags: 0, op_id, deadline_ns };
-        let arguments = Arc::new(Arguments::new(call, context, handle, instance));
+        let arguments = Arc::new(Arguments::new(call, context, handle, instance, admitted));
         calls.by_id.insert(op_id, PendingCall { arguments: Arc::clone(&arguments), answer });
         (arguments, receiver)
     }

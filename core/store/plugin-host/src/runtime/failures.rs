@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use plugin_api::Error;
 
-use crate::ProviderKind;
+use crate::{ProviderKind, runtime::seal::logins::is_stop};
 
 /// The minimum time between two log lines about the same operation.
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -45,6 +45,11 @@ impl FailureLog {
     /// The line contains neither keys nor values. Providers must not put secrets into the message
     /// of a [`plugin_api::Error`].
     pub(super) fn add(&self, kind: ProviderKind, provider: &str, operation: &str, error: &Error) {
+        // One line has said that the server makes no further calls.
+        if is_stop(error) {
+            return;
+        }
+
         let Some(skipped) = self.state.lock().admit(Instant::now()) else { return };
         let message: String = error.message.chars().take(MESSAGE_CHARS_MAX).collect();
         tracing::warn!(

@@ -8,6 +8,7 @@ use wasmtime_wasi_http::WasiHttpCtx;
 
 use crate::{
     EarlierContract, PluginLimits, PluginSpec, ProviderKind,
+    concurrency::ConcurrencyLimit,
     telemetry::{PluginTelemetry, truncated},
     wasm::{
         code_cache::CacheEntry,
@@ -30,6 +31,7 @@ pub(crate) struct CompiledComponent {
     pub(crate) name: String,
     pub(crate) kind: ProviderKind,
     pub(crate) limits: PluginLimits,
+    pub(crate) concurrency: ConcurrencyLimit,
     pub(crate) grants: Grants,
     pub(crate) http: Option<Arc<HttpGrants>>,
     tcp: Arc<TcpGrants>,
@@ -56,6 +58,7 @@ impl CompiledComponent {
             name: spec.name.clone(),
             kind: spec.kind,
             limits: spec.limits,
+            concurrency: ConcurrencyLimit::default(),
             grants,
             http,
             tcp,

@@ -116,6 +116,7 @@ impl Pool {
             };
         let (first, opened) = open(&component, &settings, FolderAccess::AsGranted).await?;
         let max = if opened.shareable { component.limits.instances.max(1) } else { 1 };
+        let max = component.concurrency.calls_max.map_or(max, |calls| calls.min(max));
         let shared = PoolState {
             component,
             settings,
@@ -220,8 +221,17 @@ async fn open(
     access: FolderAccess,
 ) -> Result<(Instance, provider::Opened)> {
     let (component, settings) = (Arc::clone(component), settings.to_vec());
-    worker::finish(Box::pin(async move { Instance::open(&component, &settings, access).await }))
-        .await
+    let opening = async move {
+        let _admitted = component.concurrency.permit(false, component.call_limit()).await?;
+        Instance::open(&component, &settings, access).await
+    };
+    worker::finish(Box::pin(opening)).await
+}
+
+/// Closes a WASM instance.
+async fn close(component: Arc<CompiledComponent>, pooled: PooledInstance) -> Result<()> {
+    let _admitted = component.concurrency.permit(false, component.call_limit()).await?;
+    worker::finish(Box::pin(pooled.instance.close())).await
 }
 
 // === impl PooledInstance ===
@@ -248,6 +258,9 @@ impl PoolState {
         effect: Effect,
         call: GuestCall<T>,
     ) -> Result<T> {
+        let concurrency = &self.component.concurrency;
+        let _admitted = concurrency.permit(effect == Effect::Lock, op.deadline).await?;
+
         let idle = self.idle.lock().pop();
         let mut instance = match idle {
             Some(instance) => instance,
@@ -341,7 +354,7 @@ impl PoolState {
         idle.push(instance);
         if idle.len() > 1 && idle.first().is_some_and(|it| it.used.elapsed() >= IDLE_TIMEOUT) {
             let unused = idle.remove(0);
-            tokio::spawn(worker::finish(Box::pin(unused.instance.close())));
+            tokio::spawn(close(Arc::clone(&self.component), unused));
         }
     }
 
@@ -352,7 +365,7 @@ impl PoolState {
         self.permits.close();
         let idle = std::mem::take(&mut *self.idle.lock());
         // Concurrently, so that all of them together take no longer than one call may.
-        let closing = idle.into_iter().map(|it| worker::finish(Box::pin(it.instance.close())));
+        let closing = idle.into_iter().map(|it| close(Arc::clone(&self.component), it));
         let closed = join_all(closing).await;
         self.folders.lock().take();
         closed.into_iter().collect()

@@ -8,6 +8,7 @@ mod contracts;
 mod declared;
 mod empty;
 mod fixtures;
+mod limited;
 mod refused;
 mod reload;
 mod rust;

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use crate::runtime::{is_denial, source::Source};
 
-/// Settings that belong to a login, although they are not secret.
+/// Settings that belong to a login, although they are not secret. This list and the next one apply
+/// only to a provider that marks no setting as a credential.
 const LOGIN: [&str; 5] =
     ["client_id", "credentials_file", "tls_cert_file", "tls_key_file", "username"];
 /// Endings of the names of secret settings that hold only a credential. Others may hold an address.
@@ -47,13 +48,19 @@ impl Service {
 
 fn without_credentials(source: &Source) -> BTreeMap<String, String> {
     let declaration = source.provider.declaration();
+    let has_marks = declaration.settings.iter().any(|it| it.is_credential);
     let is_credential = |name: &str| {
-        declaration.setting(name).is_some_and(|it| it.is_secret)
-            && CREDENTIALS.iter().any(|ending| name.to_lowercase().ends_with(ending))
+        let declared = declaration.setting(name);
+        if has_marks {
+            return declared.is_some_and(|it| it.is_credential);
+        }
+
+        let has_ending = CREDENTIALS.iter().any(|ending| name.to_lowercase().ends_with(ending));
+        LOGIN.contains(&name) || (has_ending && declared.is_some_and(|it| it.is_secret))
     };
 
     let mut settings = source.settings.clone().into_values();
-    settings.retain(|name, _| !LOGIN.contains(&name.as_str()) && !is_credential(name));
+    settings.retain(|name, _| !is_credential(name));
     settings.into_iter().map(|(name, value)| (name, without_password(&value))).collect()
 }
 

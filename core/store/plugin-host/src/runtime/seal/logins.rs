@@ -3,19 +3,21 @@
 use std::{path::Path, sync::Arc, time::SystemTime};
 
 use parking_lot::Mutex;
-use plugin_api::{Error, ErrorKind, Result, Seal};
+use plugin_api::{Declaration, Error, ErrorKind, Result, Seal};
 
-use crate::{SandboxGrant, runtime::source::Source};
+use crate::{SandboxGrant, quiet, runtime::source::Source};
 
 /// Maximum number of rejected logins that the server remembers.
 const REJECTIONS_MAX: usize = 32;
+/// End of the error with which the server answers in place of a provider.
+const STOPPED: &str = "; the server has stopped using these credentials";
 
 /// Identifies the credentials with which a seal was opened.
 #[derive(Clone, PartialEq)]
 pub(super) struct Login {
     pub(super) source: Source,
-    /// The value of a plugin's setting such as `pin` or `user_pin_file`, for each that it has.
-    pub(super) pins: Vec<String>,
+    /// The values of the settings with which wrong logins can lock the service.
+    pins: Vec<String>,
     /// Modification times of the files that the PINs name, or without a PIN, that any setting names.
     files: Vec<SystemTime>,
 }
@@ -31,8 +33,25 @@ pub(crate) struct Rejections {
     retried: Mutex<Vec<Login>>,
 }
 
-/// Reports whether a setting is a PIN. A pinned certificate is none, but a smart card has one.
-pub(super) fn is_pin(name: &str) -> bool {
+/// Reports whether wrong logins with a setting can lock the service.
+fn is_pin(declaration: Declaration, is_file: bool, name: &str) -> bool {
+    let has_credentials = declaration.settings.iter().any(|it| it.is_credential);
+    match (declaration.retry_rejected_credentials, declaration.setting(name)) {
+        (None, _) => is_file && sounds_like_pin(name),
+        (Some(false), Some(it)) if has_credentials => it.is_credential,
+        (Some(false), Some(it)) => it.is_secret,
+        (Some(_), _) => false,
+    }
+}
+
+/// Reports whether an error stands in for a call that the server has not made.
+pub(in crate::runtime) fn is_stop(error: &Error) -> bool {
+    error.message.ends_with(STOPPED)
+}
+
+/// Protects plugin files that declare nothing about rejected credentials. A pinned certificate is no
+/// PIN, but a smart card has one.
+pub(super) fn sounds_like_pin(name: &str) -> bool {
     let has = |word: &str| name.split('_').any(|it| it == word);
     let is_pinning =
         ["tls", "cert", "sha256"].into_iter().any(has) && !has("key") && !has("client");
@@ -42,7 +61,9 @@ pub(super) fn is_pin(name: &str) -> bool {
 impl Login {
     pub(super) fn new(source: Source) -> Self {
         let settings = source.settings.clone().into_values();
-        let pins = settings.iter().filter(|(name, _)| source.plugin.is_some() && is_pin(name));
+        let declaration = source.provider.declaration();
+        let is_file = source.plugin.is_some();
+        let pins = settings.iter().filter(|(name, _)| is_pin(declaration, is_file, name));
         let pins: Vec<_> = pins.map(|(_, value)| value.clone()).collect();
 
         let mut paths = Vec::new();
@@ -61,6 +82,17 @@ impl Login {
         let files = paths.iter().flat_map(std::fs::metadata).filter(|it| it.is_file());
         let files = files.flat_map(|it| it.modified()).collect();
         Self { source, pins, files }
+    }
+
+    /// Reports whether the provider has declared that it may be opened again after a rejection.
+    pub(super) fn may_open_again(&self) -> bool {
+        self.source.provider.declaration().retry_rejected_credentials == Some(true)
+    }
+
+    /// Reports whether a rejection also ends the calls of the open instance.
+    pub(super) fn ends_calls(&self) -> bool {
+        let declared = self.source.provider.declaration().retry_rejected_credentials;
+        declared == Some(false) || !self.pins.is_empty()
     }
 }
 
@@ -99,11 +131,32 @@ impl Rejections {
         all.truncate(REJECTIONS_MAX);
     }
 
+    /// Ends all attempts with a login, and logs this once. Returns the error for further calls.
+    pub(super) fn stop(&self, login: &Login, rejection: &Error) -> Error {
+        if !matches!(self.find(login), Some(Err(_))) {
+            quiet::loudly(|| {
+                tracing::warn!(
+                    "the seal \"{}\" has rejected its credentials, which are not tried again, \
+                     because its service could lock itself; to try again, write the file with the \
+                     credentials, change the stanza and send SIGHUP, or restart the server: {}",
+                    login.source.label,
+                    rejection.message,
+                );
+            });
+        }
+
+        let error = Error { message: format!("{rejection}{STOPPED}"), ..rejection.clone() };
+        self.add(login, Err(error.clone()));
+        error
+    }
+
     /// Drops the rejected instances of a provider. Their logins stay rejected.
     pub(super) fn close(&self, label: &str) {
         let message = "the credentials were rejected; change the stanza, or a file that it names";
-        for (_, opened) in self.logins.lock().iter_mut().filter(|(it, _)| it.source.label == label)
-        {
+        let is_open = |(login, opened): &&mut (Login, OpenResult)| {
+            login.source.label == label && opened.is_ok()
+        };
+        for (_, opened) in self.logins.lock().iter_mut().filter(is_open) {
             *opened = Err(Error::new(ErrorKind::Unauthenticated, message));
         }
     }

@@ -1,4 +1,4 @@
-//! Opens a seal. After a failure, each call tries again, but never with rejected credentials.
+//! Opens a seal. After a failure, each call tries again, but not with credentials that could lock its service.
 
 use std::{
     sync::{
@@ -11,7 +11,7 @@ use std::{
 use async_trait::async_trait;
 use plugin_api::{Blob, Error, ErrorKind, Op, Result, Seal, SealStatus, Secret};
 use tokio::{
-    sync::{Mutex, OnceCell, OwnedMutexGuard},
+    sync::{Mutex, MutexGuard, OnceCell, OwnedMutexGuard},
     task::JoinHandle,
     time::{sleep, timeout},
 };
@@ -54,6 +54,16 @@ struct Instance {
     login: Login,
     seal: Arc<dyn Seal>,
     is_rejected: AtomicBool,
+    /// Whether a call has succeeded. Until then, calls that could lock the service take turns.
+    is_accepted: AtomicBool,
+    turn: Mutex<()>,
+}
+
+impl Instance {
+    fn new(login: Login, seal: Arc<dyn Seal>) -> Self {
+        let (is_rejected, is_accepted) = (false.into(), false.into());
+        Self { login, seal, is_rejected, is_accepted, turn: Mutex::default() }
+    }
 }
 
 impl RetryingSeal {
@@ -118,24 +128,43 @@ impl RetryingSeal {
         timeout(op.remaining(), opening).await.map_err(late)?
     }
 
+    /// Waits until a call may use an instance. At the start, the health check and the unseal would
+    /// otherwise both send a wrong PIN.
+    async fn turn<'i>(&self, op: Op, instance: &'i Instance) -> Result<Option<MutexGuard<'i, ()>>> {
+        if instance.is_accepted.load(Ordering::Relaxed) || !instance.login.ends_calls() {
+            return Ok(None);
+        }
+
+        let late =
+            |_| Error::new(ErrorKind::Timeout, "the seal is still logging in; check its KMS");
+        let turn = timeout(op.remaining(), instance.turn.lock()).await.map_err(late)?;
+        self.rejections.find(&instance.login).transpose()?;
+        Ok(Some(turn))
+    }
+
     /// Records whether the KMS has accepted the credentials of a call.
     fn note_login<T>(&self, instance: &Instance, result: Result<T>) -> Result<T> {
-        match &result {
-            Ok(_) => self.rejections.accept(&instance.seal),
-            Err(error) if is_rejection(error) => {
-                // An instance may renew a token, but a plugin may send its PIN with each call.
-                let stand_in = match instance.login.pins.is_empty() {
-                    true => Ok(Arc::clone(&instance.seal)),
-                    false => Err(error.clone()),
-                };
-                self.rejections.add(&instance.login, stand_in);
-
-                // The next call gets that result, unless a credential file has changed.
-                instance.is_rejected.store(true, Ordering::Relaxed);
+        let rejection = match result {
+            Ok(value) => {
+                self.rejections.accept(&instance.seal);
+                instance.is_accepted.store(true, Ordering::Relaxed);
+                return Ok(value);
             }
-            Err(_) => (),
-        }
-        result
+            Err(error) if is_rejection(&error) => error,
+            Err(error) => return Err(error),
+        };
+
+        // An instance may renew a token, but it may also send its PIN with each call.
+        let error = if instance.login.ends_calls() {
+            self.rejections.stop(&instance.login, &rejection)
+        } else {
+            self.rejections.add(&instance.login, Ok(Arc::clone(&instance.seal)));
+            rejection
+        };
+
+        // The next call gets the recorded result, unless a credential file has changed.
+        instance.is_rejected.store(true, Ordering::Relaxed);
+        Err(error)
     }
 }
 
@@ -155,15 +184,18 @@ async fn reopen(source: Source, rejections: Arc<Rejections>) -> Result<Instance>
 async fn attempt(source: Source, rejections: Arc<Rejections>) -> Result<Instance> {
     let login = Login::new(source);
     if let Some(earlier) = rejections.find(&login) {
-        return Ok(Instance { login, seal: earlier?, is_rejected: false.into() });
+        return Ok(Instance::new(login, earlier?));
     }
 
-    let opened = login.source.open().await;
-    if let Some(error) = opened.as_ref().err().filter(|error| is_rejection(error)) {
-        rejections.add(&login, Err(error.clone()));
-    }
+    let opened = match login.source.open().await {
+        Err(error) if is_rejection(&error) && !login.may_open_again() => {
+            return Err(rejections.stop(&login, &error));
+        }
+        opened => opened?,
+    };
+
     let absent = || Error::new(ErrorKind::ConfigInvalid, "the provider offers no seal");
-    Ok(Instance { login, seal: opened?.seal.ok_or_else(absent)?, is_rejected: false.into() })
+    Ok(Instance::new(login, opened.seal.ok_or_else(absent)?))
 }
 
 fn is_rejection(error: &Error) -> bool {
@@ -174,17 +206,20 @@ fn is_rejection(error: &Error) -> bool {
 impl Seal for RetryingSeal {
     async fn status(&self, op: Op) -> Result<SealStatus> {
         let instance = self.instance(op).await?;
+        let _turn = self.turn(op, &instance).await?;
         // A status can succeed without a login.
         instance.seal.status(op).await.or_else(|error| self.note_login(&instance, Err(error)))
     }
 
     async fn wrap(&self, op: Op, plaintext: &Secret<Vec<u8>>, aad: &[u8]) -> Result<Blob> {
         let instance = self.instance(op).await?;
+        let _turn = self.turn(op, &instance).await?;
         self.note_login(&instance, instance.seal.wrap(op, plaintext, aad).await)
     }
 
     async fn unwrap(&self, op: Op, blob: &Blob, aad: &[u8]) -> Result<Secret<Vec<u8>>> {
         let instance = self.instance(op).await?;
+        let _turn = self.turn(op, &instance).await?;
         self.note_login(&instance, instance.seal.unwrap(op, blob, aad).await)
     }
 

@@ -3,16 +3,21 @@
 use std::time::{Duration, SystemTime};
 
 use parking_lot::Mutex;
-use plugin_api::{Opened, Provider, Settings};
+use plugin_api::{Declaration, Opened, Provider, Setting, Settings, settings::optional};
 
 use super::*;
-use crate::{Catalog, ProviderKind, Runtime, StagedProviders, runtime::seal::logins::is_pin};
+use crate::{
+    Catalog, ProviderKind, Runtime, StagedProviders,
+    runtime::seal::logins::{is_stop, sounds_like_pin},
+};
 
 /// A provider whose instances reject each unwrap.
 #[derive(Default)]
 struct Hsm {
     open_error: Mutex<Option<ErrorKind>>,
     opens: Mutex<u32>,
+    unwraps: Arc<Mutex<u32>>,
+    declaration: Declaration,
 }
 
 #[async_trait]
@@ -21,11 +26,16 @@ impl Provider for Hsm {
         "hsm"
     }
 
+    fn declaration(&self) -> Declaration {
+        self.declaration
+    }
+
     async fn open(&self, _: Settings) -> Result<Opened> {
+        let seal = Self { unwraps: Arc::clone(&self.unwraps), ..Self::default() };
         *self.opens.lock() += 1;
         match *self.open_error.lock() {
             Some(kind) => Err(Error::new(kind, "failed")),
-            None => Ok(Opened { seal: Some(Arc::new(Self::default())), ..Opened::default() }),
+            None => Ok(Opened { seal: Some(Arc::new(seal)), ..Opened::default() }),
         }
     }
 }
@@ -41,12 +51,18 @@ impl Seal for Hsm {
     }
 
     async fn unwrap(&self, _: Op, _: &Blob, _: &[u8]) -> Result<Secret<Vec<u8>>> {
+        *self.unwraps.lock() += 1;
+        tokio::task::yield_now().await;
         Err(Error::new(ErrorKind::Unauthenticated, "wrong PIN"))
     }
 }
 
 fn runtime(open_error: Option<ErrorKind>) -> (Runtime, Arc<Hsm>) {
-    let hsm = Arc::new(Hsm { open_error: open_error.into(), ..Hsm::default() });
+    declaring(open_error, Declaration::default())
+}
+
+fn declaring(open_error: Option<ErrorKind>, declaration: Declaration) -> (Runtime, Arc<Hsm>) {
+    let hsm = Arc::new(Hsm { open_error: open_error.into(), declaration, ..Hsm::default() });
     (Runtime::new(Catalog::new(vec![(ProviderKind::Seal, hsm.clone())])), hsm)
 }
 
@@ -100,10 +116,45 @@ async fn a_check_gets_the_running_instance_of_an_exclusive_seal() {
     assert!(Arc::ptr_eq(&running, &runtime.seal("hsm", Settings::default()).await.unwrap()));
 }
 
+#[tokio::test]
+async fn a_provider_can_declare_that_a_rejection_ends_its_calls() {
+    const SETTINGS: &[Setting] = &[optional("login", "").credential(), optional("journal", "")];
+    let declaration = Declaration::new("", SETTINGS).with_retry_of_rejected_credentials(false);
+    let (runtime, hsm) = declaring(None, declaration);
+
+    let [login, journal] = [(); 2].map(|()| tempfile::NamedTempFile::new().unwrap());
+    let mut settings = Settings::default();
+    settings.set("login", login.path().to_str().unwrap());
+    settings.set("journal", journal.path().to_str().unwrap());
+    let seal = runtime.seal("hsm", settings).await.unwrap();
+    let blob = Blob::default();
+
+    // Only a change of the credential's file permits another attempt.
+    for (unwraps, changed) in [(1, &journal), (1, &login), (2, &journal)] {
+        let errors = tokio::join!(seal.unwrap(op(), &blob, b""), seal.unwrap(op(), &blob, b""));
+        assert!(is_stop(&errors.0.unwrap_err()) && is_stop(&errors.1.unwrap_err()));
+        assert_eq!(*hsm.unwraps.lock(), unwraps);
+
+        changed.as_file().set_modified(SystemTime::UNIX_EPOCH).unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_provider_can_declare_that_it_is_opened_again_after_a_rejection() {
+    let declaration = Declaration::default().with_retry_of_rejected_credentials(true);
+    let (runtime, hsm) = declaring(Some(ErrorKind::Unauthenticated), declaration);
+    let seal = runtime.seal("hsm", Settings::default()).await.unwrap();
+
+    *hsm.open_error.lock() = None;
+    seal.status(op()).await.unwrap();
+}
+
 #[test]
 fn a_pinned_certificate_is_no_pin() {
-    assert!(["pin", "user_pin_file", "tls_key_pin", "client_cert_pin"].into_iter().all(is_pin));
-    assert!(!["tls_pin", "pin_sha256", "ping"].into_iter().any(is_pin));
+    assert!(
+        ["pin", "user_pin_file", "tls_key_pin", "client_cert_pin"].into_iter().all(sounds_like_pin)
+    );
+    assert!(!["tls_pin", "pin_sha256", "ping"].into_iter().any(sounds_like_pin));
 }
 
 #[tokio::test]
