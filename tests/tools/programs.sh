@@ -287,6 +287,7 @@ slow_programs() {
   from_conda traefik 3.7.1
   from_conda mysqld 9.6.0 mysql-server
   keycloak_program
+  tpm_programs
   kubernetes_programs
   cloud_programs
   vault_for_import 1.19.0
@@ -298,6 +299,22 @@ slow_programs() {
   etcd_from_source
   release 7ac64174
   release_programs
+}
+
+# Unpacks a TPM in software and its PKCS#11 library. An installation would start services.
+tpm_programs() {
+  # tpm2-abrmd stands in for the resource manager of the kernel. Its clients reach it through D-Bus.
+  local name packages=(swtpm tpm2-abrmd dbus-daemon libtpm2-pkcs11-{1,tools} libtss2-tcti-{swtpm,tabrmd}0)
+  [ ! -e "$DEBIAN/wrappers/tpm2_ptool" ] || return 0
+  if { [ -x /usr/bin/python3 ] || install python3; } && unpack "${packages[@]}"; then
+    ln -sfr "$DEBIAN"/usr/lib/*-linux-gnu/swtpm/libswtpm_libtpms.so.0 "$DEBIAN/usr/lib"
+    wrap swtpm usr/bin/swtpm
+    wrap tpm2-abrmd usr/sbin/tpm2-abrmd
+    wrap dbus-daemon usr/bin/dbus-daemon
+    wrap tpm2_ptool usr/bin/tpm2_ptool "export PYTHONPATH=${DEBIAN@Q}/usr/lib/python3/dist-packages PATH=${DEBIAN@Q}/usr/bin:\$PATH"
+  else
+    for name in swtpm tpm2-abrmd dbus-daemon tpm2_ptool; do stand_in "$name" "$(from_apt "$name" "${packages[*]}")"; done
+  fi
 }
 
 # Installs the programs of a Kubernetes node, and its controllers.

@@ -41,6 +41,7 @@ fn encrypt_with_rsa(
 ) -> Result<Vec<u8>> {
     let key = find_public(session, &config.key, private_key)?;
     if config.rsa.encrypts_in_hsm {
+        check_length(session, config, key, plaintext)?;
         return session.encrypt(&config.rsa.hash.mechanism(), key, plaintext).map_err(convert);
     }
     let parts = [AttributeType::Modulus, AttributeType::PublicExponent];
@@ -60,6 +61,24 @@ fn encrypt_with_rsa(
             };
             Error::new(kind, format!("encryption with the HSM's RSA public key failed: {error}"))
         })
+}
+
+/// Fails if a secret is too long for an RSA key. tpm2-pkcs11 reports that like an outage.
+fn check_length(
+    session: &Session,
+    config: &Config,
+    public_key: ObjectHandle,
+    plaintext: &[u8],
+) -> Result<()> {
+    let found = session.get_attributes(public_key, &[AttributeType::Modulus]).unwrap_or_default();
+    let [Attribute::Modulus(modulus)] = found.as_slice() else { return Ok(()) };
+
+    // RFC 8017, section 7.1.1.
+    let padding = 2 * config.rsa.hash.padding().digest.output_size() + 2;
+    if !modulus.is_empty() && plaintext.len() + padding > modulus.len() {
+        return Err(Error::new(ErrorKind::TooLarge, "the secret is too long for the RSA key"));
+    }
+    Ok(())
 }
 
 /// Decrypts a blob with the HSM key that it names.

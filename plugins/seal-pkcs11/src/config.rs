@@ -33,8 +33,10 @@ const WITHOUT_EFFECT: [(&str, &str); 7] = [
 const ALIASES: [(&str, &str); 3] =
     [("lib", "module"), ("token_label", "token"), ("key_label", "label")];
 
+/// The seal itself never repeats a refused PIN, and recovers when a locked token is unlocked.
 pub(crate) const DECLARATION: Declaration =
-    Declaration::new("A key in a hardware security module unseals the server.", SETTINGS);
+    Declaration::new("A key in a hardware security module unseals the server.", SETTINGS)
+        .with_retry_of_rejected_credentials(true);
 
 const SETTINGS: &[Setting] = &[
     required("lib", "The path of the PKCS#11 library."),

@@ -18,7 +18,10 @@ pub(crate) fn convert(error: Pkcs11Error) -> Error {
 /// Returns the error kind for a PKCS#11 error code, and advice for the operator.
 fn classify(code: RvError, function: Function) -> (ErrorKind, &'static str) {
     match code {
-        RvError::PinLocked => (ErrorKind::Unauthenticated, "; unlock the PIN of the token's user"),
+        RvError::PinLocked => (
+            ErrorKind::Unauthenticated,
+            "; unlock the PIN of the token's user, or clear the lockout of a TPM",
+        ),
         RvError::PinExpired
         | RvError::PinIncorrect
         | RvError::PinInvalid

@@ -44,6 +44,10 @@ pub(crate) fn encrypt(
             Err(error) if refuses_parameters(&error) => {
                 first_refusal = first_refusal.or(Some(error))
             }
+            Err(Pkcs11Error::Pkcs11(RvError::MechanismInvalid, _)) => {
+                let message = "the token does not support AES-GCM; use an RSA key instead";
+                return Err(Error::new(ErrorKind::Unsupported, message));
+            }
             Err(error) => return Err(convert(error)),
         }
     }

@@ -101,7 +101,11 @@ impl Library {
                 self.is_initialized = true;
                 Ok(())
             }
-            Err(error) => Err(Error::new(ErrorKind::Unavailable, convert(error).message)),
+            Err(error) => {
+                let remedy = "check that the server's user can open the HSM or TPM, and the files \
+                              of its library";
+                Err(Error::new(ErrorKind::Unavailable, convert(error).message).or_remedy(remedy))
+            }
         }
     }
 }

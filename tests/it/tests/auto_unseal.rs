@@ -15,4 +15,5 @@ mod restart;
 mod retries;
 mod self_init;
 mod services;
+mod tpm;
 mod variables;
