@@ -137,6 +137,9 @@ fn unknown_fields(written: &Value, parsed: &Value) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (name, value) in written.as_object().into_iter().flatten().filter(|it| !it.1.is_null()) {
         match parsed.get(name) {
+            Some(parsed) if name == "type" && parsed != value => findings.push(note(format!(
+                "the server treats the unknown type {value} as a string; check its spelling"
+            ))),
             Some(parsed) => findings.extend(unknown_fields(value, parsed)),
             None => findings.push(note(format!(
                 "the server ignores the unknown field {name:?} of the declaration; check its spelling"

@@ -94,6 +94,13 @@ fn manifest_entries(manifest: &Manifest) -> Map<String, Value> {
     entries.insert("required_settings".to_owned(), names(|it| it.is_required));
     entries.insert("secret_settings".to_owned(), names(|it| it.is_secret));
 
+    if let Some(calls) = declaration.max_concurrent_calls {
+        entries.insert("max_concurrent_calls".to_owned(), json!(calls));
+    }
+    if let Some(may_retry) = declaration.retry_rejected_credentials {
+        entries.insert("retry_rejected_credentials".to_owned(), json!(may_retry));
+    }
+
     if manifest.kinds.iter().any(|kind| kind == "storage") {
         entries.insert("placement".to_owned(), json!(declaration.properties.placement));
     }

@@ -1,11 +1,12 @@
 //! Creates the project of a new plugin.
 
 use std::{
-    fs,
+    env, fs,
     path::{Path, PathBuf},
 };
 
 use crate::{
+    build,
     error::{Error, Result},
     sdk, sdk_version,
     templates::{self, Language, ProjectKind},
@@ -14,6 +15,8 @@ use crate::{
 
 /// Maximum length of the name of a plugin.
 const NAME_MAX: usize = 64;
+const INSTALL_PYTHON_TOOLS: &str =
+    "python3 -m venv .venv && . .venv/bin/activate && pip install -r requirements.txt";
 
 /// Options for the project of a new plugin.
 #[derive(Debug)]
@@ -69,8 +72,14 @@ pub fn create(plugin: &NewPlugin) -> Result<NewProject> {
     if fs::read_dir(&folder).is_ok_and(|mut entries| entries.next().is_some()) {
         return Err(Error::new(format!("{} is not empty", folder.display())));
     }
-    for (path, content) in templates::files(kind, language)? {
-        write(&folder.join(path), &fill_placeholders(&content, &name, sdk))?;
+    let files = templates::files(kind, language)?;
+
+    fs::create_dir_all(&folder)
+        .map_err(|error| Error::new(format!("{}: {error}", folder.display())))?;
+    let steps = steps(&folder, &name, kind, language)?;
+    for (path, content) in files {
+        let content = fill_placeholders(&content, &name, sdk);
+        write(&folder.join(path), &content.replace("{{steps}}", &steps.join("\n")))?;
     }
     if language == Language::Rust {
         add_sdk(&folder, tree.as_deref())?;
@@ -79,7 +88,11 @@ pub fn create(plugin: &NewPlugin) -> Result<NewProject> {
         let (path, version) = sdk_version::record(language);
         write(&folder.join(path), &version)?;
     }
-    let commands = commands(&folder, kind, language);
+
+    // A name that begins with a hyphen would be an option of `cd`.
+    let is_option = folder.to_string_lossy().starts_with('-');
+    let target = if is_option { Path::new(".").join(&folder) } else { folder.clone() };
+    let commands = [vec![format!("cd {}", shell_word(&target))], steps].concat();
     Ok(NewProject { folder, source: templates::source(kind, language), commands })
 }
 
@@ -155,15 +168,38 @@ fn write(path: &Path, content: &str) -> Result<()> {
     fs::write(path, content).map_err(failed)
 }
 
-fn commands(folder: &Path, kind: ProjectKind, language: Language) -> Vec<String> {
+/// Returns the shell commands that build and test a project from its folder.
+fn steps(folder: &Path, name: &str, kind: ProjectKind, language: Language) -> Result<Vec<String>> {
+    let mut steps = Vec::new();
+    match language {
+        Language::Python => steps.push(INSTALL_PYTHON_TOOLS),
+        Language::JavaScript => steps.push("npm ci"),
+        Language::Rust | Language::Go | Language::C => {}
+    }
+    steps.push("strongroom plugin build");
+
     // The seal in Python calls a key service; the project contains a small one for tests.
-    let has_service = kind == ProjectKind::Seal && language == Language::Python;
+    if kind == ProjectKind::Seal && language == Language::Python {
+        steps.push("python3 kms.py &");
+    }
+
     let volatile = if kind == ProjectKind::Seal { "" } else { " -volatile" };
-    let mut commands =
-        vec![format!("cd {}", shell_word(folder)), "strongroom plugin build".to_owned()];
-    commands.extend(has_service.then(|| "python3 kms.py &".to_owned()));
-    commands.push(format!("strongroom plugin test -config=test.hcl{volatile} <the built file>"));
-    commands
+    let file = shell_word(&built_file(folder, name, language)?);
+    let test = format!("strongroom plugin test -config=test.hcl{volatile} {file}");
+    Ok(steps.into_iter().map(str::to_owned).chain([test]).collect())
+}
+
+/// Returns the file that `plugin build` makes, as a path from the project's folder.
+fn built_file(folder: &Path, name: &str, language: Language) -> Result<PathBuf> {
+    Ok(match language {
+        Language::Rust => {
+            let target = env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
+            let library = format!("libstrongroom_plugin_{}.so", name.replace('-', "_"));
+            Path::new(&target).join("release").join(library)
+        }
+        Language::Go | Language::C => build::output_file(folder, "so")?.into(),
+        Language::Python | Language::JavaScript => build::output_file(folder, "wasm")?.into(),
+    })
 }
 
 #[cfg(test)]

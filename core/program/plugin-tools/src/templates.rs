@@ -1,7 +1,7 @@
 //! Files of the projects that `plugin new` creates, from `core/program/plugin-tools/templates`.
 //!
 //! Placeholders: `{{name}}` is the provider's name, `{{name_}}` the same with `_` for `-`, and
-//! `{{sdk}}` the folder that has the Rust SDK. Packages are called
+//! `{{sdk}}` the folder that has the Rust SDK. `{{steps}}` builds and tests. Packages are called
 //! `strongroom-plugin-{{name}}`: a plugin for Redis uses a package called `redis`, and cannot have
 //! the same name.
 

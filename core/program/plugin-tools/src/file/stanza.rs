@@ -1,9 +1,10 @@
 //! The stanzas that add a plugin file to the configuration of a server.
 
+use std::{collections::BTreeMap, path};
+
 use config::{Config, PluginGrant};
-use plugin_api::{Manifest, Placement, Settings};
-use plugin_host::LoadError;
-use serde_json::Value;
+use plugin_api::{Declaration, Manifest, Placement, Setting, SettingType, Settings};
+use plugin_host::{LoadError, hcl_string};
 
 use crate::{
     error::Result,
@@ -35,10 +36,12 @@ impl PluginFile {
     }
 
     /// Returns the stanzas like [`stanza`](Self::stanza). The grants in the configuration of the
-    /// plugin's test replace the examples of their kinds.
+    /// plugin's test replace the examples of their kinds. It also supplies limits and settings.
     pub(crate) fn stanza_with(&self, test: Option<&Config>) -> Result<String> {
         let manifest = self.manifest()?;
         let tested = test.and_then(|config| subject::stanza(self, config));
+        let limits = tested.map(|stanza| &stanza.limits).filter(|limits| !limits.is_empty());
+        let limits = limits.map(|limits| format!("limits {}", block(limits)));
         let tested = tested.map(|stanza| stanza.grants.as_slice()).unwrap_or_default();
 
         let has = |kind: &str| manifest.kinds.iter().any(|it| it == kind);
@@ -49,8 +52,12 @@ impl PluginFile {
             ],
             Format::Component(component) => self.grant_lines(&component.imports, tested)?,
         };
-        let rights: String = rights.iter().map(|line| format!("\n  {line}")).collect();
-        let (name, path, sha256) = (&manifest.name, self.path.display(), self.sha256());
+        let rights: String =
+            rights.iter().chain(&limits).map(|line| format!("\n  {line}")).collect();
+
+        let name = hcl_string(&manifest.name);
+        let path = hcl_string(&self.path.to_string_lossy());
+        let sha256 = self.sha256();
         let mut text = String::new();
         // A storage provides its own HA lock, so one stanza loads both.
         let data = if has("storage") { "storage" } else { "ha-lock" };
@@ -61,12 +68,40 @@ impl PluginFile {
                 _ if has("ha-lock") => HA_ENABLED,
                 _ => lockless_settings(manifest, test),
             };
+            let required = self.required_lines(manifest, used, test);
             text.push_str(&format!(
-                "plugin \"{kind}\" \"{name}\" {{\n  path   = \"{path}\"\n  sha256 = \
-                 \"{sha256}\"{rights}\n}}\n\n{used} \"{name}\" {{\n{settings}}}\n\n"
+                "plugin \"{kind}\" {name} {{\n  path   = {path}\n  sha256 = \
+                 \"{sha256}\"{rights}\n}}\n\n{used} {name} {{\n{required}{settings}}}\n\n"
             ));
         }
         Ok(text.trim_end().to_owned())
+    }
+
+    /// Returns the lines of the settings that the stanza with the key `used` must have.
+    fn required_lines(&self, manifest: &Manifest, used: &str, test: Option<&Config>) -> String {
+        let stanza = test.and_then(|config| match used {
+            "seal" => config.seals.iter().map(|it| &it.stanza).find(|it| it.label == manifest.name),
+            "ha_storage" => config.ha_storage.as_ref(),
+            _ => Some(&config.storage),
+        });
+        let stanza = stanza.filter(|stanza| stanza.label == manifest.name);
+
+        let Declaration { settings, properties, .. } =
+            manifest.leak_declaration().unwrap_or_default();
+        let line = |setting: &Setting| {
+            let is_path = setting.value_type == Some(SettingType::File)
+                || properties.directory_setting == Some(&*setting.name);
+            // The paths of a component lie in its grants.
+            let is_local = is_path && matches!(self.format, Format::Library(_));
+
+            let tested = stanza.and_then(|stanza| stanza.settings.get(&*setting.name));
+            let tested = tested.map(|text| if is_local { absolute(text) } else { text.clone() });
+            required_line(&manifest.name, setting, tested)
+        };
+
+        let is_needed =
+            |it: &&Setting| it.is_required && it.default.is_none() && it.name != "ha_enabled";
+        settings.iter().filter(is_needed).map(line).collect()
     }
 
     /// Returns the lines of a component's grants. Those that it may not need are comments.
@@ -108,17 +143,56 @@ fn lockless_settings(manifest: &Manifest, test: Option<&Config>) -> &'static str
     if properties.placement == Placement::Shared { HA_POSSIBLE } else { "" }
 }
 
-fn grant_line(grant: &PluginGrant) -> String {
-    let setting = |(name, text): (&String, &String)| {
-        // The configuration has turned each value into text, and joined lists with commas.
-        let value = match (name.as_str(), text.parse::<bool>()) {
-            ("origins" | "methods", _) => text.split(',').map(str::trim).collect(),
-            (_, Ok(flag)) => Value::from(flag),
-            _ => Value::from(text.as_str()),
-        };
-        format!(" {name} = {value} ")
+/// Returns the line of a required setting. A secret of the test is never printed: every project of a
+/// template has the same one.
+fn required_line(plugin: &str, setting: &Setting, tested: Option<String>) -> String {
+    let Setting { name, help, .. } = setting;
+    let is_plain = name.starts_with(char::is_alphabetic) && !name.contains(['.', '-']);
+    let key = if is_plain { name.to_string() } else { hcl_string(name) };
+
+    let line = match tested.filter(|_| !setting.is_secret) {
+        Some(text) => format!("  {key} = {}  # As in test.hcl. {help}", value(&text)),
+        None if setting.is_secret && setting.is_resolved => {
+            let variable = format!("{plugin}_{name}").to_uppercase();
+            let variable = variable.replace(|c: char| !c.is_ascii_alphanumeric(), "_");
+            format!("  {key} = \"env://{variable}\"  # Set this variable. {help}")
+        }
+        None => format!("  # {key} = \"\"  # Required. {help}"),
     };
-    let settings: String = grant.settings.iter().map(setting).collect();
-    let (kind, name) = (Value::from(grant.kind.as_str()), Value::from(grant.name.as_str()));
-    format!("grant {kind} {name} {{{settings}}}")
+    format!("{}\n", line.trim_end())
+}
+
+fn grant_line(grant: &PluginGrant) -> String {
+    let mut settings = grant.settings.clone();
+    for (name, text) in &mut settings {
+        if name.ends_with("_file") || (grant.kind == "dir" && name == "path") {
+            *text = absolute(text);
+        }
+    }
+
+    format!("grant {} {} {}", hcl_string(&grant.kind), hcl_string(&grant.name), block(&settings))
+}
+
+/// Returns the settings of a grant or of the limits as a block on one line.
+fn block(settings: &BTreeMap<String, String>) -> String {
+    let setting = |(name, text): (&String, &String)| {
+        if !matches!(name.as_str(), "origins" | "methods") {
+            return format!(" {name} = {} ", value(text));
+        }
+
+        // The configuration has joined lists with commas.
+        let items: Vec<_> = text.split(',').map(str::trim).map(hcl_string).collect();
+        format!(" {name} = [{}] ", items.join(","))
+    };
+    format!("{{{}}}", settings.iter().map(setting).collect::<String>())
+}
+
+/// Returns a value in HCL. The configuration has turned each value into text.
+fn value(text: &str) -> String {
+    if matches!(text, "true" | "false") { text.to_owned() } else { hcl_string(text) }
+}
+
+/// Returns a path as `plugin test` resolves it, because a server has another working directory.
+fn absolute(text: &str) -> String {
+    path::absolute(text).map_or_else(|_| text.to_owned(), |path| path.display().to_string())
 }

@@ -7,7 +7,7 @@ use crate::{
 
 const GO_SEAL_SETTINGS: &str = r#"[
       {"name": "key_id", "help": "The name of the key.", "required": true},
-      {"name": "key", "help": "The key, as 64 hexadecimal digits.", "required": true, "secret": true}
+      {"name": "key", "help": "The key, as 64 hexadecimal digits.", "required": true, "secret": true, "resolve": true}
     ]"#;
 
 /// Returns the content of the file `path` in a project, which is made from `template`.

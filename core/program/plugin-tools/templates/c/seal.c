@@ -10,7 +10,7 @@
 SR_MANIFEST("{\"name\":\"{{name}}\",\"version\":\"0.1.0\",\"kinds\":[\"seal\"],\"license\":\"Apache-2.0\","
             "\"strongroom:declaration\":{\"settings\":["
             "{\"name\":\"key_id\",\"help\":\"The name of the key.\",\"required\":true},"
-            "{\"name\":\"key\",\"help\":\"The key, as 64 hexadecimal digits.\",\"required\":true,\"secret\":true}]},"
+            "{\"name\":\"key\",\"help\":\"The key, as 64 hexadecimal digits.\",\"required\":true,\"secret\":true,\"resolve\":true}]},"
             "\"description\":\"A seal for Strongroom.\",\"abi\":\"" SR_ABI "\",\"sdk\":\"c\"}")
 
 enum { KEY = 32, NONCE = 16, TAG = 32, SECRET_MAX = 65536, ID_MAX = 128 };

@@ -19,7 +19,7 @@ const SECRET_BYTES_MAX: usize = 64 << 10;
 
 const SETTINGS: &[Setting] = &[
     required("key_id", "The name of the key."),
-    required("key", "The key, as 64 hexadecimal digits.").secret(),
+    required("key", "The key, as 64 hexadecimal digits.").secret().resolved(),
 ];
 const DECLARATION: Declaration = Declaration::new("A seal for Strongroom.", SETTINGS);
 

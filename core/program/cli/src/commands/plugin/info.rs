@@ -33,7 +33,7 @@ pub(super) const COMMAND: Command = Command {
 };
 
 /// Order of the fields that `plugin info` prints.
-const ORDER: [&str; 22] = [
+const ORDER: [&str; 24] = [
     "path",
     "bytes",
     "sha256",
@@ -48,6 +48,8 @@ const ORDER: [&str; 22] = [
     "secret_settings",
     "placement",
     "wrap_mode",
+    "max_concurrent_calls",
+    "retry_rejected_credentials",
     "sdk",
     "abi",
     "world",
