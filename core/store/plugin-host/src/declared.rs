@@ -5,7 +5,7 @@ pub(crate) mod settings;
 use std::sync::{Arc, LazyLock};
 
 use parking_lot::RwLock;
-use plugin_api::{Declaration, Manifest, Opened, Provider, Result, Settings, async_trait};
+use plugin_api::{Account, Declaration, Manifest, Opened, Provider, Result, Settings, async_trait};
 
 use crate::{LoadedPlugin, Loader, ProviderKind, Redaction, ha_enabled};
 
@@ -57,6 +57,10 @@ impl Declared {
 impl Provider for Declared {
     fn name(&self) -> &str {
         self.plugin.provider.name()
+    }
+
+    fn account(&self, settings: Settings) -> Result<Option<Account>> {
+        self.plugin.provider.account(settings)
     }
 
     fn declaration(&self) -> Declaration {

@@ -6,8 +6,8 @@
 use std::sync::Arc;
 
 use plugin_api::{
-    Capabilities, Declaration, Existing, Opened, Placement, Properties, Provider, Result, Settings,
-    WrapMode, async_trait,
+    Account, Capabilities, Declaration, Existing, Opened, Placement, Properties, Provider, Result,
+    Settings, WrapMode, async_trait,
 };
 
 use crate::{Loader, declared};
@@ -64,6 +64,10 @@ impl Provider for NamedPlugin {
 
     async fn open(&self, settings: Settings) -> Result<Opened> {
         self.plugin.open(settings).await
+    }
+
+    fn account(&self, settings: Settings) -> Result<Option<Account>> {
+        self.plugin.account(settings)
     }
 
     fn declaration(&self) -> Declaration {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use plugin_api::{
-    Capabilities, Existing, Opened, Provider, Result, Settings, Transport, async_trait,
+    Account, Capabilities, Existing, Opened, Provider, Result, Settings, Transport, async_trait,
 };
 
 use super::NAME;
@@ -23,6 +23,10 @@ fn check(mut settings: Settings) -> Result<Settings> {
 impl Provider for Undeclared {
     fn name(&self) -> &str {
         self.0.name()
+    }
+
+    fn account(&self, settings: Settings) -> Result<Option<Account>> {
+        self.0.account(settings)
     }
 
     async fn open(&self, settings: Settings) -> Result<Opened> {
