@@ -5,6 +5,8 @@ use std::fmt::Debug;
 use plugin_api::{Error, ErrorKind, Result};
 use tokio::task::{JoinError, JoinSet};
 
+use crate::{Direction, Proxy};
+
 /// The reason why a conformance case ended early.
 #[derive(Debug)]
 pub(crate) enum Stop {
@@ -26,9 +28,28 @@ impl From<Error> for Stop {
 /// Reason to skip a case that needs the proxy.
 pub(crate) const NO_NETWORK: &str = "the suite knows no service; if there is one, add -address-setting or implement Factory::network";
 
+/// Reason to skip a case that cancels calls.
+pub(crate) const NOT_CANCELLED: &str = "each call has ended before it could be cancelled";
+
 /// Skips the conformance case.
 pub(crate) fn skip<T>(why: &str) -> Verdict<T> {
     Err(Stop::Skip(why.to_owned()))
+}
+
+/// Skips the case unless the proxy has injected a fault. Call it last, so that a failure comes first.
+pub(crate) fn needs_fault(proxy: &Proxy) -> Verdict {
+    needs_traffic(proxy)?;
+    if proxy.has_injected() { Ok(()) } else { skip("the tested calls send nothing to interrupt") }
+}
+
+/// Skips the case if the provider has bypassed the proxy.
+pub(crate) fn needs_traffic(proxy: &Proxy) -> Verdict {
+    if proxy.received(Direction::Up) > 0 {
+        return Ok(());
+    }
+    skip(
+        "no data has passed the proxy; check that the provider uses the address of -address-setting",
+    )
 }
 
 /// Fails the conformance case.

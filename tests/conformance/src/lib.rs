@@ -10,6 +10,7 @@
 
 mod canary;
 mod case;
+mod catalog;
 mod environment;
 pub mod ha_lock;
 mod http_errors;
@@ -29,6 +30,7 @@ pub mod storage;
 
 pub use crate::{
     canary::Canaries,
+    catalog::{ListedCase, cases},
     environment::{Environment, Network},
     options::{Class, Exception, Options, ProgressLines, UnknownClass},
     port::free_port,
@@ -38,5 +40,6 @@ pub use crate::{
     report::{
         Case, CaseOutcome, Fit, Fitness, Latency, Report, SUITE_VERSION, Subject, UntestedRule,
     },
+    rules::ONE_NODE,
     runner::run_case,
 };

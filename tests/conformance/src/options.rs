@@ -95,7 +95,7 @@ impl Options {
     }
 
     /// Reports whether a conformance case is selected.
-    pub(crate) fn selects(&self, id: &str) -> bool {
+    pub fn selects(&self, id: &str) -> bool {
         self.only.is_empty() || self.only.iter().any(|name| matches(name, id))
     }
 

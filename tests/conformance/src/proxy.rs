@@ -94,6 +94,8 @@ struct Shared {
     http: Mutex<http::Http>,
     /// Number of bytes that the proxy has received from the provider and from its service.
     received: [AtomicUsize; 2],
+    /// Number of cuts, pauses, delays and error responses that have met data.
+    faults: AtomicUsize,
     open: AtomicUsize,
     peak: AtomicUsize,
 }
@@ -117,6 +119,7 @@ impl Proxy {
             commands: Mutex::default(),
             http: Mutex::default(),
             received: Default::default(),
+            faults: AtomicUsize::new(0),
             open: AtomicUsize::new(0),
             peak: AtomicUsize::new(0),
         });
@@ -190,6 +193,11 @@ impl Proxy {
         self.shared.received(direction).load(Ordering::SeqCst)
     }
 
+    /// Reports whether the proxy has cut, paused or delayed any data, or has responded with an error.
+    pub(crate) fn has_injected(&self) -> bool {
+        self.shared.faults.load(Ordering::SeqCst) > 0
+    }
+
     /// Returns about `count` positions at which to cut an answer that is like the last one.
     /// `before` is the number of bytes that the service had sent before that answer.
     pub(crate) fn cut_positions(&self, before: usize, count: usize) -> Vec<usize> {
@@ -222,6 +230,10 @@ impl Drop for Proxy {
 impl Shared {
     fn set(&self, mode: Mode) {
         self.state.send_modify(|state| state.mode = mode);
+    }
+
+    fn count_fault(&self) {
+        self.faults.fetch_add(1, Ordering::SeqCst);
     }
 
     fn end_all(&self) {
@@ -260,6 +272,7 @@ impl Shared {
         }
         let reached = (current.bytes_left, current.then);
         *limit = None;
+        self.count_fault();
         // This happens under the lock, so that a later `pass` ends the hold.
         if let AfterLimit::Hold = reached.1 {
             self.set(Mode::HoldOne(direction));
@@ -362,6 +375,7 @@ impl Forwarder<'_> {
             bytes = match self.mode().await? {
                 Mode::Discard => &[],
                 Mode::Slow(pause) => {
+                    self.shared.count_fault();
                     for byte in bytes {
                         tokio::time::sleep(pause).await;
                         to.write_all(std::slice::from_ref(byte)).await?;

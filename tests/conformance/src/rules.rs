@@ -20,6 +20,10 @@ const CONTRACTS: [(&str, &[Rule]); 3] =
 pub(crate) const NOT_SELECTED: &str =
     "their cases were not selected; run without -only and CONFORMANCE_ONLY";
 
+/// Reason for the rules of a clustered storage backend that only several nodes can test.
+pub const ONE_NODE: &str = "replication, elections, membership and snapshots need the cases N01 \
+                            to N04; run plugin test with -cluster";
+
 /// One or more sentences of a contract.
 struct Rule {
     text: &'static str,

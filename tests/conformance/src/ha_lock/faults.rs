@@ -9,7 +9,7 @@ use tokio::time::{Instant, timeout};
 use super::{Context, Suite, op, renew};
 use crate::{
     Direction, Proxy,
-    case::{NO_NETWORK, Verdict, ensure, fail, skip, suite_error},
+    case::{NO_NETWORK, Verdict, ensure, fail, needs_traffic, skip, suite_error},
     environment::Outage,
     http_errors::{self, STATUSES, failed, needs_http},
     recovery::until_stable,
@@ -92,6 +92,7 @@ async fn broken_connection(cx: &Context<'_>) -> Verdict {
         let new = cx.acquire(&cx.other, "two", cx.ttl).await?;
         old.excludes(&new)?;
         cx.release(&cx.other, "two").await?;
+        needs_traffic(&proxy)?;
         is_guaranteed |= old.is_guaranteed;
     }
     if is_guaranteed { Ok(()) } else { skip("the lock grants no time") }

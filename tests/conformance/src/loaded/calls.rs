@@ -13,7 +13,7 @@ use tokio::{runtime::Handle, task::JoinSet};
 
 use crate::{
     Class,
-    case::{Verdict, ensure, equal, join_all},
+    case::{NOT_CANCELLED, Verdict, ensure, equal, join_all, skip},
 };
 
 const THREADS: usize = 64;
@@ -110,33 +110,31 @@ pub(super) async fn ensure_nonblocking(opened: &Opened, prefix: &str) -> Verdict
 
 /// Cancels many plugin calls and checks that other calls still work.
 pub(super) async fn cancelled(opened: &Opened, prefix: &str) -> Verdict {
+    let mut has_cancelled = false;
     for number in 0..CANCELLED_CALLS {
         let key = format!("{prefix}cancelled/{number}");
         let secret = Secret::new(key.clone().into_bytes());
         if let Some(storage) = &opened.storage {
-            start_and_cancel(storage.get(op(), &key)).await;
-            start_and_cancel(storage.list(op(), prefix, "", 0)).await;
+            has_cancelled |= start_and_cancel(storage.get(op(), &key)).await;
+            has_cancelled |= start_and_cancel(storage.list(op(), prefix, "", 0)).await;
         }
         if let Some(lock) = &opened.ha_lock {
-            start_and_cancel(lock.renew(op(), &key, "nobody", TTL)).await;
+            has_cancelled |= start_and_cancel(lock.renew(op(), &key, "nobody", TTL)).await;
         }
         if let Some(seal) = &opened.seal {
-            start_and_cancel(seal.wrap(op(), &secret, b"aad")).await;
+            has_cancelled |= start_and_cancel(seal.wrap(op(), &secret, b"aad")).await;
         }
         if number % 20 == 0 {
             round_trip(opened, prefix, number).await?;
         }
     }
-    round_trip(opened, prefix, CANCELLED_CALLS).await
+    round_trip(opened, prefix, CANCELLED_CALLS).await?;
+    if has_cancelled { Ok(()) } else { skip(NOT_CANCELLED) }
 }
 
-/// Starts a plugin call and cancels it.
-async fn start_and_cancel<T>(mut call: Pin<Box<dyn Future<Output = T> + Send + '_>>) {
-    poll_fn(|context| {
-        let _ = call.as_mut().poll(context);
-        Poll::Ready(())
-    })
-    .await;
+/// Starts a plugin call and cancels it. Returns `false` if the call has ended at once.
+async fn start_and_cancel<T>(mut call: Pin<Box<dyn Future<Output = T> + Send + '_>>) -> bool {
+    poll_fn(|context| Poll::Ready(call.as_mut().poll(context).is_pending())).await
 }
 
 fn op() -> Op {

@@ -88,6 +88,7 @@ impl Shared {
             return;
         }
         if commands.pause_at == Some(commands.count) {
+            self.count_fault();
             self.set(Mode::HoldOne(Direction::Up));
         }
         commands.count += 1;

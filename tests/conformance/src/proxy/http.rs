@@ -58,6 +58,7 @@ impl Shared {
 
         let fault = http.fault.as_mut().filter(|fault| fault.direction == direction)?;
         if fault.messages_left == 0 {
+            self.count_fault();
             return Some(fault.status);
         }
         fault.messages_left -= 1;

@@ -98,6 +98,10 @@ pub(super) const RULES: &[Rule] = &[
         "Reports whether the renewals of one owner may overlap, and take effect in any order without \
          shortening what another has granted. The server then starts a renewal beside a slow one.",
     ),
+    Rule::note(
+        "Reports whether a node without an address runs alone, instead of failing. Only the lock that \
+         the server builds on a storage says so.",
+    ),
 ];
 
 const NO_BACKGROUND_WORK: &str = "A provider does no background work.";

@@ -77,8 +77,8 @@ pub(super) const RULES: &[Rule] = &[
     ),
     Rule::tested(
         "If `limit` is 0, the storage chooses the size of the page.",
-        "L01 L07",
-        "TakesZeroAsLimit ScansFewKeys",
+        "L01 L07 L11",
+        "TakesZeroAsLimit ScansFewKeys HasCappedService",
     ),
     Rule::untested(
         "The storage must not read values for this.",
@@ -193,8 +193,7 @@ pub(super) const CLUSTERED: &[Rule] = &[Rule::untested(
     "Every call is linearizable: it sees all writes that were acknowledged before, through \
          any instance on any node. Acknowledged writes are durable. Returns the storage's \
          cluster management interface, if the nodes store the data themselves.",
-    "the suite runs one node of a clustered storage backend; test replication, elections, \
-         membership and snapshots yourself",
+    super::ONE_NODE,
 )];
 
 /// The gap of a run in which `D01` only drops instances, which can still flush their buffers.

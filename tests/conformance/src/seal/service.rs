@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{Context, Suite, ensure_decrypts, op};
 use crate::{
     Direction, Proxy,
-    case::{NO_NETWORK, Verdict, ensure, fail, skip, suite_error},
+    case::{NO_NETWORK, Verdict, ensure, fail, needs_fault, skip, suite_error},
     environment::Outage,
     http_errors::{self, STATUSES, TEMPORARY, failed_read, needs_http},
 };
@@ -74,7 +74,7 @@ async fn incomplete(cx: &Context<'_>) -> Verdict {
             wait_until_decrypted(&seal, &whole).await?;
         }
     }
-    Ok(())
+    needs_fault(&proxy)
 }
 
 async fn outage(cx: &Context<'_>) -> Verdict {

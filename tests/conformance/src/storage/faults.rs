@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use futures_util::FutureExt as _;
 use plugin_api::{Entry, Error, ErrorKind, Op, Result, Storage, Version, Write};
 use tokio::{
     task::JoinSet,
@@ -12,7 +13,10 @@ use tokio::{
 use crate::{
     Class, Direction, Network, Proxy,
     canary::Canaries,
-    case::{NO_NETWORK, Stop, Verdict, ensure, equal, fail, join_all, skip, suite_error},
+    case::{
+        NO_NETWORK, NOT_CANCELLED, Stop, Verdict, ensure, equal, fail, join_all, needs_fault,
+        needs_traffic, skip, suite_error,
+    },
     storage::{Context, Suite, op, read},
 };
 
@@ -191,7 +195,12 @@ async fn slow(cx: &Context<'_>) -> Verdict {
     proxy.slow(Duration::from_millis(1));
     let value = Bytes::from(vec![b'x'; 200]);
     storage.put(op(), &cx.key("k"), value.clone()).await?;
-    equal("the value read over the slow network", read(&storage, &cx.key("k")).await?, Some(value))
+    equal(
+        "the value read over the slow network",
+        read(&storage, &cx.key("k")).await?,
+        Some(value),
+    )?;
+    needs_fault(&proxy)
 }
 
 async fn cuts(cx: &Context<'_>) -> Verdict {
@@ -206,7 +215,7 @@ async fn cuts(cx: &Context<'_>) -> Verdict {
         let bytes = if direction == Direction::Down { bytes % 32 } else { bytes };
         cut(cx, &proxied, (round, direction, bytes)).await?;
     }
-    Ok(())
+    needs_fault(&proxied.proxy)
 }
 
 /// Interrupts a write. Checks that all of it is stored or nothing, and that the result is
@@ -327,22 +336,28 @@ async fn connection_limit(cx: &Context<'_>) -> Verdict {
     }
     join_all(readers).await?;
     let peak = proxy.peak();
-    ensure(peak <= limit, || format!("{peak} connections were open at once, the limit is {limit}"))
+    ensure(peak <= limit, || {
+        format!("{peak} connections were open at once, the limit is {limit}")
+    })?;
+    needs_traffic(&proxy)
 }
 
 async fn cancelled(cx: &Context<'_>) -> Verdict {
     let ProxiedStorage { proxy, storage, .. } = proxied(cx).await?;
     let mut random = cx.random();
+    // A fast service completes most calls before the timer fires.
+    let first = storage.put(op(), &cx.key("k0"), Bytes::from("first")).now_or_never();
+    let mut has_cancelled = first.is_none();
     for n in 0..cx.sized(200, 5_000) {
         let cancel_after = Duration::from_micros(random.below(800) as u64);
         let key = cx.key(&format!("k{}", n % 7));
         let put = storage.put(op(), &key, Bytes::from(n.to_string()));
-        // The timeout cancels the call. Its result does not matter.
-        let _ = timeout(cancel_after, put).await;
+        has_cancelled |= timeout(cancel_after, put).await.is_err();
     }
     wait_until_usable(cx, &storage).await?;
     storage.put(op(), &cx.key("k"), Bytes::from("last")).await?;
     equal("the last value", read(&storage, &cx.key("k")).await?, Some(Bytes::from("last")))?;
     let (open, peak) = (proxy.connections(), proxy.peak());
-    ensure(open <= 64, || format!("{open} connections are still open (maximum {peak} at once)"))
+    ensure(open <= 64, || format!("{open} connections are still open (maximum {peak} at once)"))?;
+    if has_cancelled { needs_traffic(&proxy) } else { skip(NOT_CANCELLED) }
 }

@@ -3,6 +3,7 @@
 
 #![expect(clippy::unwrap_used, clippy::indexing_slicing, reason = "a panic fails the test")]
 
+mod bypass;
 mod ciphers;
 mod client;
 mod http;
@@ -205,6 +206,7 @@ async fn faults_at_limits_and_in_outages_are_found() {
         check_store(StoreFault::TruncatesKeys, "S11", "the first key"),
         check_store(StoreFault::SkipsNeighbours, "L01", "want"),
         check_store(StoreFault::ScansFewKeys, "L07", "2000 of 3000 names"),
+        check_store(StoreFault::HasCappedService, "L11", "5000 of 10100 names"),
         check_store(StoreFault::ListsNoTop, "L10", "the listing of \"\" lacks"),
         check_store(StoreFault::KeepsNothing, "D04", "before the restart, and is lost"),
         check_store(StoreFault::KeepsNothing, "D05", "before the crash, and is lost"),

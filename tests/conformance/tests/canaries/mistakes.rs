@@ -372,11 +372,11 @@ async fn the_report_lists_what_the_run_has_not_tested() {
         "\n  storage: Acknowledged writes are durable. (D05)\n",
         "Not tested, because the suite causes no disk errors",
         "rules, because their cases were not selected",
-        "one node of a clustered storage backend",
+        "need the cases N01 to N04; run plugin test with -cluster",
     ] {
         assert!(text.contains(words), "no {words:?} in {text}");
     }
     assert!(report.untested_rules.iter().all(|rule| !rule.cases.contains(&"D01")), "{text}");
     assert!(report.json().contains("\"partial\": true"));
-    assert!(!run(Mistake::StoresText, "S01").await.to_string().contains("clustered"));
+    assert!(!run(Mistake::StoresText, "S01").await.to_string().contains("N01"));
 }

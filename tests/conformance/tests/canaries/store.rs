@@ -58,6 +58,8 @@ pub(crate) enum StoreFault {
     ListsNoTop,
     /// Deliberate bug: a listing ends after it has read 2,000 keys.
     ScansFewKeys,
+    /// Deliberate bug: the service returns at most 5,000 names, and only a full page reports more.
+    HasCappedService,
     /// Deliberate bug: a listing continues after `name0` when it skips the folder `name/`.
     SkipsNeighbours,
     /// Deliberate bug: the service has its data only in memory.
@@ -191,6 +193,9 @@ impl Storage for Store {
             for folder in names.clone().iter().filter_map(|name| name.strip_suffix('/')) {
                 names.remove(&format!("{folder}0"));
             }
+        }
+        if self.has(StoreFault::HasCappedService) {
+            names = names.into_iter().take(5_000).collect();
         }
         let limit = if limit == 0 { usize::MAX } else { limit };
         Ok(Page { more: names.len() > limit, keys: names.into_iter().take(limit).collect() })

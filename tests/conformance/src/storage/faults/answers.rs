@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use super::{ProxiedStorage, proxied, short_op, wait_until_usable};
 use crate::{
     Direction,
-    case::{Verdict, equal},
+    case::{Verdict, equal, needs_fault},
     storage::{Context, Suite, op, read},
 };
 
@@ -56,7 +56,7 @@ async fn late(cx: &Context<'_>) -> Verdict {
         let want = (Some(Bytes::from("v")), vec!["k".to_owned()]);
         equal("the value and the listing after an acknowledged write", later?, want)?;
     }
-    Ok(())
+    needs_fault(&proxy)
 }
 
 async fn incomplete(cx: &Context<'_>) -> Verdict {
@@ -87,5 +87,5 @@ async fn incomplete(cx: &Context<'_>) -> Verdict {
             wait_until_usable(cx, &storage).await?;
         }
     }
-    Ok(())
+    needs_fault(&proxy)
 }

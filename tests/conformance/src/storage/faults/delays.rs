@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use super::{ProxiedStorage, proxied, short_op, wait_until_usable};
 use crate::{
     Direction, Proxy, Random,
-    case::{Verdict, equal, fail, refused_check, skip, task_result},
+    case::{Verdict, equal, fail, needs_fault, refused_check, skip, task_result},
     storage::{Context, Suite, op, read},
 };
 
@@ -51,7 +51,7 @@ async fn lost_answers(cx: &Context<'_>) -> Verdict {
     for round in 0..cx.sized(12, 200) {
         lost += usize::from(lose_answer(cx, &proxied, round, &mut random).await?);
     }
-    if lost == 0 { skip("no answer could be lost") } else { Ok(()) }
+    if lost == 0 { skip("no answer could be lost") } else { needs_fault(&proxied.proxy) }
 }
 
 /// Makes the proxy hold back the end of the answer to `write`. Returns the current version of the
@@ -172,5 +172,5 @@ async fn late_writes(cx: &Context<'_>) -> Verdict {
             result => refused_check("the late write", result, &[false])?,
         }
     }
-    if delayed == 0 { skip("no write could be delayed") } else { Ok(()) }
+    if delayed == 0 { skip("no write could be delayed") } else { needs_fault(&proxy) }
 }

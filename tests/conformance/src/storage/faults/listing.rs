@@ -5,7 +5,7 @@ use plugin_api::Op;
 use super::{ProxiedStorage, proxied, short_op, wait_until_usable};
 use crate::{
     Direction,
-    case::{Verdict, ensure},
+    case::{Verdict, ensure, needs_fault},
     http_errors,
     storage::{
         Context, Suite,
@@ -52,5 +52,6 @@ async fn cut(cx: &Context<'_>) -> Verdict {
         list(http_errors::op()).await?;
         proxy.pass();
     }
-    empty_folder(cx, "m/", &names).await
+    empty_folder(cx, "m/", &names).await?;
+    needs_fault(&proxy)
 }

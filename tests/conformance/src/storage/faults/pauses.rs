@@ -12,7 +12,7 @@ use super::{
     wait_until_usable,
 };
 use crate::{
-    case::{Verdict, ensure, equal, refused_check},
+    case::{Verdict, ensure, equal, needs_fault, refused_check},
     storage::{
         Context, Suite,
         changes::{await_changes, current_cursor, open_other_node},
@@ -73,7 +73,7 @@ async fn checks(cx: &Context<'_>) -> Verdict {
             }
         }
     }
-    Ok(())
+    needs_fault(&proxied.proxy)
 }
 
 /// Replaces a checked key while the batch `late` with this check is paused, and observes the first
@@ -144,7 +144,7 @@ async fn versions(cx: &Context<'_>) -> Verdict {
         paused_reads(cx, &proxied, &values).await?;
         paused_writes(cx, &proxied, &values).await?;
     }
-    Ok(())
+    needs_fault(&proxied.proxy)
 }
 
 async fn paused_reads(
@@ -215,7 +215,7 @@ async fn visibility(cx: &Context<'_>) -> Verdict {
         result?;
         observer.ensure_complete().await?;
     }
-    Ok(())
+    needs_fault(&proxy)
 }
 
 async fn cuts(cx: &Context<'_>) -> Verdict {
@@ -239,7 +239,7 @@ async fn cuts(cx: &Context<'_>) -> Verdict {
             }
         }
     }
-    Ok(())
+    needs_fault(&proxy)
 }
 
 async fn overtaken(cx: &Context<'_>) -> Verdict {
@@ -262,5 +262,5 @@ async fn overtaken(cx: &Context<'_>) -> Verdict {
             await_changes(cx, reader, &mut cursor, &[slow].into()).await?;
         }
     }
-    Ok(())
+    needs_fault(&proxy)
 }

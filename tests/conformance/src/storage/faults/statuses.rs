@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{
     Direction,
-    case::Verdict,
+    case::{Verdict, needs_fault},
     http_errors::{self, STATUSES, failed, failed_read, needs_http},
     storage::{Context, Suite, op},
 };
@@ -66,5 +66,5 @@ async fn gateway(cx: &Context<'_>) -> Verdict {
             ensure_all_or_nothing(cx, round, &result, &position).await?;
         }
     }
-    Ok(())
+    needs_fault(&proxy)
 }
