@@ -210,6 +210,81 @@ typedef struct sr_seal {
   void (*random)(void *h, uint64_t length, const sr_call *call);                                  /* sr_secret; may be NULL */
 } sr_seal;
 
+/* ---- channel ----
+ * An optional table through which each side calls objects of the other. A storage whose manifest declares the placement
+ * "clustered" needs it. Servers up to 0.4 never ask for it, and refuse such a manifest.
+ *
+ * Each side has a port. Any thread may call `deliver`, also from within `deliver` or `done`, so hold no lock while
+ * calling these. The receiver copies the message before it returns, and does not wait for the network or for other calls.
+ * A message has at most 256 MiB. Unknown kinds of messages and unknown members of JSON objects are ignored.
+ *
+ * CALL     calls `method` of the receiver's `object`. The sender chooses `call`, and never repeats it. It stops waiting
+ *          soon after timeout_ns. An unknown method is answered with SR_UNSUPPORTED.
+ * ANSWER   ends the receiver's `call`, exactly once. If `error` is not SR_OK, `flags` is that of sr_answer, `json` is the
+ *          plain error message, and there are no objects. A method marked "now" is answered before `deliver` returns.
+ * CANCEL   says that the sender no longer waits for its `call`. The call runs until its answer, which may have been sent.
+ * RELEASE  says that the sender will not use the receiver's `object` again. Running calls continue.
+ *
+ * Arguments and results are one JSON value (empty means null), byte strings (blobs), and new objects of the sender, which
+ * chooses their numbers. The receiver releases each object once, even if nobody waits for the answer.
+ *
+ * The traits Provider, ClusteredStorage and Transport of plugin-api document the methods. Those marked "optional" may be
+ * unsupported. Of these calls, only open_existing counts against a declared limit on concurrent calls.
+ * Below, <x> is an object, [x] a blob, and the rest is JSON.
+ *
+ *   provider (object 0 of the plugin)
+ *     open_clustered  {"settings": {NAME: TEXT}, "address": "host:port"} <transport> -> NODE <backend>
+ *     open_existing   {"settings"} -> null <backend>, or CAPABILITIES if the tables are missing; optional
+ *     inspect         now; {"settings"} -> CAPABILITIES or null; optional
+ *   backend (open_object gives its storage and HA lock; the methods exist if it came with a NODE)
+ *     bootstrap; transfer_leadership; join [NODE, ...]; remove ID; promote ID; demote ID
+ *     add             {"node": NODE, "candidate": "voter" or "non_voter"}
+ *     members         -> [{"node", "leader", "voter", "candidate", "last_contact": TIME or null, "last_index"}, ...]
+ *     membership      now; -> "none", "member" or "removed"
+ *     progress        now; -> {"term", "committed", "applied"}
+ *     export          -> <entries>
+ *     import          <entries>
+ *     optional        preview_take_over -> null <backend>, or no object; take_over DRY_RUN -> NODE or null;
+ *                     probe ID -> {"round_trip": TIME, "unreachable": [[ID, ERROR], ...]} [description, if any]
+ *     optional, now   restart_alone; has_split_brain -> BOOLEAN; problem -> TEXT or null; set_witness BOOLEAN;
+ *                     witnesses -> [ID, ...]; set_description <description>
+ *   entries           next -> [key] [value] [key] [value] ..., or no blob at the end
+ *   description       describe: now; -> [description]
+ *   transport
+ *     generate_key    now; -> [key]
+ *     start           now; [key] <service> -> FINGERPRINT
+ *     connect         {"address", "fingerprint"} -> FINGERPRINT <sender> <receiver>
+ *   service           serve FINGERPRINT <sender> <receiver>; answered when the connection has ended
+ *   sender            send [message]; one call at a time
+ *   receiver          receive -> [message], or no blob after the end; one call at a time
+ *
+ *   NODE          {"id", "address", "fingerprint"}
+ *   TIME          {"secs", "nanos"}
+ *   CAPABILITIES  {"max_batch_ops", "max_batch_bytes", "max_key_bytes", "max_value_bytes", "checks", "clustered"}
+ */
+enum { SR_MESSAGE_CALL = 1, SR_MESSAGE_ANSWER = 2, SR_MESSAGE_CANCEL = 3, SR_MESSAGE_RELEASE = 4 };
+typedef struct sr_message {
+  uint32_t struct_size, kind;
+  uint64_t call, object, timeout_ns;
+  int32_t error; uint32_t flags;
+  sr_bytes method, json;
+  const sr_bytes *blobs; size_t n_blobs;
+  const uint64_t *objects; size_t n_objects;
+} sr_message;
+typedef struct sr_port { uint32_t struct_size, reserved; void *ctx; void (*deliver)(void *ctx, const sr_message *message); } sr_port;
+typedef struct sr_channel {
+  uint32_t struct_size, reserved;
+
+  /* Takes the server's port, and returns the plugin's. Both stay valid until the process ends. The server calls this
+   * once, after the entry point. */
+  const sr_port *(*connect)(const sr_port *server);
+
+  /* Returns the instance of a backend object, for the tables "storage" and "ha-lock". The server calls this at most once
+   * for an object, and not after releasing it. Then it closes the instance and releases the object, in any order. A
+   * backend that is released without an instance must stop itself. Result: sr_opened. */
+  void (*open_object)(uint64_t object, const sr_call *call);
+} sr_channel;
+
 /* ---- plugin ----
  * `open` may contact the service. In an outage it then returns a retryable error, and never SR_CONFIG_INVALID. The
  * server retries such a seal, and also opens further instances of a seal for health checks. */
@@ -220,7 +295,7 @@ typedef struct sr_plugin {
   void (*open)(const sr_setting *settings, size_t n, const sr_call *call);            /* sr_opened */
   void (*close)(void *h, const sr_call *call);                                        /* nothing */
   void (*cancel)(void *h, uint64_t op_id);                                            /* may be NULL */
-  /* Returns the function table "storage", "ha-lock" or "seal" of this major version, or NULL. */
+  /* Returns the function table "storage", "ha-lock", "seal" or "channel" of this major version, or NULL. */
   const void *(*query)(const char *name, uint32_t major);
 } sr_plugin;
 

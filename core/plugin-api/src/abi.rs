@@ -41,6 +41,10 @@ pub const CHECK_ABSENT: u32 = 1;
 pub const CHECK_VERSION_IS: u32 = 2;
 pub const WRITE_PUT: u32 = 1;
 pub const WRITE_DELETE: u32 = 2;
+pub const CALL: u32 = 1;
+pub const ANSWER: u32 = 2;
+pub const CANCEL: u32 = 3;
+pub const RELEASE: u32 = 4;
 
 /// A function of a native plugin that takes only the provider's handle and the call context.
 type FunctionWithoutArguments = unsafe extern "C" fn(*mut c_void, *const SrCall);
@@ -245,6 +249,42 @@ pub struct SrSeal {
     pub wrap: Option<unsafe extern "C" fn(*mut c_void, SrBytes, SrBytes, *const SrCall)>,
     pub unwrap: Option<unsafe extern "C" fn(*mut c_void, *const SrBlob, SrBytes, *const SrCall)>,
     pub random: Option<unsafe extern "C" fn(*mut c_void, u64, *const SrCall)>,
+}
+
+#[derive(Clone, Copy)]
+#[repr(C)]
+pub struct SrMessage {
+    pub struct_size: u32,
+    pub kind: u32,
+    pub call: u64,
+    pub object: u64,
+    pub timeout_ns: u64,
+    pub error: i32,
+    pub flags: u32,
+    pub method: SrBytes,
+    pub json: SrBytes,
+    pub blobs: *const SrBytes,
+    pub n_blobs: usize,
+    pub objects: *const u64,
+    pub n_objects: usize,
+}
+
+#[derive(Clone, Copy)]
+#[repr(C)]
+pub struct SrPort {
+    pub struct_size: u32,
+    pub reserved: u32,
+    pub ctx: *mut c_void,
+    pub deliver: Option<unsafe extern "C" fn(*mut c_void, *const SrMessage)>,
+}
+
+#[derive(Clone, Copy)]
+#[repr(C)]
+pub struct SrChannel {
+    pub struct_size: u32,
+    pub reserved: u32,
+    pub connect: Option<unsafe extern "C" fn(*const SrPort) -> *const SrPort>,
+    pub open_object: Option<unsafe extern "C" fn(u64, *const SrCall)>,
 }
 
 #[derive(Clone, Copy)]

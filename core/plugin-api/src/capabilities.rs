@@ -1,6 +1,6 @@
 //! Capabilities and limits that a storage declares.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::{Check, Error, ErrorKind, Result, Write, key};
 
@@ -8,7 +8,8 @@ use crate::{Check, Error, ErrorKind, Result, Write, key};
 ///
 /// The conformance suite tests each declared capability. A call that needs an undeclared
 /// one returns the error `unsupported`.
-#[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize)]
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(default = "Capabilities::basic")]
 #[non_exhaustive]
 pub struct Capabilities {
     /// Maximum number of writes in a batch, and of checks. 1 means that the storage cannot apply

@@ -1,9 +1,13 @@
 //! Cluster management for storages that keep the data on the nodes themselves, such as Raft.
+//!
+//! In a native plugin, the methods that are not `async` run on the server's threads, and must return
+//! quickly.
 
 use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use crate::{Error, ErrorKind, Op, Result, transport::Fingerprint};
 
@@ -141,7 +145,7 @@ pub trait EntryStream: Send {
 }
 
 /// Identity of a cluster node: its ID, address and key fingerprint.
-#[derive(Clone, Debug, Eq, PartialEq)]
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct NodeIdentity {
     /// Node ID, which is unique in the cluster.
     pub id: String,
@@ -152,7 +156,8 @@ pub struct NodeIdentity {
 }
 
 /// Whether a node belongs to a cluster.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "snake_case")]
 pub enum Membership {
     /// The node has no data and belongs to no cluster.
     None,
@@ -163,7 +168,8 @@ pub enum Membership {
 }
 
 /// Whether a new cluster member may vote later.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "snake_case")]
 pub enum Candidate {
     /// The cluster member becomes a voter as soon as it has received the cluster's data.
     Voter,
@@ -172,7 +178,7 @@ pub enum Candidate {
 }
 
 /// A member of the cluster.
-#[derive(Clone, Debug, Eq, PartialEq)]
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Member {
     /// ID, address and key fingerprint of the cluster member.
     pub node: NodeIdentity,
@@ -189,7 +195,7 @@ pub struct Member {
 }
 
 /// Progress of a node in applying the writes of the cluster.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Progress {
     /// Election term of the storage cluster's current leader.
     pub term: u64,

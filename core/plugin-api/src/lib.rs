@@ -13,6 +13,9 @@ pub mod account;
 #[doc(hidden)]
 pub mod bounded;
 pub mod capabilities;
+#[cfg(all(feature = "native", not(target_family = "wasm")))]
+#[doc(hidden)]
+pub mod channel;
 pub mod clustered;
 pub mod declaration;
 pub mod digest;

@@ -6,7 +6,7 @@
 //!
 //! - `call.rs`: one call, from its arguments to its completion. `instance.rs`: an opened provider.
 //! - `functions.rs`: the functions of the contracts. `arguments.rs`: conversion of their arguments.
-//! - `answer.rs`: conversion of their results.
+//! - `answer.rs`: conversion of their results. `port.rs`: the messages of the channel.
 //! - `host.rs`: the functions of the server. `log.rs`: sends log events and panics to the server.
 
 #![expect(unsafe_code, reason = "a C ABI consists of raw pointers and function tables")]
@@ -22,7 +22,8 @@ use tokio::runtime::{self, Runtime};
 
 use crate::{
     Provider, Settings,
-    abi::{self, SrBytes, SrCall, SrHost, SrPlugin, SrSetting, struct_size},
+    abi::{self, SrBytes, SrCall, SrChannel, SrHost, SrPlugin, SrPort, SrSetting, struct_size},
+    channel::Channel,
     native::{
         arguments::{read, settings_of},
         call::{Effect, IncomingCall},
@@ -39,6 +40,7 @@ mod host;
 mod instance;
 #[deny(unsafe_code)]
 mod log;
+mod port;
 
 pub use host::Host;
 
@@ -48,10 +50,18 @@ const WORKER_THREADS_MAX: u32 = 16;
 /// Global state of the native plugin that this library exports.
 static PLUGIN: OnceLock<Plugin> = OnceLock::new();
 
+static CHANNEL: SrChannel = SrChannel {
+    struct_size: struct_size::<SrChannel>(),
+    reserved: 0,
+    connect: Some(connect),
+    open_object: Some(open_object),
+};
+
 struct Plugin {
     host: Host,
-    provider: Box<dyn Provider>,
+    provider: &'static dyn Provider,
     runtime: Runtime,
+    channel: &'static Channel,
 }
 
 /// Implements the entry point that [`export!`](crate::export) defines. Returns null on failure.
@@ -101,7 +111,11 @@ impl Plugin {
             .enable_all()
             .build();
         match runtime {
-            Ok(runtime) => Some(Self { host, provider, runtime }),
+            Ok(runtime) => {
+                let provider = Box::leak(provider);
+                let channel = Channel::of_plugin(provider, runtime.handle().clone());
+                Some(Self { host, provider, runtime, channel })
+            }
             Err(error) => {
                 let message = format!("the plugin cannot start its runtime: {error}");
                 host.log(abi::LOG_ERROR, "plugin", &message);
@@ -120,6 +134,7 @@ unsafe extern "C" fn query(name: *const c_char, major: u32) -> *const c_void {
         b"storage" => ptr::from_ref(&functions::STORAGE).cast(),
         b"ha-lock" => ptr::from_ref(&functions::HA_LOCK).cast(),
         b"seal" => ptr::from_ref(&functions::SEAL).cast(),
+        b"channel" => ptr::from_ref(&CHANNEL).cast(),
         _ => ptr::null(),
     }
 }
@@ -131,6 +146,25 @@ unsafe extern "C" fn open(settings: *const SrSetting, n: usize, call: *const SrC
     let Some(call) = call else { return };
     let result = call.run(async {
         let opened = call.plugin.provider.open(Settings::new(settings?)).await?;
+        Ok(Arc::new(Instance::new(opened)))
+    });
+    call.complete(&result);
+}
+
+unsafe extern "C" fn connect(server: *const SrPort) -> *const SrPort {
+    match PLUGIN.get() {
+        // SAFETY: the server's port stays valid until the process ends.
+        Some(plugin) if unsafe { plugin.channel.connect(server) } => plugin.channel.port(),
+        _ => ptr::null(),
+    }
+}
+
+unsafe extern "C" fn open_object(object: u64, call: *const SrCall) {
+    // SAFETY: R3 of the header, the arguments are valid.
+    let Some(call) = (unsafe { IncomingCall::new(call, Effect::Reads) }) else { return };
+
+    let result = call.run(async {
+        let opened = call.plugin.channel.opened(object)?;
         Ok(Arc::new(Instance::new(opened)))
     });
     call.complete(&result);

@@ -67,4 +67,15 @@ mod take_over;
 mod tests;
 mod types;
 
-pub use crate::{provider::RaftProvider, stopped::open_stopped};
+pub use crate::{provider::RaftProvider, settings::DECLARATION, stopped::open_stopped};
+
+plugin_api::export! {
+    provider = RaftProvider,
+    manifest = {
+        name: "raft",
+        kinds: [storage, ha_lock],
+        license: "Apache-2.0",
+        description: "The nodes store the data themselves and replicate it.",
+    },
+    declaration = DECLARATION,
+}

@@ -34,7 +34,8 @@ pub(crate) const HEARTBEAT: Duration = Duration::from_millis(100);
 pub(crate) const TIMEOUT_MIN: Duration = Duration::from_millis(600);
 pub(crate) const TIMEOUT_MAX: Duration = Duration::from_secs(6);
 
-pub(crate) const DECLARATION: Declaration =
+/// What [`RaftProvider`](crate::RaftProvider) declares.
+pub const DECLARATION: Declaration =
     Declaration::new("The nodes store the data themselves and replicate it.", SETTINGS)
         .with_properties(
             Properties::new(Placement::Clustered)

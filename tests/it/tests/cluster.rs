@@ -32,6 +32,7 @@ pub(crate) mod paused_request;
 mod plugins;
 pub(crate) mod raft;
 mod raft_lock;
+pub(crate) mod raft_plugin;
 mod reachability;
 mod record_locks;
 mod restored_etcd;

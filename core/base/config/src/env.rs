@@ -16,7 +16,7 @@ pub(crate) struct Environment<'e> {
     /// Returns an environment variable by its name.
     pub(crate) lookup: &'e dyn Fn(&str) -> Option<String>,
     pub(crate) expand: ExpandAddress,
-    /// Labels of the clustered storage backends in the binary.
+    /// Labels of the clustered storage backends, in the binary and in plugin files.
     pub(crate) clustered: &'e [String],
 }
 

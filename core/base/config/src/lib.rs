@@ -13,6 +13,7 @@
 
 mod address;
 mod audit;
+mod backends;
 mod config;
 mod env;
 mod error;
@@ -46,6 +47,7 @@ pub use hcl::{network, text};
 pub use crate::{
     address::Address,
     audit::AuditStanza,
+    backends::{Backends, OnlyRaft},
     config::{Config, LoadedConfig},
     env::ExpandAddress,
     error::{Error, Location, Result},

@@ -10,6 +10,7 @@ use std::{
 use hcl::{Body, Cause, Pos, text};
 
 use crate::{
+    backends::{self, Backends, OnlyRaft},
     config::{Config, LoadedConfig},
     env::{Environment, ExpandAddress},
     error::{Error, Result},
@@ -27,18 +28,17 @@ impl Config {
     /// kept. `env` returns an environment variable. If `paths` is empty, `STRONGROOM_CONFIG_PATH`
     /// counts. Refuses address templates; see [`Config::load_for`].
     pub fn load(paths: &[PathBuf], env: &dyn Fn(&str) -> Option<String>) -> Result<LoadedConfig> {
-        Self::load_for(paths, env, |text| Ok(text.to_owned()), &[])
+        Self::load_for(paths, env, |text| Ok(text.to_owned()), &OnlyRaft)
     }
 
-    /// Loads files like [`Config::load`], and replaces address templates with `expand`. The storage
-    /// backends with the labels `clustered` take the same keys as Raft, such as `retry_join`.
+    /// Loads files like [`Config::load`], and replaces address templates with `expand`.
     pub fn load_for(
         paths: &[PathBuf],
         env: &dyn Fn(&str) -> Option<String>,
         expand: ExpandAddress,
-        clustered: &[String],
+        backends: &dyn Backends,
     ) -> Result<LoadedConfig> {
-        let env = Environment { lookup: env, expand, clustered };
+        let env = Environment { lookup: env, expand, clustered: &[] };
         let from_env = env.get("CONFIG_PATH").filter(|_| paths.is_empty()).map(PathBuf::from);
         let paths: Vec<_> = paths.iter().chain(&from_env).collect();
         let expected = Expected::of_configuration(env)?;
@@ -59,7 +59,7 @@ impl Config {
             let folder = paths.first().map(|folder| folder.display().to_string());
             return Err(folder.map_or(Error::NoPaths, Error::NoFiles));
         }
-        Self::from_sources(&sources, env)
+        Self::from_sources(&sources, env, backends)
     }
 
     /// Parses a configuration that is not in a file yet. Each text is HCL or JSON, and errors call
@@ -75,17 +75,25 @@ impl Config {
         };
         let sources = texts.iter().map(parse).collect::<Result<Vec<_>>>()?;
         let env = Environment { lookup: env, expand: |it| Ok(it.to_owned()), clustered: &[] };
-        Self::from_sources(&sources, env)
+        Self::from_sources(&sources, env, &OnlyRaft)
     }
 
-    fn from_sources(sources: &[(Arc<str>, Body)], env: Environment<'_>) -> Result<LoadedConfig> {
+    fn from_sources(
+        sources: &[(Arc<str>, Body)],
+        env: Environment<'_>,
+        backends: &dyn Backends,
+    ) -> Result<LoadedConfig> {
         let names: Vec<_> = sources.iter().map(|(name, _)| &**name).collect();
         let entries = sources
             .iter()
             .flat_map(|(file, body)| body.items.iter().map(move |item| Entry { file, item }));
         let mut root = Section::root(entries.collect());
-        let mut loaded = Self::read(&mut root, &names.join(", "), env)
-            .map_err(|error| key_case::explain(error, &root))?;
+
+        let loaded = backends::clustered(&mut root, backends).and_then(|clustered| {
+            Self::read(&mut root, &names.join(", "), Environment { clustered: &clustered, ..env })
+        });
+        let mut loaded = loaded.map_err(|error| key_case::explain(error, &root))?;
+
         for (file, body) in sources {
             repeated::warn(file, body, &mut loaded.warnings);
         }

@@ -3,6 +3,7 @@
 use std::{path::Path, sync::Arc};
 
 use crate::{
+    backends::{self, Backends},
     config::{Config, LoadedConfig},
     env::{self, Environment, ExpandAddress},
     error::{Error, Location, Result},
@@ -29,14 +30,14 @@ pub struct MigrationConfig {
 
 impl MigrationConfig {
     /// Loads a file. `env` returns an environment variable, and `expand` replaces the templates in
-    /// `cluster_addr`. `clustered` has the labels of the clustered storage backends.
+    /// `cluster_addr`.
     pub fn load(
         path: &Path,
         env: &dyn Fn(&str) -> Option<String>,
         expand: ExpandAddress,
-        clustered: &[String],
+        backends: &dyn Backends,
     ) -> Result<Self> {
-        let env = Environment { lookup: env, expand, clustered };
+        let env = Environment { lookup: env, expand, clustered: &[] };
         Expected::of_configuration(env)?.map_or(Ok(()), |expected| expected.check(path))?;
         let (file, body) = load::source(path)?;
         let entries = || body.items.iter().map(|item| Entry { file: &file, item });
@@ -53,6 +54,10 @@ impl MigrationConfig {
             .map_err(|cause| Error::Syntax { file: file.to_string(), cause })?;
         let added = placeholder.items.iter().map(|item| Entry { file: &file, item });
         let mut root = Section::root(entries().chain(added).collect());
+
+        let clustered = backends::clustered(&mut root, backends)?;
+        let env = Environment { clustered: &clustered, ..env };
+
         let mut warnings = Vec::new();
         let mut read = |key| {
             storage(&mut root, key, &file, env).map_err(|error| key_case::explain(error, &root))

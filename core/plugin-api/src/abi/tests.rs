@@ -44,6 +44,10 @@ fn layouts() -> Vec<Expected> {
         SrHaLock = sr_ha_lock { struct_size, reserved, acquire, renew, release }
         SrBlob = sr_blob { struct_size, reserved, mechanism, ciphertext, iv, key_id }
         SrSeal = sr_seal { struct_size, reserved, status, wrap, unwrap, random }
+        SrMessage = sr_message { struct_size, kind, call, object, timeout_ns, error, flags, method,
+            json, blobs, n_blobs, objects, n_objects }
+        SrPort = sr_port { struct_size, reserved, ctx, deliver }
+        SrChannel = sr_channel { struct_size, reserved, connect, open_object }
         SrPlugin = sr_plugin { struct_size, abi_major, abi_minor, flags, reserved, manifest, open,
             close, cancel, query }
     );
@@ -87,6 +91,10 @@ fn constants() -> Vec<Expected> {
         line("SR_CHECK_VERSION_IS", CHECK_VERSION_IS),
         line("SR_WRITE_PUT", WRITE_PUT),
         line("SR_WRITE_DELETE", WRITE_DELETE),
+        line("SR_MESSAGE_CALL", CALL),
+        line("SR_MESSAGE_ANSWER", ANSWER),
+        line("SR_MESSAGE_CANCEL", CANCEL),
+        line("SR_MESSAGE_RELEASE", RELEASE),
     ]
 }
 

@@ -36,14 +36,14 @@ struct ManifestProperties {
 }
 
 impl ManifestDeclaration {
+    /// Reports whether the plugin is a clustered backend.
+    pub fn is_clustered(&self) -> bool {
+        self.properties.placement == Some(Placement::Clustered)
+    }
+
     /// Returns the cause if the server cannot use the declaration.
     pub(super) fn check(&self) -> Result<(), String> {
         let properties = &self.properties;
-        if properties.placement == Some(Placement::Clustered) {
-            return Err("a plugin file cannot have the placement \"clustered\", because only a \
-                        provider that is linked into the binary can reach the other nodes"
-                .to_owned());
-        }
 
         // The setup wizard prints these texts, and writes the names into a configuration file.
         for Setting { name, help, default, .. } in &self.settings {
@@ -68,9 +68,9 @@ impl ManifestDeclaration {
 
     pub(super) fn to_declaration(&'static self, description: &'static str) -> Declaration {
         let declared = &self.properties;
-        let default = Properties::default();
+        let default = declared.placement.map_or_else(Properties::default, Properties::new);
         let properties = Properties {
-            placement: declared.placement.unwrap_or(default.placement),
+            placement: default.placement,
             directory_setting: declared.directory_setting.as_deref(),
             subdirectory: declared.subdirectory.as_deref(),
             spare_directory: declared.spare_directory.as_deref(),

@@ -36,7 +36,7 @@ fn declarations() {
     for (declaration, want) in [
         ("{}", Ok("a")),
         (r#"{"later":1,"settings":[{"name":"x","later":1}],"properties":{"later":1}}"#, Ok("a")),
-        (r#"{"properties":{"placement":"clustered"}}"#, Err("linked into the binary")),
+        (r#"{"properties":{"placement":"clustered"}}"#, Ok("a")),
         (r#"{"properties":{"placement":"here"}}"#, Err("`shared`, `local`")),
         (r#"{"properties":{"subdirectory":".."}}"#, Err("no valid name")),
         (r#"{"properties":{"spare_directory":"/etc"}}"#, Err("no valid name")),

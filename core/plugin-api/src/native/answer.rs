@@ -42,11 +42,9 @@ impl Responder {
 
     /// Completes the server's call to the plugin with an error.
     pub(super) fn fail(&self, error: &Error) {
-        let retryable = if error.retryable { abi::RETRYABLE } else { 0 };
-        let maybe_applied = if error.maybe_applied { abi::MAYBE_APPLIED } else { 0 };
         self.done(&SrAnswer {
             kind: error.kind as i32,
-            flags: retryable | maybe_applied,
+            flags: flags_of(error),
             failed_check: error.failed_check.unwrap_or(u32::MAX),
             message: SrBytes::of(error.message.as_bytes()),
             ..NOTHING
@@ -56,6 +54,13 @@ impl Responder {
     fn done(&self, answer: &SrAnswer) {
         self.host.done(self.op_id, answer);
     }
+}
+
+/// Returns the flags of the ABI that describe an error.
+pub(super) const fn flags_of(error: &Error) -> u32 {
+    let retryable = if error.retryable { abi::RETRYABLE } else { 0 };
+    let maybe_applied = if error.maybe_applied { abi::MAYBE_APPLIED } else { 0 };
+    retryable | maybe_applied
 }
 
 impl CallOutput for () {

@@ -52,7 +52,7 @@ pub(super) unsafe fn text<'a>(bytes: SrBytes) -> Result<&'a str> {
 /// # Safety
 ///
 /// `first` points to `n` elements that are valid during `'a`, or `n` is 0.
-unsafe fn items<'a, T>(first: *const T, n: usize) -> &'a [T] {
+pub(super) unsafe fn items<'a, T>(first: *const T, n: usize) -> &'a [T] {
     if n == 0 || first.is_null() {
         return &[];
     }

@@ -80,9 +80,8 @@ impl Migration {
     /// `options`.
     pub fn load(file: impl Into<PathBuf>, options: &ServerOptions) -> Result<Self> {
         let env = plugin_api::variables::get;
-        let clustered = options.providers.clustered_labels();
         let config =
-            MigrationConfig::load(&file.into(), &env, address_template::expand, &clustered);
+            MigrationConfig::load(&file.into(), &env, address_template::expand, &options.providers);
         let config = config.map_err(Error::of)?;
         let log = Log::start(options, &config.rest.log)?;
         // The storage reports everything that an operator needs to know about a single node.

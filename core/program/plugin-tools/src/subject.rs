@@ -361,10 +361,9 @@ pub(crate) fn load_config(path: &Path) -> Result<Config> {
 
 /// Loads the configuration of a server whose clustered storage backends are those of `catalog`.
 pub(crate) fn load_config_for(path: &Path, catalog: &Catalog) -> Result<Config> {
-    let clustered = catalog.clustered_labels();
     let environment = plugin_api::variables::get;
     let loaded =
-        Config::load_for(&[path.to_owned()], &environment, address_template::expand, &clustered);
+        Config::load_for(&[path.to_owned()], &environment, address_template::expand, catalog);
     Ok(loaded.map_err(|error| Error::new(error.to_string()))?.config)
 }
 

@@ -15,6 +15,7 @@ use config::{Config, Error as ConfigError, LoadedConfig};
 use logical::{Namespace, Operation, Peer, Request};
 use node::{HealthState, InitRequest, Node, UnsealRequest};
 use plugin_api::Secret;
+use plugin_host::Catalog;
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -49,22 +50,21 @@ pub struct DevServer {
 pub(crate) struct DevConfig {
     pub(crate) loaded: LoadedConfig,
     certificate: Option<Certificate>,
-    /// Labels of the clustered storage backends.
-    clustered: Vec<String>,
+    providers: Catalog,
 }
 
 impl DevConfig {
     /// Generates the configuration, and a certificate if the options ask for TLS.
-    pub(crate) fn generate(options: &DevOptions, clustered: Vec<String>) -> Result<Self> {
+    pub(crate) fn generate(options: &DevOptions, providers: Catalog) -> Result<Self> {
         let certificate =
             Certificate::issue(&options.tls, &options.listen_address, &options.tls_names)?;
-        let loaded = web_ui::for_development(load(options, certificate.as_ref(), &clustered)?);
-        Ok(Self { loaded, certificate, clustered })
+        let loaded = web_ui::for_development(load(options, certificate.as_ref(), &providers)?);
+        Ok(Self { loaded, certificate, providers })
     }
 
     /// Reads the files of the operator again.
     pub(crate) fn reload(&self, options: &DevOptions) -> Result<LoadedConfig> {
-        load(options, self.certificate.as_ref(), &self.clustered).map(web_ui::for_development)
+        load(options, self.certificate.as_ref(), &self.providers).map(web_ui::for_development)
     }
 
     /// Returns the file of the certificate authority, for clients.
@@ -78,7 +78,7 @@ impl DevConfig {
 fn load(
     options: &DevOptions,
     certificate: Option<&Certificate>,
-    clustered: &[String],
+    providers: &Catalog,
 ) -> Result<LoadedConfig> {
     let address = &options.listen_address;
     let mut text = json!({
@@ -103,7 +103,7 @@ fn load(
         .map_err(|error| Error::new(format!("cannot write a temporary config file: {error}")))?;
     let env = plugin_api::variables::get;
     let paths = [&[file.path().to_owned()], options.config.as_slice()].concat();
-    let loaded = Config::load_for(&paths, &env, address_template::expand, clustered);
+    let loaded = Config::load_for(&paths, &env, address_template::expand, providers);
     let mut loaded = loaded.map_err(|error| match error {
         // The operator does not know the temporary file, and only the address comes from the
         // operator.

@@ -145,7 +145,7 @@ fn apply_start_flags(options: &ServerOptions, config: &Config, node: &Node) {
 /// Generates the configuration of a development server, unless its files are complete.
 fn dev_config(options: &ServerOptions) -> Result<Option<DevConfig>> {
     let dev = options.dev.as_ref().filter(|_| options.config.is_empty());
-    dev.map(|dev| DevConfig::generate(dev, options.providers.clustered_labels())).transpose()
+    dev.map(|dev| DevConfig::generate(dev, options.providers.clone())).transpose()
 }
 
 fn load_config_and_start_log(options: &ServerOptions) -> Result<(Config, Option<DevConfig>, Log)> {

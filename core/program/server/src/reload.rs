@@ -181,8 +181,7 @@ pub fn load_files(
     paths: &[PathBuf],
     env: &dyn Fn(&str) -> Option<String>,
 ) -> Result<LoadedConfig> {
-    let loaded =
-        Config::load_for(paths, env, address_template::expand, &providers.clustered_labels());
+    let loaded = Config::load_for(paths, env, address_template::expand, providers);
     loaded.map(web_ui::check_build).map_err(|error| {
         let hint = match error {
             config::Error::Read { .. } => {

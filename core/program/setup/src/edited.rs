@@ -15,9 +15,9 @@ use super::{
 /// changes its certificate.
 pub(super) fn follow(wizard: &Wizard, plan: &mut Plan, can_enroll: bool) {
     let path = configuration::node_file(&wizard.layout, plan).config;
-    let clustered = wizard.providers.clustered_labels();
     // The start of the server reports a configuration that does not load.
-    let Ok(loaded) = Config::load_for(&[path], &|_| None, address_template::expand, &clustered)
+    let Ok(loaded) =
+        Config::load_for(&[path], &|_| None, address_template::expand, &wizard.providers)
     else {
         return;
     };

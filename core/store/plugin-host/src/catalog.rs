@@ -3,8 +3,9 @@
 mod bundled_name;
 mod linked;
 
-use std::sync::Arc;
+use std::{path::Path, sync::Arc};
 
+use config::PluginStanza;
 use plugin_api::{
     Declaration, Existing, HaLock, Opened, Placement, Properties, Provider, Seal, Settings,
     Storage, Transport,
@@ -14,7 +15,7 @@ use self::{
     bundled_name::{NamedPlugin, inherited},
     linked::Linked,
 };
-use crate::{Error, LoadedPlugin, PluginSpec, ProviderKind};
+use crate::{Error, LoadedPlugin, PluginSpec, ProviderKind, declared};
 
 /// All providers of a server, identified by kind and label.
 #[derive(Clone, Default)]
@@ -141,7 +142,7 @@ impl Catalog {
 
     /// Opens the provider of a `storage` stanza. It may have an HA lock too.
     ///
-    /// A clustered storage needs a `transport` to its other nodes. Only bundled providers use it.
+    /// A clustered storage needs a `transport` to its other nodes.
     pub async fn storage(
         &self,
         label: &str,
@@ -202,6 +203,21 @@ impl Catalog {
     ) -> Result<Opened, Error> {
         let provider = self.find(kind, label)?;
         provider.open(settings).await.map_err(|source| open_error(kind, label, source))
+    }
+}
+
+impl config::Backends for Catalog {
+    fn clustered(&self, plugins: &[PluginStanza], folder: Option<&Path>) -> Vec<String> {
+        // Loading the plugins reports an invalid stanza or file.
+        let specs = plugins.iter().filter_map(|it| PluginSpec::from_stanza(it, folder).ok());
+        let storages = specs.filter(|spec| spec.kind == ProviderKind::Storage);
+        let is_clustered = |spec: &PluginSpec| {
+            crate::describe(&spec.path).is_ok_and(|file| declared::is_clustered(&file.manifest))
+        };
+
+        let mut labels = self.clustered_labels();
+        labels.extend(storages.filter(is_clustered).map(|spec| spec.name));
+        labels
     }
 }
 

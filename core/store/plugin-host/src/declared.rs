@@ -5,7 +5,10 @@ pub(crate) mod settings;
 use std::sync::{Arc, LazyLock};
 
 use parking_lot::RwLock;
-use plugin_api::{Account, Declaration, Manifest, Opened, Provider, Result, Settings, async_trait};
+use plugin_api::{
+    Account, Capabilities, Declaration, Existing, Manifest, Opened, Properties, Provider, Result,
+    Settings, Transport, async_trait,
+};
 
 use crate::{LoadedPlugin, Loader, ProviderKind, Redaction, ha_enabled};
 
@@ -24,6 +27,11 @@ pub(crate) enum Secrets {
 /// Returns what a plugin file declares, as far as it applies to the loader.
 pub(crate) fn of(manifest: &Manifest, loader: Loader) -> Option<Declaration> {
     manifest.leak_declaration().map(|declaration| for_loader(declaration, loader))
+}
+
+/// Reports whether a plugin file declares a clustered backend.
+pub(crate) fn is_clustered(manifest: &Manifest) -> bool {
+    manifest.declaration.as_ref().is_some_and(|declaration| declaration.is_clustered())
 }
 
 /// Removes the directory of a component: its setting names a grant, not a path of this machine.
@@ -51,26 +59,12 @@ impl Declared {
 
         Self { plugin, kind, declaration, secrets }
     }
-}
 
-#[async_trait]
-impl Provider for Declared {
-    fn name(&self) -> &str {
-        self.plugin.provider.name()
-    }
-
-    fn account(&self, settings: Settings) -> Result<Option<Account>> {
-        self.plugin.provider.account(settings)
-    }
-
-    fn declaration(&self) -> Declaration {
-        self.declaration
-    }
-
-    async fn open(&self, settings: Settings) -> Result<Opened> {
+    /// Checks the settings against the declaration, and returns those that the plugin gets.
+    fn prepare(&self, settings: Settings) -> Result<Settings> {
         let settings = settings::apply(self.declaration, self.kind, settings)?;
 
-        let LoadedPlugin { provider, manifest, earlier_contract, .. } = &self.plugin;
+        let manifest = &self.plugin.manifest;
         let plugin_checks_required =
             manifest.declaration.as_ref().is_some_and(|it| it.checks_required);
         let mut given = settings.clone();
@@ -88,17 +82,65 @@ impl Provider for Declared {
             }
         }
 
+        Ok(settings)
+    }
+
+    /// Returns the properties of the plugin if it implements no HA lock.
+    fn lockless(&self) -> Option<Properties> {
+        let is_lock = |kind: &String| ProviderKind::from_word(kind) == Some(ProviderKind::HaLock);
+        let has_lock = self.plugin.manifest.kinds.iter().any(is_lock);
+        (!has_lock).then_some(self.declaration.properties)
+    }
+}
+
+#[async_trait]
+impl Provider for Declared {
+    fn name(&self) -> &str {
+        self.plugin.provider.name()
+    }
+
+    fn account(&self, settings: Settings) -> Result<Option<Account>> {
+        self.plugin.provider.account(settings)
+    }
+
+    fn declaration(&self) -> Declaration {
+        self.declaration
+    }
+
+    async fn open(&self, settings: Settings) -> Result<Opened> {
+        let LoadedPlugin { provider, earlier_contract, .. } = &self.plugin;
+        let settings = self.prepare(settings)?;
+
         match (self.kind, earlier_contract) {
             (ProviderKind::Seal, _) => provider.open(settings).await,
             (_, Some(contract)) => contract.open(provider.as_ref(), settings).await,
-            (_, None) => {
-                let is_lock =
-                    |kind: &String| ProviderKind::from_word(kind) == Some(ProviderKind::HaLock);
-                let has_lock = manifest.kinds.iter().any(is_lock);
-
-                let lockless = (!has_lock).then_some(self.declaration.properties);
-                ha_enabled::open(provider.as_ref(), lockless, settings).await
-            }
+            (_, None) => ha_enabled::open(provider.as_ref(), self.lockless(), settings).await,
         }
+    }
+
+    async fn open_clustered(
+        &self,
+        settings: Settings,
+        transport: Arc<dyn Transport>,
+    ) -> Result<Opened> {
+        if !is_clustered(&self.plugin.manifest) {
+            return self.open(settings).await;
+        }
+
+        let attempt = |it| self.plugin.provider.open_clustered(it, Arc::clone(&transport));
+        ha_enabled::open_with(attempt, None, self.prepare(settings)?).await
+    }
+
+    fn inspect(&self, settings: Settings) -> Result<Option<Capabilities>> {
+        ha_enabled::inspect(self.plugin.provider.as_ref(), self.prepare(settings)?)
+    }
+
+    async fn open_existing(&self, settings: Settings) -> Result<Existing> {
+        if self.kind == ProviderKind::Seal || self.plugin.earlier_contract.is_some() {
+            return self.open(settings).await.map(Existing::Open);
+        }
+
+        let attempt = |it| self.plugin.provider.open_existing(it);
+        ha_enabled::open_with(attempt, self.lockless(), self.prepare(settings)?).await
     }
 }

@@ -5,8 +5,11 @@
 
 mod undeclared;
 
+use std::mem;
+
 use plugin_api::{
-    Error, ErrorKind, Opened, Properties, Provider, Result, Settings, settings::is_about,
+    Capabilities, Error, ErrorKind, Existing, Opened, Properties, Provider, Result, Settings,
+    settings::is_about,
 };
 
 pub(crate) use self::undeclared::Undeclared;
@@ -36,32 +39,82 @@ pub(crate) fn with_lock(mut opened: Opened, properties: Properties, settings: &S
 pub(crate) async fn open(
     plugin: &dyn Provider,
     lockless: Option<Properties>,
-    mut settings: Settings,
+    settings: Settings,
 ) -> Result<Opened> {
+    open_with(|settings| plugin.open(settings), lockless, settings).await
+}
+
+/// Inspects a plugin, without `ha_enabled` if it refuses the setting.
+pub(crate) fn inspect(
+    plugin: &dyn Provider,
+    mut settings: Settings,
+) -> Result<Option<Capabilities>> {
+    match plugin.inspect(settings.clone()) {
+        Err(error) if error.kind == ErrorKind::ConfigInvalid && settings.take(NAME).is_some() => {
+            plugin.inspect(settings)
+        }
+        inspected => inspected,
+    }
+}
+
+/// Works like [`open`], with any method that opens a plugin.
+pub(crate) async fn open_with<T: Outcome, F: Future<Output = Result<T>>>(
+    attempt: impl Fn(Settings) -> F,
+    lockless: Option<Properties>,
+    mut settings: Settings,
+) -> Result<T> {
     let given = settings.clone();
-    let complete = |opened| match lockless {
-        Some(properties) => with_lock(opened, properties, &given),
-        None => opened,
+    let complete = |mut outcome: T| {
+        if let Some((opened, properties)) = outcome.opened().zip(lockless) {
+            *opened = with_lock(mem::take(opened), properties, &given);
+        }
+        outcome
     };
 
-    let refused = match plugin.open(settings.clone()).await {
+    let refused = match attempt(settings.clone()).await {
         Err(error) if error.kind == ErrorKind::ConfigInvalid => error,
         result => return result.map(complete),
     };
     let Ok(Some(is_enabled)) = settings.take_bool(NAME) else { return Err(refused) };
-    match plugin.open(settings).await.map(complete) {
-        Ok(opened) if !is_enabled => Ok(Opened { ha_lock: None, ..opened }),
-        Ok(opened) if opened.ha_lock.is_some() => Ok(opened),
-        Ok(opened) => {
-            if let Some(storage) = opened.storage {
+
+    let mut outcome = match attempt(settings).await {
+        Ok(outcome) => complete(outcome),
+        Err(error) if is_about(&refused, NAME) => return Err(error),
+        Err(error) if error.kind == ErrorKind::ConfigInvalid => return Err(refused),
+        Err(error) => return Err(error),
+    };
+
+    match outcome.opened() {
+        Some(opened) if !is_enabled => opened.ha_lock = None,
+        Some(Opened { ha_lock: None, storage, .. }) => {
+            if let Some(storage) = storage {
                 // The error about the settings is more useful than one from `close`.
                 let _ = storage.close().await;
             }
-            Err(if lockless.is_some() { Error::config(NO_LOCK) } else { refused })
+            return Err(if lockless.is_some() { Error::config(NO_LOCK) } else { refused });
         }
-        Err(error) if is_about(&refused, NAME) => Err(error),
-        Err(error) if error.kind == ErrorKind::ConfigInvalid => Err(refused),
-        Err(error) => Err(error),
+        _ => {}
+    }
+    Ok(outcome)
+}
+
+/// The result of a method that opens a provider.
+pub(crate) trait Outcome {
+    fn opened(&mut self) -> Option<&mut Opened>;
+}
+
+impl Outcome for Opened {
+    fn opened(&mut self) -> Option<&mut Opened> {
+        Some(self)
+    }
+}
+
+impl Outcome for Existing {
+    fn opened(&mut self) -> Option<&mut Opened> {
+        match self {
+            Self::Open(opened) => Some(opened),
+            Self::NoTables(_) => None,
+        }
     }
 }
 

@@ -14,7 +14,8 @@
 //! - `library.rs`: a loaded library, and the execution of its calls: deadlines, cancellation,
 //!   answers. `threads.rs`: the threads on which the calls run.
 //! - `instance.rs`: an opened instance, which is closed after its last call.
-//! - `provider.rs`, `storage.rs`, `ha_lock.rs`, `seal.rs`: the contracts, implemented by calls.
+//! - `provider.rs`, `storage.rs`, `ha_lock.rs`, `seal.rs`: the contracts, implemented by calls. The
+//!   calls of a clustered backend use `plugin_api::channel`.
 //!
 //! `library.rs`, `arguments.rs` and `instance.rs` use each other on purpose. The library owns the
 //! arguments of pending calls, and the arguments keep their instance open. A dropped instance asks
@@ -35,6 +36,7 @@ use libloading::os::unix;
 use plugin_api::{
     Manifest,
     abi::{self, SrHost, SrPlugin},
+    channel::RemoteProvider,
 };
 
 use crate::{
@@ -139,6 +141,12 @@ fn count_go_runtime() -> Result<(), LoadError> {
 
 /// Checks that a plugin file contains the kind of provider that its `plugin` stanza names.
 fn check_kind(wanted: ProviderKind, manifest: &Manifest) -> Result<(), LoadError> {
+    // A clustered lock is opened as a storage, also for `ha_storage`.
+    if wanted != ProviderKind::Storage && crate::declared::is_clustered(manifest) {
+        let found = vec![ProviderKind::Storage.to_string()];
+        return Err(LoadError::WrongKind { found, wanted: wanted.to_string() });
+    }
+
     if manifest.kinds.iter().any(|word| ProviderKind::from_word(word) == Some(wanted)) {
         return earlier::check_kind(image::earlier_contract(manifest), wanted);
     }
@@ -167,15 +175,23 @@ impl Library {
         let entry = unsafe { linked.get::<Entry>(abi::ENTRY.as_bytes()) }.map(|it| *it);
         std::mem::forget(linked);
         let entry = entry.map_err(failed)?;
-        let library: &'static Self =
-            Box::leak(Box::new(Self::new(spec, manifest, image::earlier_contract(manifest))?));
+        let library: &'static Self = Box::leak(Box::new(Self::new(spec, manifest)?));
         let table = host::table(library, host);
         // SAFETY: the entry point of a plugin, and a host table that is never freed.
         let tables = unsafe { Tables::read(entry(table), spec.kind, library.abi()) }?;
         if !tables.has_manifest(manifest) {
             return Err(refused("its manifest differs from the one in the file"));
         }
+
+        let channel = tables.connect()?;
+        if library.is_clustered && channel.is_none() {
+            return Err(refused("it is clustered, but has no function table \"channel\""));
+        }
+
         let _ = library.tables.set(tables);
+        if let Some(channel) = channel {
+            library.remote.get_or_init(|| RemoteProvider::new(channel, Arc::new(library)));
+        }
         Ok(library)
     }
 }

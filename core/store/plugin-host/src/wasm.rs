@@ -133,6 +133,11 @@ fn manifest(name: &str, outline: &Outline) -> Result<Manifest, LoadError> {
             manifest
         }
     };
+    if crate::declared::is_clustered(&manifest) {
+        let why = "only a native library can have the placement \"clustered\"";
+        return Err(LoadError::BadManifest(why.to_owned()));
+    }
+
     manifest.world.get_or_insert_with(|| outline.world());
     tracing::debug!(plugin = name, section = WASM_SECTION, "read the component's outline");
     Ok(manifest)

@@ -256,7 +256,8 @@ pub(super) fn log_flags(args: &Args) -> Outcome<ServerOptions> {
 /// do so if they have a storage and a listener, and the generated listener could not open its port.
 fn own_address(paths: &[PathBuf], dev: &DevOptions) -> Option<String> {
     let env = plugin_api::variables::get;
-    let config = Config::load_for(paths, &env, address_template::expand, &[]).ok()?.config;
+    let config =
+        Config::load_for(paths, &env, address_template::expand, &config::OnlyRaft).ok()?.config;
     let mut addresses = config
         .listeners
         .iter()

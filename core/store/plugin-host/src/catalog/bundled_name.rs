@@ -1,13 +1,13 @@
 //! Plugin files that have the name of a bundled provider.
 //!
 //! Such a file is usually another build of the bundled provider. The host supplies `open_existing`,
-//! which the C ABI and WIT lack, and the declaration of a file that has none.
+//! which WIT and older libraries lack, and the declaration of a file that has none.
 
 use std::sync::Arc;
 
 use plugin_api::{
     Account, Capabilities, Declaration, Existing, Opened, Placement, Properties, Provider, Result,
-    Settings, WrapMode, async_trait,
+    Settings, Transport, WrapMode, async_trait,
 };
 
 use crate::{Loader, declared};
@@ -23,7 +23,7 @@ const SKIP_CREATION: &str = "skip_create_table";
 /// Returns the declaration of a file that has none. `replaced` is that of the provider that had
 /// its name, or the default.
 pub(super) fn inherited(name: &str, loader: Loader, mut replaced: Declaration) -> Declaration {
-    // A plugin file gets no transport, so it cannot be clustered.
+    // Only its own declaration makes a file clustered.
     if replaced.properties.placement == Placement::Clustered {
         replaced.properties = Properties::default();
     }
@@ -66,12 +66,24 @@ impl Provider for NamedPlugin {
         self.plugin.open(settings).await
     }
 
+    async fn open_clustered(
+        &self,
+        settings: Settings,
+        transport: Arc<dyn Transport>,
+    ) -> Result<Opened> {
+        self.plugin.open_clustered(settings, transport).await
+    }
+
     fn account(&self, settings: Settings) -> Result<Option<Account>> {
         self.plugin.account(settings)
     }
 
     fn declaration(&self) -> Declaration {
         self.declaration
+    }
+
+    fn inspect(&self, settings: Settings) -> Result<Option<Capabilities>> {
+        self.plugin.inspect(settings)
     }
 
     async fn open_existing(&self, mut settings: Settings) -> Result<Existing> {

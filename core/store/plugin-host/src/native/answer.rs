@@ -58,7 +58,9 @@ unsafe fn output_of(
     // SAFETY: the caller's promise. `out` has the type that the header names for the function.
     unsafe {
         Ok(match call {
-            NativeCall::Open { .. } => Output::Opened(open_result(library, &out(answer)?)?),
+            NativeCall::Open { .. } | NativeCall::OpenObject { .. } => {
+                Output::Opened(open_result(library, &out(answer)?)?)
+            }
             NativeCall::Get { .. } => {
                 let it: SrValue = out(answer)?;
                 let entry = || entry_of(slice(it.value)?, slice(it.version)?);

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use plugin_api::{
     Blob, Capabilities, Changes, Check, Entry, Page, SealStatus, Secret, Version, Write,
+    channel::RemoteBackend,
 };
 use storage::is_lock_entry;
 
@@ -13,6 +14,7 @@ use crate::native::instance::Instance;
 /// use them until it has completed the call, even if the caller no longer waits.
 pub(super) enum NativeCall {
     Open { settings: Vec<(String, String)> },
+    OpenObject { object: RemoteBackend },
     Close,
     Get { key: String },
     List { prefix: String, after: String, limit: usize },
@@ -76,6 +78,7 @@ impl NativeCall {
     pub(super) const fn name(&self) -> &'static str {
         match self {
             Self::Open { .. } => "open",
+            Self::OpenObject { .. } => "open_object",
             Self::Close => "close",
             Self::Get { .. } => "get",
             Self::List { .. } => "list",

@@ -17,7 +17,7 @@ use crate::{
         answer::decode,
         library::{Library, clock_ns},
     },
-    telemetry::{LABELS_MAX, MetricUpdate, SEARCHED_BYTES_MAX},
+    telemetry::{LABELS_MAX, MetricUpdate, SEARCHED_BYTES_MAX, is_logged},
 };
 
 /// The table of server functions that a plugin may call, followed by the space that the table of a
@@ -105,6 +105,10 @@ unsafe extern "C" fn log(ctx: *mut c_void, level: u32, target: SrBytes, message:
     guarded(|| {
         // SAFETY: the `ctx` of the host table, and texts that are valid during this function.
         let (library, target, message) = unsafe { (library(ctx), text(target), text(message)) };
+        if !is_logged(&target, level_of(level)) {
+            return;
+        }
+
         let fields = if target.is_empty() { vec![] } else { vec![("target".to_owned(), target)] };
         if let Some(library) = library {
             library.telemetry.log(level_of(level), &message, &fields);

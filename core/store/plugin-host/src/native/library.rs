@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use plugin_api::{
     Error, ErrorKind, Manifest, Op, Result,
     abi::{ABI_MAJOR, ABI_MINOR, SrCall, struct_size},
+    channel::RemoteProvider,
 };
 use tokio::{
     sync::{Semaphore, SemaphorePermit, oneshot},
@@ -24,11 +25,13 @@ use crate::{
     EarlierContract, LoadError, PluginSpec, ProviderKind,
     check::violation,
     concurrency::{CallPermit, ConcurrencyLimit},
+    declared,
     instances::{InstanceCounts, Instances},
     native::{
         abi_0_2,
         arguments::Arguments,
         call::{NativeCall, Output},
+        image,
         instance::InstanceGuard,
         tables::{Handle, Tables},
         threads::Threads,
@@ -56,6 +59,7 @@ pub(super) struct Library {
     pub(super) kind: ProviderKind,
     /// The earlier contract that the plugin was built for, if it runs through an adapter.
     pub(super) earlier_contract: Option<EarlierContract>,
+    pub(super) is_clustered: bool,
     /// The longest time that a call to the plugin may take.
     pub(super) call_time: Duration,
     pub(super) telemetry: PluginTelemetry,
@@ -63,12 +67,14 @@ pub(super) struct Library {
     /// Limits the number of concurrent calls on the plugin's threads.
     permits: Semaphore,
     lock_permits: Semaphore,
-    concurrency: ConcurrencyLimit,
+    pub(super) concurrency: ConcurrencyLimit,
     calls: Mutex<PendingCalls>,
     /// The number of open plugin instances.
     pub(super) open: AtomicUsize,
     /// Function tables of the plugin. Set once its entry point has returned.
     pub(super) tables: OnceLock<Tables>,
+    /// The plugin's provider, if it has a channel. Set with the tables.
+    pub(super) remote: OnceLock<RemoteProvider>,
     /// Reason why the plugin is disabled. Not set while it is enabled.
     disabled: OnceLock<&'static str>,
 }
@@ -92,15 +98,12 @@ pub(super) fn clock_ns(time: Instant) -> u64 {
 }
 
 impl Library {
-    pub(super) fn new(
-        spec: &PluginSpec,
-        manifest: &Manifest,
-        earlier_contract: Option<EarlierContract>,
-    ) -> Result<Self, LoadError> {
+    pub(super) fn new(spec: &PluginSpec, manifest: &Manifest) -> Result<Self, LoadError> {
         Ok(Self {
             name: spec.name.clone(),
             kind: spec.kind,
-            earlier_contract,
+            earlier_contract: image::earlier_contract(manifest),
+            is_clustered: declared::is_clustered(manifest),
             call_time: spec.limits.call_time,
             telemetry: PluginTelemetry::new(&spec.name, spec.limits.log_lines_per_second),
             threads: Threads::new(&spec.name, THREADS_MAX)
@@ -111,6 +114,7 @@ impl Library {
             calls: Mutex::default(),
             open: AtomicUsize::new(0),
             tables: OnceLock::new(),
+            remote: OnceLock::new(),
             disabled: OnceLock::new(),
         })
     }
@@ -157,7 +161,11 @@ impl Library {
             return Err(Error::new(ErrorKind::Timeout, message));
         }
 
-        let admitted = self.concurrency.permit(call.is_for_lock(), deadline).await?;
+        let admitted = match call {
+            // This is the second half of a call through the channel.
+            NativeCall::OpenObject { .. } => None,
+            _ => self.concurrency.permit(call.is_for_lock(), deadline).await?,
+        };
         let permit = if in_place { None } else { Some(self.permit(&call, deadline).await?) };
 
         let handle = instance.as_ref().map_or(Handle::NULL, |instance| instance.handle());

@@ -1,9 +1,12 @@
 //! The provider of a native plugin.
 
-use std::{sync::Arc, time::Instant};
+use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use plugin_api::{Op, Opened, Provider, Result, Settings, abi};
+use plugin_api::{
+    Capabilities, ErrorKind, Existing, Op, Opened, Provider, Result, Settings, Transport, abi,
+    channel::{Instances, RemoteBackend, RemoteProvider},
+};
 
 use crate::{
     ProviderKind,
@@ -15,6 +18,9 @@ use crate::{
     },
 };
 
+/// Time limit for reading the files of a clustered backend, which may include a long log.
+const LOCAL_OPEN_MAX: Duration = Duration::from_secs(24 * 3600);
+
 #[async_trait]
 impl Provider for &'static Library {
     fn name(&self) -> &str {
@@ -22,26 +28,80 @@ impl Provider for &'static Library {
     }
 
     async fn open(&self, settings: Settings) -> Result<Opened> {
-        let op = Op { deadline: Instant::now() + self.call_time };
         let settings = settings.into_values().into_iter().collect();
-        let Output::Opened(result) = self.call(op, None, NativeCall::Open { settings }).await?
+        let opened = self.open_instance(NativeCall::Open { settings }).await?;
+        self.check_kind(&opened)?;
+        Ok(opened)
+    }
+
+    async fn open_clustered(
+        &self,
+        settings: Settings,
+        transport: Arc<dyn Transport>,
+    ) -> Result<Opened> {
+        let Some(remote) = self.remote()? else { return self.open(settings).await };
+        let opened = remote.open_clustered(settings, transport).await?;
+
+        let has_cluster = opened.storage.as_ref().is_some_and(|it| it.clustered().is_some());
+        ensure(has_cluster, "it opened a clustered storage without a node")?;
+        Ok(opened)
+    }
+
+    fn inspect(&self, settings: Settings) -> Result<Option<Capabilities>> {
+        let Some(remote) = self.remote()? else { return Ok(None) };
+        match remote.inspect(settings) {
+            Err(error) if error.kind == ErrorKind::Unsupported => Ok(None),
+            inspected => inspected,
+        }
+    }
+
+    async fn open_existing(&self, settings: Settings) -> Result<Existing> {
+        if let Some(remote) = self.remote()? {
+            let time = if self.is_clustered { LOCAL_OPEN_MAX } else { self.call_time };
+            let op = Op::within(time);
+            let _admitted = self.concurrency.permit(false, op.deadline).await?;
+
+            match remote.open_existing(op, settings.clone()).await {
+                Err(error) if error.kind == ErrorKind::Unsupported && !self.is_clustered => {}
+                Ok(Existing::Open(opened)) => {
+                    return self.check_kind(&opened).map(|()| Existing::Open(opened));
+                }
+                existing => return existing,
+            }
+        }
+        self.open(settings).await.map(Existing::Open)
+    }
+}
+
+#[async_trait]
+impl Instances for &'static Library {
+    async fn open_object(&self, object: RemoteBackend) -> Result<Opened> {
+        self.open_instance(NativeCall::OpenObject { object }).await
+    }
+}
+
+impl Library {
+    fn remote(&self) -> Result<Option<&RemoteProvider>> {
+        self.check_enabled()?;
+        Ok(self.remote.get())
+    }
+
+    /// Calls a function that opens an instance, and returns the contracts of that instance.
+    async fn open_instance(&'static self, call: NativeCall) -> Result<Opened> {
+        let Output::Opened(result) = self.call(Op::within(self.call_time), None, call).await?
         else {
             return Err(unexpected());
         };
         let OpenResult { instance, interfaces, capabilities } = result;
-        let (needed, kind) = match self.kind {
-            ProviderKind::Storage => (abi::STORAGE, "storage"),
-            ProviderKind::HaLock => (abi::HA_LOCK, "HA lock"),
-            ProviderKind::Seal => (abi::SEAL, "seal"),
-        };
-        ensure(
-            interfaces & needed != 0,
-            &format!("it opened an instance that provides no {kind}"),
-        )?;
+
         let mut opened = Opened::default();
         if interfaces & abi::STORAGE != 0 {
-            opened.storage =
-                Some(Arc::new(NativeStorage { instance: instance.clone(), capabilities }));
+            let storage = NativeStorage {
+                instance: instance.clone(),
+                capabilities,
+                is_clustered: self.is_clustered,
+            };
+            opened.storage = Some(Arc::new(storage));
         }
         if interfaces & abi::HA_LOCK != 0 {
             opened.ha_lock = Some(Arc::new(instance.clone()));
@@ -50,5 +110,15 @@ impl Provider for &'static Library {
             opened.seal = Some(Arc::new(instance));
         }
         Ok(opened)
+    }
+
+    /// Fails unless an instance has the contract that the plugin's stanza names.
+    fn check_kind(&self, opened: &Opened) -> Result<()> {
+        let (is_there, kind) = match self.kind {
+            ProviderKind::Storage => (opened.storage.is_some(), "storage"),
+            ProviderKind::HaLock => (opened.ha_lock.is_some(), "HA lock"),
+            ProviderKind::Seal => (opened.seal.is_some(), "seal"),
+        };
+        ensure(is_there, &format!("it opened an instance that provides no {kind}"))
     }
 }

@@ -21,6 +21,7 @@ use crate::{
 pub(super) struct NativeStorage {
     pub(super) instance: Instance,
     pub(super) capabilities: Capabilities,
+    pub(super) is_clustered: bool,
 }
 
 #[async_trait]
@@ -36,8 +37,10 @@ impl Storage for NativeStorage {
         else {
             return Err(unexpected());
         };
+
+        // Another node of a clustered storage may have written with a higher limit.
         let longest = self.capabilities.max_value_bytes;
-        let is_valid = entry.as_ref().is_none_or(|it| it.value.len() <= longest);
+        let is_valid = self.is_clustered || entry.iter().all(|it| it.value.len() <= longest);
         ensure(is_valid, "a value is longer than the limit that it claims")?;
         Ok(entry)
     }

@@ -8,12 +8,13 @@ use std::{
 
 use plugin_api::{
     Manifest, Result,
-    abi::{self, SrBytes, SrHaLock, SrPlugin, SrSeal, SrStorage},
+    abi::{self, SrBytes, SrChannel, SrHaLock, SrPlugin, SrSeal, SrStorage},
+    channel::Channel,
 };
 
 use crate::{
     LoadError, ProviderKind,
-    check::violation,
+    check::{self, violation},
     native::{
         abi_0_2,
         arguments::{Arguments, array_pointer, bytes_of, pointer},
@@ -33,6 +34,7 @@ pub(super) struct Tables {
     pub(super) storage_0_2: Option<abi_0_2::StorageTable>,
     ha_lock: Option<SrHaLock>,
     seal: Option<SrSeal>,
+    channel: Option<SrChannel>,
 }
 
 // SAFETY: the tables contain constants and functions that any thread may call (R2 of the header).
@@ -84,8 +86,14 @@ impl Tables {
             // SAFETY: the plugin's function, with a name that ends in NUL.
             unsafe { query(name.as_ptr(), abi::ABI_MAJOR.into()) }
         };
-        let mut tables =
-            Self { plugin, storage: None, storage_0_2: None, ha_lock: None, seal: None };
+        let mut tables = Self {
+            plugin,
+            storage: None,
+            storage_0_2: None,
+            ha_lock: None,
+            seal: None,
+            channel: None,
+        };
         // SAFETY: the plugin returns tables of these types for these names, or null.
         unsafe {
             tables.seal = read(table(c"seal").cast());
@@ -98,6 +106,7 @@ impl Tables {
             } else {
                 tables.storage = read(table(c"storage").cast());
                 tables.ha_lock = read(table(c"ha-lock").cast());
+                tables.channel = read(table(c"channel").cast());
             }
         }
         tables.check(kind)?;
@@ -129,6 +138,19 @@ impl Tables {
         text.is_ok_and(|text| Manifest::parse(text).is_ok_and(|manifest| manifest == *file))
     }
 
+    /// Connects a new channel to the plugin, if it has that table. Must be called only once.
+    pub(super) fn connect(&self) -> Result<Option<&'static Channel>, LoadError> {
+        let Some(connect) = self.channel.and_then(|table| table.connect) else { return Ok(None) };
+        let channel = Channel::of_server(check::message);
+
+        // SAFETY: the plugin's function. Both ports stay valid until the process ends.
+        let is_connected = unsafe { channel.connect(connect(channel.port())) };
+        if !is_connected {
+            return Err(refused("its function \"connect\" returned no port"));
+        }
+        Ok(Some(channel))
+    }
+
     /// Reports whether the plugin promises that its functions never block.
     pub(super) const fn is_nonblocking(&self) -> bool {
         self.plugin.flags & abi::NONBLOCKING != 0
@@ -156,7 +178,7 @@ impl Tables {
                 }
             };
         }
-        let Self { plugin, storage, storage_0_2, ha_lock, seal } = self;
+        let Self { plugin, storage, storage_0_2, ha_lock, seal, channel } = self;
         let (storage, ha_lock, seal) = (storage.as_ref(), ha_lock.as_ref(), seal.as_ref());
         let (h, cx) = (arguments.handle.0, ptr::from_ref(&arguments.context));
         let text = |text: &String| bytes_of(text.as_bytes());
@@ -164,6 +186,9 @@ impl Tables {
             NativeCall::Open { .. } => {
                 let settings = &arguments.settings;
                 call!(Some(plugin), open, array_pointer(settings), settings.len(), cx)
+            }
+            NativeCall::OpenObject { object } => {
+                call!(channel.as_ref(), open_object, object.number(), cx)
             }
             NativeCall::Close => call!(Some(plugin), close, h, cx),
             NativeCall::Get { key } => call!(storage, get, h, text(key), cx),

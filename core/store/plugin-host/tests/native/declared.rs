@@ -99,10 +99,13 @@ fn the_name_selects_the_wrap_mode_only_without_a_declaration() {
 }
 
 #[test]
-fn a_clustered_plugin_is_rejected_before_it_runs() {
+fn a_clustered_plugin_needs_a_channel_and_the_kind_storage() {
     let clustered = r#""strongroom:declaration": {"properties": {"placement": "clustered"}}"#;
     let Some(spec) = plugin(Storage, "a", clustered) else { return };
     let error = load(&spec).unwrap_err().to_string();
-    assert!(error.contains("cannot have the placement \"clustered\""), "{error}");
-    assert_eq!(check_file(&spec).len(), 1);
+    assert!(error.contains("has no function table \"channel\""), "{error}");
+
+    let Some(spec) = plugin(plugin_host::ProviderKind::HaLock, "a", clustered) else { return };
+    let errors = check_file(&spec);
+    assert!(errors[0].to_string().contains("provides storage, not ha-lock"), "{errors:?}");
 }

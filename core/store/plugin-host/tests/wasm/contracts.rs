@@ -25,8 +25,9 @@ fn ledger(version: &str, data: &Path) -> LoadedPlugin {
 
 async fn storage_conforms(loaded: LoadedPlugin) {
     let mut options = conformance::Options::from_environment();
-    // The other cases open many instances, which takes long and does not depend on the version.
-    options.only = ["S", "L", "V", "B", "U", "C", "D03", "Y01", "Y04"].map(str::to_owned).into();
+    // The other cases open many instances or write many keys. That is slow, whatever the version.
+    let cases = "S L01 L02 L03 L04 L05 L06 L07 L08 L09 L10 V B U C D03 Y01 Y04";
+    options.only = cases.split(' ').map(str::to_owned).collect();
     let report =
         conformance::storage::run(&Components::new(loaded, &SETTINGS, true), &options).await;
     println!("{report}");

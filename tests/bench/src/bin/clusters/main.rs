@@ -23,6 +23,7 @@ mod logins;
 mod neighbour;
 mod one_node;
 mod population;
+mod raft_plugin;
 mod relay;
 mod replication;
 mod service;
@@ -81,7 +82,7 @@ fn main() -> Result<()> {
     } else {
         Args::parse(&[
             "binary", "storages", "parts", "seconds", "runs", "rounds", "entries", "before",
-            "tokens", "latency", "sync", "ttls",
+            "tokens", "latency", "sync", "ttls", "plugin",
         ])?
     };
     // All processes must be started by the main thread, because they end with the thread that has
@@ -129,6 +130,7 @@ async fn run(args: &Args) -> Result<()> {
     let storages = args.text("storages");
     match plan.parts.as_deref().unwrap_or_default() {
         "storages" => storages::run(&plan, storages, millis("latency", 20)?).await,
+        "raft-plugin" => raft_plugin::run(&plan, args.required("plugin")?.as_ref()).await,
         "failovers" => lock_ttl::run(&plan, storages, args.text("ttls").unwrap_or("3s")).await,
         "population" => population::run(&plan, args.number("tokens", 1_000_000)?).await,
         "pki" => engines::compare_mounts(&plan, args.number("entries", 100_000)?).await,
