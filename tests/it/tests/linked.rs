@@ -223,6 +223,18 @@ fn the_suite_finds_writes_that_a_kill_loses() {
 }
 
 #[test]
+#[ignore = "slow: tests/run full runs it"]
+fn three_nodes_tell_a_correct_clustered_backend_from_a_faulty_one() {
+    let folder = TempDir::new().unwrap();
+    let test = |rest: &str| command(folder.path(), &format!("plugin test -cluster {rest}"));
+
+    check(&mut test("-only=N04 quorum"), &[0], &["N04 pass"]);
+
+    let texts = ["S01 pass", "N03 FAIL", "returns a wrong value", "a cluster: no, because N03"];
+    check(&mut test("-only=S01,N03 stale"), &[2], &texts);
+}
+
+#[test]
 fn a_name_that_is_taken_stops_every_command() {
     let folder = TempDir::new().unwrap();
     for (name, problem) in [("redb", "was already added"), ("raft", "is reserved")] {

@@ -13,6 +13,7 @@ mod rejected_login;
 mod sdk_version;
 mod server_lock;
 mod stanzas;
+mod suite;
 pub(crate) mod tutorial;
 
 use std::{fs, path::Path};

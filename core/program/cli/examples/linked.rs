@@ -1,13 +1,15 @@
 //! The binary of the tests in `tests/it/tests/linked.rs`.
 //!
 //! It has the storage backend of `plugins/examples/custom-binary`, and bundled providers under names
-//! that the server does not know. The storage backend `buffered` has a deliberate bug.
+//! that the server does not know. The storage backends `buffered` and `stale` have deliberate bugs.
 
 #[path = "linked/buffered.rs"]
 mod buffered;
 #[expect(dead_code, reason = "one binary serves all tests, so the example's `main` is not called")]
 #[path = "../../../../plugins/examples/custom-binary/src/main.rs"]
 mod example;
+#[path = "linked/stale.rs"]
+mod stale;
 
 use std::{env, error::Error, process::ExitCode, sync::Arc};
 
@@ -69,6 +71,7 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
         .storage(example::Redb)
         .storage(renamed(ProviderKind::Storage, "raft", &clustered)?)
         .storage(buffered::Buffered(memory.1))
+        .storage(stale::Stale(Arc::clone(bundled.find(ProviderKind::Storage, "raft")?)))
         .ha_lock(renamed(ProviderKind::Storage, "inmem", "latch")?)
         .seal(renamed(ProviderKind::Seal, "static", "fixed")?);
     Ok(strongroom::main(providers))

@@ -1,12 +1,15 @@
-//! The case `N01`: three real nodes use the provider during faults, and their clients must see one
+//! The group `N`: three real nodes use the provider during faults, and their clients must see one
 //! consistent state.
+//!
+//! Each case starts a new cluster. The nodes of a shared backend use the configured storage, which
+//! must be empty. The nodes of a clustered backend each get a temporary directory.
 
 use std::{
     sync::atomic::{AtomicBool, Ordering::SeqCst},
     time::Duration,
 };
 
-use conformance::{Class, Environment, Options, Report};
+use conformance::{Class, Environment, ListedCase, Options, Report};
 use futures_util::future::select_all;
 use plugin_api::{
     Op, Storage,
@@ -28,7 +31,9 @@ use crate::{
 
 mod configuration;
 mod faults;
+mod members;
 mod nodes;
+mod replication;
 
 /// Folder of the storage in which the other cases write.
 const SUITE_FOLDER: &str = "conformance/";
@@ -45,24 +50,59 @@ const CLEANING_TIME_MAX: Duration = Duration::from_secs(10);
 /// Number of folders that are listed at the same time when the storage is emptied.
 const PARALLEL_LISTINGS: usize = 4;
 
-/// Runs the case, and empties the storage afterwards.
-pub(crate) async fn run(plan: &Plan, factory: &Factory, options: &Options) -> Result<Report> {
+/// A case of this group.
+#[derive(Clone, Copy)]
+pub(crate) enum Scenario {
+    Faults,
+    Membership,
+    Snapshot,
+    LateMember,
+}
+
+impl Scenario {
+    /// Returns the cases for a clustered backend, or for any other provider.
+    pub(crate) const fn all(is_clustered: bool) -> &'static [Self] {
+        match is_clustered {
+            true => &[Self::Faults, Self::Membership, Self::Snapshot, Self::LateMember],
+            false => &[Self::Faults],
+        }
+    }
+
+    pub(crate) const fn case(self) -> ListedCase {
+        let (id, title) = match self {
+            Self::Faults => ("N01", "clients of three nodes see one state during faults"),
+            Self::Membership => ("N02", "clients see one state while the members change"),
+            Self::Snapshot => ("N03", "a restore gives each member the data of the snapshot"),
+            Self::LateMember => ("N04", "a member that was down, and a new one, get all data"),
+        };
+        ListedCase { id, title }
+    }
+}
+
+/// Runs a case if it is selected, and empties the storage afterwards.
+pub(crate) async fn run(
+    scenario: Scenario,
+    plan: &Plan,
+    factory: &Factory,
+    options: &Options,
+) -> Result<Report> {
     let has_data = AtomicBool::new(false);
-    let clean = async || match has_data.swap(false, SeqCst) {
+    let clean = async || match has_data.swap(false, SeqCst) && !plan.is_clustered() {
         true => delete_all(plan, factory).await,
         false => Ok(()),
     };
     let body = async {
         ensure_unused(plan, factory).await.map_err(|error| error.to_string())?;
-        let errors = [run_nodes(plan, factory, options, &has_data).await, clean().await];
+        let survived = run_nodes(scenario, plan, factory, options, &has_data).await;
+        let errors = [survived, clean().await];
         let errors: Vec<String> =
             errors.iter().filter_map(|it| Some(it.as_ref().err()?.to_string())).collect();
         if errors.is_empty() { Ok(()) } else { Err(errors.join("\n")) }
     };
-    let title = "clients of three nodes see one state during faults";
+    let ListedCase { id, title } = scenario.case();
     // Dropping the case ends the nodes.
     let interrupted = tokio::select! {
-        report = conformance::run_case(options, "N01", title, body) => return Ok(report),
+        report = conformance::run_case(options, id, title, body) => return Ok(report),
         interrupted = interruption() => interrupted,
     };
     clean().await.and(Err(interrupted))
@@ -70,6 +110,10 @@ pub(crate) async fn run(plan: &Plan, factory: &Factory, options: &Options) -> Re
 
 /// Fails if the storage has data of a server or of anybody else, or if a server holds the HA lock.
 pub(crate) async fn ensure_unused(plan: &Plan, factory: &Factory) -> Result<()> {
+    if plan.is_clustered() {
+        return Ok(());
+    }
+
     let (storage, lock) = plan.open(factory).await?;
     let failed =
         |error| Error::new(format!("-cluster: cannot check that the storage is empty: {error}"));
@@ -121,13 +165,14 @@ async fn delete_lock_entries(storage: &dyn Storage) -> plugin_api::Result<()> {
 }
 
 async fn run_nodes(
+    scenario: Scenario,
     plan: &Plan,
     factory: &Factory,
     options: &Options,
     has_data: &AtomicBool,
 ) -> Result<()> {
-    let (storage, _) = plan.open(factory).await?;
-    let is_gated = needs_write_gate(storage.capabilities());
+    let is_gated =
+        !plan.is_clustered() && needs_write_gate(plan.open(factory).await?.0.capabilities());
 
     let mut nodes = Nodes::start(plan, factory).await?;
     let survived = async {
@@ -137,7 +182,17 @@ async fn run_nodes(
         nodes.initialize().await.inspect_err(|_| has_data.store(false, SeqCst))?;
         nodes.prepare().await?;
         nodes.ensure_proxied()?;
-        cause_faults(&mut nodes, factory, options, is_gated).await
+        if plan.is_clustered() {
+            nodes.until_all_vote().await?;
+        }
+
+        let faults = match scenario {
+            Scenario::Faults => Fault::possible(factory.options(), is_gated).collect(),
+            Scenario::Membership => Fault::OF_MEMBERSHIP.to_vec(),
+            Scenario::Snapshot => return replication::restore(&mut nodes).await,
+            Scenario::LateMember => return replication::catch_up(&mut nodes).await,
+        };
+        cause_faults(scenario.case().id, &faults, &mut nodes, factory, options).await
     };
     let survived = survived.await;
     // A failure shows the logs, which must not repeat a secret.
@@ -145,11 +200,13 @@ async fn run_nodes(
     survived.map_err(|error| Error::new(format!("{error}{}", nodes.log_tails())))
 }
 
+/// Causes the faults of the case `id` one after the other, and checks what the clients have seen.
 async fn cause_faults(
+    id: &str,
+    faults: &[Fault],
     nodes: &mut Nodes,
     factory: &Factory,
     options: &Options,
-    is_gated: bool,
 ) -> Result<()> {
     let mut workload = Workload::start(nodes.clients(), options.seed).await.map_err(Error::new)?;
     let rounds = match options.class {
@@ -157,13 +214,13 @@ async fn cause_faults(
         Class::Full => 3,
         Class::Soak => 100,
     };
-    for fault in (0..rounds).flat_map(|_| Fault::possible(factory.options(), is_gated)) {
-        options.progress.show(&format!("N01 {fault}"));
+    for fault in (0..rounds).flat_map(|_| faults) {
+        options.progress.show(&format!("{id} {fault}"));
         let failed = |error: String| Error::new(format!("after the fault \"{fault}\": {error}"));
         fault.cause(nodes, factory).await.map_err(|error| failed(error.to_string()))?;
         workload.survive().await.map_err(failed)?;
     }
-    options.progress.show(&format!("N01 {}", workload.finish().await.map_err(Error::new)?));
+    options.progress.show(&format!("{id} {}", workload.finish().await.map_err(Error::new)?));
     Ok(())
 }
 

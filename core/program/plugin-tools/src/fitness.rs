@@ -82,6 +82,9 @@ const FAULTS: [Fault; 5] = [
     },
 ];
 
+/// Cases that open one node's data twice, or reopen its lock. Neither happens to a clustered backend.
+const OF_SHARED_DATA: [&str; 3] = ["S05", "H13", "H20"];
+
 /// Cases that no use depends on, because `plugin test` cannot always cause their faults.
 const OPTIONAL: [(&[&str], &str); 4] = [
     (&["D04", "H11"], "an orderly restart of the service; add -stop-command and -start-command"),
@@ -122,8 +125,6 @@ fn fit(report: &Report, facts: Facts, wanted: Use) -> Fit {
         Fit::No("only one process can open a local storage backend".into())
     } else if facts.is_partial {
         Fit::NotShown("only selected cases ran".into())
-    } else if wanted == Use::Cluster && is_clustered(report) {
-        Fit::NotShown("the suite runs only one node of a clustered storage backend".into())
     } else if !missing.is_empty() {
         Fit::NotShown(format!("the run lacks {}", missing.join(", ")))
     } else if wanted == Use::SeveralSeals && facts.has_service && is_skipped(report, "K07") {
@@ -133,8 +134,7 @@ fn fit(report: &Report, facts: Facts, wanted: Use) -> Fit {
     }
 }
 
-/// Reports whether the nodes store the data themselves. They share no instance, and `-cluster`
-/// cannot start them.
+/// Reports whether the nodes store the data themselves.
 fn is_clustered(report: &Report) -> bool {
     report.capabilities.is_some_and(|it| it.clustered)
 }
@@ -150,7 +150,10 @@ fn skipped_faults(
     facts: Facts,
     wanted: Use,
 ) -> impl Iterator<Item = &'static Fault> {
-    let is_missing = move |(id, from): &(&str, Use)| *from <= wanted && is_skipped(report, id);
+    let is_missing = move |(id, from): &(&str, Use)| {
+        let is_needless = is_clustered(report) && OF_SHARED_DATA.contains(id);
+        *from <= wanted && !is_needless && is_skipped(report, id)
+    };
     let applies = move |fault: &&Fault| facts.has_service || !fault.needs_service;
     FAULTS.iter().filter(applies).filter(move |fault| fault.cases.iter().any(is_missing))
 }
@@ -165,10 +168,10 @@ fn is_skipped(report: &Report, id: &str) -> bool {
 }
 
 fn untested(report: &Report, facts: Facts) -> Vec<String> {
-    let testable = if is_clustered(report) || facts.is_local { Use::OneNode } else { Use::Cluster };
+    let testable = if facts.is_local { Use::OneNode } else { Use::Cluster };
     let faults = skipped_faults(report, facts, testable);
     // A plugin need not declare its placement, but S05 shows whether instances share the data.
-    let is_unshared = facts.is_volatile || is_skipped(report, "S05");
+    let is_unshared = facts.is_volatile || (is_skipped(report, "S05") && !is_clustered(report));
     let lines = faults.map(|fault| match fault.remedy {
         ADD_CLUSTER if is_unshared => format!("{}; they need shared data", fault.name),
         remedy => format!("{}; {remedy}", fault.name),
@@ -182,10 +185,11 @@ fn untested(report: &Report, facts: Facts) -> Vec<String> {
     }
     if report.capabilities.is_some() {
         if is_clustered(report) {
-            all.push("several nodes".to_owned());
+            all.push("a network partition between the nodes".to_owned());
         }
         if testable == Use::Cluster
             && !is_unshared
+            && !is_clustered(report)
             && report.capabilities.is_some_and(storage::needs_write_gate)
         {
             all.push(LATE_WRITES.to_owned());

@@ -41,7 +41,7 @@ mod test_command;
 mod test_options;
 mod tool;
 
-pub use conformance::{ProgressLines, Report};
+pub use conformance::{ListedCase, ProgressLines, Report};
 
 pub use crate::{
     bench::{CallTimes, Latencies, bench},
@@ -53,6 +53,6 @@ pub use crate::{
     new::{NewPlugin, NewProject, create},
     registry::{InstalledPlugin, PublishedPlugin, RegistryOptions, install, push},
     subject::Target,
-    test::test,
+    test::{list_cases, test},
     test_options::TestOptions,
 };

@@ -49,13 +49,6 @@ enum Source {
     Bundled(Catalog, ProviderKind),
 }
 
-impl Source {
-    fn is_clustered(&self, label: &str) -> bool {
-        let Self::Bundled(catalog, ProviderKind::Storage) = self else { return false };
-        catalog.properties(label).placement == Placement::Clustered
-    }
-}
-
 /// A plugin that was loaded from its file.
 pub(crate) struct LoadedFile {
     provider: Arc<dyn Provider>,
@@ -119,6 +112,17 @@ impl Subject {
         if has_other_lock && subject.own_key_checks() {
             subject.settings.insert("ha_enabled".into(), "true".into());
         }
+
+        if subject.is_clustered() {
+            // The server reads these keys itself, and no test may join the cluster that they name.
+            subject.settings.retain(|name, _| !name.starts_with("retry_join"));
+
+            if let Some(setting) = subject.declaration().properties.directory_setting {
+                let directory =
+                    single_node::use_temporary_directory(&mut subject.settings, setting);
+                subject.directory = Some(directory?);
+            }
+        }
         Ok(subject)
     }
 
@@ -173,19 +177,23 @@ impl Subject {
             loader: catalog.origin(kind, label).to_owned(),
             sha256: String::new(),
         };
-        let mut settings = config.map(|config| settings(config, kind, label)).unwrap_or_default();
+        let settings = config.map(|config| settings(config, kind, label)).unwrap_or_default();
         let source = Source::Bundled(catalog.clone(), kind);
-        let setting = catalog.properties(label).directory_setting;
-        let directory = setting
-            .filter(|_| source.is_clustered(label))
-            .map(|setting| single_node::use_temporary_directory(&mut settings, setting))
-            .transpose()?;
-        Ok(Some(Self { about, settings, source, directory }))
+        Ok(Some(Self { about, settings, source, directory: None }))
+    }
+
+    /// Returns the kind of stanza that uses the provider.
+    pub(crate) fn kind(&self) -> ProviderKind {
+        match &self.source {
+            Source::File(file) => file.spec.kind,
+            Source::Bundled(_, kind) => *kind,
+        }
     }
 
     /// Reports whether the provider is a storage backend whose nodes replicate the data.
     pub(crate) fn is_clustered(&self) -> bool {
-        self.source.is_clustered(&self.about.name)
+        self.kind() == ProviderKind::Storage
+            && self.declaration().properties.placement == Placement::Clustered
     }
 
     /// Reports whether the provider is a storage backend that only one process can open.
@@ -214,9 +222,7 @@ impl Subject {
     /// Deletes the temporary directory of a clustered backend, and uses that of another process.
     pub(crate) fn replace_temporary_directory(&mut self, path: &Path) {
         self.directory = None;
-        if let Source::Bundled(catalog, _) = &self.source
-            && let Some(setting) = catalog.properties(&self.about.name).directory_setting
-        {
+        if let Some(setting) = self.declaration().properties.directory_setting {
             self.settings.insert(setting.to_owned(), path.display().to_string());
         }
     }
@@ -240,7 +246,7 @@ impl Subject {
         let settings = Settings::new(self.settings.clone());
         let copy = tokio::task::spawn_blocking(move || file.copy(host)).await;
         Some(match copy {
-            Ok(Ok(provider)) => provider.open(settings).await,
+            Ok(Ok(provider)) => self.open_provider(provider.as_ref(), settings).await,
             Ok(Err(error)) => Err(error),
             Err(panicked) => Err(plugin_api::Error::new(ErrorKind::Panicked, panicked.to_string())),
         })
@@ -278,7 +284,19 @@ impl Subject {
         let provider = granted.await.map_err(|panicked| {
             plugin_api::Error::new(ErrorKind::Panicked, panicked.to_string())
         })??;
-        provider.open(self.settings_with(&more)).await
+        self.open_provider(provider.as_ref(), self.settings_with(&more)).await
+    }
+
+    /// Opens a copy of the provider. A clustered backend becomes a cluster of one node.
+    async fn open_provider(
+        &self,
+        provider: &dyn Provider,
+        settings: Settings,
+    ) -> plugin_api::Result<Opened> {
+        match self.is_clustered() {
+            true => single_node::open(provider, settings).await,
+            false => provider.open(settings).await,
+        }
     }
 
     fn settings_with(&self, more: &[(&str, &str)]) -> Settings {
@@ -311,7 +329,7 @@ impl Subject {
     pub(crate) async fn open(&self, more: &[(&str, &str)]) -> plugin_api::Result<Opened> {
         let settings = self.settings_with(more);
         match &self.source {
-            Source::File(file) => file.provider.open(settings).await,
+            Source::File(file) => self.open_provider(file.provider.as_ref(), settings).await,
             Source::Bundled(catalog, kind) if self.is_clustered() => {
                 let provider = catalog.find(*kind, &self.about.name).map_err(provider_error)?;
                 single_node::open(provider.as_ref(), settings).await

@@ -1,10 +1,13 @@
 //! Runs the conformance suite on a provider.
 
-use conformance::{Class, Exception, Options, Report, ha_lock, loaded, seal, storage};
+use conformance::{
+    Class, Exception, ListedCase, Options, ProgressLines, Report, ha_lock, loaded, seal, storage,
+};
+use plugin_host::ProviderKind;
 
 use crate::{
     blobs,
-    cluster::{self, Plan},
+    cluster::{self, Plan, Scenario},
     error::{Error, Result},
     factory::Factory,
     fitness::{self, Facts},
@@ -15,6 +18,9 @@ use crate::{
     subject::{Subject, Target},
     test_options::TestOptions,
 };
+
+const COPY_CASE: ListedCase =
+    ListedCase { id: "D06", title: "another copy of the file reads the data" };
 
 /// Runs the conformance suite on all contracts of a provider.
 pub fn test(target: &Target, options: &TestOptions) -> Result<Report> {
@@ -57,11 +63,46 @@ pub fn test(target: &Target, options: &TestOptions) -> Result<Report> {
     })
 }
 
+/// Returns the selected cases, sorted by their IDs. With a target, returns only those for its kind of
+/// provider, which is not opened.
+pub fn list_cases(target: Option<&Target>, options: &TestOptions) -> Result<Vec<ListedCase>> {
+    let options = Options { progress: ProgressLines::default(), ..suite_options(options)? };
+    runtime::block_on(async {
+        let subject = target.map(Subject::load).transpose()?;
+        let scenarios = Scenario::all(subject.as_ref().is_none_or(Subject::is_clustered));
+
+        let mut cases = conformance::cases(&options).await;
+        cases.push(COPY_CASE);
+        cases.extend(scenarios.iter().map(|scenario| scenario.case()));
+        cases.retain(|case| options.selects(case.id));
+        cases.retain(|case| subject.as_ref().is_none_or(|subject| applies(case.id, subject)));
+        cases.sort_by_key(|case| case.id);
+
+        if cases.is_empty() {
+            let provider = subject.as_ref().map_or("any provider", |it| it.about.name.as_str());
+            return Err(no_case_selected(&options, provider));
+        }
+        Ok(cases)
+    })
+}
+
+/// Reports whether a run on this provider can include a case. A storage backend may have an HA lock.
+fn applies(id: &str, subject: &Subject) -> bool {
+    let is_file = subject.file().is_some();
+    match id.chars().next() {
+        Some('A') => is_file,
+        Some('N') => true,
+        Some('K') => subject.kind() == ProviderKind::Seal,
+        Some('H') => subject.kind() != ProviderKind::Seal,
+        _ => subject.kind() == ProviderKind::Storage && (is_file || id != COPY_CASE.id),
+    }
+}
+
 /// Returns the error for a run that has tested nothing, and so must not count as a success.
 fn no_case_selected(options: &Options, provider: &str) -> Error {
     Error::new(format!(
         "\"{}\" matches no case for {provider}; set -only or CONFORMANCE_ONLY to case IDs such as S01, \
-         or to groups such as S (storage), H (HA lock) or K (seal)",
+         or to groups such as S (storage), H (HA lock) or K (seal); -list shows all, and N needs -cluster",
         options.only.join(",")
     ))
 }
@@ -134,7 +175,14 @@ async fn run(target: &Target, factory: &Factory, options: &Options) -> Result<Re
     })?;
     // A storage whose reads or listings are wrong can look empty although it has data.
     if let Some(plan) = plan.filter(|_| !whole.failures().any(|it| it.id.starts_with(['S', 'L']))) {
-        whole.append(cluster::run(&plan, factory, options).await?);
+        let scenarios = Scenario::all(plan.is_clustered());
+        for scenario in scenarios {
+            whole.append(cluster::run(*scenario, &plan, factory, options).await?);
+        }
+
+        if scenarios.iter().all(|scenario| options.selects(scenario.case().id)) {
+            whole.untested_rules.retain(|rule| rule.why != conformance::ONE_NODE);
+        }
     }
     Ok(whole)
 }
@@ -178,7 +226,7 @@ async fn copy_case(factory: &Factory, options: &Options) -> Report {
             Err(error) => Err(format!("unexpected error {:?}: {error}", error.kind)),
         }
     };
-    conformance::run_case(options, "D06", "another copy of the file reads the data", body).await
+    conformance::run_case(options, COPY_CASE.id, COPY_CASE.title, body).await
 }
 
 fn suite_options(options: &TestOptions) -> Result<Options> {
@@ -193,7 +241,8 @@ fn suite_options(options: &TestOptions) -> Result<Options> {
     if !options.only.is_empty() {
         suite_options.only.clone_from(&options.only);
     }
-    if options.cluster && !suite_options.only.is_empty() {
+    let names_nodes = suite_options.only.iter().any(|name| name.starts_with('N'));
+    if options.cluster && !suite_options.only.is_empty() && !names_nodes {
         suite_options.only.push("N".to_owned());
     }
     suite_options.progress = options.progress.clone();

@@ -1,6 +1,11 @@
 //! The configuration of the nodes: the providers of the author's file, and addresses of their own.
 
-use std::{collections::BTreeMap, path, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    path::{self, Path},
+    sync::Arc,
+    time::Duration,
+};
 
 use config::{Config, PluginStanza, Stanza};
 use plugin_api::{HaLock, Opened, Placement, Settings, Storage};
@@ -23,7 +28,17 @@ pub(crate) struct Plan {
     bundled: Catalog,
     /// Label of the tested provider in the stanzas.
     label: String,
+    /// Name of the setting with a node's directory, if the tested provider is a clustered backend.
+    directory_setting: Option<&'static str>,
     pub(super) lock_ttl: Duration,
+}
+
+/// What distinguishes a node of a clustered backend from the others.
+pub(super) struct Member<'a> {
+    pub(super) id: String,
+    pub(super) directory: &'a Path,
+    /// The nodes through which this one joins.
+    pub(super) peers: Vec<&'a Addresses>,
 }
 
 /// The addresses of a node, as `host:port`.
@@ -37,7 +52,10 @@ pub(super) struct Addresses {
 impl Plan {
     /// Checks that three nodes can use the tested provider with the author's configuration.
     pub(crate) fn new(target: &Target, factory: &Factory, opened: &Opened) -> Result<Self> {
-        let refused = |problem: &str| Error::new(format!("-cluster {problem}"));
+        if factory.subject().is_clustered() {
+            return Self::of_clustered(target, factory);
+        }
+
         let path = target.config.as_deref();
         let path = path.ok_or_else(|| refused("needs the stanzas of the nodes; add -config"))?;
         let mut config = load_config(path)?;
@@ -63,7 +81,7 @@ impl Plan {
         if factory.options().volatile || known.any(|it| it.placement != Placement::Shared) {
             return Err(refused(
                 "needs a storage that three processes share, such as etcd; -volatile, and \
-                 in-memory, local and clustered storages do not fit",
+                 in-memory and local storages do not fit, and a clustered one only tests itself",
             ));
         }
         if is_storage && opened.ha_lock.is_none() && config.ha_storage.is_none() {
@@ -74,7 +92,44 @@ impl Plan {
         let lock = config.ha_storage.as_mut().unwrap_or(&mut config.storage);
         lock.settings.insert("ha_enabled".into(), "true".into());
         let lock_ttl = factory.options().ttl.unwrap_or_default().max(LOCK_TTL_MIN);
-        Ok(Self { config, bundled: target.bundled.clone(), label, lock_ttl })
+        let bundled = target.bundled.clone();
+        Ok(Self { config, bundled, label, directory_setting: None, lock_ttl })
+    }
+
+    /// Returns the plan for a clustered backend, which needs no configuration and has its own lock.
+    fn of_clustered(target: &Target, factory: &Factory) -> Result<Self> {
+        let directory_setting = factory.subject().declaration().properties.directory_setting;
+        if directory_setting.is_none() || factory.options().volatile {
+            return Err(refused(
+                "gives each node of a clustered backend a directory for its data; declare that \
+                 setting with Properties::with_directory, and run without -volatile",
+            ));
+        }
+
+        let label = factory.subject().about.name.clone();
+        let mut config = match &target.config {
+            Some(path) => load_config(path)?,
+            None => {
+                let text = format!("storage {label:?} {{}}");
+                let loaded = Config::from_texts("-cluster", &[&text], &|_| None);
+                loaded.map_err(|error| Error::new(error.to_string()))?.config
+            }
+        };
+        if config.storage.label != label {
+            return Err(refused(&format!(
+                "needs a storage stanza for {label:?}; add one to -config"
+            )));
+        }
+        config.ha_storage = None;
+        config.seals.retain(|seal| !seal.disabled);
+
+        let bundled = target.bundled.clone();
+        Ok(Self { config, bundled, label, directory_setting, lock_ttl: LOCK_TTL_MIN })
+    }
+
+    /// Reports whether the nodes store the data themselves.
+    pub(crate) const fn is_clustered(&self) -> bool {
+        self.directory_setting.is_some()
     }
 
     /// Opens the storage and the HA lock of the nodes in this process.
@@ -123,14 +178,22 @@ impl Plan {
     }
 
     /// Returns the configuration file of a node, in JSON.
-    pub(super) fn node(&self, factory: &Factory, addresses: &Addresses) -> Value {
+    pub(super) fn node(
+        &self,
+        factory: &Factory,
+        addresses: &Addresses,
+        member: &Member<'_>,
+    ) -> Value {
         let Self { config, lock_ttl, .. } = self;
         let setting = factory.options().address_setting.as_deref().unwrap_or_default();
         let address = factory.subject().address(setting);
         let service = address.as_deref().map(ServiceAddress::parse);
         let route = service.zip(addresses.proxy.as_deref());
         let provider = |stanza: &Stanza, more: Value| {
-            let mut settings = object(&stanza.flat());
+            let mut settings = match self.directory_setting.filter(|_| stanza.label == self.label) {
+                Some(directory_setting) => member.settings(factory.subject(), directory_setting),
+                None => object(&stanza.flat()),
+            };
             let has_address = stanza.label == self.label && settings.contains_key(setting);
             if let Some((service, proxy)) = route.filter(|_| has_address) {
                 settings.insert(setting.to_owned(), service.moved_to(proxy).into());
@@ -154,7 +217,7 @@ impl Plan {
                 "cluster_address": addresses.cluster,
                 "tls_disable": true,
             }},
-            "ha_lock_ttl": format!("{}s", lock_ttl.as_secs()),
+            "ha_lock_ttl": (!self.is_clustered()).then(|| format!("{}s", lock_ttl.as_secs())),
             "disable_mlock": true,
         });
         if let Some(keys) = node.as_object_mut() {
@@ -206,6 +269,23 @@ impl Plan {
         all.push(plugin(&own));
         all
     }
+}
+
+impl Member<'_> {
+    /// Returns the settings of the node's `storage` stanza.
+    fn settings(&self, subject: &Subject, directory_setting: &str) -> Map<String, Value> {
+        let join = |peer: &&Addresses| json!({"leader_api_addr": format!("http://{}", peer.api)});
+
+        let mut settings = object(&subject.settings);
+        settings.insert(directory_setting.to_owned(), self.directory.display().to_string().into());
+        settings.insert("node_id".to_owned(), self.id.as_str().into());
+        settings.insert("retry_join".to_owned(), self.peers.iter().map(join).collect());
+        settings
+    }
+}
+
+fn refused(problem: &str) -> Error {
+    Error::new(format!("-cluster {problem}"))
 }
 
 fn object(settings: &BTreeMap<String, String>) -> Map<String, Value> {

@@ -7,7 +7,7 @@ use rustix::process::Signal;
 use serde_json::json;
 use storage::TAKEOVER_WAIT;
 
-use super::nodes::{Node, Nodes, WAIT_MAX};
+use super::nodes::{Nodes, WAIT_MAX};
 use crate::{
     error::{Error, Result},
     test_options::TestOptions,
@@ -24,9 +24,15 @@ pub(super) enum Fault {
     RestartService,
     CrashService,
     KillAll,
+    Demote,
+    Replace,
 }
 
 impl Fault {
+    /// The changes of a clustered backend's members. After each, an election needs the changed member.
+    pub(super) const OF_MEMBERSHIP: [Self; 4] =
+        [Self::Demote, Self::Kill, Self::Replace, Self::Kill];
+
     /// Returns the faults that a run with these options can cause. `is_gated` says whether the
     /// nodes use the timed write gate, which assumes that no command arrives very late.
     pub(super) fn possible(
@@ -89,9 +95,15 @@ impl Fault {
             }
             Self::RestartService => _ = service.restart().await.map_err(|error| failed(&error))?,
             Self::CrashService => _ = service.crash().await.map_err(|error| failed(&error))?,
-            Self::KillAll => {
-                nodes.all().iter_mut().for_each(Node::kill);
-                nodes.all().iter_mut().try_for_each(Node::start)?;
+            Self::KillAll => nodes.restart_all()?,
+            Self::Demote => {
+                let standby = nodes.standby().await?;
+                nodes.demote(standby).await?;
+                nodes.promote(standby).await?;
+            }
+            Self::Replace => {
+                let standby = nodes.standby().await?;
+                nodes.replace(standby).await?;
             }
         }
         nodes.until_serving().await
@@ -115,6 +127,8 @@ impl fmt::Display for Fault {
             Self::RestartService => "the service restarts",
             Self::CrashService => "the service is killed",
             Self::KillAll => "all nodes are killed",
+            Self::Demote => "a member loses its vote and gets it back",
+            Self::Replace => "a member is removed, and joins again without data",
         })
     }
 }

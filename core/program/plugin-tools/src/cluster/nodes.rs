@@ -12,24 +12,25 @@ use std::{
 
 use client::{Client, ClientSettings, InitRequest, Token};
 use conformance::{Canaries, Direction, Proxy};
+use plugin_api::variables;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 use tempfile::TempDir;
 use tokio::time::{sleep, timeout};
 
-use super::configuration::{Addresses, Plan};
+use super::configuration::{Addresses, Member, Plan};
 use crate::{
     error::{Error, Result},
     factory::Factory,
 };
 
-const NODES: usize = 3;
+pub(super) const NODES: usize = 3;
 /// Maximum time until the nodes have an expected state.
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(90);
 /// Time that a node has to report its state. A paused process does not answer.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(1);
 /// Time between two checks of the nodes.
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Number of log lines of each node in a failure. The log files are removed.
 const LOG_LINES: usize = 8;
 
@@ -50,6 +51,8 @@ pub(super) struct Node {
     /// Proxy through which the node reaches the service of the tested provider.
     pub(super) proxy: Option<Proxy>,
     addresses: Addresses,
+    /// Data directory for a clustered backend.
+    directory: PathBuf,
     config_file: PathBuf,
     log_file: PathBuf,
     process: Option<Child>,
@@ -59,21 +62,39 @@ fn setup_error(error: impl std::fmt::Display) -> Error {
     Error::new(format!("cannot start the nodes: {error}"))
 }
 
+/// Returns the ID of a node in a clustered backend.
+pub(super) fn member_id(number: usize) -> String {
+    format!("node-{number}")
+}
+
 impl Nodes {
     /// Starts the nodes, without waiting until they answer.
     pub(super) async fn start(plan: &Plan, factory: &Factory) -> Result<Self> {
         // The configurations contain the secrets of the providers.
         let mut builder = tempfile::Builder::new();
         builder.prefix("strongroom-plugin-test-").permissions(Permissions::from_mode(0o700));
-        let folder = builder.tempdir().map_err(setup_error)?;
+        // A clustered backend runs on the configured disk, as in the other cases.
+        let disk = factory.subject().temporary_directory().and_then(Path::parent);
+        let folder = disk.map_or_else(|| builder.tempdir(), |disk| builder.tempdir_in(disk));
+        let folder = folder.map_err(setup_error)?;
+
         let mut all = Vec::new();
         for number in 0..NODES {
-            let mut node = Node::new(number, folder.path(), factory).await.map_err(setup_error)?;
-            let config = plan.node(factory, &node.addresses).to_string();
-            fs::write(&node.config_file, config).map_err(setup_error)?;
-            node.start()?;
-            all.push(node);
+            all.push(Node::new(number, folder.path(), factory).await.map_err(setup_error)?);
         }
+
+        for node in &all {
+            let peers = all.iter().filter(|peer| peer.number != node.number);
+            let member = Member {
+                id: member_id(node.number),
+                directory: &node.directory,
+                peers: peers.map(|peer| &peer.addresses).collect(),
+            };
+            let config = plan.node(factory, &node.addresses, &member).to_string();
+            fs::write(&node.config_file, config).map_err(setup_error)?;
+        }
+
+        all.iter_mut().try_for_each(Node::start)?;
         Ok(Self { all, key: None, lock_ttl: plan.lock_ttl, _folder: folder })
     }
 
@@ -133,6 +154,37 @@ impl Nodes {
     pub(super) fn node(&mut self, number: usize) -> Result<&mut Node> {
         let found = self.all.iter_mut().find(|node| node.number == number);
         found.ok_or_else(|| Error::new(format!("there is no node {number}")))
+    }
+
+    /// Kills all nodes, and starts them again.
+    pub(super) fn restart_all(&mut self) -> Result<()> {
+        self.all.iter_mut().for_each(Node::kill);
+        self.all.iter_mut().try_for_each(Node::start)
+    }
+
+    /// Waits until a node is active, and returns the number of another one.
+    pub(super) async fn standby(&mut self) -> Result<usize> {
+        Ok((self.active().await? + 1) % NODES)
+    }
+
+    /// Sends requests to the active node. Repeats them after an error, which a failover can cause.
+    /// `what` completes the message "cannot …".
+    pub(super) async fn request<T>(
+        &mut self,
+        what: &str,
+        send: impl AsyncFn(&Client) -> Result<T, client::Error>,
+    ) -> Result<T> {
+        let start = Instant::now();
+        loop {
+            let active = self.active().await?;
+            match send(&self.node(active)?.client).await {
+                Ok(result) => return Ok(result),
+                Err(error) if start.elapsed() > WAIT_MAX => {
+                    return Err(Error::new(format!("cannot {what}: {error}")));
+                }
+                Err(_) => sleep(POLL_INTERVAL).await,
+            }
+        }
     }
 
     /// Waits until a node is active, and returns its number.
@@ -214,12 +266,16 @@ impl Node {
         };
         let address = || conformance::free_port().map(|port| format!("127.0.0.1:{port}"));
         let (api, cluster) = (address()?, address()?);
+        let directory = folder.join(number.to_string());
+        fs::create_dir(&directory)?;
+
         let client = Client::from_settings(ClientSettings::at(format!("http://{api}")));
         Ok(Self {
             number,
             client: client.map_err(io::Error::other)?.without_retries(),
             addresses: Addresses { api, cluster, proxy: proxy.as_ref().map(Proxy::address) },
             proxy,
+            directory,
             config_file: folder.join(format!("{number}.json")),
             log_file: folder.join(format!("{number}.log")),
             process: None,
@@ -235,6 +291,10 @@ impl Node {
             // These variables take precedence over all others that the user may have set.
             command.env("STRONGROOM_API_ADDR", format!("http://{}", self.addresses.api));
             command.env("STRONGROOM_CLUSTER_ADDR", format!("https://{}", self.addresses.cluster));
+            // A variable such as VAULT_RAFT_PATH would lead all nodes to the data of a real one.
+            for (name, _) in variables::all().filter(|(name, _)| name.contains("_RAFT_")) {
+                command.env_remove(name);
+            }
             command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).spawn()
         };
         self.process = Some(spawn().map_err(setup_error)?);
@@ -247,6 +307,14 @@ impl Node {
             // The only error is that the process has ended already.
             let _ = process.kill().and_then(|()| process.wait());
         }
+    }
+
+    /// Kills the process, and empties its data directory.
+    pub(super) fn wipe(&mut self) -> Result<()> {
+        self.kill();
+        let wiped =
+            fs::remove_dir_all(&self.directory).and_then(|()| fs::create_dir(&self.directory));
+        wiped.map_err(|error| self.error(&format!("cannot get an empty directory: {error}")))
     }
 
     pub(super) fn signal(&self, signal: Signal) -> Result<()> {

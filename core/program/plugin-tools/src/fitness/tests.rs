@@ -102,13 +102,18 @@ async fn one_of_several_seals_must_report_an_outage() {
 }
 
 #[tokio::test]
-async fn one_node_of_a_clustered_storage_shows_nothing_about_a_cluster() {
-    let mut report = report("storage,ha-lock", &STORAGE.replace("S05", "S05?")).await;
-    report.capabilities.as_mut().unwrap().clustered = true;
-    let lines = ["Fit for one node: yes", "Fit for a cluster: not shown, because the suite runs"];
-    assert_says(&report, Facts::default(), &lines);
-    let text = of(&report, Facts::default()).to_string();
-    assert!(!text.contains("-cluster") && !text.contains("second instance"), "{text}");
+async fn a_clustered_storage_needs_three_nodes_but_no_second_instance() {
+    for (nodes, line) in [
+        ("", "Fit for a cluster: not shown, because the run lacks three real nodes"),
+        ("", "Not tested: three real nodes under faults; add -cluster"),
+        (" N01 N02 N03 N04", "Fit for a cluster: yes"),
+        (" N01 N02 N03! N04", "Fit for a cluster: no, because N03 failed"),
+    ] {
+        let mut report = report("storage,ha-lock", &format!("D01 S05? H13? H20?{nodes}")).await;
+        report.capabilities.as_mut().unwrap().clustered = true;
+
+        assert_says(&report, Facts::default(), &[line, "Not tested: a network partition"]);
+    }
 }
 
 #[tokio::test]

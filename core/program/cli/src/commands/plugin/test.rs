@@ -3,9 +3,10 @@
 use std::{fs, time::Duration};
 
 use plugin_tools::{ProgressLines, Report, TestOptions};
+use serde_json::json;
 use terminal::{
     Args, Arguments, Command, Failure, Flag, Globals, Outcome, durations, globals, out,
-    show::Format,
+    show::{self, Document, Format, table},
 };
 
 use crate::progress::Progress;
@@ -14,6 +15,7 @@ const FLAGS: &[Flag] = &[
     super::CONFIG,
     Flag::text("class", "The length of the run: quick, full or soak. The default is quick."),
     Flag::text("seed", "The seed of an earlier run, to repeat it."),
+    Flag::boolean("list", "List the cases instead of running them. FILE is then optional."),
     Flag::list("only", "The cases (S01) or groups (S) to run."),
     Flag::pairs(
         "except",
@@ -80,8 +82,9 @@ const FLAGS: &[Flag] = &[
     Flag::boolean(
         "cluster",
         "Also run three nodes with the stanzas of -config, inject faults, and check that their \
-         clients see a consistent state. The storage backend must be empty, and is emptied \
-         afterward. No server may use the HA lock.",
+         clients see a consistent state. A shared storage backend must be empty, and is emptied \
+         afterward. No server may use its HA lock. A clustered backend gets temporary directories, \
+         and is also tested for membership changes and snapshots.",
     ),
 ];
 
@@ -105,16 +108,26 @@ pub(super) const COMMAND: Command = Command {
             "strongroom plugin test -config=test.hcl -address-setting=address -cluster \
              -kill-command=./kill.sh -start-command=./start.sh ./mystore.wasm",
         ),
+        ("List the cases:", "strongroom plugin test -list"),
         ("Write reports:", "strongroom plugin test -junit=out.xml -report=out.json ./mystore.wasm"),
     ],
     flags: &[FLAGS, globals::FORMAT],
     globals: Globals::None,
-    arguments: Arguments::Exactly(1),
+    arguments: Arguments::Between(0, 1),
     run: test,
 };
 
 fn test(args: &Args) -> Outcome {
     let options = options(args)?;
+    if args.flags.is("list") {
+        return list(args, &options);
+    }
+    if args.argument(0).is_empty() {
+        return Err(Failure::Local(
+            "Not enough arguments: give a plugin file or the name of a bundled provider".into(),
+        ));
+    }
+
     let progress = Progress::spinner("Running the conformance suite");
     let progress = ProgressLines::new(move |line| progress.report(line));
     let report = plugin_tools::test(&super::target(args), &TestOptions { progress, ..options });
@@ -134,6 +147,16 @@ fn test(args: &Args) -> Outcome {
         0 => Ok(()),
         _ => Err(Failure::Exit(2)),
     }
+}
+
+fn list(args: &Args, options: &TestOptions) -> Outcome {
+    let target = Some(super::target(args)).filter(|target| !target.name.is_empty());
+    let cases = plugin_tools::list_cases(target.as_ref(), options).map_err(Failure::of)?;
+
+    let document = cases.iter().map(|case| json!({"id": case.id, "title": case.title})).collect();
+    let rows = cases.iter().map(|case| vec![case.id.to_owned(), case.title.to_owned()]);
+    show::output(args, &table::with_header(&["ID", "Title"], rows), &Document::Leaf(document));
+    Ok(())
 }
 
 fn options(args: &Args) -> Outcome<TestOptions> {

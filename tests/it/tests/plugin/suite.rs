@@ -1,0 +1,49 @@
+//! Tests of `plugin test -list`, and of `plugin test -cluster` on a clustered storage backend.
+
+use std::fs;
+
+use serde_json::Value;
+
+use crate::plugin::projects::Projects;
+
+/// Returns the sorted IDs of a JSON list of cases.
+fn ids(cases: &Value) -> Vec<&str> {
+    let cases = cases.as_array().unwrap().iter();
+    let mut ids: Vec<&str> = cases.map(|case| case["id"].as_str().unwrap()).collect();
+    ids.sort_unstable();
+    ids
+}
+
+#[test]
+fn the_list_has_the_cases_of_a_run() {
+    let projects = Projects::new();
+    let json = |line: &str| -> Value {
+        serde_json::from_str(&projects.plugin(&format!("test -format=json {line}")).exits(0).out)
+            .unwrap()
+    };
+
+    let all =
+        ["S01 ", "L11 ", "D06 ", "H01 ", "K01 ", "A01 ", "N04 ", "a prefix must end in a slash"];
+    projects.plugin("test -list").exits(0).prints(&all);
+
+    let run = json("-volatile -only=S,V,K,A inmem");
+    assert_eq!(ids(&json("-list -only=S,V,K,A inmem")), ids(&run["cases"]));
+    assert_eq!(ids(&json("-list -only=N inmem")), ["N01"]);
+    assert_eq!(ids(&json("-list -only=N raft")), ["N01", "N02", "N03", "N04"]);
+
+    projects.plugin("test -list -only=X").exits(1).prints(&["matches no case"]);
+    projects.plugin("test").exits(1).prints(&["give a plugin file"]);
+}
+
+#[test]
+#[ignore = "slow: tests/run full runs it"]
+fn three_nodes_of_bundled_raft_leave_the_configured_directory_alone() {
+    let projects = Projects::new();
+    fs::create_dir(projects.path("data")).unwrap();
+    fs::write(projects.path("c.hcl"), "storage \"raft\" { path = \"data\" }\n").unwrap();
+
+    let line = "VAULT_RAFT_PATH=data strongroom plugin test -config=c.hcl -cluster -only=N04 raft";
+    projects.shell(".", line).exits(0).prints(&["N04 pass"]);
+
+    assert_eq!(fs::read_dir(projects.path("data")).unwrap().count(), 0);
+}
