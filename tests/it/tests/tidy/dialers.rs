@@ -17,10 +17,13 @@ const BYPASSES: [&str; 11] = [
     ".connect_lazy(",
 ];
 
-const EXCEPTIONS: [&str; 4] = [
+const EXCEPTIONS: [&str; 6] = [
     "core/base/dial/",
     // Resolves the addresses of listeners.
     "core/base/config/src/address.rs",
+    // Set and read a timeout in the settings of the AWS SDK, whose requests our client sends.
+    "core/clients/cloud/src/aws/chain.rs",
+    "core/clients/cloud/src/aws/transport.rs",
     // Finds the address for a one-time password. The program `ssh` connects.
     "core/program/cli/src/commands/ssh/target.rs",
     "plugins/examples/",
