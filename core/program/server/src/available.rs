@@ -70,7 +70,6 @@ pub fn available_providers(
     for kind in [ProviderKind::Storage, ProviderKind::HaLock, ProviderKind::Seal] {
         let mut names = catalog.labels(kind);
         names.extend((kind == ProviderKind::Seal).then(|| seal::SHAMIR.to_owned()));
-        names.sort_by_key(|name| ORDER.iter().position(|it| it == name).unwrap_or(usize::MAX));
 
         for name in names {
             let Declaration { description, settings, properties, .. } =
@@ -89,6 +88,9 @@ pub fn available_providers(
     }
 
     add_new(&mut all, plugin_directory.map(plugin_files::find).unwrap_or_default());
+    // The first provider is the default, which must not depend on whether it is bundled or a file.
+    let rank = |name: &str| ORDER.iter().position(|it| *it == name).unwrap_or(usize::MAX);
+    all.sort_by_key(|it| (it.kind as u8, rank(&it.name)));
 
     let locks = all.iter().filter_map(ProviderInfo::as_lock).collect();
     add_new(&mut all, locks);

@@ -151,7 +151,10 @@ pub fn remedy(error: &plugin_host::Error) -> String {
         plugin_host::Error::NotFound { kind, label, .. }
             if is_optional(*kind, label) || (*kind == HaLock && is_optional(Storage, label)) =>
         {
-            format!("; to add it, build the server with: cargo build --release --features {label}")
+            format!(
+                "; to add it, load its file with a plugin stanza, or build the server with: cargo \
+                 build --release --features {label}"
+            )
         }
         plugin_host::Error::NotFound { kind, label, .. } => {
             format!("; name one of these{}", migration_path(*kind, label))
