@@ -29,6 +29,7 @@ jobs:
       - run: apt-get update && apt-get install -y --no-install-recommends rpm
       - run: cargo install mdbook --version 0.5.2 --locked
       - run: rustup component add llvm-tools
+      - run: rustup target add wasm32-wasip2
       - run: config/package/build --pgo
       - uses: actions/upload-artifact@v4
         with:

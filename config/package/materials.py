@@ -21,11 +21,11 @@ def output(*command):
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
 
 
-def linked_crates():
-    """Returns the crates of the program as (name, version), each with its direct dependencies."""
+def linked_crates(*selection):
+    """Returns the crates that these options of Cargo select as (name, version), each with its direct dependencies."""
     # Unlike "cargo metadata", this command leaves out what only tests and build scripts use.
     tree = output(
-        "cargo", "tree", "--quiet", "--locked", "--package=strongroom", "--color=never",
+        "cargo", "tree", "--quiet", "--locked", *selection, "--color=never",
         "--edges=normal,no-proc-macro", "--prefix=depth",
     )
     crates, parents = {}, []
@@ -37,10 +37,10 @@ def linked_crates():
     return crates
 
 
-def manifests():
-    """Returns Cargo's description of each crate, by (name, version)."""
-    host = output("rustc", "--print=host-tuple").strip()
-    text = output("cargo", "metadata", "--quiet", "--locked", "--format-version=1", f"--filter-platform={host}")
+def manifests(*selection, target=None):
+    """Returns Cargo's description of each crate, by (name, version). The default target is this machine."""
+    target = target or output("rustc", "--print=host-tuple").strip()
+    text = output("cargo", "metadata", "--quiet", "--locked", *selection, "--format-version=1", f"--filter-platform={target}")
     return {(crate["name"], crate["version"]): crate for crate in json.loads(text)["packages"]}
 
 
@@ -117,7 +117,7 @@ def license_texts(downloaded, bundled):
 
 
 def main(program, version, bill, licenses, *debian_packages):
-    crates, described, digests = linked_crates(), manifests(), checksums()
+    crates, described, digests = linked_crates("--package=strongroom"), manifests(), checksums()
     root = ("strongroom", version)
     if root not in crates:
         sys.exit(f"the program has the version {version}, but this clone has another one; use the program's commit")

@@ -37,6 +37,7 @@ mod reachability;
 mod record_locks;
 mod restored_etcd;
 mod revocations;
+mod shipped_plugins;
 mod slow;
 mod slow_network;
 mod standby_reads;

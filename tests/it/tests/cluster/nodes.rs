@@ -324,12 +324,21 @@ pub(crate) async fn start_server(
     program: PathBuf,
     delay: Option<&Delay>,
 ) -> (TestServer, Proxy) {
+    start_server_with(stanzas, program, delay, Variables::new()).await
+}
+
+/// Works like [`start_server`], with these environment variables.
+pub(crate) async fn start_server_with(
+    stanzas: &str,
+    program: PathBuf,
+    delay: Option<&Delay>,
+    variables: Variables,
+) -> (TestServer, Proxy) {
     let cluster_address = free_address();
     let link = delay::proxy(&cluster_address, delay).await;
     let text = format!("{stanzas}cluster_addr = \"https://{}\"\n", link.address());
     let listener = format!(" cluster_address = \"{cluster_address}\"\n");
-    let server =
-        TestServer::launch_program(program, free_address(), &text, &listener, Variables::new());
+    let server = TestServer::launch_program(program, free_address(), &text, &listener, variables);
     server.ready().await;
     (server, link)
 }

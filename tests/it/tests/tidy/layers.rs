@@ -212,6 +212,8 @@ fn complaint(user: &Crate, dependency: &Value) -> Option<String> {
     };
     match user.path[0].as_str() {
         "tests" => None,
+        // This crate only links providers into native libraries.
+        "plugins" if user.name == "plugin-libraries" => None,
         "plugins" => (!FOR_PROVIDERS.contains(&name))
             .then(|| format!("{} may use {FOR_PROVIDERS:?}, not {name}", user.name)),
         // `plugin test` runs the conformance suite, and the clients of the tests of clusters.

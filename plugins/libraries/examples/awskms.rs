@@ -1,0 +1,3 @@
+//! The provider `awskms` as a native library.
+
+use seal_awskms as _;

@@ -1,0 +1,3 @@
+//! The provider `etcd` as a native library.
+
+use storage_etcd as _;

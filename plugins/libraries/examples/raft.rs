@@ -1,0 +1,3 @@
+//! The provider `raft` as a native library.
+
+use storage_raft as _;
