@@ -9,7 +9,7 @@ use cloud::{
     aws::{Credentials, Environment, Signer, check_region, endpoint_variant, profile_changes},
     cache::Cache,
 };
-use plugin_api::{Account, EnvironmentLookup, Op, Result, Settings, settings::invalid};
+use plugin_api::{Account, EnvironmentLookup, Error, Op, Result, Settings, settings::invalid};
 use tokio::sync::OnceCell;
 
 use crate::{client::login, config::Config, environment::variables, http::Http};
@@ -63,7 +63,8 @@ impl GrantedKmsKey {
     pub async fn send(&self, op: Op, operation: &str, body: String) -> Result<Response<Bytes>> {
         let connection = self.connection.get_or_try_init(|| self.connect()).await?;
         connection.http.pause.wait(op, "AWS").await?;
-        let credentials = connection.credentials.get().await?;
+        // Without the flag, a sealed server would ask STS or the instance ten times a second.
+        let credentials = connection.credentials.get().await.map_err(Error::maybe_applied)?;
 
         let target = format!("TrentService.{operation}");
         let headers = [("content-type", "application/x-amz-json-1.1"), ("x-amz-target", &target)];

@@ -2,10 +2,12 @@
 
 use std::{
     net::TcpListener,
+    sync::Arc,
     time::{Duration, Instant},
 };
 
-use plugin_api::{Error, ErrorKind, Op, Secret};
+use plugin_api::{Error, ErrorKind, Op, Secret, Settings};
+use seal_awskms::GrantedKmsKey;
 
 use crate::{
     aws::{AWS, op, open},
@@ -89,4 +91,24 @@ async fn refusals_have_a_kind() {
     let url = stub::serve(|_| (502, "<html>".to_owned())).await;
     let settings = [("endpoint", url.as_str()), ("kms_key_id", "k"), ("region", "us-east-1")];
     assert_eq!(wrap(op(), &settings).await.kind, ErrorKind::Unavailable);
+}
+
+/// A sealed server polls quickly after a retryable error without `maybe_applied`.
+#[tokio::test]
+async fn missing_credentials_of_a_grant_are_no_connection_failure() {
+    let environment = |name: &str| match name {
+        "AWS_EC2_METADATA_DISABLED" => Some("true".to_owned()),
+        "AWS_CONFIG_FILE" | "AWS_SHARED_CREDENTIALS_FILE" => Some("/dev/null".to_owned()),
+        _ => None,
+    };
+    let mut settings = Settings::default();
+    settings.set("kms_key_id", "k");
+    settings.set("region", "us-east-1");
+    settings.set("endpoint", "http://127.0.0.1:1");
+
+    let key = GrantedKmsKey::new(settings, Arc::new(environment)).unwrap();
+    let error = key.send(op(), "DescribeKey", "{}".to_owned()).await.unwrap_err();
+
+    assert!(error.message.contains("cannot get credentials"), "{error}");
+    assert!(error.retryable && error.maybe_applied, "{error:?}");
 }
