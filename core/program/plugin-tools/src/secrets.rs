@@ -51,7 +51,8 @@ pub(crate) fn of(
     secrets
 }
 
-fn sounds_secret(name: &str) -> bool {
+/// Reports whether the name of a setting suggests a secret value.
+pub(crate) fn sounds_secret(name: &str) -> bool {
     let name = name.to_lowercase();
     let has_word = SECRET_WORDS.iter().any(|word| name.contains(word))
         || name.split('_').any(|word| matches!(word, "pin" | "pass" | "pwd"));

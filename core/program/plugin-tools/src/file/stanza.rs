@@ -4,11 +4,12 @@ use std::{collections::BTreeMap, path};
 
 use config::{Config, PluginGrant};
 use plugin_api::{Declaration, Manifest, Placement, Setting, SettingType, Settings};
-use plugin_host::{LoadError, hcl_string};
+use plugin_host::{KeyService, LoadError, hcl_string};
 
 use crate::{
     error::Result,
     file::{Format, PluginFile},
+    secrets::sounds_secret,
     subject,
 };
 
@@ -106,9 +107,7 @@ impl PluginFile {
 
     /// Returns the lines of a component's grants. Those that it may not need are comments.
     fn grant_lines(&self, imports: &[String], tested: &[PluginGrant]) -> Result<Vec<String>> {
-        let is_untested = |example: &&str| {
-            !tested.iter().any(|grant| example.starts_with(&format!("grant \"{}\"", grant.kind)))
-        };
+        let is_untested = |example: &&str| !tested.iter().any(|grant| replaces(grant, example));
         let errors = plugin_host::check_file(&self.spec()?);
         let needed = errors.iter().filter_map(LoadError::missing_grant).filter(is_untested);
         let mut lines: Vec<String> = needed.map(str::to_owned).collect();
@@ -162,8 +161,20 @@ fn required_line(plugin: &str, setting: &Setting, tested: Option<String>) -> Str
     format!("{}\n", line.trim_end())
 }
 
+/// Reports whether a grant makes an example unnecessary. A key grant also allows `wasi:http`.
+fn replaces(grant: &PluginGrant, example: &str) -> bool {
+    let key_kinds = [KeyService::AwsKms, KeyService::AzureKeyVault].map(KeyService::word);
+    let kind = if key_kinds.contains(&grant.kind.as_str()) { "http" } else { &grant.kind };
+    example.starts_with(&format!("grant \"{kind}\""))
+}
+
+/// Returns the line of a grant, without the credentials that a key grant may have.
 fn grant_line(grant: &PluginGrant) -> String {
     let mut settings = grant.settings.clone();
+
+    // The setting `cert_bytes` contains a private key.
+    settings.retain(|name, _| !sounds_secret(name) && name != "cert_bytes");
+
     for (name, text) in &mut settings {
         if name.ends_with("_file") || (grant.kind == "dir" && name == "path") {
             *text = absolute(text);
@@ -195,4 +206,36 @@ fn value(text: &str) -> String {
 /// Returns a path as `plugin test` resolves it, because a server has another working directory.
 fn absolute(text: &str) -> String {
     path::absolute(text).map_or_else(|_| text.to_owned(), |path| path.display().to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TEST_HCL: &str = r#"
+        storage "inmem" {}
+        plugin "seal" "aws-http" {
+          grant "aws-kms" "a" {
+            kms_key_id = "k"  access_key = "CANARY"  secret_key = "CANARY"  session_token = "CANARY"
+          }
+          grant "azure-key-vault" "b" {
+            key_name = "k"  client_secret = "CANARY"  cert_bytes = "CANARY"  cert_password = "CANARY"
+          }
+        }"#;
+
+    #[test]
+    fn a_key_grant_is_printed_without_credentials_and_needs_no_http_grant() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("test.hcl");
+        std::fs::write(&path, TEST_HCL).unwrap();
+        let config = subject::load_config(&path).unwrap();
+
+        let components = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/components");
+        let file = PluginFile::read(&format!("{components}/seal-aws-http.wasm")).unwrap();
+        let text = file.stanza_with(Some(&config)).unwrap();
+
+        assert!(text.contains(r#"grant "aws-kms" "a" { kms_key_id = "k" }"#), "{text}");
+        assert!(text.contains(r#"grant "azure-key-vault" "b" { key_name = "k" }"#), "{text}");
+        assert!(!text.contains(r#"grant "http""#), "{text}");
+    }
 }
