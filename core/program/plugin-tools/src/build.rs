@@ -182,7 +182,7 @@ fn go(folder: &Path, target: &str, report: Report<'_>) -> Result<PathBuf> {
     // The digest of the file must not depend on this path, as the build ID does, or on Git.
     let flags =
         format!("-ldflags=-w -buildid= -extldflags \"-Xlinker '--version-script={script}'\"");
-    let file = prepare_output(folder, "so")?;
+    let file = prepare_output(folder, Language::Go)?;
     GO.run(
         folder,
         &["build", "-buildmode=c-shared", "-trimpath", "-buildvcs=false", &flags, "-o", &file, "."],
@@ -193,13 +193,13 @@ fn go(folder: &Path, target: &str, report: Report<'_>) -> Result<PathBuf> {
 
 /// Builds a C plugin with the project's `Makefile`, which lists the libraries that the plugin uses.
 fn c(folder: &Path, report: Report<'_>) -> Result<PathBuf> {
-    let file = prepare_output(folder, "so")?;
+    let file = prepare_output(folder, Language::C)?;
     MAKE.run(folder, &[&format!("PLUGIN={file}")], report)?;
     Ok(folder.join(file))
 }
 
 fn python(folder: &Path, report: Report<'_>) -> Result<PathBuf> {
-    let file = prepare_output(folder, "wasm")?;
+    let file = prepare_output(folder, Language::Python)?;
     let (description, world) = read_plugin_json(folder)?;
     let world =
         if wants_http(&description) { world.replace("-plugin", "-http-plugin") } else { world };
@@ -216,7 +216,7 @@ fn python(folder: &Path, report: Report<'_>) -> Result<PathBuf> {
 }
 
 fn javascript(folder: &Path, report: Report<'_>) -> Result<PathBuf> {
-    let file = prepare_output(folder, "wasm")?;
+    let file = prepare_output(folder, Language::JavaScript)?;
     let (description, world) = read_plugin_json(folder)?;
     let has_local_tools = folder.join("node_modules").is_dir();
     if !has_local_tools && tool::output("componentize-js", &["--version"]).is_none() {
@@ -245,22 +245,26 @@ fn wants_http(description: &str) -> bool {
 }
 
 /// Creates the `build` folder, and returns the path for the built plugin.
-fn prepare_output(folder: &Path, extension: &str) -> Result<String> {
+fn prepare_output(folder: &Path, language: Language) -> Result<String> {
     let failed = |error: std::io::Error| Error::new(format!("{}: {error}", folder.display()));
     fs::create_dir_all(folder.join("build")).map_err(failed)?;
-    output_file(folder, extension)
+    output_file(folder, language)
 }
 
 /// Returns the path of the built plugin, relative to the project:
 /// `build/<name of the project folder>.<extension>`.
-pub(crate) fn output_file(folder: &Path, extension: &str) -> Result<String> {
+pub(crate) fn output_file(folder: &Path, language: Language) -> Result<String> {
     let failed = |error: std::io::Error| Error::new(format!("{}: {error}", folder.display()));
     let absolute = fs::canonicalize(folder).map_err(failed)?;
     let name = absolute.file_name().unwrap_or_default().to_string_lossy();
 
     // Make cannot handle spaces, colons and the like in the name of a target.
-    let name = name.replace(|c: char| !c.is_alphanumeric() && !"._-+@,".contains(c), "-");
-    Ok(format!("build/{name}.{extension}"))
+    let is_unfit_for_make = |c: char| !c.is_alphanumeric() && !"._-+@,".contains(c);
+    Ok(match language {
+        Language::C => format!("build/{}.so", name.replace(is_unfit_for_make, "-")),
+        Language::Go | Language::Rust => format!("build/{name}.so"),
+        Language::Python | Language::JavaScript => format!("build/{name}.wasm"),
+    })
 }
 
 /// Reads `plugin.json`. Returns the manifest and the WIT world to build for.

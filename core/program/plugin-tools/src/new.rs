@@ -197,8 +197,7 @@ fn built_file(folder: &Path, name: &str, language: Language) -> Result<PathBuf> 
             let library = format!("libstrongroom_plugin_{}.so", name.replace('-', "_"));
             Path::new(&target).join("release").join(library)
         }
-        Language::Go | Language::C => build::output_file(folder, "so")?.into(),
-        Language::Python | Language::JavaScript => build::output_file(folder, "wasm")?.into(),
+        _ => build::output_file(folder, language)?.into(),
     })
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use plugin_api::Declaration;
+use plugin_api::{Declaration, Settings, variables};
 
 use crate::service::ServiceAddress;
 
@@ -34,6 +34,7 @@ pub(crate) fn of(
 ) -> Vec<(String, String)> {
     let mut secrets = Vec::new();
     for (name, value) in settings {
+        let value = &resolved(declaration, name, value).unwrap_or_else(|| value.clone());
         let is_secret =
             declaration.setting(name).map_or_else(|| sounds_secret(name), |it| it.is_secret);
         if is_secret || password_setting == Some(name.as_str()) {
@@ -49,6 +50,16 @@ pub(crate) fn of(
 
     secrets.retain(|(_, secret)| secret.len() >= BYTES_MIN);
     secrets
+}
+
+/// Returns the text that the provider receives, if the server resolves the setting for it.
+fn resolved(declaration: Declaration, name: &str, value: &str) -> Option<String> {
+    declaration.setting(name).filter(|setting| setting.is_resolved)?;
+
+    let mut single = Settings::default();
+    single.set(name, value);
+    let text = single.take_secret(name, &variables::get).ok()??;
+    Some(text.expose().clone())
 }
 
 /// Reports whether the name of a setting suggests a secret value.
@@ -80,9 +91,15 @@ mod tests {
 
     #[test]
     fn secrets_are_declared_or_recognized() {
-        const SETTINGS: &[Setting] = &[optional("login", "").secret(), optional("key", "")];
+        const SETTINGS: &[Setting] =
+            &[optional("login", "").secret().resolved(), optional("key", "")];
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, "hunter2!\n").unwrap();
+        let source = format!("file://{}", file.path().display());
+
         for (name, value, is_found) in [
             ("login", "hunter2!", true),
+            ("login", source.as_str(), true),
             ("key", "hunter2!", false),
             ("flagged", "hunter2!", true),
             ("api_token", "hunter2!", true),

@@ -27,9 +27,20 @@ async fn commands_and_stanzas_work_in_a_folder_with_any_name() {
     projects.shell(".", &commands(&built)).exits(0);
 
     let (_, stanzas) = built.split_once("Use it:").unwrap();
-    let variables = vec![("MY_KMS_KEY", "ab".repeat(32))];
+    let variables = vec![("PLUGIN_MY_KMS_KEY", "ab".repeat(32))];
     let server = TestServer::launch_at(free_address(), &format!("{FILE}{stanzas}"), "", variables);
     server.ready().await;
     server.client(None).init(&one_recovery_key()).await.unwrap();
     server.active().await;
+}
+
+#[test]
+fn only_make_gets_another_file_name_than_that_of_the_folder() {
+    let projects = Projects::new();
+    for (lang, file) in
+        [("c", "build/my-c.so"), ("go", "'build/my go.so'"), ("js", "'build/my js.wasm'")]
+    {
+        let line = format!("new -lang={lang} -name=a");
+        projects.run(&line, |new| _ = new.arg(format!("my {lang}"))).exits(0).prints(&[file]);
+    }
 }

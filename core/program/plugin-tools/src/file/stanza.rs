@@ -152,7 +152,8 @@ fn required_line(plugin: &str, setting: &Setting, tested: Option<String>) -> Str
     let line = match tested.filter(|_| !setting.is_secret) {
         Some(text) => format!("  {key} = {}  # As in test.hcl. {help}", value(&text)),
         None if setting.is_secret && setting.is_resolved => {
-            let variable = format!("{plugin}_{name}").to_uppercase();
+            // Without the prefix, a plugin could choose a variable such as `AWS_SECRET_ACCESS_KEY`.
+            let variable = format!("PLUGIN_{plugin}_{name}").to_uppercase();
             let variable = variable.replace(|c: char| !c.is_ascii_alphanumeric(), "_");
             format!("  {key} = \"env://{variable}\"  # Set this variable. {help}")
         }
