@@ -95,9 +95,17 @@ impl Barrier {
         let mut stored = store.get(KEYRING).await?.ok_or(Error::NotInitialized)?;
         let mut opened = Keyring::open(root_key, KEYRING, &stored.value);
         if store.mode == Mode::Journaled || has_interrupted_commit(&store).await? {
-            let keyring = finish_root_key_change(&store, root_key, opened).await?;
-            journal::recover(&store, &keyring).await?;
-            // Both calls may have replaced the keyring.
+            // The journal comes first, because its record may complete a change of the root key.
+            let keyring = match opened {
+                Err(Error::WrongRootKey) => next_keyring(&store, root_key).await?,
+                opened => Some(opened?),
+            };
+            journal::recover(&store, &keyring.ok_or(Error::WrongRootKey)?).await?;
+
+            stored = store.get(KEYRING).await?.ok_or(Error::NotInitialized)?;
+            opened = Keyring::open(root_key, KEYRING, &stored.value);
+            finish_root_key_change(&store, root_key, opened).await?;
+
             stored = store.get(KEYRING).await?.ok_or(Error::NotInitialized)?;
             opened = Keyring::open(root_key, KEYRING, &stored.value);
         }
