@@ -152,7 +152,7 @@ impl Node {
             stored::await_state(&store, &lock, cache.as_deref(), &protection, &settings).await?;
         let facts = Arc::new(Facts::new(settings, store, cache, protection, clock, locking, state));
         let archives =
-            Archives::new(&facts.storage, facts.cache.clone(), &facts.protection, &facts.settings);
+            Archives::new(&facts.store, facts.cache.clone(), &facts.protection, &facts.settings);
         let archives = Arc::new(archives);
         let transition = Arc::new(Transitions::new(&facts));
         let node = Arc::new_cyclic(|weak_self| Self {

@@ -53,6 +53,7 @@ type Batch = Vec<(String, Bytes)>;
 /// Writes and checks the snapshot archives of a node, and replaces its entries by theirs.
 pub(crate) struct Archives {
     storage: Arc<dyn Storage>,
+    has_gate: bool,
     cache: Option<Arc<Cache>>,
     protection: Arc<Protection>,
     buckets: Option<Arc<dyn SnapshotBuckets>>,
@@ -68,16 +69,16 @@ pub(crate) struct Archives {
 
 impl Archives {
     pub(crate) fn new(
-        storage: &Arc<dyn Storage>,
+        store: &barrier::Store,
         cache: Option<Arc<Cache>>,
         protection: &Arc<Protection>,
         settings: &crate::NodeSettings,
     ) -> Self {
-        let (storage, protection) = (Arc::clone(storage), Arc::clone(protection));
         Self {
-            storage,
+            storage: Arc::clone(store.storage()),
+            has_gate: store.has_gate(),
             cache,
-            protection,
+            protection: Arc::clone(protection),
             buckets: settings.snapshot_buckets.clone(),
             safety_folders: settings.safety_folders.clone(),
             api_addr: settings.identity.api_addr.clone(),

@@ -35,7 +35,7 @@ const UNCHECKED: &[&str] = &[
     "core/check-",
     "core/hsm/",
     "core/init-unfinished",
-    "core/journal/",
+    barrier::JOURNAL_FOLDER,
     "core/keyring-next",
     "core/plugin-reload-probe-",
     "core/recovery-config",

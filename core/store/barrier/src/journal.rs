@@ -37,7 +37,7 @@ pub(crate) mod form;
 mod tests;
 
 /// Storage folder of the journal records.
-pub(crate) const FOLDER: &str = "core/journal/";
+pub const FOLDER: &str = "core/journal/";
 /// Storage folder of the seal's records and the keyring, which are read before the journal.
 pub(crate) const CORE: &str = "core/";
 /// Maximum number of concurrent calls of the storage for one record.

@@ -60,6 +60,7 @@ pub use crate::{
     error::{Corruption, Error, Result},
     exported::ExportedKeys,
     found::Found,
+    journal::FOLDER as JOURNAL_FOLDER,
     origin::{MIGRATED, MIGRATION_MARKER, Origin},
     parsed::Parsed,
     point_in_time::PointInTime,

@@ -60,6 +60,53 @@ async fn a_restore_and_its_undo_survive_failovers_and_leave_the_lock_alone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
+async fn an_undo_completes_the_commit_that_a_crash_has_interrupted() {
+    let service = Service::start(Cloud::Gcs);
+    let node = start_server(&bucket_stanza("storage", Cloud::Gcs, &service), binary(), None).await;
+    let mut cluster = Cluster::form(vec![node], Vec::new()).await;
+    let find = |part: &str| service.names(BUCKET).into_iter().find(|name| name.contains(part));
+
+    cluster.put(0, "old").await;
+    let secret = find("/keys/a").unwrap();
+    let old = service.get(BUCKET, &secret).unwrap();
+    let file = cluster[0].server.folder().join("a.snap").display().to_string();
+    snapshot(&cluster, 0, &["save", &file]);
+
+    service.set_faults(&json!({"hold": secret}));
+    let copy_record = async {
+        let start = Instant::now();
+        while service.get("control", "held").is_none() {
+            cluster.pause(start, "no write is held").await;
+        }
+
+        let name = find("core/journal/").unwrap();
+        let value = service.get(BUCKET, &name).unwrap();
+        service.set_faults(&json!({}));
+        (name, value)
+    };
+    let ((), (name, value)) = tokio::join!(cluster.put(0, "committed"), copy_record);
+
+    // The bucket gets the state of a crash, and an offline restore saves that state.
+    cluster.end("TERM", &[0]);
+    service.put(BUCKET, &name, &value);
+    service.put(BUCKET, &secret, &old);
+    let config = format!("-config={}", cluster[0].server.config().display());
+    let printed = snapshot(&cluster, 0, &["restore", &config, &file]);
+
+    cluster.restart(0).await;
+    cluster.active().await;
+    cluster.assert_value(0, "old").await;
+
+    let words = printed.split(['"', ' ', '\n']);
+    let saved = words.into_iter().find(|word| word.contains("before-restore")).expect(&printed);
+    snapshot(&cluster, 0, &["restore", "-force", "-test-copy=false", saved]);
+
+    cluster.active().await;
+    cluster.assert_value(0, "committed").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_standby_leaves_the_journal_and_a_restore_to_the_node_with_the_lock() {
     let (service, mut cluster) = start(Cloud::Gcs).await;
     cluster.put(0, "kept").await;

@@ -22,7 +22,10 @@ use super::{
     foreign::spared_folders,
     stage::{PARTS, RESTORE_MARKER, Stage},
 };
-use crate::{active::LEADER, storage_calls::op};
+use crate::{
+    active::{ACTIVATION, LEADER},
+    storage_calls::op,
+};
 
 /// Maximum number of writes in one batch.
 const BATCH_WRITES_MAX: usize = 128;
@@ -53,7 +56,7 @@ impl Archives {
             self.storage.delete(op(), RESTORE_MARKER).await?;
             *marker = Marker::Settled;
         }
-        finish(&self.storage, self.cache.as_deref(), archive).await
+        finish(&self.storage, self.cache.as_deref(), archive, self.has_gate).await
     }
 
     /// Notes that a storage without checks has not confirmed the write of the marker.
@@ -77,7 +80,7 @@ pub(crate) async fn finish_in_turn(
 ) -> Result<()> {
     let storage = store.storage();
     if !store.has_gate() {
-        return finish(storage, cache, None).await;
+        return finish(storage, cache, None, false).await;
     }
 
     let mut is_logged = false;
@@ -94,7 +97,7 @@ pub(crate) async fn finish_in_turn(
 
         let finished = async {
             store.take_over().await?;
-            finish(storage, cache, None).await
+            finish(storage, cache, None, true).await
         };
 
         let finished = finished.await;
@@ -109,11 +112,12 @@ pub(crate) async fn finish_in_turn(
 }
 
 /// Finishes a restore, if the storage has the marker of one. `known` is the value of a marker with
-/// its archive.
+/// its archive. `has_gate` says whether this node writes through a write gate.
 pub(crate) async fn finish(
     storage: &Arc<dyn Storage>,
     cache: Option<&Cache>,
     known: Option<(Bytes, Arc<File>)>,
+    has_gate: bool,
 ) -> Result<()> {
     if storage.clustered().is_some() {
         return Ok(());
@@ -134,6 +138,12 @@ pub(crate) async fn finish(
             }
         };
         compare(storage, archive, &mut output).await?;
+
+        // A copy of a crashed cluster can have an interrupted commit. Only a node that takes over
+        // completes it, and only if no later claim has outdated its journal record.
+        if has_gate && output.has_journal {
+            output.last.push(Write::Delete(ACTIVATION.to_owned()));
+        }
         output.end().await
     };
     let Err(error) = replaced.await else { return Ok(()) };
@@ -164,6 +174,8 @@ async fn compare(
             break;
         }
         for (key, value) in batch {
+            output.has_journal |= key.starts_with(barrier::JOURNAL_FOLDER);
+
             let mut is_stored = false;
             while let Some((old_key, old_value)) = stored.take_if(|(old_key, _)| *old_key <= key) {
                 match old_key == key {
@@ -221,12 +233,14 @@ struct Output<'a> {
     /// Writes that come after all others. Until then, standbys find the active node, and no node
     /// finds a keyring.
     last: Vec<Write>,
+    /// Whether the archive has a journal record.
+    has_journal: bool,
 }
 
 impl<'a> Output<'a> {
     fn new(storage: &'a dyn Storage, fence: Check) -> Self {
         let (complete, batch, last) = (Vec::new(), Vec::new(), Vec::new());
-        Self { storage, fence, complete, batch, batch_bytes: 0, last }
+        Self { storage, fence, complete, batch, batch_bytes: 0, last, has_journal: false }
     }
 
     async fn add(&mut self, write: Write) -> Result<()> {

@@ -50,7 +50,7 @@ impl StoppedStorage {
     /// Writes a snapshot to an empty file. No seal encrypts its checksums.
     pub async fn save(&self, file: File) -> Result<File> {
         // An interrupted restore has left a mixture, which no key opens.
-        replace::finish(&self.storage, None, None).await.map_err(storage_error)?;
+        replace::finish(&self.storage, None, None, false).await.map_err(storage_error)?;
 
         save_scan(EntryScan::new(Arc::clone(&self.storage), PARALLEL), file).await
     }
@@ -77,7 +77,7 @@ impl StoppedStorage {
         }
 
         let known = Some((stage.marker(), archive));
-        replace::finish(&self.storage, None, known).await.map_err(storage_error)
+        replace::finish(&self.storage, None, known, false).await.map_err(storage_error)
     }
 }
 
