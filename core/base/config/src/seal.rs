@@ -81,13 +81,9 @@ pub(crate) fn read(
             section.warn_without_effect(WITHOUT_EFFECT, warnings);
             let name = section.text("name")?;
             let priority = section.count("priority")?.unwrap_or(1);
-            let disallows_variables =
+            let ignores_variables =
                 variables::exist_for(&section.label(0)) && section.is_on("disallow_env_vars")?;
             let stanza = Stanza::rest_of(&section)?;
-            // A variable such as AZURE_CLIENT_SECRET would give the plugin the server's credential.
-            let uses_granted_key =
-                plugins.iter().any(|plugin| plugin.name == stanza.label && plugin.grants_key());
-            let ignores_variables = disallows_variables || uses_granted_key;
             let name = name.unwrap_or_else(|| stanza.label.clone());
             seals.push(SealStanza {
                 stanza,
@@ -100,6 +96,13 @@ pub(crate) fn read(
         }
     }
     apply_seal_type(env, &mut seals);
+
+    // A variable such as AZURE_CLIENT_SECRET would give the plugin the server's credential.
+    for seal in &mut seals {
+        let mut named = plugins.iter().filter(|plugin| plugin.name == seal.stanza.label);
+        seal.ignores_variables |= named.any(PluginStanza::grants_key);
+    }
+
     variables::apply(env, &mut seals, warnings);
     name_successor(&mut seals);
     Ok(seals)

@@ -204,7 +204,10 @@ impl KeyFailure {
         match self {
             Self::Rejected(reason) => returned.message = format!("{}; {reason}", returned.message),
             // The guest has seen only a failed request, so it cannot tell whether a retry helps.
-            Self::Unanswered(error) => *returned = error,
+            Self::Unanswered(error) => {
+                let maybe_applied = error.maybe_applied || returned.maybe_applied;
+                *returned = Error { maybe_applied, ..error };
+            }
         }
     }
 }

@@ -25,6 +25,15 @@ fn check(text: &str, variables: &[&str], want: &[&str]) -> Vec<String> {
 }
 
 #[test]
+fn no_variable_reaches_a_plugin_with_a_key_grant() {
+    let plugin = r#"plugin "seal" "azurekeyvault" { grant "azure-key-vault" "key" {} }"#;
+    let secret = "AZURE_CLIENT_SECRET=s";
+
+    check(plugin, &["VAULT_SEAL_TYPE=azurekeyvault", secret], &[""]);
+    check(&format!("{plugin}\nseal \"azurekeyvault\" {{}}"), &[secret], &[""]);
+}
+
+#[test]
 fn a_variable_without_suffix_replaces_the_key_of_one_seal() {
     let warnings = check(TWO, &["VAULT_AWSKMS_SEAL_KEY_ID=v"], &["kms_key_id=w", "kms_key_id=v"]);
     let differs =
