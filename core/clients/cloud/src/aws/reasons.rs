@@ -61,8 +61,15 @@ fn describe(error: &(dyn StdError + 'static)) -> String {
         return summary(response).unwrap_or_else(|| "AWS gave no reason".to_owned());
     }
 
-    // The SDK appends the whole response of the metadata service.
+    // The SDK appends the URL of a container's credentials, whose path is secret.
     let text = error.to_string();
+    if let Some((start, _url)) = text.split_once("): ")
+        && start.contains(" URI for ECS provider (")
+    {
+        return reason(&format!("{start})"));
+    }
+
+    // The SDK appends the whole response of the metadata service.
     reason(text.split(" Response {").next().unwrap_or_default())
 }
 
