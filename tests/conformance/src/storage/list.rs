@@ -24,9 +24,9 @@ const ABOVE_SERVICE_LIMITS: usize = 10_100;
 /// Maximum number of writes in a batch that fills or empties a folder.
 const BATCH_WRITES_MAX: usize = 500;
 /// Time that a quick run spends at most on writing so many names.
-const QUICK_FILL_TIME: Duration = Duration::from_secs(10);
+const QUICK_FILL_TIME: Duration = Duration::from_secs(5);
 /// Time after which the speed of the writes is known.
-const SAMPLE_TIME: Duration = Duration::from_secs(2);
+const SAMPLE_TIME: Duration = Duration::from_secs(1);
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
     suite

@@ -185,7 +185,7 @@ fn lines_of_plugin_commands() {
     check("plugin info -format=json f.so", Ok("f.so"));
     check("plugin doctor -config=s.hcl -load f.so", Ok("f.so"));
     check("plugin list -config=s.hcl", Ok(""));
-    check("plugin test", Err("Not enough arguments (expected 1, got 0)"));
+    check("plugin test -list", Ok(""));
 }
 
 #[test]
