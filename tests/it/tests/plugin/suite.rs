@@ -1,10 +1,10 @@
 //! Tests of `plugin test -list`, and of `plugin test -cluster` on a clustered storage backend.
 
-use std::fs;
+use std::{fs, process::Command};
 
 use serde_json::Value;
 
-use crate::plugin::projects::Projects;
+use crate::{cluster::raft_plugin, plugin::projects::Projects};
 
 /// Returns the sorted IDs of a JSON list of cases.
 fn ids(cases: &Value) -> Vec<&str> {
@@ -46,4 +46,15 @@ fn three_nodes_of_bundled_raft_leave_the_configured_directory_alone() {
     projects.shell(".", line).exits(0).prints(&["N04 pass"]);
 
     assert_eq!(fs::read_dir(projects.path("data")).unwrap().count(), 0);
+}
+
+#[test]
+#[ignore = "slow: tests/run full runs it"]
+fn raft_as_a_plugin_file_is_fit_for_a_cluster() {
+    let add_file = |command: &mut Command| _ = command.arg(raft_plugin::library());
+    let tested = Projects::new().run("test -no-service -cluster", add_file).exits(0);
+
+    let cases = ["D01 pass", "H01 pass", "N01 pass", "N02 pass", "N03 pass", "N04 pass"];
+    let tested = tested.prints(&cases).prints(&["Fit for a cluster: yes"]);
+    assert!(!tested.out.contains("-cluster"), "{}", tested.out);
 }
