@@ -198,6 +198,10 @@ async fn the_plugin_is_the_ha_lock_of_another_storage() {
     let active = cluster.active_except(0).await;
     cluster.assert_value(active, "kept").await;
     assert_eq!(loader(&cluster).await, "native");
+
+    let standby = NODES - active;
+    cluster.end("TERM", &[standby]);
+    assert!(!cluster[standby].server.log().contains("cannot release the HA lock"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

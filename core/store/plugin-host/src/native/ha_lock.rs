@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
-use plugin_api::{HaLock, Op, Result};
+use plugin_api::{ErrorKind, HaLock, Op, Result};
 
 use crate::native::{
     call::{NativeCall, Output},
@@ -47,6 +47,10 @@ impl HaLock for Instance {
 
     async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()> {
         let (key, owner) = (key.to_owned(), owner.to_owned());
-        self.call(op, NativeCall::Release { key, owner }).await.map(drop)
+        match self.call(op, NativeCall::Release { key, owner }).await {
+            // The instance is closed, and the lock of a clustered storage ends with its node.
+            Err(error) if error.kind == ErrorKind::Cancelled && self.library.is_clustered => Ok(()),
+            released => released.map(drop),
+        }
     }
 }

@@ -24,7 +24,7 @@ const RUNNING_CALLS_MAX: Duration = Duration::from_secs(10);
 /// An opened native plugin instance. The last clone closes it.
 #[derive(Clone)]
 pub(super) struct Instance {
-    library: &'static Library,
+    pub(super) library: &'static Library,
     /// The open plugin instance, or `None` once it is closed. Each call holds a read lock until it
     /// has been completed and its function has returned.
     state: Arc<RwLock<Option<OwnedHandle>>>,

@@ -102,7 +102,8 @@ fn check_import(import: &str, spec: &PluginSpec) -> Result<(), ComponentError> {
         }
         return Err(ComponentError::NotGranted {
             import: import.to_owned(),
-            grant: "grant \"http\" \"service\" { origins = [\"https://service.example.com\"] }",
+            grant: "grant \"http\" \"service\" { origins = [\"https://service.example.com\"] }, \
+                    or a grant \"aws-kms\" or \"azure-key-vault\" for one key,",
         });
     }
     not_provided("build it without this import")
