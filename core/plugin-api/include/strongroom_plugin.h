@@ -73,7 +73,7 @@ enum {
   SR_PANICKED = 15
 };
 enum { SR_RETRYABLE = 1, SR_MAYBE_APPLIED = 2 };                                      /* sr_answer.flags */
-enum { SR_NONBLOCKING = 1 };                                                          /* sr_plugin.flags */
+enum { SR_NONBLOCKING = 1, SR_HAS_CHANNEL = 2 };                                      /* sr_plugin.flags */
 enum { SR_STORAGE = 1, SR_HA_LOCK = 2, SR_SEAL = 4 };                                 /* sr_opened.interfaces */
 enum { SR_CAP_CHECKS = 1, SR_CAP_CHANGES = 2 };                                       /* sr_opened.caps */
 enum { SR_LOG_ERROR = 1, SR_LOG_WARN = 2, SR_LOG_INFO = 3, SR_LOG_DEBUG = 4, SR_LOG_TRACE = 5 };
@@ -212,7 +212,8 @@ typedef struct sr_seal {
 
 /* ---- channel ----
  * An optional table through which each side calls objects of the other. A storage whose manifest declares the placement
- * "clustered" needs it. Servers up to 0.4 never ask for it, and refuse such a manifest.
+ * "clustered" needs it. The server asks for the table only if the plugin sets SR_HAS_CHANNEL. Servers up to 0.4 never
+ * ask for it, and refuse such a manifest.
  *
  * Each side has a port. Any thread may call `deliver`, also from within `deliver` or `done`, so hold no lock while
  * calling these. The receiver copies the message before it returns, and does not wait for the network or for other calls.

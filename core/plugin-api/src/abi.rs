@@ -24,6 +24,7 @@ pub const OK: i32 = 0;
 pub const RETRYABLE: u32 = 1;
 pub const MAYBE_APPLIED: u32 = 2;
 pub const NONBLOCKING: u32 = 1;
+pub const HAS_CHANNEL: u32 = 2;
 pub const STORAGE: u32 = 1;
 pub const HA_LOCK: u32 = 2;
 pub const SEAL: u32 = 4;

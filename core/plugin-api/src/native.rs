@@ -84,7 +84,7 @@ pub unsafe fn enter(
             struct_size: struct_size::<SrPlugin>(),
             abi_major: abi::ABI_MAJOR,
             abi_minor: abi::ABI_MINOR,
-            flags: 0,
+            flags: abi::HAS_CHANNEL,
             reserved: 0,
             manifest: SrBytes::of(manifest),
             open: Some(open),

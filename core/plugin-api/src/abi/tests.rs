@@ -77,6 +77,7 @@ fn constants() -> Vec<Expected> {
         line("SR_RETRYABLE", RETRYABLE),
         line("SR_MAYBE_APPLIED", MAYBE_APPLIED),
         line("SR_NONBLOCKING", NONBLOCKING),
+        line("SR_HAS_CHANNEL", HAS_CHANNEL),
         line("SR_STORAGE", STORAGE),
         line("SR_HA_LOCK", HA_LOCK),
         line("SR_SEAL", SEAL),

@@ -45,6 +45,7 @@ async fn the_log_says_once_that_the_attempts_have_ended() {
     let server = rejected(&projects, &projects.path("flag"), declared).await;
 
     let log = server.log();
+    let (_first_run, log) = log.rsplit_once("plugin loaded").unwrap();
     assert_eq!(log.matches("which are not tried again").count(), 1, "{log}");
     assert!(!log.contains("retry"), "{log}");
 

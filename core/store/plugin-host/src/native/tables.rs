@@ -106,6 +106,10 @@ impl Tables {
             } else {
                 tables.storage = read(table(c"storage").cast());
                 tables.ha_lock = read(table(c"ha-lock").cast());
+            }
+
+            // A plugin that is older than this table may return another one for an unknown name.
+            if tables.plugin.flags & abi::HAS_CHANNEL != 0 {
                 tables.channel = read(table(c"channel").cast());
             }
         }
