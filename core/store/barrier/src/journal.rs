@@ -339,6 +339,11 @@ pub(crate) fn stamp(claim: &[u8]) -> String {
     format!("{digits}{STAMP_END}")
 }
 
+/// Reports whether a storage key is that of a record from behind a write gate.
+pub(crate) fn is_stamped(key: &str) -> bool {
+    key.strip_prefix(FOLDER).is_some_and(|id| id.contains(STAMP_END))
+}
+
 /// Reports whether the record with this ID was written under a claim that is replaced.
 async fn is_outdated(store: &Store, id: &str) -> Result<bool> {
     if !id.contains(STAMP_END) || is_planted(Bug::StampIgnored) {

@@ -48,6 +48,12 @@ impl Store {
 }
 
 impl Barrier {
+    /// Reports whether a restore of this entry needs stopped servers. Without a gate, only an unseal
+    /// replays a journal record, and a later claim would have outdated it by then.
+    pub fn needs_offline_restore(&self, key: &str) -> bool {
+        journal::is_stamped(key) && !self.inner.store.has_gate()
+    }
+
     /// Completes the last commit of the previous writer, after [`Store::take_over`]. The caller has
     /// refreshed the keys, and replaces the claim next.
     pub async fn recover(&self) -> Result<()> {

@@ -26,14 +26,17 @@ fn single_stanza(service: &Service) -> String {
 
 /// Runs `operator snapshot` at a node, and returns standard error.
 fn snapshot(cluster: &Cluster, number: usize, words: &[&str]) -> String {
+    try_snapshot(cluster, number, words).unwrap()
+}
+
+fn try_snapshot(cluster: &Cluster, number: usize, words: &[&str]) -> Result<String, String> {
     let mut command = Command::new(binary());
     command.env_clear().args(["operator", "snapshot"]).args(words);
     command.env("VAULT_ADDR", cluster[number].server.url());
 
     let output = command.env("VAULT_TOKEN", &cluster.keys.root_token).output().unwrap();
     let text = String::from_utf8(output.stderr).unwrap();
-    assert!(output.status.success(), "{text}");
-    text
+    if output.status.success() { Ok(text) } else { Err(text) }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -104,6 +107,17 @@ async fn an_undo_completes_the_commit_that_a_crash_has_interrupted() {
 
     cluster.active().await;
     cluster.assert_value(0, "committed").await;
+
+    // A single server has no takeover that would complete the commit.
+    cluster.end("TERM", &[0]);
+    let path = cluster[0].server.config().to_owned();
+    fs::write(&path, fs::read_to_string(&path).unwrap().replace("ha_enabled = true", "")).unwrap();
+    cluster.restart(0).await;
+    cluster.active().await;
+
+    let online = ["restore", "-force", "-test-copy=false", saved];
+    let refused = try_snapshot(&cluster, 0, &online).unwrap_err();
+    assert!(refused.contains("restore it with -config"), "{refused}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

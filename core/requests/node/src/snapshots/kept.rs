@@ -48,14 +48,22 @@ struct Saved {
     entries: PlainEntries,
     cluster_record: Bytes,
     root_key: Option<Bytes>,
+    needs_offline_restore: bool,
 }
 
 impl Kept {
     /// Compares a snapshot with the present state. That of another cluster gets no changes.
     pub(crate) async fn find(active: &Active, archive: &Arc<File>) -> Result<Self> {
         let (file, barrier) = (Arc::clone(archive), active.barrier.clone());
-        let Saved { entries: saved, cluster_record: record, root_key } =
+        let Saved { entries: saved, cluster_record: record, root_key, needs_offline_restore } =
             blocking(move || read_saved(&file, &barrier)).await?;
+        if needs_offline_restore {
+            return Err(Error::invalid(
+                "the snapshot has a commit that a crash of its cluster has interrupted; stop all \
+                 servers, and restore it with -config",
+            ));
+        }
+
         if !cluster_record::is_of(&active.barrier, &record, &active.cluster) {
             return Ok(Self::default());
         }
@@ -190,6 +198,8 @@ fn read_saved(archive: &File, barrier: &Barrier) -> snapshot::Result<Saved> {
         if is_done {
             return Err(snapshot::Error::Invalid("the rest is not needed".to_owned()));
         }
+
+        saved.needs_offline_restore |= barrier.needs_offline_restore(&key);
         if key == cluster_record::CLUSTER {
             saved.cluster_record = value;
         } else if key == ROOT_KEY {

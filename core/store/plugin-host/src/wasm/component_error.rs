@@ -51,7 +51,7 @@ pub enum ComponentError {
     /// The component needs a grant that it does not have.
     #[error(
         "the component imports {import}, which is not granted; if it may use this, write {grant} into \
-         its stanza"
+         its stanza, or a grant \"aws-kms\" or \"azure-key-vault\" for one cloud key"
     )]
     NotGranted {
         /// Name of the WASM component's import that no grant allows.

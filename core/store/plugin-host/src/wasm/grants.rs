@@ -102,8 +102,7 @@ fn check_import(import: &str, spec: &PluginSpec) -> Result<(), ComponentError> {
         }
         return Err(ComponentError::NotGranted {
             import: import.to_owned(),
-            grant: "grant \"http\" \"service\" { origins = [\"https://service.example.com\"] }, \
-                    or a grant \"aws-kms\" or \"azure-key-vault\" for one key,",
+            grant: "grant \"http\" \"service\" { origins = [\"https://service.example.com\"] }",
         });
     }
     not_provided("build it without this import")
