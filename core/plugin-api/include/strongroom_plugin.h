@@ -73,7 +73,8 @@ enum {
   SR_PANICKED = 15
 };
 enum { SR_RETRYABLE = 1, SR_MAYBE_APPLIED = 2 };                                      /* sr_answer.flags */
-enum { SR_NONBLOCKING = 1, SR_HAS_CHANNEL = 2 };                                      /* sr_plugin.flags */
+enum { SR_NONBLOCKING = 1 };                                                          /* sr_plugin.flags */
+enum { SR_HAS_CHANNEL = 2 };                                                          /* sr_plugin.flags */
 enum { SR_STORAGE = 1, SR_HA_LOCK = 2, SR_SEAL = 4 };                                 /* sr_opened.interfaces */
 enum { SR_CAP_CHECKS = 1, SR_CAP_CHANGES = 2 };                                       /* sr_opened.caps */
 enum { SR_LOG_ERROR = 1, SR_LOG_WARN = 2, SR_LOG_INFO = 3, SR_LOG_DEBUG = 4, SR_LOG_TRACE = 5 };
