@@ -339,9 +339,10 @@ pub(crate) fn stamp(claim: &[u8]) -> String {
     format!("{digits}{STAMP_END}")
 }
 
-/// Reports whether a storage key is that of a record from behind a write gate.
+/// Reports whether a storage key is that of a record from behind a write gate. The parts of a
+/// record do not count, because they have no effect without the record.
 pub(crate) fn is_stamped(key: &str) -> bool {
-    key.strip_prefix(FOLDER).is_some_and(|id| id.contains(STAMP_END))
+    key.strip_prefix(FOLDER).is_some_and(|id| id.contains(STAMP_END) && !id.contains('/'))
 }
 
 /// Reports whether the record with this ID was written under a claim that is replaced.

@@ -1,9 +1,29 @@
-//! Tests of the binary format of journal records.
+//! Tests of the names and the binary format of journal records.
 
 use bytes::Bytes;
 use plugin_api::Write;
 
-use super::form::{decode, encode, head, parse_head};
+use super::{
+    CONDITIONAL, FOLDER,
+    form::{decode, encode, head, parse_head},
+    is_stamped, stamp,
+};
+use crate::store::JournalRecord;
+
+#[test]
+fn only_whole_records_are_stamped() {
+    let id = crypto::random::uuid();
+    let stamp = stamp(b"claim");
+
+    for suffix in ["", CONDITIONAL] {
+        let record = JournalRecord { key: format!("{FOLDER}{stamp}{id}{suffix}"), parts: 1 };
+        assert!(is_stamped(&record.key));
+        assert!(!is_stamped(&record.part(0)));
+    }
+
+    assert!(!is_stamped(&format!("{FOLDER}{id}")));
+    assert!(!is_stamped(&format!("core/{stamp}{id}")));
+}
 
 #[test]
 fn round_trips() {
