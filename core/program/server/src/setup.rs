@@ -123,6 +123,10 @@ async fn start(
         gate,
         protection: Protection::new(seals::start(plugins, config).await?),
         settings,
+        backup: node::BackupSettings {
+            safety_folders: crate::safety_folders(config, properties),
+            buckets: Some(Arc::new(CloudBuckets { storage: config.storage.clone() })),
+        },
         clock: Clock::System,
     };
     // A node fails to start only because of what the storage contains.
@@ -269,8 +273,6 @@ pub fn settings(config: &Config, plugins: &Arc<Runtime>, metrics: RenderMetrics)
         join: node::JoinSettings::default(),
         audit_devices: config.audit.iter().map(declared_device).collect(),
         audit_restrictions: audit_restrictions(config),
-        safety_folders: crate::safety_folders(config, properties(plugins, config)),
-        snapshot_buckets: Some(Arc::new(CloudBuckets { storage: config.storage.clone() })),
         rotation_guard: Some(Arc::new(crate::storage_accounts::ProviderAccounts(Arc::clone(
             plugins,
         )))),

@@ -4,12 +4,15 @@
 //! of the `namespaces`. Each commit passes the `gate`, and adds its intents to the `intent_queue`.
 //! A standby has a read-only state (`read_state`), in which it replaces what is `outdated`.
 
+mod attached;
 pub(crate) mod cluster_record;
 pub(crate) mod contention;
 mod detached;
 pub(crate) mod gate;
+pub(crate) mod health;
 pub(crate) mod hold;
 pub(crate) mod intent_queue;
+pub(crate) mod known_nodes;
 pub(crate) mod lease_counts;
 pub(crate) mod mounts;
 pub(crate) mod namespaces;
@@ -21,18 +24,21 @@ pub(crate) mod usage;
 pub(crate) mod versions;
 mod write_pause;
 
-use std::sync::{Arc, atomic::Ordering};
+use std::{
+    any::Any,
+    sync::{Arc, atomic::Ordering},
+};
 
 use audit::{Broker, DeclaredDevice};
 use barrier::{Barrier, Claim, Stream, Transaction};
 use ha::{LeaderLease, LeaderLeaseState};
 use logical::{Clock, Code, Error, Result};
 use mount::{NamespaceView, TransactionView, view::translate};
-use parking_lot::Mutex;
 use replication::{DR_SECONDARY_FOLDER, Roles};
 use sys::Control;
 
 use crate::{
+    active::health::ActiveHealth,
     active::{
         contention::Contention,
         gate::{Gate, Invalidation},
@@ -40,17 +46,12 @@ use crate::{
         namespaces::{Namespaces, SharedServices},
         performance::Performance,
     },
-    cluster::autopilot::MemberHealth,
     data_format::DataFormat,
     errors::no_longer_active,
-    health::active::ActiveHealth,
     metrics::Metrics,
-    proof::Admissions,
-    replication_metrics::ReplicationMetrics,
-    roles::transfers::Transfers,
     settings::NodeSettings,
-    snapshots::schedules::Schedules,
     status::Cluster,
+    transfers::Transfers,
 };
 
 pub(crate) const ACTIVATION: &str = barrier::CLAIM_KEY;
@@ -85,13 +86,9 @@ pub(crate) struct Active {
     pub(crate) contention: Contention,
     pub(crate) detached: detached::DetachedCalls,
     pub(crate) write_pause: write_pause::WritePause,
-    pub(crate) admissions: Admissions,
-    /// Members of a clustered storage with their health, as of the last check.
-    pub(crate) member_health: Mutex<MemberHealth>,
     pub(crate) health: ActiveHealth,
-    pub(crate) schedules: Schedules,
     pub(crate) metrics: Metrics,
-    pub(crate) replication_metrics: ReplicationMetrics,
+    attached: attached::Attached,
     /// Address of this node for clients (`api_addr`), or empty.
     pub(crate) address: String,
 }
@@ -149,16 +146,20 @@ impl Active {
             contention: Contention::default(),
             detached: detached::DetachedCalls::default(),
             write_pause: write_pause::WritePause::default(),
-            admissions: Admissions::default(),
-            member_health: Mutex::default(),
             health: ActiveHealth::default(),
-            schedules: Schedules::default(),
             metrics: Metrics::new(),
-            replication_metrics: ReplicationMetrics::default(),
+            attached: attached::Attached::default(),
             address: settings.identity.api_addr.clone(),
         })
     }
 
+    /// Returns state that another crate keeps for this activation, such as that of the snapshot
+    /// schedules. The first call creates it. The owner of the type wraps this call in a function.
+    pub(crate) fn attached<T: Any + Default + Send + Sync>(&self) -> &T {
+        self.attached.get()
+    }
+
+    /// Returns the hold on work and links.
     pub(crate) fn hold(&self) -> &hold::Hold {
         &self.namespaces.shared.hold
     }

@@ -17,6 +17,7 @@ pub(crate) mod leases;
 pub(crate) mod namespaces;
 pub(crate) mod periodic;
 pub(crate) mod presence;
+pub(crate) mod rotation;
 pub(crate) mod scheduler;
 pub(crate) mod stream;
 pub(crate) mod usage;

@@ -29,8 +29,7 @@ use tokio::time::{Instant, sleep};
 pub(crate) use self::features::{EngineFeature, EngineFeatures};
 use self::features::{Feature, Use};
 use crate::{
-    active::{Active, cluster_record, versions},
-    cluster::known_nodes,
+    active::{Active, cluster_record, known_nodes, versions},
     settings::NodeSettings,
     storage_calls::op,
 };

@@ -11,17 +11,18 @@
 //! |---|---|
 //! | `builtin`, `errors`, `metrics`, `proof`, `settings`, `status`, `storage_calls` | shared types and constants |
 //! | `active`, `data_format` | the state that an active node has loaded, and the format of its commits |
-//! | `performance` | performance replication: applying changes, path filters |
+//! | `performance`, `transfers` | replication: senders and receivers, applying changes, path filters |
 //! | `background` | lease expiry, intents and maintenance |
 //! | `request` | the request pipeline |
 //! | `snapshots` | archives of all data, automatic snapshots |
 //! | `facts` | the configuration of the node, its state, and what its tasks have found out |
+//! | `replication_metrics` | metrics and conditions of replication |
 //! | `probes` | trials of the plugins, audit devices and databases that the stored data needs |
 //! | `readiness` | whether another node could replace the active one |
 //! | `health` | the conditions from which all reports of health derive |
 //! | `verify` | finding damaged entries |
 //! | `cluster` | other nodes: joining, autopilot, connectivity |
-//! | `node`, `lifecycle`, `standby`, `recovery`, `links`, `roles`, `replication_metrics` | the [`Node`] |
+//! | `node`, `lifecycle`, `standby`, `recovery`, `links`, `roles` | the [`Node`] |
 //! | `trial` | loading imported data without a node |
 //!
 //! `node` has the entry points. `lifecycle` initializes, unseals and activates the node. `standby`
@@ -57,6 +58,7 @@ mod request;
 mod roles;
 mod snapshots;
 mod standby;
+mod transfers;
 mod trial;
 mod verify;
 
@@ -94,6 +96,7 @@ pub use crate::{
         ShowPlugins,
     },
     snapshots::{
+        BackupSettings,
         bucket::{SnapshotBucket, SnapshotBuckets},
         checksums::match_keyring as snapshot_matches_keyring,
         copy::{HOLD_MARKER, TEST_COPY},

@@ -21,9 +21,9 @@ use tokio::{sync::mpsc, time::timeout};
 
 use crate::{
     Node,
-    active::Active,
+    active::{Active, known_nodes},
     background::workers::StepResult,
-    cluster::{known_nodes, leader},
+    cluster::leader,
     errors::no_longer_active,
     facts::state::State,
     readiness,

@@ -45,7 +45,7 @@ use crate::{
     readiness::rounds::Rounds,
     request::pipeline,
     settings::NodeSettings,
-    snapshots::Archives,
+    snapshots::{Archives, BackupSettings},
     status::{HealthState, InitStatus, NodeSealStatus, SealBackend, WitnessState},
 };
 
@@ -66,6 +66,8 @@ pub struct NodeComponents {
     pub protection: Protection,
     /// The node's settings from the configuration file.
     pub settings: NodeSettings,
+    /// The places in which the node may save snapshots.
+    pub backup: BackupSettings,
     /// The source of the current time.
     pub clock: Clock,
 }
@@ -138,6 +140,7 @@ impl Node {
             gate,
             protection,
             settings,
+            backup,
             clock,
         } = components;
         let locking = match (&lock, lock_storage) {
@@ -151,8 +154,13 @@ impl Node {
         let (state, pending_cleanup) =
             stored::await_state(&store, &lock, cache.as_deref(), &protection, &settings).await?;
         let facts = Arc::new(Facts::new(settings, store, cache, protection, clock, locking, state));
-        let archives =
-            Archives::new(&facts.store, facts.cache.clone(), &facts.protection, &facts.settings);
+        let archives = Archives::new(
+            &facts.store,
+            facts.cache.clone(),
+            &facts.protection,
+            &facts.settings.identity.api_addr,
+            backup,
+        );
         let archives = Arc::new(archives);
         let transition = Arc::new(Transitions::new(&facts));
         let node = Arc::new_cyclic(|weak_self| Self {

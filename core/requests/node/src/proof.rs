@@ -18,6 +18,8 @@ use seal::SealConfig;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use crate::active::Active;
+
 /// Prefix of each secret with which nodes join the cluster. The seals also wrap the checksums of
 /// snapshots, which a snapshot contains as plain text. Without this prefix, everybody who has a
 /// snapshot could use its checksums as a join challenge.
@@ -130,6 +132,13 @@ pub(crate) struct Admissions {
     pub(crate) secret: tokio::sync::Mutex<SecretCache>,
     /// Each admission holds this lock for reading, and the removal of a member for writing.
     pub(crate) running: tokio::sync::RwLock<()>,
+}
+
+impl Admissions {
+    /// Returns the admissions of an activation.
+    pub(crate) fn of(active: &Active) -> &Self {
+        active.attached()
+    }
 }
 
 /// A cluster join secret that the active node has created, and the conditions under which it is

@@ -16,7 +16,7 @@ use replication::link::{DifferenceKind, Failure, Profile};
 use seal::SHAMIR;
 use sys::Fault;
 
-use crate::facts::Facts;
+use crate::{facts::Facts, snapshots::schedules::Schedules};
 
 /// Returns the profile of this node, from memory.
 pub(crate) fn profile(facts: &Facts) -> Profile {
@@ -32,7 +32,7 @@ pub(crate) fn profile(facts: &Facts) -> Profile {
         ..facts.probe_results()
     };
     if let Some(active) = facts.state.load().active() {
-        profile.schedules = active.schedules.names();
+        profile.schedules = Schedules::of(active).names();
         if !active.health.is_probed.load(SeqCst) {
             profile.tried = None;
         }

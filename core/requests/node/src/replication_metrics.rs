@@ -2,22 +2,13 @@
 //!
 //! The status reads the storage, and a scrape must not wait for that. So a worker keeps a recent one.
 
-use std::{
-    sync::{Arc, Weak},
-    time::Duration,
-};
-
-use logical::Result;
 use metrics::gauge;
 use parking_lot::Mutex;
 use replication::{Kind, Mode, Roles};
 use sys::{Condition, Fault, ReplicationDetails, ReplicationLag, ReplicationStatus};
-use tokio::time::sleep;
 
-use crate::{Node, active::Active, background::workers::StepResult, metrics::number};
+use crate::{active::Active, metrics::number};
 
-/// Time between two readings of the status.
-const INTERVAL: Duration = Duration::from_secs(2);
 /// The codes of the problems and warnings in the status, each with its kind of condition. Each
 /// always has a gauge.
 const PROBLEM_CODES: [(&str, Fault); 7] = [
@@ -36,26 +27,17 @@ const LAG_SECONDS_MAX: f64 = 60.0;
 #[derive(Default)]
 pub(crate) struct ReplicationMetrics(Mutex<Vec<(Kind, ReplicationStatus)>>);
 
-/// Reads the status for the metrics, and waits for the next reading.
-pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepResult> {
-    let Some(node) = node.upgrade().filter(|_| active.roles.is_enabled()) else {
-        return Ok(StepResult::Done);
-    };
-    let mut all = Vec::new();
-    let has_role = |kind: &Kind| active.roles.is_primary(*kind) || active.roles.is_secondary(*kind);
-    for kind in Kind::ALL.into_iter().filter(has_role) {
-        // Without a status, the gauges disappear. Old values would hide a link that is down.
-        all.extend(node.replication.status(kind).await.ok().map(|status| (kind, status)));
-    }
-    *active.replication_metrics.0.lock() = all;
-    drop(node);
-    tokio::select! {
-        () = active.ended() => Ok(StepResult::Done),
-        () = sleep(INTERVAL) => Ok(StepResult::Repeat),
-    }
-}
-
 impl ReplicationMetrics {
+    /// Returns the status that an activation has last read.
+    pub(crate) fn of(active: &Active) -> &Self {
+        active.attached()
+    }
+
+    /// Replaces the status of all kinds.
+    pub(crate) fn replace(&self, all: Vec<(Kind, ReplicationStatus)>) {
+        *self.0.lock() = all;
+    }
+
     /// Returns a condition for each problem and warning of the status, and for each other link that
     /// is down or slow.
     pub(crate) fn conditions(&self) -> Vec<Condition> {

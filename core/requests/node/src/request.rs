@@ -38,7 +38,7 @@ mod replica;
 mod rerun;
 mod revocation;
 pub(crate) mod role;
-pub(crate) mod rotation;
+mod rotation;
 mod space;
 pub(crate) mod stages;
 pub(crate) mod standby;

@@ -11,5 +11,5 @@ mod commands;
 pub(crate) mod proof;
 pub(crate) mod relay;
 mod status;
-pub(crate) mod transfers;
+pub(crate) mod status_worker;
 pub(crate) mod workers;

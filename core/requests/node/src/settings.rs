@@ -12,7 +12,7 @@ use plugin_api::{Candidate, Placement};
 use serde_json::Value;
 use sys::{LogControl, MetricsFormat, SysSettings};
 
-use crate::{JoinRequest, SnapshotBuckets};
+use crate::status::JoinRequest;
 
 /// Callback that renders the metrics of the process in the requested format.
 pub type RenderMetrics = Arc<dyn Fn(MetricsFormat) -> Raw + Send + Sync>;
@@ -64,10 +64,6 @@ pub struct NodeSettings {
     pub audit_devices: Vec<DeclaredDevice>,
     /// Restrictions on audit devices that clients enable through the API.
     pub audit_restrictions: DeviceRestrictions,
-    /// Folders for the snapshot that precedes a restore.
-    pub safety_folders: crate::SafetyFolders,
-    /// Clients for automatic snapshots in a cloud, if the server has any.
-    pub snapshot_buckets: Option<Arc<dyn SnapshotBuckets>>,
     /// The accounts that no secrets engine may rotate. Without them, rotations are not checked.
     pub rotation_guard: Option<Arc<dyn logical::ServerAccounts>>,
     /// Settings of the `sys/` endpoints.

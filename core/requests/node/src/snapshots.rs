@@ -38,7 +38,7 @@ use seal::Protection;
 use storage::Cache;
 use tokio::{sync::Mutex, task::spawn_blocking};
 
-use self::{bucket::SnapshotBuckets, replace::Marker};
+use self::{bucket::SnapshotBuckets, replace::Marker, undo::folders::SafetyFolders};
 use crate::errors::seal_error;
 
 /// Maximum time for a clustered storage to export or import all entries.
@@ -50,6 +50,15 @@ const KEYRING: &str = "core/keyring";
 /// Storage entries in the order of their keys.
 type Batch = Vec<(String, Bytes)>;
 
+/// The places in which a node may save snapshots.
+#[derive(Clone, Default)]
+pub struct BackupSettings {
+    /// Folders for the snapshot that precedes a restore.
+    pub safety_folders: SafetyFolders,
+    /// Clients for automatic snapshots in a cloud, if the server has any.
+    pub buckets: Option<Arc<dyn SnapshotBuckets>>,
+}
+
 /// Writes and checks the snapshot archives of a node, and replaces its entries by theirs.
 pub(crate) struct Archives {
     storage: Arc<dyn Storage>,
@@ -57,7 +66,7 @@ pub(crate) struct Archives {
     cache: Option<Arc<Cache>>,
     protection: Arc<Protection>,
     buckets: Option<Arc<dyn SnapshotBuckets>>,
-    safety_folders: crate::SafetyFolders,
+    safety_folders: SafetyFolders,
     api_addr: String,
     /// Time in the name of the last safety snapshot. The mutex serializes these snapshots.
     last_safety_snapshot: Mutex<jiff::Timestamp>,
@@ -72,16 +81,17 @@ impl Archives {
         store: &barrier::Store,
         cache: Option<Arc<Cache>>,
         protection: &Arc<Protection>,
-        settings: &crate::NodeSettings,
+        api_addr: &str,
+        settings: BackupSettings,
     ) -> Self {
         Self {
             storage: Arc::clone(store.storage()),
             has_gate: store.has_gate(),
             cache,
             protection: Arc::clone(protection),
-            buckets: settings.snapshot_buckets.clone(),
-            safety_folders: settings.safety_folders.clone(),
-            api_addr: settings.identity.api_addr.clone(),
+            buckets: settings.buckets,
+            safety_folders: settings.safety_folders,
+            api_addr: api_addr.to_owned(),
             last_safety_snapshot: Mutex::default(),
             staging: Mutex::default(),
             replacing: Mutex::default(),

@@ -13,15 +13,10 @@ const IMPL_FILES_MAX: usize = 20;
 const FIELDS_MAX: usize = 17;
 
 /// The files that import from later rows of the table in `lib.rs`. Do not extend this list.
-const EXCEPTIONS: [(&str, &[&str]); 6] = [
-    // `Active` holds the state that these modules keep for one activation.
-    ("active.rs", &["cluster", "health", "replication_metrics", "roles", "snapshots"]),
+const EXCEPTIONS: [(&str, &[&str]); 3] = [
+    ("active.rs", &["transfers"]),
     ("active/mounts.rs", &["background"]),
-    ("background/work.rs", &["request"]),
-    ("data_format.rs", &["cluster"]),
     ("data_format/search.rs", &["background"]),
-    // The settings hold implementations of the traits of these modules.
-    ("settings.rs", &["snapshots"]),
 ];
 
 /// Returns the modules without tests and comment lines. Their paths are relative to [`SOURCES`].

@@ -266,6 +266,7 @@ impl Servers {
 
         let stack = storage::stack(gate.clone().map_or(storage, |gate| gate), &layers);
         NodeComponents {
+            backup: node::BackupSettings::default(),
             storage: stack.storage(),
             cache: stack.cache().cloned(),
             lock,
@@ -315,8 +316,6 @@ fn settings(machine: Machine) -> NodeSettings {
         join: JoinSettings::default(),
         audit_devices: Vec::new(),
         audit_restrictions: node::DeviceRestrictions::default(),
-        safety_folders: node::SafetyFolders::default(),
-        snapshot_buckets: None,
         rotation_guard: None,
         sys: node::SysSettings::default(),
         compared: Arc::default(),

@@ -84,8 +84,6 @@ pub(super) async fn node(
         join: JoinSettings::default(),
         audit_devices: Vec::new(),
         audit_restrictions: DeviceRestrictions::default(),
-        snapshot_buckets: None,
-        safety_folders: node::SafetyFolders::default(),
         rotation_guard: None,
         sys: SysSettings::default(),
         compared: Arc::default(),
@@ -101,6 +99,7 @@ pub(super) async fn node(
     let clock = Clock::manual("2026-01-02T03:04:05Z".parse().unwrap());
     let protection = Protection::shamir();
     let components = NodeComponents {
+        backup: node::BackupSettings::default(),
         storage,
         cache: None,
         lock,

@@ -193,7 +193,7 @@ async fn resume(
     }
     let mount_view = mount.view(view);
     if !is_awaited {
-        Box::pin(crate::request::rotation::check_stored(active, &mount, &mount_view, key)).await?;
+        Box::pin(super::rotation::check_stored(active, &mount, &mount_view, key)).await?;
     }
     let is_primary = is_primary(active, &mount);
     let call = BackgroundCall { mount: &mount.info, view: &mount_view, now, is_primary };

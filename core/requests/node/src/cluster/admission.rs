@@ -16,7 +16,7 @@ use crate::{
     active::Active,
     errors::seal_error,
     facts::Facts,
-    proof::{Challenge, IssuedSecret, JoinSecret, SecretCache},
+    proof::{Admissions, Challenge, IssuedSecret, JoinSecret, SecretCache},
     snapshots::combined_key,
     storage_calls::{STORAGE_TIMEOUT, member_error, member_op, op, storage_error},
 };
@@ -112,7 +112,7 @@ pub(crate) async fn admit(
     let active = &facts.active()?;
 
     // Without this lock, an answer that was checked before a removal could add the node again.
-    let _admitting = active.admissions.running.read().await;
+    let _admitting = Admissions::of(active).running.read().await;
     let cache = lock_secret(active).await?;
     let members = clustered.members(op()).await.map_err(storage_error)?;
     let is_correct = cache.issued.as_ref().is_some_and(|issued| {
@@ -127,7 +127,7 @@ pub(crate) async fn admit(
     let id = node.id.clone();
     let added = clustered.add(member_op(), node, candidate).await;
     let is_refused = added.as_ref().is_err_and(|error| error.kind == ErrorKind::Conflict);
-    if !is_refused && let Some(issued) = &mut active.admissions.secret.lock().await.issued {
+    if !is_refused && let Some(issued) = &mut Admissions::of(active).secret.lock().await.issued {
         issued.members.insert(id);
     }
     added.map_err(member_error)
@@ -148,7 +148,7 @@ async fn issue_secret(
 /// Locks the cached secret for joining nodes. Waits for a limited time, so that requests do not
 /// accumulate while a KMS does not respond.
 async fn lock_secret(active: &Active) -> Result<MutexGuard<'_, SecretCache>> {
-    timeout(STORAGE_TIMEOUT, active.admissions.secret.lock())
+    timeout(STORAGE_TIMEOUT, Admissions::of(active).secret.lock())
         .await
         .map_err(|error| Error::unavailable("the seal does not respond; retry the request", error))
 }

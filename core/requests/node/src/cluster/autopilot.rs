@@ -23,6 +23,7 @@ use std::{
 use jiff::Timestamp;
 use logical::{Code, Result};
 use mount::TransactionView;
+use parking_lot::Mutex;
 use plugin_api::{Candidate, Member};
 use sys::{AutopilotConfig, Condition, MemberChange, MemberState, ReadinessState};
 use tokio::time::sleep;
@@ -33,6 +34,7 @@ use crate::{
     cluster::leader,
     facts::Facts,
     health,
+    proof::Admissions,
     readiness::standbys,
     storage_calls::{member_error, member_op, op, storage_error},
 };
@@ -106,7 +108,7 @@ pub(crate) async fn member_states(
         nodes.iter().find(|node| node.cluster_address.strip_prefix("https://") == Some(address))
     };
     let has_outage = !health::outages(facts).is_empty();
-    let mut health = active.member_health.lock();
+    let mut health = MemberHealth::of(active).lock();
     let MemberHealth { states: known, stalls } = &mut *health;
     stalls.update(&members, committed, Instant::now());
     let state = |member: Member| {
@@ -145,7 +147,7 @@ pub(crate) async fn change_member(
         MemberChange::Promote => clustered.promote(member_op(), id).await,
         MemberChange::Demote => clustered.demote(member_op(), id).await,
         MemberChange::Remove => {
-            let _removing = active.admissions.running.write().await;
+            let _removing = Admissions::of(active).running.write().await;
             clustered.remove(member_op(), id).await
         }
     };
@@ -157,6 +159,13 @@ pub(crate) async fn change_member(
 pub(crate) struct MemberHealth {
     pub(crate) states: Vec<MemberState>,
     stalls: Stalls,
+}
+
+impl MemberHealth {
+    /// Returns the members of a clustered storage with their health, as of the last check.
+    pub(crate) fn of(active: &Active) -> &Mutex<Self> {
+        active.attached()
+    }
 }
 
 /// The members that lack committed writes, each with its last index and the time since which it has

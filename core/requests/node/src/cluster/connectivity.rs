@@ -24,10 +24,8 @@ use tokio::sync::Mutex;
 
 use crate::{
     ActiveNode,
-    cluster::{
-        known_nodes::{self, KnownNode},
-        leader,
-    },
+    active::known_nodes::KnownNode,
+    cluster::{known_nodes, leader},
     facts::Facts,
     health,
     readiness::rounds::Rounds,

@@ -1,4 +1,4 @@
-//! The stored list of all nodes that have been part of the cluster.
+//! Keeps the stored list of all nodes that have been part of the cluster.
 //!
 //! Heartbeats end when a node fails, and a new active node has received none. On a shared storage,
 //! only this list tells that a node is missing. A clustered storage has its own list of members,
@@ -9,39 +9,24 @@ use std::{
     time::{Duration, Instant},
 };
 
-use barrier::Transaction;
 use logical::{Error, Result};
-use mount::view::translate;
-use serde::{Deserialize, Serialize};
-use sys::HaNode;
 use tokio::time::sleep;
 
 use crate::{
-    active::Active, background::workers::StepResult, cluster::leader, facts::Facts,
+    active::{
+        Active,
+        known_nodes::{KnownNode, read, write},
+    },
+    background::workers::StepResult,
+    cluster::leader,
+    facts::Facts,
     storage_calls::IDLE_READ_PERIOD,
 };
 
-/// Storage key of the list.
-const KEY: &str = "core/cluster/local/nodes";
 /// Maximum length of the list. The oldest entries make room for new ones.
 const NODES_MAX: usize = 64;
 /// Time between two comparisons of the list with the heartbeats.
 const PERIOD: Duration = Duration::from_secs(2);
-
-/// A node that has been part of the cluster. Its cluster address identifies it.
-#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub(crate) struct KnownNode {
-    pub(crate) hostname: String,
-    pub(crate) api_address: String,
-    pub(crate) cluster_address: String,
-}
-
-impl From<&HaNode> for KnownNode {
-    fn from(node: &HaNode) -> Self {
-        let HaNode { hostname, api_address, cluster_address, .. } = node.clone();
-        Self { hostname, api_address, cluster_address }
-    }
-}
 
 /// Stores the nodes that are new, for as long as this node is active.
 pub(crate) async fn run(active: Arc<Active>, facts: Weak<Facts>) -> Result<StepResult> {
@@ -130,15 +115,4 @@ pub(crate) async fn forget_node(facts: &Facts, address: &str) -> Result<()> {
     facts.peers.lock().retain(|_, peer| !matches(&KnownNode::from(&*peer)));
     write(&transaction, &nodes)?;
     active.commit(transaction).await
-}
-
-pub(crate) async fn read(transaction: &Transaction) -> Result<Vec<KnownNode>> {
-    let Some(value) = transaction.get(KEY).await.map_err(translate)? else { return Ok(Vec::new()) };
-    serde_json::from_slice(&value)
-        .map_err(|cause| Error::internal(format!("the list of nodes {KEY} is corrupt: {cause}")))
-}
-
-fn write(transaction: &Transaction, nodes: &[KnownNode]) -> Result<()> {
-    let view: &dyn logical::View = &mount::TransactionView(transaction);
-    view.put_record(KEY, &nodes.to_vec())
 }

@@ -5,7 +5,10 @@ use mount::MountClass;
 use plugin_api::Member;
 use sys::{MemberState, failure_tolerance};
 
-use crate::{active::Active, facts::Facts, health, metrics::number};
+use crate::{
+    active::Active, cluster::autopilot::MemberHealth, facts::Facts, health, metrics::number,
+    replication_metrics::ReplicationMetrics, snapshots::schedules::Schedules,
+};
 
 /// Sets the gauges that describe the cluster at present.
 pub(crate) fn set_gauges(facts: &Facts) {
@@ -13,9 +16,9 @@ pub(crate) fn set_gauges(facts: &Facts) {
     let state = facts.state.load();
     if let Some(active) = state.active() {
         usage_gauges(active);
-        autopilot_gauges(&active.member_health.lock().states);
-        active.schedules.set_gauges(facts.clock.now());
-        active.replication_metrics.set_gauges(active.roles);
+        autopilot_gauges(&MemberHealth::of(active).lock().states);
+        Schedules::of(active).set_gauges(facts.clock.now());
+        ReplicationMetrics::of(active).set_gauges(active.roles);
     }
     let Some(clustered) = facts.cluster() else { return };
     let (this, progress) = (clustered.this_node().id, clustered.progress());

@@ -64,7 +64,7 @@ pub(crate) struct Unsealed {
     pub(crate) take_over: tokio::sync::Mutex<()>,
 }
 
-/// Command for the task that holds the HA lock (see [`leadership`](crate::lifecycle::leadership)).
+/// Command for the task that holds the HA lock.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum LeadershipCommand {
     /// Tells the node to hold the HA lock and be active, or to wait for the lock.

@@ -1,19 +1,18 @@
 //! The conditions that only the active node knows, and the check that keeps them current.
 
 use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering::Relaxed},
-    },
+    sync::{Arc, atomic::Ordering::Relaxed},
     time::Duration,
 };
 
 use health_checks::{Next, repeat};
-use parking_lot::Mutex;
 use quota::Kind;
 use sys::{Condition, Fault};
 
-use crate::active::Active;
+use crate::{
+    active::Active, cluster::autopilot::MemberHealth, replication_metrics::ReplicationMetrics,
+    snapshots::schedules::Schedules,
+};
 
 /// Time between two tests of what has failed.
 const PERIOD: Duration = Duration::from_secs(2);
@@ -21,27 +20,6 @@ const PERIOD: Duration = Duration::from_secs(2);
 const RELOAD_MAX: Duration = Duration::from_secs(5);
 /// Maximum number of namespaces that a report names for one kind of condition.
 const NAMESPACES_MAX: usize = 16;
-
-/// What has failed in one activation.
-#[derive(Default)]
-pub(crate) struct ActiveHealth {
-    /// Whether requests to a performance secondary time out, because it applies a change set.
-    is_applying: AtomicBool,
-    /// Whether this cluster has moved, and has not reached its primary for a while.
-    pub(crate) cannot_relay: AtomicBool,
-    /// Whether this cluster has moved, and the last reply of its primary has named an outage.
-    pub(crate) primary_has_outage: AtomicBool,
-    /// Whether the probes of the readiness check have begun after the last change of what they try.
-    pub(crate) is_probed: Arc<AtomicBool>,
-    /// Why a shared storage has refused the last heartbeat.
-    pub(crate) write_failure: Mutex<Option<String>>,
-    /// Whether the last heartbeat in the storage has failed, so that standbys must try to write one.
-    pub(crate) needs_write_test: AtomicBool,
-    /// Whether a standby has written a heartbeat between the last two failures of this node.
-    pub(crate) only_standby_writes: AtomicBool,
-    /// Result of the last check for expiring issuers.
-    pub(super) issuers: Mutex<Vec<Condition>>,
-}
 
 /// Returns the reasons why an activation refuses nearly all clients. Load balancers ask often, so
 /// this must be quick.
@@ -67,19 +45,19 @@ pub(super) fn conditions(active: &Active) -> Vec<Condition> {
         all.push(Fault::AUDIT_DEVICE.about(format!("Audit device {device}"), message));
     }
     all.extend(damage(active));
-    for state in active.member_health.lock().states.iter().filter(|state| !state.healthy) {
+    for state in MemberHealth::of(active).lock().states.iter().filter(|state| !state.healthy) {
         let message = "the member does not respond, store writes or serve; run \"strongroom \
                        operator connectivity\"";
         all.push(Fault::MEMBER.about(format!("Member {}", state.member.node.id), message));
     }
     if !active.hold().0.borrow().holds_work() {
-        all.extend(active.schedules.conditions(active.clock.now()));
+        all.extend(Schedules::of(active).conditions(active.clock.now()));
     }
     all.extend(active.hold_reasons().iter().map(|sentence| Fault::HOLD.because(sentence)));
     all.extend(super::plugins::conditions(active));
     all.extend(irrevocable_leases(active));
-    all.extend_from_slice(&active.health.issuers.lock());
-    all.extend(active.replication_metrics.conditions());
+    all.extend(super::issuers::conditions(active));
+    all.extend(ReplicationMetrics::of(active).conditions());
     all
 }
 

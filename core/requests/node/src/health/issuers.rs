@@ -4,6 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use health_checks::{Next, repeat};
 use logical::{BackgroundCall, PeekView, budget};
+use parking_lot::Mutex;
 use sys::{Condition, Fault};
 
 use crate::active::Active;
@@ -12,11 +13,20 @@ const PERIOD: Duration = Duration::from_secs(60);
 /// Maximum number of issuers that the conditions name.
 const CONDITIONS_MAX: usize = 16;
 
+/// Result of the last check.
+#[derive(Default)]
+struct Expiring(Mutex<Vec<Condition>>);
+
+/// Returns what the last check has found.
+pub(super) fn conditions(active: &Active) -> Vec<Condition> {
+    active.attached::<Expiring>().0.lock().clone()
+}
+
 /// Checks the issuers at once, and then after each period.
 pub(crate) async fn watch(active: Arc<Active>) {
     repeat::<()>(Duration::ZERO, async move || {
         let found = find(&active).await;
-        *active.health.issuers.lock() = found;
+        *active.attached::<Expiring>().0.lock() = found;
         Next::After(PERIOD)
     })
     .await;

@@ -27,7 +27,7 @@ use crate::{
     },
     lifecycle::{checks, hold, read_ahead, reopen, seals},
     node::control::NodeControl,
-    replication_metrics, roles,
+    roles,
     snapshots::{schedules, stage},
 };
 
@@ -150,7 +150,7 @@ impl Node {
             start(active, "finding the data format", crate::data_format::search::run),
             start(active, "keyring maintenance", keyring::run),
             start(active, "updating the seals", with(node, seals::run)),
-            start(active, "metrics of replication", with(node, replication_metrics::run)),
+            start(active, "metrics of replication", with(node, roles::status_worker::run)),
             start(active, "autopilot", with(facts, autopilot::run)),
             start(active, "storing the known nodes", with(facts, known_nodes::run)),
             start(active, "forgetting a former HA lock", with(facts, lock_cluster::unmark)),

@@ -13,7 +13,10 @@ use logical::Result;
 use seal::{AutoSeal, ConfiguredSeal, KeyChange, NextStep, SHAMIR, SealName};
 use tokio::time::timeout;
 
-use crate::{Node, active::Active, background::workers::StepResult, errors::seal_error};
+use crate::{
+    Node, active::Active, background::workers::StepResult, errors::seal_error,
+    snapshots::schedules::Schedules,
+};
 
 /// Time between two checks whether a KMS has a new version of its key.
 const PERIOD: Duration = Duration::from_secs(3600);
@@ -42,7 +45,7 @@ pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepRes
         }
     };
     if pause >= RETRY {
-        active.schedules.has_updated_seals.send_replace(true);
+        Schedules::of(&active).has_updated_seals.send_replace(true);
     }
 
     // The records may also have come with a restore or a rollback.

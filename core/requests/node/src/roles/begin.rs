@@ -11,12 +11,13 @@ use mount::{TransactionView, keys::KeyClasses, translate};
 use replication::{DR_SECONDARY_FOLDER, Kind, Mode, Role, TookOver, Unfinished, link::Links};
 use sys::{Handover, PathFilters, SnapshotSchedule};
 
-use super::transfers::new_receiver;
 use crate::{
     active::Active,
     data_format::EngineFeature,
     readiness::compare::{Candidate, compare},
     settings::NodeSettings,
+    snapshots::schedules::Schedules,
+    transfers::new_receiver,
 };
 
 /// What the roles demand of the log of commits.
@@ -196,7 +197,7 @@ pub(super) async fn take_schedules(active: &Active) -> Result<()> {
         let has_more = handover.take_next(&transaction).await?;
         active.commit(transaction).await?;
         if !has_more {
-            active.schedules.changed.notify_one();
+            Schedules::of(active).changed.notify_one();
             return Ok(());
         }
     }

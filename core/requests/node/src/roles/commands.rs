@@ -22,7 +22,7 @@ use sys::{
 };
 use tokio::time::timeout;
 
-use super::{begin::failed, status, transfers::log_of};
+use super::{begin::failed, status};
 use crate::{
     Node,
     active::{Active, gate::Invalidation},
@@ -30,6 +30,7 @@ use crate::{
     node::control::NodeControl,
     performance,
     request::pause::{Pause, RequestLock},
+    transfers::log_of,
 };
 
 /// Time for which a planned switch waits until the successor has the commits so far.

@@ -12,10 +12,7 @@ use sys::{
     ReplicationDetails, ReplicationLag, ReplicationProblem, ReplicationStatus, SecondaryStatus,
 };
 
-use super::{
-    begin::failed,
-    transfers::{log_of, read_only},
-};
+use super::begin::failed;
 use crate::{
     Replication,
     active::Active,
@@ -24,6 +21,7 @@ use crate::{
         compare::{Candidate, compare},
         size,
     },
+    transfers::{log_of, read_only},
 };
 
 impl Replication {

@@ -10,12 +10,13 @@ use replication::{Kind, Receiver};
 use sys::ReplicationCommand;
 use tokio::{task::JoinHandle, time::sleep};
 
-use super::{begin::take_schedules, commands::Command, transfers::log_of};
+use super::{begin::take_schedules, commands::Command};
 use crate::{
     Node,
     active::Active,
     background::workers::{StepResult, start, with},
     links,
+    transfers::log_of,
 };
 
 /// Time between two decisions which log records the secondaries still need.

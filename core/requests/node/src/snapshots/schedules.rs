@@ -68,6 +68,11 @@ struct ScheduleState {
 }
 
 impl Schedules {
+    /// Returns the schedules of an activation.
+    pub(crate) fn of(active: &Active) -> &Self {
+        active.attached()
+    }
+
     /// Returns the names of the running schedules.
     pub(crate) fn names(&self) -> Vec<String> {
         self.states.lock().keys().cloned().collect()
@@ -121,7 +126,7 @@ pub(crate) async fn run(active: Arc<Active>, archives: Weak<Archives>) -> Result
                 PERIOD
             }
         };
-        let _ = timeout(pause, active.schedules.changed.notified()).await;
+        let _ = timeout(pause, Schedules::of(&active).changed.notified()).await;
     }
 }
 
@@ -144,11 +149,11 @@ impl Tasks {
             }
             is_current
         });
-        active.schedules.states.lock().retain(|name, _| schedules.contains_key(name));
+        Schedules::of(active).states.lock().retain(|name, _| schedules.contains_key(name));
         for (name, schedule) in schedules {
             let Entry::Vacant(entry) = self.by_name.entry(name.clone()) else { continue };
             let state = load(active, &name, &schedule).await?;
-            active.schedules.states.lock().insert(name.clone(), state.clone());
+            Schedules::of(active).states.lock().insert(name.clone(), state.clone());
             let task = follow(Arc::clone(active), archives.clone(), name, state);
             let active = Arc::clone(active);
             let task = async move { drop(active.while_leading(task).await) };
@@ -160,7 +165,7 @@ impl Tasks {
 
 /// Returns the state in which the task of a schedule begins.
 async fn load(active: &Active, name: &str, schedule: &SnapshotSchedule) -> Result<ScheduleState> {
-    let known = active.schedules.states.lock().get(name).cloned();
+    let known = Schedules::of(active).states.lock().get(name).cloned();
     if let Some(state) = known.filter(|state| state.schedule == *schedule) {
         return Ok(state);
     }
@@ -205,7 +210,7 @@ async fn follow(
     active.hold().work_released().await;
 
     // After an emergency unseal or a restore, only the updated records may open a snapshot.
-    let mut updated = active.schedules.has_updated_seals.subscribe();
+    let mut updated = Schedules::of(&active).has_updated_seals.subscribe();
     drop(timeout(SEALS_WAIT_MAX, updated.wait_for(|is_done| *is_done)).await);
 
     loop {
@@ -228,7 +233,7 @@ async fn follow(
                     (state.errors, state.last_error) = (state.errors.saturating_add(1), error);
                 }
             }
-            active.schedules.update(&name, &state);
+            Schedules::of(&active).update(&name, &state);
         }
 
         drop(archives);
@@ -273,7 +278,8 @@ impl ScheduleState {
     async fn due(&self, archives: &Archives, active: &Active) -> Option<SnapshotKind> {
         // This comes first, so that a regular snapshot is dated after the change that it contains.
         // Other conditions report a storage that fails.
-        let changed = active.schedules.key_change.time(active, &archives.protection).await.ok();
+        let changed =
+            Schedules::of(active).key_change.time(active, &archives.protection).await.ok();
         let now = active.clock.now();
         if self.retry_time(now).is_some_and(|retry| retry > now) {
             return None;
@@ -345,7 +351,7 @@ impl ScheduleState {
                 "cannot store the time of the last snapshot; the next active node may save one early"
             );
         }
-        active.schedules.update(name, self);
+        Schedules::of(active).update(name, self);
     }
 }
 

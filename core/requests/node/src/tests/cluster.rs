@@ -16,8 +16,8 @@ use storage::InmemLock;
 
 use crate::{
     Fault, HealthState, Leader, Lock,
-    active::gate::Invalidation,
-    cluster::known_nodes::{self, KnownNode},
+    active::{gate::Invalidation, known_nodes::KnownNode},
+    cluster::known_nodes,
     storage_calls::op,
     tests::{
         READ, WRITE,

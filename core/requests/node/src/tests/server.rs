@@ -128,8 +128,6 @@ impl Server {
                 folder: Some(std::env::temp_dir()),
                 ..DeviceRestrictions::default()
             },
-            snapshot_buckets: None,
-            safety_folders: crate::SafetyFolders::default(),
             rotation_guard: None,
             sys: SysSettings::default(),
             compared: Arc::default(),
@@ -144,6 +142,7 @@ impl Server {
         };
         let clock = Clock::System;
         NodeComponents {
+            backup: crate::BackupSettings::default(),
             storage,
             cache: None,
             lock: None,

@@ -11,7 +11,7 @@ use sys::{Condition, Fault, HaNode, NodeConnection, NodeRole};
 use tokio::time::timeout;
 
 use super::{findings::Findings, shared::TIMEOUT};
-use crate::{ClusterContact, cluster::known_nodes::KnownNode, facts::Facts};
+use crate::{ClusterContact, active::known_nodes::KnownNode, facts::Facts};
 
 /// Maximum number of addresses that are tested.
 const ADDRESSES_MAX: usize = 64;

@@ -13,7 +13,8 @@ use sys::{HaNode, NodeConnection, NodeRole};
 
 use super::findings::{self, Findings, SEALED};
 use crate::{
-    cluster::{connections, known_nodes::KnownNode, leader},
+    active::known_nodes::KnownNode,
+    cluster::{connections, leader},
     facts::Facts,
 };
 

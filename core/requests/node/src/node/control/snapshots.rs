@@ -8,8 +8,14 @@ use logical::{Error, Namespace, Result};
 use outlined::outlined;
 use sys::{RecoveryHost, ScheduleStatus, SnapshotSchedule, Snapshots};
 
-use crate::node::control::NodeControl;
-use crate::snapshots::{folder, recover::Host, schedules};
+use crate::{
+    node::control::NodeControl,
+    snapshots::{
+        folder,
+        recover::Host,
+        schedules::{self, Schedules},
+    },
+};
 
 #[async_trait]
 #[outlined]
@@ -19,7 +25,7 @@ impl Snapshots for NodeControl {
         let file = snapshot::temporary_file().map_err(crate::snapshots::archive_error)?;
         let start = active.clock.now();
         let archive = node.archives.create_snapshot(&active, file).await?;
-        *active.schedules.last_download.lock() = Some(start);
+        *Schedules::of(&active).last_download.lock() = Some(start);
         Ok(Arc::new(archive))
     }
 
@@ -30,7 +36,7 @@ impl Snapshots for NodeControl {
 
     fn last_download(&self) -> Option<Timestamp> {
         let (_node, active) = self.active().ok()?;
-        *active.schedules.last_download.lock()
+        *Schedules::of(&active).last_download.lock()
     }
 
     async fn check(&self, archive: Arc<File>, force: bool) -> Result<()> {
@@ -71,7 +77,7 @@ impl Snapshots for NodeControl {
 
     fn schedules_changed(&self) {
         if let Ok((_node, active)) = self.active() {
-            active.schedules.changed.notify_one();
+            Schedules::of(&active).changed.notify_one();
         }
     }
 

@@ -17,7 +17,7 @@ async fn start() -> (Server, TempDir) {
     let folder = TempDir::new().unwrap();
     let storage = Arc::new(FlakyStorage::default());
     let mut components = Server::components(storage.clone(), Protection::shamir());
-    components.settings.safety_folders.durable = vec![folder.path().to_owned()];
+    components.backup.safety_folders.durable = vec![folder.path().to_owned()];
 
     let node = Node::start(components).await.unwrap();
     (Server::initialize(storage, node).await, folder)

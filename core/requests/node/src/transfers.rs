@@ -64,13 +64,13 @@ impl Transfers {
     }
 
     /// Drops the progress of a revoked secondary, whose ID may be used again.
-    pub(super) fn forget(&self, kind: Kind, id: &str) {
+    pub(crate) fn forget(&self, kind: Kind, id: &str) {
         self.secondaries.lock().remove(&(kind, id.to_owned()));
     }
 
     /// Creates the receiver of a secondary, which exists as long as the caller keeps it. Returns
     /// `None` if the storage accepts no writes.
-    pub(super) fn open_receiver(
+    pub(crate) fn open_receiver(
         &self,
         active: &Arc<Active>,
         kind: Kind,
@@ -132,7 +132,7 @@ impl Transfers {
 }
 
 /// Creates the receiver of a secondary. `active` is `None` before the activation has loaded its state.
-pub(super) fn new_receiver(
+pub(crate) fn new_receiver(
     kind: Kind,
     barrier: &Barrier,
     log: &CommitLog,
@@ -157,12 +157,12 @@ pub(super) fn new_receiver(
 }
 
 /// Returns the problem of a secondary that could not store its claim.
-pub(super) fn read_only() -> Error {
+pub(crate) fn read_only() -> Error {
     Error::Full("it accepts no writes".to_owned())
 }
 
 /// Returns the numbered commits of an activation, if the cluster replicates and can write.
-pub(super) fn log_of(active: &Active) -> Option<&CommitLog> {
+pub(crate) fn log_of(active: &Active) -> Option<&CommitLog> {
     active.stream().and_then(Stream::log)
 }
 
