@@ -60,6 +60,8 @@ impl Folder {
     pub(crate) fn open(path: &Path) -> io::Result<Self> {
         DirBuilder::new().recursive(true).mode(0o700).create(path)?;
         let path = path.canonicalize()?;
+
+        // After a power failure, a new folder exists only if its parent was synced.
         if let Some(parent) = path.parent() {
             fs::File::open(parent)?.sync_all()?;
         }

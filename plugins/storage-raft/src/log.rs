@@ -94,6 +94,12 @@ impl Drop for Handle {
     }
 }
 
+/// A recovered Raft log whose writer does not run yet.
+struct OpenedLog {
+    store: LogStore,
+    writer: Writer,
+}
+
 /// Cluster membership that replaces the membership in all Raft log entries up to `last`.
 struct NewMembers {
     last: Option<LogId>,
@@ -117,37 +123,40 @@ impl LogStore {
     pub(crate) fn open(folder: &Path, lock: impl Send + 'static) -> Result<Self, LogError> {
         let failed = |operation| move |error| LogError::io(operation, folder.to_owned(), error);
         let disk = Folder::open(folder).map_err(failed("open the folder"))?;
+
         let sizes = SIZES;
         #[cfg(test)]
         let sizes = SMALL_SIZES.get().copied().unwrap_or(sizes);
-        let (store, writer) = Self::open_on(Arc::new(disk), sizes)?;
-        let thread = thread::Builder::new().name("raft-log".to_owned());
-        let run = || {
+        let OpenedLog { store, writer } = Self::open_on(Arc::new(disk), sizes)?;
+
+        let builder = thread::Builder::new().name("raft-log".to_owned());
+        let thread = builder.spawn(|| {
             writer.run();
             drop(lock);
-        };
-        let thread = thread.spawn(run).map_err(failed("start the thread for"))?;
+        });
+        let thread = thread.map_err(failed("start the thread for"))?;
         *store.0.writer.lock() = Some(thread);
         Ok(store)
     }
 
     /// Opens the Raft log for reading. Changes of this log never reach the disk.
     pub(crate) fn open_without_writer(disk: Arc<dyn Disk>) -> Result<Self, LogError> {
-        Self::open_on(disk, SIZES).map(|(store, _writer)| store)
+        Self::open_on(disk, SIZES).map(|opened| opened.store)
     }
 
     /// Opens the Raft log on a disk. The caller runs the writer.
-    fn open_on(disk: Arc<dyn Disk>, sizes: Sizes) -> Result<(Self, Writer), LogError> {
+    fn open_on(disk: Arc<dyn Disk>, sizes: Sizes) -> Result<OpenedLog, LogError> {
         let log = recovery::recover(&*disk, sizes)?;
         let shared = Arc::new(SharedLog::new(disk, sizes, log));
         let writer = Writer::new(shared.clone());
+
         let handle = Handle {
             shared,
             writer: Mutex::default(),
             new_members: OnceLock::new(),
             vote_observer: OnceLock::new(),
         };
-        Ok((Self(Arc::new(handle)), writer))
+        Ok(OpenedLog { store: Self(Arc::new(handle)), writer })
     }
 
     /// Closes the Raft log. Returns when everything is written and the files are not used any more.
@@ -181,7 +190,7 @@ impl LogStore {
         self.0.shared.failure()
     }
 
-    /// Sets the observer that each later vote passes on its way to the disk.
+    /// Sets the observer that runs while each later vote is synced.
     pub(crate) fn observe_votes(&self, observer: impl VoteObserver) {
         self.0.vote_observer.get_or_init(|| Box::new(observer));
     }

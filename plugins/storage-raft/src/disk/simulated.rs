@@ -49,7 +49,15 @@ pub(crate) struct Image {
     /// Indexes in `files` by file name, including names that are not synced yet.
     names: BTreeMap<String, usize>,
     synced_names: BTreeMap<String, usize>,
-    unsynced_names: Vec<(String, Option<usize>)>,
+    unsynced_names: Vec<NameChange>,
+}
+
+/// The creation or deletion of a file name.
+#[derive(Clone, Debug)]
+struct NameChange {
+    name: String,
+    /// Index of the created file, or `None` for a deletion.
+    file: Option<usize>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -57,7 +65,13 @@ struct Content {
     /// Content of the simulated file as reads see it, including unsynced writes.
     bytes: Vec<u8>,
     synced: Vec<u8>,
-    unsynced: Vec<(usize, Vec<u8>)>,
+    unsynced: Vec<UnsyncedWrite>,
+}
+
+#[derive(Clone, Debug)]
+struct UnsyncedWrite {
+    offset: usize,
+    bytes: Vec<u8>,
 }
 
 /// A simulated disk that records its operations.
@@ -99,11 +113,11 @@ impl Image {
             Operation::Create { name, file } => {
                 self.files.resize_with(file + 1, Content::default);
                 self.names.insert(name.clone(), *file);
-                self.unsynced_names.push((name.clone(), Some(*file)));
+                self.unsynced_names.push(NameChange { name: name.clone(), file: Some(*file) });
             }
             Operation::Remove { name } => {
                 self.names.remove(name);
-                self.unsynced_names.push((name.clone(), None));
+                self.unsynced_names.push(NameChange { name: name.clone(), file: None });
             }
             Operation::SyncFolder => {
                 self.unsynced_names.clear();
@@ -112,11 +126,11 @@ impl Image {
             Operation::Write { file, offset, bytes } => {
                 let content = &mut self.files[*file];
                 write(&mut content.bytes, *offset, bytes);
-                content.unsynced.push((*offset, bytes.clone()));
+                content.unsynced.push(UnsyncedWrite { offset: *offset, bytes: bytes.clone() });
             }
             Operation::SyncFile { file } => {
                 let content = &mut self.files[*file];
-                for (offset, bytes) in std::mem::take(&mut content.unsynced) {
+                for UnsyncedWrite { offset, bytes } in std::mem::take(&mut content.unsynced) {
                     write(&mut content.synced, offset, &bytes);
                 }
             }
@@ -133,33 +147,42 @@ impl Image {
     /// of the folder, and then for each unsynced sector, whether it is lost.
     pub(crate) fn after_power_failure(&self, mut is_lost: impl FnMut() -> bool) -> Self {
         let mut names = self.synced_names.clone();
-        for (name, file) in &self.unsynced_names {
+        for NameChange { name, file } in &self.unsynced_names {
             match file {
                 _ if is_lost() => (),
                 Some(file) => drop(names.insert(name.clone(), *file)),
                 None => drop(names.remove(name)),
             }
         }
+
         let mut files = Vec::new();
         for file in names.values_mut() {
-            let content = &self.files[*file];
-            let mut bytes = content.synced.clone();
-            for (offset, data) in &content.unsynced {
-                for sector in sectors(*offset, data.len()) {
-                    if !is_lost() {
-                        write(&mut bytes, offset + sector.start, &data[sector]);
-                    }
-                }
-            }
+            let bytes = self.files[*file].after_power_failure(&mut is_lost);
             *file = files.len();
             files.push(Content { synced: bytes.clone(), bytes, unsynced: Vec::new() });
         }
+
         Self { files, synced_names: names.clone(), names, unsynced_names: Vec::new() }
     }
 
     /// Inverts a bit of a file.
     pub(crate) fn flip(&mut self, file: usize, offset: usize, bit: usize) {
         self.files[file].bytes[offset] ^= 1 << bit;
+    }
+}
+
+impl Content {
+    /// Returns the synced bytes, together with the unsynced sectors that are not lost.
+    fn after_power_failure(&self, is_lost: &mut impl FnMut() -> bool) -> Vec<u8> {
+        let mut surviving = self.synced.clone();
+        for UnsyncedWrite { offset, bytes } in &self.unsynced {
+            for sector in sectors(*offset, bytes.len()) {
+                if !is_lost() {
+                    write(&mut surviving, offset + sector.start, &bytes[sector]);
+                }
+            }
+        }
+        surviving
     }
 }
 

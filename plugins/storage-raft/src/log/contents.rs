@@ -17,12 +17,24 @@ pub(super) struct Contents {
     pub(super) state: State,
     /// Index of the first Raft log entry, if there are entries.
     first: u64,
-    /// Term and location of each Raft log entry.
-    entries: VecDeque<(u64, RecordLocation)>,
-    /// The newest Raft log entries, kept in memory.
+    entries: VecDeque<StoredEntry>,
+    /// The newest Raft log entries, kept in memory. They correspond to the end of `entries`.
     cache: VecDeque<Entry>,
     /// Total record size of the cached Raft log entries, in bytes.
     cache_bytes: usize,
+}
+
+/// The part of a Raft log entry that always stays in memory.
+struct StoredEntry {
+    term: u64,
+    location: RecordLocation,
+}
+
+/// Consecutive Raft log entries. The uncached entries come before the cached ones.
+pub(super) struct SelectedEntries {
+    /// Locations of the entries that are only in the files.
+    pub(super) locations: Vec<RecordLocation>,
+    pub(super) cached: Vec<Entry>,
 }
 
 impl Contents {
@@ -30,7 +42,7 @@ impl Contents {
     /// last purged entry.
     pub(super) fn last(&self) -> Option<LogId> {
         match self.entries.back() {
-            Some((term, _)) => Some(LogId { term: *term, index: self.end() - 1 }),
+            Some(last) => Some(LogId { term: last.term, index: self.end() - 1 }),
             None => self.state.purged,
         }
     }
@@ -40,10 +52,15 @@ impl Contents {
         self.first + self.entries.len() as u64
     }
 
+    /// Returns the number of Raft log entries that are only in the files.
+    fn uncached_count(&self) -> usize {
+        self.entries.len() - self.cache.len()
+    }
+
     /// Returns the file position of the first Raft log entry after `index`.
     pub(super) fn position_after(&self, index: u64) -> Option<Position> {
         let skipped = (index + 1).saturating_sub(self.first) as usize;
-        self.entries.get(skipped).map(|(_, location)| location.start)
+        self.entries.get(skipped).map(|entry| entry.location.start)
     }
 
     /// Reports whether Raft log entries are missing between the last purged entry and the first
@@ -63,7 +80,8 @@ impl Contents {
         if self.entries.is_empty() {
             self.first = id.index;
         }
-        self.entries.push_back((id.term, location));
+        self.entries.push_back(StoredEntry { term: id.term, location });
+
         if let Some(entry) = entry {
             self.cache.push_back(entry);
             self.cache_bytes += location.length as usize;
@@ -73,7 +91,7 @@ impl Contents {
     /// Deletes all Raft log entries from this index on.
     pub(super) fn truncate(&mut self, from: u64) {
         while self.end() > from
-            && let Some((_, location)) = self.entries.pop_back()
+            && let Some(StoredEntry { location, .. }) = self.entries.pop_back()
         {
             if self.cache.pop_back().is_some() {
                 self.cache_bytes -= location.length as usize;
@@ -84,14 +102,16 @@ impl Contents {
     /// Deletes all Raft log entries up to this one.
     pub(super) fn purge(&mut self, last: LogId) {
         while self.first <= last.index
-            && let Some((_, location)) = self.entries.pop_front()
+            && let Some(StoredEntry { location, .. }) = self.entries.pop_front()
         {
             self.first += 1;
-            if self.cache.len() > self.entries.len() {
+            let was_cached = self.cache.len() > self.entries.len();
+            if was_cached {
                 self.cache.pop_front();
                 self.cache_bytes -= location.length as usize;
             }
         }
+
         let is_newer = self.state.purged.is_none_or(|purged| purged.index < last.index);
         if is_newer && !bug_enabled!(PurgeNotStored) {
             self.state.purged = Some(last);
@@ -99,10 +119,10 @@ impl Contents {
     }
 
     /// Removes the oldest Raft log entries from the cache if it is too large. Entries stay in it
-    /// until they are durable.
+    /// until they are durable, because before that the files may not contain them.
     pub(super) fn shrink_cache(&mut self, durable: Position, limit: usize) {
         while self.cache_bytes > limit
-            && let Some((_, location)) = self.entries.get(self.entries.len() - self.cache.len())
+            && let Some(StoredEntry { location, .. }) = self.entries.get(self.uncached_count())
             && location.start < durable
         {
             self.cache.pop_front();
@@ -110,27 +130,34 @@ impl Contents {
         }
     }
 
-    /// Returns the Raft log entries in a range of indexes: first the file locations of uncached
-    /// entries, then the cached entries. Stops before the size exceeds `limit`, but always includes
-    /// the first entry.
-    pub(super) fn select(
-        &self,
-        range: Range<u64>,
-        limit: usize,
-    ) -> (Vec<RecordLocation>, Vec<Entry>) {
+    /// Returns the Raft log entries in a range of indexes. Stops before their size exceeds `limit`
+    /// bytes, but always includes the first entry.
+    pub(super) fn select(&self, range: Range<u64>, limit: usize) -> SelectedEntries {
         let start = range.start.saturating_sub(self.first) as usize;
         let end = range.end.saturating_sub(self.first) as usize;
-        let mut bytes = 0;
-        let fits = |(_, location): &&(u64, RecordLocation)| {
-            bytes += location.length as usize;
-            bytes <= limit || bytes == location.length as usize
-        };
-        let count = self.entries.iter().take(end).skip(start).take_while(fits).count();
-        let in_files = self.entries.len() - self.cache.len();
-        let locations = self.entries.iter().take(in_files).skip(start).take(count);
-        let locations: Vec<_> = locations.map(|(_, location)| *location).collect();
-        let cached = self.cache.iter().skip(start.saturating_sub(in_files));
+        let count = self.count_within_limit(start..end, limit);
+
+        let uncached_count = self.uncached_count();
+        let uncached = self.entries.iter().take(uncached_count).skip(start).take(count);
+        let locations: Vec<_> = uncached.map(|entry| entry.location).collect();
+
+        let cached = self.cache.iter().skip(start.saturating_sub(uncached_count));
         let cached = cached.take(count - locations.len()).cloned().collect();
-        (locations, cached)
+        SelectedEntries { locations, cached }
+    }
+
+    /// Returns how many entries from the start of a range of `entries` fit into `limit` bytes. The
+    /// first entry always fits.
+    fn count_within_limit(&self, range: Range<usize>, limit: usize) -> usize {
+        let mut count = 0;
+        let mut bytes = 0;
+        for entry in self.entries.iter().take(range.end).skip(range.start) {
+            bytes += entry.location.length as usize;
+            if bytes > limit && count > 0 {
+                break;
+            }
+            count += 1;
+        }
+        count
     }
 }

@@ -21,16 +21,22 @@ struct OneSegment(Arc<[u8]>);
 /// Opens a log that consists of this segment: as it is, and with correct checksums.
 pub fn log_segment(data: &[u8]) {
     open(data);
+    open(&with_correct_checksums(data));
+}
+
+/// Corrects the checksums of all records. The fuzzer would hardly ever guess one.
+fn with_correct_checksums(data: &[u8]) -> Vec<u8> {
     let mut corrected = data.to_vec();
     let mut rest = corrected.as_mut_slice();
     while let Some(length) = rest.get(4..).and_then(<[u8]>::first_chunk) {
         let length = HEADER + u32::from_le_bytes(*length) as usize;
         let Some((record, next)) = rest.split_at_mut_checked(length) else { break };
+
         let (sum, covered) = record.split_at_mut(4);
         sum.copy_from_slice(&record::checksum(SEGMENT, covered).to_le_bytes());
         rest = next;
     }
-    open(&corrected);
+    corrected
 }
 
 /// Returns valid inputs for [`log_segment`].
@@ -48,8 +54,8 @@ pub fn log_segment_seeds() -> Vec<Vec<u8>> {
 
 fn open(data: &[u8]) {
     let sizes = Sizes { segment: data.len(), reserve: 256, cache: 0 };
-    if let Ok((log, _)) = LogStore::open_on(Arc::new(OneSegment(data.into())), sizes)
-        && let Ok(entries) = log.select(0..u64::MAX, usize::MAX).read()
+    if let Ok(opened) = LogStore::open_on(Arc::new(OneSegment(data.into())), sizes)
+        && let Ok(entries) = opened.store.select(0..u64::MAX, usize::MAX).read()
     {
         entries.into_iter().for_each(decode_command);
     }

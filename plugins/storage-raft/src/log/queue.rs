@@ -34,6 +34,7 @@ pub(super) struct Group {
 
 /// Queue of the groups of Raft log records that are not written yet.
 pub(super) struct Queue {
+    /// Groups that already end with their state record, oldest first.
     complete: VecDeque<Group>,
     /// The group of Raft log records to which new changes are added.
     open: Group,
@@ -83,6 +84,7 @@ impl Queue {
     ) -> RecordLocation {
         let length = record::length(payload);
         self.make_room(length, is_command, state);
+
         let start = self.open.end();
         let Group { segment, number, bytes, .. } = &mut self.open;
         bytes.reserve(length + STATE_BYTES);
@@ -116,7 +118,8 @@ impl Queue {
     pub(super) fn cancel(&mut self) -> Vec<Callback> {
         self.open.is_changed = false;
         let complete = mem::take(&mut self.complete).into_iter().flat_map(|group| group.callbacks);
-        complete.chain(mem::take(&mut self.open.callbacks)).collect()
+        let open = mem::take(&mut self.open.callbacks);
+        complete.chain(open).collect()
     }
 
     /// Starts the next Raft log segment if a record of this length does not fit. Commands leave all
@@ -125,9 +128,11 @@ impl Queue {
     fn make_room(&mut self, length: usize, is_command: bool, state: &State) {
         let reserve = if is_command { self.sizes.reserve } else { self.sizes.reserve / 2 };
         let end = self.open.start + self.open.bytes.len();
-        if end == 0 || end + length + reserve <= self.sizes.segment {
+        let is_segment_empty = end == 0;
+        if is_segment_empty || end + length + reserve <= self.sizes.segment {
             return;
         }
+
         if self.open.is_changed {
             self.complete_open(state);
         }
@@ -135,11 +140,13 @@ impl Queue {
         self.open.start = 0;
     }
 
+    /// Ends the open group with a state record, and opens the next group directly after it.
     fn complete_open(&mut self, state: &State) {
         let Group { number, segment, bytes, .. } = &mut self.open;
         record::write(bytes, *segment, *number, RecordKind::State, state);
-        let next =
-            Group::new(self.open.number + 1, self.open.segment, self.open.end().offset as usize);
+
+        let end = self.open.end().offset as usize;
+        let next = Group::new(self.open.number + 1, self.open.segment, end);
         self.complete.push_back(mem::replace(&mut self.open, next));
     }
 }

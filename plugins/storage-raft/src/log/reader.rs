@@ -15,8 +15,9 @@ use openraft::{OptionalSend, storage::RaftLogReader};
 use crate::{
     log::{
         LogStore,
+        contents::SelectedEntries,
         error::LogError,
-        record::{self, Content, Record},
+        record::{self, ANY_GROUP, Content, Record},
         segment::{RecordLocation, Segment},
     },
     types::{Entry, TypeConfig, Vote},
@@ -29,6 +30,7 @@ const BATCH_BYTES_MAX: usize = 2 << 20;
 /// only in the files, then copies of cached entries.
 pub(super) struct Selection {
     locations: Vec<RecordLocation>,
+    /// The open segments. They stay readable if a purge deletes their files during the read.
     segments: BTreeMap<u32, Arc<Segment>>,
     cached: Vec<Entry>,
 }
@@ -38,7 +40,7 @@ impl LogStore {
     /// only the first ones, but at least one.
     pub(super) fn select(&self, range: Range<u64>, limit: usize) -> Selection {
         self.0.shared.with(|log| {
-            let (locations, cached) = log.contents.select(range, limit);
+            let SelectedEntries { locations, cached } = log.contents.select(range, limit);
             let segments =
                 if locations.is_empty() { BTreeMap::new() } else { log.segments.clone() };
             Selection { locations, segments, cached }
@@ -50,8 +52,10 @@ impl LogStore {
         if selection.locations.is_empty() {
             return Ok(selection.cached);
         }
+
         let read = tokio::task::spawn_blocking(|| selection.read());
         let mut entries = read.await.map_err(io::Error::other)??;
+
         if let Some(new) = self.0.new_members.get() {
             entries.iter_mut().for_each(|entry| new.replace(entry));
         }
@@ -65,26 +69,41 @@ impl Selection {
     pub(super) fn read(self) -> Result<Vec<Entry>, LogError> {
         let mut entries = Vec::with_capacity(self.locations.len() + self.cached.len());
         for locations in self.locations.chunk_by(|a, b| a.start.segment == b.start.segment) {
-            let [first, ..] = locations else { continue };
-            let number = first.start.segment;
-            let segment = self.segments.get(&number).ok_or_else(|| {
-                let path = PathBuf::from(format!("log file {number}"));
-                LogError::io("find", path, io::ErrorKind::NotFound.into())
-            })?;
-            let start = first.start.offset as usize;
-            let end = locations.last().map_or(start, RecordLocation::end);
-            let bytes = segment.read(start, end - start)?;
-            for location in locations {
-                let offset = location.start.offset as usize;
-                let record = record::read(&bytes, offset - start, segment.id, &(1..=u64::MAX));
-                match record.and_then(Record::decode) {
-                    Some(Content::Entry(entry)) => entries.push(entry.into()),
-                    _ => return Err(segment.damaged(offset)),
-                }
-            }
+            self.read_from_segment(locations, &mut entries)?;
         }
         entries.extend(self.cached);
         Ok(entries)
+    }
+
+    /// Appends the entries at `locations` to `entries`. All locations must be in one segment.
+    fn read_from_segment(
+        &self,
+        locations: &[RecordLocation],
+        entries: &mut Vec<Entry>,
+    ) -> Result<(), LogError> {
+        let [first, ..] = locations else { return Ok(()) };
+        let segment = self.segment(first.start.segment)?;
+
+        let start = first.start.offset as usize;
+        let end = locations.last().map_or(start, RecordLocation::end);
+        let bytes = segment.read(start, end - start)?;
+
+        for location in locations {
+            let offset = location.start.offset as usize;
+            let record = record::read(&bytes, offset - start, segment.id, &ANY_GROUP);
+            match record.and_then(Record::decode) {
+                Some(Content::Entry(entry)) => entries.push(entry.into()),
+                _ => return Err(segment.damaged(offset)),
+            }
+        }
+        Ok(())
+    }
+
+    fn segment(&self, number: u32) -> Result<&Arc<Segment>, LogError> {
+        self.segments.get(&number).ok_or_else(|| {
+            let path = PathBuf::from(format!("log file {number}"));
+            LogError::io("find", path, io::ErrorKind::NotFound.into())
+        })
     }
 }
 
@@ -109,16 +128,18 @@ impl RaftLogReader<TypeConfig> for LogStore {
         R: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
         let log = self.clone();
-        let read = move |range: Range<u64>| {
+        let batches = stream::try_unfold(bounds(&range), move |range| {
             let log = log.clone();
             async move {
                 let entries = log.read(range.clone(), BATCH_BYTES_MAX).await?;
                 let Some(last) = entries.last() else { return io::Result::Ok(None) };
+
                 let rest = last.log_id.index + 1..range.end;
-                Ok(Some((stream::iter(entries.into_iter().map(Ok)), rest)))
+                let batch = stream::iter(entries.into_iter().map(Ok));
+                Ok(Some((batch, rest)))
             }
-        };
-        stream::try_unfold(bounds(&range), read).try_flatten()
+        });
+        batches.try_flatten()
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {

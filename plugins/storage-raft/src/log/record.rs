@@ -24,6 +24,10 @@ use crate::{
 
 /// Length of a Raft log record's header, in bytes.
 pub(super) const HEADER: usize = 17;
+/// Length of the checksum at the start of the header, in bytes.
+const CHECKSUM_BYTES: usize = 4;
+/// All valid group numbers. They exclude 0, so the zeros of an unused segment are never a record.
+pub(super) const ANY_GROUP: RangeInclusive<u64> = 1..=u64::MAX;
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[repr(u8)]
@@ -80,14 +84,15 @@ pub(super) fn write(
     payload: &impl Message,
 ) {
     let start = buffer.len();
-    buffer.put_u32_le(0);
+    buffer.put_u32_le(0); // Placeholder for the checksum.
     buffer.put_u32_le(payload.encoded_len() as u32);
     buffer.put_u64_le(group);
     buffer.put_u8(kind as u8);
     // Encoding fails only if the buffer cannot grow.
     payload.encode(buffer).ok();
+
     let (_, record) = buffer.split_at_mut(start);
-    let (sum, covered) = record.split_at_mut(4);
+    let (sum, covered) = record.split_at_mut(CHECKSUM_BYTES);
     sum.copy_from_slice(&checksum(segment, covered).to_le_bytes());
 }
 
@@ -107,11 +112,13 @@ pub(super) fn read(
     if !groups.contains(&group) {
         return None;
     }
+
     let end = offset + HEADER + length;
-    let covered = bytes.get(offset + 4..end)?;
+    let covered = bytes.get(offset + CHECKSUM_BYTES..end)?;
     if checksum(segment, covered) != sum && !bug_enabled!(NoChecksum) {
         return None;
     }
+
     Some(Record { group, kind, payload: bytes.slice(offset + HEADER..end), end })
 }
 
@@ -135,6 +142,7 @@ impl Record {
         const ENTRY: u8 = RecordKind::Entry as u8;
         const TRUNCATION: u8 = RecordKind::Truncation as u8;
         const STATE: u8 = RecordKind::State as u8;
+
         match self.kind {
             ENTRY => Entry::decode(self.payload).map(Content::Entry).ok(),
             TRUNCATION => u64::decode(self.payload).map(Content::Truncation).ok(),

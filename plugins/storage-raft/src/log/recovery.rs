@@ -16,7 +16,7 @@ use crate::{
         contents::Contents,
         error::LogError,
         queue::Queue,
-        record::{self, Content, Record},
+        record::{self, ANY_GROUP, Content, Record},
         segment::{Position, RecordLocation, Segment, SegmentId},
         shared::{Log, Status},
     },
@@ -47,15 +47,23 @@ struct LastGroup {
     end: usize,
 }
 
+/// The records of a complete group.
+struct CompleteGroup {
+    records: Vec<LocatedRecord>,
+    /// Byte offset in the segment at which the next group begins.
+    end: usize,
+}
+
+struct LocatedRecord {
+    location: RecordLocation,
+    record: Record,
+}
+
 /// Reads the Raft log. Nothing changes on the disk before all segments are checked.
 pub(super) fn recover(disk: &dyn Disk, sizes: Sizes) -> Result<Log, LogError> {
-    let mut ids = list(disk)?;
-    // A crash can interrupt the deletion of segments. Only those after the last gap are needed.
-    let gap = ids.windows(2).rposition(|pair| matches!(pair, [a, b] if a.number + 1 < b.number));
-    let needed = ids.split_off(gap.map_or(0, |gap| gap + 1));
-    let mut obsolete = ids;
-    let new = || SegmentId { number: 1, seed: RandomState::new().hash_one(0) };
-    let first = needed.first().copied().unwrap_or_else(new);
+    let mut obsolete = list(disk)?;
+    let needed = obsolete.split_off(first_after_last_gap(&obsolete));
+    let first = needed.first().copied().unwrap_or_else(first_segment_of_new_log);
 
     let mut recovery = Recovery::new(first);
     let last = needed.last().copied();
@@ -65,7 +73,9 @@ pub(super) fn recover(disk: &dyn Disk, sizes: Sizes) -> Result<Log, LogError> {
         if is_truncated(&bytes, id, Some(id) == last, sizes) {
             return Err(LogError::Truncated { file: segment.path.clone(), length: bytes.len() });
         }
-        if !recovery.read(disk, segment, &bytes)? {
+
+        let has_groups = recovery.replay_segment(disk, segment, &bytes)?;
+        if !has_groups {
             obsolete.push(id);
         }
     }
@@ -73,24 +83,41 @@ pub(super) fn recover(disk: &dyn Disk, sizes: Sizes) -> Result<Log, LogError> {
         return Err(LogError::Missing { file: disk.path(&first.file_name()) });
     }
 
-    recovery.repair()?;
+    recovery.rewrite_last_group()?;
+    remove_segments(disk, obsolete)?;
+    Ok(recovery.finish(sizes))
+}
+
+/// Returns the position in `ids` of the first segment that is needed. A crash can interrupt the
+/// deletion of segments, so those before the last gap in the numbers are obsolete.
+fn first_after_last_gap(ids: &[SegmentId]) -> usize {
+    let gap = ids.windows(2).rposition(|pair| matches!(pair, [a, b] if a.number + 1 < b.number));
+    gap.map_or(0, |gap| gap + 1)
+}
+
+fn first_segment_of_new_log() -> SegmentId {
+    SegmentId { number: 1, seed: RandomState::new().hash_one(0) }
+}
+
+/// Makes the names of all segments durable, and then deletes the obsolete ones.
+fn remove_segments(disk: &dyn Disk, obsolete: Vec<SegmentId>) -> Result<(), LogError> {
     let sync = || disk.sync().map_err(|error| LogError::io("sync", disk.path(""), error));
     // The names of the needed segments may be in the memory of the kernel only.
     sync()?;
+
     // The last segment goes first, so that a crash leaves no gap after the needed ones.
     for id in obsolete.into_iter().rev() {
         let name = id.file_name();
         disk.remove(&name).map_err(|error| LogError::io("delete", disk.path(&name), error))?;
         sync()?;
     }
-    Ok(recovery.finish(sizes))
+    Ok(())
 }
 
 /// Reports whether a segment has lost its end. A segment has its full size before it gets its first
 /// record, and before the next one is created.
 pub(super) fn is_truncated(bytes: &Bytes, id: SegmentId, is_last: bool, sizes: Sizes) -> bool {
-    bytes.len() < sizes.segment
-        && (!is_last || record::read(bytes, 0, id, &(1..=u64::MAX)).is_some())
+    bytes.len() < sizes.segment && (!is_last || record::read(bytes, 0, id, &ANY_GROUP).is_some())
 }
 
 /// Returns all Raft log segments in their order.
@@ -101,6 +128,7 @@ pub(super) fn list(disk: &dyn Disk) -> Result<Vec<SegmentId>, LogError> {
         ids.push(SegmentId::parse(&name).ok_or_else(|| LogError::Foreign(disk.path(&name)))?);
     }
     ids.sort_unstable();
+
     let seed = ids.first().map(|id| id.seed);
     match ids.iter().find(|id| Some(id.seed) != seed) {
         Some(foreign) => Err(LogError::Foreign(disk.path(&foreign.file_name()))),
@@ -110,13 +138,18 @@ pub(super) fn list(disk: &dyn Disk) -> Result<Vec<SegmentId>, LogError> {
 
 impl Recovery {
     fn new(first: SegmentId) -> Self {
-        let (contents, segments) = (Contents::default(), BTreeMap::new());
-        Self { first, contents, segments, group: 1, last: None }
+        Self {
+            first,
+            contents: Contents::default(),
+            segments: BTreeMap::new(),
+            group: 1,
+            last: None,
+        }
     }
 
     /// Replays the groups of records in a Raft log segment. Returns whether there are complete
     /// ones.
-    fn read(
+    fn replay_segment(
         &mut self,
         disk: &dyn Disk,
         segment: Arc<Segment>,
@@ -125,13 +158,14 @@ impl Recovery {
         let id = segment.id;
         // If earlier segments were deleted, this one must begin with a durable group. Its number is
         // where the count of the groups continues.
-        let is_synced = id == self.first && id.number > 1;
-        if is_synced {
-            let first = record::read(bytes, 0, id, &(1..=u64::MAX));
+        let must_have_group = id == self.first && id.number > 1;
+        if must_have_group {
+            let first = record::read(bytes, 0, id, &ANY_GROUP);
             self.group = first.map_or(0, |record| record.group);
         }
+
         let mut end = 0;
-        while let Some(next) = self.apply_group(&segment, bytes, end)? {
+        while let Some(next) = self.replay_group(&segment, bytes, end)? {
             self.last = Some(LastGroup {
                 segment: segment.clone(),
                 bytes: bytes.clone(),
@@ -143,17 +177,15 @@ impl Recovery {
         }
 
         // A group is written after all previous ones are durable. So only the last group can be
-        // incomplete.
-        let later = self.group + 1..=self.group + GROUPS_MAX;
-        let is_later = |offset: &usize| record::read(bytes, *offset, id, &later).is_some();
-        match (end..used_length(bytes)).find(is_later) {
+        // incomplete, and a record of a later group proves damage.
+        match self.find_later_group(id, bytes, end) {
             // This segment is intact, but the end of the previous one is damaged.
             Some(0) => match &self.last {
                 Some(last) => Err(last.segment.damaged(last.end)),
                 None => Err(Segment::open(disk, self.first)?.damaged(0)),
             },
             Some(_) => Err(segment.damaged(end)),
-            None if end == 0 && is_synced => Err(segment.damaged(0)),
+            None if end == 0 && must_have_group => Err(segment.damaged(0)),
             None if end == 0 => Ok(false),
             None => {
                 self.segments.insert(id.number, segment);
@@ -162,27 +194,25 @@ impl Recovery {
         }
     }
 
+    /// Returns the offset of the first record from `start` on whose group comes after the next
+    /// expected group.
+    fn find_later_group(&self, id: SegmentId, bytes: &Bytes, start: usize) -> Option<usize> {
+        let later = self.group + 1..=self.group + GROUPS_MAX;
+        let is_later = |offset: &usize| record::read(bytes, *offset, id, &later).is_some();
+        (start..used_length(bytes)).find(is_later)
+    }
+
     /// Replays the group of Raft log records at an offset and returns its end. Returns `None` if it
     /// is not complete.
-    fn apply_group(
+    fn replay_group(
         &mut self,
         segment: &Segment,
         bytes: &Bytes,
         start: usize,
     ) -> Result<Option<usize>, LogError> {
-        let mut records: Vec<(RecordLocation, Record)> = Vec::new();
-        let mut end = start;
-        while records.last().is_none_or(|(_, record)| !record.is_last()) {
-            let record = record::read(bytes, end, segment.id, &(self.group..=self.group));
-            let Some(record) = record else { return Ok(None) };
-            let location = RecordLocation {
-                start: Position { segment: segment.id.number, offset: end as u32 },
-                length: (record.end - end) as u32,
-            };
-            end = record.end;
-            records.push((location, record));
-        }
-        for (location, record) in records {
+        let Some(group) = read_group(bytes, start, segment.id, self.group) else { return Ok(None) };
+
+        for LocatedRecord { location, record } in group.records {
             match record.decode() {
                 Some(Content::Entry(entry)) if !self.contents.accepts(entry.index) => {
                     return Err(segment.damaged(location.start.offset as usize));
@@ -191,7 +221,7 @@ impl Recovery {
                 None => return Err(LogError::Newer(segment.path.clone())),
             }
         }
-        Ok(Some(end))
+        Ok(Some(group.end))
     }
 
     fn apply(&mut self, location: RecordLocation, content: Content) {
@@ -213,16 +243,18 @@ impl Recovery {
     /// Writes the last complete group of Raft log records again, and replaces an incomplete group
     /// after it by zeros. The complete group may be only in the kernel's memory, if a process was
     /// killed or a sync has failed.
-    fn repair(&self) -> Result<(), LogError> {
+    fn rewrite_last_group(&self) -> Result<(), LogError> {
         let Some(LastGroup { segment, bytes, start, end }) = &self.last else { return Ok(()) };
         if bug_enabled!(TailNotSynced) {
             return Ok(());
         }
+
         let used = used_length(bytes).max(*end);
         if used > *end {
             let file = segment.path.display();
             tracing::debug!("removing an incomplete write at byte {end} of the Raft log {file}");
         }
+
         let mut group = bytes.slice(*start..*end).to_vec();
         if !bug_enabled!(TailNotCleared) {
             group.resize(used - start, 0);
@@ -231,7 +263,8 @@ impl Recovery {
     }
 
     fn finish(self, sizes: Sizes) -> Log {
-        let (segment, end) = self.last.map_or((self.first, 0), |last| (last.segment.id, last.end));
+        let segment = self.last.as_ref().map_or(self.first, |last| last.segment.id);
+        let end = self.last.map_or(0, |last| last.end);
         Log {
             contents: self.contents,
             queue: Queue::new(self.group, segment, end, sizes),
@@ -241,10 +274,35 @@ impl Recovery {
     }
 }
 
+/// Reads the group with this number at an offset of a segment. Returns `None` if the group is not
+/// complete.
+fn read_group(bytes: &Bytes, start: usize, id: SegmentId, number: u64) -> Option<CompleteGroup> {
+    let mut records = Vec::new();
+    let mut end = start;
+    loop {
+        let record = record::read(bytes, end, id, &(number..=number))?;
+        let location = RecordLocation {
+            start: Position { segment: id.number, offset: end as u32 },
+            length: (record.end - end) as u32,
+        };
+        end = record.end;
+
+        let is_last = record.is_last();
+        records.push(LocatedRecord { location, record });
+        if is_last {
+            return Some(CompleteGroup { records, end });
+        }
+    }
+}
+
 /// Returns the length of the data without the zeros at the end.
 pub(super) fn used_length(bytes: &[u8]) -> usize {
     const ZEROS: [u8; 4096] = [0; 4096];
-    let zeros = bytes.rchunks(ZEROS.len()).take_while(|chunk| ZEROS.starts_with(chunk));
-    let end = bytes.len() - zeros.map(<[u8]>::len).sum::<usize>();
-    bytes.iter().take(end).rposition(|byte| *byte != 0).map_or(0, |last| last + 1)
+
+    // Comparing whole chunks first is faster than testing each byte.
+    let zero_chunks = bytes.rchunks(ZEROS.len()).take_while(|chunk| ZEROS.starts_with(chunk));
+    let end = bytes.len() - zero_chunks.map(<[u8]>::len).sum::<usize>();
+
+    let last_used = bytes.iter().take(end).rposition(|byte| *byte != 0);
+    last_used.map_or(0, |last| last + 1)
 }

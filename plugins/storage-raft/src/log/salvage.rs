@@ -3,7 +3,7 @@
 //! Only the last vote and the entries after the checkpoint are needed. So damage is harmless if
 //! an entry that the checkpoint contains, or the one after it, follows the damage.
 
-use std::{io, path::Path, sync::mpsc};
+use std::{io, ops::RangeInclusive, path::Path, sync::mpsc};
 
 use bytes::Bytes;
 
@@ -12,7 +12,7 @@ use crate::{
     disk::Disk,
     log::{
         LogError, LogStore, SIZES, Sizes,
-        record::{self, Content},
+        record::{self, ANY_GROUP, Content},
         recovery::{GROUPS_MAX, is_truncated, list, used_length},
         segment::Segment,
     },
@@ -28,7 +28,10 @@ pub(crate) struct Salvaged {
     /// The entries that follow `applied` without a gap.
     pub(crate) entries: Vec<Entry>,
     vote: Option<Vote>,
+    /// Whether entries after the checkpoint may be lost. An entry that the checkpoint contains, or
+    /// the one after it, clears this flag.
     lacks_entries: bool,
+    /// Whether a later vote may be lost. Each state record has the vote, and so clears this flag.
     lacks_vote: bool,
     /// Number of the group to which the next record belongs, once a record was found.
     group: Option<u64>,
@@ -53,15 +56,16 @@ impl Salvaged {
             lacks_vote: true,
             group: None,
         };
+
         let ids = list(disk)?;
         for (position, id) in ids.iter().enumerate() {
             let segment = Segment::open(disk, *id)?;
             let bytes = segment.read_all()?;
             found.read_segment(&segment, &bytes)?;
+
             let next = ids.get(position + 1);
-            if is_truncated(&bytes, *id, next.is_none(), sizes)
-                || next.is_some_and(|next| next.number != id.number + 1)
-            {
+            let is_next_missing = next.is_some_and(|next| next.number != id.number + 1);
+            if is_truncated(&bytes, *id, next.is_none(), sizes) || is_next_missing {
                 found.record_hole();
             }
         }
@@ -73,27 +77,47 @@ impl Salvaged {
         !self.lacks_entries && !self.lacks_vote
     }
 
+    /// Reads the intact records of a segment. After damage, it searches byte by byte for the next
+    /// record.
     fn read_segment(&mut self, segment: &Segment, bytes: &Bytes) -> Result<(), LogError> {
-        let (mut end, used) = (0, used_length(bytes));
+        let used = used_length(bytes);
+        let mut end = 0;
         loop {
-            let groups = self.group.map_or(1..=u64::MAX, |it| it..=it.saturating_add(GROUPS_MAX));
+            let groups = self.possible_groups();
             let read = |offset| Some((offset, record::read(bytes, offset, segment.id, &groups)?));
             let Some((offset, record)) = (end..used).find_map(read) else { return Ok(()) };
+
             if offset != end || Some(record.group) != self.group {
                 self.record_hole();
             }
             end = record.end;
             self.group = Some(record.group.saturating_add(record.is_last().into()));
-            match record.decode().ok_or_else(|| LogError::Newer(segment.path.clone()))? {
-                Content::Entry(entry) => self.add(entry),
-                Content::Truncation(from) => self.entries.retain(|entry| entry.index < from),
-                Content::State(state) => (self.vote, self.lacks_vote) = (state.vote, false),
+
+            let content = record.decode().ok_or_else(|| LogError::Newer(segment.path.clone()))?;
+            self.apply(content);
+        }
+    }
+
+    /// Returns the group numbers that the next intact record can have.
+    fn possible_groups(&self) -> RangeInclusive<u64> {
+        self.group.map_or(ANY_GROUP, |next| next..=next.saturating_add(GROUPS_MAX))
+    }
+
+    fn apply(&mut self, content: Content) {
+        match content {
+            Content::Entry(entry) => self.add(entry),
+            Content::Truncation(from) => self.entries.retain(|entry| entry.index < from),
+            Content::State(state) => {
+                self.vote = state.vote;
+                self.lacks_vote = false;
             }
         }
     }
 
+    /// Notes that records are unreadable at this point of the log.
     fn record_hole(&mut self) {
-        (self.lacks_entries, self.lacks_vote) = (true, true);
+        self.lacks_entries = true;
+        self.lacks_vote = true;
     }
 
     fn add(&mut self, entry: Entry) {
@@ -105,37 +129,50 @@ impl Salvaged {
         if entry.index < first || self.lacks_entries {
             return;
         }
+
         // An entry of an earlier term was replaced before the checkpoint.
         let follows = entry.index == first + self.entries.len() as u64
             && self.applied.is_none_or(|applied| applied.term <= entry.term);
-        match follows {
-            true => self.entries.push(entry),
-            false => self.lacks_entries = true,
+        if follows {
+            self.entries.push(entry);
+        } else {
+            self.lacks_entries = true;
         }
     }
 
     /// Writes a new log into a folder that does not exist yet, and waits until it is durable.
-    pub(crate) fn write(self, folder: &Path) -> io::Result<()> {
+    pub(crate) fn write(mut self, folder: &Path) -> io::Result<()> {
         let log = LogStore::open(folder, ())?;
         let shared = &log.0.shared;
-        // A node never has entries of a later term than its vote.
-        let term = self.entries.last().map(|last| last.term).or(self.applied.map(|it| it.term));
-        let unknown = |term| Vote { term, node: UNKNOWN_CANDIDATE.to_owned(), committed: false };
-        let vote = self.vote.filter(|vote| Some(vote.term) >= term).or(term.map(unknown));
-        if let Some(vote) = vote {
+
+        if let Some(vote) = self.take_vote() {
             shared.save_vote(vote.into(), Box::new(drop))?;
         }
         if let Some(applied) = self.applied {
             shared.purge(applied.into())?;
         }
+
+        // Changes become durable in their order, so this callback covers all of them.
         let (sender, receiver) = mpsc::channel();
         let entries = self.entries.into_iter().map(Into::into);
         shared.append(entries, Box::new(move |result| drop(sender.send(result))))?;
         let written = receiver.recv().unwrap_or_else(|_| Err(LogError::Closed.into()));
+
         shared.close();
         if let Some(writer) = log.0.writer.lock().take() {
             writer.join().ok();
         }
         written
+    }
+
+    /// Returns the vote for the new log. A node never has entries of a later term than its vote. So
+    /// a vote that is missing or too old becomes a vote for an unknown candidate.
+    fn take_vote(&mut self) -> Option<Vote> {
+        let last_entry_term = self.entries.last().map(|last| last.term);
+        let term = last_entry_term.or(self.applied.map(|applied| applied.term));
+
+        let unknown = |term| Vote { term, node: UNKNOWN_CANDIDATE.to_owned(), committed: false };
+        let found = self.vote.take().filter(|vote| Some(vote.term) >= term);
+        found.or(term.map(unknown))
     }
 }

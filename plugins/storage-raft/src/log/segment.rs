@@ -41,7 +41,11 @@ impl SegmentId {
     /// Parses the file name of a Raft log segment. Returns `None` for any other name.
     pub(super) fn parse(name: &str) -> Option<Self> {
         let (number, seed) = name.strip_suffix(".log")?.split_once('-')?;
-        let id = Self { number: number.parse().ok()?, seed: u64::from_str_radix(seed, 16).ok()? };
+        let number = number.parse().ok()?;
+        let seed = u64::from_str_radix(seed, 16).ok()?;
+
+        // The parsers also accept other spellings, such as a number without leading zeros.
+        let id = Self { number, seed };
         (id.file_name() == name).then_some(id)
     }
 }
@@ -72,32 +76,10 @@ impl Segment {
     ) -> Result<Self, LogError> {
         let name = id.file_name();
         let path = disk.path(&name);
-        let allocate = || -> io::Result<_> {
-            let file = disk.create(&name)?;
-            // Other programs must not take the space during the pauses. A start on a full disk
-            // deletes the unused segment, and needs its space to open the database.
-            file.reserve(size as u64);
-            let zeros = vec![0; size.min(ZEROS_PER_WRITE)];
-            let mut is_fast = true;
-            for offset in (0..size).step_by(zeros.len()) {
-                if is_fast && offset > 0 && offset.is_multiple_of(ZEROS_PER_SYNC) {
-                    let start = Instant::now();
-                    file.sync()?;
-                    is_fast = start.elapsed() < SMALL_SYNC_MAX;
-                    pause();
-                }
-                file.write(offset as u64, &zeros)?;
-            }
-            file.sync()?;
-            if !bug_enabled!(FolderNotSynced) {
-                disk.sync()?;
-            }
-            Ok(file)
-        };
-        match allocate() {
+        match create_zeroed_file(disk, &name, size, &pause) {
             Ok(file) => Ok(Self { id, path, file }),
             Err(error) => {
-                // Other files can use the space.
+                // Removing the incomplete file frees its space for other files.
                 disk.remove(&name).ok();
                 Err(LogError::io("allocate", path, error))
             }
@@ -133,6 +115,37 @@ impl Segment {
     fn failed(&self, operation: &'static str, error: io::Error) -> LogError {
         LogError::io(operation, self.path.clone(), error)
     }
+}
+
+/// Creates a file of zeros, and makes its content and its name durable.
+fn create_zeroed_file(
+    disk: &dyn Disk,
+    name: &str,
+    size: usize,
+    pause: &impl Fn(),
+) -> io::Result<Box<dyn File>> {
+    let file = disk.create(name)?;
+    // Other programs must not take the space during the pauses. A start on a full disk deletes the
+    // unused segment, and needs its space to open the database.
+    file.reserve(size as u64);
+
+    let zeros = vec![0; size.min(ZEROS_PER_WRITE)];
+    let mut is_fast = true;
+    for offset in (0..size).step_by(zeros.len()) {
+        if is_fast && offset > 0 && offset.is_multiple_of(ZEROS_PER_SYNC) {
+            let start = Instant::now();
+            file.sync()?;
+            is_fast = start.elapsed() < SMALL_SYNC_MAX;
+            pause();
+        }
+        file.write(offset as u64, &zeros)?;
+    }
+
+    file.sync()?;
+    if !bug_enabled!(FolderNotSynced) {
+        disk.sync()?;
+    }
+    Ok(file)
 }
 
 /// A position in the Raft log's files: a segment and a byte offset.

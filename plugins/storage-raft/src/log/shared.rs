@@ -80,6 +80,7 @@ impl SharedLog {
         } else {
             Some(callback)
         };
+
         self.change(callback, |log| {
             log.contents.state.vote = Some(vote.into());
             Ok(())
@@ -128,6 +129,7 @@ impl SharedLog {
             log.queue.finish(callback, &log.contents.state);
             Ok(())
         })?;
+
         self.changed.notify_one();
         Ok(())
     }
@@ -143,6 +145,7 @@ impl SharedLog {
                 log.queue.finish(None, &log.contents.state);
             }
         });
+
         self.changed.notify_one();
     }
 
@@ -165,6 +168,7 @@ impl SharedLog {
             "storage \"raft\": cannot write the Raft log, so this node accepts no writes until it \
              is restarted: {error}"
         );
+
         let waiting = self.with(|log| {
             log.status = Status::Failed(error.clone());
             log.queue.cancel()
@@ -187,6 +191,7 @@ impl SharedLog {
         let size = self.sizes.segment as u64;
         let offset =
             |position: Position| u64::from(position.segment) * size + u64::from(position.offset);
+
         self.with(|log| {
             let start = log.contents.position_after(index);
             start.map_or(0, |start| offset(log.queue.end()).saturating_sub(offset(start)))
@@ -203,6 +208,7 @@ impl Log {
         {
             return Err(LogError::Gap { last: last.index, index: id.index });
         }
+
         let is_command = matches!(entry.payload, Payload::Normal(_));
         let location = self.queue.add(RecordKind::Entry, &record, is_command, &self.contents.state);
         self.contents.push(id, location, Some(entry));
@@ -216,13 +222,16 @@ impl Log {
 
     fn purge(&mut self, last: codec::LogId) {
         self.contents.purge(last);
+
         let first = self.contents.position_after(last.index);
         if first.is_none() {
             // The next entry does not have to follow the deleted ones, for example after a snapshot
             // was installed. Recovery therefore needs this record.
             self.truncate(0);
         }
-        self.queue.release_before(first.unwrap_or(self.queue.end()).segment);
+
+        let first_needed = first.unwrap_or(self.queue.end());
+        self.queue.release_before(first_needed.segment);
     }
 
     /// Returns the next group of Raft log records for the writer thread.

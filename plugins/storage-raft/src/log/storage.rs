@@ -39,13 +39,15 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         let shared = &self.0.shared;
         let stored = shared.with(|log| log.contents.state.vote.clone()).map(Vote::from);
+
         // The vote for this leader is durable, and nothing was appended after it. A crash can only
         // lose the news that it has won. Waiting for a slow disk here would stop the heartbeats.
-        if vote.committed
-            && stored.is_some_and(|it| !it.committed && it.leader_id == vote.leader_id)
-        {
+        let only_confirms_winner = vote.committed
+            && stored.is_some_and(|stored| !stored.committed && stored.leader_id == vote.leader_id);
+        if only_confirms_winner {
             return Ok(shared.save_vote(vote.clone(), Box::new(drop))?);
         }
+
         let saved = until_durable(|callback| shared.save_vote(vote.clone(), callback));
         match self.0.vote_observer.get() {
             Some(observer) => observer.saving(vote, Box::pin(saved)).await,
@@ -72,7 +74,9 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
-        self.0.shared.truncate(last.map_or(0, |last| last.index + 1))?;
+        let first_deleted = last.map_or(0, |last| last.index + 1);
+        self.0.shared.truncate(first_deleted)?;
+
         // openraft may install a snapshot next. After a power failure, it would refuse to start
         // with this snapshot and the deleted entries.
         self.sync().await

@@ -11,7 +11,7 @@ use crate::{
     bugs::{ACTIVE, Bug},
     codec::{self, LogId, Vote},
     disk::simulated::{Operation, SimulatedDisk},
-    log::{LogError, LogStore, Sizes, queue::Callback, record::State, writer::Writer},
+    log::{LogError, LogStore, OpenedLog, Sizes, queue::Callback, record::State, writer::Writer},
     tests::seed,
 };
 
@@ -48,7 +48,7 @@ enum Change {
 
 impl TestLog {
     fn open(disk: &SimulatedDisk) -> Result<Self, LogError> {
-        let (store, writer) = LogStore::open_on(Arc::new(disk.clone()), SMALL)?;
+        let OpenedLog { store, writer } = LogStore::open_on(Arc::new(disk.clone()), SMALL)?;
         Ok(Self { store, writer })
     }
 

@@ -19,7 +19,9 @@ impl SyncTimer {
     pub(super) fn measure<T>(&self, write: impl FnOnce() -> T) -> T {
         let start = Instant::now();
         self.0.lock().running_since = Some(start);
+
         let result = write();
+
         let end = Instant::now();
         *self.0.lock() =
             Times { running_since: None, last_duration: end - start, last_end: Some(end) };
@@ -29,7 +31,8 @@ impl SyncTimer {
     /// Returns the duration of the last write, or of the running one if that is longer already.
     pub(super) fn sync_time(&self) -> Duration {
         let times = self.0.lock();
-        times.last_duration.max(times.running_since.map_or(Duration::ZERO, |since| since.elapsed()))
+        let running = times.running_since.map_or(Duration::ZERO, |since| since.elapsed());
+        times.last_duration.max(running)
     }
 
     /// Returns the time since the end of the last write, or zero while one is running.

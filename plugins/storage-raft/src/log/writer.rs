@@ -39,56 +39,56 @@ impl Writer {
     /// that create or delete log files have ended.
     pub(super) fn run(mut self) {
         thread::scope(|scope| {
-            let start = |job: Job| {
-                let thread = thread::Builder::new().name("raft-log-files".to_owned());
-                if let Err(error) = thread.spawn_scoped(scope, job) {
-                    tracing::warn!(
-                        "storage \"raft\": cannot start the thread that creates and deletes log \
-                         files, so a write may be delayed or old files may remain: {error}"
-                    );
-                }
-            };
             while let Some(group) = self.shared.next_group() {
-                self.process(group, &start);
+                self.process(group, &|job| spawn_job(scope, job));
             }
+
+            // The scope waits for a running allocation, so that must not pause any more.
             self.throttle = None;
         });
     }
 
-    /// Writes a group of log records and calls its callbacks. `start` runs a job.
-    pub(super) fn process(&mut self, group: Group, start: &dyn Fn(Job)) {
+    /// Writes a group of log records and calls its callbacks.
+    pub(super) fn process(&mut self, group: Group, start_job: &dyn Fn(Job)) {
         if bug_enabled!(EarlyDeletion) {
-            self.remove_before(group.first_needed, start);
+            self.remove_before(group.first_needed, start_job);
         }
+
         let shared = self.shared.clone();
-        if let Err(error) = shared.timer.measure(|| self.write(&group, start)) {
+        if let Err(error) = shared.timer.measure(|| self.write(&group, start_job)) {
             return self.shared.fail(&error, group.callbacks);
         }
+
         let durable = group.end();
         for callback in group.callbacks {
             callback(Ok(()));
         }
+
         let cache = self.shared.sizes.cache;
         self.shared.with(|log| log.contents.shrink_cache(durable, cache));
-        self.remove_before(group.first_needed, start);
+        // Only now is the purge durable. Without it, recovery would report the files as missing.
+        self.remove_before(group.first_needed, start_job);
     }
 
-    fn write(&mut self, group: &Group, start: &dyn Fn(Job)) -> Result<(), LogError> {
+    fn write(&mut self, group: &Group, start_job: &dyn Fn(Job)) -> Result<(), LogError> {
         let segment = self.shared.with(|log| log.segments.get(&group.segment.number).cloned());
         let segment = match segment {
             Some(segment) => segment,
             None => self.start_segment(group.segment)?,
         };
+
         if self.next.is_none() {
-            self.prepare(group.segment, start);
+            self.prepare_next_segment(group.segment, start_job);
         }
         // The next segment must be ready before this one is full.
         if group.start > self.shared.sizes.segment / 4 * 3 {
             self.throttle = None;
         }
+
         segment.write(group.start, &group.bytes)
     }
 
+    /// Adds the prepared segment to the log. Waits for its allocation, or repeats a failed one.
     fn start_segment(&mut self, id: SegmentId) -> Result<Arc<Segment>, LogError> {
         self.throttle = None;
         let prepared = self.next.take().and_then(|next| next.recv().ok());
@@ -97,21 +97,24 @@ impl Writer {
             // If the disk was full, there may be space now.
             _ => Segment::allocate(&*self.shared.disk, id, self.shared.sizes.segment, || {})?,
         };
+
         let segment = Arc::new(segment);
         self.shared.with(|log| log.segments.insert(id.number, segment.clone()));
         Ok(segment)
     }
 
-    /// Allocates the Raft log segment after this one.
-    fn prepare(&mut self, current: SegmentId, start: &dyn Fn(Job)) {
+    /// Starts a job that allocates the Raft log segment after `current`.
+    fn prepare_next_segment(&mut self, current: SegmentId, start_job: &dyn Fn(Job)) {
         let next = SegmentId { number: current.number + 1, ..current };
         let (sender, receiver) = mpsc::sync_channel(1);
         self.next = Some(receiver);
+
         let (throttle, throttled) = mpsc::channel();
         self.throttle = Some(throttle);
         let pause = move || throttled.recv_timeout(ALLOCATION_PAUSE).unwrap_or_default();
+
         let shared = self.shared.clone();
-        start(Box::new(move || {
+        start_job(Box::new(move || {
             let segment = Segment::allocate(&*shared.disk, next, shared.sizes.segment, pause);
             if let Err(error) = &segment {
                 tracing::warn!(
@@ -125,13 +128,14 @@ impl Writer {
 
     /// Deletes the Raft log segments before this one. If that fails or a crash prevents it,
     /// recovery ignores their entries.
-    fn remove_before(&self, segment: u32, start: &dyn Fn(Job)) {
+    fn remove_before(&self, segment: u32, start_job: &dyn Fn(Job)) {
         let obsolete = self.shared.with(|log| log.remove_before(segment));
         if obsolete.is_empty() {
             return;
         }
+
         let shared = self.shared.clone();
-        start(Box::new(move || {
+        start_job(Box::new(move || {
             for segment in obsolete.into_values() {
                 if let Err(error) = shared.disk.remove(&segment.id.file_name()) {
                     let path = segment.path.display();
@@ -142,5 +146,16 @@ impl Writer {
                 }
             }
         }));
+    }
+}
+
+/// Runs a job on a thread of its own. Drops the job if the thread cannot be started.
+fn spawn_job<'scope>(scope: &'scope thread::Scope<'scope, '_>, job: Job) {
+    let builder = thread::Builder::new().name("raft-log-files".to_owned());
+    if let Err(error) = builder.spawn_scoped(scope, job) {
+        tracing::warn!(
+            "storage \"raft\": cannot start the thread that creates and deletes log files, so a \
+             write may be delayed or old files may remain: {error}"
+        );
     }
 }
