@@ -61,11 +61,20 @@ impl StateMachine {
     async fn limit_memory(&mut self) -> Result<(), StateError> {
         let bytes = self.state.unsaved_bytes();
         self.state.set_urgent(bytes >= URGENT_BYTES);
-        let running = self.checkpoint.as_ref().is_some_and(|task| !task.is_finished());
+
+        let is_running = self.checkpoint.as_ref().is_some_and(|task| !task.is_finished());
         let is_due = bytes >= UNSAVED_BYTES_MAX || self.state.wants_checkpoint();
-        if !is_due || (running || self.state.lacks_space()) && bytes < 2 * UNSAVED_BYTES_MAX {
+        if !is_due {
             return Ok(());
         }
+
+        // Waiting for a running checkpoint delays all writes, and a checkpoint that fails on a full
+        // disk stops the node. Only the limit of the memory justifies either.
+        let should_postpone = is_running || self.state.lacks_space();
+        if should_postpone && bytes < 2 * UNSAVED_BYTES_MAX {
+            return Ok(());
+        }
+
         if let Some(previous) = self.checkpoint.take() {
             previous.await.unwrap_or(Err(StateError::Interrupted))?;
         }
@@ -105,6 +114,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                     responder.send(outcome);
                 }
             }
+
             self.limit_memory().await?;
         }
         Ok(())

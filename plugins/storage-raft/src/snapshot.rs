@@ -84,6 +84,45 @@ struct End {
     checksum: u32,
 }
 
+/// The entry count and the checksum of the messages that were sent or received so far.
+#[derive(Default)]
+struct Totals {
+    records: u64,
+    checksum: Hasher,
+}
+
+impl Totals {
+    /// Adds an encoded message that contains this number of entries.
+    fn add(&mut self, message: &[u8], records: usize) {
+        self.records += records as u64;
+        self.checksum.update(message);
+    }
+
+    fn into_end(self) -> End {
+        End { records: self.records, checksum: self.checksum.finalize() }
+    }
+}
+
+/// Sends the messages of a snapshot, and computes the totals for its last message.
+struct SnapshotSender<'a> {
+    send: &'a dyn Fn(Bytes) -> Result<(), StateError>,
+    totals: Totals,
+}
+
+impl SnapshotSender<'_> {
+    fn send(&mut self, message: &SnapshotMessage) -> Result<(), StateError> {
+        let bytes = Bytes::from(message.encode_to_vec());
+        self.totals.add(&bytes, message.records.len());
+        (self.send)(bytes)
+    }
+
+    fn send_end(self) -> Result<(), StateError> {
+        let end = Some(self.totals.into_end());
+        let message = SnapshotMessage { end, ..SnapshotMessage::default() };
+        (self.send)(message.encode_to_vec().into())
+    }
+}
+
 impl SnapshotData {
     /// Converts the snapshot data to an openraft snapshot with its metadata.
     pub(crate) fn into_snapshot(self) -> Snapshot {
@@ -99,22 +138,18 @@ impl View {
     /// Returns the messages that transfer this Raft snapshot to another node.
     pub(crate) fn messages(self) -> Messages {
         Messages(blocking_stream(move |send| {
-            let (mut checksum, mut records) = (Hasher::new(), 0);
-            let mut send_part = |message: SnapshotMessage| {
-                records += message.records.len() as u64;
-                let message = Bytes::from(message.encode_to_vec());
-                checksum.update(&message);
-                send(message)
-            };
+            let mut sender = SnapshotSender { send, totals: Totals::default() };
+
             let position = Some(self.position.clone());
-            send_part(SnapshotMessage { position, ..SnapshotMessage::default() })?;
+            sender.send(&SnapshotMessage { position, ..SnapshotMessage::default() })?;
+
             for (table, staged) in [(ENTRIES, false), (STAGED, true)] {
                 self.batches(table, |records| {
-                    send_part(SnapshotMessage { staged, records, ..SnapshotMessage::default() })
+                    sender.send(&SnapshotMessage { staged, records, ..SnapshotMessage::default() })
                 })?;
             }
-            let end = Some(End { records, checksum: checksum.finalize() });
-            send(SnapshotMessage { end, ..SnapshotMessage::default() }.encode_to_vec().into())
+
+            sender.send_end()
         }))
     }
 }
@@ -133,7 +168,9 @@ impl State {
         messages: &mut dyn MessageReceiver,
     ) -> Result<ReceivedSnapshot, StateError> {
         let _receiving = self.lock_receiving().await;
-        let (mut checksum, mut count, mut first) = (Hasher::new(), 0, None);
+        let mut totals = Totals::default();
+        let mut first_position = None;
+
         for number in 0.. {
             let bytes = match timeout(MESSAGE_TIMEOUT, messages.receive()).await {
                 Ok(Ok(Some(bytes))) => bytes,
@@ -143,16 +180,17 @@ impl State {
             };
             let SnapshotMessage { position, staged, records, end } =
                 SnapshotMessage::decode(bytes.clone()).map_err(unusable)?;
+
             if let Some(end) = end {
-                let complete = end == End { records: count, checksum: checksum.finalize() };
-                return match first {
-                    Some(position) if complete => Ok(ReceivedSnapshot { position, _receiving }),
+                let is_complete = end == totals.into_end();
+                return match first_position {
+                    Some(position) if is_complete => Ok(ReceivedSnapshot { position, _receiving }),
                     _ => Err(unusable("its checksum is wrong")),
                 };
             }
-            checksum.update(&bytes);
-            count += records.len() as u64;
-            first = first.or(position);
+
+            totals.add(&bytes, records.len());
+            first_position = first_position.or(position);
             let state = self.clone();
             blocking(move || state.store_received(number, staged, &records)).await?;
         }
@@ -166,13 +204,17 @@ impl State {
         staged: bool,
         records: &[Record],
     ) -> Result<(), StateError> {
-        let is_last = number % MESSAGES_PER_SYNC == MESSAGES_PER_SYNC - 1;
-        let durability = if is_last { Durability::Immediate } else { Durability::None };
+        let is_sync_due = number % MESSAGES_PER_SYNC == MESSAGES_PER_SYNC - 1;
+        let durability = if is_sync_due { Durability::Immediate } else { Durability::None };
+
         self.write_with(durability, |write| {
+            // An earlier transfer may have left entries.
             if number == 0 {
                 clear(write, RECEIVED)?;
                 clear(write, RECEIVED_STAGED)?;
             }
+
+            // The entries arrive in the order of their keys, so each one goes to the table's end.
             let mut table = write.open_table(if staged { RECEIVED_STAGED } else { RECEIVED })?;
             let mut end = table.upper_bound_mut(Bound::<&str>::Unbounded)?;
             for Record { key, version, value } in records {

@@ -23,9 +23,8 @@ use std::{
     thread,
 };
 
-use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
-use plugin_api::{Entry, Page, Version};
+use plugin_api::{Entry, Page};
 use redb::{
     Database, Durability, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition,
     WriteTransaction, backends::FileBackend,
@@ -33,7 +32,7 @@ use redb::{
 
 use self::{
     blocking::catch_panic,
-    changes::UnsavedChanges,
+    changes::{Checkpoint, UnsavedChanges, VersionedValue},
     damage::{ReadFailure, confirm_absence},
     list::Listing,
     paced::PacedFile,
@@ -114,23 +113,28 @@ impl State {
     /// time.
     pub(crate) fn open(folder: &Path) -> Result<Self, StateError> {
         let path = folder.join("state.redb");
-        let mut options = File::options();
-        options.read(true).write(true);
         if !path.try_exists()? {
-            // After a crash, a file with the final name must not be incomplete.
-            let new = folder.join("state.redb.new");
-            let file = options.clone().create(true).truncate(true).open(&new)?;
-            drop(Self::with_backend(FileBackend::new(file), CACHE_BYTES)?);
-            atomic_file::rename(&new, &path)?;
+            Self::create_database(folder, &path)?;
         }
-        let file = options.open(&path)?;
+
+        let file = File::options().read(true).write(true).open(&path)?;
         // redb would create a new database in the file.
         if file.metadata()?.len() == 0 {
             return Err(StateError::Damaged("the file is empty".to_owned()));
         }
+
         let state = Self::with_backend(FileBackend::new(file), CACHE_BYTES)?;
         state.0.folder.get_or_init(|| folder.to_owned());
         Ok(state)
+    }
+
+    /// Creates an empty database at `path`. It is written under another name first, so that a crash
+    /// leaves no incomplete file with the final name.
+    fn create_database(folder: &Path, path: &Path) -> Result<(), StateError> {
+        let new = folder.join("state.redb.new");
+        let file = File::options().read(true).write(true).create(true).truncate(true).open(&new)?;
+        drop(Self::with_backend(FileBackend::new(file), CACHE_BYTES)?);
+        Ok(atomic_file::rename(&new, path)?)
     }
 
     /// Opens an existing Raft state database. All changes stay in memory.
@@ -141,8 +145,10 @@ impl State {
 
     fn with_backend(backend: impl StorageBackend, cache: usize) -> Result<Self, StateError> {
         // A small cache also gets small steps, so that the tests with power cuts cover them.
-        let (step, is_urgent) = (paced::STEP_BYTES.min(cache / 2), Arc::default());
+        let step = paced::STEP_BYTES.min(cache / 2);
+        let is_urgent = Arc::default();
         let backend = PacedFile::new(backend, step, Arc::clone(&is_urgent));
+
         catch_panic(|| {
             let db = Database::builder().set_cache_size(cache).create_with_backend(backend)?;
             let state = Self(Arc::new(Inner {
@@ -157,14 +163,8 @@ impl State {
                 #[cfg(test)]
                 bug: None,
             }));
-            state.write(|write| {
-                write.open_table(ENTRIES)?;
-                write.open_table(STAGED)?;
-                write.open_table(POSITION)?;
-                format::store(write)?;
-                clear(write, RECEIVED)?;
-                clear(write, RECEIVED_STAGED)
-            })?;
+
+            state.write(prepare_tables)?;
             state.0.unsaved.write().position = state.view()?.position;
             Ok(state)
         })
@@ -173,19 +173,16 @@ impl State {
     /// Returns the value of a storage key and its version.
     pub(crate) fn get(&self, key: &str) -> Result<Option<Entry>, StateError> {
         if let Some(change) = self.0.unsaved.read().get(key) {
-            let entry = |(version, value): &(u64, Bytes)| Entry {
-                value: value.clone(),
-                version: Version::from(*version),
-            };
-            return Ok(change.as_ref().map(entry));
+            return Ok(change.clone().map(VersionedValue::into_entry));
         }
+
         self.0.read_failure.watch(format_args!("the entry {key:?}"), || {
             let table = self.0.db.begin_read()?.open_table(ENTRIES)?;
             let Some(stored) = table.get(key)? else {
                 return confirm_absence(&table, key).map(|()| None);
             };
-            let (version, value) = record::decode(key, stored.value())?;
-            Ok(Some(Entry { value: Bytes::copy_from_slice(value), version: version.into() }))
+            let saved = record::decode(key, stored.value())?;
+            Ok(Some(saved.into_entry()))
         })
     }
 
@@ -193,11 +190,14 @@ impl State {
     pub(crate) fn list(&self, prefix: &str, after: &str, limit: usize) -> Result<Page, StateError> {
         self.0.read_failure.watch(format_args!("the folder {prefix:?}"), || {
             let mut listing = Listing::new(prefix, after, limit);
+
             // While this lock is held, a checkpoint cannot remove the changes.
             let unsaved = self.0.unsaved.read();
             let saved = self.0.db.begin_read()?.open_table(ENTRIES)?;
             listing.add_saved(&saved, &unsaved)?;
             listing.add_unsaved(&unsaved)?;
+
+            // A checkpoint that is running already removes deleted keys.
             if listing.skipped > SKIPPED_KEYS_MAX && unsaved.saving.is_empty() {
                 self.0.wants_checkpoint.store(true, Ordering::Relaxed);
             }
@@ -252,24 +252,12 @@ impl State {
     /// Writes the unsaved changes of the Raft state to the database. The caller has locked
     /// `saving`.
     fn save(&self) -> Result<(), StateError> {
-        let (changes, position) = self.0.unsaved.write().begin_checkpoint();
+        let checkpoint = self.0.unsaved.write().begin_checkpoint();
         self.0.wants_checkpoint.store(false, Ordering::Relaxed);
-        self.write(|write| {
-            let mut table = write.open_table(ENTRIES)?;
-            for (number, (key, change)) in changes.iter().enumerate() {
-                if number.is_multiple_of(CHANGES_PER_YIELD) {
-                    thread::yield_now();
-                }
-                match change {
-                    Some((version, value)) => {
-                        let stored = record::encode(key, *version, value);
-                        table.insert(key.as_str(), stored.as_slice())?;
-                    }
-                    None => drop(table.remove(key.as_str())?),
-                }
-            }
-            position.store(write)
-        })?;
+
+        self.write(|write| write_checkpoint(write, &checkpoint))?;
+
+        // Reads find these changes in the database only after the commit.
         self.0.unsaved.write().saving = Arc::default();
         Ok(())
     }
@@ -298,6 +286,7 @@ impl State {
             write.set_quick_repair(false);
             write.set_durability(Durability::None)?;
         }
+
         let result = change(&write)?;
         write.commit()?;
         Ok(result)
@@ -322,6 +311,7 @@ impl State {
             replace(write, STAGED, RECEIVED_STAGED)?;
             position.store(write)
         })?;
+
         *self.0.unsaved.write() = UnsavedChanges { position, ..UnsavedChanges::default() };
         Ok(())
     }
@@ -331,6 +321,38 @@ impl State {
     pub(crate) async fn lock_receiving(&self) -> tokio::sync::OwnedMutexGuard<()> {
         self.0.receiving.clone().lock_owned().await
     }
+}
+
+/// Creates the missing tables of a database that was just opened. Deletes the rest of a snapshot
+/// transfer that was not installed.
+fn prepare_tables(write: &WriteTransaction) -> Result<(), StateError> {
+    write.open_table(ENTRIES)?;
+    write.open_table(STAGED)?;
+    write.open_table(POSITION)?;
+    format::store(write)?;
+
+    clear(write, RECEIVED)?;
+    clear(write, RECEIVED_STAGED)
+}
+
+/// Writes the changes and the log position of a checkpoint.
+fn write_checkpoint(write: &WriteTransaction, checkpoint: &Checkpoint) -> Result<(), StateError> {
+    let mut table = write.open_table(ENTRIES)?;
+    for (number, (key, change)) in checkpoint.changes.iter().enumerate() {
+        if number.is_multiple_of(CHANGES_PER_YIELD) {
+            thread::yield_now();
+        }
+
+        match change {
+            Some(VersionedValue { version, value }) => {
+                let stored = record::encode(key, *version, value);
+                table.insert(key.as_str(), stored.as_slice())?;
+            }
+            None => drop(table.remove(key.as_str())?),
+        }
+    }
+
+    checkpoint.position.store(write)
 }
 
 /// Replaces the entries of a database table by those of the table `new`, which is empty afterwards.

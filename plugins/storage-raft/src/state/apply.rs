@@ -6,12 +6,13 @@ use plugin_api::{Check, Version, Write};
 use redb::{ReadableTableMetadata, WriteTransaction};
 
 use super::{
-    ENTRIES, Position, STAGED, State, StateError, blocking, changes::Changes, clear, record,
-    replace,
+    ENTRIES, Position, STAGED, State, StateError, blocking,
+    changes::{Changes, VersionedValue},
+    clear, record, replace,
 };
 use crate::{
     codec::LogId,
-    command::Change,
+    command::{Change, Command},
     disk::free_space,
     space::FREE_BYTES_MIN,
     types::{self, Outcome, Payload},
@@ -24,46 +25,52 @@ impl State {
         entries: Vec<types::Entry>,
     ) -> Result<Vec<Outcome>, StateError> {
         let mut outcomes = Vec::with_capacity(entries.len());
-        let (mut changes, mut position) = (Changes::new(), self.position());
+        let mut changes = Changes::new();
+        let mut position = self.position();
+
         for types::Entry { log_id, payload } in entries {
             let index = log_id.index;
-            outcomes.push(match payload {
+            let outcome = match payload {
                 Payload::Blank => Outcome::Applied,
                 Payload::Membership(membership) => {
                     position.membership = Some(membership.into());
                     position.membership_log_id = Some(log_id.into());
                     position.applied = Some(log_id.into());
-                    self.0.unsaved.write().add(mem::take(&mut changes), position.clone());
+                    self.publish(mem::take(&mut changes), position.clone());
                     self.save_members().await?;
                     Outcome::Applied
                 }
-                Payload::Normal(command) => {
-                    let change = command.decode();
-                    match change.map_err(|error| StateError::Command { index, error })? {
-                        Change::Apply { checks, writes } => {
-                            self.write_entries(&mut changes, index, &checks, writes)?
-                        }
-                        change => {
-                            self.0.unsaved.write().add(mem::take(&mut changes), position);
-                            let state = self.clone();
-                            let outcome =
-                                blocking(move || state.change_tables(log_id.into(), change));
-                            let outcome = outcome.await?;
-                            position = self.position();
-                            outcome
-                        }
+                Payload::Normal(command) => match decode_command(&command, index)? {
+                    Change::Apply { checks, writes } => {
+                        self.write_entries(&mut changes, index, &checks, writes)?
                     }
-                }
-            });
+                    change => {
+                        // `change_tables` begins with a checkpoint, which needs all earlier changes.
+                        self.publish(mem::take(&mut changes), position);
+                        let state = self.clone();
+                        let outcome =
+                            blocking(move || state.change_tables(log_id.into(), change)).await?;
+                        position = self.position();
+                        outcome
+                    }
+                },
+            };
+            outcomes.push(outcome);
             position.applied = Some(log_id.into());
         }
-        self.0.unsaved.write().add(changes, position);
+
+        self.publish(changes, position);
         Ok(outcomes)
+    }
+
+    /// Makes changes visible to reads and checkpoints, together with the log position after them.
+    fn publish(&self, changes: Changes, position: Position) {
+        self.0.unsaved.write().add(changes, position);
     }
 
     /// Reports whether the disk may be too full for a checkpoint, whose failure would stop the node.
     pub(crate) fn lacks_space(&self) -> bool {
-        let free = self.0.folder.get().and_then(|it| free_space(it).ok());
+        let free = self.0.folder.get().and_then(|folder| free_space(folder).ok());
         free.is_some_and(|free| free < FREE_BYTES_MIN)
     }
 
@@ -72,6 +79,7 @@ impl State {
         if self.lacks_space() {
             return Ok(());
         }
+
         self.set_urgent(true);
         let saved = self.checkpoint_async().await;
         self.set_urgent(false);
@@ -88,24 +96,33 @@ impl State {
         writes: Vec<Write>,
     ) -> Result<Outcome, StateError> {
         for (number, check) in checks.iter().enumerate() {
-            let change = changes.get(check.key());
-            #[cfg(test)]
-            let change = change.filter(|_| !self.has(crate::bugs::Bug::StaleChecks));
-            let version = match change {
-                Some(change) => change.as_ref().map(|(version, _)| Version::from(*version)),
-                None => self.get(check.key())?.map(|entry| entry.version),
-            };
+            let version = self.current_version(changes, check.key())?;
             if !check.holds(version.as_ref()) {
                 return Ok(Outcome::CheckFailed(number));
             }
         }
+
         for write in writes {
             match write {
-                Write::Put(key, value) => changes.insert(key, Some((index, value))),
+                Write::Put(key, value) => {
+                    changes.insert(key, Some(VersionedValue { version: index, value }))
+                }
                 Write::Delete(key) => changes.insert(key, None),
             };
         }
         Ok(Outcome::Applied)
+    }
+
+    /// Returns the version of a key after the pending `changes`, or `None` if it does not exist.
+    fn current_version(&self, changes: &Changes, key: &str) -> Result<Option<Version>, StateError> {
+        let change = changes.get(key);
+        #[cfg(test)]
+        let change = change.filter(|_| !self.has(crate::bugs::Bug::StaleChecks));
+
+        Ok(match change {
+            Some(change) => change.as_ref().map(|written| Version::from(written.version)),
+            None => self.get(key)?.map(|entry| entry.version),
+        })
     }
 
     /// Applies a Raft command that changes whole tables. It writes directly to the state database,
@@ -113,17 +130,25 @@ impl State {
     fn change_tables(&self, log_id: LogId, change: Change) -> Result<Outcome, StateError> {
         let _saving = self.0.saving.lock();
         self.save()?;
+
         let mut position = Position { applied: Some(log_id), ..self.position() };
         let outcome = self.write(|write| {
             let outcome = change_staged(write, &mut position, log_id.index, change)?;
             position.store(write)?;
             Ok(outcome)
         })?;
+
         self.0.unsaved.write().position = position;
         Ok(outcome)
     }
 }
 
+/// Decodes the command of the log entry with this index.
+pub(super) fn decode_command(command: &Command, index: u64) -> Result<Change, StateError> {
+    command.decode().map_err(|error| StateError::Command { index, error })
+}
+
+/// Applies a step of a snapshot import: stages entries, makes them current, or discards them.
 fn change_staged(
     write: &WriteTransaction,
     position: &mut Position,
@@ -136,6 +161,7 @@ fn change_staged(
                 position.import = import;
                 clear(write, STAGED)?;
             }
+
             let mut table = write.open_table(STAGED)?;
             for (key, value) in &entries {
                 table.insert(key.as_str(), record::encode(key, index, value).as_slice())?;
@@ -146,6 +172,7 @@ fn change_staged(
             if position.import != import || staged != entries {
                 return Ok(Outcome::CheckFailed(0));
             }
+
             position.import = 0;
             replace(write, ENTRIES, STAGED)?;
         }

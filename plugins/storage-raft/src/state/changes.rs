@@ -4,12 +4,34 @@
 use std::{collections::BTreeMap, mem, sync::Arc};
 
 use bytes::Bytes;
+use plugin_api::Entry;
 
 use super::Position;
 
 /// Changed keys of the Raft state machine. Each has its new version and value, or `None` if the key
 /// was deleted.
-pub(super) type Changes = BTreeMap<String, Option<(u64, Bytes)>>;
+pub(super) type Changes = BTreeMap<String, Option<VersionedValue>>;
+
+/// The value of a storage key, with its version.
+#[derive(Clone)]
+#[cfg_attr(test, derive(Debug, PartialEq))]
+pub(super) struct VersionedValue {
+    /// Index of the Raft log entry that wrote the value.
+    pub(super) version: u64,
+    pub(super) value: Bytes,
+}
+
+impl VersionedValue {
+    pub(super) fn into_entry(self) -> Entry {
+        Entry { value: self.value, version: self.version.into() }
+    }
+}
+
+/// The changes that a checkpoint writes to the database, and the log position after them.
+pub(super) struct Checkpoint {
+    pub(super) changes: Arc<Changes>,
+    pub(super) position: Position,
+}
 
 /// Changes that are not yet saved in the Raft state database, and the log position after them.
 #[derive(Default)]
@@ -25,13 +47,14 @@ pub(super) struct UnsavedChanges {
 }
 
 impl UnsavedChanges {
-    pub(super) fn get(&self, key: &str) -> Option<&Option<(u64, Bytes)>> {
+    /// Returns the last unsaved change of a key, which is `Some(None)` for a deletion.
+    pub(super) fn get(&self, key: &str) -> Option<&Option<VersionedValue>> {
         self.recent.get(key).or_else(|| self.saving.get(key))
     }
 
     pub(super) fn add(&mut self, changes: Changes, position: Position) {
         for (key, change) in changes {
-            self.bytes += key.len() + change.as_ref().map_or(0, |(_, value)| value.len());
+            self.bytes += key.len() + change.as_ref().map_or(0, |written| written.value.len());
             self.recent.insert(key, change);
         }
         self.position = position;
@@ -40,11 +63,12 @@ impl UnsavedChanges {
     /// Returns all unsaved changes of the Raft state, so that a checkpoint can write them to the
     /// database. The previous checkpoint must have ended. If it has failed, its changes are
     /// included.
-    pub(super) fn begin_checkpoint(&mut self) -> (Arc<Changes>, Position) {
+    pub(super) fn begin_checkpoint(&mut self) -> Checkpoint {
         let mut changes = Arc::unwrap_or_clone(mem::take(&mut self.saving));
         changes.append(&mut self.recent);
         self.saving = Arc::new(changes);
         self.bytes = 0;
-        (self.saving.clone(), self.position.clone())
+
+        Checkpoint { changes: self.saving.clone(), position: self.position.clone() }
     }
 }

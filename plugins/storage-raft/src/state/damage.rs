@@ -44,10 +44,13 @@ pub(super) fn confirm_absence(
     key: &str,
 ) -> Result<(), StateError> {
     let mut gap = table.lower_bound(Bound::Included(key))?;
-    let (before, after) = (gap.peek_prev()?, gap.peek_next()?);
+    let before = gap.peek_prev()?;
+    let after = gap.peek_next()?;
+
     for (neighbour, stored) in before.iter().chain(&after) {
         record::decode(neighbour.value(), stored.value())?;
     }
+
     if before.is_some_and(|(neighbour, _)| neighbour.value() >= key)
         || after.is_some_and(|(neighbour, _)| neighbour.value() <= key)
     {

@@ -42,21 +42,36 @@ fn read(path: &Path) -> Result<u32, StateError> {
 #[derive(Debug)]
 pub(super) struct UnchangedFile {
     file: File,
-    changes: Mutex<Changes>,
+    changes: Mutex<FileChanges>,
 }
 
 #[derive(Debug)]
-struct Changes {
+struct FileChanges {
     length: u64,
-    /// Offsets and data of all writes, in their order.
-    writes: Vec<(u64, Vec<u8>)>,
+    /// All writes, in their order.
+    writes: Vec<FileWrite>,
+}
+
+#[derive(Debug)]
+struct FileWrite {
+    offset: u64,
+    data: Vec<u8>,
+}
+
+impl FileWrite {
+    /// Copies the overlapping part of this write into `out`, which was read at `read_offset`.
+    fn copy_into(&self, read_offset: u64, out: &mut [u8]) {
+        let target = out.iter_mut().skip(self.offset.saturating_sub(read_offset) as usize);
+        let source = self.data.iter().skip(read_offset.saturating_sub(self.offset) as usize);
+        target.zip(source).for_each(|(target, source)| *target = *source);
+    }
 }
 
 impl UnchangedFile {
     pub(super) fn open(path: &Path) -> io::Result<Self> {
         let file = File::open(path)?;
         let length = file.metadata()?.len();
-        Ok(Self { file, changes: Mutex::new(Changes { length, writes: vec![] }) })
+        Ok(Self { file, changes: Mutex::new(FileChanges { length, writes: vec![] }) })
     }
 }
 
@@ -66,18 +81,19 @@ impl StorageBackend for UnchangedFile {
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
+        // `set_len` may have made the file longer than it is on the disk.
         let stored = self.file.metadata()?.len().saturating_sub(offset).min(out.len() as u64);
         let (in_file, beyond) = out.split_at_mut(stored as usize);
         self.file.read_exact_at(in_file, offset)?;
         beyond.fill(0);
+
         let changes = self.changes.lock();
         if offset.saturating_add(out.len() as u64) > changes.length {
             return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
         }
-        for (start, data) in &changes.writes {
-            let target = out.iter_mut().skip(start.saturating_sub(offset) as usize);
-            let source = data.iter().skip(offset.saturating_sub(*start) as usize);
-            target.zip(source).for_each(|(target, source)| *target = *source);
+
+        for write in &changes.writes {
+            write.copy_into(offset, out);
         }
         Ok(())
     }
@@ -92,7 +108,7 @@ impl StorageBackend for UnchangedFile {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
-        self.changes.lock().writes.push((offset, data.to_vec()));
+        self.changes.lock().writes.push(FileWrite { offset, data: data.to_vec() });
         Ok(())
     }
 }

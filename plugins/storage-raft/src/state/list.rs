@@ -9,7 +9,12 @@ use super::{StateError, changes::UnsavedChanges};
 
 /// Maximum number of names in one page of a storage listing. Reading so many takes about a
 /// millisecond.
-pub(super) const PAGE_MAX: usize = 1_000;
+const PAGE_MAX: usize = 1_000;
+
+/// Returns the number of names in a page for a requested limit, where 0 means no limit.
+pub(super) fn page_size(limit: usize) -> usize {
+    if limit == 0 { PAGE_MAX } else { limit.min(PAGE_MAX) }
+}
 
 /// A listing of a storage folder, which collects the names greater than `after` from several
 /// sources.
@@ -24,8 +29,7 @@ pub(super) struct Listing<'a> {
 
 impl<'a> Listing<'a> {
     pub(super) fn new(prefix: &'a str, after: &'a str, limit: usize) -> Self {
-        let limit = if limit == 0 { PAGE_MAX } else { limit.min(PAGE_MAX) };
-        Self { prefix, after, limit, names: BTreeSet::new(), skipped: 0 }
+        Self { prefix, after, limit: page_size(limit), names: BTreeSet::new(), skipped: 0 }
     }
 
     /// Adds the folder's children from the database, except those deleted since the last
@@ -61,21 +65,26 @@ impl<'a> Listing<'a> {
         keys: impl Fn(&str) -> Result<I, StateError>,
     ) -> Result<(), StateError> {
         let mut found = 0;
-        let end = self.names.iter().nth(self.limit).cloned();
+        let first_beyond_page = self.names.iter().nth(self.limit).cloned();
         let mut from = format!("{}{}", self.prefix, self.after);
+
         'subtrees: loop {
             for key in keys(&from)? {
                 let key = key?;
                 let Some(rest) = key.strip_prefix(self.prefix) else { return Ok(()) };
+                // The name of a subfolder includes its slash.
                 let subtree = rest.split_once('/').map(|(subtree, _)| subtree);
                 let name = subtree.and_then(|subtree| rest.get(..=subtree.len())).unwrap_or(rest);
-                if end.as_deref().is_some_and(|end| name >= end) {
+
+                if first_beyond_page.as_deref().is_some_and(|end| name >= end) {
                     return Ok(());
                 }
-                if matches!(unsaved.get(&key), Some(None)) {
+                let is_deleted = matches!(unsaved.get(&key), Some(None));
+                if is_deleted {
                     self.skipped += 1;
                     continue;
                 }
+
                 if name > self.after {
                     self.names.insert(name.to_owned());
                     found += 1;
@@ -84,6 +93,7 @@ impl<'a> Listing<'a> {
                 if found > self.limit {
                     return Ok(());
                 }
+
                 if let Some(subtree) = subtree {
                     // '0' follows '/' in ASCII, so this is the first possible key behind the subtree.
                     from = format!("{}{subtree}0", self.prefix);

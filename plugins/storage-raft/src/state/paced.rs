@@ -62,25 +62,33 @@ impl<B: StorageBackend> PacedFile<B> {
         if let Some(failure) = &progress.failure {
             return Err(io::Error::other(format!("an earlier sync has failed: {failure}")).into());
         }
+
         self.file.sync_data().inspect_err(|error| progress.failure = Some(error.to_string()))?;
         progress.unsynced_bytes = 0;
         Ok(())
+    }
+
+    /// Returns the size of the step that follows a step of this size and duration.
+    fn next_step_bytes(&self, step_bytes: usize, duration: Duration) -> usize {
+        if duration < SLOW_STEP {
+            self.step_min.max(step_bytes / 2)
+        } else {
+            step_bytes.saturating_mul(2)
+        }
     }
 }
 
 impl<B: StorageBackend> StorageBackend for PacedFile<B> {
     fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         self.file.write(offset, data)?;
+
         let mut progress = self.progress.lock();
         progress.unsynced_bytes += data.len();
-        if progress.unsynced_bytes >= progress.step_bytes && !self.is_urgent.load(Ordering::Relaxed)
-        {
+        let is_step_complete = progress.unsynced_bytes >= progress.step_bytes;
+        if is_step_complete && !self.is_urgent.load(Ordering::Relaxed) {
             let start = Instant::now();
             self.sync(&mut progress)?;
-            progress.step_bytes = match start.elapsed() < SLOW_STEP {
-                true => self.step_min.max(progress.step_bytes / 2),
-                false => progress.step_bytes.saturating_mul(2),
-            };
+            progress.step_bytes = self.next_step_bytes(progress.step_bytes, start.elapsed());
         }
         Ok(())
     }

@@ -9,7 +9,12 @@ use plugin_api::{
     async_trait,
 };
 
-use super::{State, StateError, changes::Changes, list::PAGE_MAX};
+use super::{
+    State,
+    apply::decode_command,
+    changes::{Changes, VersionedValue},
+    list::page_size,
+};
 use crate::{
     command::Change,
     types::{self, Outcome, Payload},
@@ -19,8 +24,14 @@ use crate::{
 /// memory.
 pub(crate) struct Preview {
     state: State,
-    /// The changes that hide entries of the state machine, and the last version among them.
-    changes: Mutex<(Changes, u64)>,
+    overlay: Mutex<Overlay>,
+}
+
+/// The changes that hide entries of the state machine.
+struct Overlay {
+    changes: Changes,
+    /// Index of the last log entry. Each write to the preview takes the next index as its version.
+    index: u64,
 }
 
 impl Preview {
@@ -28,10 +39,11 @@ impl Preview {
     pub(crate) fn new(state: &State, entries: Vec<types::Entry>) -> Result<Self> {
         let mut changes = Changes::new();
         let mut index = state.position().applied.map_or(0, |applied| applied.index);
+
         for entry in entries {
             index = entry.log_id.index;
             let Payload::Normal(command) = entry.payload else { continue };
-            match command.decode().map_err(|error| StateError::Command { index, error })? {
+            match decode_command(&command, index)? {
                 Change::Apply { checks, writes } => {
                     state.write_entries(&mut changes, index, &checks, writes)?;
                 }
@@ -43,7 +55,8 @@ impl Preview {
                 }
             }
         }
-        Ok(Self { state: state.clone(), changes: Mutex::new((changes, index)) })
+
+        Ok(Self { state: state.clone(), overlay: Mutex::new(Overlay { changes, index }) })
     }
 }
 
@@ -54,21 +67,22 @@ impl Storage for Preview {
     }
 
     async fn get(&self, _: Op, key: &str) -> Result<Option<Entry>> {
-        let change = self.changes.lock().0.get(key).cloned();
+        let change = self.overlay.lock().changes.get(key).cloned();
         match change {
-            Some(change) => {
-                Ok(change.map(|(version, value)| Entry { value, version: version.into() }))
-            }
+            Some(change) => Ok(change.map(VersionedValue::into_entry)),
             None => Ok(self.state.get(key)?),
         }
     }
 
     /// Lists a folder. The list still has a subfolder whose last key the log deletes.
     async fn list(&self, _: Op, prefix: &str, after: &str, limit: usize) -> Result<Page> {
-        let limit = if limit == 0 { PAGE_MAX } else { limit.min(PAGE_MAX) };
-        let changes = &self.changes.lock().0;
+        let limit = page_size(limit);
+        let changes = &self.overlay.lock().changes;
+
+        // The changes may delete any number of names, so one page of the state may not be enough.
         let exists = |name: &String| !matches!(changes.get(&format!("{prefix}{name}")), Some(None));
-        let (mut names, mut from) = (BTreeSet::new(), after.to_owned());
+        let mut names = BTreeSet::new();
+        let mut from = after.to_owned();
         loop {
             let page = self.state.list(prefix, &from, limit)?;
             from = page.keys.last().cloned().unwrap_or_default();
@@ -77,17 +91,18 @@ impl Storage for Preview {
                 break;
             }
         }
-        let written = changes.iter().filter(|(_, change)| change.is_some());
-        let children = written.filter_map(|(key, _)| key.strip_prefix(prefix));
-        let children = children.filter_map(|rest| rest.split_inclusive('/').next());
-        names.extend(children.filter(|name| *name > after).map(str::to_owned));
+
+        let written = written_children(changes, prefix).filter(|name| *name > after);
+        names.extend(written.map(str::to_owned));
+
         let more = names.len() > limit;
         Ok(Page { keys: names.into_iter().take(limit).collect(), more })
     }
 
     async fn apply(&self, _: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {
-        let (changes, index) = &mut *self.changes.lock();
+        let Overlay { changes, index } = &mut *self.overlay.lock();
         *index += 1;
+
         let version = |write: &Write| match write {
             Write::Put(..) => Version::from(*index),
             Write::Delete(_) => Version::NONE,
@@ -97,4 +112,12 @@ impl Storage for Preview {
             Outcome::CheckFailed(check) => Err(Error::check_failed(check)),
         }
     }
+}
+
+/// Returns the names of a folder's children to which the changes write. The name of a subfolder
+/// ends with a slash, and may occur several times.
+fn written_children<'a>(changes: &'a Changes, prefix: &'a str) -> impl Iterator<Item = &'a str> {
+    let written = changes.iter().filter(|(_, change)| change.is_some());
+    let in_folder = written.filter_map(move |(key, _)| key.strip_prefix(prefix));
+    in_folder.filter_map(|rest| rest.split_inclusive('/').next())
 }

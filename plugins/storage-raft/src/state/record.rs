@@ -1,6 +1,7 @@
 //! Encoding of storage entries in the Raft state database and in snapshots.
 
 use bytes::Bytes;
+use plugin_api::Entry;
 use prost::Message;
 
 use super::StateError;
@@ -24,14 +25,26 @@ pub(crate) fn encode(key: &str, version: u64, value: &[u8]) -> Vec<u8> {
     [version.to_be_bytes().as_slice(), &checksum, value].concat()
 }
 
-/// Returns the version and the value of a storage entry.
-pub(super) fn decode<'a>(key: &str, stored: &'a [u8]) -> Result<(u64, &'a [u8]), StateError> {
+/// A version and a value that have passed the checksum test. The value borrows from the database.
+pub(super) struct Decoded<'a> {
+    pub(super) version: u64,
+    pub(super) value: &'a [u8],
+}
+
+impl Decoded<'_> {
+    pub(super) fn into_entry(self) -> Entry {
+        Entry { value: Bytes::copy_from_slice(self.value), version: self.version.into() }
+    }
+}
+
+/// Decodes the result of [`encode`]. Fails if the checksum is wrong.
+pub(super) fn decode<'a>(key: &str, stored: &'a [u8]) -> Result<Decoded<'a>, StateError> {
     if let Some((version, rest)) = stored.split_first_chunk()
         && let Some((expected, value)) = rest.split_first_chunk()
     {
         let version = u64::from_be_bytes(*version);
         if checksum(key, version, value) == u32::from_be_bytes(*expected) {
-            return Ok((version, value));
+            return Ok(Decoded { version, value });
         }
     }
     Err(StateError::Damaged(format!("the checksum of the entry {key:?} is wrong")))

@@ -21,7 +21,7 @@ use redb::{
 
 use super::{
     ENTRIES, Position, STAGED, State, StateError, View,
-    changes::{Changes, UnsavedChanges},
+    changes::{Changes, UnsavedChanges, VersionedValue},
 };
 use crate::{
     bugs::Bug,
@@ -261,15 +261,17 @@ async fn random_commands() {
 
 #[test]
 fn a_checkpoint_includes_the_changes_of_a_failed_one() {
-    let put = |key: &str, version| Changes::from([(key.into(), Some((version, Bytes::new())))]);
+    let put = |key: &str, version| {
+        Changes::from([(key.into(), Some(VersionedValue { version, value: Bytes::new() }))])
+    };
     let mut unsaved = UnsavedChanges::default();
     unsaved.add(put("a", 1), Position::default());
     unsaved.add(put("b", 2), Position::default());
-    assert_eq!(unsaved.begin_checkpoint().0.len(), 2);
+    assert_eq!(unsaved.begin_checkpoint().changes.len(), 2);
     unsaved.add(put("b", 3), Position::default());
     let mut expected = put("a", 1);
     expected.append(&mut put("b", 3));
-    assert_eq!(*unsaved.begin_checkpoint().0, expected);
+    assert_eq!(*unsaved.begin_checkpoint().changes, expected);
 }
 
 #[tokio::test]

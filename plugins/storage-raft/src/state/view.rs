@@ -10,7 +10,8 @@ use tokio::sync::mpsc::Receiver;
 
 use super::{
     ENTRIES, Position, ReadFailure, Record, State, StateError, Table, blocking, blocking_stream,
-    changes::Changes, record,
+    changes::Changes,
+    record::{self, Decoded},
 };
 
 /// Size in bytes of the storage keys and values that [`View::batches`] returns at once.
@@ -44,48 +45,72 @@ impl View {
         mut handle: impl FnMut(Vec<Record>) -> Result<(), StateError>,
     ) -> Result<(), StateError> {
         let table = self.read.open_table(table)?;
-        let (mut batch, mut bytes) = (Vec::new(), 0);
+
+        let mut batch = Vec::new();
+        let mut bytes = 0;
         for entry in table.iter()? {
             let (key, stored) = entry?;
-            let (version, value) = record::decode(key.value(), stored.value())?;
+            let Decoded { version, value } = record::decode(key.value(), stored.value())?;
             bytes += key.value().len() + value.len();
             let value = Bytes::copy_from_slice(value);
             batch.push(Record { key: key.value().to_owned(), version, value });
+
             if bytes >= BATCH_BYTES {
                 handle(mem::take(&mut batch))?;
                 bytes = 0;
             }
         }
+
         if batch.is_empty() { Ok(()) } else { handle(batch) }
     }
 }
 
+/// Keys and values that an export sends at once. An empty batch marks the end of the export.
+type Batch = Vec<(String, Bytes)>;
+
+/// The last checkpoint and a copy of all later changes. Together they are the current entries.
+struct CurrentEntries {
+    view: View,
+    changes: Changes,
+}
+
 /// The storage entries for an operator's snapshot.
-struct Export(Receiver<Result<Vec<(String, Bytes)>, StateError>>);
+struct Export(Receiver<Result<Batch, StateError>>);
 
 impl State {
     /// Returns a stream of all current storage entries, for an operator's snapshot. Writes nothing.
     pub(crate) async fn export(&self) -> Result<impl EntryStream + use<>, StateError> {
         let state = self.clone();
-        let (view, mut changes) = blocking(move || state.view_with_changes()).await?;
-        Ok(Export(blocking_stream(move |send| {
-            view.batches(ENTRIES, |records| {
-                let end = records.last().map(|last| format!("{}\0", last.key)).unwrap_or_default();
-                let later = changes.split_off(&end);
-                send_changed(records, mem::replace(&mut changes, later), send)
-            })?;
-            send_changed(Vec::new(), changes, send)?;
-            send(Vec::new())
-        })))
+        let entries = blocking(move || state.current_entries()).await?;
+        Ok(Export(blocking_stream(move |send| entries.send_all(send))))
     }
 
-    /// Returns the view of the last checkpoint, and a copy of all later changes.
-    fn view_with_changes(&self) -> Result<(View, Changes), StateError> {
+    fn current_entries(&self) -> Result<CurrentEntries, StateError> {
+        // No checkpoint may end between the copy of the changes and the creation of the view.
         let _saving = self.0.saving.lock();
         let unsaved = self.0.unsaved.read();
+
         let mut changes = Changes::clone(&unsaved.saving);
         changes.extend(unsaved.recent.clone());
-        Ok((self.view()?, changes))
+        Ok(CurrentEntries { view: self.view()?, changes })
+    }
+}
+
+impl CurrentEntries {
+    /// Sends all entries in the order of their keys, and then the empty batch.
+    fn send_all(self, send: &dyn Fn(Batch) -> Result<(), StateError>) -> Result<(), StateError> {
+        let Self { view, mut changes } = self;
+        view.batches(ENTRIES, |records| {
+            // The smallest key after a given key is that key with a zero byte appended.
+            let end = records.last().map(|last| format!("{}\0", last.key)).unwrap_or_default();
+            let later = changes.split_off(&end);
+            let changes_in_batch = mem::replace(&mut changes, later);
+            send_changed(records, changes_in_batch, send)
+        })?;
+
+        // The remaining changes come after the last saved key.
+        send_changed(Vec::new(), changes, send)?;
+        send(Vec::new())
     }
 }
 
@@ -93,16 +118,19 @@ impl State {
 fn send_changed(
     saved: Vec<Record>,
     changes: Changes,
-    send: &dyn Fn(Vec<(String, Bytes)>) -> Result<(), StateError>,
+    send: &dyn Fn(Batch) -> Result<(), StateError>,
 ) -> Result<(), StateError> {
-    let mut entries: BTreeMap<_, _> = saved.into_iter().map(|it| (it.key, it.value)).collect();
+    let mut entries: BTreeMap<_, _> =
+        saved.into_iter().map(|record| (record.key, record.value)).collect();
     for (key, change) in changes {
         match change {
-            Some((_, value)) => entries.insert(key, value),
+            Some(written) => entries.insert(key, written.value),
             None => entries.remove(&key),
         };
     }
-    let (mut batch, mut bytes) = (Vec::new(), 0);
+
+    let mut batch = Vec::new();
+    let mut bytes = 0;
     for (key, value) in entries {
         bytes += key.len() + value.len();
         batch.push((key, value));
@@ -111,12 +139,13 @@ fn send_changed(
             bytes = 0;
         }
     }
+
     if batch.is_empty() { Ok(()) } else { send(batch) }
 }
 
 #[async_trait]
 impl EntryStream for Export {
-    async fn next(&mut self) -> plugin_api::Result<Vec<(String, Bytes)>> {
+    async fn next(&mut self) -> plugin_api::Result<Batch> {
         // Without the empty batch at its end, the stream is incomplete.
         Ok(self.0.recv().await.unwrap_or(Err(StateError::Interrupted))?)
     }
