@@ -29,10 +29,12 @@ impl Node {
             // Without writes, the node would never learn that its disk has recovered.
             self.log.sync_if_idle();
         }
+
         let is_bad = is_slow || self.is_full();
-        let is_alone = is_bad && self.is_leader() && self.has_better_majority();
+        let is_only_bad_disk = is_bad && self.is_leader() && self.has_better_majority();
+
         let mut since = self.bad_disk.0.lock();
-        *since = is_alone.then(|| since.unwrap_or_else(Instant::now));
+        *since = is_only_bad_disk.then(|| since.unwrap_or_else(Instant::now));
     }
 
     fn has_better_majority(&self) -> bool {
@@ -42,11 +44,15 @@ impl Node {
     }
 
     fn has_better_disk(&self, voter: &NodeId) -> bool {
-        let limit = match self.is_full() {
-            true => Duration::MAX,
-            false => (self.log.sync_time() / SPEEDUP_MIN).min(SLOW_SYNC),
+        // If this disk is full, the speed of the other disk does not matter.
+        let limit = if self.is_full() {
+            Duration::MAX
+        } else {
+            (self.log.sync_time() / SPEEDUP_MIN).min(SLOW_SYNC)
         };
-        self.followers.sync_time(voter, 2 * self.peers.timeout()).is_some_and(|time| time < limit)
+
+        let sync_time = self.followers.sync_time(voter, 2 * self.peers.timeout());
+        sync_time.is_some_and(|time| time < limit)
     }
 
     /// Returns the voter that is to replace this leader because of its disk, if there is one.
@@ -65,6 +71,7 @@ impl Node {
                     space"
                 .to_owned();
         }
+
         format!(
             "a sync on the disk of this node takes {} ms, so a node with a faster disk takes over; \
              check the disk",

@@ -55,10 +55,8 @@ impl From<types::Vote> for Vote {
 
 impl From<Vote> for types::Vote {
     fn from(Vote { term, node, committed }: Vote) -> Self {
-        match committed {
-            true => Self::new_committed(term, NodeId::new(node)),
-            false => Self::new(term, NodeId::new(node)),
-        }
+        let node = NodeId::new(node);
+        if committed { Self::new_committed(term, node) } else { Self::new(term, node) }
     }
 }
 
@@ -78,12 +76,14 @@ pub(crate) struct Entry {
 impl From<types::Entry> for Entry {
     fn from(entry: types::Entry) -> Self {
         let LogId { term, index } = entry.log_id.into();
-        let (command, membership) = match entry.payload {
-            types::Payload::Blank => (None, None),
-            types::Payload::Normal(Command(bytes)) => (Some(bytes), None),
-            types::Payload::Membership(membership) => (None, Some(membership.into())),
-        };
-        Self { term, index, command, membership }
+        let blank = Self { term, index, command: None, membership: None };
+        match entry.payload {
+            types::Payload::Blank => blank,
+            types::Payload::Normal(Command(bytes)) => Self { command: Some(bytes), ..blank },
+            types::Payload::Membership(members) => {
+                Self { membership: Some(members.into()), ..blank }
+            }
+        }
     }
 }
 
@@ -130,20 +130,39 @@ pub(crate) struct Member {
     pub(crate) is_witness: bool,
 }
 
-impl From<types::Membership> for Membership {
-    fn from(membership: types::Membership) -> Self {
-        let voters = membership.get_joint_config().iter();
-        let ids = |group: &BTreeSet<NodeId>| group.iter().map(|id| id.to_string()).collect();
-        let member = |(id, info): (&NodeId, &NodeInfo)| Member {
+impl Voters {
+    fn new(ids: &BTreeSet<NodeId>) -> Self {
+        Self { ids: ids.iter().map(|id| id.to_string()).collect() }
+    }
+
+    fn into_ids(self) -> BTreeSet<NodeId> {
+        self.ids.into_iter().map(NodeId::new).collect()
+    }
+}
+
+impl Member {
+    fn new(id: &NodeId, info: &NodeInfo) -> Self {
+        Self {
             id: id.to_string(),
             address: info.address.clone(),
             name: info.name.clone(),
             is_non_voter: info.is_non_voter,
             is_witness: info.is_witness,
-        };
+        }
+    }
+
+    /// Returns the key and the value for openraft's map of the nodes.
+    fn into_node(self) -> (NodeId, NodeInfo) {
+        let Self { id, address, name, is_non_voter, is_witness } = self;
+        (NodeId::new(id), NodeInfo { name, address, is_non_voter, is_witness })
+    }
+}
+
+impl From<types::Membership> for Membership {
+    fn from(membership: types::Membership) -> Self {
         Self {
-            voters: voters.map(|group| Voters { ids: ids(group) }).collect(),
-            members: membership.nodes().map(member).collect(),
+            voters: membership.get_joint_config().iter().map(Voters::new).collect(),
+            members: membership.nodes().map(|(id, info)| Member::new(id, info)).collect(),
         }
     }
 }
@@ -152,16 +171,8 @@ impl From<Membership> for types::Membership {
     /// Converts a decoded Raft membership. An invalid membership, which only a bug can write,
     /// becomes an empty one.
     fn from(Membership { voters, members }: Membership) -> Self {
-        let voters: Vec<BTreeSet<_>> = voters
-            .into_iter()
-            .map(|group| group.ids.into_iter().map(NodeId::new).collect())
-            .collect();
-        let nodes: BTreeMap<_, _> = members
-            .into_iter()
-            .map(|Member { id, address, name, is_non_voter, is_witness }| {
-                (NodeId::new(id), NodeInfo { name, address, is_non_voter, is_witness })
-            })
-            .collect();
+        let voters: Vec<_> = voters.into_iter().map(Voters::into_ids).collect();
+        let nodes: BTreeMap<_, _> = members.into_iter().map(Member::into_node).collect();
         Self::new(voters, nodes).unwrap_or_default()
     }
 }

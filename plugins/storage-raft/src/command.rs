@@ -93,6 +93,7 @@ impl Command {
                 CommandMessage { kind: CommandKind::Discard.into(), ..CommandMessage::default() }
             }
         };
+
         Self(message.encode_to_vec().into())
     }
 
@@ -104,6 +105,7 @@ impl Command {
     pub(crate) fn decode(&self) -> Result<Change, DecodeError> {
         let CommandMessage { kind, checks, writes, import, entries } =
             CommandMessage::decode(self.0.clone())?;
+
         let entry = |write: WriteMessage| (write.key, write.value.unwrap_or_default());
         Ok(match CommandKind::try_from(kind) {
             Ok(CommandKind::Apply) => Change::Apply {

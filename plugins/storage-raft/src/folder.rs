@@ -16,6 +16,8 @@ use crate::{
     settings::{TIMEOUT_MAX, TIMEOUT_MIN},
 };
 
+const STATE_FILE: &str = "state.redb";
+const LOCK_FILE: &str = "lock";
 const KEY_FILE: &str = "node.key";
 const ID_FILE: &str = "node-id";
 /// File with the longest time, in milliseconds, for which this node may have promised a leader not
@@ -46,6 +48,13 @@ pub(crate) struct NodeFolder {
     path: PathBuf,
 }
 
+/// A folder that is open for reading only.
+pub(crate) struct ReadOnlyFolder {
+    pub(crate) folder: NodeFolder,
+    /// Lock that keeps other processes out. A copy of a folder may lack the lock file.
+    pub(crate) lock: Option<File>,
+}
+
 impl NodeFolder {
     pub(crate) const NAME: &str = "raft";
 
@@ -57,24 +66,26 @@ impl NodeFolder {
             let remedy = remedy(configured, &error);
             Error::config(format!("cannot open the folder {}: {error}{remedy}", path.display()))
         };
-        if !path.join("state.redb").exists() {
+
+        if !path.join(STATE_FILE).exists() {
             Self::refuse_foreign_data(configured)?;
         }
+
         // After a power failure, a new folder exists only if its parent was synced, too.
         if !configured.exists() {
             Folder::open(configured).map_err(failed)?;
         }
         Folder::open(&path).map_err(failed)?;
-        let lock = File::create(path.join("lock")).map_err(failed)?;
+
+        let lock = File::create(path.join(LOCK_FILE)).map_err(failed)?;
         take_lock(&lock, &path)?;
         Ok((Self { path }, lock))
     }
 
-    /// Opens and locks an existing Raft folder without writing to it. A copy of a folder may lack
-    /// the lock file.
-    pub(crate) fn open_unchanged(configured: &Path) -> Result<(Self, Option<File>)> {
+    /// Opens and locks an existing Raft folder without writing to it.
+    pub(crate) fn open_unchanged(configured: &Path) -> Result<ReadOnlyFolder> {
         let folder = Self { path: configured.join(Self::NAME) };
-        if let Err(error) = fs::metadata(folder.path.join("state.redb")) {
+        if let Err(error) = fs::metadata(folder.path.join(STATE_FILE)) {
             let problem = format!(
                 "cannot read the data of a node in {}: {error}; set path as in the configuration \
                  of the server",
@@ -82,12 +93,16 @@ impl NodeFolder {
             );
             return Err(Error::config(problem));
         }
-        let lock = match File::open(folder.path.join("lock")) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok((folder, None)),
-            lock => lock.map_err(|error| folder.failed("open", "lock", &error))?,
+
+        let lock = match File::open(folder.path.join(LOCK_FILE)) {
+            Ok(lock) => lock,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                return Ok(ReadOnlyFolder { folder, lock: None });
+            }
+            Err(error) => return Err(folder.failed("open", LOCK_FILE, &error)),
         };
         take_lock(&lock, &folder.path)?;
-        Ok((folder, Some(lock)))
+        Ok(ReadOnlyFolder { folder, lock: Some(lock) })
     }
 
     /// Returns the ID of a node that was started before.
@@ -100,12 +115,15 @@ impl NodeFolder {
     /// reads.
     pub(crate) fn inspect(configured: &Path, node_id: Option<&str>) -> Result<()> {
         let folder = Self { path: configured.join(Self::NAME) };
-        if !folder.path.join("state.redb").exists() {
+        if !folder.path.join(STATE_FILE).exists() {
             Self::refuse_foreign_data(configured)?;
         }
+
+        // Without a stored ID, `node_id` would write one.
         if folder.read(ID_FILE)?.is_some() {
             folder.node_id(node_id, "")?;
         }
+
         folder.log_path().map(drop)
     }
 
@@ -114,6 +132,7 @@ impl NodeFolder {
     pub(crate) fn refuse_foreign_data(configured: &Path) -> Result<()> {
         let found = FOREIGN_FILES.iter().find(|name| configured.join(name).exists());
         let Some(name) = found else { return Ok(()) };
+
         let other = if name.ends_with(".db") { "" } else { ", or of the storage \"file\"" };
         let problem = format!(
             "{} contains data of Vault or OpenBao{other} (the file {name}), which this storage \
@@ -142,7 +161,8 @@ impl NodeFolder {
     fn promise(&self) -> Result<Duration> {
         let Some(stored) = self.read(PROMISE_FILE)? else { return Ok(TIMEOUT_MIN) };
         let millis = String::from_utf8_lossy(&stored).trim().parse();
-        Ok(millis.map_or(TIMEOUT_MAX, Duration::from_millis).clamp(TIMEOUT_MIN, TIMEOUT_MAX))
+        let promise = millis.map_or(TIMEOUT_MAX, Duration::from_millis);
+        Ok(promise.clamp(TIMEOUT_MIN, TIMEOUT_MAX))
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -159,6 +179,7 @@ impl NodeFolder {
             Err(error) if error.kind() == io::ErrorKind::NotFound => true,
             Err(error) => return Err(self.failed("read", "log", &error)),
         };
+
         if is_empty && [KEY_FILE, ID_FILE].iter().any(|name| self.path.join(name).exists()) {
             return Err(self.missing("the Raft log", "log"));
         }
@@ -198,6 +219,7 @@ impl NodeFolder {
             self.write(ID_FILE, id.as_bytes())?;
             return Ok(id.to_owned());
         };
+
         let stored = String::from_utf8_lossy(&stored).trim().to_owned();
         match configured {
             Some(configured) if configured != stored => {

@@ -25,9 +25,14 @@ pub fn message(data: &[u8]) {
 pub fn message_seeds() -> Vec<Vec<u8>> {
     let vote = codec::Vote { term: 1, node: "a".to_owned(), committed: true };
     let last = Some(codec::LogId { term: 1, index: 1 });
-    let (entries, is_heartbeat) = (entries(), false);
-    let append =
-        Append { vote: vote.clone(), previous: last, entries, committed: last, is_heartbeat };
+    let append = Append {
+        vote: vote.clone(),
+        previous: last,
+        entries: entries(),
+        committed: last,
+        is_heartbeat: false,
+    };
+
     let messages = [
         Request::encode(RequestBody::Append(append)),
         Request::encode(RequestBody::Vote(Candidacy { vote, last, is_transfer: true })),
@@ -52,14 +57,14 @@ pub(crate) fn entries() -> Vec<codec::Entry> {
         Change::Stage { import: 1, entries: vec![("a".to_owned(), value)] },
         Change::Import { import: 1, entries: 1 },
     ];
+
     let first = codec::Entry { term: 1, index: 0, command: None, membership: Some(members()) };
-    let entry = |(index, change)| codec::Entry {
-        term: 1,
-        index,
-        command: Some(Command::encode(change).0),
-        membership: None,
-    };
-    [first].into_iter().chain((1..).zip(changes).map(entry)).collect()
+    let commands = (1..).zip(changes).map(|(index, change)| command_entry(index, change));
+    [first].into_iter().chain(commands).collect()
+}
+
+fn command_entry(index: u64, change: Change) -> codec::Entry {
+    codec::Entry { term: 1, index, command: Some(Command::encode(change).0), membership: None }
 }
 
 fn members() -> codec::Membership {

@@ -24,7 +24,9 @@ const FILE: &str = "lost-entries";
 /// The entries that a node must receive again.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Loss {
+    /// The node needs the entries up to this one.
     UpTo(LogId),
+    /// The log was damaged, so the node knows neither its last entry nor its last vote.
     Unknown,
 }
 
@@ -75,10 +77,11 @@ impl LostEntries {
                  older image; it does not vote until the leader has sent them again"
             ),
         }
+
         *loss = Some(self.store(last));
     }
 
-    /// Blocks for one sync, which is rare enough.
+    /// Stores the loss in its file, and returns it. Blocks for one sync, which is rare enough.
     fn store(&self, last: LogId) -> Loss {
         let text = format!("{} {}\n", *last.leader_id, last.index);
         if let Err(error) = self.folder.write(FILE, text.as_bytes()) {
@@ -95,11 +98,14 @@ impl LostEntries {
         self.close_if(|_| true).map(drop)
     }
 
+    /// Ends the loss if `is_over` agrees, and reports whether it did. The lock is held throughout,
+    /// so that the loss cannot grow between the test and the deletion of the file.
     fn close_if(&self, is_over: impl FnOnce(Option<Loss>) -> bool) -> Result<bool> {
         let mut loss = self.loss.lock();
         if !is_over(*loss) {
             return Ok(false);
         }
+
         self.folder.remove(FILE)?;
         *loss = None;
         Ok(true)
@@ -124,6 +130,7 @@ impl Node {
             RequestBody::Transfer(_) => return !self.lost_entries.is_open(),
             _ => return true,
         };
+
         // The node may have forgotten its vote for the successor of this leader.
         match *self.lost_entries.loss.lock() {
             Some(Loss::Unknown) => false,
@@ -136,15 +143,21 @@ impl Node {
     /// voters, each has all commits, and the other one cannot send them without this vote.
     pub(crate) fn loss_forbids_vote(&self, last: Option<LogId>) -> bool {
         let loss = *self.lost_entries.loss.lock();
-        loss.is_some_and(|loss| match loss {
-            Loss::UpTo(needed) => last < Some(needed) || self.members().voter_ids().count() != 2,
-            Loss::Unknown => true,
-        })
+        match loss {
+            None => false,
+            Some(Loss::Unknown) => true,
+            Some(Loss::UpTo(needed)) => {
+                last < Some(needed) || self.members().voter_ids().count() != 2
+            }
+        }
     }
 
+    /// Records a loss if the leader knows of an acknowledged entry that this node does not have.
     fn detect_loss(&self, append: &Append) {
         let Some(acknowledged) = append.acknowledged.map(LogId::from) else { return };
-        // A later leader may replace entries. It gets this node's vote first, so the order matters.
+
+        // A later leader may replace entries, which is no loss. This node stores that leader's vote
+        // before the entries change, so the vote must be read after the last entry.
         if self.last_entry() < Some(acknowledged) && self.log.vote_term() <= append.vote.term {
             let committed = append.committed.map_or(acknowledged, LogId::from);
             self.lost_entries.extend(acknowledged.max(committed));
@@ -161,12 +174,15 @@ impl Node {
         if !self.lost_entries.is_open() {
             return;
         }
+
+        // The entry is read before the sync, so that it is durable when the loss ends.
         let last = self.last_entry();
-        let is_over = |loss| matches!(loss, Some(Loss::UpTo(needed)) if Some(needed) <= last);
         // `Storage::health` reports a failure of the log.
         if self.log.sync().await.is_err() {
             return;
         }
+
+        let is_over = |loss| matches!(loss, Some(Loss::UpTo(needed)) if Some(needed) <= last);
         match self.lost_entries.close_if(is_over) {
             Ok(true) => tracing::info!("this node has received its lost writes, and votes again"),
             Ok(false) => {}

@@ -28,9 +28,11 @@ pub(crate) async fn run(node: Weak<Node>, pause: Duration) {
     let mut ticks = interval(PERIOD);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut silent = BTreeSet::new();
+
     loop {
         ticks.tick().await;
         let Some(node) = node.upgrade() else { return };
+
         node.update_free_space();
         node.make_checkpoint().await;
         node.request_members().await;
@@ -43,20 +45,33 @@ pub(crate) async fn run(node: Weak<Node>, pause: Duration) {
     }
 }
 
+/// The indexes of the last log entries that were saved and deleted, or 0 if there are none.
+struct LogProgress {
+    /// The last entry that a checkpoint contains.
+    saved: u64,
+    purged: u64,
+}
+
 impl Node {
     /// Makes a checkpoint if the Raft log has grown enough. openraft then deletes old log entries.
     async fn make_checkpoint(&self) {
-        let (last, purged) = {
-            let metrics = self.metrics.borrow_watched();
-            (metrics.snapshot.map_or(0, |id| id.index), metrics.purged.map_or(0, |id| id.index))
-        };
+        let LogProgress { saved, purged } = self.log_progress();
         let checkpoint_bytes = self.settings.checkpoint_bytes;
+
         // A trigger fails only if openraft has stopped. `Storage::health` reports that.
-        if self.log.bytes_since(last) > checkpoint_bytes && !self.is_full() {
+        if self.log.bytes_since(saved) > checkpoint_bytes && !self.is_full() {
             self.raft.trigger().snapshot().await.ok();
         }
-        if last > purged && self.log.bytes_since(purged) > CHECKPOINTS_MAX * checkpoint_bytes {
-            self.raft.trigger().purge_log(last).await.ok();
+        if saved > purged && self.log.bytes_since(purged) > CHECKPOINTS_MAX * checkpoint_bytes {
+            self.raft.trigger().purge_log(saved).await.ok();
+        }
+    }
+
+    fn log_progress(&self) -> LogProgress {
+        let metrics = self.metrics.borrow_watched();
+        LogProgress {
+            saved: metrics.snapshot.map_or(0, |id| id.index),
+            purged: metrics.purged.map_or(0, |id| id.index),
         }
     }
 
@@ -81,6 +96,7 @@ impl Node {
         if self.recovery.lock().as_ref().is_none_or(|recovery| stored <= recovery.last) {
             return;
         }
+
         // Without the file, the node must find the new members after a crash.
         if self.state.checkpoint_async().await.is_err() {
             return;
@@ -88,6 +104,7 @@ impl Node {
         if self.lost_entries.close().is_err() {
             return;
         }
+
         let Some(recovery) = self.recovery.lock().take() else { return };
         let file = recovery.file.display();
         match fs::remove_file(&recovery.file) {
@@ -111,17 +128,22 @@ impl Node {
         if self.is_blocked() {
             return;
         }
+
         let metrics = self.metrics.borrow_watched();
         let Some(heartbeats) = &metrics.heartbeat else { return silent.clear() };
-        for (id, info) in metrics.membership_config.nodes().filter(|(id, _)| **id != self.id) {
-            let last = heartbeats.get(id).and_then(|time| time.as_ref()).map(|time| time.elapsed());
-            let responds = last.is_some_and(|time| time < SILENCE_MAX.max(self.peers.timeout()));
+
+        let others = metrics.membership_config.nodes().filter(|(id, _)| **id != self.id);
+        for (id, info) in others {
+            let last_reply = heartbeats.get(id).and_then(|time| time.as_ref());
+            let silence = last_reply.map(|time| time.elapsed());
+            let responds = silence.is_some_and(|time| time < SILENCE_MAX.max(self.peers.timeout()));
+
             if responds && silent.remove(id) {
                 tracing::info!(
                     node = info.name,
                     "the member of the storage cluster responds again"
                 );
-            } else if !responds && last.is_some() && silent.insert(id.clone()) {
+            } else if !responds && silence.is_some() && silent.insert(id.clone()) {
                 let NodeInfo { name, address, .. } = info;
                 tracing::warn!(
                     node = name,
@@ -140,10 +162,12 @@ impl Node {
     async fn request_members(&self) {
         let has_leader =
             self.leadership().is_some() || self.leader_contact.lock().elapsed() < PERIOD;
+
         // A joining node knows only old lists of members. `listed_at` must also run while a leader
         // is in contact, because it records the log entry that reveals a later removal.
         // A damaged log may end before the entry that has added this node, under its present key.
         let is_joining = self.known_members.listed_at().is_none() && !self.lost_entries.is_open();
+
         if !has_leader && !is_joining && !self.known_members.is_removed() {
             self.ask_members().await;
         }
@@ -154,6 +178,7 @@ impl Node {
         let members = self.known_members.newest();
         let others = members.nodes().filter(|(id, _)| **id != self.id);
         let replies: Vec<_> = others.map(|(id, _)| self.peers.call(id, PING)).collect();
+
         for reply in join_all(replies).await {
             match reply {
                 Ok(ReplyBody::Members(list)) => {

@@ -10,7 +10,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     io::ErrorKind::NotFound,
-    path::PathBuf,
+    path::{Path, PathBuf},
 };
 
 use openraft::StorageHelper;
@@ -65,26 +65,15 @@ impl Recovery {
         lost_entries: &LostEntries,
     ) -> Result<Option<Self>> {
         let file = folder.path().join(FILE);
-        let unusable = |problem: String| {
-            let problem = format!("cannot use {}: {problem}", file.display());
-            Error::config(problem)
-        };
-        let text = match bounded::read_file(&file, bounded::FILE_BYTES_MAX) {
-            Ok(text) => text,
-            Err(error) if error.kind() == NotFound => return Ok(None),
-            Err(error) => return Err(unusable(error.to_string())),
-        };
-        let peers = serde_json::from_slice(&text).map_err(|error| unusable(error.to_string()))?;
+        let Some(peers) = read_peers(&file)? else { return Ok(None) };
+
         let stored = StorageHelper::new(log, machine).get_membership().await;
         let stored = stored.map_err(|error| Error::new(ErrorKind::Corrupt, error.to_string()))?;
-        let members = new_members(peers, stored.effective().membership(), own).map_err(unusable)?;
-        // The election does not compare the log of a non-voter, which would keep the lost writes.
-        let non_voter = members.nodes().find(|(id, info)| info.is_non_voter && *id != own);
-        if let Some((_, NodeInfo { name, .. })) = non_voter.filter(|_| lost_entries.is_open()) {
-            return Err(unusable(format!(
-                "\"{name}\" may have writes that this node has lost; make it a voter, or leave it out"
-            )));
-        }
+
+        let refuse = |problem| unusable(&file, problem);
+        let members = new_members(peers, stored.effective().membership(), own).map_err(refuse)?;
+        check_non_voters(&members, own, lost_entries).map_err(refuse)?;
+
         lost_entries.accept();
         former_members.remember(stored.effective(), &members, false).await?;
         tracing::warn!(
@@ -93,10 +82,41 @@ impl Recovery {
             file.display(),
             names(&members)
         );
+
         let last = log.last_log_id();
         machine.replace_members(members.clone());
         log.replace_members(last, members);
         Ok(Some(Self { file, last }))
+    }
+}
+
+/// Reads `peers.json`. Returns `None` if the file does not exist.
+fn read_peers(file: &Path) -> Result<Option<Vec<Peer>>> {
+    let text = match bounded::read_file(file, bounded::FILE_BYTES_MAX) {
+        Ok(text) => text,
+        Err(error) if error.kind() == NotFound => return Ok(None),
+        Err(error) => return Err(unusable(file, error.to_string())),
+    };
+    serde_json::from_slice(&text).map(Some).map_err(|error| unusable(file, error.to_string()))
+}
+
+fn unusable(file: &Path, problem: String) -> Error {
+    Error::config(format!("cannot use {}: {problem}", file.display()))
+}
+
+/// Fails if this node has lost writes and another member is a non-voter. The election does not
+/// compare the log of a non-voter, which would keep the lost writes.
+fn check_non_voters(
+    members: &Membership,
+    own: &NodeId,
+    lost_entries: &LostEntries,
+) -> Result<(), String> {
+    let non_voter = members.nodes().find(|(id, info)| info.is_non_voter && *id != own);
+    match non_voter {
+        Some((_, NodeInfo { name, .. })) if lost_entries.is_open() => Err(format!(
+            "\"{name}\" may have writes that this node has lost; make it a voter, or leave it out"
+        )),
+        _ => Ok(()),
     }
 }
 
@@ -106,6 +126,33 @@ fn new_members(peers: Vec<Peer>, stored: &Membership, own: &NodeId) -> Result<Me
     let Some(this_node) = stored.get_node(own) else {
         return Err("this node has no data of a cluster; delete the file".to_owned());
     };
+
+    let nodes = identify_peers(peers, stored)?;
+    if !nodes.contains_key(own) {
+        let name = &this_node.name;
+        return Err(format!(
+            "it does not contain this node, \"{name}\"; add it, or delete its data and let it join \
+             again"
+        ));
+    }
+
+    let voters = nodes.iter().filter(|(_, info)| !info.is_non_voter).map(|(id, _)| id.clone());
+    let voters: BTreeSet<_> = voters.collect();
+    if voters.is_empty() {
+        return Err("at least one member must be a voter".to_owned());
+    }
+
+    // A leader needs a majority of each group, and so the vote of each voter.
+    let single = voters.iter().map(|id| BTreeSet::from([id.clone()]));
+    let groups = single.chain([voters.clone()]).collect();
+    Membership::new(groups, nodes).map_err(|error| error.to_string())
+}
+
+/// Finds the ID of each peer by its name among the stored members.
+fn identify_peers(
+    peers: Vec<Peer>,
+    stored: &Membership,
+) -> Result<BTreeMap<NodeId, NodeInfo>, String> {
     let mut nodes = BTreeMap::new();
     for Peer { id: name, address, non_voter } in peers {
         let Some((id, _)) = stored.nodes().find(|(_, info)| info.name == name) else {
@@ -117,27 +164,13 @@ fn new_members(peers: Vec<Peer>, stored: &Membership, own: &NodeId) -> Result<Me
                 "\"{address}\" is no address; write host:port of the cluster port"
             ));
         }
+
         let info = NodeInfo { name, address, is_non_voter: non_voter, is_witness: false };
         if let Some(NodeInfo { name, .. }) = nodes.insert(id.clone(), info) {
             return Err(format!("it contains \"{name}\" twice"));
         }
     }
-    if !nodes.contains_key(own) {
-        let name = &this_node.name;
-        return Err(format!(
-            "it does not contain this node, \"{name}\"; add it, or delete its data and let it join \
-             again"
-        ));
-    }
-    let voters = nodes.iter().filter(|(_, info)| !info.is_non_voter).map(|(id, _)| id.clone());
-    let voters: BTreeSet<_> = voters.collect();
-    if voters.is_empty() {
-        return Err("at least one member must be a voter".to_owned());
-    }
-    // A leader needs a majority of each group, and so the vote of each voter.
-    let single = voters.iter().map(|id| BTreeSet::from([id.clone()]));
-    let groups = single.chain([voters.clone()]).collect();
-    Membership::new(groups, nodes).map_err(|error| error.to_string())
+    Ok(nodes)
 }
 
 fn names(members: &Membership) -> String {
@@ -146,8 +179,6 @@ fn names(members: &Membership) -> String {
 }
 
 fn is_address(text: &str) -> bool {
-    let parts = text.rsplit_once(':');
-    parts.is_some_and(|(host, port)| {
-        !host.is_empty() && !host.contains('/') && port.parse::<u16>().is_ok_and(|port| port > 0)
-    })
+    let Some((host, port)) = text.rsplit_once(':') else { return false };
+    !host.is_empty() && !host.contains('/') && port.parse::<u16>().is_ok_and(|port| port > 0)
 }

@@ -14,7 +14,7 @@ use crate::{
     lost_entries::LostEntries,
     node::corrupt,
     recovery,
-    state::State,
+    state::{Position, State},
     types::Membership,
 };
 
@@ -29,21 +29,17 @@ pub(crate) fn repair_log(folder: &NodeFolder, state: &State, damage: &LogError) 
     let position = state.position();
     let disk = Folder::open(&path.join(LOG)).map_err(failed)?;
     let salvaged = Salvaged::read(&disk, position.applied).map_err(corrupt)?;
+
     let outcome = if salvaged.is_complete() {
         "no write is lost"
     } else {
-        let members = salvaged.entries.iter().rev().find_map(|entry| entry.membership.clone());
-        let members = members.or(position.membership).map(Membership::from).unwrap_or_default();
-        let outcome = if path.join(recovery::FILE).exists() {
-            "the writes after the damage are lost, unless another voter in peers.json has them"
-        } else if others_are_majority(&members, &folder.stored_node_id()?) {
-            "the node does not vote until the leader has sent the lost writes again"
-        } else {
-            return Err(refusal(damage));
-        };
+        let members = last_members(&salvaged, position);
+        let outcome = check_loss_is_acceptable(folder, &members, damage)?;
+        // The loss is stored first, because the new log shows no sign of it.
         LostEntries::store_unknown(folder)?;
         outcome
     };
+
     replace(path, salvaged).map_err(failed)?;
     tracing::warn!(
         damage = damage.finding(),
@@ -51,6 +47,27 @@ pub(crate) fn repair_log(folder: &NodeFolder, state: &State, damage: &LogError) 
         path.join(DAMAGED_LOG).display()
     );
     Ok(())
+}
+
+/// Returns the newest members in the salvaged entries, or else those of the checkpoint.
+fn last_members(salvaged: &Salvaged, checkpoint: Position) -> Membership {
+    let in_log = salvaged.entries.iter().rev().find_map(|entry| entry.membership.clone());
+    in_log.or(checkpoint.membership).map(Membership::from).unwrap_or_default()
+}
+
+/// Fails unless the node may start with lost writes. Returns the consequence for the warning.
+fn check_loss_is_acceptable(
+    folder: &NodeFolder,
+    members: &Membership,
+    damage: &LogError,
+) -> Result<&'static str> {
+    if folder.path().join(recovery::FILE).exists() {
+        Ok("the writes after the damage are lost, unless another voter in peers.json has them")
+    } else if others_are_majority(members, &folder.stored_node_id()?) {
+        Ok("the node does not vote until the leader has sent the lost writes again")
+    } else {
+        Err(refusal(damage))
+    }
 }
 
 /// Returns the error of a node that has lost writes, and cannot get them from other nodes.
@@ -68,12 +85,15 @@ fn others_are_majority(members: &Membership, own: &str) -> bool {
     is_member && members.voter_ids().filter(is_other).count() > members.voter_ids().count() / 2
 }
 
+/// Writes the new log beside the damaged one, and then exchanges them.
 fn replace(path: &Path, salvaged: Salvaged) -> io::Result<()> {
     for name in [NEW_LOG, DAMAGED_LOG] {
         if path.join(name).exists() {
             fs::remove_dir_all(path.join(name))?;
         }
     }
+
+    // The new log must be durable first: after the rename, `finish_replacement` trusts it.
     salvaged.write(&path.join(NEW_LOG))?;
     fs::rename(path.join(LOG), path.join(DAMAGED_LOG))?;
     finish_replacement(path)

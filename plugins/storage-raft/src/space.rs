@@ -46,12 +46,8 @@ impl Node {
     /// Fails unless this node and a majority of the voters have space for a change. An entry that
     /// the majority refuses would block all later ones.
     pub(crate) fn check_space(&self, change: &Change) -> Result<()> {
-        let is_mark = |write: &Write| write.key() == RESERVE_KEY;
-        let needed = match change {
-            Change::Discard => return Ok(()),
-            Change::Apply { writes, .. } if writes.iter().any(is_mark) => Space::Reserve,
-            _ => Space::Enough,
-        };
+        let Some(needed) = needed_space(change) else { return Ok(()) };
+
         let problem = if self.space() < needed {
             let path = self.settings.path.display();
             format!("the disk of the storage is almost full; free some space in {path}")
@@ -68,35 +64,56 @@ impl Node {
         if followers.is_empty() || !self.is_leader() {
             return false;
         }
+
         let members = self.members();
         let others = members.voter_ids().filter(|id| !followers.contains(id));
         others.count() <= members.voter_ids().count() / 2
     }
 
+    /// Measures the free disk space, and logs each change of the writes that the node accepts.
     pub(crate) fn update_free_space(&self) {
         let Ok(free) = self.log.free_space() else { return };
         #[cfg(test)]
         let free = self.simulated_free_bytes.lock().unwrap_or(free);
+
         let space = match free {
             FREE_BYTES_MIN.. => Space::Enough,
             RESERVE_END_BYTES..FREE_BYTES_MIN => Space::Reserve.usable(&self.state),
             _ => Space::Exhausted,
         };
-        if std::mem::replace(&mut *self.space.lock(), space) == space {
+
+        let previous = std::mem::replace(&mut *self.space.lock(), space);
+        if previous != space {
+            log_space(space, free);
+        }
+    }
+}
+
+/// Returns the space that a change needs, or `None` if even a full disk must accept it. A write to
+/// [`RESERVE_KEY`] marks a batch that may use the reserve.
+fn needed_space(change: &Change) -> Option<Space> {
+    let is_mark = |write: &Write| write.key() == RESERVE_KEY;
+    match change {
+        Change::Discard => None,
+        Change::Apply { writes, .. } if writes.iter().any(is_mark) => Some(Space::Reserve),
+        _ => Some(Space::Enough),
+    }
+}
+
+fn log_space(space: Space, free_bytes: u64) {
+    let accepted = match space {
+        Space::Exhausted => "no writes",
+        Space::Reserve => "only revocations and deletions",
+        Space::Enough => {
+            tracing::info!("the disk of the storage has enough free space again");
             return;
         }
-        let accepted = match space {
-            Space::Exhausted => "no writes",
-            Space::Reserve => "only revocations and deletions",
-            Space::Enough => {
-                tracing::info!("the disk of the storage has enough free space again");
-                return;
-            }
-        };
-        let (free, needed) = (free >> 20, FREE_BYTES_MIN >> 20);
-        tracing::error!(
-            "only {free} MiB are free on the disk of the storage, so it accepts {accepted} until \
-             {needed} MiB are free"
-        );
-    }
+    };
+
+    let free = free_bytes >> 20;
+    let needed = FREE_BYTES_MIN >> 20;
+    tracing::error!(
+        "only {free} MiB are free on the disk of the storage, so it accepts {accepted} until \
+         {needed} MiB are free"
+    );
 }

@@ -19,14 +19,14 @@ use plugin_api::{
 
 use crate::{
     disk::{self, Disk},
-    folder::NodeFolder,
-    log::{LogStore, Salvaged},
+    folder::{NodeFolder, ReadOnlyFolder},
+    log::{LogError, LogStore, Salvaged},
     lost_entries::LostEntries,
     node::corrupt,
     repair,
     settings::RaftSettings,
     state::{State, StateError, with_full_path},
-    types::{Membership, SnapshotMeta},
+    types::{self, Membership, SnapshotMeta},
 };
 
 /// The data of a stopped node. It refuses writes.
@@ -42,39 +42,49 @@ struct StoppedNode {
 pub async fn open_stopped(settings: Settings) -> Result<Arc<dyn Storage>> {
     let settings = RaftSettings::read(settings)?;
     NodeFolder::inspect(&settings.path, settings.node_id.as_deref())?;
-    let (folder, lock) = NodeFolder::open_unchanged(&settings.path)?;
+    let ReadOnlyFolder { folder, lock } = NodeFolder::open_unchanged(&settings.path)?;
+
     let failed = |error: StateError| with_full_path(error.into(), folder.path());
     let state = State::open_unchanged(folder.path()).map_err(failed)?;
     if LostEntries::load(folder.clone())?.is_open() {
         return Err(repair::refusal("the Raft log of this node has lost writes"));
     }
+
     let disk = Arc::new(UnchangedFolder(folder.log_path()?));
     match LogStore::open_without_writer(disk.clone()) {
         Ok(log) => apply_log(log, &state, &folder).await?,
         Err(damage) if damage.is_damage() => {
-            let salvaged = Salvaged::read(&*disk, state.position().applied).map_err(corrupt)?;
-            if !salvaged.is_complete() {
-                return Err(repair::refusal(damage));
-            }
-            let entries = salvaged.entries.into_iter().map(Into::into).collect();
+            let entries = salvage_entries(&*disk, &state, &damage)?;
             state.apply(entries).await.map_err(failed)?;
         }
         Err(error) => return Err(corrupt(error)),
     }
+
     let SnapshotMeta { last_membership, .. } = state.position().into();
     check_only_voter(last_membership.membership(), &folder.stored_node_id()?, folder.path())?;
     Ok(Arc::new(StoppedNode { state, _lock: lock }))
+}
+
+/// Returns the entries of a damaged log that the state lacks. Fails if any of them may be lost.
+fn salvage_entries(disk: &dyn Disk, state: &State, damage: &LogError) -> Result<Vec<types::Entry>> {
+    let salvaged = Salvaged::read(disk, state.position().applied).map_err(corrupt)?;
+    if !salvaged.is_complete() {
+        return Err(repair::refusal(damage));
+    }
+    Ok(salvaged.entries.into_iter().map(Into::into).collect())
 }
 
 /// Applies all entries of the log that the state lacks.
 async fn apply_log(mut log: LogStore, state: &State, folder: &NodeFolder) -> Result<()> {
     let failed = |error: StateError| with_full_path(error.into(), folder.path());
     let end = log.last_log_id().map_or(0, |last| last.index + 1);
+
     loop {
         let next = state.position().applied.map_or(0, |applied| applied.index + 1);
         if next >= end {
             return Ok(());
         }
+
         let entries = log.limited_get_log_entries(next, end).await.map_err(corrupt)?;
         if entries.first().is_none_or(|first| first.log_id.index != next) {
             let folder = folder.path().display();
@@ -91,6 +101,7 @@ fn check_only_voter(members: &Membership, own: &str, folder: &Path) -> Result<()
     if others.is_empty() {
         return Ok(());
     }
+
     let problem = format!(
         "the node in {} has other voters in its cluster ({}), so it may lack the last writes; \
          remove them with \"strongroom operator raft remove-peer\" until one node is left, or move \

@@ -56,6 +56,7 @@ impl Storage for RaftStorage {
         key::check_prefix(prefix)?;
         self.node.confirm_state(op).await?;
         let page = self.node.state.list(prefix, after, limit)?;
+
         // Nothing above waits, so a loop over all pages would never let another task run.
         if page.more && page.keys.len() > 1 {
             tokio::task::yield_now().await;
@@ -67,12 +68,13 @@ impl Storage for RaftStorage {
         self.capabilities().check_batch(checks, writes)?;
         // A new leader accepts no writes before its first heartbeat was confirmed.
         self.node.confirm_state(op).await?;
-        let (checks, changes) = (checks.to_vec(), writes.to_vec());
-        let (index, outcome) =
-            self.node.write(op, Change::Apply { checks, writes: changes }).await?;
+
+        let change = Change::Apply { checks: checks.to_vec(), writes: writes.to_vec() };
+        let (index, outcome) = self.node.write(op, change).await?;
         if let Outcome::CheckFailed(check) = outcome {
             return Err(Error::check_failed(check));
         }
+
         let version = |write: &Write| match write {
             Write::Put(..) => Version::from(index),
             Write::Delete(_) => Version::NONE,
@@ -89,6 +91,7 @@ impl Storage for RaftStorage {
         }
         let state = self.node.metrics.borrow_watched().running_state.clone();
         state.map_err(|error| self.node.failure(&error))?;
+
         if self.node.is_full() {
             return Err(Error::new(ErrorKind::Full, "the disk of the storage is almost full"));
         }
