@@ -9,7 +9,7 @@ use plugin_api::{Check, Entry, Page, Version, Write, key};
 
 use crate::{
     Error, Result, SavedCount, Store,
-    commit::{Batch, put, unchanged},
+    commit::{Batch, PreparedBatch, put, unchanged},
     detached::detached,
     found::Value,
     journal::FOLDER,
@@ -65,10 +65,14 @@ impl Barrier {
     pub fn seal(&self) -> Option<(Check, Write)> {
         // A keyring change that is under way saves an estimate of the number.
         let state = self.inner.change.try_lock().ok();
+
+        // `KeyringGuard::replace` relies on this order: first the keyring, then the next one.
         let keyring = self.inner.keyring.swap(None);
         self.inner.next.store(None);
         self.inner.parsed.reset(false);
-        let (state, keyring) = (state?, keyring.filter(|keyring| keyring.has_unsaved_count())?);
+
+        let state = state?;
+        let keyring = keyring.filter(|keyring| keyring.has_unsaved_count())?;
         let entry = keyring.encrypted(SavedCount::Exact).ok()?;
         Some((unchanged(KEYRING.to_owned(), Some(&state.stored)), put(KEYRING, entry)))
     }
@@ -82,7 +86,8 @@ impl Barrier {
     /// Removes keys from the cache of parsed values, because another node has changed them.
     pub fn forget_parsed_values<'a>(&self, keys: impl IntoIterator<Item = &'a str>) {
         let parsed = &self.inner.parsed;
-        parsed.forget(&keys.into_iter().map(|key| parsed.hash(key)).collect::<Vec<_>>());
+        let hashes: Vec<u64> = keys.into_iter().map(|key| parsed.hash(key)).collect();
+        parsed.forget(&hashes);
     }
 
     /// Returns the decrypted value of a storage key.
@@ -133,13 +138,14 @@ impl Barrier {
 
     /// Creates a barrier. `stored` is the encrypted keyring as the storage has it now.
     pub(crate) fn from_parts(store: Store, keyring: Keyring, stored: Entry) -> Self {
-        let keyring = ArcSwapOption::from_pointee(keyring);
-        let change = tokio::sync::Mutex::new(KeyState { stored, undo: Vec::new() });
-        let next = ArcSwapOption::empty();
-        Self {
-            inner: Arc::new(Inner { store, keyring, next, change, parsed: ParsedCache::default() }),
-            is_read_only: false,
-        }
+        let inner = Inner {
+            store,
+            keyring: ArcSwapOption::from_pointee(keyring),
+            next: ArcSwapOption::empty(),
+            change: tokio::sync::Mutex::new(KeyState { stored, undo: Vec::new() }),
+            parsed: ParsedCache::default(),
+        };
+        Self { inner: Arc::new(inner), is_read_only: false }
     }
 
     /// Calls `work` with the current keyring.
@@ -158,6 +164,7 @@ impl Barrier {
     /// Returns the value of a key without decrypting it.
     pub(crate) async fn load_encrypted(&self, key: &str) -> Result<Option<Value>> {
         check_entry_key(key)?;
+        // The time is taken first, so that the cache notices a commit during the read.
         let began = self.inner.parsed.now();
         let stored = self.inner.store.get(key).await?;
         Ok(stored.map(|stored| Value::Encrypted(Source::new(&stored, began), stored.value)))
@@ -179,27 +186,38 @@ impl Barrier {
         if self.is_read_only {
             return Err(Error::ReadOnly);
         }
+
         let Inner { store, parsed, .. } = &*self.inner;
-        let written: Vec<u64> = batch.writes.iter().map(|it| parsed.hash(it.key())).collect();
-        let committed =
-            match batch.log.take().and_then(|log| Some((log.rules(&batch.writes)?, log))) {
-                // This step is boxed, because it would make the future of each commit large.
-                Some((rules, log)) => Box::pin(log.commit(batch, rules)).await,
-                None => {
-                    let mut prepared =
-                        store.prepare(batch, self.inner.keyring.load().as_deref())?;
-                    if store.mode == Mode::Journaled {
-                        let keyring = self.inner.keyring.load();
-                        prepared.keyring = keyring.as_ref().map(Arc::downgrade).unwrap_or_default();
-                    }
-                    store.commit(prepared).await
-                }
-            };
-        // After any other error, the writes may have taken effect.
+        let written: Vec<u64> = batch.writes.iter().map(|write| parsed.hash(write.key())).collect();
+
+        let committed = if let Some(log) = batch.log.take()
+            && let Some(rules) = log.rules(&batch.writes)
+        {
+            // This step is boxed, because it would make the future of each commit large.
+            Box::pin(log.commit(batch, rules)).await
+        } else {
+            let prepared = self.prepare(batch)?;
+            store.commit(prepared).await
+        };
+
+        // After an error other than a conflict, the writes may have taken effect.
         if !matches!(committed, Err(Error::Conflict)) {
             parsed.forget(&written);
         }
         committed
+    }
+
+    /// Prepares a batch for the store. The result refers to the keyring only weakly, so a waiting
+    /// commit does not keep the keys in memory after sealing.
+    fn prepare(&self, batch: Batch) -> Result<PreparedBatch> {
+        let store = &self.inner.store;
+        let mut prepared = store.prepare(batch, self.inner.keyring.load().as_deref())?;
+
+        if store.mode == Mode::Journaled {
+            let keyring = self.inner.keyring.load();
+            prepared.keyring = keyring.as_ref().map(Arc::downgrade).unwrap_or_default();
+        }
+        Ok(prepared)
     }
 
     /// Returns the interface for listing the stored keys, or an error if the barrier is sealed.

@@ -16,7 +16,7 @@ use crate::{
     claim::written,
     commit::{Batch, put, unchanged},
     keyring::{KEYRING, Keyring, ROOT_KEY, UPGRADES},
-    open::{next_keyring, open_keyring},
+    open::{OpenedKeyring, next_keyring, open_keyring},
 };
 
 /// Lock guard for one change of the keyring. While it exists, this node makes no other change.
@@ -45,6 +45,7 @@ impl Barrier {
             Err(error) if error.is_damage() => {}
             refreshed => return refreshed.map(drop),
         }
+
         let keyring = put(KEYRING, self.keyring()?.encrypted(SavedCount::Estimate)?);
         match stored {
             Err(error) if error.is_damage() => transaction.overwrite_plain(keyring),
@@ -57,8 +58,8 @@ impl Barrier {
     /// reading the keyring.
     pub async fn has_stored_keys(&self) -> Result<bool> {
         let Some(stored) = self.inner.store.get(ROOT_KEY).await? else { return Ok(false) };
-        self.with_keyring(|it| {
-            Ok(it.open_root_key(&stored.value).is_ok_and(|key| key == *it.root_key()))
+        self.with_keyring(|keyring| {
+            Ok(keyring.open_root_key(&stored.value).is_ok_and(|key| key == *keyring.root_key()))
         })
     }
 
@@ -81,6 +82,8 @@ impl Barrier {
     pub(crate) async fn lock_keyring(&self) -> Result<KeyringGuard<'_>> {
         let mut state = self.inner.change.lock().await;
         self.keyring()?;
+
+        // A step is removed only after it has succeeded, so the next change retries a failed one.
         while let Some(step) = state.undo.first() {
             if self.commit_step(step).await.is_err() {
                 let message = "a failed change of the root key could not be undone yet";
@@ -89,6 +92,7 @@ impl Barrier {
             }
             state.undo.remove(0);
         }
+
         if self.inner.store.has_gate() {
             // The journal may still have to complete or drop a change of the root key.
             drop(self.inner.store.settled().await?);
@@ -113,7 +117,8 @@ impl Barrier {
             state.stored = stored;
             return Ok(current);
         }
-        let (next, stored) = match Keyring::open(current.root_key(), KEYRING, &stored.value) {
+
+        let opened = match Keyring::open(current.root_key(), KEYRING, &stored.value) {
             Err(Error::WrongRootKey) => {
                 // The next writer completes a change to the present root key.
                 let store = &self.inner.store;
@@ -124,11 +129,12 @@ impl Barrier {
                 let root_key = self.read_new_root_key(&current).await?;
                 open_keyring(store, &root_key, stored).await?
             }
-            other => (other?, stored),
+            other => OpenedKeyring { keyring: other?, stored },
         };
-        next.adopt_counts(&current);
-        state.stored = stored;
-        self.install(Arc::new(next))
+
+        opened.keyring.adopt_counts(&current);
+        state.stored = opened.stored;
+        self.install(Arc::new(opened.keyring))
     }
 
     /// Reads the new root key that another node has stored. It is encrypted with that node's active
@@ -140,6 +146,7 @@ impl Barrier {
             let Some(stored) = self.inner.store.get(&key).await? else { break };
             keyring = keyring.with_upgrade(&key, &stored.value)?;
         }
+
         let stored = self.inner.store.get(ROOT_KEY).await?.ok_or(Error::WrongRootKey)?;
         keyring.open_root_key(&stored.value)
     }
@@ -165,20 +172,25 @@ impl KeyringGuard<'_> {
         let counted = next.info().encryptions;
         batch.checks.push(unchanged(KEYRING.to_owned(), Some(&self.state.stored)));
         batch.writes.push(put(KEYRING, stored.clone()));
+        let keyring_position = batch.writes.len() - 1;
+
         let next_slot = &self.barrier.inner.next;
         next_slot.store(Some(Arc::new(next)));
         // `Barrier::seal` takes the keyring first and `next` after it. If this finds a keyring, a
         // later `seal` also wipes `next`.
         self.keyring().inspect_err(|_| next_slot.store(None))?;
-        let position = batch.writes.len() - 1;
+
         let committed = self.barrier.commit(batch).await;
+        // The slot is emptied also after an error, so that no unused keyring stays in memory.
         let next = next_slot.swap(None);
-        let stored = written(stored, committed?.get(position))?;
+        let stored = written(stored, committed?.get(keyring_position))?;
+
         match next {
             Some(next) => {
                 next.mark_saved(counted);
                 self.set_current(next, stored);
             }
+            // The barrier was sealed during the commit.
             None => self.state.stored = stored,
         }
         Ok(())

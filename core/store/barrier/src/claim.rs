@@ -86,18 +86,20 @@ impl Barrier {
         if let Some(stamp) = stamp {
             store.rollback.note_read(before, stamp);
         }
-        let lineage = rest.and_then(|rest| rest.strip_prefix(&[FORMAT])?.try_into().ok());
+
+        let lineage = rest.and_then(parse_lineage);
         Ok(FoundClaim { unchanged, stamp, lineage })
     }
 
     /// Replaces the stored claim (fencing token) with a new one of this node. Fails with
     /// [`Error::Conflict`] if another node has replaced it in the meantime.
     pub async fn claim(&self, found: FoundClaim) -> Result<Claim> {
+        // The previous active node may still renew its claim. That is no takeover by a third node.
         let first = found.stamp;
         let is_renewal = |stored: Option<Stamp>| {
-            stored.zip(first).is_some_and(|(it, first)| it.continues(first))
+            stored.zip(first).is_some_and(|(stored, first)| stored.continues(first))
         };
-        self.take_over(found, crypto::random::bytes(), is_renewal).await
+        self.replace_found_claim(found, crypto::random::bytes(), is_renewal).await
     }
 
     /// Replaces a claim (fencing token) of this node with a new one, so that late commits under the
@@ -112,15 +114,18 @@ impl Barrier {
             stored.is_some_and(|stored| stored.owner == stamp.owner)
                 || writer.as_ref().is_some_and(|writer| writer.may_replace_any())
         };
-        // A storage that refuses all writes would not say that the claim is another one.
-        if writer.is_some() && !may_replace(self.find_claim(&old.key).await?.stamp.or(Some(stamp)))
-        {
-            return Err(Error::Deposed);
+
+        // The claim is read first: a storage that rejects all writes would not report a takeover.
+        if writer.is_some() {
+            let stored = self.find_claim(&old.key).await?.stamp;
+            if !may_replace(stored.or(Some(stamp))) {
+                return Err(Error::Deposed);
+            }
         }
 
         let unchanged = last.check(&old.key);
         let found = FoundClaim { unchanged, stamp: Some(stamp), lineage: Some(old.lineage) };
-        let claim = match self.take_over(found, stamp.owner, may_replace).await {
+        let claim = match self.replace_found_claim(found, stamp.owner, may_replace).await {
             Err(Error::Conflict) => return Err(Error::Deposed),
             done => done?,
         };
@@ -137,8 +142,10 @@ impl Barrier {
         let Some(writer) = store.rollback.writer_of(claim) else {
             return store.holds(&claim.check()).await;
         };
+
         let expected = writer.last_renewal().stamp;
-        Ok(self.find_claim(&claim.key).await?.stamp.is_some_and(|it| it.continues(expected)))
+        let stored = self.find_claim(&claim.key).await?.stamp;
+        Ok(stored.is_some_and(|stored| stored.continues(expected)))
     }
 
     /// Returns the value of a stored claim. It is empty if the claim cannot be decrypted.
@@ -149,6 +156,7 @@ impl Barrier {
             Err(error) if error.is_damage() => self.refresh().await.and_then(|_| decrypt()),
             value => value,
         };
+
         match value {
             Err(error @ (Error::Storage(_) | Error::Sealed)) => Err(error),
             value => Ok(value.unwrap_or_default()),
@@ -156,7 +164,7 @@ impl Barrier {
     }
 
     /// Replaces the claim that was found, or another one for which `may_replace` returns true.
-    async fn take_over(
+    async fn replace_found_claim(
         &self,
         mut found: FoundClaim,
         owner: [u8; 16],
@@ -174,6 +182,7 @@ impl Barrier {
         Err(Error::Conflict)
     }
 
+    /// Makes one attempt to replace the claim that was found.
     async fn write_claim(&self, found: &FoundClaim, owner: [u8; 16]) -> Result<Claim> {
         let evidence = &self.inner.store.rollback;
         let key = found.unchanged.key().to_owned();
@@ -200,6 +209,11 @@ impl Barrier {
 /// Returns the value of a claim.
 pub(crate) fn encode(stamp: Stamp, lineage: Lineage) -> Vec<u8> {
     [&stamp.encode()[..], &[FORMAT], &lineage].concat()
+}
+
+/// Parses the part of a claim's value after the stamp.
+fn parse_lineage(bytes: &[u8]) -> Option<Lineage> {
+    bytes.strip_prefix(&[FORMAT])?.try_into().ok()
 }
 
 /// Returns a storage entry with the version that the storage has returned for its write.

@@ -64,6 +64,7 @@ impl Store {
         if self.storage.get(op(), KEYRING).await?.is_some() {
             return Err(Error::AlreadyInitialized);
         }
+
         *unfinished = UnfinishedWork::None;
         self.set_pending(None);
         self.forget_commits();
@@ -81,14 +82,15 @@ impl Store {
         let has_claim = batch.claim.is_some();
         batch.checks.splice(0..0, batch.claim.take());
         self.check_limits(&batch.checks, &batch.writes)?;
+
         // A single write is atomic without a journal.
-        let record = match self.mode == Mode::Journaled && batch.writes.len() > 1 {
-            true => {
-                let keyring = keyring.ok_or(Error::Sealed)?;
-                Some(EncryptedRecord::new(self, keyring, &batch.writes)?)
-            }
-            false => None,
+        let record = if self.mode == Mode::Journaled && batch.writes.len() > 1 {
+            let keyring = keyring.ok_or(Error::Sealed)?;
+            Some(EncryptedRecord::new(self, keyring, &batch.writes)?)
+        } else {
+            None
         };
+
         let Batch { checks, writes, .. } = batch;
         Ok(PreparedBatch { checks, has_claim, writes, record, keyring: Weak::new() })
     }
@@ -110,10 +112,13 @@ impl Store {
     /// with its index.
     pub(crate) async fn apply(&self, prepared: PreparedBatch) -> Result<Vec<Version>> {
         let PreparedBatch { checks, writes, .. } = &prepared;
+
+        // This guard is held until the commit ends, so that no snapshot begins in the middle of it.
         let snapshot = self.old_values.read().await;
         if let Some(old_values) = snapshot.upgrade() {
             Box::pin(self.keep_old_values(&old_values, writes)).await?;
         }
+
         if self.mode == Mode::Checked {
             let applied = match self.rollback.writer.load_full() {
                 Some(writer) => Box::pin(writer.apply(self, checks, writes)).await,
@@ -122,6 +127,7 @@ impl Store {
             return applied.map_err(Error::Storage);
         }
 
+        // Callers must see a write that the gate has rejected as a failed check of the claim.
         let has_claim = prepared.has_claim;
         let is_shut_out = || self.gate.as_ref().is_some_and(|gate| !gate.is_open());
         match Box::pin(self.apply_in_turn(prepared)).await {
@@ -198,6 +204,10 @@ pub(crate) fn unchanged(key: String, found: Option<&Entry>) -> Check {
         None => Check::Absent(key),
         Some(entry) => Check::VersionIs(key, entry.version),
     }
+}
+
+pub(crate) fn only_deletes(writes: &[Write]) -> bool {
+    writes.iter().all(|write| matches!(write, Write::Delete(_)))
 }
 
 pub(crate) fn put(key: &str, value: Bytes) -> Write {

@@ -1,8 +1,8 @@
 //! Commits that are not cancelled together with their request.
 //!
 //! If a commit were cancelled halfway, the store could change while the caches do not. A commit
-//! gets a task of its own only when it must, because a new task wakes another thread: when its
-//! caller gives up, or would keep other commits waiting while it waits for a thread.
+//! moves to a task of its own only if necessary, because a new task wakes another thread. This is
+//! necessary if the caller gives up, or if the caller's wait for a thread would delay other commits.
 
 use std::{
     future::poll_fn,
@@ -23,11 +23,13 @@ pub(crate) fn detached<T: Send + 'static>(
 ) -> impl Future<Output = Result<T>> {
     let mut commit = RunningCommit(Some(Box::pin(work)));
     let mut has_task = false;
+
     poll_fn(move |context| {
         let step = commit.poll(context);
         if step.is_ready() || has_task || !fair::polls_need_permits() {
             return step;
         }
+
         has_task = true;
         commit.move_to_task();
         commit.poll(context)
@@ -58,10 +60,12 @@ impl<T: Send> RunningCommit<T> {
 
     /// Polls the running storage commit. After a panic, its outcome is unknown.
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<Result<T>> {
+        // The future is put back only while it is pending, so `drop` never spawns one that has ended.
         let Some(mut future) = self.0.take() else { return Poll::Pending };
         let Ok(step) = catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(context))) else {
             return Poll::Ready(Err(unknown_outcome()));
         };
+
         self.0 = step.is_pending().then_some(future);
         step
     }

@@ -2,7 +2,7 @@
 //! tag.
 //!
 //! In version 2 the storage key is associated data, so an entry cannot be moved to another key.
-//! Version 1 has no associated data; it is only read, for stores of old Vault releases.
+//! For version 1, see `compat.rs`.
 
 use crypto::{
     Aead,
@@ -10,7 +10,7 @@ use crypto::{
     random,
 };
 
-use crate::{Corruption, Error, Result, Term};
+use crate::{Corruption, Error, Result, Term, compat};
 
 #[cfg(test)]
 mod tests;
@@ -20,7 +20,6 @@ pub(crate) const OVERHEAD: usize = HEADER_BYTES + TAG_BYTES;
 
 const TERM_BYTES: usize = 4;
 const HEADER_BYTES: usize = TERM_BYTES + 1 + NONCE_BYTES;
-const VERSION_WITHOUT_AAD: u8 = 1;
 const VERSION_WITH_AAD: u8 = 2;
 
 /// A parsed barrier entry that is not decrypted yet.
@@ -35,10 +34,12 @@ pub(crate) struct Entry<'a> {
 /// Encrypts a value into the format of a barrier entry.
 pub(crate) fn seal(aead: &Aead, term: Term, aad: &[u8], plaintext: &[u8]) -> Result<Vec<u8>> {
     let nonce = random::nonce();
+
     let mut out = Vec::with_capacity(plaintext.len() + OVERHEAD);
     out.extend_from_slice(&term.get().to_be_bytes());
     out.push(VERSION_WITH_AAD);
     out.extend_from_slice(&nonce);
+
     aead.seal_onto(nonce, aad, plaintext, &mut out)?;
     Ok(out)
 }
@@ -49,11 +50,13 @@ impl<'a> Entry<'a> {
         if bytes.len() < OVERHEAD {
             return Err(Corruption::Short(bytes.len()));
         }
+
         let short = Corruption::Short(bytes.len());
         let (term, rest) = bytes.split_first_chunk::<TERM_BYTES>().ok_or(short)?;
         let (&version, rest) = rest.split_first().ok_or(short)?;
         let (&nonce, sealed) = rest.split_first_chunk::<NONCE_BYTES>().ok_or(short)?;
-        if version != VERSION_WITHOUT_AAD && version != VERSION_WITH_AAD {
+
+        if version != VERSION_WITH_AAD && version != compat::VERSION_WITHOUT_AAD {
             return Err(Corruption::Version(version));
         }
         Ok(Self { term: u32::from_be_bytes(*term), version, nonce, sealed })
@@ -61,7 +64,7 @@ impl<'a> Entry<'a> {
 
     /// Decrypts the barrier entry. `aead` must have the key of the entry's term.
     pub(crate) fn open(&self, aead: &Aead, aad: &[u8]) -> Result<Vec<u8>, Corruption> {
-        let aad: &[u8] = if self.version == VERSION_WITH_AAD { aad } else { &[] };
+        let aad = compat::aad_of_version(self.version, aad);
         aead.open(self.nonce, aad, self.sealed).map_err(|_| Corruption::Authentication)
     }
 }

@@ -4,6 +4,9 @@ use crypto::{Aead, Secret};
 
 use crate::{Barrier, Result, barrier::blob_aad, entry::Entry};
 
+/// Size of the term and the length that precede each exported key, in bytes.
+const KEY_HEADER_BYTES: usize = 4 + 1;
+
 /// Keys of another barrier, by their terms. They only decrypt.
 #[derive(Default)]
 pub struct ExportedKeys(Vec<(u32, Aead)>);
@@ -14,8 +17,10 @@ impl Barrier {
     pub fn export_keys(&self, count: usize) -> Result<Secret<Vec<u8>>> {
         self.with_keyring(|keyring| {
             let keys = || keyring.keys().rev().take(count);
+
             // A buffer that grows would leave copies of the keys in freed memory.
-            let mut out = Vec::with_capacity(keys().map(|(_, key)| 5 + key.len()).sum());
+            let size = keys().map(|(_, key)| KEY_HEADER_BYTES + key.len()).sum();
+            let mut out = Vec::with_capacity(size);
             for (term, key) in keys() {
                 out.extend(term.get().to_be_bytes());
                 out.push(u8::try_from(key.len()).unwrap_or_default());
@@ -33,9 +38,9 @@ impl ExportedKeys {
         while !bytes.is_empty() {
             let (term, rest) = bytes.split_first_chunk()?;
             let (length, rest) = rest.split_first()?;
-            let key;
-            (key, bytes) = rest.split_at_checked(usize::from(*length))?;
+            let (key, rest) = rest.split_at_checked(usize::from(*length))?;
             keys.push((u32::from_be_bytes(*term), Aead::new(key).ok()?));
+            bytes = rest;
         }
         Some(Self(keys))
     }

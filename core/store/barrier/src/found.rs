@@ -69,14 +69,15 @@ impl Found<'_> {
 
     /// Returns the parsed form of the type `id`, if an earlier read of this value has kept it.
     pub fn cached(&self, id: TypeId) -> Option<Parsed> {
-        self.barrier.inner.parsed.get(self.key, &self.value.source()?.stamp, id)
+        let source = self.value.source()?;
+        self.barrier.inner.parsed.get(self.key, &source.identity, id)
     }
 
     /// Offers the parsed form of the type `id` to later reads. The cache takes only values that are
     /// committed.
     pub fn keep(&self, id: TypeId, parsed: &Parsed) {
         if let Some(source) = self.value.source() {
-            self.barrier.inner.parsed.insert(self.key, source, self.bytes(), (id, parsed));
+            self.barrier.inner.parsed.insert(self.key, source, self.bytes(), id, parsed);
         }
     }
 }

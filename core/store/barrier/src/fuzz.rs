@@ -20,10 +20,10 @@ static FIRST: LazyLock<Result<Keyring>> = LazyLock::new(|| {
 /// Parses the input as an encrypted entry, and as the plaintext of each kind of record.
 pub fn record(input: &[u8]) {
     assert!(open_keys(input).is_some(), "the input cannot be encrypted");
-    if let Ok((_, payload)) = form::parse_head(input)
-        && let Ok(writes) = form::decode(payload)
+    if let Ok(head) = form::parse_head(input)
+        && let Ok(writes) = form::decode(head.payload)
     {
-        assert_eq!(form::encode(&writes), payload);
+        assert_eq!(form::encode(&writes), head.payload);
     }
 }
 
@@ -39,12 +39,15 @@ pub fn record_seeds() -> Vec<Vec<u8>> {
 fn open_keys(input: &[u8]) -> Option<()> {
     let keyring = FIRST.as_ref().ok()?;
     drop(keyring.decrypt(ROOT_KEY, input));
+
     let encrypted = keyring.encrypt(ROOT_KEY.as_bytes(), input).ok()?;
     drop(keyring.open_root_key(&encrypted));
     let upgraded = keyring.with_upgrade(ROOT_KEY, &encrypted);
+
     let root_key = keyring.root_key();
     let stored =
         entry::seal(&root_key.aead().ok()?, Term::FIRST, KEYRING.as_bytes(), input).ok()?;
+
     for opened in [upgraded, Keyring::open(root_key, KEYRING, &stored)].into_iter().flatten() {
         drop(opened.rotated(Timestamp::UNIX_EPOCH));
         // A keyring that was accepted must open again after it is stored.
@@ -57,9 +60,12 @@ fn open_keys(input: &[u8]) -> Option<()> {
 fn key_seeds() -> Option<Vec<Vec<u8>>> {
     let keyring = FIRST.as_ref().ok()?;
     let rotated = keyring.rotated(Timestamp::UNIX_EPOCH).ok()?;
+
     let stored = rotated.encrypted(SavedCount::Exact).ok()?;
     let aead = keyring.root_key().aead().ok()?;
     let plaintext = entry::Entry::parse(&stored).ok()?.open(&aead, KEYRING.as_bytes()).ok()?;
-    let (key, upgrade) = rotated.encrypted_upgrade(keyring).ok()?;
-    Some(vec![plaintext, keyring.decrypt(&key, &upgrade).ok()?.to_vec(), upgrade.to_vec()])
+
+    let upgrade = rotated.encrypted_upgrade(keyring).ok()?;
+    let key_record = keyring.decrypt(&upgrade.key, &upgrade.value).ok()?;
+    Some(vec![plaintext, key_record.to_vec(), upgrade.value.to_vec()])
 }

@@ -22,17 +22,19 @@ use std::{
 use bytes::Bytes;
 use crypto::random;
 use futures_util::future::join_all;
-use plugin_api::{Check, Entry, ErrorKind, Version, Write};
+use plugin_api::{Entry, ErrorKind, Version, Write};
 use storage::bugs::{Bug, is_planted};
 
+pub(crate) use self::recovery::recover;
 use crate::{
-    Corruption, Error, Result,
-    entry::{self, OVERHEAD},
+    Error, Result,
+    entry::OVERHEAD,
     keyring::Keyring,
-    store::{CLAIM_KEY, JournalRecord, PendingWrites, Store, UnfinishedWork},
+    store::{JournalRecord, PendingWrites, Store, UnfinishedWork},
 };
 
 pub(crate) mod form;
+mod recovery;
 #[cfg(test)]
 mod tests;
 
@@ -42,7 +44,7 @@ pub const FOLDER: &str = "core/journal/";
 pub(crate) const CORE: &str = "core/";
 /// Maximum number of concurrent calls of the storage for one record.
 pub(crate) const PARALLEL_MAX: usize = 128;
-/// The same after a failure, whose cause may have been too many calls.
+/// Maximum number of concurrent calls after a failure, whose cause may have been too many calls.
 const RETRY_PARALLEL_MAX: usize = 4;
 /// Last character of the stamp in the ID of a record.
 const STAMP_END: char = '_';
@@ -80,25 +82,29 @@ impl EncryptedRecord {
         writes: &[Write],
         suffix: &str,
     ) -> Result<Self> {
-        let seal = |key: &str, plaintext: &[u8]| -> Result<Bytes> {
-            Ok(keyring.encrypt(key.as_bytes(), plaintext)?.into())
-        };
         let payload = form::encode(writes);
         let key = format!("{FOLDER}{}{}{suffix}", store.record_stamp.lock(), random::uuid());
         let mut record = JournalRecord { key, parts: 0 };
+
         let room = store.limits.max_value_bytes.saturating_sub(OVERHEAD + form::HEAD_BYTES).max(1);
         if payload.len() <= room {
-            let head = seal(&record.key, &form::head(0, &payload))?;
+            let head = encrypt_entry(keyring, &record.key, &form::head(0, &payload))?;
             return Ok(Self { record, head, parts: Vec::new() });
         }
+
         let mut parts = Vec::new();
         for chunk in payload.chunks(room) {
-            parts.push(seal(&record.part(parts.len()), chunk)?);
+            parts.push(encrypt_entry(keyring, &record.part(parts.len()), chunk)?);
         }
         record.parts = parts.len();
-        let head = seal(&record.key, &form::head(record.parts, &[]))?;
+
+        let head = encrypt_entry(keyring, &record.key, &form::head(record.parts, &[]))?;
         Ok(Self { record, head, parts })
     }
+}
+
+fn encrypt_entry(keyring: &Keyring, key: &str, plaintext: &[u8]) -> Result<Bytes> {
+    keyring.encrypt(key.as_bytes(), plaintext).map(Bytes::from)
 }
 
 // === impl Journal ===
@@ -128,7 +134,8 @@ impl Journal<'_> {
         let head = encrypted.head.clone();
         let record = self.begin(unfinished, encrypted).await?;
 
-        *unfinished = UnfinishedWork::Undecided(record.clone(), head, writes.to_vec());
+        *unfinished =
+            UnfinishedWork::Undecided { record: record.clone(), head, writes: writes.to_vec() };
         if let Some(first) = writes.first() {
             self.store.write(first).await?;
         }
@@ -144,7 +151,7 @@ impl Journal<'_> {
         writes: &[Write],
     ) -> Vec<Version> {
         self.store.set_pending(Some(pending(writes)));
-        *unfinished = UnfinishedWork::Unapplied(record.clone(), writes.to_vec());
+        *unfinished = UnfinishedWork::Unapplied { record: record.clone(), writes: writes.to_vec() };
 
         match self.apply(writes, PARALLEL_MAX).await {
             Ok(versions) => {
@@ -163,7 +170,7 @@ impl Journal<'_> {
         }
     }
 
-    /// Stores a record.
+    /// Stores a record. The head is written last, because it commits the writes.
     async fn begin(
         &self,
         unfinished: &mut UnfinishedWork,
@@ -176,6 +183,7 @@ impl Journal<'_> {
                 return Err(not_applied(error));
             }
         }
+
         if let Err(error) = self.store.put(&record.key, head).await {
             *unfinished = UnfinishedWork::Uncertain(record);
             // After the record was deleted, it is certain that the commit had no effect.
@@ -208,11 +216,11 @@ impl Journal<'_> {
             UnfinishedWork::Uncertain(record) | UnfinishedWork::Applied(record) => {
                 self.store.delete(&record.key).await?;
             }
-            UnfinishedWork::Unapplied(record, writes) => {
+            UnfinishedWork::Unapplied { record, writes } => {
                 self.apply(writes, RETRY_PARALLEL_MAX).await?;
                 self.store.delete(&record.key).await?;
             }
-            UnfinishedWork::Undecided(record, head, writes) => {
+            UnfinishedWork::Undecided { record, head, writes } => {
                 // The gate admits this write only when the first write can no longer arrive.
                 self.store.put(&record.key, head.clone()).await?;
                 if is_committed(self.store, &record.key, writes).await? {
@@ -222,9 +230,10 @@ impl Journal<'_> {
             }
         }
         self.store.set_pending(None);
+
         if let UnfinishedWork::Uncertain(record)
-        | UnfinishedWork::Unapplied(record, _)
-        | UnfinishedWork::Undecided(record, ..)
+        | UnfinishedWork::Unapplied { record, .. }
+        | UnfinishedWork::Undecided { record, .. }
         | UnfinishedWork::Applied(record) = mem::take(unfinished)
         {
             self.remove_parts(&record).await;
@@ -237,9 +246,11 @@ impl Journal<'_> {
     async fn apply(&self, writes: &[Write], parallel: usize) -> Result<Vec<Version>> {
         let (ordered, others): (Vec<_>, Vec<_>) =
             last_writes(writes).into_iter().partition(|write| write.key().starts_with(CORE));
+
         // No call may be cancelled, because it could then take effect after a later commit.
         let (ordered, others) =
             tokio::join!(self.write_all(&ordered, 1), self.write_all(&others, parallel));
+
         let versions: HashMap<&str, Version> = ordered?.into_iter().chain(others?).collect();
         let version = |write: &Write| versions.get(write.key()).copied().unwrap_or(Version::NONE);
         Ok(writes.iter().map(version).collect())
@@ -273,53 +284,6 @@ impl Journal<'_> {
     }
 }
 
-/// Applies the journal record of a commit that a crash has interrupted, and empties the journal
-/// folder. This must run before other storage entries are read.
-///
-/// A migration can copy a record to a storage that several nodes share. So each write checks that
-/// the record still exists, and [`Error::Conflict`] means that another node has applied it.
-pub(crate) async fn recover(store: &Store, keyring: &Keyring) -> Result<()> {
-    let names = store.names(FOLDER).await?;
-    let mut heads = Vec::new();
-    for name in names.iter().filter(|name| !name.ends_with('/')) {
-        let key = format!("{FOLDER}{name}");
-        if is_outdated(store, name).await? {
-            tracing::warn!(key, "discarding a commit that has arrived after a failover");
-            store.delete(&key).await?;
-        } else {
-            heads.push(key);
-        }
-    }
-
-    let head = heads.pop();
-    if !heads.is_empty() {
-        let reason = Corruption::Content("there is more than one journal record");
-        return Err(Error::corrupt(FOLDER, reason));
-    }
-    if let Some(key) = &head {
-        let version = store.get(key).await?.ok_or(Error::Conflict)?.version;
-        let is_pending = Check::VersionIs(key.clone(), version);
-        let mut writes = match read(store, keyring, key).await {
-            Err(_) if !store.holds(&is_pending).await? => return Err(Error::Conflict),
-            writes => writes?,
-        };
-        if !is_committed(store, key, &writes).await? {
-            writes.clear();
-        }
-
-        for write in last_writes(&writes).into_iter().cloned().chain([Write::Delete(key.clone())]) {
-            store.write_if(&is_pending, write).await?;
-        }
-    }
-    for name in names.iter().filter(|name| name.ends_with('/')) {
-        let folder = format!("{FOLDER}{name}");
-        for part in store.names(&folder).await? {
-            store.delete(&format!("{folder}{part}")).await?;
-        }
-    }
-    Ok(())
-}
-
 /// Reports whether the writes of a stored record must be applied.
 async fn is_committed(store: &Store, key: &str, writes: &[Write]) -> Result<bool> {
     let is_conditional = key.ends_with(CONDITIONAL) && !is_planted(Bug::ConditionIgnored);
@@ -345,37 +309,6 @@ pub(crate) fn is_stamped(key: &str) -> bool {
     key.strip_prefix(FOLDER).is_some_and(|id| id.contains(STAMP_END) && !id.contains('/'))
 }
 
-/// Reports whether the record with this ID was written under a claim that is replaced.
-async fn is_outdated(store: &Store, id: &str) -> Result<bool> {
-    if !id.contains(STAMP_END) || is_planted(Bug::StampIgnored) {
-        return Ok(false);
-    }
-
-    // The commit of a repair deletes the claim.
-    let claim = store.get(CLAIM_KEY).await?;
-    Ok(claim.is_some_and(|claim| !id.starts_with(&stamp(&claim.value))))
-}
-
-async fn read(store: &Store, keyring: &Keyring, key: &str) -> Result<Vec<Write>> {
-    let plaintext = read_entry(store, keyring, key).await?;
-    let (parts, inline) = entry::at(key, form::parse_head(&plaintext))?;
-    if parts == 0 {
-        return entry::at(key, form::decode(inline));
-    }
-    let record = JournalRecord { key: key.to_owned(), parts };
-    let mut payload = Vec::new();
-    for number in 0..parts {
-        payload.extend_from_slice(&read_entry(store, keyring, &record.part(number)).await?);
-    }
-    entry::at(key, form::decode(&payload))
-}
-
-async fn read_entry(store: &Store, keyring: &Keyring, key: &str) -> Result<Bytes> {
-    let missing = Error::corrupt(key, Corruption::Content("part of a journal record is missing"));
-    let stored = store.get(key).await?.ok_or(missing)?;
-    keyring.decrypt(key, &stored.value)
-}
-
 /// Returns the last write of each key, in their order.
 fn last_writes(writes: &[Write]) -> Vec<&Write> {
     let mut seen = HashSet::new();
@@ -384,12 +317,16 @@ fn last_writes(writes: &[Write]) -> Vec<&Write> {
     last
 }
 
+/// Returns the entries that reads must find until the writes are applied.
 fn pending(writes: &[Write]) -> PendingWrites {
-    let entry = |write: &Write| match write {
-        Write::Put(key, value) => (key.clone(), Some(Entry::hashed(value.clone()))),
-        Write::Delete(key) => (key.clone(), None),
-    };
-    writes.iter().map(entry).collect()
+    writes.iter().map(|write| (write.key().to_owned(), pending_entry(write))).collect()
+}
+
+fn pending_entry(write: &Write) -> Option<Entry> {
+    match write {
+        Write::Put(_, value) => Some(Entry::hashed(value.clone())),
+        Write::Delete(_) => None,
+    }
 }
 
 /// Returns a provisional version for a write that is pending in the journal. The storage may assign

@@ -49,6 +49,12 @@ pub(crate) struct Keyring {
     rotation: RotationConfig,
 }
 
+/// An entry below [`UPGRADES`], which gives the next key to nodes that have only the previous one.
+pub(crate) struct UpgradeEntry {
+    pub(crate) key: String,
+    pub(crate) value: Bytes,
+}
+
 /// One encryption key of the keyring, with its term (key number).
 struct TermKey {
     term: Term,
@@ -76,6 +82,7 @@ impl Keyring {
         if entry.term != Term::FIRST.get() {
             return Err(Error::corrupt(key, Corruption::Term(entry.term)));
         }
+
         let plaintext = entry
             .open(&root_key.aead()?, KEYRING.as_bytes())
             .map(Secret::new)
@@ -87,11 +94,12 @@ impl Keyring {
     pub(crate) fn encrypted(&self, saved: SavedCount) -> Result<Bytes> {
         let record = KeyringRecord {
             root_key: Secret::new(self.root_key.expose().to_vec()),
-            keys: self.keys.iter().map(|key| key.record(self.count(key, saved))).collect(),
+            keys: self.keys.iter().map(|key| key.record(self.count_to_save(key, saved))).collect(),
             rotation: self.rotation.into(),
         };
         let size = KEY_RECORD_BYTES * (self.keys.len() + 2);
         let plaintext = entry::at(KEYRING, record::encode(&record, size))?;
+
         let aead = self.root_key.aead()?;
         entry::seal(&aead, Term::FIRST, KEYRING.as_bytes(), plaintext.expose()).map(Bytes::from)
     }
@@ -116,11 +124,11 @@ impl Keyring {
     }
 
     /// Encrypts the active barrier key with the active key of the keyring `from`, which is one
-    /// rotation older. Returns the storage key and the value of the upgrade entry.
-    pub(crate) fn encrypted_upgrade(&self, from: &Self) -> Result<(String, Bytes)> {
+    /// rotation older.
+    pub(crate) fn encrypted_upgrade(&self, from: &Self) -> Result<UpgradeEntry> {
         let key = format!("{UPGRADES}{}", from.active.term);
-        let sealed = from.active.encrypt_record(&key, &self.active.record(0))?;
-        Ok((key, sealed))
+        let value = from.active.encrypt_record(&key, &self.active.record(0))?;
+        Ok(UpgradeEntry { key, value })
     }
 
     /// Returns this keyring with the key of an upgrade entry, which another node has stored.
@@ -219,11 +227,13 @@ impl Keyring {
         }
     }
 
-    fn count(&self, key: &Arc<TermKey>, saved: SavedCount) -> u64 {
+    /// Returns the number of encryptions to store for a key. Only the active key gets a margin.
+    fn count_to_save(&self, key: &Arc<TermKey>, saved: SavedCount) -> u64 {
         let total = key.encryptions.load(Relaxed);
         match saved {
             SavedCount::Estimate if Arc::ptr_eq(key, &self.active) => {
-                total.saturating_add(total.saturating_sub(key.persisted.load(Relaxed)))
+                let unsaved = total.saturating_sub(key.persisted.load(Relaxed));
+                total.saturating_add(unsaved)
             }
             SavedCount::Estimate | SavedCount::Exact => total,
         }
@@ -233,8 +243,9 @@ impl Keyring {
         if self.active.term.get() == term {
             return Some(&self.active);
         }
-        let at = self.keys.binary_search_by_key(&term, |key| key.term.get()).ok()?;
-        self.keys.get(at)
+
+        let index = self.keys.binary_search_by_key(&term, |key| key.term.get()).ok()?;
+        self.keys.get(index)
     }
 
     /// Returns this keyring with `added` as its active key.
@@ -250,15 +261,18 @@ impl Keyring {
         if !crypto::ct_eq(record.root_key.expose(), root_key.expose()) {
             return Err(Corruption::Content("the keyring names another root key"));
         }
+
         let mut keys = Vec::with_capacity(record.keys.len());
         for key in record.keys {
             keys.push(Arc::new(TermKey::decode(key)?));
         }
+
         // Vault stores the keys in no particular order.
         keys.sort_by_key(|key| key.term);
         if !keys.is_sorted_by(|a, b| a.term < b.term) {
             return Err(Corruption::Content("two keys in the keyring have the same number"));
         }
+
         let active = Arc::clone(keys.last().ok_or(Corruption::Content("the keyring is empty"))?);
         Ok(Self { root_key: root_key.clone(), keys, active, rotation: record.rotation.into() })
     }
@@ -293,7 +307,8 @@ impl TermKey {
         encryptions: u64,
     ) -> Result<Self, crypto::Error> {
         let aead = Aead::new(value.expose())?;
-        let [encryptions, persisted] = [encryptions, encryptions].map(AtomicU64::new);
+        let persisted = AtomicU64::new(encryptions);
+        let encryptions = AtomicU64::new(encryptions);
         Ok(Self { term, value, aead, install_time, encryptions, persisted })
     }
 
@@ -305,6 +320,7 @@ impl TermKey {
                  server",
             ));
         }
+
         Self::new(term, record.value, record.install_time, record.encryptions)
             .map_err(|_| Corruption::Content("a key of an impossible length"))
     }

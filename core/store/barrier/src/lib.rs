@@ -14,6 +14,7 @@
 
 // Keys, formats and errors.
 mod class;
+mod compat;
 mod detached;
 mod entry;
 mod error;

@@ -59,9 +59,11 @@ pub(crate) async fn merged(
     if changes.is_empty() {
         return below.page(request).await;
     }
+
     let children = children(changes, request.prefix);
     let mut names = BTreeSet::new();
     let mut cursor = request.after.to_owned();
+
     // Names after `end` belong to the next page, because the storage may have further names there.
     let end = loop {
         let page = below.children(request.prefix, &cursor, request.limit).await?;
@@ -71,25 +73,28 @@ pub(crate) async fn merged(
                 names.insert(name);
             }
         }
+
         let Some(next_cursor) = next_cursor else { break None };
         cursor = next_cursor;
         if !names.is_empty() && names.len() >= request.limit {
             break Some(cursor);
         }
     };
-    let wanted = |name: &str| name > request.after && end.as_deref().is_none_or(|end| name <= end);
-    names.extend(
-        children
-            .into_iter()
-            .filter(|(name, change)| matches!(change, NameChange::Present) && wanted(name))
-            .map(|(name, _)| name.to_owned()),
-    );
+
+    for (name, change) in children {
+        let is_on_page = name > request.after && end.as_deref().is_none_or(|end| name <= end);
+        if is_on_page && matches!(change, NameChange::Present) {
+            names.insert(name.to_owned());
+        }
+    }
+
+    // A limit of zero means no limit.
     let mut keys: Vec<String> = names.into_iter().collect();
-    let more = end.is_some() || (request.limit > 0 && keys.len() > request.limit);
-    if request.limit > 0 {
+    let exceeds_limit = request.limit > 0 && keys.len() > request.limit;
+    if exceeds_limit {
         keys.truncate(request.limit);
     }
-    Ok(Page { keys, more })
+    Ok(Page { keys, more: end.is_some() || exceeds_limit })
 }
 
 /// Effect of pending writes on a name in a storage listing.
@@ -107,10 +112,11 @@ enum NameChange {
 /// Returns the effect of the pending writes on each name directly below `prefix`.
 fn children<'a>(changes: &'a Changes, prefix: &str) -> BTreeMap<&'a str, NameChange> {
     let mut children = BTreeMap::new();
-    for (key, &present) in changes {
+    for (key, &is_put) in changes {
         let Some(rest) = key.strip_prefix(prefix) else { continue };
         let folder = rest.find('/').and_then(|at| rest.get(..=at));
-        match (folder, present) {
+
+        match (folder, is_put) {
             (None, true) => drop(children.insert(rest, NameChange::Present)),
             (None, false) => drop(children.insert(rest, NameChange::Absent)),
             (Some(folder), true) => drop(children.insert(folder, NameChange::Present)),

@@ -40,6 +40,25 @@ impl State {
     fn needs(&self, key: &str) -> bool {
         !self.has_ended && key > self.passed.as_str() && !self.kept.contains_key(key)
     }
+
+    /// Removes and returns the kept values up to and including `last_key`. `None` ends the snapshot.
+    fn advance_to(&mut self, last_key: Option<&String>) -> BTreeMap<String, Option<Bytes>> {
+        let later = match last_key {
+            Some(last) => {
+                self.passed.clone_from(last);
+                // No key is between a text and this text with a NUL byte.
+                self.kept.split_off(&format!("{last}\0"))
+            }
+            None => {
+                self.has_ended = true;
+                BTreeMap::new()
+            }
+        };
+
+        let passed = mem::replace(&mut self.kept, later);
+        self.bytes -= passed.iter().map(|(key, value)| size(key, value.as_ref())).sum::<usize>();
+        passed
+    }
 }
 
 impl OldValues {
@@ -73,22 +92,11 @@ impl OldValues {
     /// Returns the entries of the snapshot up to the last key of `read`. An empty `read` ends the
     /// snapshot, and returns all remaining entries.
     pub(crate) fn correct(&self, read: Vec<(String, Bytes)>) -> Vec<(String, Bytes)> {
-        let mut state = self.state.lock();
-        let later = match read.last() {
-            Some((last, _)) => {
-                state.passed.clone_from(last);
-                // No key is between a text and this text with a NUL byte.
-                state.kept.split_off(&format!("{last}\0"))
-            }
-            None => {
-                state.has_ended = true;
-                BTreeMap::new()
-            }
-        };
-        let kept = mem::replace(&mut state.kept, later);
-        state.bytes -= kept.iter().map(|(key, value)| size(key, value.as_ref())).sum::<usize>();
-        drop(state);
+        let last_key = read.last().map(|(key, _)| key);
+        let kept = self.state.lock().advance_to(last_key);
         self.advanced.notify_waiters();
+
+        // A kept value replaces the value that was read.
         let mut entries: BTreeMap<_, _> =
             read.into_iter().map(|(key, value)| (key, Some(value))).collect();
         entries.extend(kept);

@@ -13,6 +13,12 @@ use crate::{
     store::Mode,
 };
 
+/// A decrypted keyring, and the storage entry against which its next change is checked.
+pub(crate) struct OpenedKeyring {
+    pub(crate) keyring: Keyring,
+    pub(crate) stored: Entry,
+}
+
 impl Barrier {
     /// Reports whether a store holds a keyring. Fails with [`Error::Foreign`] if it contains data
     /// of Vault or OpenBao, which the server can neither use nor replace.
@@ -41,26 +47,14 @@ impl Barrier {
     ) -> Result<Self> {
         let store = store.into();
         store.reset().await?;
+
         let keyring = Keyring::generate(root_key.clone(), now)?;
         let mut writes = records;
         writes.push(put(ROOT_KEY, keyring.encrypted_root_key()?));
         let stored = keyring.encrypted(SavedCount::Exact)?;
         writes.push(put(KEYRING, stored.clone()));
-        let version = if store.mode == Mode::Journaled {
-            // The journal cannot be used: after a crash there would be no keyring to decrypt it.
-            let mut version = Version::NONE;
-            for write in &writes {
-                version = store.write(write).await?;
-            }
-            version
-        } else {
-            let checks = vec![Check::Absent(KEYRING.to_owned())];
-            let batch = Batch { checks, writes, ..Batch::default() };
-            match store.commit(store.prepare(batch, Some(&keyring))?).await {
-                Err(Error::Conflict) => return Err(Error::AlreadyInitialized),
-                versions => versions?.last().copied().unwrap_or(Version::NONE),
-            }
-        };
+
+        let version = write_first_entries(&store, &keyring, writes).await?;
         Ok(Self::from_parts(store, keyring, Entry { value: stored, version }))
     }
 
@@ -76,7 +70,7 @@ impl Barrier {
         let store = store.into();
         if store.has_gate() {
             let stored = store.get(KEYRING).await?.ok_or(Error::NotInitialized)?;
-            let (keyring, stored) = open_keyring(&store, root_key, stored).await?;
+            let OpenedKeyring { keyring, stored } = open_keyring(&store, root_key, stored).await?;
             return Ok(Self::from_parts(store, keyring, stored));
         }
 
@@ -91,9 +85,11 @@ impl Barrier {
     }
 
     async fn try_open(store: Store, root_key: &RootKey) -> Result<Self> {
+        // On a storage without checks, this guard blocks the commits of an earlier barrier.
         let settled = store.settled().await?;
         let mut stored = store.get(KEYRING).await?.ok_or(Error::NotInitialized)?;
         let mut opened = Keyring::open(root_key, KEYRING, &stored.value);
+
         if store.mode == Mode::Journaled || has_interrupted_commit(&store).await? {
             // The journal comes first, because its record may complete a change of the root key.
             let keyring = match opened {
@@ -109,25 +105,50 @@ impl Barrier {
             stored = store.get(KEYRING).await?.ok_or(Error::NotInitialized)?;
             opened = Keyring::open(root_key, KEYRING, &stored.value);
         }
+
         let keyring = opened?;
         drop(settled);
         Ok(Self::from_parts(store, keyring, stored))
     }
 }
 
-/// Opens the stored keyring, and returns it with its entry. Behind a write gate, only the next writer
-/// ends a change of the root key. Until then, the keyring of that change serves, with an empty entry.
+/// Stores the entries of an initialization. Returns the version of the last one, the keyring.
+async fn write_first_entries(
+    store: &Store,
+    keyring: &Keyring,
+    writes: Vec<Write>,
+) -> Result<Version> {
+    if store.mode == Mode::Journaled {
+        // The journal cannot be used: after a crash there would be no keyring to decrypt it.
+        let mut version = Version::NONE;
+        for write in &writes {
+            version = store.write(write).await?;
+        }
+        return Ok(version);
+    }
+
+    let checks = vec![Check::Absent(KEYRING.to_owned())];
+    let batch = Batch { checks, writes, ..Batch::default() };
+    match store.commit(store.prepare(batch, Some(keyring))?).await {
+        Err(Error::Conflict) => Err(Error::AlreadyInitialized),
+        versions => Ok(versions?.last().copied().unwrap_or(Version::NONE)),
+    }
+}
+
+/// Opens the stored keyring. Behind a write gate, only the next writer ends an interrupted change of
+/// the root key. Until then, this returns the keyring of that change, with an empty entry.
 pub(crate) async fn open_keyring(
     store: &Store,
     root_key: &RootKey,
     stored: Entry,
-) -> Result<(Keyring, Entry)> {
+) -> Result<OpenedKeyring> {
     match Keyring::open(root_key, KEYRING, &stored.value) {
         Err(Error::WrongRootKey) if store.has_gate() => {
-            let next = next_keyring(store, root_key).await?.ok_or(Error::WrongRootKey)?;
-            Ok((next, Entry { value: Bytes::new(), version: Version::NONE }))
+            let keyring = next_keyring(store, root_key).await?.ok_or(Error::WrongRootKey)?;
+            let stored = Entry { value: Bytes::new(), version: Version::NONE };
+            Ok(OpenedKeyring { keyring, stored })
         }
-        opened => Ok((opened?, stored)),
+        opened => Ok(OpenedKeyring { keyring: opened?, stored }),
     }
 }
 
@@ -137,6 +158,7 @@ pub(crate) async fn next_keyring(store: &Store, root_key: &RootKey) -> Result<Op
     Ok(next.and_then(|next| Keyring::open(root_key, NEXT_KEYRING, &next.value).ok()))
 }
 
+/// Reports whether the storage has an unfinished change of the root key, or anything in its journal.
 pub(crate) async fn has_interrupted_commit(store: &Store) -> Result<bool> {
     Ok(store.get(NEXT_KEYRING).await?.is_some() || !store.names(journal::FOLDER).await?.is_empty())
 }
@@ -150,20 +172,25 @@ pub(crate) async fn finish_root_key_change(
 ) -> Result<Keyring> {
     let Some(next) = store.get(NEXT_KEYRING).await? else { return opened };
     let is_pending = Check::VersionIs(NEXT_KEYRING.to_owned(), next.version);
+
     let keyring = match (opened, Keyring::open(root_key, NEXT_KEYRING, &next.value)) {
         // The seal still returns the old root key, so the change is dropped.
         (Ok(keyring), Err(Error::WrongRootKey)) => keyring,
+        // The seal returns the new root key, but the stored keyring is still the old one.
         (Err(Error::WrongRootKey), Ok(keyring)) => {
             store.write_if(&is_pending, put(KEYRING, next.value)).await?;
             store.write_if(&is_pending, put(ROOT_KEY, keyring.encrypted_root_key()?)).await?;
             keyring
         }
+        // The new keyring is stored, but the entry of the root key may still be the old one.
         (Ok(keyring), Ok(_)) => {
             store.write_if(&is_pending, put(ROOT_KEY, keyring.encrypted_root_key()?)).await?;
             keyring
         }
         (Err(error), _) | (_, Err(error)) => return Err(error),
     };
+
+    // This entry is deleted last, so that a crash before it makes the next unseal repeat the steps.
     store.write_if(&is_pending, Write::Delete(NEXT_KEYRING.to_owned())).await?;
     Ok(keyring)
 }

@@ -50,11 +50,10 @@ pub struct Origin {
 impl Origin {
     /// Takes note of a storage key.
     pub fn add(&mut self, key: &str) {
-        let is_match = |foreign: &&str| match foreign.ends_with('/') {
-            true => key.starts_with(*foreign),
-            false => key == *foreign,
-        };
-        self.foreign_key = self.foreign_key.or_else(|| FOREIGN.into_iter().find(is_match));
+        if self.foreign_key.is_none() {
+            self.foreign_key =
+                FOREIGN.into_iter().find(|foreign| is_key_or_in_folder(key, foreign));
+        }
         self.has_own_key |= key == OWN;
     }
 
@@ -73,16 +72,27 @@ impl Store {
         for name in self.names(CORE).await? {
             let key = format!("{CORE}{name}");
             if key == MIGRATION_MARKER {
-                let marker = self.get(&key).await?.map(|it| it.value).unwrap_or_default();
-                return Err(match serde_json::from_slice(&marker) {
-                    Ok(Marker { import: true }) => Error::UnfinishedImport,
-                    _ if marker == MIGRATED => Error::Migrated,
-                    _ => Error::UnfinishedMigration,
-                });
+                let marker = self.get(&key).await?.map(|entry| entry.value).unwrap_or_default();
+                return Err(error_of_marker(&marker));
             }
             origin.add(&key);
         }
+
         origin.foreign_key().map_or(Ok(()), |key| Err(Error::Foreign(key)))
+    }
+}
+
+/// Reports whether `key` is `name`, or is in the folder `name`. A folder ends with `/`.
+fn is_key_or_in_folder(key: &str, name: &str) -> bool {
+    if name.ends_with('/') { key.starts_with(name) } else { key == name }
+}
+
+/// Returns the error for a storage whose [`MIGRATION_MARKER`] has this value.
+fn error_of_marker(marker: &[u8]) -> Error {
+    match serde_json::from_slice(marker) {
+        Ok(Marker { import: true }) => Error::UnfinishedImport,
+        _ if marker == MIGRATED => Error::Migrated,
+        _ => Error::UnfinishedMigration,
     }
 }
 

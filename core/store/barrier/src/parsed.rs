@@ -1,8 +1,8 @@
 //! The cache of parsed values, which saves the decryption and parsing of unchanged entries.
 //!
 //! A value is used only after its entry was read from the store and found unchanged. So the cache
-//! cannot serve outdated data. Its entries are removed early all the same, because they are
-//! plaintext: a commit removes its keys, and a read that began before cannot add them again.
+//! cannot serve outdated data. Outdated values are still removed at once, because they are
+//! plaintext. A commit removes its keys, and a read that began before cannot add them again.
 
 use std::{
     any::{Any, TypeId},
@@ -41,7 +41,7 @@ pub type Parsed = Arc<dyn Any + Send + Sync>;
 
 /// Identity of a stored entry.
 #[derive(Clone, Copy, Eq, PartialEq)]
-pub(crate) struct Stamp {
+pub(crate) struct EntryIdentity {
     pub(crate) version: Version,
     /// Authentication tag of the entry. A storage may repeat a version, for example after a restore.
     tag: Option<[u8; TAG_BYTES]>,
@@ -50,7 +50,7 @@ pub(crate) struct Stamp {
 /// The read from which a value comes.
 #[derive(Clone, Copy)]
 pub(crate) struct Source {
-    pub(crate) stamp: Stamp,
+    pub(crate) identity: EntryIdentity,
     /// Value of [`ParsedCache::now`] before the read.
     began: u64,
 }
@@ -58,7 +58,7 @@ pub(crate) struct Source {
 /// Parsed values by storage key and type. A new cache is disabled.
 #[derive(Default)]
 pub(crate) struct ParsedCache {
-    shards: [Padded; SHARDS],
+    shards: [PaddedShard; SHARDS],
     large: LargeValues,
     hasher: RandomState,
     /// Number of removals so far.
@@ -68,12 +68,12 @@ pub(crate) struct ParsedCache {
 /// A shard on its own cache lines, so that readers of different shards do not slow each other.
 #[derive(Default)]
 #[repr(align(128))]
-struct Padded(RwLock<Shard>);
+struct PaddedShard(RwLock<Shard>);
 
 #[derive(Default)]
 struct Shard {
     is_enabled: bool,
-    /// Slots by the hash of their key. Eviction goes round in this order.
+    /// Slots by the hash of their key. Eviction visits them in this order, and then starts again.
     slots: BTreeMap<u64, Slot>,
     /// Hash at which the next eviction begins.
     hand: u64,
@@ -85,7 +85,7 @@ struct Shard {
 /// The parsed values of one stored entry.
 struct Slot {
     key: String,
-    stamp: Stamp,
+    identity: EntryIdentity,
     values: Vec<(TypeId, Parsed)>,
     bytes: usize,
     /// Whether a read has used the slot since the eviction last passed it.
@@ -95,7 +95,7 @@ struct Slot {
 impl Source {
     pub(crate) fn new(entry: &Entry, began: u64) -> Self {
         let tag = entry.value.last_chunk().copied();
-        Self { stamp: Stamp { version: entry.version, tag }, began }
+        Self { identity: EntryIdentity { version: entry.version, tag }, began }
     }
 }
 
@@ -112,49 +112,67 @@ impl ParsedCache {
     }
 
     /// Returns the value of the type `id` that was parsed from this entry.
-    pub(crate) fn get(&self, key: &str, stamp: &Stamp, id: TypeId) -> Option<Parsed> {
+    pub(crate) fn get(&self, key: &str, identity: &EntryIdentity, id: TypeId) -> Option<Parsed> {
         let hash = self.hash(key);
         let shard = self.shard(hash)?.read();
-        let slot = shard.slots.get(&hash).filter(|slot| slot.is_for(key, stamp))?;
+        let slot = shard.slots.get(&hash).filter(|slot| slot.is_for(key, identity))?;
         let (_, value) = slot.values.iter().find(|(known, _)| *known == id)?;
+
         if !slot.is_used.load(Relaxed) {
             slot.is_used.store(true, Relaxed);
         }
         Some(Arc::clone(value))
     }
 
-    /// Adds a value that was parsed from an entry of `bytes` bytes, unless the entry may have been
-    /// replaced since it was read.
-    pub(crate) fn insert(&self, key: &str, from: &Source, bytes: usize, value: (TypeId, &Parsed)) {
-        let (hash, (id, value)) = (self.hash(key), value);
+    /// Adds a value of the type `id` that was parsed from an entry of `bytes` bytes. Does nothing if
+    /// the entry may have been replaced since it was read.
+    pub(crate) fn insert(
+        &self,
+        key: &str,
+        from: &Source,
+        bytes: usize,
+        id: TypeId,
+        value: &Parsed,
+    ) {
+        let hash = self.hash(key);
         let Some(shard) = self.shard(hash) else { return };
         let is_large = bytes > LARGE_VALUE_BYTES;
+
         // A value may be slow to drop, so this list outlives the lock.
         let mut removed = Vec::new();
         let mut shard = shard.write();
         if !shard.is_enabled || shard.removed > from.began {
             return;
         }
+
         let mut slot = match shard.remove(hash) {
-            Some(slot) if slot.is_for(key, &from.stamp) => slot,
+            Some(slot) if slot.is_for(key, &from.identity) => slot,
             outdated => {
                 removed.extend(outdated);
-                Slot::new(key, from.stamp)
+                Slot::new(key, from.identity)
             }
         };
         if slot.values.iter().all(|(known, _)| *known != id) {
             slot.values.push((id, Arc::clone(value)));
             slot.bytes += if is_large { 0 } else { bytes };
         }
-        let total = bytes * slot.values.len();
+        let total_bytes = bytes * slot.values.len();
+
         shard.make_room(slot.bytes, &mut removed);
         shard.bytes += slot.bytes;
         shard.slots.insert(hash, slot);
+        // The eviction of large values may lock this shard again.
         drop(shard);
+
         if is_large {
-            for evicted in self.large.add(hash, total, LARGE_BYTES_MAX) {
-                let _removed = self.shard(evicted).and_then(|it| it.write().remove(evicted));
-            }
+            self.count_large_value(hash, total_bytes);
+        }
+    }
+
+    /// Counts a slot against [`LARGE_BYTES_MAX`], and evicts the large values that no longer fit.
+    fn count_large_value(&self, hash: u64, bytes: usize) {
+        for evicted in self.large.add(hash, bytes, LARGE_BYTES_MAX) {
+            let _removed = self.shard(evicted).and_then(|shard| shard.write().remove(evicted));
         }
     }
 
@@ -162,6 +180,7 @@ impl ParsedCache {
     pub(crate) fn forget(&self, hashes: &[u64]) {
         let now = self.tick();
         for &hash in hashes {
+            // The slot is dropped after the lock is released.
             let _removed = self.shard(hash).and_then(|shard| {
                 let mut shard = shard.write();
                 shard.removed = shard.removed.max(now);
@@ -173,9 +192,10 @@ impl ParsedCache {
     /// Removes all values, and sets whether new ones are kept.
     pub(crate) fn reset(&self, is_enabled: bool) {
         let now = self.tick();
-        for Padded(shard) in &self.shards {
+        for PaddedShard(shard) in &self.shards {
             let mut shard = shard.write();
             let empty = Shard { is_enabled, removed: shard.removed.max(now), ..Shard::default() };
+            // The old values are dropped after the lock is released.
             let _removed = std::mem::replace(&mut *shard, empty);
             drop(shard);
         }
@@ -205,6 +225,7 @@ impl Shard {
         {
             let next = self.slots.range(self.hand..).next();
             let Some((&hash, slot)) = next.or_else(|| self.slots.first_key_value()) else { return };
+
             self.hand = hash.wrapping_add(1);
             if !slot.is_used.swap(false, Relaxed) {
                 evicted.extend(self.remove(hash));
@@ -216,12 +237,17 @@ impl Shard {
 // === impl Slot ===
 
 impl Slot {
-    fn new(key: &str, stamp: Stamp) -> Self {
-        let (values, is_used) = (Vec::with_capacity(1), AtomicBool::new(false));
-        Self { key: key.to_owned(), stamp, values, bytes: key.len(), is_used }
+    fn new(key: &str, identity: EntryIdentity) -> Self {
+        Self {
+            key: key.to_owned(),
+            identity,
+            values: Vec::with_capacity(1),
+            bytes: key.len(),
+            is_used: AtomicBool::new(false),
+        }
     }
 
-    fn is_for(&self, key: &str, stamp: &Stamp) -> bool {
-        self.stamp == *stamp && self.key == key
+    fn is_for(&self, key: &str, identity: &EntryIdentity) -> bool {
+        self.identity == *identity && self.key == key
     }
 }

@@ -22,10 +22,14 @@ impl Barrier {
     pub async fn point_in_time(&self) -> Result<PointInTime> {
         let store = &self.inner.store;
         let only_view = Arc::clone(&store.views).lock_owned().await;
+
         // Without atomic batches, a change of the root key consists of several commits.
         let _keys = self.lock_keyring().await?;
+        // Each commit holds this lock for reading, so the view begins between commits.
         let mut current = store.old_values.write().await;
+        // A scan does not see the writes that are pending in the journal.
         drop(store.settled().await?);
+
         let old_values = Arc::default();
         *current = Arc::downgrade(&old_values);
         Ok(PointInTime { old_values, _only_view: only_view })
@@ -46,6 +50,7 @@ impl PointInTime {
 
 impl Drop for PointInTime {
     fn drop(&mut self) {
+        // This ends the snapshot, and wakes the commits that wait for memory.
         self.old_values.correct(Vec::new());
     }
 }

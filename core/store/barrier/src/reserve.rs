@@ -10,17 +10,22 @@ impl Barrier {
     pub(crate) async fn commit_with_reserve(&self, mut batch: Batch) -> Result<()> {
         let is_checked = self.inner.store.mode == Mode::Checked;
         let full = match self.commit(batch.clone()).await {
-            Err(Error::Storage(it))
-                if is_checked && it.kind == ErrorKind::Full && !it.maybe_applied =>
-            {
-                it
-            }
+            Err(Error::Storage(error)) if is_checked && is_rejected_as_full(&error) => error,
             result => return result.map(drop),
         };
+
         batch.writes.push(Write::Delete(RESERVE_KEY.to_owned()));
         match self.commit(batch).await {
-            Err(Error::Storage(it)) if it.kind == ErrorKind::TooLarge => Err(Error::Storage(full)),
+            // The batch has no room for the additional write, so the caller gets the real cause.
+            Err(Error::Storage(error)) if error.kind == ErrorKind::TooLarge => {
+                Err(Error::Storage(full))
+            }
             result => result.map(drop),
         }
     }
+}
+
+/// Reports whether the storage is full, and has certainly not applied the batch.
+pub(crate) fn is_rejected_as_full(error: &plugin_api::Error) -> bool {
+    error.kind == ErrorKind::Full && !error.maybe_applied
 }

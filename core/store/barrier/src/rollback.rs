@@ -201,9 +201,9 @@ impl Barrier {
         // An idle node sends no commit that could fail, so it reads the claim.
         let expected = writer.last_renewal().stamp;
         let found = self.find_claim(&claim.key).await?;
-        if matches!(found.unchanged, Check::Absent(_))
-            || found.stamp.is_some_and(|stored| !stored.continues(expected))
-        {
+        let is_deleted = matches!(found.unchanged, Check::Absent(_));
+        let is_replaced = found.stamp.is_some_and(|stored| !stored.continues(expected));
+        if is_deleted || is_replaced {
             return Err(Error::Deposed);
         }
 
@@ -219,6 +219,7 @@ impl Barrier {
     pub async fn look_for_rollback(&self, key: &str) -> Result<()> {
         let store = &self.inner.store;
         let writer = store.rollback.writer.load_full();
+        // The renewal is taken before the read of the claim, because the read may miss a later one.
         let own = writer.as_ref().map(|writer| writer.last_renewal().stamp);
 
         let stored = self.find_claim(key).await?.stamp;

@@ -51,11 +51,13 @@ impl Barrier {
         let next = before.with_root_key(root_key.clone());
         let (checks, records): (Vec<_>, Vec<_>) = records.into_iter().unzip();
         batch.checks.extend(checks);
+
         let done = match self.inner.store.mode {
             Mode::Checked | Mode::Batched => {
                 batch.writes.extend(records);
                 batch.writes.push(put(ROOT_KEY, next.encrypted_root_key()?));
                 let done = keys.replace(next, batch).await;
+                // `lock_keyring` below needs this lock.
                 drop(keys);
                 done
             }
@@ -74,6 +76,7 @@ impl Barrier {
             }
         };
         let Err(error) = done else { return Ok(()) };
+
         // The next change ends a half-done one and reads the stored keyring again. If the new
         // root key is there, only the response of the storage was lost.
         match self.lock_keyring().await {
@@ -139,7 +142,8 @@ async fn commit_behind_gate(
     let committed = journal.commit_by_first_write(&mut unfinished, record, &writes).await;
     barrier.forget_parsed_values(writes.iter().map(Write::key));
 
-    keys.set_current(Arc::new(next), written(stored, committed?.get(keyring_position))?);
+    let stored = written(stored, committed?.get(keyring_position))?;
+    keys.set_current(Arc::new(next), stored);
     journal.tidy(&mut unfinished).await;
     Ok(())
 }
@@ -154,13 +158,16 @@ async fn commit_in_steps(
     let stored = next.encrypted(SavedCount::Estimate)?;
     let root_key = put(ROOT_KEY, next.encrypted_root_key()?);
     let delete_next = Write::Delete(NEXT_KEYRING.to_owned());
+
     // The old keyring comes first, because the seal returns the old root key after these writes.
     let mut undo = vec![put(KEYRING, keys.stored())];
     undo.extend(undo_of(&barrier.inner.store, &records).await?);
     undo.push(delete_next.clone());
+
     let mut steps = vec![put(NEXT_KEYRING, stored.clone())];
     steps.extend(records);
     steps.push(put(KEYRING, stored.clone()));
+
     let mut version = Version::NONE;
     for step in steps {
         version = match barrier.commit_step(&step).await {
@@ -172,6 +179,8 @@ async fn commit_in_steps(
         };
     }
     keys.set_current(Arc::new(next), Entry { value: stored, version });
+
+    // The change has taken effect, so an error of the remaining writes does not fail it.
     for step in [root_key, delete_next] {
         if let Err(error) = barrier.commit_step(&step).await {
             tracing::warn!(

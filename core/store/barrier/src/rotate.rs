@@ -7,6 +7,7 @@
 
 use crypto::{RootKey, sha256};
 use jiff::Timestamp;
+use plugin_api::Write;
 
 use crate::{
     Barrier, Error, KeyInfo, Result, RotationChange, RotationConfig, RotationReason,
@@ -59,23 +60,27 @@ impl Barrier {
         if root_key_hash.is_some_and(|hash| hash != present) {
             return Err(Error::Conflict);
         }
+
         let Some(KeyChange { rotate, rotation, root_key }) = change else {
             return self.commit(batch).await.map(drop);
         };
 
-        let mut next =
-            self.with_keyring(|it| Ok(it.with_rotation(rotation.applied_to(it.rotation()))))?;
+        let mut next = self.with_keyring(|keyring| {
+            let config = rotation.applied_to(keyring.rotation());
+            Ok(keyring.with_rotation(config))
+        })?;
         if let Some(now) = rotate {
-            // The upgrade entry gives the new key to nodes that have only the previous one.
             let rotated = next.rotated(now)?;
-            let (upgrade, sealed) = rotated.encrypted_upgrade(&next)?;
-            batch.writes.push(put(&upgrade, sealed));
+            let upgrade = rotated.encrypted_upgrade(&next)?;
+            batch.writes.push(Write::Put(upgrade.key, upgrade.value));
             next = rotated;
         }
 
         if let Some(change) = root_key {
             return self.commit_root_key(keys, &next, change, batch).await;
         }
+
+        // `Barrier::has_stored_keys` relies on the newest key having encrypted this entry.
         if rotate.is_some() {
             batch.writes.push(put(ROOT_KEY, next.encrypted_root_key()?));
         }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 
-use crate::{Error, Result, Term, record::RotationRecord};
+use crate::{Error, Result, Term, compat, record::RotationRecord};
 
 #[cfg(test)]
 mod tests;
@@ -15,10 +15,6 @@ pub(crate) const OPERATIONS_MAX: u64 = 3_865_470_566;
 pub(crate) const OPERATIONS_MIN: u64 = 1_000_000;
 /// Shortest interval between key rotations that can be configured.
 pub(crate) const INTERVAL_MIN: Duration = Duration::from_hours(24);
-
-/// Maximum age of a barrier key that has no encryption count. Old Vault releases did not count
-/// encryptions.
-const UNCOUNTED_AGE_MAX: SignedDuration = SignedDuration::from_hours(365 * 24);
 
 /// Settings for the automatic rotation of the active barrier key. They are stored in the keyring.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -84,6 +80,7 @@ impl RotationConfig {
                 "max_operations must be in the range [{OPERATIONS_MIN},{OPERATIONS_MAX}]"
             )));
         }
+
         if !self.interval.is_zero() && self.interval < INTERVAL_MIN {
             let message = "interval must be greater or equal to 24h0m0s";
             return Err(Error::RotationConfig(message.to_owned()));
@@ -91,18 +88,21 @@ impl RotationConfig {
         Ok(())
     }
 
+    /// Returns the reason to rotate a key now, or `None` if no rotation is due.
     pub(crate) fn due(&self, key: &KeyInfo, now: Timestamp) -> Option<RotationReason> {
         if !self.enabled {
             return None;
         }
+
         let age = now.duration_since(key.install_time);
         let interval = SignedDuration::try_from(self.interval).unwrap_or(SignedDuration::MAX);
+
         if key.encryptions >= self.max_operations {
             Some(RotationReason::Operations)
         } else if !self.interval.is_zero() && age.abs() >= interval {
             // The age is negative if the key stems from a clock that was ahead.
             Some(RotationReason::Interval)
-        } else if key.encryptions == 0 && age > UNCOUNTED_AGE_MAX {
+        } else if compat::is_old_and_uncounted(key.encryptions, age) {
             Some(RotationReason::Uncounted)
         } else {
             None
@@ -138,6 +138,7 @@ impl From<RotationRecord> for RotationConfig {
         let operations = u64::try_from(record.max_operations).unwrap_or(0);
         let allowed = (OPERATIONS_MIN..=OPERATIONS_MAX).contains(&operations);
         let interval = Duration::from_nanos(u64::try_from(record.interval).unwrap_or(0));
+
         Self {
             enabled: !record.disabled,
             max_operations: if allowed { operations } else { OPERATIONS_MAX },

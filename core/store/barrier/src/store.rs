@@ -19,7 +19,7 @@ use crate::{
     listing::{self, Lister, PageRequest},
     old_values::OldValues,
     rollback,
-    turns::Waiting,
+    turns::WaitingCommit,
 };
 
 /// Storage key of the claim, a fencing token. A node writes a new value when it becomes active, and
@@ -47,7 +47,7 @@ pub struct Store {
     /// contains the unfinished work of the last commit.
     pub(crate) commits: Arc<tokio::sync::Mutex<UnfinishedWork>>,
     /// The commits that wait for this lock, the oldest first.
-    pub(crate) waiting: Arc<Mutex<Vec<Waiting>>>,
+    pub(crate) waiting: Arc<Mutex<Vec<WaitingCommit>>>,
     /// Writes that are committed in the journal, but not yet applied. Reads and listings include
     /// them.
     pending: Arc<RwLock<Option<Arc<PendingWrites>>>>,
@@ -85,11 +85,11 @@ pub(crate) enum UnfinishedWork {
     /// The commit was reported as failed, but its journal record may have been written. The record
     /// must be deleted.
     Uncertain(JournalRecord),
-    /// The barrier's journal record is written. Its writes must be applied, then it must be
-    /// deleted.
-    Unapplied(JournalRecord, Vec<Write>),
-    /// A conditional record with this value is written, and its first write may have taken effect.
-    Undecided(JournalRecord, Bytes, Vec<Write>),
+    /// The journal record is written. Its writes must be applied, then it must be deleted.
+    Unapplied { record: JournalRecord, writes: Vec<Write> },
+    /// A conditional record with the value `head` is written, and its first write may have taken
+    /// effect.
+    Undecided { record: JournalRecord, head: Bytes, writes: Vec<Write> },
     /// The writes of the journal record are applied. It must be deleted.
     Applied(JournalRecord),
     /// Other nodes have written since the last commit, and the journal is not recovered yet.
@@ -106,6 +106,7 @@ pub(crate) struct JournalRecord {
 // === impl JournalRecord ===
 
 impl JournalRecord {
+    /// Returns the storage key of a part of the record.
     pub(crate) fn part(&self, number: usize) -> String {
         format!("{}/{number:06}", self.key)
     }
@@ -117,14 +118,16 @@ impl Store {
     /// Wraps a storage so that a barrier can commit to it.
     pub fn new(storage: Arc<dyn Storage>) -> Self {
         let capabilities = storage.capabilities();
-        let (mode, limits) = match (capabilities.atomic_batch(), capabilities.checks) {
-            (true, true) => (Mode::Checked, capabilities),
-            (true, false) => (Mode::Batched, capabilities),
-            (false, _) => {
-                let limits = capabilities.with_batches(JOURNAL_WRITES_MAX, JOURNAL_BYTES_MAX);
-                (Mode::Journaled, limits)
-            }
+        let mode = match (capabilities.atomic_batch(), capabilities.checks) {
+            (true, true) => Mode::Checked,
+            (true, false) => Mode::Batched,
+            (false, _) => Mode::Journaled,
         };
+        let limits = match mode {
+            Mode::Checked | Mode::Batched => capabilities,
+            Mode::Journaled => capabilities.with_batches(JOURNAL_WRITES_MAX, JOURNAL_BYTES_MAX),
+        };
+
         Self {
             storage,
             limits,
@@ -145,6 +148,7 @@ impl Store {
         &self.storage
     }
 
+    /// Reads an entry. A write that is pending in the journal takes precedence over the storage.
     pub(crate) async fn get(&self, key: &str) -> Result<Option<Entry>> {
         if let Some(pending) = self.pending()
             && let Some(entry) = pending.get(key)
@@ -181,14 +185,16 @@ impl Store {
         loop {
             let after = names.last().cloned().unwrap_or_default();
             let page = self.page(PageRequest { prefix, after: &after, limit: 0 }).await?;
-            let stop = !page.more || page.keys.is_empty();
+
+            let is_last_page = !page.more || page.keys.is_empty();
             names.extend(page.keys);
-            if stop {
+            if is_last_page {
                 return Ok(names);
             }
         }
     }
 
+    /// Reads the entry of a check, and reports whether the check holds.
     pub(crate) async fn holds(&self, check: &Check) -> Result<bool> {
         let entry = self.get(check.key()).await?;
         Ok(check.holds(entry.as_ref().map(|entry| &entry.version)))
@@ -246,6 +252,7 @@ impl Lister for StorageLister<'_> {
     }
 }
 
+/// Returns the deadline for a call of the storage that begins now.
 pub(crate) fn op() -> Op {
     Op::within(CALL_TIME_MAX)
 }

@@ -1,8 +1,9 @@
 //! The store of a cluster whose storage cannot fence writes, so that a [`WriteGate`] does.
 //!
 //! Only the node behind the open gate writes, so the journal works as on a single server. But other
-//! nodes write between two of its turns. A node that has acquired the HA lock therefore forgets its
-//! own unfinished work ([`Store::take_over`]), and finishes what the storage has ([`Barrier::recover`]).
+//! nodes may have written since this node last held the HA lock. A node that has acquired the lock
+//! therefore forgets its own unfinished work ([`Store::take_over`]). Then it completes the
+//! unfinished work that it finds in the storage ([`Barrier::recover`]).
 
 use std::sync::Arc;
 

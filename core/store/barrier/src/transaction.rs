@@ -3,32 +3,22 @@
 //! The commit checks that the values which the transaction has read are unchanged. It does not
 //! check listings: a new name in a folder is no conflict.
 
+mod commit;
+mod keys;
+mod limits;
+
 use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
-use crypto::{RootKey, sha256};
-use jiff::Timestamp;
 use parking_lot::Mutex;
 use plugin_api::{Check, Page, Write};
 
 use crate::{
-    Barrier, Claim, ReadSet, Result, RotationChange, Stream,
-    commit::Batch,
-    detached::detached,
-    entry::OVERHEAD,
+    Barrier, Claim, ReadSet, Result,
     found::{Found, Value},
-    keyring::UPGRADES,
     listing::{self, PageRequest},
-    root_key::RootKeyChange,
     rotate::KeyChange,
 };
-
-/// Maximum number of keyring upgrade entries that one transaction deletes.
-const UPGRADES_MAX: usize = 64;
-/// Number of writes below which large work makes no progress. The revocation of a token needs five.
-const WRITES_MIN: usize = 6;
-/// Bytes of a commit that remain beside its largest value, for the storage keys and small records.
-const SMALL_WRITES_BYTES: usize = 8 << 10;
 
 /// Callback that runs after a successful commit.
 pub type Callback = Box<dyn FnOnce() + Send>;
@@ -141,8 +131,10 @@ impl Transaction {
         if let Some(known) = self.known(key) {
             return self.plaintext(key, known);
         }
+
         self.record_key(key);
         let found = self.barrier.load_encrypted(key).await?;
+
         // A damaged value is recorded too, so that a commit which replaces it checks its version.
         let found = found.map(|value| value.decrypted(&self.barrier, key));
         let known = self.state.lock().record(key, found);
@@ -165,8 +157,11 @@ impl Transaction {
         if let Some(known) = self.known(key) {
             return Ok(known.map(found));
         }
+
         self.record_key(key);
         let stored = self.barrier.load_encrypted(key).await?;
+
+        // Another task may have written or read the key in the meantime.
         let mut state = self.state.lock();
         let value =
             if peeks { state.known(key).unwrap_or(stored) } else { state.record(key, stored) };
@@ -179,10 +174,15 @@ impl Transaction {
         if let Some(known) = self.known(key) {
             return self.plaintext(key, known);
         }
+
         self.record_key(key);
         let found = self.barrier.get(key).await?;
+
         // Another task may have written the key in the meantime.
-        self.known(key).map_or(Ok(found), |known| self.plaintext(key, known))
+        match self.known(key) {
+            Some(known) => self.plaintext(key, known),
+            None => Ok(found),
+        }
     }
 
     /// Returns the value that this transaction has written or read, unless it is damaged. Never
@@ -201,37 +201,6 @@ impl Transaction {
         self.state.lock().writes.insert(key.to_owned(), None);
     }
 
-    /// Returns the number of writes that a large piece of work may use in this transaction. A quarter
-    /// of the storage's limit remains for the claim and the other records of the request.
-    pub fn writes_max(&self) -> usize {
-        let most = self.barrier.inner.store.limits.max_batch_ops / 4 * 3;
-        most.checked_shr(self.halvings).unwrap_or(0).max(WRITES_MIN)
-    }
-
-    /// Returns the size in bytes of the largest plaintext that fits into a commit whose other writes
-    /// are small.
-    pub fn value_bytes_max(&self) -> usize {
-        let limits = &self.barrier.inner.store.limits;
-        let in_batch = limits.max_batch_bytes.saturating_sub(SMALL_WRITES_BYTES);
-        limits.max_value_bytes.min(in_batch).saturating_sub(OVERHEAD)
-    }
-
-    /// Returns the size in bytes of the largest plaintext that fits beside the buffered writes, and
-    /// that each replication secondary can store.
-    pub fn value_room(&self) -> usize {
-        let size = |(key, value): (&String, &Option<Bytes>)| {
-            key.len() + value.as_ref().map_or(0, |it| it.len() + OVERHEAD)
-        };
-        let used: usize = self.state.lock().writes.iter().map(size).sum();
-        let batch_bytes = self.barrier.inner.store.limits.max_batch_bytes;
-        let in_batch = batch_bytes.saturating_sub(used + SMALL_WRITES_BYTES + OVERHEAD);
-        let room = self.value_bytes_max().min(in_batch);
-        let log = self.claim.as_ref().and_then(Claim::stream).and_then(Stream::log);
-        let Some(log) = log else { return room };
-        let least = log.entry_limits();
-        room.min(least.value_bytes).min(least.entry_bytes.saturating_sub(SMALL_WRITES_BYTES))
-    }
-
     /// Buffers the write of an unencrypted entry, such as a record of the seal. The commit fails if
     /// the check does not hold.
     pub fn write_plain(&self, check: Check, write: Write) {
@@ -248,54 +217,6 @@ impl Transaction {
     /// Makes the commit fail if the check of an unencrypted entry does not hold.
     pub fn check_plain(&self, check: Check) {
         self.state.lock().plain_checks.push(check);
-    }
-
-    /// Returns the present root key, for a new record of a seal. A commit with writes fails with a
-    /// conflict if the stored keyring has another root key by then.
-    pub fn root_key(&self) -> Result<RootKey> {
-        let root_key = self.barrier.with_keyring(|keyring| Ok(keyring.root_key().clone()))?;
-        self.state.lock().root_key_hash.get_or_insert_with(|| sha256(root_key.expose()));
-        Ok(root_key)
-    }
-
-    /// Replaces the root key. `records` are the unencrypted entries from which the seal recovers
-    /// the new root key. The commit fails with a conflict if one of their checks does not hold.
-    ///
-    /// If the commit fails, the old root key is still valid, unless the error has `maybe_applied`
-    /// set.
-    pub fn change_root_key(&self, root_key: RootKey, records: Vec<(Check, Write)>) {
-        self.change_keys(|change| change.root_key = Some(RootKeyChange { root_key, records }));
-    }
-
-    /// Adds a new active barrier key. It encrypts all later commits; the old keys still decrypt.
-    pub fn rotate(&self, now: Timestamp) {
-        self.change_keys(|change| change.rotate = Some(now));
-    }
-
-    /// Changes the key rotation settings. Returns
-    /// [`Error::RotationConfig`](crate::Error::RotationConfig) if a value is out of range.
-    pub fn configure_rotation(&self, rotation: RotationChange) -> Result<()> {
-        rotation.check()?;
-        self.change_keys(|change| change.rotation = rotation);
-        Ok(())
-    }
-
-    /// Stores the keyring's encryption count if it has changed. The active node calls this every
-    /// few minutes.
-    pub fn persist_counters(&self) -> Result<()> {
-        if self.barrier.with_keyring(|keyring| Ok(keyring.has_unsaved_count()))? {
-            self.change_keys(|_| {});
-        }
-        Ok(())
-    }
-
-    /// Deletes old keyring upgrade entries. The active node calls this some minutes after a
-    /// rotation. A standby that has not read the entries by then reads the keyring instead.
-    pub async fn remove_upgrades(&self) -> Result<()> {
-        for name in self.list(UPGRADES, "", UPGRADES_MAX.min(self.writes_max())).await?.keys {
-            self.delete(&format!("{UPGRADES}{name}"));
-        }
-        Ok(())
     }
 
     /// Lists the names below a prefix as they will be after the commit. Otherwise this works like
@@ -361,82 +282,6 @@ impl Transaction {
         self.state.lock().has_writes()
     }
 
-    /// Reports whether any value that this transaction has read has changed since. A handler may
-    /// then have read inconsistent entries, which can cause an internal error.
-    pub async fn is_outdated(&self) -> Result<bool> {
-        let reads: Vec<_> = self.state.lock().reads.iter().map(unchanged_read).collect();
-        for check in reads {
-            if !self.barrier.inner.store.holds(&check).await? {
-                return Ok(true);
-            }
-        }
-        Ok(false)
-    }
-
-    /// Commits a transaction that has no writes, which only runs its callbacks. Returns `false` and
-    /// does nothing if it has writes.
-    pub fn commit_if_read_only(&mut self) -> bool {
-        let state = self.state.get_mut();
-        let is_read_only = !state.has_writes();
-        if is_read_only {
-            state.callbacks.drain(..).for_each(|callback| callback());
-        }
-        is_read_only
-    }
-
-    /// Does all writes or none, then runs the callbacks. A commit continues even if this future is
-    /// dropped.
-    ///
-    /// After [`Error::Conflict`](crate::Error::Conflict) a value that was read has changed. The
-    /// caller runs the handler again, in a new transaction.
-    ///
-    /// After [`Error::Storage`](crate::Error::Storage) with `maybe_applied` the outcome is unknown.
-    /// The callbacks have not run, so the caller must drop its cached copies of the written keys.
-    pub async fn commit(mut self) -> Result<()> {
-        if self.commit_if_read_only() {
-            return Ok(());
-        }
-        let Self { barrier, claim, claim_only, is_replicated, state, .. } = self;
-        let state = state.into_inner();
-        detached(async move {
-            let State { reads, writes, plain_checks, plain_writes, callbacks, .. } = state;
-            let stream = claim.as_ref().and_then(Claim::stream);
-            let log = stream.and_then(Stream::log).cloned();
-            let claim = claim.as_ref().map(Claim::check);
-            let mut batch = Batch { claim, log, is_replicated, ..Batch::default() };
-            if !claim_only {
-                batch.checks.extend(reads.iter().map(unchanged_read));
-            }
-            for (key, value) in writes {
-                batch.writes.push(barrier.encrypt_write(key, value)?);
-            }
-            batch.checks.extend(plain_checks);
-            batch.writes.extend(plain_writes);
-            let tracked = stream.map(|stream| stream.track(&batch.writes, state.keys.is_some()));
-            let may_use_reserve = state.may_use_reserve
-                || batch.writes.iter().all(|it| matches!(it, Write::Delete(_)));
-            let committed = match (state.keys, state.root_key_hash) {
-                (None, None) if may_use_reserve => {
-                    Box::pin(barrier.commit_with_reserve(batch)).await
-                }
-                (None, None) => barrier.commit(batch).await.map(drop),
-                // This rare step is boxed, because it would make the future of each commit large.
-                (change, hash) => {
-                    Box::pin(barrier.commit_keys(change.map(|it| *it), hash, batch)).await
-                }
-            };
-            if committed.is_ok() {
-                callbacks.into_iter().for_each(|callback| callback());
-            }
-            // A standby may return the new values only when the caches of this node have them too.
-            if let Some(tracked) = tracked {
-                tracked.finish(&committed);
-            }
-            committed
-        })
-        .await
-    }
-
     fn record_key(&self, key: &str) {
         if let Some(reads) = &self.read_set {
             reads.add_key(key);
@@ -449,19 +294,6 @@ impl Transaction {
 
     fn plaintext(&self, key: &str, value: Option<Value>) -> Result<Option<Bytes>> {
         value.map(|value| value.plaintext(&self.barrier, key)).transpose()
-    }
-
-    /// Records a keyring change that takes effect when the transaction commits.
-    fn change_keys(&self, change: impl FnOnce(&mut KeyChange)) {
-        change(self.state.lock().keys.get_or_insert_default());
-    }
-}
-
-/// Returns the check that a key still has the value that was read.
-fn unchanged_read((key, found): (&String, &FirstRead)) -> Check {
-    match found.as_ref().and_then(Value::source) {
-        None => Check::Absent(key.clone()),
-        Some(source) => Check::VersionIs(key.clone(), source.stamp.version),
     }
 }
 
@@ -485,6 +317,9 @@ impl State {
     /// have written or read the key in the meantime.
     fn record(&mut self, key: &str, found: FirstRead) -> Option<Value> {
         let first = self.reads.entry(key.to_owned()).or_insert(found);
-        self.writes.get(key).map_or_else(|| first.clone(), |it| it.clone().map(Value::Written))
+        match self.writes.get(key) {
+            Some(written) => written.clone().map(Value::Written),
+            None => first.clone(),
+        }
     }
 }

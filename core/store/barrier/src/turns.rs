@@ -1,8 +1,8 @@
 //! Commits on a storage without checks. They take turns, and the store does their checks.
 //!
-//! Each commit joins a queue, and then waits for the lock of the store. Whoever gets the lock also
-//! writes the commits behind it: those with a journal record share one, and those that the storage
-//! can apply in one call run concurrently.
+//! Each commit joins a queue, and then waits for the lock of the store. The commit that gets the
+//! lock also writes the other commits in the queue. Commits with a journal record share one record.
+//! Commits that the storage can apply in one call run concurrently.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -29,13 +29,13 @@ use crate::{
 const GROUP_WRITES_MAX: usize = 1024;
 
 /// A commit that waits for its turn.
-pub(crate) struct Waiting {
+pub(crate) struct WaitingCommit {
     batch: PreparedBatch,
     result: oneshot::Sender<Result<Vec<Version>>>,
 }
 
 /// The result of each waiting commit after a turn, or `None` if it must wait for another turn.
-type Results = Vec<Option<Result<Vec<Version>>>>;
+type TurnResults = Vec<Option<Result<Vec<Version>>>>;
 
 /// The stored versions of the keys that a turn checks. Each one is read at most once.
 struct StoredVersions<'a> {
@@ -49,12 +49,15 @@ impl Store {
     /// Does all writes of a batch if its checks hold. A failed check is an [`Error::Storage`].
     pub(crate) async fn apply_in_turn(&self, batch: PreparedBatch) -> Result<Vec<Version>> {
         let (result, mut receiver) = oneshot::channel();
-        self.waiting.lock().push(Waiting { batch, result });
+        self.waiting.lock().push(WaitingCommit { batch, result });
+
+        // The holder of the lock may write this commit too.
         let mut unfinished = tokio::select! {
             biased;
             result = &mut receiver => return result.unwrap_or_else(|_| Err(unknown_outcome())),
             unfinished = self.commits.lock() => unfinished,
         };
+
         loop {
             match receiver.try_recv() {
                 Ok(result) => return result,
@@ -66,65 +69,83 @@ impl Store {
 
     /// Answers at least one of the waiting commits.
     async fn take_turn(&self, unfinished: &mut UnfinishedWork) {
-        let mut waiting = mem::take(&mut *self.waiting.lock());
-        waiting.retain(|commit| !commit.result.is_closed());
-        let limits = self.limits.with_batches(PARALLEL_MAX, self.limits.max_value_bytes / 2);
-        storage::order_fairly(&mut waiting, &limits);
-        let is_journaled = waiting.first().is_some_and(Waiting::has_record);
+        let mut waiting = self.take_waiting();
+
+        // A turn writes only commits of the same kind as the first: with or without a record.
+        let is_journaled = waiting.first().is_some_and(WaitingCommit::has_record);
         waiting.sort_by_key(|commit| commit.has_record() != is_journaled);
-        let count = waiting.partition_point(|commit| commit.has_record() == is_journaled);
-        let others = waiting.len() - count;
-        let alike = waiting.get_mut(..count).unwrap_or_default();
+        let same_kind_count = waiting.partition_point(|commit| commit.has_record() == is_journaled);
+        let other_kind_count = waiting.len() - same_kind_count;
+        let same_kind = waiting.get_mut(..same_kind_count).unwrap_or_default();
+
         let results = match (Journal { store: self }).settle(unfinished).await {
             // This error belongs to the last commit.
-            Err(error) => vec![Some(Err(not_applied(error))); count],
-            Ok(()) if is_journaled => self.write_journaled(unfinished, alike).await,
-            Ok(()) => self.write_directly(alike).await,
+            Err(error) => vec![Some(Err(not_applied(error))); same_kind_count],
+            Ok(()) if is_journaled => self.write_journaled(unfinished, same_kind).await,
+            Ok(()) => self.write_directly(same_kind).await,
         };
-        let (mut results, mut rest) = (results.into_iter(), Vec::new());
-        for commit in waiting {
-            match results.next().flatten() {
-                // If this fails, the process is stopping.
-                Some(result) => drop(commit.result.send(result)),
-                None => rest.push(commit),
-            }
-        }
+
+        let mut unanswered = send_results(waiting, results);
         // Commits with and without a record alternate, so a backlog of one kind cannot starve the other.
-        rest.rotate_right(others);
-        self.waiting.lock().splice(0..0, rest);
+        unanswered.rotate_right(other_kind_count);
+        self.waiting.lock().splice(0..0, unanswered);
+
         // The callers have their results, so their next commits gather meanwhile.
         Journal { store: self }.tidy(unfinished).await;
     }
 
+    /// Empties the queue, and returns the commits whose callers still wait, in a fair order.
+    fn take_waiting(&self) -> Vec<WaitingCommit> {
+        let mut waiting = mem::take(&mut *self.waiting.lock());
+        waiting.retain(|commit| !commit.result.is_closed());
+
+        let limits = self.limits.with_batches(PARALLEL_MAX, self.limits.max_value_bytes / 2);
+        storage::order_fairly(&mut waiting, &limits);
+        waiting
+    }
+
     /// Writes the commits that depend on no earlier one, each with its own call of the storage.
-    async fn write_directly(&self, waiting: &[Waiting]) -> Results {
+    async fn write_directly(&self, waiting: &[WaitingCommit]) -> TurnResults {
         let waiting = waiting.get(..PARALLEL_MAX).unwrap_or(waiting);
-        let stored = StoredVersions::new(self, waiting.iter().flat_map(Waiting::checks));
-        let write = async |(commit, is_independent): (&Waiting, bool)| {
-            if !is_independent {
-                return None;
-            }
-            Some(match stored.verify(commit.checks()).await {
-                Ok(()) if commit.writes().is_empty() => Ok(Vec::new()),
-                Ok(()) => {
-                    self.storage.apply(op(), &[], commit.writes()).await.map_err(Error::Storage)
-                }
-                Err(error) => Err(error),
+        let stored = StoredVersions::new(self, waiting.iter().flat_map(WaitingCommit::checks));
+
+        let calls: Vec<_> = waiting
+            .iter()
+            .zip(independent(waiting))
+            .map(|(commit, is_independent)| {
+                self.write_if_independent(commit, is_independent, &stored)
             })
-        };
-        let calls: Vec<_> = waiting.iter().zip(independent(waiting)).map(write).collect();
+            .collect();
         join_all(calls).await
+    }
+
+    /// Does the checks and the writes of one commit. Returns `None` if it must wait for another turn.
+    async fn write_if_independent(
+        &self,
+        commit: &WaitingCommit,
+        is_independent: bool,
+        stored: &StoredVersions<'_>,
+    ) -> Option<Result<Vec<Version>>> {
+        if !is_independent {
+            return None;
+        }
+
+        Some(match stored.verify(commit.checks()).await {
+            Ok(()) if commit.writes().is_empty() => Ok(Vec::new()),
+            Ok(()) => self.storage.apply(op(), &[], commit.writes()).await.map_err(Error::Storage),
+            Err(error) => Err(error),
+        })
     }
 
     /// Writes commits with a shared journal record, or else the first one with its own.
     async fn write_journaled(
         &self,
         unfinished: &mut UnfinishedWork,
-        waiting: &mut [Waiting],
-    ) -> Results {
+        waiting: &mut [WaitingCommit],
+    ) -> TurnResults {
         let results = self.write_group(unfinished, waiting).await;
         if results.iter().all(Option::is_none)
-            && let Some(Waiting { batch, .. }) = waiting.first_mut()
+            && let Some(WaitingCommit { batch, .. }) = waiting.first_mut()
             && let Some(record) = batch.record.take()
         {
             let result = self.write_record(unfinished, &batch.checks, &batch.writes, record).await;
@@ -133,23 +154,37 @@ impl Store {
         results
     }
 
-    async fn write_group(&self, unfinished: &mut UnfinishedWork, waiting: &[Waiting]) -> Results {
-        let value_bytes = self.limits.max_value_bytes;
-        let limits = self.limits.with_batches(GROUP_WRITES_MAX, value_bytes / 2);
+    /// Writes several commits with one shared journal record. Returns no results if there is no such
+    /// record.
+    async fn write_group(
+        &self,
+        unfinished: &mut UnfinishedWork,
+        waiting: &[WaitingCommit],
+    ) -> TurnResults {
+        let limits = self.limits.with_batches(GROUP_WRITES_MAX, self.limits.max_value_bytes / 2);
         let group = Group::new(waiting, &limits, usize::MAX);
-        // The keyring is gone after a rotation or the sealing. The first commit then uses its own record.
-        let keyring = waiting.first().filter(|_| group.len() > 1).map(|it| &it.batch.keyring);
-        let record = keyring.and_then(|keyring| {
-            EncryptedRecord::new(self, &*keyring.upgrade()?, group.writes()).ok()
-        });
-        let Some(record) = record else { return Vec::new() };
+        let Some(record) = self.shared_record(waiting, &group) else { return Vec::new() };
+
         let result = self.write_record(unfinished, group.checks(), group.writes(), record).await;
-        let result = result.map_err(|error| match error {
-            Error::Storage(error) => error,
-            other => plugin_api::Error::new(ErrorKind::Internal, other.to_string()),
-        });
+        let result = result.map_err(into_storage_error);
+
         let results = group.results(waiting, &result).into_iter();
         results.map(|result| result.map(|result| result.map_err(Error::Storage))).collect()
+    }
+
+    /// Encrypts the journal record of a group that has several commits.
+    fn shared_record(
+        &self,
+        waiting: &[WaitingCommit],
+        group: &Group<'_>,
+    ) -> Option<EncryptedRecord> {
+        if group.len() <= 1 {
+            return None;
+        }
+
+        // The keyring is gone after a rotation or the sealing. The first commit then uses its own record.
+        let keyring = waiting.first()?.batch.keyring.upgrade()?;
+        EncryptedRecord::new(self, &keyring, group.writes()).ok()
     }
 
     async fn write_record(
@@ -164,17 +199,42 @@ impl Store {
     }
 }
 
+/// Sends each result to its commit. Returns the commits without a result, in their order.
+fn send_results(waiting: Vec<WaitingCommit>, results: TurnResults) -> Vec<WaitingCommit> {
+    let mut results = results.into_iter();
+    let mut unanswered = Vec::new();
+    for commit in waiting {
+        match results.next().flatten() {
+            // If this fails, the process is stopping.
+            Some(result) => drop(commit.result.send(result)),
+            None => unanswered.push(commit),
+        }
+    }
+    unanswered
+}
+
+fn into_storage_error(error: Error) -> plugin_api::Error {
+    match error {
+        Error::Storage(error) => error,
+        other => plugin_api::Error::new(ErrorKind::Internal, other.to_string()),
+    }
+}
+
 /// Reports for each commit whether its order among the earlier ones makes no difference.
-fn independent(waiting: &[Waiting]) -> Vec<bool> {
-    let (mut checked, mut written) = (HashSet::new(), HashSet::new());
+fn independent(waiting: &[WaitingCommit]) -> Vec<bool> {
+    let mut checked = HashSet::new();
+    let mut written = HashSet::new();
     let mut results = Vec::new();
+
     for commit in waiting {
         let checks = commit.checks().iter().map(Check::key);
         let writes = commit.writes().iter().map(Write::key);
-        results.push(
-            checks.clone().chain(writes.clone()).all(|key| !written.contains(key))
-                && writes.clone().all(|key| !checked.contains(key)),
-        );
+
+        let uses_written_key =
+            checks.clone().chain(writes.clone()).any(|key| written.contains(key));
+        let writes_checked_key = writes.clone().any(|key| checked.contains(key));
+        results.push(!uses_written_key && !writes_checked_key);
+
         checked.extend(checks);
         written.extend(writes);
     }
@@ -195,6 +255,7 @@ impl<'a> StoredVersions<'a> {
         for checks in checks.chunks(PARALLEL_MAX) {
             held.extend(try_join_all(checks.iter().map(|check| self.holds(check))).await?);
         }
+
         match held.iter().position(|holds| !holds) {
             Some(number) => Err(Error::Storage(plugin_api::Error::check_failed(number))),
             None => Ok(()),
@@ -205,14 +266,16 @@ impl<'a> StoredVersions<'a> {
         let Some(cell) = self.versions.get(check.key()) else {
             return self.store.holds(check).await;
         };
+
         let read = || async { Ok(self.store.get(check.key()).await?.map(|entry| entry.version)) };
-        Ok(check.holds(cell.get_or_init(read).await.clone()?.as_ref()))
+        let version = cell.get_or_init(read).await.clone()?;
+        Ok(check.holds(version.as_ref()))
     }
 }
 
-// === impl Waiting ===
+// === impl WaitingCommit ===
 
-impl Waiting {
+impl WaitingCommit {
     /// Reports whether the commit needs a journal record.
     ///
     /// A single write never goes through one. The storage may refuse it, which would block the
@@ -222,7 +285,7 @@ impl Waiting {
     }
 }
 
-impl GroupMember for Waiting {
+impl GroupMember for WaitingCommit {
     fn checks(&self) -> &[Check] {
         &self.batch.checks
     }

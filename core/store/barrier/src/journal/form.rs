@@ -12,9 +12,19 @@ use crate::Corruption;
 /// Length of the header of a journal record, in bytes.
 pub(super) const HEAD_BYTES: usize = 4;
 
+/// Size of the kind byte and the two lengths of a put, in bytes.
+const WRITE_OVERHEAD: usize = 1 + 4 + 4;
 const DELETE: u8 = 0;
 const PUT: u8 = 1;
 const MALFORMED: Corruption = Corruption::Content("not a journal record");
+
+/// The decrypted head of a journal record.
+#[derive(Debug, Eq, PartialEq)]
+pub(crate) struct Head<'a> {
+    pub(crate) parts: usize,
+    /// The encoded writes. Empty if the record has parts.
+    pub(crate) payload: &'a [u8],
+}
 
 pub(crate) fn head(parts: usize, payload: &[u8]) -> Vec<u8> {
     // The number of parts is far smaller, because the size of a record is limited.
@@ -22,15 +32,16 @@ pub(crate) fn head(parts: usize, payload: &[u8]) -> Vec<u8> {
     [&parts.to_be_bytes(), payload].concat()
 }
 
-pub(crate) fn parse_head(head: &[u8]) -> Result<(usize, &[u8]), Corruption> {
-    let (parts, inline) = head.split_first_chunk::<HEAD_BYTES>().ok_or(MALFORMED)?;
+pub(crate) fn parse_head(head: &[u8]) -> Result<Head<'_>, Corruption> {
+    let (parts, payload) = head.split_first_chunk::<HEAD_BYTES>().ok_or(MALFORMED)?;
     let parts = usize::try_from(u32::from_be_bytes(*parts)).map_err(|_| MALFORMED)?;
-    Ok((parts, inline))
+    Ok(Head { parts, payload })
 }
 
 pub(crate) fn encode(writes: &[Write]) -> Vec<u8> {
-    let size = writes.iter().map(|write| write.bytes() + 9).sum();
+    let size = writes.iter().map(|write| write.bytes() + WRITE_OVERHEAD).sum();
     let mut out = Vec::with_capacity(size);
+
     for write in writes {
         match write {
             Write::Delete(key) => {
@@ -53,6 +64,7 @@ pub(crate) fn decode(mut payload: &[u8]) -> Result<Vec<Write>, Corruption> {
         payload = rest;
         let key = take(&mut payload)?;
         let key = std::str::from_utf8(key).map_err(|_| MALFORMED)?.to_owned();
+
         writes.push(match kind {
             DELETE => Write::Delete(key),
             PUT => Write::Put(key, Bytes::copy_from_slice(take(&mut payload)?)),
@@ -62,6 +74,7 @@ pub(crate) fn decode(mut payload: &[u8]) -> Result<Vec<Write>, Corruption> {
     Ok(writes)
 }
 
+/// Appends bytes after their length.
 fn push(out: &mut Vec<u8>, bytes: &[u8]) {
     // The maximum size of a record fits into four bytes.
     let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
@@ -69,6 +82,7 @@ fn push(out: &mut Vec<u8>, bytes: &[u8]) {
     out.extend_from_slice(bytes);
 }
 
+/// Removes a length and that many bytes from the start of the payload. Returns these bytes.
 fn take<'a>(payload: &mut &'a [u8]) -> Result<&'a [u8], Corruption> {
     let (length, rest) = payload.split_first_chunk::<4>().ok_or(MALFORMED)?;
     let length = usize::try_from(u32::from_be_bytes(*length)).map_err(|_| MALFORMED)?;

@@ -5,7 +5,7 @@ use plugin_api::Write;
 
 use super::{
     CONDITIONAL, FOLDER,
-    form::{decode, encode, head, parse_head},
+    form::{Head, decode, encode, head, parse_head},
     is_stamped, stamp,
 };
 use crate::store::JournalRecord;
@@ -33,7 +33,7 @@ fn round_trips() {
         let payload = encode(writes);
         assert_eq!(decode(&payload).unwrap(), writes);
         let inline = head(0, &payload);
-        assert_eq!(parse_head(&inline).unwrap(), (0, payload.as_slice()));
+        assert_eq!(parse_head(&inline).unwrap(), Head { parts: 0, payload: &payload });
         // A truncated payload is either invalid or has fewer writes.
         for length in 0..payload.len() {
             if let Ok(fewer) = decode(&payload[..length]) {

@@ -3,7 +3,7 @@
 use crypto::{Aead, RootKey, Secret};
 use jiff::Timestamp;
 
-use super::{KEYRING, Keyring};
+use super::{KEYRING, Keyring, UpgradeEntry};
 use crate::{Corruption, Error, SavedCount, Term, entry};
 
 const KEY: &str = "AQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE=";
@@ -83,7 +83,7 @@ fn terms() {
 fn upgrades() {
     let first = Keyring::generate(root(), now()).unwrap();
     let second = first.rotated(now()).unwrap();
-    let (key, sealed) = second.encrypted_upgrade(&first).unwrap();
+    let UpgradeEntry { key, value: sealed } = second.encrypted_upgrade(&first).unwrap();
     assert_eq!(key, "core/upgrade/1");
     let followed = first.with_upgrade(&key, &sealed).unwrap();
     assert_eq!(followed.info().term, second.info().term);

@@ -15,14 +15,14 @@ fn enabled() -> ParsedCache {
 }
 
 fn insert(cache: &ParsedCache, key: &str, bytes: usize) {
-    cache.insert(key, &source(1, 1), bytes, (ID, &(Arc::new(()) as Parsed)));
+    cache.insert(key, &source(1, 1), bytes, ID, &(Arc::new(()) as Parsed));
 }
 
 #[test]
 fn a_repeated_version_with_another_value_is_another_entry() {
     let cache = enabled();
     insert(&cache, "a", 40);
-    let has = |version, byte| cache.get("a", &source(version, byte).stamp, ID).is_some();
+    let has = |version, byte| cache.get("a", &source(version, byte).identity, ID).is_some();
     assert_eq!([has(1, 1), has(1, 2), has(2, 1)], [true, false, false]);
 }
 
@@ -32,7 +32,7 @@ fn the_cache_stays_within_its_limits_and_keeps_what_is_used() {
         let cache = enabled();
         insert(&cache, "used", bytes);
         for number in 0..count {
-            assert!(cache.get("used", &source(1, 1).stamp, ID).is_some(), "after {number}");
+            assert!(cache.get("used", &source(1, 1).identity, ID).is_some(), "after {number}");
             insert(&cache, &number.to_string(), bytes);
         }
         let sum = |of: fn(&Shard) -> usize| cache.shards.iter().map(|it| of(&it.0.read())).sum();
@@ -53,6 +53,6 @@ fn large_values_share_a_budget() {
     insert(&cache, "huge", LARGE_BYTES_MAX);
     cache.forget(&[cache.hash("d")]);
     let mut kept = vec!["small", "a", "b", "c", "d", "huge"];
-    kept.retain(|key| cache.get(key, &source(1, 1).stamp, ID).is_some());
+    kept.retain(|key| cache.get(key, &source(1, 1).identity, ID).is_some());
     assert_eq!(kept, ["small", "b", "c"]);
 }

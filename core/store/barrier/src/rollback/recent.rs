@@ -96,15 +96,10 @@ impl RecentWrites {
             if let Ok(versions) = result {
                 let old = checked.get(write.key()).copied();
                 let new = versions.get(index).copied();
-                if key.version_since(began).is_some() && old.is_some() && old == key.replaced {
+                if key.is_rolled_back_to(old, began) {
                     finding = Finding::LostCommit;
                 }
-
-                // An absent entry or an unchanged version can be found again without a rollback.
-                key.replaced = old.filter(|old| *old != Version::NONE && Some(*old) != new);
-                // If another write has ended since this one began, either may be the stored one.
-                key.version = new.filter(|_| key.written <= began);
-                key.written = *now;
+                key.note_written(old, new, began, *now);
             }
 
             if key.running == 0 && keys.len() > KEYS_MAX {
@@ -124,8 +119,8 @@ impl RecentWrites {
 
     /// Reports whether a check must have held at all times since `since`.
     pub(super) fn guarantees(&self, check: &Check, since: Tick) -> bool {
-        self.0.lock().keys.get(check.key()).and_then(|key| key.version_since(since))
-            == Some(version_of(check))
+        let expected = self.0.lock().keys.get(check.key()).and_then(|key| key.version_since(since));
+        expected == Some(version_of(check))
     }
 
     /// Returns checks that hold if the storage has all commits up to a time. Commits are atomic, so
@@ -151,9 +146,13 @@ impl RecentWrites {
     /// Returns a check for each of the newest commits that holds only if the commit is undone.
     pub(super) fn replaced_versions(&self, commits_max: usize) -> Vec<Check> {
         let state = self.0.lock();
-        let replaced =
-            state.keys.iter().filter_map(|(name, key)| Some((key.written, (name, key.replaced?))));
-        let newest = replaced.collect::<BTreeMap<_, _>>().into_values().rev().take(commits_max);
+        let by_commit: BTreeMap<_, _> = state
+            .keys
+            .iter()
+            .filter_map(|(name, key)| Some((key.written, (name, key.replaced?))))
+            .collect();
+
+        let newest = by_commit.into_values().rev().take(commits_max);
         newest.map(|(name, version)| Check::VersionIs(name.clone(), version)).collect()
     }
 
@@ -178,6 +177,21 @@ impl KeyState {
     /// Returns the version that the key has had since a time, unless a write may have changed it.
     fn version_since(&self, since: Tick) -> Option<Version> {
         self.version.filter(|_| self.running == 0 && self.written <= since)
+    }
+
+    /// Reports whether a commit that began at `began` has found the version that the previous write
+    /// had replaced.
+    fn is_rolled_back_to(&self, found: Option<Version>, began: Tick) -> bool {
+        self.version_since(began).is_some() && found.is_some() && found == self.replaced
+    }
+
+    /// Records a write from version `old` to `new`, which began at `began` and is confirmed `now`.
+    fn note_written(&mut self, old: Option<Version>, new: Option<Version>, began: Tick, now: Tick) {
+        // An absent entry or an unchanged version can be found again without a rollback.
+        self.replaced = old.filter(|old| *old != Version::NONE && Some(*old) != new);
+        // If another write has ended since this one began, either may be the stored one.
+        self.version = new.filter(|_| self.written <= began);
+        self.written = now;
     }
 }
 

@@ -216,6 +216,7 @@ impl ClaimWriter {
         writes: &[Write],
     ) -> Result<Renewal> {
         let _renewing = self.renewing.lock().await;
+        // Waits for the commits that the previous renewal has overtaken.
         drop(self.resending.write().await);
 
         loop {
@@ -252,9 +253,10 @@ impl ClaimWriter {
         let value = encode(stamp, self.claim.lineage);
 
         // Storing the number of encryptions must not raise it, or an idle node would store it for ever.
-        let encrypted = match writes.iter().any(|write| write.key() == KEYRING) {
-            true => keyring.encrypt_uncounted(key.as_bytes(), &value),
-            false => keyring.encrypt(key.as_bytes(), &value),
+        let encrypted = if writes.iter().any(|write| write.key() == KEYRING) {
+            keyring.encrypt_uncounted(key.as_bytes(), &value)
+        } else {
+            keyring.encrypt(key.as_bytes(), &value)
         };
         Some(Write::Put(key.clone(), encrypted.ok()?.into()))
     }
@@ -312,11 +314,14 @@ async fn read_deleted_version(store: &Store, checks: &[Check], writes: &[Write])
     Some(Check::VersionIs(key.to_owned(), entry.version))
 }
 
+/// Returns the first deleted key of a batch that checks the version of none of its written keys.
+/// Writes of the commit log do not count.
 fn unchecked_deletion<'w>(checks: &[Check], writes: &'w [Write]) -> Option<&'w str> {
     let mut changes = writes.iter().filter(|write| !write.key().starts_with(LOG));
     let key = changes.clone().find(|write| matches!(write, Write::Delete(_)))?.key();
 
     let existing = checks.iter().filter(|check| matches!(check, Check::VersionIs(..)));
     let known: HashSet<&str> = existing.map(Check::key).collect();
-    (!changes.any(|write| known.contains(write.key()))).then_some(key)
+    let replaces_known_version = changes.any(|write| known.contains(write.key()));
+    (!replaces_known_version).then_some(key)
 }
