@@ -34,7 +34,10 @@ pub use self::{
     scan::{LoggedKeys, Scan},
 };
 pub(crate) use self::{history::HISTORY, records::LOG};
-use self::{lifetime::Lifetime, recent::RecentKeys};
+use self::{
+    lifetime::Lifetime,
+    recent::{KeysSince, RecentKeys},
+};
 use crate::{Barrier, Claim, Error, Result, Transaction, commit::Batch, keyring::KEYRING};
 
 /// Settings of a [`Stream`].
@@ -87,11 +90,18 @@ impl Barrier {
             recent: options.has_standbys.then(RecentKeys::default),
             lifetime: Lifetime::default(),
         });
-        let (log, has_old_log) = match options.replication {
-            Some(options) => (Some(CommitLog::open(&context, options).await?), false),
-            None => (None, history::clear(&context).await?),
+
+        let inner = match options.replication {
+            Some(options) => {
+                let log = CommitLog::open(&context, options).await?;
+                Inner { context, log: Some(log), has_old_log: false }
+            }
+            None => {
+                let has_old_log = history::clear(&context).await?;
+                Inner { context, log: None, has_old_log }
+            }
         };
-        Ok(claim.with_stream(Some(Stream(Arc::new(Inner { context, log, has_old_log })))))
+        Ok(claim.with_stream(Some(Stream(Arc::new(inner)))))
     }
 }
 
@@ -123,14 +133,15 @@ impl Stream {
     pub fn changed_keys(&self, since: Option<Cursor>) -> Result<ChangedKeys> {
         let Context { id, barrier, recent, .. } = &*self.0.context;
         let since = since.filter(|since| since.activation == *id).map(|since| since.number);
-        let (number, finished, running) = match recent {
-            Some(recent) => recent.since(since),
-            None => (0, None, Vec::new()),
-        };
+        let KeysSince { count, finished, running } =
+            recent.as_ref().map(|recent| recent.since(since)).unwrap_or_default();
+
         // The progress is read after the keys, so it includes all finished commits.
         let progress = barrier.inner.store.storage.clustered().map(|it| it.progress().applied);
         self.check()?;
-        Ok(ChangedKeys { cursor: Cursor { activation: *id, number }, finished, running, progress })
+
+        let cursor = Cursor { activation: *id, number: count };
+        Ok(ChangedKeys { cursor, finished, running, progress })
     }
 
     /// Deletes up to 1024 log records that no secondary needs, or that exceed the size of the log.
@@ -166,9 +177,9 @@ impl CommitLog {
     /// Begins a transaction under the claim that may write keys of every class.
     pub fn begin(&self) -> Transaction {
         let context = &self.0.context;
-        let (shared, log) = (Arc::clone(context), Some(self.clone()));
-        let stream = Stream(Arc::new(Inner { context: shared, log, has_old_log: false }));
-        let claim = context.claim.clone().with_stream(Some(stream));
+        let inner =
+            Inner { context: Arc::clone(context), log: Some(self.clone()), has_old_log: false };
+        let claim = context.claim.clone().with_stream(Some(Stream(Arc::new(inner))));
         context.barrier.begin().with_claim(Some(claim)).replicated()
     }
 }
@@ -177,7 +188,7 @@ impl CommitLog {
 
 impl Context {
     /// Returns the write of an encrypted entry of the history or the log.
-    fn put(&self, key: &str, value: &[u8]) -> Result<Write> {
+    fn encrypted_put(&self, key: &str, value: &[u8]) -> Result<Write> {
         let encrypted = self.barrier.with_keyring(|it| it.encrypt(key.as_bytes(), value))?;
         Ok(Write::Put(key.to_owned(), encrypted.into()))
     }
@@ -200,11 +211,15 @@ impl TrackedCommit<'_> {
     /// Registers the end of the commit.
     pub(crate) fn finish(mut self, result: &Result<()>) {
         let Some(Stream(stream)) = self.stream.take() else { return };
+
         // The stream ends first, so that no standby misses a commit that may still take effect.
         if let Some(ending) = result.as_ref().err().and_then(Ending::after) {
             stream.context.lifetime.end(ending);
         }
-        if let (Some(recent), Some(ticket)) = (&stream.context.recent, self.ticket) {
+
+        if let Some(recent) = &stream.context.recent
+            && let Some(ticket) = self.ticket
+        {
             // A change of the root key can fail after it has written some keys.
             recent.end(ticket, !matches!(result, Err(Error::Conflict)));
         }

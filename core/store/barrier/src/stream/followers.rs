@@ -29,6 +29,15 @@ impl EntryLimits {
         let sizes = [("key", key.len(), self.key_bytes), ("value", value_bytes, room)];
         sizes.into_iter().find(|(_, bytes, limit)| bytes > limit)
     }
+
+    /// Returns the limits of an entry that both clusters can store.
+    fn least(self, other: &Self) -> Self {
+        Self {
+            key_bytes: self.key_bytes.min(other.key_bytes),
+            value_bytes: self.value_bytes.min(other.value_bytes),
+            entry_bytes: self.entry_bytes.min(other.entry_bytes),
+        }
+    }
 }
 
 impl Barrier {
@@ -57,19 +66,17 @@ impl CommitLog {
 
     /// Returns the largest entry that this cluster and all its secondaries can store.
     pub fn entry_limits(&self) -> EntryLimits {
-        self.0.followers.lock().values().fold(self.own_entry_limits(), |least, other| EntryLimits {
-            key_bytes: least.key_bytes.min(other.key_bytes),
-            value_bytes: least.value_bytes.min(other.value_bytes),
-            entry_bytes: least.entry_bytes.min(other.entry_bytes),
-        })
+        self.0.followers.lock().values().fold(self.own_entry_limits(), EntryLimits::least)
     }
 }
 
 /// Checks that each secondary that receives an encrypted write can store it.
 pub(super) fn check(followers: &Followers, write: &Write, class: Class) -> Result<()> {
     let Write::Put(key, value) = write else { return Ok(()) };
-    for ((_, id), limits) in followers.iter().filter(|((least, _), _)| class >= *least) {
-        let value_bytes = value.len().saturating_sub(OVERHEAD);
+    let value_bytes = value.len().saturating_sub(OVERHEAD);
+
+    let receivers = followers.iter().filter(|((least, _), _)| class >= *least);
+    for ((_, id), limits) in receivers {
         if let Some((part, bytes, limit)) = limits.excess(key, value_bytes) {
             let message = format!(
                 "the {part} of an entry has {bytes} bytes, but the replication secondary {id} \

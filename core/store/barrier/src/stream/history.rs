@@ -17,7 +17,8 @@ use super::{
     tail::{GAP_COMMITS, Tail},
 };
 use crate::{
-    ActivationId, Corruption, Error, Position, Result, claim::Lineage, entry::OVERHEAD, store::Mode,
+    ActivationId, Corruption, Error, Position, Result, Store, claim::Lineage, entry::OVERHEAD,
+    store::Mode,
 };
 
 /// Storage key of the history.
@@ -39,55 +40,77 @@ pub(super) struct History {
     later: Vec<Position>,
 }
 
+/// The stored history and log after the present activation was appended.
+pub(super) struct LogStart {
+    pub(super) history: History,
+    pub(super) newest: RecordName,
+    pub(super) tail: Tail,
+}
+
 impl History {
     /// Appends the present activation to the stored history, and closes a gap that the previous
-    /// activation has left. Also returns the newest record and the end of the log.
-    pub(super) async fn append(context: &Context) -> Result<(Self, RecordName, Tail)> {
+    /// activation has left.
+    pub(super) async fn append(context: &Context) -> Result<LogStart> {
         let store = &context.barrier.inner.store;
-        let (mut newest, mut writes) = (records::newest(store).await?.unwrap_or_default(), vec![]);
-        let (mut entries, has_gap) = match read(context, HISTORY).await? {
-            Some(entries) => (entries, false),
-            None => read(context, SPARE_HISTORY).await?.map(|it| (it, true)).unwrap_or_default(),
-        };
+        let mut newest = records::newest(store).await?.unwrap_or_default();
         let mut last = newest.last;
+
+        // A gap deletes the history, and leaves only its spare copy.
+        let mut stored = read(context, HISTORY).await?;
+        let mut has_gap = false;
+        if stored.is_none() {
+            stored = read(context, SPARE_HISTORY).await?;
+            has_gap = stored.is_some();
+        }
+
+        let mut entries = stored.unwrap_or_default();
         // The log has lost its newest record, so numbers would repeat.
         if entries.last().is_some_and(|entry| entry.number > last) {
             entries.clear();
         }
+
+        let mut writes = Vec::new();
         if has_gap {
             let value = records::encode(last + 1, iter::empty());
             newest = newest.next(GAP_COMMITS, &value);
-            writes.push(context.put(&newest.key(), &value)?);
+            writes.push(context.encrypted_put(&newest.key(), &value)?);
             // After a rollback, a secondary within the gap may have deletions that the storage lacks.
             // The last number is always new, because a lost commit may have closed the gap before.
             if !store.rollback.affects_log.load(SeqCst) {
                 last = newest.last - 1;
             }
         }
-        // An activation without commits names no position, unless the history starts with it.
-        if entries.len() > 1 && entries.last().is_some_and(|entry| entry.number == last) {
-            entries.pop();
-        }
+
         let own = Position { activation: context.id, number: last };
-        entries.push(own);
-        let value_bytes = store.limits.max_value_bytes.min(store.limits.max_batch_bytes / 3);
-        let room = value_bytes.saturating_sub(OVERHEAD + HEAD_BYTES) / ENTRY_BYTES;
-        entries.drain(..entries.len().saturating_sub(room.clamp(2, ENTRIES_MAX)));
-        let mut entries = entries.into_iter();
-        let history = Self { first: entries.next().unwrap_or(own), later: entries.collect() };
+        let history = Self::ending_with(entries, own, entries_max(store));
+        // Only a storage with checks can get a gap, see `CommitLog::fits_gap`.
         if store.mode == Mode::Checked {
             writes.push(history.write(context, SPARE_HISTORY)?);
         }
         writes.push(history.write(context, HISTORY)?);
+
         let versions = context.write(writes).await?;
         store.rollback.affects_log.store(false, SeqCst);
-        Ok((history, newest, Tail::at(HISTORY.to_owned(), versions.last())))
+        Ok(LogStart { history, newest, tail: Tail::at(HISTORY.to_owned(), versions.last()) })
+    }
+
+    /// Returns the history of `entries` and `own`, without the oldest activations beyond `count_max`.
+    fn ending_with(mut entries: Vec<Position>, own: Position, count_max: usize) -> Self {
+        // An activation without commits names no position, unless the history starts with it.
+        if entries.len() > 1 && entries.last().is_some_and(|entry| entry.number == own.number) {
+            entries.pop();
+        }
+        entries.push(own);
+        entries.drain(..entries.len().saturating_sub(count_max));
+
+        let mut entries = entries.into_iter();
+        Self { first: entries.next().unwrap_or(own), later: entries.collect() }
     }
 
     /// Returns the write that stores this history at a key.
     pub(super) fn write(&self, context: &Context, key: &str) -> Result<Write> {
         let entries = [&[self.first][..], &self.later].concat();
-        context.put(key, &encode(context.claim.lineage, &entries))
+        context.encrypted_put(key, &encode(context.claim.lineage, &entries))
     }
 
     /// Returns the lowest number of which the history knows the position.
@@ -102,30 +125,45 @@ impl History {
     }
 }
 
-/// Empties the stored history before an activation commits without a log. Reports whether there is
-/// one. The empty entry stays until the log is deleted.
+/// Returns the number of activations that a history on this store can have.
+fn entries_max(store: &Store) -> usize {
+    // One batch may contain the history, its spare copy and a record.
+    let value_bytes = store.limits.max_value_bytes.min(store.limits.max_batch_bytes / 3);
+    let room = value_bytes.saturating_sub(OVERHEAD + HEAD_BYTES) / ENTRY_BYTES;
+    room.clamp(2, ENTRIES_MAX)
+}
+
+/// Empties the stored history before an activation commits without a log. Reports whether the
+/// storage has a history. The empty entry stays until the log is deleted.
 pub(super) async fn clear(context: &Context) -> Result<bool> {
     let store = &context.barrier.inner.store;
     if store.get(HISTORY).await?.is_none() && store.get(SPARE_HISTORY).await?.is_none() {
         return Ok(false);
     }
-    context.write(vec![context.put(HISTORY, &encode(Lineage::default(), &[]))?]).await?;
+
+    let empty = context.encrypted_put(HISTORY, &encode(Lineage::default(), &[]))?;
+    context.write(vec![empty]).await?;
     Ok(true)
 }
 
 /// Returns the activations that are stored at a key. The list is empty if they are not valid.
 async fn read(context: &Context, key: &str) -> Result<Option<Vec<Position>>> {
     let Some(stored) = context.barrier.inner.store.get(key).await? else { return Ok(None) };
-    let lineage = context.claim.lineage;
     let value = match context.barrier.with_keyring(|it| it.decrypt(key, &stored.value)) {
         Err(Error::Corrupt { .. } | Error::UnknownTerm { .. }) => Default::default(),
         value => value?,
     };
+
     if let Some(&version) = value.first().filter(|version| **version > VERSION) {
         return Err(Error::corrupt(key, Corruption::Version(version)));
     }
+
     match decode(&value) {
-        Some((stored, entries)) if stored == lineage || entries.is_empty() => Ok(Some(entries)),
+        Some(StoredHistory { lineage, entries })
+            if lineage == context.claim.lineage || entries.is_empty() =>
+        {
+            Ok(Some(entries))
+        }
         _ => {
             tracing::warn!(
                 "the replication history starts again, because a snapshot was restored, an older \
@@ -147,12 +185,20 @@ fn encode(lineage: Lineage, entries: &[Position]) -> Vec<u8> {
     value
 }
 
-fn decode(value: &[u8]) -> Option<(Lineage, Vec<Position>)> {
-    let (lineage, entries) = value.strip_prefix(&[VERSION])?.split_first_chunk()?;
-    let entry = |bytes: &[u8]| {
-        let (id, number) = bytes.split_first_chunk()?;
-        let number = u64::from_be_bytes(number.try_into().ok()?);
-        Some(Position { activation: ActivationId(*id), number })
-    };
-    Some((*lineage, entries.chunks(ENTRY_BYTES).map(entry).collect::<Option<_>>()?))
+/// The content of a history entry.
+struct StoredHistory {
+    lineage: Lineage,
+    entries: Vec<Position>,
+}
+
+fn decode(value: &[u8]) -> Option<StoredHistory> {
+    let (&lineage, entries) = value.strip_prefix(&[VERSION])?.split_first_chunk()?;
+    let entries = entries.chunks(ENTRY_BYTES).map(decode_entry).collect::<Option<_>>()?;
+    Some(StoredHistory { lineage, entries })
+}
+
+fn decode_entry(bytes: &[u8]) -> Option<Position> {
+    let (id, number) = bytes.split_first_chunk()?;
+    let number = u64::from_be_bytes(number.try_into().ok()?);
+    Some(Position { activation: ActivationId(*id), number })
 }

@@ -18,12 +18,14 @@ use tokio::sync::Notify;
 use super::{
     Context,
     followers::Followers,
-    history::History,
+    history::{History, LogStart},
     owners::Owners,
     records::{EMPTY_RECORD_BYTES, RecordName},
     sequencer::Queue,
 };
-use crate::{Barrier, Class, Classifier, Error, Position, Result, entry::OVERHEAD};
+use crate::{
+    Barrier, Class, Classifier, Error, Position, Result, entry::OVERHEAD, keyring::Keyring,
+};
 
 /// Default size of the buffer, in bytes.
 const BUFFER_BYTES_MAX: usize = 64 << 20;
@@ -143,8 +145,13 @@ impl CommitLimits {
 impl LogOptions {
     /// Returns settings with a buffer of 64 MiB and a log of 128 MiB.
     pub fn new(classifier: Arc<dyn Classifier>, writable: Class, is_source: bool) -> Self {
-        let (buffer_bytes, log_bytes) = (BUFFER_BYTES_MAX, LOG_BYTES_MAX);
-        Self { classifier, writable, is_source, buffer_bytes, log_bytes }
+        Self {
+            classifier,
+            writable,
+            is_source,
+            buffer_bytes: BUFFER_BYTES_MAX,
+            log_bytes: LOG_BYTES_MAX,
+        }
     }
 }
 
@@ -160,8 +167,9 @@ impl fmt::Debug for Change {
 impl CommitLog {
     /// Reads the last number, and appends the activation to the history.
     pub(super) async fn open(context: &Arc<Context>, options: LogOptions) -> Result<Self> {
-        let (history, newest, tail) = History::append(context).await?;
+        let LogStart { history, newest, tail } = History::append(context).await?;
         let queue = Queue::new(Owners::new(&context.barrier, &options.classifier), tail);
+
         let state = State {
             newest,
             unlogged: 0,
@@ -172,6 +180,7 @@ impl CommitLog {
             buffer: VecDeque::new(),
             buffer_bytes: 0,
         };
+
         Ok(Self(Arc::new(Inner {
             context: Arc::clone(context),
             options,
@@ -213,6 +222,7 @@ impl CommitLog {
     pub async fn settled(&self) -> Result<Position> {
         let sent = self.0.state.lock().calls_sent;
         self.wait_until(|state| state.calls_ended >= sent).await?;
+
         let newest = self.0.state.lock().newest;
         let is_missing = newest.last > 0
             && self.0.context.barrier.inner.store.get(&newest.key()).await?.is_none();
@@ -220,6 +230,7 @@ impl CommitLog {
         if (is_missing && self.0.state.lock().newest == newest) || self.has_lost_gap().await? {
             return Err(self.lost_commits());
         }
+
         self.check()?;
         Ok(self.position())
     }
@@ -228,26 +239,22 @@ impl CommitLog {
     /// first commit may exceed `bytes_max`.
     pub fn buffered(&self, after: u64, bytes_max: usize) -> Result<Option<Vec<Commit>>> {
         self.check()?;
-        let (state, mut bytes) = (self.0.state.lock(), 0);
-        let Some(first) = state.index_after(after) else { return Ok(None) };
-        let fits = |commit: &&Arc<Buffered>| {
-            let is_first = bytes == 0;
-            bytes += commit.bytes;
-            is_first || bytes <= bytes_max
+
+        // The commits are decrypted outside the lock, which the sequencer needs for each batch.
+        let Some(buffered) = self.0.state.lock().commits_after(after, bytes_max) else {
+            return Ok(None);
         };
-        let commits: Vec<_> = state.buffer.range(first..).take_while(fits).cloned().collect();
-        drop(state);
-        let numbered = commits.iter().zip(after + 1..);
-        numbered
-            .map(|(commit, number)| self.decrypt(commit, number))
-            .collect::<Result<_>>()
-            .map(Some)
+
+        let numbered = buffered.iter().zip(after + 1..);
+        let commits = numbered.map(|(commit, number)| self.decrypt(commit, number));
+        commits.collect::<Result<_>>().map(Some)
     }
 
     /// Returns the time since a commit, while it is in the buffer.
     pub fn age(&self, number: u64) -> Option<Duration> {
         let state = self.0.state.lock();
-        Some(state.buffer.get(state.index_after(number.checked_sub(1)?)?)?.time.elapsed())
+        let index = state.index_after(number.checked_sub(1)?)?;
+        Some(state.buffer.get(index)?.time.elapsed())
     }
 
     /// Permits the deletion of the stored records up to a number. A later call may lower the number.
@@ -296,17 +303,22 @@ impl CommitLog {
 
     fn decrypt(&self, commit: &Buffered, number: u64) -> Result<Commit> {
         let changes = self.0.context.barrier.with_keyring(|keyring| {
-            let change = |(write, class): &(Write, Class)| {
-                let value = match write {
-                    Write::Put(key, stored) => Some(keyring.decrypt(key, stored)?),
-                    Write::Delete(_) => None,
-                };
-                Ok(Change { key: write.key().to_owned(), value, class: *class })
-            };
-            commit.writes.iter().map(change).collect()
+            commit
+                .writes
+                .iter()
+                .map(|(write, class)| decrypt_write(keyring, write, *class))
+                .collect()
         })?;
         Ok(Commit { position: self.0.history.position(number), changes })
     }
+}
+
+fn decrypt_write(keyring: &Keyring, write: &Write, class: Class) -> Result<Change> {
+    let value = match write {
+        Write::Put(key, stored) => Some(keyring.decrypt(key, stored)?),
+        Write::Delete(_) => None,
+    };
+    Ok(Change { key: write.key().to_owned(), value, class })
 }
 
 // === impl State ===
@@ -319,7 +331,9 @@ impl State {
 
     /// Continues after the record of a gap. The buffer cannot skip numbers, so it starts again.
     pub(super) fn skip_to(&mut self, record: RecordName) {
-        (self.newest, self.unlogged, self.buffer_bytes) = (record, 0, 0);
+        self.newest = record;
+        self.unlogged = 0;
+        self.buffer_bytes = 0;
         self.buffer.clear();
     }
 
@@ -334,7 +348,24 @@ impl State {
         }
     }
 
-    /// Returns the place in the buffer of the commit that follows a number.
+    /// Returns the commits after a number, or `None` if the buffer lacks the first of them. Only the
+    /// first commit may exceed `bytes_max`.
+    fn commits_after(&self, number: u64, bytes_max: usize) -> Option<Vec<Arc<Buffered>>> {
+        let first = self.index_after(number)?;
+
+        let mut commits = Vec::new();
+        let mut bytes = 0;
+        for commit in self.buffer.range(first..) {
+            bytes += commit.bytes;
+            if bytes > bytes_max && !commits.is_empty() {
+                break;
+            }
+            commits.push(Arc::clone(commit));
+        }
+        Some(commits)
+    }
+
+    /// Returns the index in the buffer of the commit that follows a number.
     fn index_after(&self, number: u64) -> Option<usize> {
         let later = usize::try_from(self.last().checked_sub(number)?).ok()?;
         self.buffer.len().checked_sub(later)

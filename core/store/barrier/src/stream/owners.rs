@@ -11,7 +11,7 @@ const KNOWN_MAX: usize = 32_768;
 /// Maximum number of owners that are examined for one key. It ends a cycle of owners.
 const STEPS_MAX: usize = 8;
 
-/// A cache of what the owners say about their keys. It does not notice commits.
+/// A cache of the rules that owners set for their keys. It does not notice commits.
 pub(super) struct Owners {
     barrier: Barrier,
     classifier: Arc<dyn Classifier>,
@@ -30,12 +30,16 @@ impl Owners {
         if rule.class != Class::Shared {
             return Ok(rule.class);
         }
-        let (mut direct, mut indirect) = (rule.owners.iter(), Vec::new());
+
+        // The key is shared only if its owners, and in turn their owners, are all shared.
+        let mut direct = rule.owners.iter();
+        let mut indirect = Vec::new();
         for _ in 0..STEPS_MAX {
             let popped: Option<String> = indirect.pop();
             let Some(owner) = popped.as_ref().or_else(|| direct.next()) else {
                 return Ok(Class::Shared);
             };
+
             let owned = self.rule_of_owned(owner, commit).await?;
             if owned.class != Class::Shared {
                 break;
@@ -57,8 +61,10 @@ impl Owners {
         if let Some(rule) = self.known.get(owner) {
             return Ok(rule.clone());
         }
+
         let stored = self.barrier.inner.store.get(owner).await?;
         let rule = self.parse(owner, stored.as_ref().map(|entry| &*entry.value))?;
+
         if self.known.len() >= KNOWN_MAX {
             self.known.clear();
         }
@@ -69,9 +75,10 @@ impl Owners {
     /// Returns the rule for the keys of an owner. A damaged owner counts as missing, so that an
     /// operator can still delete it.
     fn parse(&self, owner: &str, stored: Option<&[u8]>) -> Result<Rule> {
-        match stored.map(|stored| self.barrier.with_keyring(|it| it.decrypt(owner, stored))) {
-            None | Some(Err(Error::Corrupt { .. })) => Ok(Rule::fixed(Class::Local)),
-            Some(value) => Ok(self.classifier.rule_of_owned(owner, &value?)),
+        let Some(stored) = stored else { return Ok(Rule::fixed(Class::Local)) };
+        match self.barrier.with_keyring(|keyring| keyring.decrypt(owner, stored)) {
+            Err(Error::Corrupt { .. }) => Ok(Rule::fixed(Class::Local)),
+            value => Ok(self.classifier.rule_of_owned(owner, &value?)),
         }
     }
 }

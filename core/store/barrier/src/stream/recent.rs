@@ -38,6 +38,16 @@ pub struct ChangedKeys {
     pub progress: Option<u64>,
 }
 
+/// The result of [`RecentKeys::since`].
+#[derive(Default)]
+pub(super) struct KeysSince {
+    /// Number of all finished commits.
+    pub(super) count: u64,
+    /// The requested commits. `None` if some of them are unknown.
+    pub(super) finished: Option<Vec<KeyList>>,
+    pub(super) running: Vec<KeyList>,
+}
+
 /// The keys of the commits of one activation.
 #[derive(Default)]
 pub(super) struct RecentKeys(Mutex<State>);
@@ -106,9 +116,11 @@ impl RecentKeys {
     pub(super) fn end(&self, ticket: u64, may_have_written: bool) {
         let mut state = self.0.lock();
         let Some(keys) = state.running.remove(&ticket).filter(|_| may_have_written) else { return };
+
         state.count += 1;
         state.finished_bytes += keys.bytes();
         state.finished.push_back(keys);
+
         while state.finished_bytes > FINISHED_BYTES_MAX
             && let Some(oldest) = state.finished.pop_front()
         {
@@ -116,12 +128,17 @@ impl RecentKeys {
         }
     }
 
-    /// Returns the number of finished commits, those after the first `since`, and the running ones.
-    pub(super) fn since(&self, since: Option<u64>) -> (u64, Option<Vec<KeyList>>, Vec<KeyList>) {
+    /// Returns the keys of the commits that have finished after the first `since`, and of the running
+    /// commits.
+    pub(super) fn since(&self, since: Option<u64>) -> KeysSince {
         let state = self.0.lock();
         let later = since.and_then(|since| usize::try_from(state.count.checked_sub(since)?).ok());
         let first = later.and_then(|later| state.finished.len().checked_sub(later));
-        let finished = first.map(|first| state.finished.range(first..).cloned().collect());
-        (state.count, finished, state.running.values().cloned().collect())
+
+        KeysSince {
+            count: state.count,
+            finished: first.map(|first| state.finished.range(first..).cloned().collect()),
+            running: state.running.values().cloned().collect(),
+        }
     }
 }

@@ -39,6 +39,13 @@ pub(super) struct RecordName {
     pub(super) offset: u64,
 }
 
+/// The content of a record that lists the keys of its commits.
+pub(super) struct Record<'a> {
+    /// Number of the first commit.
+    pub(super) first: u64,
+    pub(super) keys: Vec<(&'a str, Class)>,
+}
+
 impl RecordName {
     pub(super) fn key(self) -> String {
         format!("{LOG}{}{:016x}-{:016x}", folder(self.last), self.last, self.offset)
@@ -66,6 +73,7 @@ pub(super) fn encode<'a>(first: u64, keys: impl Iterator<Item = (&'a str, Class)
     let mut value = Vec::with_capacity(256);
     value.push(VERSION);
     value.extend(first.to_be_bytes());
+
     for (key, class) in keys {
         value.push(if class == Class::Shared { SHARED } else { LOCAL });
         value.extend_from_slice(key.as_bytes());
@@ -74,10 +82,10 @@ pub(super) fn encode<'a>(first: u64, keys: impl Iterator<Item = (&'a str, Class)
     value
 }
 
-/// Returns the number of the first commit and the keys of a record. Returns `None` if the record
-/// does not tell the keys.
-pub(super) fn decode(value: &Bytes) -> Option<(u64, Vec<(&str, Class)>)> {
+/// Parses the value of a record. Returns `None` if the record is malformed or lists no keys.
+pub(super) fn decode(value: &Bytes) -> Option<Record<'_>> {
     let (first, rest) = value.strip_prefix(&[VERSION])?.split_first_chunk()?;
+
     let mut keys = Vec::new();
     for entry in rest.strip_suffix(&[0])?.split(|byte| *byte == 0) {
         let (class, key) = match entry.split_first()? {
@@ -87,7 +95,7 @@ pub(super) fn decode(value: &Bytes) -> Option<(u64, Vec<(&str, Class)>)> {
         };
         keys.push((std::str::from_utf8(key).ok()?, class));
     }
-    Some((u64::from_be_bytes(*first), keys))
+    Some(Record { first: u64::from_be_bytes(*first), keys })
 }
 
 /// Returns the name of the newest record.
@@ -103,16 +111,19 @@ pub(super) async fn newest(store: &Store) -> Result<Option<RecordName>> {
 
 /// Returns the names of the first `limit` records that have commits after the number `after`.
 pub(super) async fn after(store: &Store, after: u64, limit: usize) -> Result<Vec<RecordName>> {
-    let (first, mut found) = (folder(after), Vec::new());
+    let first = folder(after);
+    let mut found = Vec::new();
+
     for folder in store.names(LOG).await?.iter().filter(|it| **it >= first && it.ends_with('/')) {
         let prefix = format!("{LOG}{folder}");
-        // A dot sorts after the hyphen of a name.
+        // A dot sorts after the hyphen of a name, so this skips the record that ends with `after`.
         let mut cursor = Some(format!("{after:016x}."));
         while let Some(after) = cursor.take() {
             let limit = limit.saturating_sub(found.len());
             if limit == 0 {
                 return Ok(found);
             }
+
             let mut page =
                 store.page(PageRequest { prefix: &prefix, after: &after, limit }).await?;
             found.extend(page.keys.iter().filter_map(|name| RecordName::parse(name)));

@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use futures_util::future::try_join_all;
-use plugin_api::ErrorKind;
+use plugin_api::{Entry, ErrorKind};
 use storage::KeyScan;
 
 use super::{owners::Owners, records};
-use crate::{Change, Class, CommitLog, Error, Position, Result};
+use crate::{Change, Class, CommitLog, Error, Position, Result, keyring::Keyring};
 
 /// Maximum number of concurrent reads of values.
 const READS_MAX: usize = 64;
@@ -40,41 +40,56 @@ pub struct Scan {
     lists_damaged: bool,
 }
 
+/// The result of reading an entry whose key a scan has listed.
+enum ScannedEntry {
+    Deleted,
+    Damaged,
+    Decrypted(Bytes),
+}
+
 impl CommitLog {
     /// Returns the keys of the next commits after a number, and possibly some more. Returns `None`
     /// if the log does not tell them, so that a secondary needs a full copy.
     pub async fn logged_keys(&self, after: u64) -> Result<Option<LoggedKeys>> {
         self.check()?;
         let head = self.position();
-        if !(self.0.history.start()..head.number).contains(&after) {
-            return Ok(
-                (after == head.number).then(|| LoggedKeys { keys: Vec::new(), position: head })
-            );
+        if after == head.number {
+            return Ok(Some(LoggedKeys { keys: Vec::new(), position: head }));
         }
+        if !(self.0.history.start()..head.number).contains(&after) {
+            return Ok(None);
+        }
+
         let store = &self.0.context.barrier.inner.store;
         let mut names = records::after(store, after, PAGE_RECORDS_MAX).await?;
         let end = names.first().map_or(0, |first| first.offset.saturating_add(PAGE_BYTES_MAX));
         // The storage may already show the record of the running batch.
         names.retain(|name| name.last <= head.number && name.offset <= end);
-        let (mut keys, mut last) = (BTreeMap::<String, Class>::new(), after);
+
+        let mut keys = BTreeMap::<String, Class>::new();
+        let mut last = after;
         for names in names.chunks(READS_MAX) {
             let stored: Vec<String> = names.iter().map(|name| name.key()).collect();
             let values = match self.values(&stored).await {
                 Err(Error::Corrupt { .. } | Error::UnknownTerm { .. }) => return Ok(None),
                 values => values?,
             };
+
             for (name, value) in names.iter().zip(values) {
+                // A record that begins later than the next number shows that another record is missing.
                 let record = value.as_ref().and_then(records::decode);
-                let Some((_, logged)) = record.filter(|(first, _)| *first <= last + 1) else {
+                let Some(record) = record.filter(|record| record.first <= last + 1) else {
                     return Ok(None);
                 };
-                for (key, class) in logged {
+
+                for (key, class) in record.keys {
                     let widest = keys.entry(key.to_owned()).or_insert(class);
                     *widest = class.max(*widest);
                 }
                 last = name.last;
             }
         }
+
         let position = self.0.history.position(last);
         Ok((last > after).then(|| LoggedKeys { keys: keys.into_iter().collect(), position }))
     }
@@ -85,15 +100,16 @@ impl CommitLog {
         for keys in keys.chunks(READS_MAX) {
             let names: Vec<String> = keys.iter().map(|(key, _)| key.clone()).collect();
             let values = self.values(&names).await?;
+
             // The owners are read after the values. So the deletions that follow the removal of an
             // owner are never shared.
             let mut owners = self.owners();
             for ((key, (_, logged)), value) in names.into_iter().zip(keys).zip(values) {
                 let rule = self.0.options.classifier.rule(&key);
-                let class = match rule.is_owner && value.is_none() {
-                    true => *logged,
-                    false => owners.class(&rule, &[]).await?,
-                };
+                // A deleted owner no longer shows its class, so the class from the log counts.
+                let is_deleted_owner = rule.is_owner && value.is_none();
+                let class =
+                    if is_deleted_owner { *logged } else { owners.class(&rule, &[]).await? };
                 changes.push(Change { key, value, class });
             }
         }
@@ -107,9 +123,14 @@ impl CommitLog {
         let store = &self.0.context.barrier.inner.store;
         // The listings do not see the writes that wait in the journal.
         drop(store.settled().await?);
-        let keys = KeyScan::after(store.storage.clone(), LISTINGS_MAX, after);
-        let (owners, least) = (self.owners(), least.max(Class::Local));
-        Ok(Scan { log: self.clone(), keys, owners, least, lists_damaged: false })
+
+        Ok(Scan {
+            log: self.clone(),
+            keys: KeyScan::after(store.storage.clone(), LISTINGS_MAX, after),
+            owners: self.owners(),
+            least: least.max(Class::Local),
+            lists_damaged: false,
+        })
     }
 
     /// Reports whether a folder of the storage has the unencrypted records of another cluster.
@@ -132,15 +153,29 @@ impl CommitLog {
         // A storage in memory never waits, and requests need this thread too.
         tokio::task::yield_now().await;
         self.check()?;
+
         let barrier = &self.0.context.barrier;
         let reads: Vec<_> = keys.iter().map(|key| barrier.inner.store.get(key)).collect();
         let entries = try_join_all(reads).await?;
-        barrier.with_keyring(|keyring| {
-            let entries = keys.iter().zip(entries);
-            entries
-                .map(|(key, it)| it.map(|it| keyring.decrypt(key, &it.value)).transpose())
-                .collect()
-        })
+        barrier.with_keyring(|keyring| decrypt_all(keyring, keys, entries))
+    }
+}
+
+fn decrypt_all(
+    keyring: &Keyring,
+    keys: &[String],
+    entries: Vec<Option<Entry>>,
+) -> Result<Vec<Option<Bytes>>> {
+    let mut values = Vec::with_capacity(keys.len());
+    for (key, entry) in keys.iter().zip(entries) {
+        values.push(entry.map(|entry| keyring.decrypt(key, &entry.value)).transpose()?);
+    }
+    Ok(values)
+}
+
+impl From<Option<Bytes>> for ScannedEntry {
+    fn from(value: Option<Bytes>) -> Self {
+        value.map_or(Self::Deleted, Self::Decrypted)
     }
 }
 
@@ -151,27 +186,30 @@ impl Scan {
         Self { lists_damaged: true, ..self }
     }
 
-    /// Returns `None` for an entry that is gone, and `Some(None)` for a damaged one.
-    async fn values(&mut self, keys: &[String]) -> Result<Vec<Option<Option<Bytes>>>> {
+    /// Reads and decrypts the entries of listed keys.
+    async fn entries(&mut self, keys: &[String]) -> Result<Vec<ScannedEntry>> {
         match self.log.values(keys).await {
             Err(error) if self.lists_damaged && error.is_damage() => {}
-            values => return Ok(values?.into_iter().map(|value| value.map(Some)).collect()),
+            values => return Ok(values?.into_iter().map(ScannedEntry::from).collect()),
         }
-        let mut values = Vec::with_capacity(keys.len());
+
+        // One damaged entry fails the whole read, so each entry is read again on its own.
+        let mut entries = Vec::with_capacity(keys.len());
         for key in keys.chunks(1) {
-            values.push(match self.log.values(key).await {
-                Err(error) if error.is_damage() => Some(None),
-                value => value?.pop().flatten().map(Some),
+            entries.push(match self.log.values(key).await {
+                Err(error) if error.is_damage() => ScannedEntry::Damaged,
+                value => value?.pop().flatten().into(),
             });
         }
-        Ok(values)
+        Ok(entries)
     }
 
     /// Returns the next entries in the order of their keys. An empty list marks the end.
     pub async fn next(&mut self) -> Result<Vec<Change>> {
         let mut changes = Vec::new();
         while changes.is_empty() {
-            let (mut keys, mut rules) = (Vec::new(), Vec::new());
+            let mut keys = Vec::new();
+            let mut rules = Vec::new();
             while keys.len() < READS_MAX
                 && let Some(key) = self.keys.next().await?
             {
@@ -186,10 +224,17 @@ impl Scan {
                 self.keys.foreign().report();
                 break;
             }
-            let values = self.values(&keys).await?;
-            for ((key, rule), value) in keys.into_iter().zip(rules).zip(values) {
+
+            let entries = self.entries(&keys).await?;
+            for ((key, rule), entry) in keys.into_iter().zip(rules).zip(entries) {
+                // An owner may narrow the class of the rule.
                 let class = self.owners.class(&rule, &[]).await?;
-                if let Some(value) = value.filter(|_| class >= self.least) {
+                let value = match entry {
+                    ScannedEntry::Deleted => continue,
+                    ScannedEntry::Damaged => None,
+                    ScannedEntry::Decrypted(value) => Some(value),
+                };
+                if class >= self.least {
                     changes.push(Change { key, value, class });
                 }
             }

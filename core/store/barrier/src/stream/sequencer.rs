@@ -19,7 +19,7 @@ use super::{
     log::Buffered,
     owners::Owners,
     records::{self, EMPTY_RECORD_BYTES, KEY_BYTES, RecordName},
-    tail::Tail,
+    tail::{SentBatch, Tail},
 };
 use crate::{
     Class, CommitLog, Error, Result, Rule,
@@ -37,13 +37,13 @@ const RECORD_BYTES_MAX: usize = 1 << 20;
 
 /// The commits that wait for the sequencer.
 pub(super) struct Queue {
-    waiting: Vec<Waiting>,
+    waiting: Vec<WaitingCommit>,
     /// The state of the sequencer while it is idle. Whoever takes it writes the next batch.
-    idle: Option<Box<Writer>>,
+    idle: Option<Box<Sequencer>>,
 }
 
 /// A commit that has no result yet.
-struct Waiting {
+struct WaitingCommit {
     /// The first check is that of the claim.
     checks: Vec<Check>,
     writes: Vec<Write>,
@@ -61,20 +61,26 @@ struct Waiting {
 }
 
 /// The state that the sequencer keeps from one batch to the next.
-struct Writer {
+struct Sequencer {
     owners: Owners,
     /// Commits that were taken from the queue, the oldest first.
-    taken: Vec<Waiting>,
+    taken: Vec<WaitingCommit>,
     /// Maximum number of commits in the next batch.
     group_max: usize,
     tail: Tail,
 }
 
 /// Guard that ends the stream if the sequencer is interrupted, for example by a panic.
-struct Running(Option<CommitLog>);
+struct InterruptionGuard(Option<CommitLog>);
+
+/// The commits of one batch, and the value of their log record.
+struct MergedBatch<'a> {
+    group: Group<'a>,
+    value: Vec<u8>,
+}
 
 /// What the storage's answer means for the candidates of a batch.
-struct Outcome {
+struct BatchOutcome {
     /// The result of each candidate, or `None` if it must be sent again.
     results: Vec<Option<Result<Vec<Version>>>>,
     /// The record of the batch, if the batch was written with one.
@@ -84,8 +90,8 @@ struct Outcome {
 impl Queue {
     /// Creates an empty queue.
     pub(super) fn new(owners: Owners, tail: Tail) -> Self {
-        let writer = Writer { owners, taken: Vec::new(), group_max: usize::MAX, tail };
-        Self { waiting: Vec::new(), idle: Some(Box::new(writer)) }
+        let sequencer = Sequencer { owners, taken: Vec::new(), group_max: usize::MAX, tail };
+        Self { waiting: Vec::new(), idle: Some(Box::new(sequencer)) }
     }
 }
 
@@ -102,7 +108,7 @@ impl CommitLog {
     /// Gives a commit its number and writes it. This future must not be dropped.
     pub(crate) async fn commit(&self, batch: Batch, rules: Vec<Rule>) -> Result<Vec<Version>> {
         let (sender, receiver) = oneshot::channel();
-        let waiting = Waiting {
+        let waiting = WaitingCommit {
             checks: iter::once(self.0.context.claim.check()).chain(batch.checks).collect(),
             writes: batch.writes,
             classes: Vec::new(),
@@ -113,63 +119,72 @@ impl CommitLog {
             deadline: Instant::now() + WAIT_MAX,
             result: sender,
         };
+
         // A commit beyond the limits would fail the other commits of its batch at first.
         self.0.context.barrier.inner.store.check_limits(&waiting.checks, &waiting.writes)?;
+
         let idle = {
             let mut queue = self.0.queue.lock();
+            // Under the lock, so that no commit joins after an interruption has emptied the queue.
             self.check()?;
             queue.waiting.push(waiting);
             queue.idle.take()
         };
-        if let Some(writer) = idle {
-            let running = Running(Some(self.clone()));
-            match self.step(writer).await {
-                Some(writer) => drop(tokio::spawn(self.clone().drain(writer, running))),
+        if let Some(sequencer) = idle {
+            let running = InterruptionGuard(Some(self.clone()));
+            match self.step(sequencer).await {
+                Some(sequencer) => drop(tokio::spawn(self.clone().drain(sequencer, running))),
                 None => running.finish(),
             }
         }
+
         receiver.await.unwrap_or_else(|_dropped| Err(unknown_outcome()))
     }
 
-    async fn drain(self, mut writer: Box<Writer>, running: Running) {
-        while let Some(next) = self.step(writer).await {
-            writer = next;
+    /// Writes batches until no commit waits.
+    async fn drain(self, mut sequencer: Box<Sequencer>, running: InterruptionGuard) {
+        while let Some(next) = self.step(sequencer).await {
+            sequencer = next;
             // A storage in memory never waits, so this task could keep its thread for ever.
             tokio::task::coop::consume_budget().await;
         }
         running.finish();
     }
 
-    /// Writes one batch. Returns the writer if further commits wait, and else becomes idle.
-    async fn step(&self, mut writer: Box<Writer>) -> Option<Box<Writer>> {
-        writer.taken.append(&mut self.0.queue.lock().waiting);
-        let candidates = self.admit(&mut writer).await;
+    /// Writes one batch. Returns the sequencer if further commits wait, and else becomes idle.
+    async fn step(&self, mut sequencer: Box<Sequencer>) -> Option<Box<Sequencer>> {
+        sequencer.taken.append(&mut self.0.queue.lock().waiting);
+        let candidates = self.admit(&mut sequencer).await;
         if !candidates.is_empty() {
             self.0.state.lock().calls_sent += 1;
-            let outcome = self.write(&mut writer, &candidates).await;
-            self.publish(&mut writer, candidates, outcome);
+            let outcome = self.write(&mut sequencer, &candidates).await;
+            self.publish(&mut sequencer, candidates, outcome);
         }
+
+        // One lock covers the test and the change, so no commit stays in the queue of an idle sequencer.
         let mut queue = self.0.queue.lock();
-        if writer.taken.is_empty() && queue.waiting.is_empty() {
-            queue.idle = Some(writer);
+        if sequencer.taken.is_empty() && queue.waiting.is_empty() {
+            queue.idle = Some(sequencer);
             return None;
         }
-        Some(writer)
+        Some(sequencer)
     }
 
     /// Takes the candidates for the next batch, and answers the commits that are refused.
     ///
     /// No commit overtakes one that writes an owner. So the classes of a commit are those at its
     /// place in the order.
-    async fn admit(&self, writer: &mut Writer) -> Vec<Waiting> {
-        let first = writer.taken.iter().take(CANDIDATES_MAX);
+    async fn admit(&self, sequencer: &mut Sequencer) -> Vec<WaitingCommit> {
+        let first = sequencer.taken.iter().take(CANDIDATES_MAX);
         let count = first.take_while(|commit| !commit.writes_owner).count().max(1);
-        let later = writer.taken.split_off(count.min(writer.taken.len()));
-        let (mut candidates, now) = (Vec::with_capacity(count), Instant::now());
-        for mut commit in mem::replace(&mut writer.taken, later) {
+        let later = sequencer.taken.split_off(count.min(sequencer.taken.len()));
+
+        let mut candidates = Vec::with_capacity(count);
+        let now = Instant::now();
+        for mut commit in mem::replace(&mut sequencer.taken, later) {
             let admitted = match self.check() {
                 Ok(()) if commit.deadline < now => Err(busy()),
-                Ok(()) => commit.classify(&mut writer.owners).await,
+                Ok(()) => commit.classify(&mut sequencer.owners).await,
                 Err(error) => Err(error),
             };
             match admitted {
@@ -177,67 +192,93 @@ impl CommitLog {
                 Err(error) => commit.answer(Err(error)),
             }
         }
+
         storage::order_fairly(&mut candidates, &self.0.context.barrier.inner.store.limits);
         candidates
     }
 
     /// Merges candidates, and writes them together with their log record.
-    async fn write(&self, writer: &mut Writer, candidates: &[Waiting]) -> Outcome {
+    async fn write(&self, sequencer: &mut Sequencer, candidates: &[WaitingCommit]) -> BatchOutcome {
+        // The gap is closed before the merge, because this changes the number of the next commit.
         let uses_reserve = candidates.first().is_some_and(|it| storage::uses_reserve(&it.writes));
-        let closed = self.close_gap(&mut writer.tail, uses_reserve).await;
-        let (group, value) = self.merge(candidates, writer.group_max);
+        let closed = self.close_gap(&mut sequencer.tail, uses_reserve).await;
+        let MergedBatch { group, value } = self.merge(candidates, sequencer.group_max);
+
         let logged = match closed {
-            Ok(()) => self.send_logged(&group, &value, &mut writer.tail).await,
+            Ok(()) => self.send_logged(&group, &value, &mut sequencer.tail).await,
             Err(error) => Err(error),
         };
-        let (sent, record) = match logged {
-            Ok((versions, name)) => (Ok(versions), Some(name)),
+        let sent = match logged {
             Err(error) if self.fits_gap(&group, &error) => {
-                (self.send_unlogged(&group, &value, &mut writer.tail).await, None)
+                self.send_unlogged(&group, &value, &mut sequencer.tail).await
             }
-            Err(error) => (Err(error), None),
+            logged => logged,
         };
+
+        self.outcome(sequencer, candidates, &group, sent)
+    }
+
+    /// Divides the result of a batch among its candidates. Also sets the size of the next batch, and
+    /// ends the stream if the error requires it.
+    fn outcome(
+        &self,
+        sequencer: &mut Sequencer,
+        candidates: &[WaitingCommit],
+        group: &Group<'_>,
+        sent: Result<SentBatch>,
+    ) -> BatchOutcome {
+        let record = sent.as_ref().ok().and_then(|sent| sent.record);
         let result = match sent {
-            Ok(versions) => Ok(versions),
+            Ok(sent) => Ok(sent.versions),
             Err(Error::Storage(error)) => Err(error),
             Err(error) => {
                 let results = candidates.iter().map(|_| Some(Err(error.clone()))).collect();
-                return Outcome { results, record: None };
+                return BatchOutcome { results, record: None };
             }
         };
         let results = group.results(candidates, &result);
+
         // A batch that was refused as a whole is divided until the commit is found that causes this.
         let is_refused = results.iter().all(Option::is_none);
-        writer.group_max = if is_refused { group.len().div_ceil(2) } else { usize::MAX };
+        sequencer.group_max = if is_refused { group.len().div_ceil(2) } else { usize::MAX };
+
         let explained = |error| explain_under_claim(Error::Storage(error));
         let results = results.into_iter().map(|it| it.map(|it| it.map_err(explained))).collect();
         if let Some(ending) = result.err().and_then(|error| Ending::after(&explained(error))) {
             self.0.context.lifetime.end(ending);
         }
-        Outcome { results, record }
+        BatchOutcome { results, record }
     }
 
     /// Returns as many candidates as fit into a batch together with their log record, and the value
     /// of this record. If the keys of a single commit do not fit, the record has none.
-    fn merge<'a>(&self, candidates: &'a [Waiting], mut group_max: usize) -> (Group<'a>, Vec<u8>) {
+    fn merge<'a>(&self, candidates: &'a [WaitingCommit], mut group_max: usize) -> MergedBatch<'a> {
         let storage = self.0.context.barrier.inner.store.limits;
         let limits = storage.with_batches(self.limits().writes, self.limits().bytes);
         let first = self.0.state.lock().newest.last + 1;
         let without_keys = || records::encode(first, iter::empty());
+
         loop {
             let group = Group::new(candidates, &limits, group_max);
             if !self.0.options.is_source {
-                return (group, without_keys());
+                return MergedBatch { group, value: without_keys() };
             }
-            let members = candidates.iter().zip(group.members()).filter(|(_, is)| **is);
+
+            let members =
+                candidates.iter().zip(group.members()).filter(|(_, is_member)| **is_member);
             let value = records::encode(first, members.flat_map(|(commit, _)| commit.logged()));
-            let room = limits.max_batch_bytes.saturating_sub(group.bytes()) + EMPTY_RECORD_BYTES;
-            let room = (room - KEY_BYTES).min(storage.max_value_bytes).min(RECORD_BYTES_MAX);
-            match (value.len() + OVERHEAD <= room, group.len()) {
-                (true, _) => return (group, value),
-                (false, 0 | 1) => return (group, without_keys()),
-                (false, members) => group_max = members / 2,
+
+            // `limits` has already set aside the size of a record without keys.
+            let free = limits.max_batch_bytes.saturating_sub(group.bytes()) + EMPTY_RECORD_BYTES;
+            let room = (free - KEY_BYTES).min(storage.max_value_bytes).min(RECORD_BYTES_MAX);
+            if value.len() + OVERHEAD <= room {
+                return MergedBatch { group, value };
             }
+            if group.len() <= 1 {
+                return MergedBatch { group, value: without_keys() };
+            }
+
+            group_max = group.len() / 2;
         }
     }
 
@@ -253,16 +294,25 @@ impl CommitLog {
     }
 
     /// Advances the position, and then answers the candidates that have a result.
-    fn publish(&self, writer: &mut Writer, candidates: Vec<Waiting>, outcome: Outcome) {
-        let (mut again, mut answers, mut written) = (Vec::new(), Vec::new(), Vec::new());
+    fn publish(
+        &self,
+        sequencer: &mut Sequencer,
+        candidates: Vec<WaitingCommit>,
+        outcome: BatchOutcome,
+    ) {
+        let mut again = Vec::new();
+        let mut answers = Vec::new();
+        let mut written = Vec::new();
         let now = Instant::now();
+
         for (commit, result) in candidates.into_iter().zip(outcome.results) {
             let Some(result) = result else {
                 again.push(commit);
                 continue;
             };
+
             if commit.writes_owner {
-                commit.writes.iter().for_each(|write| writer.owners.forget(write.key()));
+                commit.writes.iter().for_each(|write| sequencer.owners.forget(write.key()));
             }
             if result.is_ok() && self.0.options.is_source {
                 let writes = commit.writes.into_iter().zip(commit.classes).collect();
@@ -270,7 +320,8 @@ impl CommitLog {
             }
             answers.push((commit.result, result));
         }
-        writer.taken.splice(0..0, again);
+        sequencer.taken.splice(0..0, again);
+
         let mut state = self.0.state.lock();
         state.calls_ended += 1;
         match outcome.record {
@@ -279,6 +330,8 @@ impl CommitLog {
         }
         state.append(written, self.0.options.buffer_bytes);
         drop(state);
+
+        // The answers come last, so that the position includes a commit when its caller continues.
         for (sender, result) in answers {
             // If this fails, the process is stopping.
             drop(sender.send(result));
@@ -292,18 +345,22 @@ fn busy() -> Error {
     Error::Storage(plugin_api::Error::new(ErrorKind::Timeout, message))
 }
 
-// === impl Waiting ===
+// === impl WaitingCommit ===
 
-impl Waiting {
+impl WaitingCommit {
     /// Finds the classes of the writes. Fails if the commit may not write one of them.
     async fn classify(&mut self, owners: &mut Owners) -> Result<()> {
         let changed: &[Write] = if self.writes_owner { &self.writes } else { &[] };
+
+        // A commit that was a candidate for an earlier batch has its classes already.
         for (write, rule) in self.writes.iter().zip(&self.rules).skip(self.classes.len()) {
             let class = owners.class(rule, changed).await?;
             if class > self.writable {
                 return Err(Error::Replicated(write.key().to_owned()));
             }
-            self.followers.iter().try_for_each(|it| followers::check(it, write, class))?;
+            if let Some(followers) = &self.followers {
+                followers::check(followers, write, class)?;
+            }
             self.classes.push(class);
         }
         Ok(())
@@ -321,7 +378,7 @@ impl Waiting {
     }
 }
 
-impl GroupMember for Waiting {
+impl GroupMember for WaitingCommit {
     fn checks(&self) -> &[Check] {
         &self.checks
     }
@@ -331,15 +388,15 @@ impl GroupMember for Waiting {
     }
 }
 
-// === impl Running ===
+// === impl InterruptionGuard ===
 
-impl Running {
+impl InterruptionGuard {
     fn finish(mut self) {
         self.0 = None;
     }
 }
 
-impl Drop for Running {
+impl Drop for InterruptionGuard {
     fn drop(&mut self) {
         let Some(log) = &self.0 else { return };
         log.0.context.lifetime.end(Ending::Outdated);

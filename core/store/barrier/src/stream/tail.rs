@@ -10,14 +10,20 @@
 
 use std::iter;
 
-use plugin_api::{Check, ErrorKind, Version, Write};
+use plugin_api::{Check, Version, Write};
 use storage::{Group, RESERVE_KEY};
 
 use super::{
     HISTORY,
     records::{self, HEAD_BYTES, RecordName},
 };
-use crate::{CommitLog, Error, Result, commit::Batch, entry::OVERHEAD, store::Mode};
+use crate::{
+    CommitLog, Error, Result,
+    commit::{Batch, only_deletes},
+    entry::OVERHEAD,
+    reserve::is_rejected_as_full,
+    store::Mode,
+};
 
 /// Number of commits that a gap takes. The last one changes no data. Stored logs rely on this value.
 pub(super) const GAP_COMMITS: u64 = 1 << 20;
@@ -32,6 +38,13 @@ pub(super) struct Tail {
     gap: Option<Vec<u8>>,
     /// One key of the gap, as a record lists it.
     deleted_key: Vec<u8>,
+}
+
+/// A batch that the storage has written.
+pub(super) struct SentBatch {
+    pub(super) versions: Vec<Version>,
+    /// The log record of the batch. `None` if the batch is part of a gap.
+    pub(super) record: Option<RecordName>,
 }
 
 impl Tail {
@@ -49,19 +62,23 @@ impl CommitLog {
     /// Stores the records of a gap and the history, if the log has a gap.
     pub(super) async fn close_gap(&self, tail: &mut Tail, uses_reserve: bool) -> Result<()> {
         let Some(value) = &tail.gap else { return Ok(()) };
-        let (context, used) = (&self.0.context, self.0.state.lock().unlogged);
+        let context = &self.0.context;
+        let used = self.0.state.lock().unlogged;
         let first = self.0.state.lock().newest.next(used, value);
+
         // The record of the unused numbers repeats a key, because one without keys needs a full copy.
         let mut unused = records::encode(first.last + 1, iter::empty());
         unused.extend_from_slice(&tail.deleted_key);
         let name = first.next(GAP_COMMITS - used, &unused);
+
         let mut writes =
             Vec::from_iter(uses_reserve.then(|| Write::Delete(RESERVE_KEY.to_owned())));
         writes.extend([
             self.0.history.write(context, HISTORY)?,
-            context.put(&first.key(), value)?,
-            context.put(&name.key(), &unused)?,
+            context.encrypted_put(&first.key(), value)?,
+            context.encrypted_put(&name.key(), &unused)?,
         ]);
+
         let versions = self.send(&[context.claim.check()], writes, tail).await?;
         *tail = Tail::at(name.key(), versions.last());
         self.0.state.lock().skip_to(name);
@@ -70,37 +87,45 @@ impl CommitLog {
 
     /// Reports whether the storage has the history that the present gap has deleted.
     pub(super) async fn has_lost_gap(&self) -> Result<bool> {
-        let gap = || Some(self.0.state.lock()).filter(|it| it.unlogged > 0).map(|it| it.newest);
-        let before = gap();
+        let before = self.record_before_gap();
         if before.is_none() || self.0.context.barrier.inner.store.get(HISTORY).await?.is_none() {
             return Ok(false);
         }
+
         // A running batch may have closed the gap.
         let sent = self.0.state.lock().calls_sent;
         self.wait_until(|state| state.calls_ended >= sent).await?;
-        Ok(gap() == before)
+        Ok(self.record_before_gap() == before)
     }
 
-    /// Sends a batch with its record, which has this value. Also returns the name of the record.
+    /// Returns the newest record if a gap follows it.
+    fn record_before_gap(&self) -> Option<RecordName> {
+        let state = self.0.state.lock();
+        (state.unlogged > 0).then_some(state.newest)
+    }
+
+    /// Sends a batch with its record, which has this value.
     pub(super) async fn send_logged(
         &self,
         group: &Group<'_>,
         value: &[u8],
         tail: &mut Tail,
-    ) -> Result<(Vec<Version>, RecordName)> {
+    ) -> Result<SentBatch> {
         let name = self.0.state.lock().newest.next(group.len() as u64, value);
-        let (key, writes) = (name.key(), group.writes().iter().cloned());
-        let writes = writes.chain([self.0.context.put(&key, value)?]).collect();
+        let key = name.key();
+        let record = self.0.context.encrypted_put(&key, value)?;
+        let writes = group.writes().iter().cloned().chain([record]).collect();
+
         let versions = self.send(group.checks(), writes, tail).await?;
         *tail = Tail::at(key, versions.last());
-        Ok((versions, name))
+        Ok(SentBatch { versions, record: Some(name) })
     }
 
     /// Reports whether a batch that has failed with this error may be sent without its record.
     pub(super) fn fits_gap(&self, group: &Group<'_>, error: &Error) -> bool {
-        matches!(error, Error::Storage(it) if it.kind == ErrorKind::Full && !it.maybe_applied)
+        matches!(error, Error::Storage(cause) if is_rejected_as_full(cause))
             && self.0.context.barrier.inner.store.mode == Mode::Checked
-            && group.writes().iter().all(|write| matches!(write, Write::Delete(_)))
+            && only_deletes(group.writes())
             && self.0.state.lock().unlogged + (group.len() as u64) < GAP_COMMITS
     }
 
@@ -110,25 +135,37 @@ impl CommitLog {
         group: &Group<'_>,
         value: &[u8],
         tail: &mut Tail,
-    ) -> Result<Vec<Version>> {
+    ) -> Result<SentBatch> {
         let writes = group.writes().iter().cloned().chain([Write::Delete(HISTORY.to_owned())]);
         let versions = self.send(group.checks(), writes.collect(), tail).await?;
+
+        self.add_to_gap(value, tail);
+        Ok(SentBatch { versions, record: None })
+    }
+
+    /// Adds the keys of a record with this value to the gap. Begins a gap if there is none.
+    fn add_to_gap(&self, value: &[u8], tail: &mut Tail) {
         let lacks_keys = tail.gap.as_ref().is_some_and(|record| record.len() == HEAD_BYTES);
         let record = tail.gap.get_or_insert_with(|| {
+            // The batch has deleted the history, so its return would show a lost commit.
             tail.anchors.retain(|check| check.key() != HISTORY);
             tail.anchors.push(Check::Absent(HISTORY.to_owned()));
             records::encode(self.0.state.lock().newest.last + 1, iter::empty())
         });
-        let (keys, limits) = (value.get(HEAD_BYTES..).unwrap_or_default(), self.limits());
+
+        let keys = value.get(HEAD_BYTES..).unwrap_or_default();
         if let Some(key) = keys.split_inclusive(|byte| *byte == 0).next() {
             key.clone_into(&mut tail.deleted_key);
         }
+
+        // A record lists either all keys of its commits or none, which stands for any key.
+        let limits = self.limits();
         let room = RECORD_BYTES_MAX.min(limits.value_bytes).min(limits.bytes / 2);
-        match lacks_keys || keys.is_empty() || record.len() + keys.len() + OVERHEAD > room {
-            true => record.truncate(HEAD_BYTES),
-            false => record.extend_from_slice(keys),
+        if lacks_keys || keys.is_empty() || record.len() + keys.len() + OVERHEAD > room {
+            record.truncate(HEAD_BYTES);
+        } else {
+            record.extend_from_slice(keys);
         }
-        Ok(versions)
     }
 
     /// Sends a batch, and ends the stream if the storage has lost the end of the log. If one of
@@ -139,16 +176,23 @@ impl CommitLog {
         writes: Vec<Write>,
         tail: &Tail,
     ) -> Result<Vec<Version>> {
-        let (barrier, own) = (&self.0.context.barrier, checks.len());
-        let (store, mut checks) = (&barrier.inner.store, checks.to_vec());
+        let barrier = &self.0.context.barrier;
+        let store = &barrier.inner.store;
+
+        // The anchors come last, so the indexes of the caller's checks stay the same.
+        let first_anchor = checks.len();
+        let mut checks = checks.to_vec();
         if store.mode == Mode::Checked {
-            let room = store.limits.max_batch_ops.saturating_sub(own);
+            let room = store.limits.max_batch_ops.saturating_sub(first_anchor);
             checks.extend(tail.anchors.iter().take(room).cloned());
         }
+
         let batch = Batch { checks, writes, ..Batch::default() };
         let prepared = barrier.with_keyring(|keyring| store.prepare(batch, Some(keyring)))?;
         match store.apply(prepared).await {
-            Err(Error::Storage(it)) if it.failed_check.is_some_and(|at| at as usize >= own) => {
+            Err(Error::Storage(error))
+                if error.failed_check.is_some_and(|index| index as usize >= first_anchor) =>
+            {
                 Err(self.lost_commits())
             }
             result => result,
