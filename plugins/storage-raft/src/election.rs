@@ -1,11 +1,24 @@
 //! When a node votes, when it stands for election, and when a leader resigns.
 //!
-//! [`Election`] has the states and the timer. This module gives it the events, and carries out its
-//! steps. Safety rests on one rule, [`Node::is_free`]: a node neither votes nor stands while a
-//! lease may depend on it. Only a transfer skips it, because the leader has given up its lease
-//! then. openraft compares the terms and the logs.
+//! The work has three parts:
+//!
+//! - [`state`] has the states and the timer. It decides *when* this node acts.
+//! - This file passes the events to that state, and carries out the steps that the state returns.
+//! - [`voting`] decides *whether* this node may vote, for another node or for itself.
+//!
+//! An election runs like this:
+//!
+//! 1. The timer ends, and [`Node::stand`] asks the voters for pre-votes, which raise no term.
+//! 2. Each voter answers in [`Node::answer_pre_vote`].
+//! 3. With a majority of pre-votes, openraft begins a new term and asks for votes.
+//! 4. Each voter answers in [`Node::answer_vote`]. openraft compares the terms and the logs.
+//!
+//! Safety rests on one rule, [`Node::is_free_of_leases`]: a node neither votes nor stands while a
+//! lease may depend on it. Only a transfer of the leadership ends a promise early, because the
+//! leader has given up its lease by then.
 
 mod state;
+mod voting;
 
 use std::{
     hash::{BuildHasher as _, RandomState},
@@ -24,7 +37,6 @@ pub(crate) use self::state::Election;
 use self::state::{Ballot, Moment, Step};
 use crate::{
     log::VoteObserver,
-    message::{Candidacy, ReplyBody, Transfer, VoteReply},
     node::Node,
     settings::HEARTBEAT,
     types::{NodeId, Vote},
@@ -38,27 +50,33 @@ pub(crate) async fn run(node: Weak<Node>) {
         sleep(pause).await;
         let Some(node) = node.upgrade() else { return };
 
+        // A late wakeup means that this process was stalled, so the leader may not have been silent.
         let stall = due.elapsed();
         if stall > HEARTBEAT {
             node.peers.record_delay(stall);
-            node.with_election(|it, at| it.resume(at, stall));
+            node.with_election(|election, at| election.resume(at, stall));
         }
 
         // This fails only if openraft has stopped. `Storage::health` reports that.
         node.tick(pause).await.ok();
 
+        // The pause has an upper limit, because an event can shorten the timer and wakes no task.
         let time_left = node.election.lock().time_left(Instant::now());
         pause = time_left.clamp(HEARTBEAT / 10, HEARTBEAT);
     }
 }
 
+/// Holds the election timer while the log syncs a vote, which can take long on a slow disk.
 #[async_trait]
 impl VoteObserver for Weak<Node> {
     async fn saving(&self, vote: &Vote, saved: BoxFuture<'_, io::Result<()>>) -> io::Result<()> {
         let Some(node) = self.upgrade() else { return saved.await };
-        if !vote.committed {
-            let before = node.election.lock().record_vote();
-            if before == Ballot::WithoutWinner {
+
+        // openraft calls a vote "committed" if it names an elected leader instead of a candidate.
+        let is_for_candidate = !vote.committed;
+        if is_for_candidate {
+            let previous_ballot = node.election.lock().record_vote();
+            if previous_ballot == Ballot::WithoutWinner {
                 node.peers.back_off();
             }
         }
@@ -71,35 +89,39 @@ impl VoteObserver for Weak<Node> {
 }
 
 impl Node {
-    /// Gives the state an event that happens now.
+    /// Calls `event` with the locked election state and the present inputs of its timer.
     pub(crate) fn with_election<T>(&self, event: impl FnOnce(&mut Election, Moment) -> T) -> T {
-        let random = RandomState::new().hash_one(()) >> u32::BITS;
+        let random = random_number();
         let at = Moment {
             now: Instant::now(),
             timeout: self.peers.timeout(),
             promised: self.promise.remaining(),
-            random: u32::try_from(random).unwrap_or_default(),
+            random,
         };
+
         event(&mut self.election.lock(), at)
     }
 
     /// Restarts the election timer.
     pub(crate) fn postpone_election(&self) {
-        self.with_election(|it, at| it.postpone(at, Duration::ZERO));
+        self.with_election(|election, at| election.postpone(at, Duration::ZERO));
     }
 
-    /// Lets this node stand as soon as its promise ends, because the leader has closed a connection.
-    /// A leader that only reconnects restarts the timer with its next request.
+    /// Lets this node stand as soon as its promise ends, if `peer` is the leader and has closed a
+    /// connection. A leader that only reconnects restarts the timer with its next request.
     pub(crate) fn leader_disconnected(&self, peer: &NodeId) {
         if self.metrics.borrow_watched().current_leader.as_ref() != Some(peer) {
             return;
         }
 
+        // All followers lose the leader at once. They stand one after the other, so that they do not
+        // split the votes.
         let candidates = self.candidates();
-        let others = candidates.iter().filter(|id| *id != peer);
-        let rank = others.take_while(|id| **id != self.id).count();
+        let survivors = candidates.iter().filter(|id| *id != peer);
+        let rank = survivors.take_while(|id| **id != self.id).count();
         let lag = self.promise.duration() / 8 * u32::try_from(rank).unwrap_or_default();
-        self.with_election(|it, at| it.lose_leader(at, lag));
+
+        self.with_election(|election, at| election.lose_leader(at, lag));
     }
 
     /// Returns the voters in the order in which they should stand. Witnesses come last, because they
@@ -111,11 +133,12 @@ impl Node {
         voters
     }
 
+    /// Advances the election state after the timer has slept for `pause`, and carries out its step.
     async fn tick(&self, pause: Duration) -> Result<()> {
         let term = self.metrics.borrow_watched().current_term;
         let step = if self.is_leader() {
             let confirmed_at = self.confirmed_at(term);
-            self.with_election(|it, at| it.tick_as_leader(at, pause, confirmed_at))
+            self.with_election(|election, at| election.tick_as_leader(at, pause, confirmed_at))
         } else {
             self.with_election(Election::tick)
         };
@@ -134,96 +157,37 @@ impl Node {
             return Ok(());
         }
 
+        // The guard prevents a new promise until openraft has the call. A later request of a leader
+        // cancels the pre-votes (assumption 5 in `internals.rs`).
         let _voting = self.promise.begin_vote().await;
-        let own = self.own_vote().await?;
-        // An event during the wait may have restarted the timer.
-        if !self.is_free(&own) || !self.election.lock().is_due(Instant::now()) {
+        let own_vote = self.own_vote().await?;
+        if !self.is_free_of_leases(&own_vote) {
+            return Ok(());
+        }
+
+        // An event during the two waits above may have restarted the timer.
+        if !self.election.lock().is_due(Instant::now()) {
             return Ok(());
         }
 
         self.with_election(Election::stand);
-        self.ask_for_pre_votes(own).await
-    }
-
-    /// Learns that a leader has given up its lease, and stands at once if it is the successor.
-    pub(crate) async fn answer_transfer(&self, transfer: Transfer) -> Result<ReplyBody> {
-        self.promise.release(transfer.from.term);
-        self.postpone_election();
-        self.deliver_transfer(transfer).await
+        self.ask_for_pre_votes(own_vote).await
     }
 
     /// Ends the leadership of this node, unless its server still relies on the lease.
+    ///
+    /// openraft stops leading when it sees a later term. So this node votes in the next term for a
+    /// node that does not exist, as in the first step of a [take-over](crate::take_over).
     async fn resign(&self, term: u64) -> Result<()> {
         if self.lock.give_up_term(term) {
             self.vote_for_imaginary_leader().await?;
         }
         Ok(())
     }
+}
 
-    /// Reports whether no lease depends on this node, whose vote is `own`: neither another leader's,
-    /// to which it has given a promise, nor its own.
-    fn is_free(&self, own: &Vote) -> bool {
-        let term = own.leader_id.term;
-        let is_leader = own.committed && own.leader_id.voted_for == self.id;
-        if !self.promise.remaining().is_zero() || (is_leader && !self.lock.has_given_up(term)) {
-            return false;
-        }
-
-        // openraft stops leading when it sees a later term. The server may still hold the lock of an
-        // earlier one, or be about to renew it.
-        self.lock.give_up_term(term.saturating_sub(1))
-    }
-
-    /// Tells a candidate whether this node would vote for it.
-    pub(crate) async fn answer_pre_vote(&self, candidacy: Candidacy) -> Result<ReplyBody> {
-        // The promises of the followers end at slightly different times.
-        let remaining = self.promise.remaining();
-        if remaining < self.promise.duration() / 2 {
-            sleep(remaining).await;
-        }
-
-        let own = self.own_vote().await?;
-        let own_last = self.last_entry();
-        let vote = Vote::from(candidacy.vote);
-        let last = candidacy.last.map(Into::into);
-        let is_better =
-            last > own_last || (last == own_last && !self.goes_before(&vote.leader_id.voted_for));
-        let is_granted =
-            is_better && vote >= own && self.is_free(&own) && !self.loss_forbids_vote(last);
-
-        if is_granted {
-            let sync_time = self.log.sync_time();
-            self.with_election(|it, at| it.defer(at, sync_time));
-        }
-        Ok(ReplyBody::Voted(VoteReply {
-            vote: own.into(),
-            last: own_last.map(Into::into),
-            is_granted,
-        }))
-    }
-
-    /// Reports whether this node stands at the same time as `other`, and comes first.
-    fn goes_before(&self, other: &NodeId) -> bool {
-        self.with_election(|it, at| it.is_competing(at))
-            && self.candidates().iter().take_while(|id| *id != other).any(|id| *id == self.id)
-    }
-
-    /// Votes for a candidate, if the rules allow it.
-    pub(crate) async fn answer_vote(&self, candidacy: Candidacy) -> Result<ReplyBody> {
-        if self.loss_forbids_vote(candidacy.last.map(Into::into)) {
-            return Ok(ReplyBody::refused("this node has lost entries and does not vote yet"));
-        }
-
-        let _voting = self.promise.begin_vote().await;
-        let own = self.own_vote().await?;
-        // Only the leader of the term before the candidate's term can have asked for a transfer.
-        if candidacy.is_transfer && candidacy.vote.term.checked_sub(1) == Some(own.leader_id.term) {
-            self.promise.release(own.leader_id.term);
-        }
-        if !self.is_free(&own) {
-            return Ok(ReplyBody::refused("a leader still relies on this node"));
-        }
-
-        Ok(ReplyBody::Voted(self.cast_vote(candidacy, own).await?))
-    }
+/// Returns a random number for the timer. Each `RandomState` hashes with other keys.
+fn random_number() -> u32 {
+    let upper_half = RandomState::new().hash_one(()) >> u32::BITS;
+    u32::try_from(upper_half).unwrap_or_default()
 }

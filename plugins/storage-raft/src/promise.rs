@@ -29,9 +29,10 @@ const STORE_RETRY: Duration = Duration::from_secs(30);
 /// The promise of this node.
 pub(crate) struct Promise {
     state: Mutex<Promises>,
-    /// The time that the leader needs for a lease without gaps.
+    /// Duration of a promise that gives the leader a lease without gaps.
     wanted: Mutex<AdaptiveTimeout>,
-    /// Held from the decision to vote until openraft has the vote, so that no promise comes between.
+    /// Mutex that is held from the decision to vote until openraft has the vote. The node would
+    /// break a promise that it gave in between.
     voting: tokio::sync::Mutex<()>,
 }
 
@@ -78,7 +79,8 @@ impl Promise {
         self.wanted.lock().require(gap * 5 / 2);
     }
 
-    /// Keeps the stored time equal to the wanted one.
+    /// Writes the wanted duration of a promise to the folder whenever it changes. Runs until the
+    /// node stops.
     pub(crate) async fn keep_stored(self: Arc<Self>, folder: NodeFolder) {
         loop {
             sleep(HEARTBEAT).await;

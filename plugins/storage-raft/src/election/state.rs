@@ -1,4 +1,4 @@
-//! The states of a node in the elections. They read no clock, and send nothing.
+//! The states of a node in the elections, and its timer. This code reads no clock and sends nothing.
 //!
 //! ```text
 //! Following ── timer ends ──▶ Standing ── wins ──▶ Leading
@@ -9,12 +9,21 @@
 //! A request of a leader leads from each state to `Following`. The states decide only when a node
 //! acts. Whether it may vote depends on its [promise](crate::promise).
 
-use std::time::{Duration, Instant};
+use std::{
+    ops::Range,
+    time::{Duration, Instant},
+};
 
 use crate::settings::TIMEOUT_MAX;
 
 /// Time for which a leader waits for a majority, in addition to its timeout.
 const MAJORITY_WAIT: Duration = Duration::from_secs(3);
+
+/// Random part of the timer, in thousandths of the timeout.
+const USUAL_SHARE: Range<u32> = 500..1000;
+/// Random part of the timer before the first attempt to replace a leader. It is shorter than
+/// [`USUAL_SHARE`], so that a failover takes less than a second.
+const FAILOVER_SHARE: Range<u32> = 400..550;
 
 /// The time of an event, and the other inputs of the timer at that time.
 #[derive(Clone, Copy)]
@@ -22,17 +31,27 @@ pub(crate) struct Moment {
     pub(crate) now: Instant,
     /// The time in which a working member is expected to answer.
     pub(crate) timeout: Duration,
-    /// The rest of this node's promise.
+    /// Time until this node's promise ends.
     pub(crate) promised: Duration,
     /// Any random number.
     pub(crate) random: u32,
+}
+
+impl Moment {
+    /// Returns a random share of the timeout, from a range in thousandths.
+    fn share_of_timeout(self, range: Range<u32>) -> Duration {
+        let thousandths = range.start + self.random % (range.end - range.start);
+        self.timeout * thousandths / 1000
+    }
 }
 
 /// What a node must do after a tick of its timer.
 #[derive(Debug, Eq, PartialEq)]
 pub(crate) enum Step {
     Wait,
+    /// Ask the voters for pre-votes.
     Stand,
+    /// Stop leading, because no majority answers.
     Resign,
 }
 
@@ -49,20 +68,23 @@ pub(crate) struct Election {
 
 #[derive(Clone, Copy)]
 enum Role {
-    /// Has just started, or has heard from a leader.
+    /// The node has just started, or has heard from a leader.
     Following,
-    /// Has asked for pre-votes.
+    /// The node has asked for pre-votes.
     Standing { since: Instant },
-    /// Has let another candidate go first, possibly after it has stood itself.
+    /// The node has let another candidate go first, possibly after it has stood itself.
     Deferring { stood_at: Option<Instant> },
-    /// Is the leader. A majority has answered up to `confirmed_at`, and then not for `unanswered`.
+    /// The node is the leader. A majority has answered its requests up to `confirmed_at`, and has
+    /// been silent for `unanswered` since then.
     Leading { confirmed_at: Option<Instant>, unanswered: Duration },
 }
 
-/// The last election in which this node has voted.
+/// The result of the last election in which this node has voted.
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(crate) enum Ballot {
+    /// The node has seen a leader since its last vote, or has not voted since its start.
     Decided,
+    /// The node has seen no leader since its last vote.
     WithoutWinner,
 }
 
@@ -90,6 +112,7 @@ impl Election {
         self.stands_at.saturating_duration_since(now)
     }
 
+    /// Reports whether the timer has ended. The timer cannot end during the sync of a vote.
     pub(crate) fn is_due(&self, now: Instant) -> bool {
         now >= self.stands_at && !self.is_saving_vote()
     }
@@ -99,7 +122,7 @@ impl Election {
         self.stood_at().is_some_and(|stood_at| at.now - stood_at < at.timeout / 4)
     }
 
-    /// A tick of the timer on a node that does not lead.
+    /// Returns the next step of a node that does not lead.
     pub(crate) fn tick(&mut self, at: Moment) -> Step {
         if let Role::Leading { .. } = self.role {
             self.role = Role::Following;
@@ -108,14 +131,17 @@ impl Election {
         if self.is_due(at.now) { Step::Stand } else { Step::Wait }
     }
 
-    /// A tick of the timer on the leader, after a planned `pause`. A leader that no majority answers
-    /// resigns. Otherwise the followers that still hear it would never vote for another node.
+    /// Returns the next step of the leader, whose timer has just slept for `pause`.
+    ///
+    /// A leader that no majority answers resigns. Otherwise the followers that still hear it would
+    /// never vote for another node.
     pub(crate) fn tick_as_leader(
         &mut self,
         at: Moment,
         pause: Duration,
         confirmed_at: Option<Instant>,
     ) -> Step {
+        // Only the planned pauses count, so a stall of this process does not make it resign.
         let unanswered = match self.role {
             Role::Leading { confirmed_at: before, unanswered } if before == confirmed_at => {
                 unanswered + pause
@@ -127,34 +153,37 @@ impl Election {
         if unanswered > MAJORITY_WAIT + at.timeout {
             return Step::Resign;
         }
+
         self.record_winner(at);
         Step::Wait
     }
 
-    /// This node has accepted a request of a leader.
+    /// Records that this node has accepted a request of a leader.
     pub(crate) fn follow(&mut self, at: Moment) {
         self.role = Role::Following;
         self.record_winner(at);
     }
 
-    /// The leader has closed a connection, so this node stands `lag` after the end of its promise.
+    /// Sets the timer to `lag` after the end of the promise, because the leader has disconnected.
     pub(crate) fn lose_leader(&mut self, at: Moment, lag: Duration) {
         self.stands_at = at.now + at.promised + lag;
     }
 
-    /// This node has had no processor, so it cannot tell whether the others were silent meanwhile.
+    /// Extends the timer after a stall of this process. The node cannot tell whether the other
+    /// members were silent during that time.
     pub(crate) fn resume(&mut self, at: Moment, stall: Duration) {
         self.stands_at += stall.min(at.timeout);
     }
 
-    /// This node asks for pre-votes.
+    /// Records that this node asks for pre-votes, and starts the timer for the next attempt.
     pub(crate) fn stand(&mut self, at: Moment) {
         self.role = Role::Standing { since: at.now };
         self.postpone(at, Duration::ZERO);
     }
 
-    /// This node has granted a pre-vote. It waits for the candidate only once, because a candidate
-    /// that never wins must not keep it from standing.
+    /// Restarts the timer after this node has granted a pre-vote, so that the candidate can win.
+    ///
+    /// The node waits only once, because a candidate that never wins must not keep it from standing.
     pub(crate) fn defer(&mut self, at: Moment, sync_time: Duration) {
         if let Role::Following | Role::Standing { .. } = self.role {
             self.role = Role::Deferring { stood_at: self.stood_at() };
@@ -162,37 +191,40 @@ impl Election {
         }
     }
 
-    /// This node votes for a candidate, which may be itself. Returns how the election before has ended.
+    /// Records a vote for a candidate, which may be this node. Returns the result of the previous
+    /// election.
     pub(crate) fn record_vote(&mut self) -> Ballot {
         std::mem::replace(&mut self.ballot, Ballot::WithoutWinner)
     }
 
-    /// This node begins to sync its vote, or the name of a leader for which it has not voted.
+    /// Holds the timer while this node syncs its vote, or the ID of a leader that it has not elected.
     pub(crate) fn begin_saving(&mut self, now: Instant) {
         self.saving_since = Some(now);
     }
 
-    /// The sync has ended. The other nodes sync their votes too, and their disks may be as slow.
+    /// Restarts the timer after the sync of a vote.
     pub(crate) fn end_saving(&mut self, at: Moment) {
         let since = self.saving_since.take().unwrap_or(at.now);
-        let syncs = (2 * (at.now - since)).min(TIMEOUT_MAX);
-        self.postpone(at, syncs + at.timeout / 2);
+        let own_sync = at.now - since;
+
+        // The other nodes sync their votes too, and their disks may be as slow.
+        let other_syncs = (2 * own_sync).min(TIMEOUT_MAX);
+        self.postpone(at, other_syncs + at.timeout / 2);
     }
 
     /// Restarts the timer. It runs for the rest of the promise, for `extra`, and for a random share
     /// of the timeout, without which two candidates could split the votes again and again.
     pub(crate) fn postpone(&mut self, at: Moment, extra: Duration) {
-        let share = at.timeout * (500 + at.random % 500) / 1000;
+        let share = at.share_of_timeout(USUAL_SHARE);
         self.stands_at = at.now + at.promised + extra + share;
     }
 
-    /// The cluster has a leader. The first attempt to replace it waits for a shorter share of the
-    /// timeout, so that a failover takes less than a second.
+    /// Records that the cluster has a leader, and restarts the timer.
     fn record_winner(&mut self, at: Moment) {
         self.has_had_leader = true;
         self.ballot = Ballot::Decided;
 
-        let share = at.timeout * (400 + at.random % 150) / 1000;
+        let share = at.share_of_timeout(FAILOVER_SHARE);
         self.stands_at = at.now + at.promised + share;
     }
 

@@ -8,16 +8,17 @@ pub(super) struct Promises {
     given: Given,
     /// End of the promises from before the start. Their terms are unknown, so nothing releases them.
     inherited_until: Instant,
-    /// At most the time in the node's folder, and at least the configured timeout.
+    /// Limit of a new promise: at most the time in the node's folder, and at least the configured
+    /// timeout.
     stored: Duration,
 }
 
 /// The promises since the start.
 #[derive(Clone, Copy)]
 enum Given {
-    /// There were none, or their leaders have released them.
+    /// The node has given no promise, or the leaders have released all promises.
     Nothing,
-    /// The last one ends at `until`, and none is for a leader after `term`.
+    /// The last promise ends at `until`, and no promise is for a leader after `term`.
     ToLeader { term: u64, until: Instant },
 }
 
@@ -66,6 +67,7 @@ impl Promises {
         true
     }
 
+    /// Records that the time `stored` is durable, so new promises may be that long.
     pub(super) fn end_store(&mut self, stored: Duration) {
         self.stored = stored;
     }
