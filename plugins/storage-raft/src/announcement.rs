@@ -8,6 +8,7 @@ use openraft::{ChangeMembers, async_runtime::WatchReceiver as _};
 use plugin_api::{Op, Result};
 
 use crate::{
+    compat::older_peers,
     message::{AddressChange, ReplyBody, RequestBody},
     node::Node,
     types::{NodeId, NodeInfo},
@@ -32,15 +33,17 @@ impl Node {
         if members.get_node(&self.id).is_none_or(|own| change.applied_to(own) == *own) {
             return;
         }
+
         if self.is_leader() {
             self.update_member(&self.id, &change).await.ok();
             return;
         }
-        // The leader may be unknown, because it cannot reach this node. A known leader comes first,
-        // because a follower of an older release confirms a role that it does not record.
+
+        // The leader may be unknown, because it cannot reach this node. So any member is asked.
         let leader = self.metrics.borrow_watched().current_leader.clone();
         let mut others: Vec<_> = members.nodes().filter(|(id, _)| **id != self.id).collect();
-        others.sort_by_key(|(id, _)| Some(*id) != leader.as_ref());
+        older_peers::put_leader_first(&mut others, leader.as_ref());
+
         for (id, _) in others {
             let answer = self.peers.call(id, RequestBody::Moved(change.clone())).await;
             if matches!(answer, Ok(ReplyBody::Done(_))) {
@@ -56,6 +59,7 @@ impl Node {
         if changed == member {
             return Ok(());
         }
+
         let change = ChangeMembers::SetNodes(BTreeMap::from([(id.clone(), changed)]));
         self.change_members(Op::within(CHANGE_MAX), change, true).await
     }

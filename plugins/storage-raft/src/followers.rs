@@ -9,8 +9,9 @@ use std::{
 use parking_lot::Mutex;
 
 use crate::{
+    compat::older_peers,
     message::FollowerReport,
-    settings::{TIMEOUT_MAX, TIMEOUT_MIN},
+    settings::TIMEOUT_MAX,
     space::Space,
     types::{LogId, Membership, NodeId},
 };
@@ -18,10 +19,17 @@ use crate::{
 /// The last report of each member that has answered this node as its leader.
 #[derive(Default)]
 pub(crate) struct Followers {
-    reports: Mutex<BTreeMap<NodeId, Report>>,
+    reports: Mutex<BTreeMap<NodeId, DiskReport>>,
     confirmations: Mutex<BTreeMap<NodeId, Confirmation>>,
-    /// The last entry that each member has acknowledged, after the term of this node at that time.
-    acknowledged: Mutex<BTreeMap<NodeId, (u64, LogId)>>,
+    acknowledged: Mutex<BTreeMap<NodeId, Acknowledgement>>,
+}
+
+/// The last entry that a member has acknowledged. The derived order compares the terms first.
+#[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+struct Acknowledgement {
+    /// Term in which this node, as the leader, has received the acknowledgement.
+    term: u64,
+    last: LogId,
 }
 
 /// What the replies of a follower prove to the leader of one term.
@@ -37,24 +45,45 @@ pub(crate) struct Confirmation {
 }
 
 impl Confirmation {
+    /// Keeps the latest request and the promise that ends last. A later term always wins.
+    ///
+    /// The two can come from different replies, because promises differ in their duration.
     fn merge(&mut self, other: Self) {
-        let (_, sent_at) = (self.term, self.sent_at).max((other.term, other.sent_at));
-        if (other.term, other.promised_until) > (self.term, self.promised_until) {
+        let was_sent_later = (other.term, other.sent_at) > (self.term, self.sent_at);
+        let sent_at = if was_sent_later { other.sent_at } else { self.sent_at };
+
+        let ends_later = (other.term, other.promised_until) > (self.term, self.promised_until);
+        if ends_later {
             *self = other;
         }
         self.sent_at = sent_at;
     }
 }
 
-struct Report {
+/// The state of a follower's disk, according to its last reply.
+struct DiskReport {
+    /// Duration of a sync. `None` if the disk is full, or if the reply had no report.
     sync_time: Option<Duration>,
     space: Space,
     received_at: Instant,
 }
 
+impl DiskReport {
+    fn new(report: Option<FollowerReport>) -> Self {
+        let with_space = report.filter(|report| !report.is_full);
+        let sync_time = with_space.map(|report| Duration::from_millis(report.sync_millis));
+        let space = match report {
+            Some(report) if report.has_reserve => Space::Reserve,
+            Some(report) if report.is_full => Space::Exhausted,
+            _ => Space::Enough,
+        };
+
+        Self { sync_time, space, received_at: Instant::now() }
+    }
+}
+
 impl Followers {
-    /// Records the reply to a request that this node has sent as the leader of `term`. A node of an
-    /// older release reports nothing, but keeps the shortest possible promise.
+    /// Records the reply to a request that this node has sent as the leader of `term`.
     pub(crate) fn record(
         &self,
         id: &NodeId,
@@ -62,38 +91,30 @@ impl Followers {
         sent_at: Instant,
         report: Option<FollowerReport>,
     ) {
-        let millis = report.map(|it| it.promise_millis.max(it.longer_promise_millis));
-        let promise = millis.map_or(TIMEOUT_MIN, Duration::from_millis).min(TIMEOUT_MAX);
+        // The promise counts from the sending, because the follower cannot have given it earlier.
+        let promise = older_peers::promise_in(report).min(TIMEOUT_MAX);
         let new =
             Confirmation { term, sent_at, promised_at: sent_at, promised_until: sent_at + promise };
         self.confirmations.lock().entry(id.clone()).or_insert(new).merge(new);
 
-        let report = Report {
-            sync_time: report
-                .filter(|it| !it.is_full)
-                .map(|it| Duration::from_millis(it.sync_millis)),
-            space: match report {
-                Some(it) if it.has_reserve => Space::Reserve,
-                Some(it) if it.is_full => Space::Exhausted,
-                _ => Space::Enough,
-            },
-            received_at: Instant::now(),
-        };
-        self.reports.lock().insert(id.clone(), report);
+        let disk = DiskReport::new(report);
+        self.reports.lock().insert(id.clone(), disk);
     }
 
     /// Records that a member has stored the log that this node has as the leader of `term`, up to
     /// the entry `last`.
     pub(crate) fn acknowledge(&self, id: &NodeId, term: u64, last: LogId) {
+        let new = Acknowledgement { term, last };
         let mut all = self.acknowledged.lock();
-        let known = all.entry(id.clone()).or_insert((term, last));
-        *known = (*known).max((term, last));
+        let known = all.entry(id.clone()).or_insert(new);
+        *known = (*known).max(new);
     }
 
     /// Returns the last entry that a member has acknowledged in this term. Another leader may have
     /// replaced the entries of earlier terms.
     pub(crate) fn acknowledged(&self, id: &NodeId, term: u64) -> Option<LogId> {
-        self.acknowledged.lock().get(id).filter(|known| known.0 == term).map(|known| known.1)
+        let known = *self.acknowledged.lock().get(id)?;
+        (known.term == term).then_some(known.last)
     }
 
     /// Forgets the reports of nodes that have left the cluster.
@@ -103,8 +124,10 @@ impl Followers {
         self.acknowledged.lock().retain(|id, _| is_member(id));
     }
 
-    /// Returns the latest time that a majority of each group of voters has reached. `time_of` takes
-    /// the time from a confirmation of `term`, and `leader` has reached any time.
+    /// Returns the latest time that a majority of each group of voters has reached.
+    ///
+    /// `time_of` selects a follower's time from its confirmation of `term`. The `leader` counts for
+    /// every majority. There are two groups while the voters change.
     pub(crate) fn of_majority(
         &self,
         members: &Membership,
@@ -114,14 +137,11 @@ impl Followers {
     ) -> Option<Instant> {
         let confirmations = self.confirmations.lock();
         let reached = |id: &NodeId| time_of(*confirmations.get(id).filter(|it| it.term == term)?);
-        let has_majority = |voters: &BTreeSet<NodeId>, time| {
-            let agreeing = voters.iter().filter(|id| *id == leader || reached(id) >= Some(time));
-            agreeing.count() > voters.len() / 2
-        };
+        let agrees = |id: &NodeId, time| id == leader || reached(id) >= Some(time);
 
         let groups = members.get_joint_config();
         let times = groups.iter().flatten().filter_map(reached);
-        times.filter(|time| groups.iter().all(|voters| has_majority(voters, *time))).max()
+        times.filter(|time| has_majority_in_each(groups, |id| agrees(id, *time))).max()
     }
 
     /// Returns the followers that have last reported less disk space than `needed`.
@@ -136,4 +156,12 @@ impl Followers {
         let reports = self.reports.lock();
         reports.get(id).filter(|report| report.received_at.elapsed() < age_max)?.sync_time
     }
+}
+
+/// Reports whether more than half of each group agrees.
+pub(crate) fn has_majority_in_each(
+    groups: &[BTreeSet<NodeId>],
+    agrees: impl Fn(&NodeId) -> bool,
+) -> bool {
+    groups.iter().all(|group| group.iter().filter(|id| agrees(id)).count() > group.len() / 2)
 }

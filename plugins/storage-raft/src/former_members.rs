@@ -101,6 +101,7 @@ impl FormerMembers {
             );
             None
         });
+
         Ok(Self {
             folder,
             members: Mutex::new(members.unwrap_or_default()),
@@ -119,7 +120,9 @@ impl FormerMembers {
         after: &Membership,
         by_take_over: bool,
     ) -> Result<()> {
-        let (term, index) = before.log_id().map_or((0, 0), |id| (*id.leader_id, id.index));
+        let term = before.log_id().map_or(0, |id| *id.leader_id);
+        let index = before.log_id().map_or(0, |id| id.index);
+
         let removed = before.nodes().filter(|(id, _)| after.get_node(id).is_none());
         let removed = removed.map(|(id, info)| FormerMember {
             id: info.name.clone(),
@@ -135,24 +138,29 @@ impl FormerMembers {
     /// Stores former members. Of two records of the same member, the later one stays.
     pub(crate) async fn add(&self, added: Vec<FormerMember>) -> Result<()> {
         let _writing = self.writing.lock().await;
+
         let mut members = self.members.lock().clone();
         members.extend(added);
-        members.sort_by_key(|it| std::cmp::Reverse((it.term, it.index)));
-        let mut seen = BTreeSet::new();
-        members.retain(|it| seen.insert(it.fingerprint.clone()));
-        members.truncate(MEMBERS_MAX);
+        keep_newest(&mut members);
         if members == *self.members.lock() {
             return Ok(());
         }
-        let internal = |error: String| Error::new(ErrorKind::Internal, error);
-        let text = serde_json::to_vec_pretty(&members).map_err(|it| internal(it.to_string()))?;
-        let folder = self.folder.clone();
-        let written = tokio::task::spawn_blocking(move || folder.write(FILE, &text)).await;
-        written.map_err(|error| internal(error.to_string()))??;
+
+        // The file comes first. Otherwise a retry after a failed write would find nothing to store.
+        self.write_file(&members).await?;
         *self.members.lock() = members;
         self.informed.lock().clear();
         *self.last_event.lock() = Instant::now();
         Ok(())
+    }
+
+    async fn write_file(&self, members: &[FormerMember]) -> Result<()> {
+        let internal = |error: String| Error::new(ErrorKind::Internal, error);
+        let text = serde_json::to_vec_pretty(members).map_err(|it| internal(it.to_string()))?;
+
+        let folder = self.folder.clone();
+        let written = tokio::task::spawn_blocking(move || folder.write(FILE, &text)).await;
+        written.map_err(|error| internal(error.to_string()))?
     }
 
     pub(crate) fn has_split_brain(&self) -> bool {
@@ -163,11 +171,13 @@ impl FormerMembers {
     pub(crate) fn record_split_brain(&self, node: &str, address: &str) {
         let now = Instant::now();
         *self.last_event.lock() = now;
+
         let mut split_brain = self.split_brain.lock();
-        let logged_at = split_brain.as_ref().map(|it| it.logged_at);
-        let logged_at = logged_at.filter(|time| time.elapsed() < LOG_PERIOD);
-        *split_brain = Some(SplitBrain { seen_at: now, logged_at: logged_at.unwrap_or(now) });
-        if logged_at.is_none() {
+        let last_log = split_brain.as_ref().map(|it| it.logged_at);
+        let recent_log = last_log.filter(|time| time.elapsed() < LOG_PERIOD);
+        *split_brain = Some(SplitBrain { seen_at: now, logged_at: recent_log.unwrap_or(now) });
+
+        if recent_log.is_none() {
             tracing::error!(
                 node,
                 address,
@@ -188,18 +198,29 @@ impl FormerMembers {
     }
 }
 
+/// Keeps the newest record of each former member, and at most [`MEMBERS_MAX`] records.
+fn keep_newest(members: &mut Vec<FormerMember>) {
+    members.sort_by_key(|member| std::cmp::Reverse((member.term, member.index)));
+
+    let mut seen = BTreeSet::new();
+    members.retain(|member| seen.insert(member.fingerprint.clone()));
+    members.truncate(MEMBERS_MAX);
+}
+
 /// Contacts the former members regularly, until the node is dropped.
 pub(crate) async fn run(node: Weak<Node>) {
     let mut contacted_at = Instant::now();
     loop {
         sleep(SHORT_PERIOD).await;
         let Some(node) = node.upgrade() else { return };
+
         let is_recent = node.former_members.last_event.lock().elapsed() < SHORT_PERIOD_MAX;
         if is_recent || contacted_at.elapsed() >= LONG_PERIOD {
             contacted_at = Instant::now();
             let members = node.removed_members();
             join_all(members.iter().map(|member| node.tell_removal(member))).await;
         }
+
         node.pass_on_former_members().await;
         node.former_members.end_silent_split_brain();
     }
@@ -211,6 +232,8 @@ impl Node {
         if self.recovery.lock().is_some() || self.known_members.is_removed() {
             return Vec::new();
         }
+
+        // A refusal names a log entry only if the committed members lack the refused node.
         let mut members = self.former_members.members.lock().clone();
         members.retain(|it| self.refusal(&NodeId::new(&*it.fingerprint)).members_at.is_some());
         members
@@ -222,11 +245,14 @@ impl Node {
         if self.members().nodes().any(|(_, info)| info.address == member.address) {
             return;
         }
+
         let id = NodeId::new(&*member.fingerprint);
         let request = RequestBody::Removed(self.refusal(&id));
         let mut link = Link::new(self.transport.clone(), id, member.address.clone());
+
         let has_cluster = match link.call(request, ANSWER_MAX).await {
-            // With its old data, a former member refuses a node that it does not know, too.
+            // With its old data, a former member also refuses a node that it does not know. Only a
+            // newer list of members proves a second cluster.
             Ok(ReplyBody::Refused(refusal)) => refusal
                 .members_at
                 .is_some_and(|at| (at.term, at.index) > (member.term, member.index)),
@@ -245,21 +271,26 @@ impl Node {
         if members.is_empty() {
             return;
         }
-        let (present, informed) = (self.members(), &self.former_members.informed);
-        let request = &RequestBody::FormerMembers(FormerMemberList { members });
+
+        let present = self.members();
+        let informed = &self.former_members.informed;
         let uninformed =
             present.nodes().filter(|(id, _)| **id != self.id && !informed.lock().contains(id));
+
+        let request = RequestBody::FormerMembers(FormerMemberList { members });
         let mut calls = Vec::new();
         for (id, _) in uninformed {
-            calls.push(async move {
-                if let Ok(ReplyBody::Done(_)) =
-                    self.peers.call_within(id, request.clone(), ANSWER_MAX).await
-                {
-                    informed.lock().insert(id.clone());
-                }
-            });
+            calls.push(self.inform_member(id, &request));
         }
         join_all(calls).await;
+    }
+
+    /// Sends the list of former members to a present member, and records its confirmation.
+    async fn inform_member(&self, id: &NodeId, request: &RequestBody) {
+        let reply = self.peers.call_within(id, request.clone(), ANSWER_MAX).await;
+        if let Ok(ReplyBody::Done(_)) = reply {
+            self.former_members.informed.lock().insert(id.clone());
+        }
     }
 
     /// Reads the first request of a node that is no member, if it is a former one. So this node also
@@ -271,6 +302,7 @@ impl Node {
     ) {
         let mut members = self.removed_members().into_iter();
         let Some(member) = members.find(|it| it.fingerprint == peer.fingerprint()) else { return };
+
         if let Ok(Ok(Some(message))) = timeout(ANSWER_MAX, receiver.receive()).await
             && let Ok(RequestBody::Removed(_)) = Request::parse(message)
         {

@@ -26,9 +26,11 @@ pub(crate) async fn run(node: Weak<Node>) {
         ticks.tick().await;
         let Some(node) = node.upgrade() else { return };
         node.watch_disk();
+
         // After a transfer, heartbeats would renew the promises that the election must wait for.
         let term = node.metrics.borrow_watched().current_term;
         let leads = node.is_leader() && !node.lock.has_given_up(term);
+
         // The queue of openraft must not fill up while openraft waits for the disk.
         if leads && !node.is_blocked() {
             // A trigger fails only if openraft has stopped. `Storage::health` reports that.
@@ -48,10 +50,14 @@ impl Node {
         let mut previous_at = None;
         loop {
             let received_at = Instant::now();
-            let gap = previous_at.replace(received_at).filter(|_| heartbeat.wants_longer_promise);
+            let gap_start =
+                previous_at.replace(received_at).filter(|_| heartbeat.wants_longer_promise);
+
+            // The promise comes first, so that this node cannot vote after openraft has accepted.
             let promised = self.promise.renew(heartbeat.vote.term).await;
             let reply = self.deliver_heartbeat(heartbeat).await?;
             let is_accepted = matches!(reply, ReplyBody::Matches(_));
+
             let report =
                 FollowerReport { longer_promise_millis: millis(promised), ..self.report() };
             sender.send(Reply::encode_with(reply, report)).await?;
@@ -60,7 +66,8 @@ impl Node {
             }
 
             // Only an accepted heartbeat counts. A deposed leader that wakes up is no slow network.
-            if let Some(gap) = gap.map(|previous_at| received_at - previous_at) {
+            if let Some(gap_start) = gap_start {
+                let gap = received_at - gap_start;
                 self.promise.record_gap(gap);
                 self.peers.record_delay(gap);
             }

@@ -93,16 +93,21 @@ impl Node {
     /// Asks the voters for their pre-votes. With a majority, openraft begins the election
     /// (assumptions 3 to 5). The caller must have checked its promise.
     pub(crate) async fn ask_for_pre_votes(&self, own: Vote) -> Result<()> {
+        // openraft's own lease for the last leader would prevent the pre-votes. A transfer ends that
+        // lease, and no node has the empty ID, so the transfer starts no election.
         let to_nobody = TransferLeaderRequest::new(own, NodeId::default(), None);
-        self.raft.handle_transfer_leader(to_nobody).await.map_err(|it| self.failure(&it))?.ok();
+        let handled = self.raft.handle_transfer_leader(to_nobody).await;
+        handled.map_err(|error| self.failure(&error))?.ok();
 
-        self.raft.trigger().elect(true).await.map_err(|error| self.failure(&error))
+        let with_pre_votes = true;
+        self.raft.trigger().elect(with_pre_votes).await.map_err(|error| self.failure(&error))
     }
 
     /// Votes for a candidate if its term and its log allow that (assumption 6). The caller must have
     /// checked its promise.
     pub(crate) async fn cast_vote(&self, candidacy: Candidacy, own: Vote) -> Result<VoteReply> {
         let mut request = VoteRequest::new(candidacy.vote.into(), candidacy.last.map(Into::into));
+        // This overrides openraft's own lease, which lasts much longer than the promise.
         request.leadership_transfer_from = Some(own);
 
         let response = self.raft.vote(request).await;
@@ -126,21 +131,25 @@ impl Node {
         // A heartbeat names an entry that this node has acknowledged, so the reply adds no new one.
         let accepted = ReplyBody::Matches(LogMatch { last: heartbeat.previous });
 
-        // `with_raft_state` would log an error whenever the other branch wins.
-        let is_accepted = async {
-            let (sender, receiver) = oneshot::channel();
-            let request = self.raft.external_request(move |state| {
-                let is_fresh = state.vote_last_modified() >= Some(received_at);
-                sender.send(*state.vote_ref() == vote && is_fresh).ok();
-            });
-            request.await.is_ok() && receiver.await.unwrap_or(false)
-        };
-
+        // `biased` queues the heartbeat before the question whether openraft has accepted it.
+        let is_accepted = self.has_accepted(vote, received_at);
         let response = tokio::select! {
             biased;
             response = self.raft.append_entries(heartbeat.into()) => response,
             true = is_accepted => return Ok(accepted),
         };
         Ok(response.map_err(|error| self.failure(&error))?.into())
+    }
+
+    /// Reports whether openraft has accepted a request of the leader with this `vote` since a time.
+    async fn has_accepted(&self, vote: Vote, since: TokioInstant) -> bool {
+        // `with_raft_state` would log an error whenever the caller drops this future.
+        let (sender, receiver) = oneshot::channel();
+        let request = self.raft.external_request(move |state| {
+            let is_fresh = state.vote_last_modified() >= Some(since);
+            sender.send(*state.vote_ref() == vote && is_fresh).ok();
+        });
+
+        request.await.is_ok() && receiver.await.unwrap_or(false)
     }
 }

@@ -35,15 +35,17 @@ impl Node {
     fn last_leadership(&self) -> Option<Leadership> {
         let resumed_at = self.lock.suspensions.last_end();
         let metrics = self.metrics.borrow_watched();
+
+        // Once an entry of this term is applied, the state has all commits of earlier leaders.
         let term = metrics.current_term;
         let has_applied = metrics.last_applied.is_some_and(|applied| *applied.leader_id == term);
         if metrics.state != ServerState::Leader || !has_applied || self.lock.has_given_up(term) {
             return None;
         }
 
+        // The only voter needs no promises, because no other node can be elected.
         let members = metrics.membership_config.membership();
-        let is_alone = members.voter_ids().eq([self.id.clone()]);
-        // No other node can vote.
+        let is_alone = self.is_only_voter_of(members);
         if is_alone || bug_enabled!(LeaseWithoutMajority) {
             let is_unlimited = is_alone && !self.lock.expects_voter();
             let remaining = if is_unlimited { Duration::MAX } else { TIMEOUT_MIN };
@@ -51,29 +53,41 @@ impl Node {
         }
 
         let now = Instant::now();
-        let end_of_promise = |confirmation: Confirmation| {
-            let end = match bug_enabled!(LeaseOfOwnSettings) {
-                true => confirmation.sent_at + self.settings.timing.timeout,
-                false => confirmation.promised_until,
-            };
-
-            // The follower's clock may be faster. The server allows for that only in the time that
-            // it is granted, and not in the time that has passed.
-            let drift = now.saturating_duration_since(confirmation.promised_at) / 9;
-            let end = end.checked_sub(drift).unwrap_or(confirmation.promised_at);
-            (Some(confirmation.promised_at) > resumed_at).then_some(end)
-        };
+        let end_of_promise = |confirmation| self.end_of_promise(confirmation, now, resumed_at);
         let end = self.followers.of_majority(members, &self.id, term, end_of_promise)?;
         Some(Leadership { term, remaining: end.saturating_duration_since(Instant::now()) })
+    }
+
+    /// Returns until when this leader can rely on a follower's promise. Returns `None` if this
+    /// machine has resumed from a suspension since the promise began.
+    fn end_of_promise(
+        &self,
+        confirmation: Confirmation,
+        now: Instant,
+        resumed_at: Option<Instant>,
+    ) -> Option<Instant> {
+        let end = if bug_enabled!(LeaseOfOwnSettings) {
+            confirmation.sent_at + self.settings.timing.timeout
+        } else {
+            confirmation.promised_until
+        };
+
+        // The follower's clock may be faster. The server allows for that only in the time that
+        // it is granted, and not in the time that has passed.
+        let drift = now.saturating_duration_since(confirmation.promised_at) / 9;
+        let end = end.checked_sub(drift).unwrap_or(confirmation.promised_at);
+
+        (Some(confirmation.promised_at) > resumed_at).then_some(end)
     }
 
     /// Returns when this node has sent the latest request of `term` that a majority has answered.
     pub(crate) fn confirmed_at(&self, term: u64) -> Option<Instant> {
         let metrics = self.metrics.borrow_watched();
         let members = metrics.membership_config.membership();
-        if members.voter_ids().eq([self.id.clone()]) {
+        if self.is_only_voter_of(members) {
             return Some(Instant::now());
         }
+
         self.followers.of_majority(members, &self.id, term, |it| Some(it.sent_at))
     }
 
@@ -124,6 +138,7 @@ impl SuspensionWatch {
     pub(crate) fn last_end(&self) -> Option<Instant> {
         let total = crate::system::time_suspended();
         let mut suspension = self.0.lock();
+
         let before = *suspension.total.get_or_insert(total);
         if total.saturating_sub(before) > SUSPENSION_MIN {
             suspension.total = Some(total);

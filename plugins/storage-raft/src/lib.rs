@@ -14,6 +14,7 @@
 //! network, link ─▶ service    requests between the members
 //! log        state, machine   the log and the entries on disk
 //! stopped                     reads the folder without starting the node
+//! compat                      handles the files and the nodes of older releases
 //! ```
 //!
 //! [`RaftProvider`] reads the settings and opens the storage of this node. Start with `node.rs`.
@@ -26,6 +27,7 @@ mod bad_disk;
 mod cluster;
 mod codec;
 mod command;
+mod compat;
 mod disk;
 mod election;
 mod folder;

@@ -70,7 +70,9 @@ impl Link {
     pub(crate) fn open(&mut self) {
         if self.is_closed() {
             let transport = self.transport.clone();
-            let (peer, address) = (self.peer.clone(), self.address.clone());
+            let peer = self.peer.clone();
+            let address = self.address.clone();
+
             self.state = LinkState::Opening(tokio::spawn(async move {
                 let op = Op::within(CONNECT_MAX);
                 transport.connect(op, &address, &peer.to_string()).await
@@ -81,21 +83,22 @@ impl Link {
     /// Takes the peer connection. Opens it first if necessary, and waits up to `wait` for this.
     pub(crate) async fn take(&mut self, wait: Duration) -> Result<OpenLink> {
         self.open();
+
         if let LinkState::Opening(opening) = &mut self.state {
-            let opened = timeout(wait, opening).await.map_err(|_| {
+            // After a timeout, the state stays `Opening`, so the next call gets the connection.
+            let finished = timeout(wait, opening).await.map_err(|_| {
                 let problem = format!("{} has not accepted a connection yet", self.address);
                 Error::new(ErrorKind::Timeout, problem)
             })?;
             self.state = LinkState::Closed;
-            let opened = opened.unwrap_or_else(|_| {
-                Err(Error::new(
-                    ErrorKind::Cancelled,
-                    "the attempt to connect \
-                    to another Raft node was interrupted",
-                ))
-            });
-            return Ok(OpenLink { connection: opened?, abandoned: 0, report: None });
+
+            let Ok(connected) = finished else {
+                let problem = "the attempt to connect to another Raft node was interrupted";
+                return Err(Error::new(ErrorKind::Cancelled, problem));
+            };
+            return Ok(OpenLink { connection: connected?, abandoned: 0, report: None });
         }
+
         match std::mem::replace(&mut self.state, LinkState::Closed) {
             LinkState::Open(open) => Ok(open),
             // Unreachable: the code above has handled the other states.
@@ -111,13 +114,17 @@ impl Link {
     /// Sends a request to the Raft member and returns the answer.
     pub(crate) async fn call(&mut self, call: RequestBody, wait: Duration) -> Result<ReplyBody> {
         let mut open = self.take(wait).await?;
-        let answer = async {
+
+        let exchange = async {
             open.send(Request::encode(call)).await?;
             open.receive().await
         };
-        let answer = timeout(wait, answer).await.map_err(|_| {
+        let answer = timeout(wait, exchange).await.map_err(|_| {
             Error::new(ErrorKind::Timeout, format!("{} does not respond", self.address))
         })??;
+
+        // Only a complete exchange keeps the connection. Otherwise the next call could get a late
+        // answer to this request.
         self.restore(open);
         Ok(answer)
     }
@@ -133,6 +140,7 @@ impl OpenLink {
         loop {
             let closed = || Error::new(ErrorKind::Unavailable, "the other node has disconnected");
             let message = self.connection.receiver.receive().await?.ok_or_else(closed)?;
+
             let reply = Reply::decode(message).unwrap_or_default();
             self.report = reply.report;
             let answer = reply.body.ok_or_else(|| {
@@ -140,6 +148,8 @@ impl OpenLink {
                                the server on all nodes";
                 Error::new(ErrorKind::Internal, problem)
             })?;
+
+            // Replies arrive in the order of the requests, so those to abandoned requests come first.
             if self.abandoned == 0 {
                 return Ok(answer);
             }

@@ -35,6 +35,18 @@ const PROMOTION_DELAY_MAX: Duration = Duration::from_secs(10);
 /// The HA lock of a Raft node.
 pub(crate) struct RaftLock(pub(crate) Arc<Node>);
 
+/// The last message with which a waiting node has told the leader that it can be active.
+struct ReadyMessage {
+    leader: Option<NodeId>,
+    sent_at: Instant,
+}
+
+impl ReadyMessage {
+    fn is_outdated(&self, leader: Option<&NodeId>) -> bool {
+        self.leader.as_ref() != leader || self.sent_at.elapsed() >= READY_PERIOD
+    }
+}
+
 /// Guard that counts a call as waiting for the HA lock, until the guard is dropped.
 struct WaiterGuard<'a>(&'a AtomicUsize);
 
@@ -65,24 +77,25 @@ impl HaLock for RaftLock {
         let _waiting = WaiterGuard::new(&node.lock.waiting);
         let mut metrics = node.metrics.clone();
         let mut role = node.raft.server_metrics();
-        let mut announced: Option<(Option<NodeId>, Instant)> = None;
+        let mut announced: Option<ReadyMessage> = None;
+
         loop {
             let leadership = node.confirm_state(op).await.ok().flatten();
             if let Some(granted) = leadership.and_then(|it| node.lock.take(key, owner, ttl, it)) {
                 return Ok(Some(granted));
             }
+
             let leader = metrics.borrow_watched().current_leader.clone();
-            let is_due = announced
-                .as_ref()
-                .is_none_or(|(to, at)| *to != leader || at.elapsed() >= READY_PERIOD);
-            if is_due {
+            if announced.as_ref().is_none_or(|message| message.is_outdated(leader.as_ref())) {
                 node.announce_readiness(leader.as_ref());
-                announced = Some((leader.clone(), Instant::now()));
+                announced = Some(ReadyMessage { leader: leader.clone(), sent_at: Instant::now() });
             }
+
             let wait = op.remaining().min(READY_PERIOD);
             if wait.is_zero() {
                 return Ok(None);
             }
+
             // The metrics change with each log entry. A follower needs only changes of the leader.
             let changed = async {
                 let latest = role.borrow_watched().current_leader.clone();
@@ -104,6 +117,8 @@ impl HaLock for RaftLock {
     ) -> Result<Option<Duration>> {
         let node = &self.0;
         let Some(term) = node.lock.term_of(key, owner) else { return Ok(None) };
+
+        // A leader with a bad disk stops renewing, so that its server releases the lock.
         if node.successor().is_some() {
             return Err(Error::new(ErrorKind::Unavailable, node.disk_fault()));
         }
@@ -130,21 +145,26 @@ impl Node {
     /// An earlier transfer would fail and cause an election, which interrupts the replication.
     pub(crate) async fn record_readiness(&self, id: NodeId) {
         self.lock.ready.lock().insert(id, Instant::now());
-        let mut metrics = self.metrics.clone();
-        let successor = async {
-            while self.is_leader() && !self.wants_lock() {
-                if let Some(next) = self.ready_voter(|id| self.has_all_entries(id)) {
-                    return Some(next);
-                }
-                metrics.changed().await.ok()?;
-            }
-            None
-        };
-        if let Ok(Some(next)) = timeout(CATCH_UP_MAX, successor).await {
+
+        if let Ok(Some(next)) = timeout(CATCH_UP_MAX, self.wait_for_successor()).await {
             self.hand_over(Some(next)).await;
         }
     }
 
+    /// Waits for a ready voter that has all entries. Returns `None` as soon as this node does not
+    /// lead, or wants the lock itself.
+    async fn wait_for_successor(&self) -> Option<NodeId> {
+        let mut metrics = self.metrics.clone();
+        while self.is_leader() && !self.wants_lock() {
+            if let Some(next) = self.ready_voter(|id| self.has_all_entries(id)) {
+                return Some(next);
+            }
+            metrics.changed().await.ok()?;
+        }
+        None
+    }
+
+    /// Reports whether this node's server owns the lock in this term, or waits for it.
     fn wants_lock(&self) -> bool {
         let term = self.metrics.borrow_watched().current_term;
         self.lock.has_owner(term) || self.lock.waiting.load(Ordering::SeqCst) > 0
@@ -163,6 +183,7 @@ impl Node {
         if self.problem().is_some() {
             return;
         }
+
         let peers = self.peers.clone();
         // If this request fails, `acquire` sends another one after a second.
         let request = RequestBody::Ready(Empty {});
@@ -172,16 +193,19 @@ impl Node {
     /// Returns the suitable voter that has most recently reported that it can be active.
     pub(crate) fn ready_voter(&self, is_suitable: impl Fn(&NodeId) -> bool) -> Option<NodeId> {
         let voters: Vec<_> = self.members().voter_ids().filter(|id| *id != self.id).collect();
+
         let mut ready = self.lock.ready.lock();
-        ready.retain(|_, since| since.elapsed() < READY_MAX);
-        let known = ready.iter().filter(|(id, _)| voters.contains(id) && is_suitable(id));
-        known.max_by_key(|(_, since)| **since).map(|(id, _)| id.clone())
+        ready.retain(|_, reported_at| reported_at.elapsed() < READY_MAX);
+
+        let suitable = ready.iter().filter(|(id, _)| voters.contains(id) && is_suitable(id));
+        suitable.max_by_key(|(_, reported_at)| **reported_at).map(|(id, _)| id.clone())
     }
 
     /// Prepares the promotion of a member: waits until the holder of the lock no longer relies on the
     /// unlimited lease of a single voter.
     pub(crate) async fn limit_lease(&self, op: Op) -> Result<()> {
         self.lock.expect_voter(op.remaining() + PROMOTION_DELAY_MAX);
+
         while self.lock.is_granted_beyond(TIMEOUT_MIN) {
             if op.remaining().is_zero() {
                 let problem = "the active node has not renewed its HA lock in time; try again";
@@ -198,18 +222,22 @@ impl Node {
     /// If the other node fails, the leadership of this one still ends: it sends no heartbeats, so the
     /// others elect a new leader.
     pub(crate) async fn hand_over(&self, to: Option<NodeId>) {
-        let to = to.filter(|to| *to != self.id && self.members().voter_ids().any(|id| id == *to));
-        let next = to.or_else(|| self.ready_voter(|_| true));
-        let Some(next) = next else { return };
+        let preferred =
+            to.filter(|to| *to != self.id && self.members().voter_ids().any(|id| id == *to));
+        let Some(next) = preferred.or_else(|| self.ready_voter(|_| true)) else { return };
+
+        // The transfer ends the promises of the followers, so this node gives up its lease first.
         let term = self.metrics.borrow_watched().current_term;
         let term = if bug_enabled!(LockDuringTransfer) { 0 } else { term };
         if !self.lock.give_up_term(term) {
             return;
         }
+
         tracing::info!(to = self.name_of(&next), "transferring the leadership of the storage");
         if self.raft.trigger().transfer_leader(next).await.is_err() {
             return;
         }
+
         let mut metrics = self.metrics.clone();
         let transferred = async { while self.is_leader() && metrics.changed().await.is_ok() {} };
         timeout(2 * self.peers.timeout(), transferred).await.ok();

@@ -33,7 +33,8 @@ pub(crate) struct LockState {
 struct Holders {
     by_key: BTreeMap<String, Holder>,
     /// The last Raft term in which this node has given up its leadership. From then on, another
-    /// node can become the leader at any time, so this one gives no lock to anybody in this term.
+    /// node can become the leader at any time, so this node grants no lock in this term. The field
+    /// shares a mutex with `by_key`, so no grant comes between the check and the giving up.
     given_up: u64,
     /// Time until which a single voter grants only short leases, because a second one is coming.
     expects_voter_until: Option<Instant>,
@@ -133,10 +134,12 @@ impl LockState {
     ) -> Option<Duration> {
         let mut holders = self.holders.lock();
         let term = leadership.term;
+        if holders.given_up >= term {
+            return None;
+        }
+
         let current = holders.by_key.get(key);
-        if holders.given_up >= term
-            || current.is_some_and(|holder| holder.owner != owner && holder.is_valid(term))
-        {
+        if current.is_some_and(|holder| holder.owner != owner && holder.is_valid(term)) {
             return None;
         }
 
@@ -144,6 +147,7 @@ impl LockState {
         let limit = if leadership.remaining == Duration::MAX { GRANT_MAX } else { TIMEOUT_MIN };
         // A grant of zero would mean that this lock guarantees nothing.
         let granted = leadership.remaining.min(ttl).clamp(Duration::from_nanos(1), limit);
+
         let until = Instant::now() + granted;
         let previous_until = current.map_or(until, |holder| holder.until);
         let holder = Holder { owner: owner.to_owned(), term, until, previous_until };

@@ -25,7 +25,7 @@ const REMOVED_FILE: &str = "removed";
 /// received the latest entries yet may refuse a new node by mistake. The entry in such a refusal is
 /// older than the last entry that lists the new node.
 #[derive(Default)]
-pub(crate) struct Members {
+pub(crate) struct KnownMembers {
     /// Raft metrics of this node. They exist after openraft was started.
     metrics: OnceLock<Metrics>,
     /// The newest Raft membership that another member has reported. It counts only while this
@@ -34,19 +34,25 @@ pub(crate) struct Members {
     /// ID of the last Raft log entry that was seen to list this node as a member.
     listed_at: Mutex<Option<LogId>>,
     is_removed: AtomicBool,
-    /// Folder of this node, and the content of its [`REMOVED_FILE`] at the start.
-    stored_removal: OnceLock<(NodeFolder, Option<Vec<u8>>)>,
+    removal_file: OnceLock<RemovalFile>,
 }
 
-impl Members {
+/// The [`REMOVED_FILE`] of this node.
+struct RemovalFile {
+    folder: NodeFolder,
+    /// `None` if the file did not exist when the node was started.
+    content_at_start: Option<Vec<u8>>,
+}
+
+impl KnownMembers {
     pub(crate) fn observe(&self, metrics: Metrics) {
         self.metrics.get_or_init(|| metrics);
     }
 
     /// Reads whether this node has learned of its removal before this start.
     pub(crate) fn load_removal(&self, folder: NodeFolder) -> plugin_api::Result<()> {
-        let stored = folder.read(REMOVED_FILE)?;
-        self.stored_removal.get_or_init(|| (folder, stored));
+        let content_at_start = folder.read(REMOVED_FILE)?;
+        self.removal_file.get_or_init(|| RemovalFile { folder, content_at_start });
         Ok(())
     }
 
@@ -93,11 +99,16 @@ impl Members {
     /// Reports whether this node has learned of its removal, even before a restart. A later list of
     /// members with this node, such as that of a recovery, ends this state.
     pub(crate) fn was_removed(&self) -> bool {
-        let stored = self.stored_removal.get().and_then(|(_, stored)| stored.as_ref());
-        self.is_removed()
-            || stored.is_some_and(|it| Some(it) == self.listed_at().map(text).as_ref())
+        if self.is_removed() {
+            return true;
+        }
+
+        let stored = self.removal_file.get().and_then(|file| file.content_at_start.as_ref());
+        let Some(stored) = stored else { return false };
+        self.listed_at().is_some_and(|listed_at| removal_text(listed_at) == *stored)
     }
 
+    /// Reports whether this node leads, and a majority has answered it recently.
     fn is_confirmed_leader(&self) -> bool {
         let Some(metrics) = self.metrics.get() else { return false };
         let metrics = metrics.borrow_watched();
@@ -111,26 +122,40 @@ impl Members {
     pub(crate) fn detect_removal(&self, refusal: &Refusal) {
         let Some(theirs) = refusal.members_at.map(LogId::from) else { return };
         let Some(own) = self.listed_at() else { return };
+
         // While a majority confirms this leader, only a forced recovery can have later members.
         if self.is_confirmed_leader() {
             return;
         }
-        if own < theirs && !self.is_removed.swap(true, Ordering::Relaxed) {
-            // This blocks for one sync, once in the life of the process.
-            if let Some((folder, _)) = self.stored_removal.get()
-                && let Err(error) = folder.write(REMOVED_FILE, &text(own))
-            {
-                tracing::warn!(%error, "cannot store that this node was removed from the cluster");
-            }
-            tracing::error!(
-                "this node was removed from the cluster; to join again, stop the server, delete \
-                 the folder of its storage and start it"
-            );
+
+        if own < theirs {
+            self.record_removal(own);
         }
+    }
+
+    /// Stores and logs that this node was removed after the log entry `listed_at`, unless that is
+    /// known already.
+    fn record_removal(&self, listed_at: LogId) {
+        let was_known = self.is_removed.swap(true, Ordering::Relaxed);
+        if was_known {
+            return;
+        }
+
+        // This blocks for one sync, once in the life of the process.
+        if let Some(file) = self.removal_file.get()
+            && let Err(error) = file.folder.write(REMOVED_FILE, &removal_text(listed_at))
+        {
+            tracing::warn!(%error, "cannot store that this node was removed from the cluster");
+        }
+
+        tracing::error!(
+            "this node was removed from the cluster; to join again, stop the server, delete the \
+             folder of its storage and start it"
+        );
     }
 }
 
 /// Returns the ID of a log entry as the content of [`REMOVED_FILE`].
-fn text(id: LogId) -> Vec<u8> {
+fn removal_text(id: LogId) -> Vec<u8> {
     format!("{} {}\n", *id.leader_id, id.index).into_bytes()
 }

@@ -26,12 +26,12 @@ use tokio::time::timeout;
 use crate::{
     followers::Followers,
     link::{Link, OpenLink},
-    members::Members,
+    members::KnownMembers,
     message::{Append, ReplyBody, Request, RequestBody},
     peers::Peers,
     settings::Timing,
     snapshot::{Snapshot, SnapshotData},
-    types::{NodeId, NodeInfo, TypeConfig, Vote},
+    types::{LogId, NodeId, NodeInfo, TypeConfig, Vote},
 };
 
 /// Maximum number of unanswered requests on a Raft connection.
@@ -49,14 +49,14 @@ type AppendResult = Result<openraft::raft::AppendResult<TypeConfig>, RpcError>;
 #[derive(Clone)]
 pub(crate) struct Network {
     pub(crate) transport: Arc<dyn Transport>,
-    pub(crate) members: Arc<Members>,
+    pub(crate) members: Arc<KnownMembers>,
     pub(crate) followers: Arc<Followers>,
     pub(crate) peers: Arc<Peers>,
 }
 
 impl Network {
     pub(crate) fn new(transport: Arc<dyn Transport>, timing: Timing) -> Self {
-        let members = Arc::new(Members::default());
+        let members = Arc::new(KnownMembers::default());
         let peers = Arc::new(Peers::new(transport.clone(), members.clone(), timing));
         Self { transport, members, followers: Arc::default(), peers }
     }
@@ -104,16 +104,23 @@ impl NetStreamAppend<TypeConfig> for PeerClient {
             let is_empty = first.is_none();
             let open =
                 self.link().take(option.soft_ttl()).await.map_err(|error| rpc_error(&error))?;
-            let input = (!is_empty).then(|| stream::iter(first).chain(input));
-            let sent = VecDeque::new();
-            let pipeline = Pipeline { client: self, open: Some(open), input, sent, term: None };
-            let answers = stream::unfold(Some(pipeline), |pipeline| async move {
+
+            let pipeline = Pipeline {
+                client: self,
+                open: Some(open),
+                input: (!is_empty).then(|| stream::iter(first).chain(input)),
+                sent: VecDeque::new(),
+                term: None,
+            };
+
+            // The results end after the first failure, which closes the connection.
+            let results = stream::unfold(Some(pipeline), |pipeline| async move {
                 let mut pipeline = pipeline?;
                 let result = pipeline.next().await?;
                 let continues = matches!(result, Ok(Ok(_)));
                 Some((result, continues.then_some(pipeline)))
             });
-            Ok(Box::pin(answers) as BoxStream<'s, AppendResult>)
+            Ok(Box::pin(results) as BoxStream<'s, AppendResult>)
         })
     }
 }
@@ -137,6 +144,8 @@ impl<S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin> Pipeline<'_, S>
     async fn next(&mut self) -> Option<AppendResult> {
         loop {
             let open = self.open.as_mut()?;
+
+            // Wait for a request while there is room for one, and for an answer while one is due.
             let request = match &mut self.input {
                 Some(input) if self.sent.is_empty() => input.next().await,
                 Some(input) if self.sent.len() < IN_FLIGHT_MAX => tokio::select! {
@@ -154,15 +163,15 @@ impl<S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin> Pipeline<'_, S>
                 self.input = None;
                 continue;
             };
+
+            // The time is taken before the sending, because the lease counts from it.
             self.sent.push_back(Instant::now());
-            let is_heartbeat = self.client.sends_heartbeats;
-            let mut append =
-                Append { is_heartbeat, wants_longer_promise: is_heartbeat, ..request.into() };
-            if self.term.replace(append.vote.term).is_none() {
-                let PeerClient { network, target, .. } = &*self.client;
-                let acknowledged = network.followers.acknowledged(target, append.vote.term);
-                append.acknowledged = acknowledged.map(Into::into);
+            let mut append = self.client.append_message(request);
+            let is_first = self.term.replace(append.vote.term).is_none();
+            if is_first {
+                append.acknowledged = self.client.acknowledged(append.vote.term).map(Into::into);
             }
+
             if let Err(error) = open.send(Request::encode(RequestBody::Append(append))).await {
                 self.open = None;
                 return Some(Err(rpc_error(&error)));
@@ -170,11 +179,14 @@ impl<S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin> Pipeline<'_, S>
         }
     }
 
+    /// Records the answer to the oldest unanswered request, and converts it for openraft.
     fn finish(&mut self, answer: plugin_api::Result<ReplyBody>) -> AppendResult {
         let sent_at = self.sent.pop_front();
+
         // With both replies, the member has accepted this node as its leader.
         if let Ok(ReplyBody::Matches(_) | ReplyBody::Conflict(_)) = answer
-            && let Some((term, sent_at)) = self.term.zip(sent_at)
+            && let Some(term) = self.term
+            && let Some(sent_at) = sent_at
         {
             let report = self.open.as_ref().and_then(|open| open.report);
             self.client.network.followers.record(&self.client.target, term, sent_at, report);
@@ -182,12 +194,9 @@ impl<S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin> Pipeline<'_, S>
 
         let result = match answer {
             Ok(ReplyBody::Matches(matches)) => {
-                let PeerClient { network, target, sends_heartbeats, .. } = &*self.client;
-                if let (Some(term), Some(last), false) = (self.term, matches.last, sends_heartbeats)
-                {
-                    network.followers.acknowledge(target, term, last.into());
-                }
-                return Ok(Ok(matches.last.map(Into::into)));
+                let last = matches.last.map(LogId::from);
+                self.record_acknowledgement(last);
+                return Ok(Ok(last));
             }
             Ok(ReplyBody::Conflict(log_id)) => {
                 Ok(Err(AppendError::Conflict { log_id: log_id.into(), hint: None }))
@@ -196,9 +205,21 @@ impl<S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin> Pipeline<'_, S>
             Ok(other) => Err(self.client.unexpected(other)),
             Err(error) => Err(rpc_error(&error)),
         };
+
         // The other node closes the connection, too.
         self.open = None;
         result
+    }
+
+    /// Records that the member has stored the log up to `last`. The reply to a heartbeat does not
+    /// count, because it does not wait for the member's disk.
+    fn record_acknowledgement(&self, last: Option<LogId>) {
+        if !self.client.sends_heartbeats
+            && let Some(term) = self.term
+            && let Some(last) = last
+        {
+            self.client.network.followers.acknowledge(&self.client.target, term, last);
+        }
     }
 }
 
@@ -219,7 +240,8 @@ impl NetVote<TypeConfig> for PeerClient {
         _: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         let call = RequestBody::Vote(request.into());
-        self.vote_in(self.network.peers.call_within(&self.target, call, VOTE_WAIT).await)
+        let reply = self.network.peers.call_within(&self.target, call, VOTE_WAIT).await;
+        self.vote_response(reply)
     }
 
     async fn pre_vote(
@@ -228,7 +250,8 @@ impl NetVote<TypeConfig> for PeerClient {
         _: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         let call = RequestBody::PreVote(request.into());
-        self.vote_in(self.network.peers.call(&self.target, call).await)
+        let reply = self.network.peers.call(&self.target, call).await;
+        self.vote_response(reply)
     }
 }
 
@@ -278,7 +301,18 @@ impl PeerClient {
         &mut self.link
     }
 
-    fn vote_in(
+    fn append_message(&self, request: AppendEntriesRequest<TypeConfig>) -> Append {
+        let is_heartbeat = self.sends_heartbeats;
+        Append { is_heartbeat, wants_longer_promise: is_heartbeat, ..request.into() }
+    }
+
+    /// Returns the last entry that the member has acknowledged in this term. With it, the member
+    /// notices [lost entries](crate::lost_entries).
+    fn acknowledged(&self, term: u64) -> Option<LogId> {
+        self.network.followers.acknowledged(&self.target, term)
+    }
+
+    fn vote_response(
         &self,
         reply: plugin_api::Result<ReplyBody>,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
@@ -296,22 +330,24 @@ impl PeerClient {
         let SnapshotData::Local(view) = snapshot.snapshot else {
             return Err(NetworkError::from_string("cannot send a non-local Raft snapshot").into());
         };
+
         let transfer = async {
             let mut open = self.link().take(SNAPSHOT_WAIT).await?;
             open.send(Request::encode(RequestBody::Snapshot(vote.into()))).await?;
+
             let mut messages = view.messages();
             while let Some(message) = messages.receive().await? {
                 open.send(message).await?;
             }
+
             let answer = timeout(SNAPSHOT_WAIT, open.receive()).await.map_err(|_| {
-                plugin_api::Error::new(
-                    ErrorKind::Timeout,
-                    "the other node has not installed the snapshot in time",
-                )
+                let problem = "the other node has not installed the snapshot in time";
+                plugin_api::Error::new(ErrorKind::Timeout, problem)
             })??;
             self.link.restore(open);
             Ok(answer)
         };
+
         match transfer.await.map_err(|error| rpc_error(&error))? {
             ReplyBody::Installed(vote) => Ok(SnapshotResponse::new(vote.into())),
             other => Err(self.unexpected(other)),

@@ -26,7 +26,7 @@ use crate::{
     log::LogStore,
     lost_entries::LostEntries,
     machine::Raft,
-    members::Members,
+    members::KnownMembers,
     peers::Peers,
     promise::Promise,
     recovery::Recovery,
@@ -51,7 +51,7 @@ pub(crate) struct Node {
     pub(crate) log: LogStore,
     pub(crate) state: State,
     pub(crate) transport: Arc<dyn Transport>,
-    pub(crate) known_members: Arc<Members>,
+    pub(crate) known_members: Arc<KnownMembers>,
     pub(crate) followers: Arc<Followers>,
     pub(crate) peers: Arc<Peers>,
     pub(crate) lock: LockState,
@@ -76,11 +76,18 @@ pub(crate) struct Node {
     pub(crate) tasks: Mutex<Vec<JoinHandle<()>>>,
 }
 
+/// The result of a change that is committed and applied.
+pub(crate) struct Written {
+    /// Index of the log entry with the change.
+    pub(crate) index: u64,
+    pub(crate) outcome: Outcome,
+}
+
 impl Node {
-    /// Writes a change to the Raft log, and waits until it is applied. Returns its index and its
-    /// result.
-    pub(crate) async fn write(&self, op: Op, change: Change) -> Result<(u64, Outcome)> {
+    /// Writes a change to the Raft log, and waits until it is applied.
+    pub(crate) async fn write(&self, op: Op, change: Change) -> Result<Written> {
         self.check_space(&change)?;
+
         let command = Command::encode(change);
         // The leader could not send a larger command, and would send nothing after it either.
         if command.size() > COMMAND_BYTES_MAX {
@@ -89,21 +96,28 @@ impl Node {
         }
 
         // openraft keeps the write of a former leader waiting until another leader's log arrives.
+        // So the wait is interrupted regularly, to check that this node still leads.
         let mut written = pin!(self.raft.client_write(command));
         loop {
-            let (kind, problem) = match timeout(op.remaining().min(HEARTBEAT), &mut written).await {
-                Ok(Ok(response)) => return Ok((response.log_id.index, response.data)),
+            match timeout(op.remaining().min(HEARTBEAT), &mut written).await {
+                Ok(Ok(response)) => {
+                    return Ok(Written { index: response.log_id.index, outcome: response.data });
+                }
                 Ok(Err(error)) => return Err(self.write_error(&error)),
-                Err(_) if op.remaining().is_zero() => (ErrorKind::Timeout, "in time"),
-                Err(_) if self.is_leader() => continue,
-                Err(_) => (ErrorKind::Unavailable, "while this node was the leader"),
-            };
-            let problem =
-                format!("a majority of the members has not confirmed the write {problem}");
-            return Err(Error::new(kind, problem).maybe_applied());
+                Err(_elapsed) => {}
+            }
+
+            if op.remaining().is_zero() {
+                return Err(unconfirmed_write(ErrorKind::Timeout, "in time"));
+            }
+            if !self.is_leader() {
+                let when = "while this node was the leader";
+                return Err(unconfirmed_write(ErrorKind::Unavailable, when));
+            }
         }
     }
 
+    /// Converts openraft's error for a write, and marks whether the write may still take effect.
     pub(crate) fn write_error(
         &self,
         error: &RaftError<TypeConfig, ClientWriteError<TypeConfig>>,
@@ -123,7 +137,9 @@ impl Node {
 
     /// Makes the only voter of a cluster its leader.
     pub(crate) async fn become_leader(&self, op: Op) -> Result<()> {
-        self.raft.trigger().elect(false).await.map_err(|error| self.failure(&error))?;
+        let with_pre_votes = false;
+        self.raft.trigger().elect(with_pre_votes).await.map_err(|error| self.failure(&error))?;
+
         let mut metrics = self.metrics.clone();
         let leads =
             async { while self.leadership().is_none() && metrics.changed().await.is_ok() {} };
@@ -166,6 +182,15 @@ impl Node {
         self.metrics.borrow_watched().membership_config.get_node(id).is_some()
     }
 
+    pub(crate) fn is_only_voter(&self) -> bool {
+        self.is_only_voter_of(&self.members())
+    }
+
+    pub(crate) fn is_only_voter_of(&self, members: &Membership) -> bool {
+        members.voter_ids().eq([self.id.clone()])
+    }
+
+    /// Reports whether openraft leads. The lease may have lapsed: see [`Self::leadership`].
     pub(crate) fn is_leader(&self) -> bool {
         self.metrics.borrow_watched().state == ServerState::Leader
     }
@@ -175,6 +200,7 @@ impl Node {
         if self.is_full() {
             return Some("the disk of the storage is almost full; free some space");
         }
+
         self.lost_entries.is_open().then_some(
             "the disk of the storage has lost writes, so the node does not vote until a leader has \
              sent them again; start the other nodes and upgrade older ones, or recover the cluster \
@@ -198,6 +224,7 @@ impl Node {
         self.tasks.lock().drain(..).for_each(|task| task.abort());
         self.raft.shutdown().await.ok();
         self.peers.retain(|_| false);
+
         // After a checkpoint, the next start need not apply log entries again.
         if let Err(error) = self.state.checkpoint_async().await {
             tracing::warn!(
@@ -205,9 +232,16 @@ impl Node {
                  more log entries and takes longer: {error}"
             );
         }
+
         self.log.close().await;
         Ok(())
     }
+}
+
+/// Returns the error for a write that openraft has received, and may still commit.
+fn unconfirmed_write(kind: ErrorKind, when: &str) -> Error {
+    let problem = format!("a majority of the members has not confirmed the write {when}");
+    Error::new(kind, problem).maybe_applied()
 }
 
 /// Converts a fatal error of the Raft log or of openraft.

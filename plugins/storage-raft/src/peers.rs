@@ -17,7 +17,7 @@ use tokio::time::sleep;
 
 use crate::{
     link::Link,
-    members::Members,
+    members::KnownMembers,
     message::{ReplyBody, RequestBody},
     node::Node,
     probe::PING,
@@ -37,13 +37,13 @@ const PING_PERIOD: Duration = Duration::from_secs(2);
 /// The idle connections of this node.
 pub(crate) struct Peers {
     transport: Arc<dyn Transport>,
-    members: Arc<Members>,
+    members: Arc<KnownMembers>,
     idle: Mutex<BTreeMap<NodeId, Vec<Link>>>,
     timeout: Mutex<AdaptiveTimeout>,
 }
 
 /// A connection in use. It becomes idle when it is dropped, even if it is still being opened.
-struct Borrowed<'a> {
+struct BorrowedLink<'a> {
     peers: &'a Peers,
     target: &'a NodeId,
     link: Option<Link>,
@@ -52,10 +52,9 @@ struct Borrowed<'a> {
 /// Keeps connections to the other voters open, and measures their delay, until the node is dropped.
 pub(crate) async fn run(node: Weak<Node>) {
     while let Some(node) = node.upgrade() {
-        let mut others: Vec<_> = node.members().voter_ids().collect();
-        let may_stand = others.contains(&node.id) && !node.known_members.is_removed();
-        others.retain(|id| may_stand && *id != node.id);
+        let others = voters_to_measure(&node);
         let peers = node.peers.clone();
+        // The waits below must not keep the node alive.
         drop(node);
 
         peers.measure(&others).await;
@@ -63,10 +62,18 @@ pub(crate) async fn run(node: Weak<Node>) {
     }
 }
 
+/// Returns the other voters, or nothing if this node cannot stand for election.
+fn voters_to_measure(node: &Node) -> Vec<NodeId> {
+    let mut voters: Vec<_> = node.members().voter_ids().collect();
+    let may_stand = voters.contains(&node.id) && !node.known_members.is_removed();
+    voters.retain(|id| may_stand && *id != node.id);
+    voters
+}
+
 impl Peers {
     pub(crate) fn new(
         transport: Arc<dyn Transport>,
-        members: Arc<Members>,
+        members: Arc<KnownMembers>,
         timing: Timing,
     ) -> Self {
         Self { transport, members, idle: Mutex::default(), timeout: Mutex::new(timing.adaptive()) }
@@ -100,6 +107,7 @@ impl Peers {
             let Ok(ReplyBody::Members(_)) = reply else { continue };
             self.open_spares(id);
 
+            // Together with this node, half of the others are a majority.
             answered += 1;
             if answered == others.len().div_ceil(2) {
                 self.record_delay(start.elapsed());
@@ -111,6 +119,7 @@ impl Peers {
         let Some(address) = self.members.address(target) else { return };
         let mut idle = self.idle.lock();
         let links = idle.entry(target.clone()).or_default();
+
         while links.len() < IDLE_MIN {
             let mut link = Link::new(self.transport.clone(), target.clone(), address.clone());
             link.open();
@@ -130,7 +139,7 @@ impl Peers {
         request: RequestBody,
         wait: Duration,
     ) -> Result<ReplyBody> {
-        let mut borrowed = Borrowed { peers: self, target, link: self.take(target) };
+        let mut borrowed = BorrowedLink { peers: self, target, link: self.take(target) };
         if let Some(link) = &mut borrowed.link {
             match link.call(request.clone(), wait).await {
                 // The member may have been restarted since the last request.
@@ -166,9 +175,10 @@ impl Peers {
     }
 }
 
-impl Drop for Borrowed<'_> {
+impl Drop for BorrowedLink<'_> {
     fn drop(&mut self) {
         let Some(link) = self.link.take().filter(|link| !link.is_closed()) else { return };
+
         let mut idle = self.peers.idle.lock();
         let links = idle.entry(self.target.clone()).or_default();
         if links.len() < IDLE_MAX {

@@ -13,6 +13,8 @@ use prost::Message;
 use tokio::time::timeout;
 
 use crate::{
+    compat::older_peers,
+    followers::has_majority_in_each,
     link::Link,
     message::{Empty, ReplyBody, RequestBody},
     node::Node,
@@ -48,6 +50,7 @@ impl Node {
     pub(crate) async fn check_quorums(&self, groups: &[BTreeSet<NodeId>]) -> Result<()> {
         let members = self.members();
         let committed = self.metrics.borrow_watched().local_committed.map_or(0, |id| id.index);
+
         let mut checks = FuturesUnordered::new();
         for (id, member) in members.nodes() {
             if *id != self.id && groups.iter().any(|group| group.contains(id)) {
@@ -58,7 +61,7 @@ impl Node {
 
         let mut working = BTreeSet::from([self.id.clone()]);
         let mut failures = Vec::new();
-        while groups.iter().any(|group| group.intersection(&working).count() <= group.len() / 2) {
+        while !has_majority_in_each(groups, |id| working.contains(id)) {
             match checks.next().await {
                 Some((id, _, Ok(()))) => {
                     working.insert(id.clone());
@@ -120,20 +123,20 @@ impl Node {
             let problem = format!("the cluster has no member with the ID \"{name}\"");
             return Err(Error::new(ErrorKind::InvalidArgument, problem));
         };
+
         let mut link = self.link_to(&id, &member.address);
         if let ReplyBody::Refused(_) = link.call(PING, WAIT_MAX).await? {
             let problem = "the member does not know this node; check its log";
             return Err(Error::new(ErrorKind::Conflict, problem));
         }
+
+        // The first request has opened the connection, so only the second one measures a round trip.
         let start = Instant::now();
         link.call(PING, WAIT_MAX).await?;
         let round_trip = start.elapsed();
-        let reply = match link.call(RequestBody::Probe(Empty {}), op.remaining()).await {
-            Ok(ReplyBody::Probed(reply)) => reply,
-            Err(error) if error.kind == ErrorKind::Timeout => return Err(error),
-            // A node of an older release closes the connection.
-            Ok(_) | Err(_) => ProbeReply::default(),
-        };
+
+        let reply = link.call(RequestBody::Probe(Empty {}), op.remaining()).await;
+        let reply = older_peers::probe_reply_in(reply)?;
         let unreachable = reply.unreachable.into_iter().collect();
         Ok(Probe { round_trip, description: reply.description, unreachable })
     }
@@ -149,6 +152,7 @@ impl Node {
             });
         }
         let unreachable = join_all(tests).await.into_iter().flatten().collect();
+
         // The description contains the time, so it comes last.
         ProbeReply { description: self.describe.get().map(|describe| describe()), unreachable }
     }

@@ -1,6 +1,6 @@
 //! Serves the requests of the other Raft members.
 
-use futures_util::{StreamExt, future::ready, stream};
+use futures_util::{Stream, StreamExt, future::ready, stream};
 use openraft::async_runtime::WatchReceiver as _;
 use plugin_api::{Connection, Error, ErrorKind, MessageReceiver, MessageSender, Result};
 
@@ -18,13 +18,14 @@ impl Node {
     pub(crate) async fn serve(&self, connection: Connection) {
         let Connection { peer, mut sender, mut receiver } = connection;
         let peer = NodeId::new(peer);
-        let served = match self.is_known(&peer) {
-            true => self.serve_peer(&peer, sender, receiver).await,
-            false => {
-                self.listen_to_former_member(&peer, receiver.as_mut()).await;
-                sender.send(Reply::encode(ReplyBody::Refused(self.refusal(&peer)))).await
-            }
+
+        let served = if self.is_known(&peer) {
+            self.serve_peer(&peer, sender, receiver).await
+        } else {
+            self.listen_to_former_member(&peer, receiver.as_mut()).await;
+            sender.send(Reply::encode(ReplyBody::Refused(self.refusal(&peer)))).await
         };
+
         if let Err(error) = served {
             tracing::debug!(%error, "the connection of another node has failed");
         }
@@ -49,6 +50,7 @@ impl Node {
         MemberList { log_id, members: committed.membership().clone().into(), leader_last }
     }
 
+    /// Returns the refusal for a node that is no member, with the proof if its removal is committed.
     pub(crate) fn refusal(&self, peer: &NodeId) -> Refusal {
         // The next leader may undo a removal that is not committed.
         let committed = self.metrics.borrow_watched().committed_membership_config.clone();
@@ -57,6 +59,8 @@ impl Node {
         Refusal { reason, members_at: members_at.map(LogId::from) }
     }
 
+    /// Answers the requests of a known node. After its first append request, a connection carries
+    /// only heartbeats or only log entries.
     async fn serve_peer(
         &self,
         peer: &NodeId,
@@ -69,12 +73,15 @@ impl Node {
                 let reason = "this node has lost entries, and waits for the present leader";
                 return sender.send(Reply::encode(ReplyBody::refused(reason))).await;
             }
+
             let answer = match request {
                 RequestBody::Append(first) => {
-                    let served = match first.is_heartbeat {
-                        true => self.serve_heartbeats(first, sender, receiver).await,
-                        false => self.serve_appends(first, sender, receiver).await,
+                    let served = if first.is_heartbeat {
+                        self.serve_heartbeats(first, sender, receiver).await
+                    } else {
+                        self.serve_appends(first, sender, receiver).await
                     };
+
                     // A joining node may have learned only from these entries that the peer is a
                     // member.
                     if self.is_member(peer) {
@@ -101,24 +108,16 @@ impl Node {
         receiver: Box<dyn MessageReceiver>,
     ) -> Result<()> {
         // With a full disk, this node still confirms heartbeats. Entries end the connection.
-        let (space, state) = (self.space.clone(), self.state.clone());
+        let space = self.space.clone();
+        let state = self.state.clone();
         let accepts = move |append: &Append| {
             let measured = *space.lock();
             ready(append.entries.is_empty() || measured.usable(&state) != Space::Exhausted)
         };
-        // The requests must not borrow the node, so their stream owns the receiver.
-        let requests = stream::unfold((Some(first), receiver), |(first, mut receiver)| async {
-            let append = match first {
-                Some(first) => first,
-                None => match Request::parse(receiver.receive().await.ok()??) {
-                    Ok(RequestBody::Append(append)) => append,
-                    _ => return None,
-                },
-            };
-            Some((append, (None, receiver)))
-        });
+
+        // Each request renews the promise before openraft gets it, as in `serve_heartbeats`.
         let promise = self.promise.clone();
-        let requests = requests.take_while(accepts).then(move |append| {
+        let requests = append_requests(first, receiver).take_while(accepts).then(move |append| {
             let promise = promise.clone();
             async move {
                 promise.renew(append.vote.term).await;
@@ -140,6 +139,7 @@ impl Node {
         Ok(())
     }
 
+    /// Receives the leader's snapshot, and replaces the state of this node with it.
     async fn install_snapshot(
         &self,
         vote: Vote,
@@ -150,18 +150,22 @@ impl Node {
             let problem = "the disk of this node has no space for a snapshot";
             return Err(Error::new(ErrorKind::Full, problem));
         }
+
         let received = self.state.receive(messages).await?;
         let snapshot = SnapshotData::Received(received).into_snapshot();
+
         self.promise.renew(vote.term).await;
         let installed = self.raft.install_full_snapshot(vote.into(), snapshot).await;
         let response = installed.map_err(|error| self.failure(&error))?;
         Ok(ReplyBody::Installed(response.vote.into()))
     }
 
+    /// Answers a request that consists of one message. Only members may send such requests.
     async fn answer(&self, peer: &NodeId, call: RequestBody) -> Result<ReplyBody> {
         if !self.belongs_to_cluster(peer) {
             return Ok(ReplyBody::Refused(self.refusal(peer)));
         }
+
         Ok(match call {
             RequestBody::Vote(candidacy) => self.answer_vote(candidacy).await?,
             RequestBody::PreVote(candidacy) => self.answer_pre_vote(candidacy).await?,
@@ -179,19 +183,44 @@ impl Node {
                 self.former_members.add(list.members).await?;
                 ReplyBody::Done(Empty {})
             }
-            RequestBody::Removed(_) if self.leadership().is_some() => {
-                let address = self.known_members.address(peer).unwrap_or_default();
-                self.former_members.record_split_brain(&self.name_of(peer), &address);
-                ReplyBody::Members(self.member_list())
-            }
-            RequestBody::Removed(refusal) => {
-                self.known_members.detect_removal(&refusal);
-                ReplyBody::Done(Empty {})
-            }
+            RequestBody::Removed(refusal) => self.answer_removal(peer, &refusal),
             RequestBody::Probe(_) => ReplyBody::Probed(self.answer_probe().await),
             RequestBody::Append(_) | RequestBody::Snapshot(_) => {
                 ReplyBody::refused("this node did not expect log entries or a snapshot")
             }
         })
     }
+
+    /// Answers a node whose cluster has continued without this node. If this node still leads a
+    /// majority, there are two clusters.
+    fn answer_removal(&self, peer: &NodeId, refusal: &Refusal) -> ReplyBody {
+        if self.leadership().is_some() {
+            let address = self.known_members.address(peer).unwrap_or_default();
+            self.former_members.record_split_brain(&self.name_of(peer), &address);
+            return ReplyBody::Members(self.member_list());
+        }
+
+        self.known_members.detect_removal(refusal);
+        ReplyBody::Done(Empty {})
+    }
+}
+
+/// Returns the append requests of a connection, beginning with `first`. An error or any other
+/// request ends the stream.
+///
+/// The requests for openraft must not borrow anything, so the stream owns the receiver.
+fn append_requests(
+    first: Append,
+    receiver: Box<dyn MessageReceiver>,
+) -> impl Stream<Item = Append> {
+    stream::unfold((Some(first), receiver), |(first, mut receiver)| async {
+        let append = match first {
+            Some(first) => first,
+            None => match Request::parse(receiver.receive().await.ok()??) {
+                Ok(RequestBody::Append(append)) => append,
+                _ => return None,
+            },
+        };
+        Some((append, (None, receiver)))
+    })
 }

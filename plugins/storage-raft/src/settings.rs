@@ -100,6 +100,7 @@ impl Timing {
 impl RaftSettings {
     pub(crate) fn read(mut settings: Settings) -> Result<Self> {
         settings.declare(SETTINGS);
+
         let path = PathBuf::from(settings.require("path")?);
         let node_id = settings.take_filled("node_id");
         // As in Vault, 0 means the default.
@@ -114,6 +115,7 @@ impl RaftSettings {
             timing: Timing::with_multiplier(at_most("performance_multiplier", factor, 10)),
             checkpoint_bytes: 64 << 20,
         };
+
         for warning in settings.take_without_effect(&WITHOUT_EFFECT) {
             tracing::warn!("storage \"raft\": {warning}");
         }
@@ -122,8 +124,10 @@ impl RaftSettings {
     }
 }
 
+/// Reads a size in bytes, and limits it to what fits into one Raft command.
 fn size(settings: &mut Settings, name: &str) -> Result<usize> {
-    Ok(at_most(name, settings.require_with(name, Settings::take_size)?, COMMAND_BYTES_MAX))
+    let configured = settings.require_with(name, Settings::take_size)?;
+    Ok(at_most(name, configured, COMMAND_BYTES_MAX))
 }
 
 /// Lowers a setting to its maximum, with a warning, because Vault starts with larger values.

@@ -1,7 +1,7 @@
 //! The start of a Raft node: opens its files, and starts openraft and the periodic maintenance.
 
 use std::{
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::{Arc, OnceLock, Weak},
     time::{Duration, Instant},
 };
@@ -13,6 +13,7 @@ use plugin_api::{Error, ErrorKind, Op, Result, Secret, Transport, async_trait};
 
 use crate::{
     bad_disk::BadDisk,
+    compat::empty_files,
     election::{self, Election},
     folder::NodeFolder,
     former_members::{self, FormerMembers},
@@ -51,18 +52,33 @@ impl plugin_api::PeerService for PeerAcceptor {
     }
 }
 
+/// The open files of a node.
+struct NodeFiles {
+    folder: NodeFolder,
+    log: LogStore,
+    state: State,
+}
+
+/// A running openraft, whose metrics contain the stored members.
+struct StartedRaft {
+    raft: Raft,
+    metrics: Metrics,
+}
+
 impl Node {
     /// Opens the data of a Raft node and starts to take part in its cluster.
     pub(crate) async fn start(
         settings: RaftSettings,
         transport: Arc<dyn Transport>,
     ) -> Result<Arc<Self>> {
-        let (folder, mut log, state) = open_files(settings.path.clone()).await?;
+        let NodeFiles { folder, mut log, state } = open_files(settings.path.clone()).await?;
+
+        // The ID of the node is the fingerprint of its key, which the transport computes.
         let key = load_key(&folder, &log, &state, transport.as_ref()).await?;
         let acceptor = Arc::new(PeerAcceptor::default());
         let fingerprint = transport.start(&key, acceptor.clone())?;
-        let default = fingerprint.get(..16).unwrap_or(&fingerprint);
-        let name = folder.node_id(settings.node_id.as_deref(), default)?;
+        let default_name = fingerprint.get(..16).unwrap_or(&fingerprint);
+        let name = folder.node_id(settings.node_id.as_deref(), default_name)?;
         let id = NodeId::new(fingerprint);
 
         let network = Network::new(transport.clone(), settings.timing);
@@ -70,9 +86,12 @@ impl Node {
         let former = FormerMembers::load(folder.clone())?;
         let mut machine = StateMachine::new(state.clone());
         let lost = LostEntries::load(folder.clone())?;
+
+        // A recovery changes the members that openraft reads at its start.
         let recovery =
             Recovery::begin(&folder, &id, &mut log, &mut machine, &former, &lost).await?;
-        let (raft, metrics) = start_raft(&id, &settings, &network, &log, machine).await?;
+        let StartedRaft { raft, metrics } =
+            start_raft(&id, &settings, &network, &log, machine).await?;
 
         let promise = Arc::new(first_promise(&folder, &settings, &metrics)?);
         let node = Arc::new(Self {
@@ -104,6 +123,7 @@ impl Node {
             simulated_free_bytes: Mutex::default(),
             tasks: Mutex::default(),
         });
+
         acceptor.0.get_or_init(|| Arc::downgrade(&node));
         node.start_tasks(folder).await?;
         Ok(node)
@@ -113,7 +133,9 @@ impl Node {
     async fn start_tasks(self: &Arc<Self>, folder: NodeFolder) -> Result<()> {
         self.log.observe_votes(Arc::downgrade(self));
         self.update_free_space();
-        let is_alone = self.members().voter_ids().eq([self.id.clone()]);
+
+        // No other voter can send lost entries to the only voter.
+        let is_alone = self.is_only_voter();
         if is_alone && self.lost_entries.is_open() {
             self.stop().await?;
             return Err(repair::refusal("the Raft log of this node has lost writes"));
@@ -143,38 +165,47 @@ fn first_promise(
     metrics: &Metrics,
 ) -> Result<Promise> {
     let stored = folder.raise_promise(settings.timing.timeout)?;
+
     let metrics = metrics.borrow_watched();
     let has_other_voters = metrics.membership_config.voter_ids().any(|voter| voter != metrics.id);
     let must_pause = has_other_voters && !bug_enabled!(VoteAfterRestart);
-    Ok(Promise::new(settings.timing, stored, if must_pause { stored } else { Duration::ZERO }))
+    let pause = if must_pause { stored } else { Duration::ZERO };
+
+    Ok(Promise::new(settings.timing, stored, pause))
 }
 
 /// Opens the Raft log and the state machine below the configured path, or creates them for a new
 /// node.
-async fn open_files(path: PathBuf) -> Result<(NodeFolder, LogStore, State)> {
-    let opened = tokio::task::spawn_blocking(move || {
-        let (folder, lock) = NodeFolder::open(&path)?;
-        let failed = |error: state::StateError| with_full_path(error.into(), folder.path());
-        state::check_format(folder.path()).map_err(failed)?;
-        repair::finish_replacement(folder.path())
-            .map_err(|error| folder.failed("repair", "log", &error))?;
-        let (log_path, lock) = (folder.log_path()?, Arc::new(lock));
-        let log = match LogStore::open(&log_path, lock.clone()) {
-            Err(error) if !error.is_damage() => return Err(corrupt(error)),
-            opened => opened,
-        };
-        let state = State::open(folder.path()).map_err(failed)?;
-        let log = log.or_else(|damage| {
-            repair::repair_log(&folder, &state, &damage)?;
-            LogStore::open(&log_path, lock).map_err(corrupt)
-        })?;
-        // An earlier release may have created empty files beside the data of another server.
-        if log.last_log_id().is_none() && state.position().applied.is_none() {
-            NodeFolder::refuse_foreign_data(&path)?;
-        }
-        Ok::<_, Error>((folder, log, state))
-    });
+async fn open_files(path: PathBuf) -> Result<NodeFiles> {
+    let opened = tokio::task::spawn_blocking(move || open_files_blocking(&path));
     opened.await.map_err(|_| Error::new(ErrorKind::Cancelled, "Raft startup was interrupted"))?
+}
+
+fn open_files_blocking(path: &Path) -> Result<NodeFiles> {
+    let (folder, lock) = NodeFolder::open(path)?;
+    let failed = |error: state::StateError| with_full_path(error.into(), folder.path());
+
+    // The format is checked before the steps that can change the log or the state.
+    state::check_format(folder.path()).map_err(failed)?;
+    repair::finish_replacement(folder.path())
+        .map_err(|error| folder.failed("repair", "log", &error))?;
+
+    let log_path = folder.log_path()?;
+    let lock = Arc::new(lock);
+    let log_or_damage = match LogStore::open(&log_path, lock.clone()) {
+        Err(error) if !error.is_damage() => return Err(corrupt(error)),
+        opened => opened,
+    };
+
+    // The repair of a damaged log needs the state.
+    let state = State::open(folder.path()).map_err(failed)?;
+    let log = log_or_damage.or_else(|damage| {
+        repair::repair_log(&folder, &state, &damage)?;
+        LogStore::open(&log_path, lock).map_err(corrupt)
+    })?;
+
+    empty_files::refuse_foreign_data(path, &log, &state)?;
+    Ok(NodeFiles { folder, log, state })
 }
 
 /// Returns the private key of the Raft node. Only a node without data gets a new key.
@@ -190,6 +221,7 @@ async fn load_key(
     if log.last_log_id().is_some() || state.position().applied.is_some() {
         return Err(folder.key_is_missing());
     }
+
     // The first file of the log must exist before the key, see `NodeFolder::log_path`.
     log.sync().await.map_err(corrupt)?;
     let key = transport.generate_key()?;
@@ -203,11 +235,12 @@ async fn start_raft(
     network: &Network,
     log: &LogStore,
     machine: StateMachine,
-) -> Result<(Raft, Metrics)> {
+) -> Result<StartedRaft> {
     let config = internals::config(settings)?;
     let raft = Raft::new(id.clone(), config, network.clone(), log.clone(), machine).await;
     let raft = raft.map_err(corrupt)?;
+
     let metrics = internals::loaded_metrics(&raft).await?;
     network.members.observe(metrics.clone());
-    Ok((raft, metrics))
+    Ok(StartedRaft { raft, metrics })
 }

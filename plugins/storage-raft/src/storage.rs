@@ -70,13 +70,13 @@ impl Storage for RaftStorage {
         self.node.confirm_state(op).await?;
 
         let change = Change::Apply { checks: checks.to_vec(), writes: writes.to_vec() };
-        let (index, outcome) = self.node.write(op, change).await?;
-        if let Outcome::CheckFailed(check) = outcome {
+        let written = self.node.write(op, change).await?;
+        if let Outcome::CheckFailed(check) = written.outcome {
             return Err(Error::check_failed(check));
         }
 
         let version = |write: &Write| match write {
-            Write::Put(..) => Version::from(index),
+            Write::Put(..) => Version::from(written.index),
             Write::Delete(_) => Version::NONE,
         };
         Ok(writes.iter().map(version).collect())

@@ -27,7 +27,7 @@ use crate::{
     node::Node,
     settings::{HEARTBEAT, TIMEOUT_MAX},
     state::Preview,
-    types::{Entry, LogId, Membership, NodeId, NodeInfo, Payload, Vote},
+    types::{Entry, LogId, Membership, NodeId, NodeInfo, Payload, StoredMembership, Vote},
 };
 
 /// ID of the imaginary leader. No key has this fingerprint.
@@ -43,16 +43,20 @@ impl Node {
             if self.is_only_voter() || self.keeps_majority().await {
                 return Ok(None);
             }
+
             let applied = self.state.position().applied;
             let next = applied.map_or(0, |applied| applied.index + 1);
             let entries = self.log.clone().try_get_log_entries(next..).await;
-            let preview = Preview::new(&self.state, entries.map_err(|error| self.failure(&error))?);
+            let entries = entries.map_err(|error| self.failure(&error))?;
+            let preview = Preview::new(&self.state, entries);
+
             // The checks of the entries must have seen the state before the first entry.
             if self.state.position().applied == applied {
                 return preview.map(Some);
             }
             sleep(HEARTBEAT).await;
         }
+
         Err(Error::new(ErrorKind::Timeout, "this node is still applying its log; try again"))
     }
 
@@ -61,8 +65,11 @@ impl Node {
         if self.is_only_voter() {
             return Ok(None);
         }
+
         let (id, lost) = self.other_voter(&self.members())?;
         self.check_silence(&id, &lost).await?;
+
+        // These are the three steps that the module's documentation describes.
         if !dry_run {
             let vote = self.elect_imaginary_leader(op).await?;
             self.append_single_voter(vote, &id).await?;
@@ -74,12 +81,9 @@ impl Node {
             );
             self.become_leader(op).await.map_err(Error::maybe_applied)?;
         }
+
         let NodeInfo { name, address, .. } = lost;
         Ok(Some(NodeIdentity { id: name, address, fingerprint: id.to_string() }))
-    }
-
-    fn is_only_voter(&self) -> bool {
-        self.members().voter_ids().eq([self.id.clone()])
     }
 
     /// Reports whether this node stays in contact with a majority. A contact that has just ended
@@ -88,6 +92,7 @@ impl Node {
         let start = Instant::now();
         let lease = self.leadership().map_or(Duration::ZERO, |it| it.remaining.min(TIMEOUT_MAX));
         let promise = self.promise.duration().max(lease);
+
         while self.leadership().is_some() || self.leader_contact.lock().elapsed() < promise {
             if start.elapsed() > 2 * promise {
                 return true;
@@ -111,7 +116,7 @@ impl Node {
                  peers.json if its data is lost",
             ));
         }
-        let voters: BTreeSet<NodeId> = members.voter_ids().collect();
+
         // While the voters change, an earlier group without this node may still acknowledge writes.
         if !members.get_joint_config().iter().all(|group| group.contains(&self.id)) {
             return Err(refusal(format!(
@@ -119,24 +124,33 @@ impl Node {
                  writes; start the voters, or {USE_PEERS_JSON}"
             )));
         }
-        let other = voters.iter().find(|id| **id != self.id).filter(|_| voters.len() == 2);
-        other.and_then(|id| Some((id.clone(), members.get_node(id)?.clone()))).ok_or_else(|| {
-            refusal(format!(
-                "the cluster has {} voters, not 2, so this node may lack acknowledged writes; start \
-                 the other voters, or {USE_PEERS_JSON}",
-                voters.len()
-            ))
-        })
+
+        let voters: BTreeSet<NodeId> = members.voter_ids().collect();
+        if voters.len() == 2
+            && let Some(id) = voters.iter().find(|id| **id != self.id)
+            && let Some(info) = members.get_node(id)
+        {
+            return Ok((id.clone(), info.clone()));
+        }
+
+        Err(refusal(format!(
+            "the cluster has {} voters, not 2, so this node may lack acknowledged writes; start \
+             the other voters, or {USE_PEERS_JSON}",
+            voters.len()
+        )))
     }
 
     /// Fails if the other voter answers a request, or has just been in contact with this node.
     async fn check_silence(&self, id: &NodeId, voter: &NodeInfo) -> Result<()> {
         let address = self.known_members.address(id).unwrap_or_else(|| voter.address.clone());
         let reply = self.ping(id, &address).await;
+
+        // A refusal may show that this node was removed. `other_voter` then fails with that reason.
         if let Ok(ReplyBody::Refused(refused)) = &reply {
             self.known_members.detect_removal(refused);
             self.other_voter(&self.members())?;
         }
+
         if reply.is_ok() || self.keeps_majority().await {
             return Err(refusal(format!(
                 "the other voter {:?} responds, so nothing was changed; if it cannot be repaired, \
@@ -171,6 +185,7 @@ impl Node {
             last: self.last_entry().map(Into::into),
             is_transfer: false,
         };
+
         let reply = self.answer_vote(candidacy).await?;
         let is_granted = matches!(reply, ReplyBody::Voted(reply) if reply.is_granted);
         Ok(is_granted.then(|| Vote::new_committed(term, NodeId::new(IMAGINARY_LEADER))))
@@ -184,24 +199,36 @@ impl Node {
         let stored = self.raft.with_raft_state(|state| state.membership_state.effective().clone());
         let stored = stored.await.map_err(|error| self.failure(&error))?;
         let last = self.log.last_log_id();
-        if self.other_voter(stored.membership())?.0 != *lost {
+
+        let (other_id, _) = self.other_voter(stored.membership())?;
+        if other_id != *lost {
             return Err(peer_has_returned());
         }
-        let nodes = stored.nodes().filter(|(id, _)| *id != lost);
-        let nodes: BTreeMap<_, _> = nodes.map(|(id, info)| (id.clone(), info.clone())).collect();
-        let members = Membership::new(vec![BTreeSet::from([self.id.clone()])], nodes)
-            .map_err(|error| Error::new(ErrorKind::Internal, error.to_string()))?;
+
+        // The lost voter is stored first, so that a crash cannot remove it without a record.
+        let members = self.members_without(&stored, lost)?;
         self.former_members.remember(&stored, &members, true).await?;
+
         let index = last.map_or(0, |last| last.index + 1);
         let log_id = LogId::new_term_index(vote.leader_id.term, index);
         let entries = vec![Entry { log_id, payload: Payload::Membership(members) }];
         let request =
             AppendEntriesRequest { vote, prev_log_id: last, entries, leader_commit: None };
+
         let response = self.raft.append_entries(request).await;
-        match response.map_err(|error| self.failure(&error).maybe_applied())?.is_ok() {
-            true => Ok(()),
-            false => Err(peer_has_returned()),
-        }
+        let appended = response.map_err(|error| self.failure(&error).maybe_applied())?;
+        if appended.is_ok() { Ok(()) } else { Err(peer_has_returned()) }
+    }
+
+    /// Returns the stored members without the voter `lost`, and with this node as the only voter.
+    fn members_without(&self, stored: &StoredMembership, lost: &NodeId) -> Result<Membership> {
+        let remaining = stored.nodes().filter(|(id, _)| *id != lost);
+        let nodes: BTreeMap<_, _> =
+            remaining.map(|(id, info)| (id.clone(), info.clone())).collect();
+        let voters = BTreeSet::from([self.id.clone()]);
+
+        Membership::new(vec![voters], nodes)
+            .map_err(|error| Error::new(ErrorKind::Internal, error.to_string()))
     }
 }
 

@@ -1,0 +1,236 @@
+//! Changes of the members: additions, promotions, demotions and removals.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use openraft::{
+    ChangeMembers,
+    errors::{ClientWriteError, RaftError},
+    membership::RaftMembershipEdit as _,
+    raft::Precondition,
+};
+use plugin_api::{Candidate, Error, ErrorKind, NodeIdentity, Op, Result};
+use tokio::{sync::MutexGuard, time::timeout};
+
+use crate::{
+    node::Node,
+    types::{Membership, NodeId, NodeInfo, Payload, StoredMembership, TypeConfig},
+};
+
+/// Role that a member has after a change.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(super) enum NewRole {
+    Voter,
+    NonVoter,
+    Removed,
+}
+
+impl Node {
+    /// Adds a node as a member without a vote, or updates its address if it is a member already.
+    pub(super) async fn add_member(
+        &self,
+        op: Op,
+        node: NodeIdentity,
+        candidate: Candidate,
+    ) -> Result<()> {
+        let id = NodeId::new(node.fingerprint.clone());
+        // A node that does not respond must not delay other changes, so the lock comes second.
+        let reply = self.ping(&id, &node.address).await;
+        let changing = self.lock_members(op).await?;
+
+        let present = self.member_with_name(&node.id);
+        if present.as_ref().is_some_and(|(present_id, _)| *present_id != id) {
+            let problem = format!(
+                "the cluster has another member with the ID \"{0}\": if its data is lost, remove it \
+                 with \"strongroom operator raft remove-peer {0}\"; otherwise choose another node_id",
+                node.id
+            );
+            return Err(Error::new(ErrorKind::Conflict, problem));
+        }
+        if let Err(error) = reply {
+            let problem = format!(
+                "the leader cannot reach the cluster port of {:?} at its cluster_addr {}: {}",
+                node.id, node.address, error.message
+            );
+            return Err(Error::new(ErrorKind::Conflict, problem));
+        }
+
+        let change = match present {
+            None => ChangeMembers::AddNodes([(id, node_info(&node, candidate))].into()),
+            Some((_, member)) if member.address == node.address => return Ok(()),
+            Some((_, member)) => {
+                let moved = NodeInfo { address: node.address, ..member };
+                ChangeMembers::SetNodes([(id, moved)].into())
+            }
+        };
+        self.change_locked(&changing, op, change, true).await
+    }
+
+    /// Promotes, demotes or removes a member, unless the cluster could lose its quorum.
+    pub(super) async fn change_role(&self, op: Op, name: &str, role: NewRole) -> Result<()> {
+        if name == self.name && role != NewRole::Voter {
+            let problem = format!(
+                "\"{name}\" is the leader: run \"strongroom operator step-down\" first, and repeat \
+                 this command"
+            );
+            return Err(Error::new(ErrorKind::InvalidArgument, problem));
+        }
+
+        // The lock covers the checks too: two changes that are each safe can cost the quorum together.
+        let changing = self.lock_members(op).await?;
+        let Some((id, member)) = self.member_with_name(name) else {
+            if role == NewRole::Removed {
+                return Ok(());
+            }
+            let problem = format!("the cluster has no member with the ID \"{name}\"");
+            return Err(Error::new(ErrorKind::InvalidArgument, problem));
+        };
+
+        let members = self.members();
+        let ids = BTreeSet::from([id.clone()]);
+        if !has_role(&members, &id, role) {
+            let groups = deciding_groups(&members, &ids, role);
+            self.check_quorums(&groups).await?;
+        }
+
+        // The flag changes first. An interrupted removal leaves a member without a vote, which
+        // autopilot must not promote.
+        let is_non_voter = role != NewRole::Voter;
+        if member.is_non_voter != is_non_voter {
+            let changed = [(id.clone(), NodeInfo { is_non_voter, ..member })].into();
+            self.change_locked(&changing, op, ChangeMembers::SetNodes(changed), true).await?;
+        }
+
+        let is_voter = members.voter_ids().any(|voter| voter == id);
+        let change = match role {
+            NewRole::Voter => {
+                self.limit_lease(op).await?;
+                ChangeMembers::AddVoterIds(ids)
+            }
+            NewRole::NonVoter | NewRole::Removed if is_voter => ChangeMembers::RemoveVoters(ids),
+            NewRole::NonVoter => return Ok(()),
+            NewRole::Removed => ChangeMembers::RemoveNodes(ids),
+        };
+        let retain = role != NewRole::Removed;
+        self.change_locked(&changing, op, change, retain).await
+    }
+
+    /// Waits until no other change of the members is running.
+    async fn lock_members(&self, op: Op) -> Result<MutexGuard<'_, ()>> {
+        timeout(op.remaining(), self.member_change.lock()).await.map_err(|_| {
+            Error::new(ErrorKind::Timeout, "another change of the members is still running")
+        })
+    }
+
+    /// Changes the Raft members. If `retain` is set, removed voters stay as members without a vote.
+    pub(crate) async fn change_members(
+        &self,
+        op: Op,
+        change: ChangeMembers<NodeId, NodeInfo>,
+        retain: bool,
+    ) -> Result<()> {
+        let changing = self.lock_members(op).await?;
+        self.change_locked(&changing, op, change, retain).await
+    }
+
+    /// Works like [`change_members`](Self::change_members) for a caller that holds the lock.
+    async fn change_locked(
+        &self,
+        _changing: &MutexGuard<'_, ()>,
+        op: Op,
+        change: ChangeMembers<NodeId, NodeInfo>,
+        retain: bool,
+    ) -> Result<()> {
+        match timeout(op.remaining(), self.change_jointly(change, retain)).await {
+            Ok(changed) => changed.map_err(|error| self.write_error(&error)),
+            Err(_) => {
+                let problem = "a majority of the members has not confirmed the change in time";
+                Err(Error::new(ErrorKind::Timeout, problem).maybe_applied())
+            }
+        }
+    }
+
+    /// Changes the members, and uses joint consensus for each change of the voters.
+    ///
+    /// openraft would add or remove one voter in a single step. The leader of two voters could then
+    /// commit without the other one, whose take-over would lose these writes.
+    async fn change_jointly(
+        &self,
+        change: ChangeMembers<NodeId, NodeInfo>,
+        retain: bool,
+    ) -> Result<(), RaftError<TypeConfig, ClientWriteError<TypeConfig>>> {
+        let stored =
+            self.raft.with_raft_state(|state| state.membership_state.effective().clone()).await?;
+        let Some(steps) = joint_steps(&stored, &change, retain) else {
+            // The voters stay the same, or openraft explains why the change is invalid.
+            return self.raft.change_membership(change, retain).await.map(drop);
+        };
+
+        // The steps are computed from `stored`, so each fails if another change has come between.
+        let mut last_membership_log_id = *stored.log_id();
+        for members in steps {
+            let unchanged = [Precondition::LastMembershipLogId { last_membership_log_id }];
+            let written = self.raft.append_membership(members, Payload::Blank, unchanged).await?;
+            last_membership_log_id = Some(written.log_id);
+        }
+        Ok(())
+    }
+}
+
+/// Reports whether a member has this role already, in each group of voters.
+fn has_role(members: &Membership, id: &NodeId, role: NewRole) -> bool {
+    members.get_joint_config().iter().all(|voters| match role {
+        NewRole::Voter => voters.contains(id),
+        NewRole::NonVoter => !voters.contains(id),
+        NewRole::Removed => false,
+    })
+}
+
+/// Returns the groups that each need a working majority before the members `ids` get a role.
+///
+/// The change needs a majority of the present voters, and a majority of the future voters. A new
+/// voter that works always completes the second majority.
+fn deciding_groups(
+    members: &Membership,
+    ids: &BTreeSet<NodeId>,
+    role: NewRole,
+) -> Vec<BTreeSet<NodeId>> {
+    let mut groups = members.get_joint_config().clone();
+    let future_group = match role {
+        NewRole::Voter => Some(ids.clone()),
+        NewRole::NonVoter | NewRole::Removed => groups.last().map(|voters| voters - ids),
+    };
+
+    groups.extend(future_group);
+    groups
+}
+
+/// Returns the memberships to write for a change of the voters: the joint one, then the final one.
+/// Returns `None` if the voters stay the same, or if the change is invalid.
+fn joint_steps(
+    stored: &StoredMembership,
+    change: &ChangeMembers<NodeId, NodeInfo>,
+    retain: bool,
+) -> Option<[Membership; 2]> {
+    let target = change.clone().apply(stored.membership(), retain).ok()?;
+    let old_voters = stored.get_joint_config().last()?;
+    let new_voters = target.get_joint_config().last()?;
+    if old_voters == new_voters {
+        return None;
+    }
+
+    let groups = vec![old_voters.clone(), new_voters.clone()];
+    let nodes: BTreeMap<_, _> =
+        stored.nodes().map(|(id, info)| (id.clone(), info.clone())).collect();
+    let joint = Membership::new(groups, nodes).ok()?;
+    Some([joint, target])
+}
+
+/// Returns the record of a new member. A witness announces its role later.
+pub(super) fn node_info(node: &NodeIdentity, candidate: Candidate) -> NodeInfo {
+    NodeInfo {
+        name: node.id.clone(),
+        address: node.address.clone(),
+        is_non_voter: candidate == Candidate::NonVoter,
+        is_witness: false,
+    }
+}
