@@ -14,7 +14,8 @@ use serde::Deserialize;
 
 use crate::{
     CHECKSUMS, Error, META, NamedFile, Result, SEALED_CHECKSUMS, STATE, StoredEntry, VERSION,
-    checksums, tar,
+    checksums,
+    tar::{self, FileHeader},
 };
 
 /// Maximum size of a storage entry in a snapshot, in bytes.
@@ -53,6 +54,12 @@ struct Meta {
     term: u64,
 }
 
+/// The result of reading a snapshot's `state.bin`.
+struct StateSummary {
+    entries: u64,
+    hash: Sha256,
+}
+
 /// Reader that computes the checksum of everything that is read.
 struct HashingReader<R> {
     input: Take<R>,
@@ -81,34 +88,24 @@ pub fn read_any_keys(
     let bytes_max = archive.metadata()?.len().saturating_mul(EXPANSION_MAX);
     archive.rewind()?;
     let mut input = BufReader::new(MultiGzDecoder::new(BufReader::new(NamedFile(archive))));
+
     let meta = read_small_file(&mut input, META)?;
     let Meta { index, term, .. } = parse_meta(&meta)?;
+
     let bytes = read_header(&mut input, STATE)?;
     if bytes > bytes_max {
         let reason = format!("it expands to more than {EXPANSION_MAX} times its size");
         return Err(Error::Invalid(reason));
     }
-    let mut state = HashingReader { input: input.by_ref().take(bytes), hash: Sha256::new() };
-    let (mut entries, mut last) = (0, String::new());
-    while state.input.limit() > 0 {
-        let StoredEntry { key, value } = read_entry(&mut state)?;
-        if key <= last {
-            return Err(Error::invalid("its storage entries are not in key order"));
-        }
-        last.clone_from(&key);
-        take(key, value)?;
-        entries += 1;
-    }
-    let checksums = checksums(&crypto::sha256(&meta), &state.hash.finish());
+    let StateSummary { entries, hash } = read_entries(input.by_ref().take(bytes), &mut take)?;
+    let checksums = checksums(&crypto::sha256(&meta), &hash.finish());
     skip(&mut input, tar::padding(bytes))?;
+
     let listed = read_small_file(&mut input, CHECKSUMS)?;
-    let sealed = match tar::next_file(&mut input)? {
-        None => Vec::new(),
-        Some((name, size)) if name == SEALED_CHECKSUMS => read_content(&mut input, size)?,
-        Some((name, _)) => return Err(Error::Invalid(format!("unexpected file {name:?}"))),
-    };
+    let sealed = read_sealed_checksums(&mut input)?;
     // The decompressor finds a missing end only if everything is read.
     skip(&mut input, SMALL_BYTES_MAX)?;
+
     let summary = Summary { index, term, bytes, entries, sealed, checksums };
     if summary.has_checksums(&listed) {
         Ok(summary)
@@ -145,10 +142,41 @@ fn parse_meta(content: &[u8]) -> Result<Meta> {
     Ok(meta)
 }
 
+/// Reads the content of `state.bin`, and passes each entry to `take`.
+fn read_entries(
+    input: Take<impl Read>,
+    mut take: impl FnMut(String, Bytes) -> Result<()>,
+) -> Result<StateSummary> {
+    let mut state = HashingReader { input, hash: Sha256::new() };
+    let mut entries = 0;
+    let mut last_key = String::new();
+
+    while state.input.limit() > 0 {
+        let StoredEntry { key, value } = read_entry(&mut state)?;
+        if key <= last_key {
+            return Err(Error::invalid("its storage entries are not in key order"));
+        }
+
+        last_key.clone_from(&key);
+        take(key, value)?;
+        entries += 1;
+    }
+    Ok(StateSummary { entries, hash: state.hash })
+}
+
+/// Reads the optional last file of the archive. Returns no bytes if the archive ends without it.
+fn read_sealed_checksums(input: &mut impl Read) -> Result<Vec<u8>> {
+    match tar::next_file(input)? {
+        None => Ok(Vec::new()),
+        Some(FileHeader { name, size }) if name == SEALED_CHECKSUMS => read_content(input, size),
+        Some(FileHeader { name, .. }) => Err(Error::Invalid(format!("unexpected file {name:?}"))),
+    }
+}
+
 /// Reads the header of a file in the archive, which must have this name. Returns its size.
 fn read_header(input: &mut impl Read, name: &str) -> Result<u64> {
     match tar::next_file(input)? {
-        Some((found, size)) if found == name => Ok(size),
+        Some(header) if header.name == name => Ok(header.size),
         _ => Err(Error::Invalid(format!("the file {name} is missing in the archive"))),
     }
 }
@@ -173,6 +201,7 @@ fn read_entry(input: &mut impl Read) -> Result<StoredEntry> {
     if size > ENTRY_BYTES_MAX {
         return Err(Error::invalid("a storage entry in the archive is too large"));
     }
+
     let message = read_bytes(input, size)?;
     StoredEntry::decode(Bytes::from(message))
         .map_err(|error| Error::Invalid(format!("a storage entry is malformed: {error}")))
@@ -185,6 +214,7 @@ fn read_varint(input: &mut impl Read) -> Result<u64> {
         let mut byte = [0];
         input.read_exact(&mut byte)?;
         let [byte] = byte;
+
         length |= u64::from(byte & 0x7f) << shift;
         if byte & 0x80 == 0 {
             return Ok(length);
@@ -193,12 +223,14 @@ fn read_varint(input: &mut impl Read) -> Result<u64> {
     Err(Error::invalid("the length field of a storage entry is malformed"))
 }
 
+/// Reads exactly `size` bytes. The buffer grows with the data, so a false size reserves no memory.
 fn read_bytes(input: &mut impl Read, size: u64) -> Result<Vec<u8>> {
     let mut content = Vec::new();
     input.take(size).read_to_end(&mut content)?;
     if content.len() as u64 == size { Ok(content) } else { Err(Error::Incomplete) }
 }
 
+/// Discards up to `size` bytes. An earlier end of the input is no error.
 fn skip(input: &mut impl Read, size: u64) -> Result<()> {
     io::copy(&mut input.take(size), &mut io::sink())?;
     Ok(())

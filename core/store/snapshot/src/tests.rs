@@ -186,7 +186,7 @@ fn large_sizes_are_read() {
     extended.extend(tar::header("state.bin", 0, 0));
     for headers in [binary, extended] {
         let found = tar::next_file(&mut headers.as_slice()).unwrap();
-        assert_eq!(found, Some(("state.bin".to_owned(), size)));
+        assert_eq!(found, Some(tar::FileHeader { name: "state.bin".to_owned(), size }));
     }
 }
 

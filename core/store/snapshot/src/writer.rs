@@ -24,6 +24,8 @@ const META_BYTES: usize = tar::BLOCK;
 const FRONT_BYTES: u16 = 3 * 512;
 /// Header of a gzip file without a name and time.
 const GZIP_HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff];
+/// Start of a deflate block that is the last one and has no compression.
+const LAST_STORED_BLOCK: u8 = 1;
 /// Size of the gzip headers and trailer that [`gzip_uncompressed`] adds to its content, in bytes.
 const GZIP_OVERHEAD: usize = GZIP_HEADER.len() + 5 + 8;
 
@@ -46,6 +48,7 @@ pub struct Writer {
 pub struct PendingArchive {
     output: GzEncoder<BufWriter<NamedFile<File>>>,
     now: u64,
+    /// The beginning of the archive, which replaces the zeros that [`Writer::new`] has written.
     front: Vec<u8>,
     checksums: String,
 }
@@ -53,8 +56,10 @@ pub struct PendingArchive {
 impl Writer {
     /// Begins a snapshot archive in an empty file. `index` and `term` are those of the last write.
     pub fn new(file: File, index: u64, term: u64) -> Result<Self> {
+        // The zeros reserve the space for the beginning of the archive.
         let mut output = BufWriter::new(NamedFile(file));
         output.write_all(&[0; GZIP_OVERHEAD + FRONT_BYTES as usize])?;
+
         // The values are encrypted, so better compression would save little.
         let output = GzEncoder::new(output, Compression::fast());
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
@@ -74,21 +79,13 @@ impl Writer {
     pub fn end(self) -> Result<PendingArchive> {
         let Self { mut output, index, term, now, bytes, hash } = self;
         write_padding(&mut output, bytes)?;
-        let meta = json!({
-            "Version": VERSION,
-            "ID": "bolt-snapshot",
-            "Index": index,
-            "Term": term,
-            "Peers": null,
-            "Configuration": { "Servers": [] },
-            "ConfigurationIndex": 0,
-            "Size": bytes,
-        });
-        let meta = format!("{:<width$}\n", meta.to_string(), width = META_BYTES - 1).into_bytes();
+
+        let meta = encode_meta(index, term, bytes);
         let [of_meta, of_state] = checksums(&crypto::sha256(&meta), &hash.finish());
-        let headers = [(META, META_BYTES as u64), (STATE, bytes)];
-        let [first, second] = headers.map(|(name, size)| tar::header(name, size, now));
-        let front = gzip_uncompressed(&[first, meta, second].concat());
+
+        let meta_header = tar::header(META, META_BYTES as u64, now);
+        let state_header = tar::header(STATE, bytes, now);
+        let front = gzip_uncompressed(&[meta_header, meta, state_header].concat());
         Ok(PendingArchive { output, now, front, checksums: format!("{of_meta}\n{of_state}\n") })
     }
 }
@@ -103,19 +100,41 @@ impl PendingArchive {
     /// its start.
     pub fn finish(self, sealed: &[u8]) -> Result<File> {
         let Self { mut output, now, front, checksums } = self;
-        for (name, content) in [(CHECKSUMS, checksums.as_bytes()), (SEALED_CHECKSUMS, sealed)] {
-            let size = content.len() as u64;
-            output.write_all(&tar::header(name, size, now))?;
-            output.write_all(content)?;
-            write_padding(&mut output, size)?;
-        }
+        write_file(&mut output, CHECKSUMS, checksums.as_bytes(), now)?;
+        write_file(&mut output, SEALED_CHECKSUMS, sealed, now)?;
+
+        // Two empty blocks end a tar archive.
         output.write_all(&[0; 2 * tar::BLOCK])?;
         let mut file = output.finish()?.into_inner().map_err(|error| error.into_error())?;
+
         file.0.rewind()?;
         file.write_all(&front)?;
         file.0.rewind()?;
         Ok(file.0)
     }
+}
+
+/// Returns the content of `meta.json`, which is [`META_BYTES`] long.
+fn encode_meta(index: u64, term: u64, bytes: u64) -> Vec<u8> {
+    let meta = json!({
+        "Version": VERSION,
+        "ID": "bolt-snapshot",
+        "Index": index,
+        "Term": term,
+        "Peers": null,
+        "Configuration": { "Servers": [] },
+        "ConfigurationIndex": 0,
+        "Size": bytes,
+    });
+    format!("{:<width$}\n", meta.to_string(), width = META_BYTES - 1).into_bytes()
+}
+
+/// Writes a file of the tar archive: its header, its content and its padding.
+fn write_file(output: &mut impl Write, name: &str, content: &[u8], modified: u64) -> Result<()> {
+    let size = content.len() as u64;
+    output.write_all(&tar::header(name, size, modified))?;
+    output.write_all(content)?;
+    write_padding(output, size)
 }
 
 /// Writes zeros after a file of this size, up to the next tar header.
@@ -128,11 +147,15 @@ fn write_padding(output: &mut impl Write, size: u64) -> Result<()> {
 fn gzip_uncompressed(content: &[u8]) -> Vec<u8> {
     let mut crc = Crc::new();
     crc.update(content);
+
+    // The block has its length, the complement of its length, and the content.
     let mut file = GZIP_HEADER.to_vec();
-    file.push(1);
+    file.push(LAST_STORED_BLOCK);
     file.extend(FRONT_BYTES.to_le_bytes());
     file.extend((!FRONT_BYTES).to_le_bytes());
     file.extend(content);
+
+    // The gzip trailer has the checksum and the size of the content.
     file.extend(crc.sum().to_le_bytes());
     file.extend(u32::from(FRONT_BYTES).to_le_bytes());
     file
