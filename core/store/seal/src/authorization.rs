@@ -36,8 +36,8 @@ impl Authorization {
     pub fn is_current(&self, protection: &Protection) -> bool {
         let mut current = protection.authority();
         // Imported recovery keys get their verifier after the first unseal, and stay the same.
-        if let (Some(current), Some(SealConfig { verifier: None, .. })) =
-            (&mut current, &self.authority)
+        if let Some(current) = &mut current
+            && self.authority.as_ref().is_some_and(|authority| authority.verifier.is_none())
         {
             current.verifier = None;
         }
@@ -75,6 +75,8 @@ impl Authorization {
         if nonce != self.nonce {
             return Err(Error::WrongNonce);
         }
+
+        // The key goes into a copy, so that a storage error or a cancellation keeps the other keys.
         let mut quorum = self.quorum.clone();
         let verified = match quorum.enter_key(key)? {
             ShareOutcome::Repeated => return Err(Error::RepeatedKey),
@@ -83,6 +85,7 @@ impl Authorization {
                 protection.verify_quorum(storage, transaction, &keys).await.map(|()| true)
             }
         };
+
         if verified.as_ref().err().is_none_or(Error::is_wrong_key) {
             self.quorum = quorum;
         }

@@ -9,10 +9,10 @@ use plugin_api::{ErrorKind, Seal, SealStatus};
 
 use crate::{
     BlobInfo, Error, HealthChecks, Result,
-    envelope::{open_envelope, open_packed, seal_envelope},
+    envelope::{OpenedEnvelope, SealedEnvelope, open_envelope, open_packed, seal_envelope},
     health::Health,
     monitor::MonitoredSeal,
-    records::Record,
+    records::{ROOT_KEY, Record},
     stored::{self, op},
 };
 
@@ -41,6 +41,7 @@ pub struct AutoSeal {
     /// configured. As long as the provider unwraps it, nobody has replaced the key.
     trusted: Arc<Mutex<Option<BlobInfo>>>,
     reopen: Option<Reopen>,
+    /// Name of the provider's key, which each wrapped value records. May be empty.
     key_name: String,
 }
 
@@ -49,7 +50,22 @@ pub type Reopen =
     Arc<dyn Fn() -> BoxFuture<'static, plugin_api::Result<Option<Arc<dyn Seal>>>> + Send + Sync>;
 
 /// A value, with the data key that encrypts it if envelope encryption is used.
-pub(crate) type WithDataKey<T> = (T, Option<Secret<Vec<u8>>>);
+pub(crate) struct WithDataKey<T> {
+    pub(crate) value: T,
+    pub(crate) data_key: Option<Secret<Vec<u8>>>,
+}
+
+impl<T> WithDataKey<T> {
+    pub(crate) fn without_key(value: T) -> Self {
+        Self { value, data_key: None }
+    }
+}
+
+impl From<OpenedEnvelope> for WithDataKey<Secret<Vec<u8>>> {
+    fn from(envelope: OpenedEnvelope) -> Self {
+        Self { value: envelope.secret, data_key: Some(envelope.data_key) }
+    }
+}
 
 impl AutoSeal {
     /// Creates a seal for auto-unseal. `kind` is the label of the seal stanza.
@@ -82,10 +98,10 @@ impl AutoSeal {
     }
 
     /// Returns this seal as the next start would open it, if it can be opened again.
-    pub(crate) async fn opened_anew(&self) -> Result<Option<Self>> {
+    pub(crate) async fn open_new_instance(&self) -> Result<Option<Self>> {
         let Some(reopen) = &self.reopen else { return Ok(None) };
-        let opened = reopen().await.map_err(Error::Seal)?;
-        Ok(opened.map(|it| Self { seal: Arc::new(self.seal.with_instance(it)), ..self.clone() }))
+        let Some(instance) = reopen().await.map_err(Error::Seal)? else { return Ok(None) };
+        Ok(Some(Self { seal: Arc::new(self.seal.with_instance(instance)), ..self.clone() }))
     }
 
     /// Returns the type of the seal provider.
@@ -115,9 +131,10 @@ impl AutoSeal {
         }
     }
 
-    /// Takes over what is known about the same seal in the previous configuration.
+    /// Takes over the health and the trusted value of this seal in the previous configuration.
     pub(crate) fn inherit(&self, previous: &Self) {
         self.health().inherit(previous.health());
+
         let before = previous.trusted.lock().clone();
         let mut trusted = self.trusted.lock();
         // A new token in the stanza of a failing seal is no consent to a replaced key.
@@ -126,19 +143,22 @@ impl AutoSeal {
         }
     }
 
+    /// Sets the trusted value for [`check_not_replaced`](Self::check_not_replaced).
     pub(crate) fn trust(&self, blob: BlobInfo) {
         *self.trusted.lock() = Some(blob);
     }
 
     /// Fails if the provider unwraps neither the record of its seal nor the trusted value. The
-    /// second is needed after the restore of a snapshot with a former key.
+    /// trusted value is needed after the restore of a snapshot with a former key.
     pub(crate) async fn check_not_replaced(&self, record: &Record) -> Result<()> {
-        let error = match self.unwrap(crate::records::ROOT_KEY, &record.root_key).await {
+        let error = match self.unwrap(ROOT_KEY, &record.root_key).await {
             Ok(_) => return Ok(()),
             Err(Error::Seal(error)) if error.retryable => return Err(Error::Seal(error)),
             Err(error) => error,
         };
-        let (seal, trusted) = (record.name(), self.trusted.lock().clone());
+
+        let seal = record.name();
+        let trusted = self.trusted.lock().clone();
         match trusted {
             Some(trusted) if self.unwrap_blob(&trusted).await.is_ok() => {
                 tracing::warn!(
@@ -178,26 +198,26 @@ impl AutoSeal {
         needs_envelope: bool,
     ) -> Result<WithDataKey<BlobInfo>> {
         let wrapping = if needs_envelope { WrapMode::Envelope } else { self.wrapping };
-        let (blob, data_key) = self.wrap_checked(&stored::encode(root_key), wrapping).await?;
-        self.trust(blob.clone());
-        Ok((blob, data_key))
+        let blob = self.wrap_checked(&stored::encode(root_key), wrapping).await?;
+        self.trust(blob.value.clone());
+        Ok(blob)
     }
 
     /// Wraps a secret for the storage, and checks that the provider can unwrap it.
     pub(crate) async fn wrap_to_store(&self, secret: &Secret<Vec<u8>>) -> Result<BlobInfo> {
-        self.wrap_checked(secret, self.wrapping).await.map(|(blob, _data_key)| blob)
+        self.wrap_checked(secret, self.wrapping).await.map(|blob| blob.value)
     }
 
     /// Wraps a secret with the seal's key.
     pub(crate) async fn wrap(&self, secret: &Secret<Vec<u8>>) -> Result<BlobInfo> {
-        self.wrap_with(secret, self.wrapping).await.map(|(blob, _data_key)| blob)
+        self.wrap_with(secret, self.wrapping).await.map(|blob| blob.value)
     }
 
     /// Uses the seal provider to unwrap a secret from the store. `key` is its storage key, for
     /// errors.
     pub(crate) async fn unwrap(&self, key: &str, stored: &[u8]) -> Result<Secret<Vec<u8>>> {
         let blob = BlobInfo::decode_stored(key, stored)?;
-        self.unwrap_blob(&blob).await.map(|(secret, _data_key)| secret)
+        self.unwrap_blob(&blob).await.map(|secret| secret.value)
     }
 
     /// Uses the seal provider to unwrap a secret. Also returns the data key of an envelope.
@@ -206,21 +226,22 @@ impl AutoSeal {
         blob: &BlobInfo,
     ) -> Result<WithDataKey<Secret<Vec<u8>>>> {
         let seal = self.seal.as_ref();
-        let with_key = |(secret, data_key)| (secret, Some(data_key));
-        let is_own = blob.key_info.as_ref().is_some_and(|it| it.is_own_envelope);
-        let unwrapped = match (self.wrapping, blob.wrapped_key()) {
-            (_, None) => seal.unwrap(op(), &blob.to_blob(), &[]).await.map(|secret| (secret, None)),
-            (WrapMode::Whole, _) if is_own => {
-                open_packed(seal, op(), blob, &[]).await.map(with_key)
-            }
-            (WrapMode::Whole, _) => match seal.unwrap(op(), &blob.packed(), &[]).await {
+        let is_own_envelope = blob.key_info.as_ref().is_some_and(|info| info.is_own_envelope);
+
+        let unwrapped = if blob.wrapped_key().is_none() {
+            seal.unwrap(op(), &blob.to_blob(), &[]).await.map(WithDataKey::without_key)
+        } else if self.wrapping != WrapMode::Whole {
+            open_envelope(seal, op(), blob, &[]).await.map(WithDataKey::from)
+        } else if is_own_envelope {
+            open_packed(seal, op(), blob, &[]).await.map(WithDataKey::from)
+        } else {
+            match seal.unwrap(op(), &blob.packed(), &[]).await {
                 // The bundled seal of the same type may have got an envelope from this server.
                 Err(error) if !error.retryable => {
-                    open_packed(seal, op(), blob, &[]).await.map(with_key)
+                    open_packed(seal, op(), blob, &[]).await.map(WithDataKey::from)
                 }
-                opened => opened.map(|secret| (secret, None)),
-            },
-            _ => open_envelope(seal, op(), blob, &[]).await.map(with_key),
+                opened => opened.map(WithDataKey::without_key),
+            }
         };
         unwrapped.map_err(Error::Seal)
     }
@@ -233,19 +254,21 @@ impl AutoSeal {
         }
     }
 
+    /// Wraps a secret with this method, and checks that the provider unwraps it to the same value.
     async fn wrap_checked(
         &self,
         secret: &Secret<Vec<u8>>,
         wrapping: WrapMode,
     ) -> Result<WithDataKey<BlobInfo>> {
-        let (blob, data_key) = self.wrap_with(secret, wrapping).await?;
-        if self.unwrap_blob(&blob).await?.0 != *secret {
+        let blob = self.wrap_with(secret, wrapping).await?;
+        if self.unwrap_blob(&blob.value).await?.value != *secret {
             let message = "the provider unwrapped a secret to another value";
             return Err(Error::Seal(plugin_api::Error::new(ErrorKind::Internal, message)));
         }
-        Ok((blob, data_key))
+        Ok(blob)
     }
 
+    /// Wraps a secret with this method. Uses an envelope if the secret is too long for the provider.
     async fn wrap_with(
         &self,
         secret: &Secret<Vec<u8>>,
@@ -253,22 +276,28 @@ impl AutoSeal {
     ) -> Result<WithDataKey<BlobInfo>> {
         let seal = self.seal.as_ref();
         let is_whole = self.wrapping == WrapMode::Whole;
-        let named = |mut blob: BlobInfo| {
-            blob.key_info.get_or_insert_default().key_name.clone_from(&self.key_name);
-            blob
-        };
 
         if wrapping != WrapMode::Envelope {
-            let record = if is_whole { BlobInfo::unpacked } else { BlobInfo::direct };
             match seal.wrap(op(), secret, &[]).await {
+                Ok(blob) => {
+                    let blob =
+                        if is_whole { BlobInfo::unpacked(blob) } else { BlobInfo::direct(blob) };
+                    return Ok(WithDataKey::without_key(self.add_key_name(blob)));
+                }
                 // An RSA key encrypts only a few more bytes than a root key has.
                 Err(error) if error.kind == ErrorKind::TooLarge => {}
-                wrapped => return Ok((named(record(wrapped.map_err(Error::Seal)?)), None)),
+                Err(error) => return Err(Error::Seal(error)),
             }
         }
-        let (mut blob, data_key) =
+
+        let SealedEnvelope { mut blob, data_key } =
             seal_envelope(seal, op(), secret, &[]).await.map_err(Error::Seal)?;
         blob.key_info.get_or_insert_default().is_own_envelope = is_whole;
-        Ok((named(blob), Some(data_key)))
+        Ok(WithDataKey { value: self.add_key_name(blob), data_key: Some(data_key) })
+    }
+
+    fn add_key_name(&self, mut blob: BlobInfo) -> BlobInfo {
+        blob.key_info.get_or_insert_default().key_name.clone_from(&self.key_name);
+        blob
     }
 }

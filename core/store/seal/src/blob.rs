@@ -67,6 +67,31 @@ pub struct BlobKeyInfo {
     pub key_name: String,
 }
 
+/// The input of an AES-GCM decryption.
+pub(crate) struct Encrypted<'b> {
+    pub(crate) nonce: [u8; NONCE_BYTES],
+    pub(crate) ciphertext: &'b [u8],
+}
+
+/// Threshold and number of the unseal keys of a Shamir seal.
+pub(crate) struct ShareCounts {
+    pub(crate) threshold: usize,
+    pub(crate) shares: usize,
+}
+
+impl<'b> Encrypted<'b> {
+    /// Takes the nonce from `iv`, or from the start of `ciphertext` if `iv` is empty. Returns `None`
+    /// if there is no nonce of the right length.
+    pub(crate) fn parse(iv: &[u8], ciphertext: &'b [u8]) -> Option<Self> {
+        if iv.is_empty() {
+            let (&nonce, ciphertext) = ciphertext.split_first_chunk()?;
+            Some(Self { nonce, ciphertext })
+        } else {
+            Some(Self { nonce: iv.try_into().ok()?, ciphertext })
+        }
+    }
+}
+
 impl BlobInfo {
     /// Returns the stored form of a secret that a Shamir seal has wrapped. Its key information is
     /// empty.
@@ -88,9 +113,9 @@ impl BlobInfo {
 
     /// Returns the threshold and the number of key shares that [`with_split`](Self::with_split) has
     /// stored in the blob.
-    pub(crate) fn split(&self) -> Option<(usize, usize)> {
+    pub(crate) fn split(&self) -> Option<ShareCounts> {
         let (threshold, shares) = self.key_id().split_once(" of ")?;
-        Some((threshold.parse().ok()?, shares.parse().ok()?))
+        Some(ShareCounts { threshold: threshold.parse().ok()?, shares: shares.parse().ok()? })
     }
 
     /// Converts a seal provider's blob to the stored format, for a secret that was wrapped without
@@ -110,6 +135,7 @@ impl BlobInfo {
     }
 
     /// Converts a whole record to the blob of a provider, which has no member for a wrapped data key.
+    /// The ciphertext of an envelope then starts with a marker, the length of this key, and the key.
     pub fn packed(&self) -> Blob {
         let Some(key) = self.wrapped_key() else { return self.to_blob() };
         let length = u32::try_from(key.len()).unwrap_or(u32::MAX).to_be_bytes();
@@ -119,8 +145,8 @@ impl BlobInfo {
     /// Undoes [`packed`](Self::packed).
     pub fn unpacked(blob: Blob) -> Self {
         let mut record = Self::direct(blob);
-        if let Some((length, rest)) =
-            record.ciphertext.strip_prefix(WITH_KEY).and_then(<[u8]>::split_first_chunk)
+        if let Some(packed) = record.ciphertext.strip_prefix(WITH_KEY)
+            && let Some((length, rest)) = packed.split_first_chunk()
             && let Some((key, ciphertext)) =
                 rest.split_at_checked(u32::from_be_bytes(*length) as usize)
         {
@@ -165,18 +191,13 @@ impl BlobInfo {
     }
 
     /// Returns the nonce and the ciphertext of the seal-wrapped secret.
-    pub fn nonce_and_ciphertext(&self) -> Option<([u8; NONCE_BYTES], &[u8])> {
-        if self.iv.is_empty() {
-            let (&nonce, rest) = self.ciphertext.split_first_chunk()?;
-            Some((nonce, rest))
-        } else {
-            Some((self.iv.as_slice().try_into().ok()?, &self.ciphertext))
-        }
+    pub(crate) fn nonce_and_ciphertext(&self) -> Option<Encrypted<'_>> {
+        Encrypted::parse(&self.iv, &self.ciphertext)
     }
 
     /// Decrypts the secret with the key of the seal. Returns `None` if the key is wrong.
     pub(crate) fn open(&self, key: &Secret<Vec<u8>>) -> Option<Secret<Vec<u8>>> {
-        let (nonce, ciphertext) = self.nonce_and_ciphertext()?;
+        let Encrypted { nonce, ciphertext } = self.nonce_and_ciphertext()?;
         Aead::new(key.expose()).ok()?.open_secret(nonce, &[], ciphertext).ok()
     }
 
@@ -190,6 +211,7 @@ impl BlobInfo {
         let nonce = random::nonce();
         let ciphertext = Aead::new(key.expose())?.seal(nonce, &[], secret.expose())?;
         let key_info = self.key_info.clone();
+
         // As in Vault, only envelopes have a separate nonce.
         Ok(match self.wrapped_key() {
             Some(_) => Self { ciphertext, iv: nonce.to_vec(), key_info, ..Self::default() },

@@ -71,8 +71,13 @@ impl SealConfig {
 
     /// Parses the configuration of the recovery keys. OpenBao stores zeros if there are none.
     pub(crate) fn decode_recovery(key: &str, stored: &[u8]) -> Result<Option<Self>> {
-        let config = Some(Self::parse(key, stored)?).filter(|config| config.shares != 0);
-        config.map(|config| config.check(key).map(|()| config)).transpose()
+        let config = Self::parse(key, stored)?;
+        if config.shares == 0 {
+            return Ok(None);
+        }
+
+        config.check(key)?;
+        Ok(Some(config))
     }
 
     fn parse(key: &str, stored: &[u8]) -> Result<Self> {

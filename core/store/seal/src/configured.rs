@@ -36,12 +36,26 @@ pub(crate) struct Configuration {
     /// Enabled seals that have had a record since the configuration was read.
     recorded: Mutex<BTreeSet<SealName>>,
     /// Whether the provider of a seal decrypts a wrapped data key, as far as this was tested.
-    pub(crate) unwraps: Mutex<BTreeMap<(SealName, Vec<u8>), bool>>,
-    pub(crate) compared: Mutex<BTreeMap<SealName, KeyComparison>>,
+    pub(crate) unwrap_results: Mutex<BTreeMap<UnwrapTest, bool>>,
+    /// The last result of [`compare_key`](crate::Protection::compare_key) for each seal.
+    pub(crate) key_comparisons: Mutex<BTreeMap<SealName, KeyComparison>>,
 }
 
-/// The wrapped root key of a seal, and how the key of its provider differed from it.
-type KeyComparison = (Option<BlobInfo>, Option<KeyMismatch>);
+/// A seal, and a value that its provider was asked to unwrap.
+#[derive(Eq, Ord, PartialEq, PartialOrd)]
+pub(crate) struct UnwrapTest {
+    pub(crate) seal: SealName,
+    /// The wrapped data key of an envelope, or else the whole ciphertext.
+    pub(crate) wrapped: Vec<u8>,
+}
+
+/// Result of comparing the key of a seal's provider with the key of its record.
+pub(crate) struct KeyComparison {
+    /// The wrapped root key of the seal at the time of the comparison.
+    pub(crate) stored: Option<BlobInfo>,
+    /// How the provider's key differed. `None` if it matched.
+    pub(crate) mismatch: Option<KeyMismatch>,
+}
 
 // === impl ConfiguredSeal ===
 
@@ -82,12 +96,13 @@ impl Configuration {
             seals.push(ConfiguredSeal::shamir());
         }
         seals.sort_by_key(|seal| (seal.is_disabled, seal.provider.is_none(), seal.priority));
+
         Self {
             seals,
             known: Mutex::default(),
             recorded: Mutex::default(),
-            unwraps: Mutex::default(),
-            compared: Mutex::default(),
+            unwrap_results: Mutex::default(),
+            key_comparisons: Mutex::default(),
         }
     }
 
@@ -108,8 +123,20 @@ impl Configuration {
 
     /// Reports whether this configuration adds a seal. If the seal has lost its record since the
     /// configuration was read, a node with a newer configuration may have removed it.
-    pub(crate) fn adds(&self, seal: &ConfiguredSeal) -> bool {
+    pub(crate) fn is_new_seal(&self, seal: &ConfiguredSeal) -> bool {
         !self.recorded.lock().contains(&seal.name)
+    }
+
+    /// Reports whether the last comparison has found that the key of a seal matches this record.
+    pub(crate) fn has_matched(&self, seal: &SealName, stored: Option<&BlobInfo>) -> bool {
+        let comparisons = self.key_comparisons.lock();
+        let last = comparisons.get(seal);
+        last.is_some_and(|last| last.mismatch.is_none() && last.stored.as_ref() == stored)
+    }
+
+    /// Discards the comparisons that have found a match, so that these keys are compared again.
+    pub(crate) fn forget_matches(&self) {
+        self.key_comparisons.lock().retain(|_, comparison| comparison.mismatch.is_some());
     }
 
     /// Fails if this configuration could open none of the stored records.
@@ -117,7 +144,8 @@ impl Configuration {
         if records.all().any(|it| it.is_shamir() || self.owner(records, it).is_some()) {
             return Ok(());
         }
-        let configured = self.first().kind().to_owned();
+
+        let configured = self.preferred().kind().to_owned();
         if configured == records.main.config.kind {
             return Err(Error::NotConfigured(records.main.name()));
         }
@@ -129,8 +157,8 @@ impl Configuration {
         self.seals.iter().filter(|seal| !seal.is_disabled)
     }
 
-    /// Returns the seal that an initialization creates.
-    pub(crate) fn first(&self) -> ConfiguredSeal {
+    /// Returns the preferred seal. An initialization or a migration makes it the main seal.
+    pub(crate) fn preferred(&self) -> ConfiguredSeal {
         self.enabled().next().cloned().unwrap_or_else(ConfiguredSeal::shamir)
     }
 
@@ -143,13 +171,17 @@ impl Configuration {
         let config = &records.main.config;
         let has_name = |seal: &ConfiguredSeal| config.name.as_ref() == Some(&seal.name);
         let is_other = |seal: &ConfiguredSeal| records.others.iter().any(|it| seal.matches(it));
-        let has_new_name = !self.seals.iter().any(is_other) && self.knows(&records.main);
-        let found = self.seals.iter().filter(|seal| {
+        let has_new_name =
+            !self.seals.iter().any(is_other) && self.may_rename_or_remove(&records.main);
+
+        let candidates = self.seals.iter().filter(|seal| {
             seal.kind() == config.kind
                 && !is_other(seal)
                 && (has_name(seal) || config.name.is_none() || has_new_name)
         });
-        found.min_by_key(|seal| {
+
+        // `false` sorts first: the stored name wins, then a disabled seal, then the default name.
+        candidates.min_by_key(|seal| {
             (!has_name(seal), !seal.is_disabled, seal.name.as_str() != config.kind)
         })
     }
@@ -157,14 +189,19 @@ impl Configuration {
     /// Returns the enabled seal without a record that may have wrapped the main record. One of the
     /// two has the default name, and the other has a temporary name.
     pub(crate) fn possible_main(&self, records: &Records) -> Option<&ConfiguredSeal> {
-        let (stored, kind) = (records.main.name(), records.main.config.kind.as_str());
-        let (owner, default) = (self.main(records), SealName::of_kind(kind));
+        let stored = records.main.name();
+        let kind = records.main.config.kind.as_str();
+        let default = SealName::of_kind(kind);
+
+        let owner = self.main(records);
         let is_disabled = owner.is_some_and(|it| it.is_disabled && it.name == default);
-        let is_unknown = owner.is_none() && !self.knows(&records.main);
+        let is_unknown = owner.is_none() && !self.may_rename_or_remove(&records.main);
+
         self.enabled().find(|seal| {
-            let has_other_name = match stored == default {
-                true => is_disabled && seal.name.is_temporary(kind),
-                false => is_unknown && stored.is_temporary(kind) && seal.name == default,
+            let has_other_name = if stored == default {
+                is_disabled && seal.name.is_temporary(kind)
+            } else {
+                is_unknown && stored.is_temporary(kind) && seal.name == default
             };
             has_other_name && seal.kind() == kind && self.record(records, seal).is_none()
         })
@@ -191,7 +228,7 @@ impl Configuration {
     }
 
     /// Reports whether this configuration may rename or remove a stored seal.
-    fn knows(&self, record: &Record) -> bool {
+    fn may_rename_or_remove(&self, record: &Record) -> bool {
         self.known.lock().as_ref().is_none_or(|known| known.contains(&record.name()))
     }
 
@@ -200,15 +237,16 @@ impl Configuration {
     /// operators remove it.
     pub(crate) fn has_removed(&self, records: &Records, record: &Record) -> bool {
         let is_enabled = self.owner(records, record).is_some_and(|seal| !seal.is_disabled);
-        !record.is_shamir() && !is_enabled && self.knows(record)
+        !record.is_shamir() && !is_enabled && self.may_rename_or_remove(record)
     }
 
     /// Returns the seal to which a stored seal record belongs, if that seal is in the
     /// configuration.
     pub(crate) fn owner(&self, records: &Records, record: &Record) -> Option<&ConfiguredSeal> {
-        match records.is_main(record) {
-            true => self.main(records),
-            false => self.seals.iter().find(|seal| seal.matches(record)),
+        if records.is_main(record) {
+            self.main(records)
+        } else {
+            self.seals.iter().find(|seal| seal.matches(record))
         }
     }
 

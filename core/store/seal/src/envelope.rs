@@ -6,22 +6,39 @@
 use crypto::{Aead, Secret, random};
 use plugin_api::{Blob, Error, ErrorKind, Op, Result, Seal};
 
-use crate::{BlobInfo, BlobKeyInfo};
+use crate::{BlobInfo, BlobKeyInfo, blob::Encrypted};
 
 const DATA_KEY_BYTES: usize = 32;
 
-/// Encrypts a secret with a new data key, which the provider wraps. Also returns the data key.
+/// Result of [`seal_envelope`].
+pub struct SealedEnvelope {
+    /// The encrypted secret with the wrapped data key, in the stored format.
+    pub blob: BlobInfo,
+    /// The data key in plaintext.
+    pub data_key: Secret<Vec<u8>>,
+}
+
+/// Result of [`open_envelope`].
+pub struct OpenedEnvelope {
+    /// The decrypted secret.
+    pub secret: Secret<Vec<u8>>,
+    /// The data key in plaintext.
+    pub data_key: Secret<Vec<u8>>,
+}
+
+/// Encrypts a secret with a new data key, which the provider wraps.
 pub async fn seal_envelope(
     seal: &dyn Seal,
     op: Op,
     plaintext: &Secret<Vec<u8>>,
     aad: &[u8],
-) -> Result<(BlobInfo, Secret<Vec<u8>>)> {
+) -> Result<SealedEnvelope> {
     let data_key = random::secret(DATA_KEY_BYTES);
     let nonce = random::nonce();
     let ciphertext = Aead::new(data_key.expose())
         .and_then(|aead| aead.seal(nonce, aad, plaintext.expose()))
         .map_err(|error| Error::new(ErrorKind::Internal, error.to_string()))?;
+
     let wrapped = seal.wrap(op, &data_key, aad).await?;
     let key_info = BlobKeyInfo {
         mechanism: wrapped.mechanism,
@@ -31,25 +48,29 @@ pub async fn seal_envelope(
         wrapped_key: [wrapped.iv, wrapped.ciphertext].concat(),
         ..BlobKeyInfo::default()
     };
+
     let iv = nonce.to_vec();
     let blob = BlobInfo { ciphertext, iv, key_info: Some(key_info), ..BlobInfo::default() };
-    Ok((blob, data_key))
+    Ok(SealedEnvelope { blob, data_key })
 }
 
-/// Decrypts an envelope of [`seal_envelope`] or of Vault. Returns the secret and the data key.
+/// Decrypts an envelope of [`seal_envelope`] or of Vault.
 pub async fn open_envelope(
     seal: &dyn Seal,
     op: Op,
     blob: &BlobInfo,
     aad: &[u8],
-) -> Result<(Secret<Vec<u8>>, Secret<Vec<u8>>)> {
+) -> Result<OpenedEnvelope> {
     let wrapped = wrapped_key(blob)?;
-    let data_key = match BlobInfo::unpacked(wrapped.clone()) {
+    let inner = BlobInfo::unpacked(wrapped.clone());
+    let data_key = if inner.wrapped_key().is_some() {
         // A KMS plugin of the same type has put the data key into an envelope of its own.
-        inner if inner.wrapped_key().is_some() => open_packed(seal, op, &inner, aad).await?.0,
-        _ => seal.unwrap(op, &wrapped, aad).await?,
+        open_packed(seal, op, &inner, aad).await?.secret
+    } else {
+        seal.unwrap(op, &wrapped, aad).await?
     };
-    Ok((decrypt(blob, &data_key, aad)?, data_key))
+
+    Ok(OpenedEnvelope { secret: decrypt(blob, &data_key, aad)?, data_key })
 }
 
 /// Works like [`open_envelope`] for a provider that takes [packed](BlobInfo::packed) blobs.
@@ -58,22 +79,25 @@ pub(crate) async fn open_packed(
     op: Op,
     blob: &BlobInfo,
     aad: &[u8],
-) -> Result<(Secret<Vec<u8>>, Secret<Vec<u8>>)> {
+) -> Result<OpenedEnvelope> {
     let data_key = seal.unwrap(op, &wrapped_key(blob)?, aad).await?;
-    Ok((decrypt(blob, &data_key, aad)?, data_key))
+    Ok(OpenedEnvelope { secret: decrypt(blob, &data_key, aad)?, data_key })
 }
 
 /// Returns the data key of an envelope as the provider has wrapped it.
 fn wrapped_key(blob: &BlobInfo) -> Result<Blob> {
+    if blob.nonce_and_ciphertext().is_none() {
+        return Err(malformed());
+    }
+
     let length = blob.key_info.as_ref().map_or(0, |info| info.nonce_length as usize);
     let parts = blob.wrapped_key().and_then(|key| key.split_at_checked(length));
-    let (iv, key) =
-        parts.filter(|_| blob.nonce_and_ciphertext().is_some()).ok_or_else(malformed)?;
+    let (iv, key) = parts.ok_or_else(malformed)?;
     Ok(Blob { ciphertext: key.to_vec(), iv: iv.to_vec(), ..blob.to_blob() })
 }
 
 fn decrypt(blob: &BlobInfo, data_key: &Secret<Vec<u8>>, aad: &[u8]) -> Result<Secret<Vec<u8>>> {
-    let (nonce, ciphertext) = blob.nonce_and_ciphertext().ok_or_else(malformed)?;
+    let Encrypted { nonce, ciphertext } = blob.nonce_and_ciphertext().ok_or_else(malformed)?;
     Aead::new(data_key.expose())
         .and_then(|aead| aead.open_secret(nonce, aad, ciphertext))
         .map_err(|error| Error::new(ErrorKind::Corrupt, error.to_string()))

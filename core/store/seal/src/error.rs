@@ -120,7 +120,7 @@ pub enum Error {
         rescue = crate::RESCUE
     )]
     KeyReplaced(SealName, Box<Self>),
-    /// A provider wraps with a key that a seal has left. Contains the ID of this key.
+    /// A provider wraps with a key that the seal no longer uses. Contains the ID of this key.
     #[error(
         "the seal has the retired key {0:?}; configure the key that \"strongroom operator seals \
          list\" shows, or return to the retired key on all nodes and run \"strongroom operator \
@@ -166,10 +166,10 @@ impl Error {
     }
 
     /// Fails with [`Error::NotApplicable`] if the request has any of these parameters. Each entry
-    /// says whether the parameter is set, and has its name.
-    pub(crate) fn refuse_parameters(kind: &str, parameters: [(bool, &str); 3]) -> Result<()> {
+    /// maps the name of a parameter to whether it is set.
+    pub(crate) fn refuse_parameters(kind: &str, parameters: [(&str, bool); 3]) -> Result<()> {
         let names: Vec<&str> =
-            parameters.into_iter().filter_map(|(is_set, name)| is_set.then_some(name)).collect();
+            parameters.into_iter().filter_map(|(name, is_set)| is_set.then_some(name)).collect();
         if names.is_empty() {
             return Ok(());
         }

@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use metrics::gauge;
 use parking_lot::Mutex;
 
@@ -20,14 +20,25 @@ pub(crate) struct Health {
     state: Mutex<State>,
 }
 
+/// The present failure of a seal.
+pub(crate) struct Failure {
+    /// Time at which the checks began to fail.
+    pub(crate) since: Timestamp,
+    /// Error of the last check.
+    pub(crate) cause: String,
+}
+
 #[derive(Clone, Default)]
 struct State {
+    /// Error of the last test, if it has failed.
     failed_test: Option<String>,
+    /// Error of the last proof or unseal, or of a test that has failed on an unsealed node since.
     failed_proof: Option<String>,
     /// The time of the last proof. `None` while the node is sealed.
     proved: Option<Instant>,
     wants_proof: bool,
     failing_since: Option<Timestamp>,
+    /// The cause that the log has reported last. An unchanged cause is not logged again.
     logged: Option<String>,
 }
 
@@ -37,9 +48,9 @@ impl Health {
     }
 
     /// Returns since when the seal fails, and why.
-    pub(crate) fn failure(&self) -> Option<(Timestamp, String)> {
+    pub(crate) fn failure(&self) -> Option<Failure> {
         let state = self.state.lock();
-        state.failing_since.zip(state.cause().cloned())
+        Some(Failure { since: state.failing_since?, cause: state.cause()?.clone() })
     }
 
     /// Records the test of the provider. On an unsealed node only a proof ends a failure, because
@@ -54,13 +65,16 @@ impl Health {
         self.publish(&mut state);
     }
 
+    /// Records the result of a proof.
     pub(crate) fn note_proof(&self, failure: Option<String>) {
         let mut state = self.state.lock();
-        (state.failed_proof, state.proved) = (failure, Some(Instant::now()));
+        state.failed_proof = failure;
+        state.proved = Some(Instant::now());
         self.publish(&mut state);
     }
 
-    /// Records whether the provider has refused the stored key in an unseal, which logs this itself.
+    /// Records whether the provider has rejected the stored key in an unseal. Logs nothing, because
+    /// the unseal logs its own error.
     pub(crate) fn note_unseal(&self, refusal: Option<String>) {
         let mut state = self.state.lock();
         state.failed_proof = refusal;
@@ -91,7 +105,8 @@ impl Health {
         std::mem::take(&mut state.wants_proof) || is_old
     }
 
-    /// Leaves the health to the tests, because the node is sealed.
+    /// Notes that the node is sealed, so no proofs follow. A failure that came from the last test
+    /// now ends with the next successful test.
     pub(crate) fn end_proofs(&self) {
         let mut state = self.state.lock();
         state.proved = None;
@@ -111,11 +126,27 @@ impl Health {
 
     /// Sets the metric, and logs what has changed.
     fn publish(&self, state: &mut State) {
-        let (name, now, cause) = (&self.name, Timestamp::now(), state.cause().cloned());
+        let now = Timestamp::now();
+        let cause = state.cause().cloned();
         let since = state.failing_since.unwrap_or(now);
         let duration = now.duration_since(since);
-        match &cause {
-            _ if cause == state.logged => {}
+
+        if cause != state.logged {
+            self.log_change(state, duration);
+        }
+
+        // The value 0 means that the seal works, so a new failure counts as 1 ms.
+        let millis = if cause.is_some() { (duration.as_secs_f64() * 1000.0).max(1.0) } else { 0.0 };
+        gauge!("vault.seal.unreachable.time", "seal" => self.name.clone()).set(millis);
+
+        state.failing_since = cause.is_some().then_some(since);
+        state.logged = cause;
+    }
+
+    /// Logs the new cause of a failure, or the end of a failure that has lasted for `duration`.
+    fn log_change(&self, state: &State, duration: SignedDuration) {
+        let name = &self.name;
+        match state.cause() {
             None => {
                 tracing::info!("the seal \"{name}\" works again after {} s", duration.as_secs());
             }
@@ -127,10 +158,6 @@ impl Health {
                 );
             }
         }
-        let time = if cause.is_some() { (duration.as_secs_f64() * 1000.0).max(1.0) } else { 0.0 };
-        gauge!("vault.seal.unreachable.time", "seal" => name.clone()).set(time);
-        state.failing_since = cause.is_some().then_some(since);
-        state.logged = cause;
     }
 }
 

@@ -34,17 +34,20 @@ pub struct InitialKeys {
 impl InitParams {
     /// Refuses initialization parameters that do not apply to the seal type. The error lists all of
     /// them.
-    pub(crate) fn check_applicable(&self, kind: &str, auto: bool) -> Result<()> {
-        let (other, [shares, threshold, pgp_keys]) = if auto {
-            (&self.secret, ["secret_shares", "secret_threshold", "pgp_keys"])
+    pub(crate) fn check_applicable(&self, kind: &str, is_auto: bool) -> Result<()> {
+        let parameters = if is_auto {
+            [
+                ("secret_shares", self.secret.shares != 0),
+                ("secret_threshold", self.secret.threshold != 0),
+                ("pgp_keys", !self.secret.pgp_keys.is_empty()),
+            ]
         } else {
-            (&self.recovery, ["recovery_shares", "recovery_threshold", "recovery_pgp_keys"])
+            [
+                ("recovery_shares", self.recovery.shares != 0),
+                ("recovery_threshold", self.recovery.threshold != 0),
+                ("recovery_pgp_keys", !self.recovery.pgp_keys.is_empty()),
+            ]
         };
-        let parameters = [
-            (other.shares != 0, shares),
-            (other.threshold != 0, threshold),
-            (!other.pgp_keys.is_empty(), pgp_keys),
-        ];
         Error::refuse_parameters(kind, parameters)
     }
 }

@@ -36,7 +36,7 @@ pub use crate::{
     blob::{BlobInfo, BlobKeyInfo},
     config::{SHAMIR, SealConfig},
     configured::ConfiguredSeal,
-    envelope::{open_envelope, seal_envelope},
+    envelope::{OpenedEnvelope, SealedEnvelope, open_envelope, seal_envelope},
     error::{Error, Purpose, Result, SplitError},
     health::RESCUE,
     init::{InitParams, InitialKeys},

@@ -86,16 +86,7 @@ impl MonitoredSeal {
             drop(seal);
 
             // The check pauses by itself, because `check_now` ends the pause.
-            let pause = async {
-                // The proof that follows the test has its result only later.
-                let first = checks.interval.min(checks.interval_unhealthy);
-                sleep(first).await;
-                let whole = match health.failure() {
-                    None => checks.interval,
-                    Some(_) => checks.interval_unhealthy,
-                };
-                sleep(whole.saturating_sub(first)).await;
-            };
+            let pause = pause_between_tests(&health, checks);
             match select(pin!(pause), pin!(check_now.notified())).await {
                 Either::Left(_) => Next::After(Duration::ZERO),
                 // The delay leaves the KMS to the servers that now unseal themselves.
@@ -111,6 +102,7 @@ impl MonitoredSeal {
         if self.health.has_proofs() || self.unwrap(op, &blob, &[]).await? == secret {
             return Ok(());
         }
+
         let message = "the provider unwrapped a test secret to another value";
         Err(Error::new(ErrorKind::Internal, message))
     }
@@ -134,6 +126,7 @@ impl MonitoredSeal {
         if !self.is_unreachable.load(Ordering::Relaxed) {
             return sleep(at_most).await;
         }
+
         let answered = async {
             loop {
                 sleep(POLL_PERIOD).await;
@@ -160,6 +153,7 @@ impl MonitoredSeal {
     async fn measure<T>(&self, call: &str, running: impl Future<Output = Result<T>>) -> Result<T> {
         let start = Instant::now();
         let result = running.await;
+
         let seal = || self.health.name.clone();
         counter!(format!("vault.seal.{call}"), "seal" => seal()).increment(1);
         histogram!(format!("vault.seal.{call}.time"), "seal" => seal())
@@ -167,8 +161,22 @@ impl MonitoredSeal {
         if result.is_err() {
             counter!(format!("vault.seal.{call}.error"), "seal" => seal()).increment(1);
         }
+
         self.record_reachability(result)
     }
+}
+
+/// Waits for the interval that fits the health of a seal.
+async fn pause_between_tests(health: &Health, checks: HealthChecks) {
+    // The health is read after the shorter interval, because a proof follows the test.
+    let shorter = checks.interval.min(checks.interval_unhealthy);
+    sleep(shorter).await;
+
+    let whole = match health.failure() {
+        None => checks.interval,
+        Some(_) => checks.interval_unhealthy,
+    };
+    sleep(whole.saturating_sub(shorter)).await;
 }
 
 #[async_trait]

@@ -1,18 +1,18 @@
-//! The seals of a store: initialization, unseal, and the keys that authorize operations.
+//! The seals of a store: their configuration, and the cache of their stored records.
+//!
+//! The submodules add the operations. Start with `initialize.rs`, `key_entry.rs` and `open.rs`. Each
+//! later change of the records is a draft (`draft.rs`).
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
 
-use barrier::Transaction;
-use crypto::{RootKey, Secret};
 use parking_lot::Mutex;
-use plugin_api::{Storage, Write};
-use prost::Message;
+use plugin_api::Storage;
 use tokio::{sync::Notify, time::timeout};
 
-use self::draft::Draft;
+use self::key_entry::{UnsealAttempt, key_config};
 pub use self::{
     change::KeyChange,
     join::wrapping_key_ids,
@@ -21,19 +21,18 @@ pub use self::{
     wrapping_keys::{KeyMismatch, WrappingKey},
 };
 use crate::{
-    AutoSeal, ConfiguredSeal, Error, InitParams, InitialKeys, Purpose, Quorum, QuorumProgress,
-    Result, SHAMIR, SealConfig, SealName, ShareOutcome, Split, SplitRequest, StoredKeys,
-    UnsealOutcome, UnsealedKeys,
+    AutoSeal, ConfiguredSeal, Error, Result, SHAMIR, SealConfig, SealName, StoredKeys,
     configured::Configuration,
     health::Health,
-    records::{RECOVERY_KEY, Record, Records, Recovery},
-    shamir, split, stored,
+    records::{CheckedRecords, Record, Records},
 };
 
 mod change;
 mod compare;
 mod draft;
+mod initialize;
 mod join;
+mod key_entry;
 mod key_identity;
 mod maintain;
 mod open;
@@ -68,29 +67,24 @@ struct State {
     seals: Arc<Configuration>,
     /// Stored records of the seals. `None` before initialization.
     records: Option<Arc<Records>>,
-    attempt: Attempt,
+    attempt: UnsealAttempt,
     /// The health of the Shamir seals. Each provider has its own.
     shamir_health: BTreeMap<SealName, Arc<Health>>,
     /// Digests of the combined unseal keys that have opened a record.
     proven_keys: BTreeSet<[u8; 32]>,
 }
 
-/// Keys that operators have entered to unseal.
-#[derive(Default)]
-struct Attempt {
-    /// Configuration of the unseal or recovery keys that are being entered. Keys for another seal,
-    /// or after a rekey, begin a new attempt.
-    keys: Option<SealConfig>,
-    quorum: Option<Quorum>,
-}
-
 impl Protection {
     /// Creates the set of seals from the configuration. Without an enabled seal, this is a Shamir
     /// seal.
     pub fn new(seals: Vec<ConfiguredSeal>) -> Self {
-        let seals = Arc::new(Configuration::new(seals));
-        let (attempt, shamir_health, proven_keys) = Default::default();
-        let state = State { seals, records: None, attempt, shamir_health, proven_keys };
+        let state = State {
+            seals: Arc::new(Configuration::new(seals)),
+            records: None,
+            attempt: UnsealAttempt::default(),
+            shamir_health: BTreeMap::new(),
+            proven_keys: BTreeSet::new(),
+        };
         Self { state: Arc::new(Mutex::new(state)), changed: Arc::default() }
     }
 
@@ -109,8 +103,10 @@ impl Protection {
     /// reload alone does not make it healthy.
     pub fn configure(&self, seals: Vec<ConfiguredSeal>) {
         for (name, previous) in self.providers() {
-            let same = seals.iter().filter(|seal| seal.name == name).flat_map(|it| &it.provider);
-            same.for_each(|provider| provider.inherit(&previous));
+            let with_same_name = seals.iter().filter(|seal| seal.name == name);
+            for provider in with_same_name.flat_map(|seal| &seal.provider) {
+                provider.inherit(&previous);
+            }
         }
 
         let seals = Configuration::new(seals);
@@ -125,10 +121,11 @@ impl Protection {
     /// Loads the seal records from the store. Returns whether the store is initialized. Keys that
     /// were already entered are kept, unless their configuration has changed.
     pub async fn load(&self, storage: &dyn Storage) -> Result<bool> {
-        let Some((records, _)) = Records::read(storage).await? else {
+        let Some(CheckedRecords { records, .. }) = Records::read(storage).await? else {
             self.state.lock().records = None;
             return Ok(false);
         };
+
         self.match_and_install(records).await?;
         Ok(true)
     }
@@ -137,19 +134,25 @@ impl Protection {
     /// missing or damaged, because a [`rewrap`](Self::rewrap) needs them.
     pub async fn reload(&self, storage: &dyn Storage) -> Result<()> {
         let records = Records::require(storage).await?;
+
         if let Some(loaded) = self.records() {
             // A restore or a rollback may have brought back a record whose key is lost.
             if loaded.entries()? != records.entries()? {
                 self.request_proofs();
             }
-            records.check_follows(&loaded)?;
-            if loaded.others.iter().any(|record| records.find(&record.name()).is_err()) {
+            records.check_unaltered_since(&loaded)?;
+
+            // A missing record is corruption, unless its seal was removed.
+            if loaded.others.iter().any(|record| !records.contains(&record.name())) {
                 self.intact_records(&StoredKeys::read(storage).await?).await?;
             }
         }
+
         self.match_and_install(records).await
     }
 
+    /// Caches the records. First finds out to which configured seal the main record belongs, if the
+    /// names do not show this.
     async fn match_and_install(&self, records: Records) -> Result<()> {
         if self.configuration().possible_main(&records).is_some() {
             // A KMS that is down must not prevent a start or a failover. `maintain` asks again.
@@ -180,6 +183,7 @@ impl Protection {
     pub fn seals(&self) -> Vec<SealInfo> {
         let Some(records) = self.records() else { return Vec::new() };
         let configuration = self.configuration();
+
         let info = |record: &Record| SealInfo {
             name: record.name(),
             config: record.config.clone(),
@@ -192,7 +196,7 @@ impl Protection {
     /// Returns the type of the main seal: `shamir`, or the type of the provider.
     pub fn kind(&self) -> String {
         let config = self.config().map(|config| config.kind);
-        config.unwrap_or_else(|| self.configuration().first().kind().to_owned())
+        config.unwrap_or_else(|| self.configuration().preferred().kind().to_owned())
     }
 
     /// Reports whether the main seal is an auto-unseal.
@@ -233,183 +237,9 @@ impl Protection {
         self.records().and_then(|records| key_config(&records, None).ok())
     }
 
-    /// Returns the configuration of the keys that operators enter to unseal with this seal, and how
-    /// many of them were entered. `None` stands for the main seal.
-    pub fn unseal_keys(&self, seal: Option<&SealName>) -> Result<(SealConfig, QuorumProgress)> {
-        let records = self.records().ok_or(Error::NotInitialized)?;
-        let keys = key_config(&records, seal)?;
-        let state = self.state.lock();
-        let quorum =
-            state.attempt.quorum.as_ref().filter(|_| state.attempt.keys.as_ref() == Some(&keys));
-        let progress = quorum.map(Quorum::progress).unwrap_or_default();
-        Ok((keys, progress))
-    }
-
-    /// Returns the number of keys of the main seal that were entered.
-    pub fn progress(&self) -> QuorumProgress {
-        self.unseal_keys(None).map(|(_, progress)| progress).unwrap_or_default()
-    }
-
-    /// Discards the unseal or recovery keys that were entered to unseal.
-    pub fn reset(&self) {
-        self.state.lock().attempt = Attempt::default();
-    }
-
-    /// Creates a root key and the entries that protect it. Does not write to the store. The other
-    /// seals of the configuration get their records from [`maintain`](Self::maintain).
-    pub async fn prepare(&self, params: &InitParams) -> Result<InitialKeys> {
-        let seal = self.configuration().first();
-        params.check_applicable(seal.kind(), seal.provider.is_some())?;
-        let name = Some(seal.name.clone()).filter(|name| name.as_str() != seal.kind());
-        let config = |split: &Split| SealConfig { name, ..SealConfig::new(seal.kind(), split) };
-        let root_key = RootKey::generate();
-        let (mut unseal_keys, mut recovery_keys) = (Vec::new(), Vec::new());
-        let (records, seal_key) = match seal.provider.as_ref() {
-            None => {
-                let split = params.secret.check(Purpose::Seal)?;
-                let kek = shamir::generate_key();
-                unseal_keys = split.issue(&kek)?;
-                let blob = shamir::wrap(&kek, &stored::encode(&root_key))?;
-                (Records::new(config(&split), blob.encode_to_vec().into()), Some(kek))
-            }
-            Some(provider) => {
-                let split = recovery_split(&params.recovery)?;
-                let (blob, data_key) = provider.protect(&root_key, false).await?;
-                let blob = blob.encode_to_vec().into();
-                let mut records = Records::new(config(&Split::one()), blob);
-                if let Some(split) = split {
-                    let key = shamir::generate_key();
-                    recovery_keys = split.issue(&key)?;
-                    let config = SealConfig::new(SHAMIR, &split).with_verifier(&key);
-                    let wrapped = match &data_key {
-                        Some(data_key) => records.main.blob()?.with_secret(data_key, &key)?,
-                        None => provider.wrap_to_store(&key).await?,
-                    };
-                    let key = Some(wrapped.encode_to_vec().into());
-                    records.recovery = Some(Recovery { config, key });
-                }
-                (records, data_key)
-            }
-        };
-        let put = |(key, value): (&str, Option<_>)| Some(Write::Put(key.to_owned(), value?));
-        let records = records.entries()?.into_iter().filter_map(put).collect();
-        Ok(InitialKeys { root_key, unseal_keys, recovery_keys, seal_key, records })
-    }
-
-    /// Enters an unseal key of a Shamir seal, or a recovery key if the main seal is an auto-unseal.
-    /// `None` stands for the main seal.
-    ///
-    /// The last required key unseals. If a key was wrong, all keys must be entered again.
-    pub async fn enter_key(
-        &self,
-        storage: &dyn Storage,
-        seal: Option<&SealName>,
-        key: Secret<Vec<u8>>,
-    ) -> Result<UnsealOutcome> {
-        let Some(shares) = self.collect(seal, key)? else {
-            return Ok(UnsealOutcome::Progress(self.unseal_keys(seal)?.1));
-        };
-        let records = Records::require(storage).await?;
-        let record = records.record_to_unseal(seal)?;
-        let unsealed = if record.is_shamir() {
-            let kek = shamir::combine(&shares)?;
-            let root_key = record.open_shamir(&kek)?;
-            let seal_key = records.is_main(record).then(|| kek.clone());
-            UnsealedKeys { root_key, seal_key, entered: Some(kek) }
-        } else {
-            let key = self.verify_recovery_key(&records, &shares).await?;
-            let unsealed = match self.is_migrating() {
-                true => self.open_main(&records).await?,
-                false => self.open(&records).await?,
-            };
-            UnsealedKeys { entered: Some(key), ..unsealed }
-        };
-        Ok(UnsealOutcome::Unsealed(unsealed))
-    }
-
-    /// Adds an unseal or recovery key to those that were entered. Returns all of them when they are
-    /// complete.
-    fn collect(
-        &self,
-        seal: Option<&SealName>,
-        key: Secret<Vec<u8>>,
-    ) -> Result<Option<Vec<Secret<Vec<u8>>>>> {
-        let records = self.records().ok_or(Error::NotInitialized)?;
-        let keys = key_config(&records, seal)?;
-        let attempt = &mut self.state.lock().attempt;
-        if attempt.keys.as_ref() != Some(&keys) {
-            attempt.quorum = None;
-        }
-        let quorum = attempt.quorum.get_or_insert_with(|| Quorum::new(keys.threshold));
-        attempt.keys = Some(keys);
-        Ok(match quorum.enter_key(key)? {
-            ShareOutcome::Complete(shares) => Some(shares),
-            ShareOutcome::Repeated | ShareOutcome::Incomplete => None,
-        })
-    }
-
-    /// Verifies a complete set of keys that authorizes an operation without a token: unseal keys of
-    /// a Shamir seal, or recovery keys.
-    ///
-    /// The records alone prove nothing, because everybody who can write to the storage can replace
-    /// them. So the keys must also match the barrier of the transaction.
-    pub async fn verify_quorum(
-        &self,
-        storage: &dyn Storage,
-        transaction: &Transaction,
-        keys: &[Secret<Vec<u8>>],
-    ) -> Result<()> {
-        let draft = Draft::read(storage, transaction).await?;
-        let main = &draft.records.main;
-        if !main.is_shamir() {
-            let key = split::combine(keys).map_err(|_| Error::RecoveryMismatch)?;
-            return draft.verify_recovery_key(&key, &self.configuration()).await;
-        }
-        let is_correct = main.open_shamir(&shamir::combine(keys)?)? == transaction.root_key()?;
-        if is_correct { Ok(()) } else { Err(Error::InvalidKey) }
-    }
-
-    /// Returns the combined recovery key if it matches the stored seal records. This is enough to
-    /// unseal, which also needs the KMS, but not to authorize an operation.
-    async fn verify_recovery_key(
-        &self,
-        records: &Records,
-        shares: &[Secret<Vec<u8>>],
-    ) -> Result<Secret<Vec<u8>>> {
-        let recovery = records.recovery.as_ref().ok_or(Error::NoRecoveryKey)?;
-        let given = split::combine(shares).map_err(|_| Error::RecoveryMismatch)?;
-        let is_correct = match (recovery.config.verify(&given), &recovery.key) {
-            (Some(is_correct), _) => is_correct,
-            // Vault stores no verifier.
-            (None, Some(stored)) => {
-                let provider = self.main_provider(records)?;
-                provider.unwrap(RECOVERY_KEY, stored).await? == given
-            }
-            (None, None) => return Err(Error::NoRecoveryKey),
-        };
-        if is_correct { Ok(given) } else { Err(Error::RecoveryMismatch) }
-    }
-
     /// Returns the provider of the main seal.
     fn main_provider(&self, records: &Records) -> Result<AutoSeal> {
         let provider = self.configuration().main_provider(records).cloned();
         provider.ok_or_else(|| Error::NotConfigured(records.main.name()))
     }
-}
-
-/// Returns the configuration of the keys that operators enter for a seal.
-fn key_config(records: &Records, seal: Option<&SealName>) -> Result<SealConfig> {
-    let record = records.record_to_unseal(seal)?;
-    match &records.recovery {
-        _ if record.is_shamir() => Ok(record.config.clone()),
-        Some(recovery) if records.is_main(record) => Ok(recovery.config.clone()),
-        None if records.is_main(record) => Err(Error::NoRecoveryKey),
-        _ => Err(Error::NoUnsealKeys(record.name())),
-    }
-}
-
-/// Validates the requested number and threshold of recovery keys. Returns `None` for an empty
-/// request, because operators may create these keys later.
-fn recovery_split(request: &SplitRequest) -> Result<Option<Split>> {
-    if request.is_empty() { Ok(None) } else { request.check(Purpose::Recovery).map(Some) }
 }

@@ -49,6 +49,7 @@ impl Quorum {
         if self.shares.contains(&share) {
             return Ok(ShareOutcome::Repeated);
         }
+
         if self.shares.is_empty() {
             self.nonce = random::uuid();
         }
@@ -56,6 +57,7 @@ impl Quorum {
         if self.shares.len() < self.threshold {
             return Ok(ShareOutcome::Incomplete);
         }
+
         self.nonce.clear();
         Ok(ShareOutcome::Complete(mem::take(&mut self.shares)))
     }

@@ -20,7 +20,9 @@ use futures_util::future::try_join_all;
 use plugin_api::{Check, Storage};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-use crate::{BlobInfo, Error, Result, SHAMIR, SealConfig, SealName, shamir, stored};
+use crate::{
+    BlobInfo, Error, Result, SHAMIR, SealConfig, SealName, blob::ShareCounts, shamir, stored,
+};
 
 pub(crate) const ROOT_KEY: &str = "core/hsm/barrier-unseal-keys";
 const CONFIG: &str = "core/seal-config";
@@ -32,6 +34,18 @@ pub(crate) const KEYS: [&str; 5] = [ROOT_KEY, CONFIG, RECOVERY_KEY, RECOVERY_CON
 
 /// The stored values of the [`KEYS`].
 type Entries = [Option<Bytes>; 5];
+
+/// The stored values of the [`KEYS`], with one check for each that holds while it is unchanged.
+pub(crate) struct CheckedEntries {
+    entries: Entries,
+    pub(crate) checks: Vec<Check>,
+}
+
+/// The stored records, with checks that hold as long as no record changes.
+pub(crate) struct CheckedRecords {
+    pub(crate) records: Records,
+    pub(crate) checks: Vec<Check>,
+}
 
 /// Stored records of all seals.
 #[derive(Clone)]
@@ -74,6 +88,11 @@ impl Record {
         self.config.kind == SHAMIR
     }
 
+    /// Reports whether two records have the same seal type and threshold.
+    fn has_same_settings(&self, other: &Self) -> bool {
+        self.config.kind == other.config.kind && self.config.threshold == other.config.threshold
+    }
+
     /// Parses the encrypted root key.
     pub(crate) fn blob(&self) -> Result<BlobInfo> {
         BlobInfo::decode_stored(ROOT_KEY, &self.root_key)
@@ -92,27 +111,28 @@ impl Records {
         Self { main, others: Vec::new(), recovery: None }
     }
 
-    /// Reads the seal records. Also returns version checks that hold as long as no record changes.
-    /// Returns `None` if the store is not initialized.
-    pub(crate) async fn read(storage: &dyn Storage) -> Result<Option<(Self, Vec<Check>)>> {
-        let (entries, checks) = Self::read_entries(storage).await?;
-        Ok(Self::parse(entries, storage)?.map(|records| (records, checks)))
+    /// Reads the seal records. Returns `None` if the store is not initialized.
+    pub(crate) async fn read(storage: &dyn Storage) -> Result<Option<CheckedRecords>> {
+        let CheckedEntries { entries, checks } = Self::read_entries(storage).await?;
+        Ok(Self::parse(entries, storage)?.map(|records| CheckedRecords { records, checks }))
     }
 
     /// Fails if a seal has the same wrapped key as in `earlier`, but another configuration. No
     /// operation does that, and nothing else protects the type or the threshold against damage.
-    pub(crate) fn check_follows(&self, earlier: &Self) -> Result<()> {
-        let essence = |it: &Record| (it.config.kind.clone(), it.config.threshold);
+    pub(crate) fn check_unaltered_since(&self, earlier: &Self) -> Result<()> {
         let is_altered = |record: &&Record| {
-            earlier.all().any(|it| it.root_key == record.root_key && essence(it) != essence(record))
+            earlier
+                .all()
+                .any(|old| old.root_key == record.root_key && !old.has_same_settings(record))
         };
         let Some(altered) = self.all().find(is_altered) else { return Ok(()) };
+
         let key = if self.is_main(altered) { CONFIG } else { OTHERS };
         Err(Error::corrupt(key, "the type or the threshold of a seal has changed"))
     }
 
     /// Reads the entries of the records, each with the check that it is unchanged.
-    pub(crate) async fn read_entries(storage: &dyn Storage) -> Result<(Entries, Vec<Check>)> {
+    pub(crate) async fn read_entries(storage: &dyn Storage) -> Result<CheckedEntries> {
         let reads = KEYS.map(|key| storage.get(stored::op(), key));
         let found = try_join_all(reads).await.map_err(Error::Storage)?;
 
@@ -125,7 +145,7 @@ impl Records {
             });
             *value = entry.map(|entry| entry.value);
         }
-        Ok((entries, checks))
+        Ok(CheckedEntries { entries, checks })
     }
 
     /// Parses the entries of the records. Returns `None` if the store is not initialized.
@@ -133,14 +153,16 @@ impl Records {
         let [root_key, Some(config), recovery_key, recovery_config, others] = entries else {
             return Ok(None);
         };
+
         let config = SealConfig::decode(CONFIG, &config)?;
         let mut records = Self::new(config, root_key.unwrap_or_default());
         if let Some(others) = others {
             records.others = serde_json::from_slice(&others)
                 .map_err(|_| Error::corrupt(OTHERS, "it is not a valid JSON list of seals"))?;
         }
+
         if records.main.is_shamir() {
-            records.read_split(storage)?;
+            records.read_share_counts(storage)?;
         } else if let Some(config) = recovery_config {
             let config = SealConfig::decode_recovery(RECOVERY_CONFIG, &config)?;
             records.recovery = config.map(|config| Recovery { config, key: recovery_key });
@@ -151,20 +173,22 @@ impl Records {
     /// Reads the seal records of an initialized store.
     pub(crate) async fn require(storage: &dyn Storage) -> Result<Self> {
         let found = Self::read(storage).await?;
-        found.map(|(records, _)| records).ok_or(Error::NotInitialized)
+        found.map(|found| found.records).ok_or(Error::NotInitialized)
     }
 
     /// Takes the seal's threshold and number of key shares from the stored root key entry. A
     /// storage without atomic batches may contain the new root key, but still the old
     /// configuration. A migration copies this state to any other storage.
-    fn read_split(&mut self, storage: &dyn Storage) -> Result<()> {
+    fn read_share_counts(&mut self, storage: &dyn Storage) -> Result<()> {
         let split = match self.main.blob() {
             // The unseal reports the damage.
             Err(_) if storage.capabilities().atomic_batch() => None,
             blob => blob?.split(),
         };
-        if let Some((threshold, shares)) = split {
-            (self.main.config.threshold, self.main.config.shares) = (threshold, shares);
+
+        if let Some(ShareCounts { threshold, shares }) = split {
+            self.main.config.threshold = threshold;
+            self.main.config.shares = shares;
         }
         Ok(())
     }
@@ -176,6 +200,7 @@ impl Records {
         let recovery_config = recovery.map(|it| it.config.encode(RECOVERY_CONFIG)).transpose()?;
         let others = serde_json::to_vec(&self.others)
             .map_err(|_| Error::corrupt(OTHERS, "cannot encode the list of seals as JSON"))?;
+
         Ok([
             (ROOT_KEY, Some(self.main.root_key.clone())),
             (CONFIG, Some(self.main.config.encode(CONFIG)?)),
@@ -185,10 +210,18 @@ impl Records {
         ])
     }
 
+    /// Returns the records of all seals, the main seal's first.
     pub(crate) fn all(&self) -> impl Iterator<Item = &Record> {
         iter::once(&self.main).chain(&self.others)
     }
 
+    /// Works like [`all`](Self::all), in the same order.
+    pub(crate) fn all_mut(&mut self) -> impl Iterator<Item = &mut Record> {
+        iter::once(&mut self.main).chain(&mut self.others)
+    }
+
+    /// Reports whether a record is the main one. It must be borrowed from `self`: this compares
+    /// addresses, so a clone is never the main record.
     pub(crate) fn is_main(&self, record: &Record) -> bool {
         std::ptr::eq(record, &self.main)
     }
@@ -202,8 +235,17 @@ impl Records {
     /// Returns the record of the seal whose keys operators enter. If `seal` is `None`, this is the
     /// main seal, or the Shamir seal that is about to replace it.
     pub(crate) fn record_to_unseal(&self, seal: Option<&SealName>) -> Result<&Record> {
-        let next = || self.others.iter().find(|record| record.becomes_main && record.is_shamir());
-        seal.map_or_else(|| Ok(next().unwrap_or(&self.main)), |name| self.find(name))
+        if let Some(name) = seal {
+            return self.find(name);
+        }
+
+        let next = self.others.iter().find(|record| record.becomes_main && record.is_shamir());
+        Ok(next.unwrap_or(&self.main))
+    }
+
+    /// Reports whether the seal with this name has a record.
+    pub(crate) fn contains(&self, name: &SealName) -> bool {
+        self.all().any(|record| record.name() == *name)
     }
 
     /// Returns the record of the seal with this name.

@@ -63,13 +63,16 @@ enum Stage {
 #[derive(Clone)]
 struct Verification {
     nonce: String,
+    /// The combined new key, which the entered shares must produce.
     new_key: Secret<Vec<u8>>,
     shares: Vec<Secret<Vec<u8>>>,
     quorum: Quorum,
 }
 
+/// The data with which a finished rekey repeats its last response.
 #[derive(Clone)]
 struct FinishedRekey {
+    /// The share that has completed the authorization. Only this share gets the new keys again.
     last_key: Secret<Vec<u8>>,
     shares: Vec<Secret<Vec<u8>>>,
     since: Instant,
@@ -125,6 +128,7 @@ impl Rekey {
             }
             RekeyTarget::Root => Some(request.check(Purpose::Rekey)?),
         };
+
         let authorization = Authorization::begin(protection)?;
         Ok(Self::new(target, authorization, split, request))
     }
@@ -178,6 +182,7 @@ impl Rekey {
             Stage::Verification(verification) => Some(verification),
             Stage::Authorization | Stage::Finished(_) => None,
         };
+
         RekeyStatus {
             nonce: self.authorization.nonce().to_owned(),
             shares: split.map_or(0, |split| split.shares),
@@ -217,12 +222,11 @@ impl Rekey {
                 return Ok(Some(NewKeys { shares: finished.shares.clone(), change: None }));
             }
         }
+
         let entered =
             self.authorization.enter_key(protection, storage, transaction, nonce, key.clone());
-        match entered.await? {
-            true => self.create(key).map(Some),
-            false => Ok(None),
-        }
+        let is_authorized = entered.await?;
+        if is_authorized { self.create(key).map(Some) } else { Ok(None) }
     }
 
     /// Enters a new key share of a rekey, to prove that its holder has received it. After the last
@@ -235,6 +239,7 @@ impl Rekey {
         if nonce != verification.nonce {
             return Err(Error::WrongNonce);
         }
+
         let mut quorum = verification.quorum.clone();
         let keys = match quorum.enter_key(key)? {
             ShareOutcome::Repeated => return Err(Error::RepeatedKey),
@@ -244,8 +249,10 @@ impl Rekey {
             }
             ShareOutcome::Complete(keys) => keys,
         };
+
         let new_key = verification.new_key.clone();
         if split::combine(&keys).ok().as_ref() != Some(&new_key) {
+            // The complete quorum is empty again, so all shares must be entered again.
             verification.quorum = quorum;
             return Err(Error::NotNewKeys);
         }
@@ -269,29 +276,37 @@ impl Rekey {
         }
     }
 
+    /// Creates the new keys, and moves to the verification or finishes the rekey.
     fn create(&mut self, last_key: Secret<Vec<u8>>) -> Result<NewKeys> {
-        let (shares, change) = match &self.split {
-            None => (Vec::new(), KeyChange::RootKey),
-            Some(split) => {
-                let new_key = shamir::generate_key();
-                let shares = split.issue(&new_key)?;
-                if self.requires_verification {
-                    let quorum = Quorum::new(split.threshold);
-                    let verification = Verification {
-                        nonce: random::uuid(),
-                        new_key,
-                        shares: shares.clone(),
-                        quorum,
-                    };
-                    self.stage = Stage::Verification(verification);
-                    return Ok(NewKeys { shares, change: None });
-                }
-                (shares, self.change(new_key)?)
-            }
+        let Some(split) = &self.split else {
+            return Ok(self.finish(last_key, Vec::new(), KeyChange::RootKey));
         };
+        let new_key = shamir::generate_key();
+        let shares = split.issue(&new_key)?;
+
+        if self.requires_verification {
+            self.stage = Stage::Verification(Verification {
+                nonce: random::uuid(),
+                new_key,
+                shares: shares.clone(),
+                quorum: Quorum::new(split.threshold),
+            });
+            return Ok(NewKeys { shares, change: None });
+        }
+
+        let change = self.change(new_key)?;
+        Ok(self.finish(last_key, shares, change))
+    }
+
+    fn finish(
+        &mut self,
+        last_key: Secret<Vec<u8>>,
+        shares: Vec<Secret<Vec<u8>>>,
+        change: KeyChange,
+    ) -> NewKeys {
         let finished = FinishedRekey { last_key, shares: shares.clone(), since: Instant::now() };
         self.stage = Stage::Finished(finished);
-        Ok(NewKeys { shares, change: Some(change) })
+        NewKeys { shares, change: Some(change) }
     }
 
     /// Returns the change that puts a rekey's new unseal key or recovery key into effect.
@@ -303,6 +318,7 @@ impl Rekey {
             backup: self.backup,
             ..SealConfig::new(SHAMIR, split)
         };
+
         Ok(match self.target {
             RekeyTarget::Root => KeyChange::UnsealKeys { key, config },
             RekeyTarget::Recovery => KeyChange::RecoveryKeys { key, config },
@@ -322,9 +338,9 @@ impl RekeyRequest {
     /// are ignored, because existing clients always send them.
     fn check_without_shares(&self, kind: &str) -> Result<()> {
         let parameters = [
-            (!self.split.pgp_keys.is_empty(), "pgp_keys"),
-            (self.backup, "backup"),
-            (self.require_verification, "require_verification"),
+            ("pgp_keys", !self.split.pgp_keys.is_empty()),
+            ("backup", self.backup),
+            ("require_verification", self.require_verification),
         ];
         Error::refuse_parameters(kind, parameters)
     }

@@ -1,5 +1,5 @@
-//! The KMS keys that the seals have left. A node with an outdated stanza must not return to one,
-//! because operators may disable it at any time.
+//! Retired keys: the KMS keys that the seals no longer use. A node with an outdated stanza must not
+//! return to a retired key, because operators may disable it at any time.
 //!
 //! An ID does not identify a key: each transit key has a `v1`. So the list has the last value that
 //! each key has wrapped, and a provider has that key if it also unwraps this value.
@@ -13,7 +13,9 @@ use crate::{AutoSeal, BlobInfo, Result};
 /// Barrier entry with the list. In the seal records, older releases would drop the list, and a
 /// retired key could decrypt its value.
 pub(crate) const RETIRED_KEYS: &str = "core/seals-retired";
+/// Maximum number of keys in the list. The oldest key is dropped first.
 const KEYS_MAX: usize = 32;
+/// Maximum size of the encoded list, in bytes.
 const BYTES_MAX: usize = 32 << 10;
 
 /// What happens if a provider wraps with a retired key.
@@ -41,15 +43,16 @@ impl RetiredKeys {
     }
 
     pub(crate) fn save(&self, transaction: &Transaction) {
-        match self.blobs.is_empty() {
-            true => transaction.delete(RETIRED_KEYS),
-            false => transaction.put(RETIRED_KEYS, self.encode_to_vec()),
+        if self.blobs.is_empty() {
+            transaction.delete(RETIRED_KEYS);
+        } else {
+            transaction.put(RETIRED_KEYS, self.encode_to_vec());
         }
     }
 
     /// Reports whether `new` in place of `stored` would be a return to a retired key. A seal may
     /// keep such a key, which it can have after a restore.
-    pub(crate) async fn is_return(
+    pub(crate) async fn is_return_to_retired_key(
         &self,
         provider: &AutoSeal,
         stored: Option<&BlobInfo>,

@@ -16,7 +16,7 @@ use crate::{
 /// Storage key for the copy of the main seal's key. Vault has the combined unseal key there.
 pub const SHAMIR_KEK: &str = "core/shamir-kek";
 /// Storage folder with copies of the keys of all seals except the main seal.
-pub(crate) const OTHERS: &str = "core/seal-keys/";
+pub(crate) const OTHERS_FOLDER: &str = "core/seal-keys/";
 
 /// Reads the key of the main seal. Returns `None` if the barrier has no intact copy.
 pub async fn stored_seal_key(barrier: &Barrier) -> Result<Option<Secret<Vec<u8>>>> {
@@ -31,14 +31,16 @@ pub fn store_seal_key(transaction: &Transaction, key: Secret<Vec<u8>>) {
 
 /// Returns the storage key for the copy of a seal's key.
 pub(crate) fn path(records: &Records, record: &Record) -> String {
-    match records.is_main(record) {
-        true => SHAMIR_KEK.to_owned(),
-        false => format!("{OTHERS}{}", record.name()),
+    if records.is_main(record) {
+        SHAMIR_KEK.to_owned()
+    } else {
+        format!("{OTHERS_FOLDER}{}", record.name())
     }
 }
 
+/// Reads the copy of a seal's key. Returns `None` if it is missing or corrupt.
 pub(crate) async fn read(transaction: &Transaction, path: &str) -> Result<Option<Secret<Vec<u8>>>> {
-    // `peek` keeps no copy.
+    // Unlike `get`, `peek` leaves no copy of the key in the transaction.
     intact(transaction.peek(path).await)
 }
 
@@ -54,6 +56,7 @@ pub(crate) fn put(transaction: &Transaction, path: &str, key: Secret<Vec<u8>>) {
     transaction.put(path, Bytes::from_owner(SecretBytes(key)));
 }
 
+/// Converts a decrypted value to a secret, which is wiped on drop.
 pub(crate) fn secret(stored: Bytes) -> Secret<Vec<u8>> {
     // `Vec::from` does not copy here, because the buffer has no other owner.
     Secret::new(Vec::from(stored))

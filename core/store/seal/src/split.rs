@@ -51,16 +51,19 @@ impl SplitRequest {
         if self.shares > 1 && self.threshold == 1 {
             return Err(refuse(SplitError::ThresholdOfOne));
         }
+
         let count = |number| usize::try_from(number).ok().filter(|&n| n <= shamir::SHARES_MAX);
         let shares = count(self.shares).ok_or(refuse(SplitError::TooManyShares))?;
         let threshold = count(self.threshold)
             .filter(|&threshold| threshold <= shares)
             .ok_or(refuse(SplitError::ThresholdAboveShares))?;
+
         if !self.pgp_keys.is_empty() && self.pgp_keys.len() != shares {
             return Err(refuse(SplitError::PgpKeys));
         }
         let pgp_keys = self.pgp_keys.iter().map(|key| PgpKey::parse(key)).collect::<Result<_, _>>();
         let pgp_keys = pgp_keys.map_err(|error| refuse(SplitError::PgpKey(error)))?;
+
         Ok(Split { shares, threshold, pgp_keys })
     }
 
@@ -85,11 +88,8 @@ impl Split {
         if self.pgp_keys.is_empty() {
             return Ok(shares);
         }
-        let encrypt = |(share, pgp_key): (&Secret<Vec<u8>>, &PgpKey)| {
-            let text = Secret::new(hex::encode(share.expose()));
-            Ok(Secret::new(pgp_key.encrypt(text.expose().as_bytes())?))
-        };
-        shares.iter().zip(&self.pgp_keys).map(encrypt).collect()
+
+        shares.iter().zip(&self.pgp_keys).map(|(share, key)| encrypt_share(share, key)).collect()
     }
 
     /// Splits a key into Shamir shares. If there is only one share, the share is the key itself.
@@ -99,6 +99,11 @@ impl Split {
             shares => Ok(shamir::split(key.expose(), shares, self.threshold)?),
         }
     }
+}
+
+fn encrypt_share(share: &Secret<Vec<u8>>, pgp_key: &PgpKey) -> Result<Secret<Vec<u8>>> {
+    let text = Secret::new(hex::encode(share.expose()));
+    Ok(Secret::new(pgp_key.encrypt(text.expose().as_bytes())?))
 }
 
 /// Combines Shamir shares into the key. A single share is the key itself.

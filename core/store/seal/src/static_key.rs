@@ -5,12 +5,14 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
-use crypto::{Aead, Secret, aead::NONCE_BYTES, random};
+use crypto::{Aead, Secret, random};
 use plugin_api::{
     Blob, Declaration, EnvironmentLookup, Error, ErrorKind, Op, Opened, Placement, Properties,
     Provider, Result, Seal, SealStatus, Setting, Settings, bounded,
     settings::{optional, required},
 };
+
+use crate::blob::Encrypted;
 
 #[cfg(test)]
 mod tests;
@@ -57,9 +59,12 @@ impl StaticProvider {
     /// Reads a static seal key and its ID from the settings. `which` is `current` or `previous`.
     /// Returns `None` if both are missing.
     async fn key(&self, settings: &mut Settings, which: &str) -> Result<Option<NamedKey>> {
-        let (id_name, key_name) = (format!("{which}_key_id"), format!("{which}_key"));
+        let id_name = format!("{which}_key_id");
+        let key_name = format!("{which}_key");
         let key = settings.take_filled(&key_name).map(Secret::new);
-        match (settings.take(&id_name).filter(|id| !id.is_empty()), key) {
+        let id = settings.take(&id_name).filter(|id| !id.is_empty());
+
+        match (id, key) {
             (None, None) => Ok(None),
             (None, Some(_)) => Err(invalid(format!("the setting \"{id_name}\" is missing"))),
             (Some(_), None) => Err(invalid(format!("the setting \"{key_name}\" is missing"))),
@@ -82,6 +87,7 @@ impl StaticProvider {
         } else {
             Secret::new(text.strip_prefix("string://").unwrap_or(text).as_bytes().to_vec())
         };
+
         decode(raw.expose()).ok_or_else(|| not_a_key(name))
     }
 }
@@ -103,6 +109,7 @@ impl Provider for StaticProvider {
         let current = self.key(&mut settings, "current").await?.ok_or_else(missing)?;
         let previous = self.key(&mut settings, "previous").await?;
         settings.finish()?;
+
         let key = StaticKey { current, previous };
         Ok(Opened { seal: Some(Arc::new(key)), ..Opened::default() })
     }
@@ -133,29 +140,19 @@ impl Seal for StaticKey {
             .aead
             .seal(nonce, aad, plaintext.expose())
             .map_err(|error| Error::new(ErrorKind::TooLarge, error.to_string()))?;
+
         let key_id = self.current.id.clone();
         Ok(Blob { ciphertext, iv: nonce.to_vec(), key_id, mechanism: 0 })
     }
 
     async fn unwrap(&self, _: Op, blob: &Blob, aad: &[u8]) -> Result<Secret<Vec<u8>>> {
-        let (nonce, ciphertext) = match blob.iv.as_slice() {
-            [] => blob.ciphertext.split_first_chunk::<NONCE_BYTES>(),
-            iv => {
-                <&[u8; NONCE_BYTES]>::try_from(iv).ok().map(|iv| (iv, blob.ciphertext.as_slice()))
-            }
-        }
-        .ok_or_else(|| Error::new(ErrorKind::Corrupt, "the seal's ciphertext has no nonce"))?;
+        let Encrypted { nonce, ciphertext } = Encrypted::parse(&blob.iv, &blob.ciphertext)
+            .ok_or_else(|| Error::new(ErrorKind::Corrupt, "the seal's ciphertext has no nonce"))?;
+
         self.candidates(&blob.key_id)
             .into_iter()
-            .find_map(|key| key.aead.open_secret(*nonce, aad, ciphertext).ok())
-            .ok_or_else(|| {
-                let message = format!(
-                    "no configured static key can decrypt a secret that was encrypted with the key \
-                     {:?}; set this key as previous_key",
-                    blob.key_id
-                );
-                Error::new(ErrorKind::PermissionDenied, message)
-            })
+            .find_map(|key| key.aead.open_secret(nonce, aad, ciphertext).ok())
+            .ok_or_else(|| no_key_decrypts(&blob.key_id))
     }
 }
 
@@ -175,12 +172,22 @@ fn decode(text: &[u8]) -> Option<Secret<Vec<u8>>> {
             return Some(Secret::new(raw.to_vec()));
         }
     }
+
     let unpadded = trimmed.strip_suffix(b"=").unwrap_or(trimmed);
-    let key = hex::decode(trimmed).ok().or_else(|| crypto::base64::decode(trimmed).ok());
-    let key = key
+    let key = hex::decode(trimmed)
+        .ok()
+        .or_else(|| crypto::base64::decode(trimmed).ok())
         .or_else(|| crypto::base64::decode_with(unpadded, |it| URL_SAFE_NO_PAD.decode(it).ok()))
         .map(Secret::new);
     key.filter(|key| key.expose().len() == KEY_BYTES)
+}
+
+fn no_key_decrypts(key_id: &str) -> Error {
+    let message = format!(
+        "no configured static key can decrypt a secret that was encrypted with the key \
+         {key_id:?}; set this key as previous_key"
+    );
+    Error::new(ErrorKind::PermissionDenied, message)
 }
 
 fn invalid(message: String) -> Error {

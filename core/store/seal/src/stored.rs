@@ -31,6 +31,7 @@ pub(crate) fn decode(key: &str, plaintext: &Secret<Vec<u8>>) -> Result<RootKey> 
     RootKey::new(Secret::new(bytes)).map_err(|_| malformed())
 }
 
+/// Returns the deadline for one call to the storage or the seal provider.
 pub(crate) fn op() -> Op {
     Op::within(CALL_TIME_MAX)
 }

@@ -7,7 +7,12 @@ use futures_util::future::join_all;
 use plugin_api::{ErrorKind, Storage};
 use storage::Inmem;
 
-use crate::{Error, Result, SHAMIR_KEK, records, seal_key, stored::op};
+use crate::{
+    Error, Result, SHAMIR_KEK,
+    records::{self, Records},
+    seal_key,
+    stored::op,
+};
 
 /// The entries with a fixed key, besides the records of the seals.
 const ENCRYPTED: [&str; 3] = ["core/keyring", "core/keyring-next", SHAMIR_KEK];
@@ -27,7 +32,7 @@ impl StoredKeys {
     pub fn includes(key: &str) -> bool {
         records::KEYS.contains(&key)
             || ENCRYPTED.contains(&key)
-            || key.starts_with(seal_key::OTHERS)
+            || key.starts_with(seal_key::OTHERS_FOLDER)
     }
 
     /// Adds an entry of a snapshot, if it belongs to the copy.
@@ -37,7 +42,7 @@ impl StoredKeys {
         }
     }
 
-    /// Reads the entries until they are the same twice, so that they have no half of a commit.
+    /// Reads the entries until two reads are equal, so that the copy has no partial commit.
     pub async fn read(storage: &dyn Storage) -> Result<Self> {
         let mut keys = Self::read_once(storage).await.map_err(Error::Storage)?;
         for _ in 0..ATTEMPTS_MAX {
@@ -51,11 +56,15 @@ impl StoredKeys {
     }
 
     async fn read_once(storage: &dyn Storage) -> plugin_api::Result<Self> {
-        let others = storage.list(op(), seal_key::OTHERS, "", 0).await?.keys;
-        let mut keys: Vec<_> = others.iter().map(|it| [seal_key::OTHERS, it].concat()).collect();
+        let others = storage.list(op(), seal_key::OTHERS_FOLDER, "", 0).await?.keys;
+        let mut keys: Vec<_> =
+            others.iter().map(|it| [seal_key::OTHERS_FOLDER, it].concat()).collect();
         keys.extend(records::KEYS.into_iter().chain(ENCRYPTED).map(str::to_owned));
+
         let reads: Vec<_> = keys.iter().map(|key| storage.get(op(), key)).collect();
-        let (entries, mut found) = (join_all(reads).await, Self::default());
+        let entries = join_all(reads).await;
+
+        let mut found = Self::default();
         for (key, entry) in keys.into_iter().zip(entries) {
             match entry {
                 Err(error) if error.kind == ErrorKind::Corrupt => found.corrupt.push(key),
@@ -65,12 +74,20 @@ impl StoredKeys {
         Ok(found)
     }
 
+    /// Parses the seal records in this copy.
+    pub(crate) async fn records(&self) -> Result<Records> {
+        Records::require(self.to_storage().await?.as_ref()).await
+    }
+
     /// Returns a new storage that has only these entries.
     pub(crate) async fn to_storage(&self) -> Result<Arc<Inmem>> {
-        let is_needed = |key: &&String| *key != SHAMIR_KEK && !key.starts_with(seal_key::OTHERS);
+        // An unseal works without the copies of the seals' keys.
+        let is_needed =
+            |key: &&String| *key != SHAMIR_KEK && !key.starts_with(seal_key::OTHERS_FOLDER);
         if let Some(key) = self.corrupt.iter().find(is_needed) {
             return Err(Error::corrupt(key, "the storage cannot read it"));
         }
+
         let storage = Inmem::with_max_value_bytes(usize::MAX);
         for (key, value) in &self.entries {
             storage.put(op(), key, value.clone()).await.map_err(Error::Storage)?;

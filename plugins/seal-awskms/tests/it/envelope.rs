@@ -31,7 +31,7 @@ async fn envelopes_of_vault_and_openbao_are_opened() {
     let seal = AWS.open(&AWS.create_key().await).await;
     for stored in [VAULT, OPENBAO] {
         let blob = BlobInfo::decode_stored("golden", &hex::decode(stored).unwrap()).unwrap();
-        let (root_key, _) = open_envelope(seal.as_ref(), op(), &blob, b"").await.unwrap();
+        let root_key = open_envelope(seal.as_ref(), op(), &blob, b"").await.unwrap().secret;
         assert_eq!(root_key.expose(), ROOT_KEY);
     }
 }
@@ -40,7 +40,7 @@ async fn envelopes_of_vault_and_openbao_are_opened() {
 async fn envelopes_have_the_layout_of_vault() {
     let seal = AWS.open(GOLDEN_KEY).await;
     let secret = Secret::new(ROOT_KEY.to_vec());
-    let (blob, _) = seal_envelope(seal.as_ref(), op(), &secret, b"").await.unwrap();
+    let blob = seal_envelope(seal.as_ref(), op(), &secret, b"").await.unwrap().blob;
     let vault = BlobInfo::decode_stored("golden", &hex::decode(VAULT).unwrap()).unwrap();
     assert_eq!((blob.ciphertext.len(), blob.iv.len()), (vault.ciphertext.len(), vault.iv.len()));
     let (info, vault) = (blob.key_info.unwrap(), vault.key_info.unwrap());

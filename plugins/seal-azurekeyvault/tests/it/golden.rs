@@ -28,11 +28,11 @@ async fn blobs_of_vault_and_openbao_are_unwrapped() {
     let key_info = Some(BlobKeyInfo { wrapped_key, ..key_info });
     let old = BlobInfo { key_info, ..vault.clone() };
     for blob in [vault.clone(), old, blob("openbao")] {
-        let (secret, _) = open_envelope(seal.as_ref(), op(), &blob, b"").await.unwrap();
+        let secret = open_envelope(seal.as_ref(), op(), &blob, b"").await.unwrap().secret;
         assert_eq!(secret.expose(), b"golden secret");
     }
     // New envelopes have the same fields, so Vault can open them.
-    let (new, _) = seal_envelope(seal.as_ref(), op(), &vec![7; 100].into(), b"").await.unwrap();
+    let new = seal_envelope(seal.as_ref(), op(), &vec![7; 100].into(), b"").await.unwrap().blob;
     let (new, vault) = (new.key_info.unwrap(), vault.key_info.unwrap());
     assert_eq!((new.mechanism, &new.key_id), (vault.mechanism, &vault.key_id));
     assert_eq!(new.wrapped_key.len(), vault.wrapped_key.len());

@@ -12,10 +12,10 @@ async fn envelopes_have_the_format_of_vault() {
     // Vault 2.0.1 has stored this recovery key. It reached the double's key through gRPC.
     let stored = golden("/vault_2_0_1/stored_recovery_key");
     let theirs = BlobInfo::decode_stored("golden", &stored).unwrap();
-    let (key, _) = open_envelope(seal.as_ref(), op(), &theirs, b"").await.unwrap();
+    let key = open_envelope(seal.as_ref(), op(), &theirs, b"").await.unwrap().secret;
     assert_eq!(*key.expose(), golden("/vault_2_0_1/recovery_key"));
 
-    let (ours, _) = seal_envelope(seal.as_ref(), op(), &key, b"").await.unwrap();
+    let ours = seal_envelope(seal.as_ref(), op(), &key, b"").await.unwrap().blob;
     let layout = |blob: BlobInfo| {
         let info = blob.key_info.unwrap();
         (blob.ciphertext.len(), blob.iv.len(), info.wrapped_key.len(), info.mechanism, info.key_id)

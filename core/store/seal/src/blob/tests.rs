@@ -3,7 +3,7 @@
 use plugin_api::Blob;
 use prost::Message;
 
-use super::BlobInfo;
+use super::{BlobInfo, Encrypted};
 
 /// Wrapped root key of a store with a Shamir seal.
 const SHAMIR: &str = concat!(
@@ -22,7 +22,7 @@ fn blobs_have_the_format_of_openbao() {
     let blob = BlobInfo::decode_stored("k", &stored).unwrap();
     assert_eq!(blob, BlobInfo::shamir(blob.ciphertext.clone()));
     assert_eq!(blob.encode_to_vec(), stored);
-    let (nonce, ciphertext) = blob.nonce_and_ciphertext().unwrap();
+    let Encrypted { nonce, ciphertext } = blob.nonce_and_ciphertext().unwrap();
     assert_eq!(hex::encode(nonce), "35b10e15a6998b6751037fd8");
     assert_eq!(ciphertext.len(), 64);
 
@@ -31,7 +31,7 @@ fn blobs_have_the_format_of_openbao() {
     assert_eq!(blob.key_id(), "golden-1");
     assert_eq!(blob.wrapped_key(), None);
     assert_eq!(BlobInfo::direct(blob.to_blob()).encode_to_vec(), stored);
-    let (nonce, ciphertext) = blob.nonce_and_ciphertext().unwrap();
+    let Encrypted { nonce, ciphertext } = blob.nonce_and_ciphertext().unwrap();
     assert_eq!(hex::encode(nonce), "62e5cbe72e9996b331588f88");
     assert_eq!(ciphertext.len(), 48);
 }

@@ -26,17 +26,24 @@ where
             Err(error) if error.retryable => error,
             result => return result,
         };
-        let first = if is_connection_failure(&error) { CONNECTION_PAUSE } else { ERROR_PAUSE };
-        // The random part keeps the nodes of a cluster from retrying at the same time.
-        let percent = 100 + random::index(25) as u32;
-        let pause = Backoff::new(first, Duration::MAX).after(retry) * percent / 100;
+
+        let pause = pause_after(&error, retry);
         if op.remaining() < pause * 2 {
             return Err(error);
         }
         tracing::debug!(%error, "a call to a seal failed, retrying in {} ms", pause.as_millis());
         sleep(pause).await;
     }
+
     call().await
+}
+
+/// Returns the pause before a retry. The first retry has the number 0.
+fn pause_after(error: &Error, retry: u32) -> Duration {
+    let first = if is_connection_failure(error) { CONNECTION_PAUSE } else { ERROR_PAUSE };
+    // The random part keeps the nodes of a cluster from retrying at the same time.
+    let percent = 100 + random::index(25) as u32;
+    Backoff::new(first, Duration::MAX).after(retry) * percent / 100
 }
 
 /// Reports whether a call failed because the provider did not reach its service. A provider sets

@@ -60,14 +60,14 @@ async fn checks_find_the_begin_and_the_end_of_an_outage() {
     seal.watch(HealthChecks { interval: SHORT, interval_unhealthy: SHORT, timeout: LONG });
     *kms.error.lock() = Some(ErrorKind::PermissionDenied);
     wait_for_health(&seal, false).await;
-    let since = seal.health.failure().unwrap().0;
+    let since = seal.health.failure().unwrap().since;
     // Another cause does not begin another outage.
     *kms.error.lock() = Some(ErrorKind::RateLimited);
-    let has_new_cause = || seal.health.failure().unwrap().1 == "RateLimited";
+    let has_new_cause = || seal.health.failure().unwrap().cause == "RateLimited";
     while !has_new_cause() {
         sleep(SHORT).await;
     }
-    assert_eq!(seal.health.failure().unwrap().0, since);
+    assert_eq!(seal.health.failure().unwrap().since, since);
     *kms.error.lock() = None;
     wait_for_health(&seal, true).await;
 }

@@ -8,9 +8,7 @@ use plugin_api::Storage;
 
 use super::{Protection, draft::Draft};
 use crate::{
-    Error, Purpose, Result, SHAMIR, SealConfig, SealName, SplitRequest,
-    records::{Record, Records},
-    shamir,
+    Error, Purpose, Result, SHAMIR, SealConfig, SealName, SplitRequest, records::Records, shamir,
 };
 
 /// A replacement of a store's root key, unseal keys or recovery keys.
@@ -44,8 +42,10 @@ impl Protection {
     ) -> Result<()> {
         let seals = self.configuration();
         let mut draft = Draft::read(storage, transaction).await?;
+
         // An envelope keeps its KMS key here, so that the change also works during an outage.
         self.maintain_after(transaction);
+
         match change {
             KeyChange::RootKey => {}
             KeyChange::UnsealKeys { key, config } => {
@@ -57,14 +57,18 @@ impl Protection {
             KeyChange::RecoveryKeys { key, config } => {
                 let provider = seals.main_provider(&draft.records);
                 let main = &draft.records.main;
-                if let Some(provider) = provider.filter(|_| !draft.keys.contains_key(&main.name()))
+                // Without the seal's key, the provider itself wraps the new recovery key.
+                if let Some(provider) = provider
+                    && !draft.keys.contains_key(&main.name())
                 {
                     provider.check_not_replaced(main).await?;
                 }
+
                 draft.set_recovery_key(config, &key, provider).await?;
                 return draft.save(self, None);
             }
         }
+
         let root_key = RootKey::generate();
         draft.set_root_key(&root_key, &seals).await?;
         draft.save(self, Some(root_key))
@@ -80,11 +84,13 @@ impl Protection {
     ) -> Result<Vec<Secret<Vec<u8>>>> {
         let split = request.check(Purpose::Seal)?;
         let mut draft = Draft::read(storage, transaction).await?;
-        let is_used =
+
+        let is_configured =
             self.configuration().enabled().any(|it| it.name == name && it.provider.is_some());
-        if is_used || draft.records.find(&name).is_ok() {
+        if is_configured || draft.records.contains(&name) {
             return Err(Error::NameInUse(name));
         }
+
         let kek = shamir::generate_key();
         let shares = split.issue(&kek)?;
         let config = SealConfig { name: Some(name), ..SealConfig::new(SHAMIR, &split) };
@@ -104,18 +110,22 @@ impl Protection {
     ) -> Result<()> {
         let seals = self.configuration();
         let mut draft = Draft::read(storage, transaction).await?;
+
         let record = draft.records.find(name)?;
         let is_main = draft.records.is_main(record);
         if !record.is_shamir() {
             return Err(Error::NotShamir(name.clone()));
         }
+
         if is_main {
+            // The successor needs this key, which becomes its recovery key.
             if !draft.keys.contains_key(name) {
                 return Err(Error::InvalidKey);
             }
             let successor = draft.successor(&seals).ok_or_else(|| Error::OnlySeal(name.clone()))?;
             successor.becomes_main = true;
         }
+
         if is_main || !draft.records.main.is_shamir() {
             // If no KMS works, only this seal can open the store.
             self.open(&draft.records).await?;
@@ -123,6 +133,7 @@ impl Protection {
         if is_main {
             return draft.save(self, None);
         }
+
         draft.records.others.retain(|record| record.name() != *name);
         // With a new root key, the removed record no longer unseals. A complete backup still reveals
         // the keyring and the keys of the other seals: see "Seals" in `config/README.md`.
@@ -146,25 +157,28 @@ impl Protection {
     /// Returns a callback that caches new seal records after their commit, and logs which seals
     /// were added or removed.
     pub(super) fn commit_callback(&self, before: Records, records: Records) -> Callback {
-        let (state, changed) = (Arc::clone(&self.state), Arc::clone(&self.changed));
+        let state = Arc::clone(&self.state);
+        let changed = Arc::clone(&self.changed);
+
         Box::new(move || {
-            let lacks = |records: &Records, seal: &Record| records.find(&seal.name()).is_err();
-            for record in records.all().filter(|record| lacks(&before, record)) {
-                tracing::info!(
-                    seal = %record.name(),
-                    "a seal was added and can unseal the server now"
-                );
-            }
-            for record in before.all().filter(|record| lacks(&records, record)) {
-                tracing::info!(
-                    seal = %record.name(),
-                    "a seal was removed and no longer unseals the server"
-                );
-            }
+            log_added_and_removed_seals(&before, &records);
             if records.others.iter().any(|record| record.becomes_main) {
                 changed.notify_one();
             }
             state.lock().records = Some(Arc::new(records));
         })
+    }
+}
+
+fn log_added_and_removed_seals(before: &Records, after: &Records) {
+    for record in after.all().filter(|record| !before.contains(&record.name())) {
+        tracing::info!(seal = %record.name(), "a seal was added and can unseal the server now");
+    }
+
+    for record in before.all().filter(|record| !after.contains(&record.name())) {
+        tracing::info!(
+            seal = %record.name(),
+            "a seal was removed and no longer unseals the server"
+        );
     }
 }

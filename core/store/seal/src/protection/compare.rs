@@ -40,7 +40,7 @@ impl Protection {
         storage: &dyn Storage,
         barrier: &Barrier,
     ) -> Result<Vec<String>> {
-        let then = Records::require(saved.to_storage().await?.as_ref()).await?;
+        let then = saved.records().await?;
         let keys = StoredKeys::read(storage).await?;
         let now = match self.intact_records(&keys).await {
             Ok(records) => records,
@@ -63,25 +63,27 @@ impl Protection {
                 None => self.has_same_provider_key(&now, record, old).await,
             };
             if !has_same_key {
-                changes.push(describe(&then, old));
+                changes.push(describe_changed_key(&then, old));
             }
         }
 
-        for name in then.all().map(Record::name).filter(|name| now.find(name).is_err()) {
+        for name in then.all().map(Record::name).filter(|name| !now.contains(name)) {
             changes.push(format!(
                 "The snapshot has the removed seal \"{name}\", so its keys unseal again."
             ));
         }
 
         if !have_same_recovery_keys(&then, &now) {
-            changes.push(of_shares("recovery", " -target=recovery"));
+            changes.push(describe_changed_shares("recovery", " -target=recovery"));
         }
         Ok(changes)
     }
 
+    /// Reports whether the KMS key of the present `record` has also wrapped the snapshot's `old` one.
     async fn has_same_provider_key(&self, now: &Records, record: &Record, old: &Record) -> bool {
         let Ok(present) = record.blob() else { return false };
         let Ok(saved) = old.blob() else { return false };
+
         if record.config.kind != old.config.kind || present.key_id() != saved.key_id() {
             return false;
         }
@@ -110,7 +112,8 @@ fn have_same_recovery_keys(then: &Records, now: &Records) -> bool {
     }
 }
 
-fn describe(then: &Records, old: &Record) -> String {
+/// Returns the sentence for a seal whose key has changed since the snapshot's record `old`.
+fn describe_changed_key(then: &Records, old: &Record) -> String {
     let name = old.name();
     if !old.is_shamir() {
         let id = old.blob().map(|blob| blob.key_id().to_owned()).unwrap_or_default();
@@ -119,7 +122,7 @@ fn describe(then: &Records, old: &Record) -> String {
              key {id:?} of that time."
         )
     } else if then.is_main(old) {
-        of_shares("unseal", "")
+        describe_changed_shares("unseal", "")
     } else {
         format!(
             "The emergency keys have changed since the snapshot (seal \"{name}\"). After the \
@@ -128,8 +131,10 @@ fn describe(then: &Records, old: &Record) -> String {
     }
 }
 
+/// Returns the sentence for changed unseal keys or recovery keys.
+///
 /// The CLI of release 0.3.0 recognizes the words "keys have changed".
-fn of_shares(kind: &str, flag: &str) -> String {
+fn describe_changed_shares(kind: &str, flag: &str) -> String {
     format!(
         "The {kind} keys have changed since the snapshot. After the restore, only the keys of that \
          time work. Replace them with \"strongroom operator rekey{flag}\"."

@@ -1,39 +1,47 @@
 //! A change of the seals' records on an unsealed node.
 
-use std::{collections::BTreeMap, mem};
+use std::collections::BTreeMap;
 
 use barrier::Transaction;
 use bytes::Bytes;
 use crypto::{RootKey, Secret};
-use plugin_api::{Check, Storage, Write};
+use plugin_api::{Check, Storage};
 use prost::Message;
 
-use super::Protection;
 use crate::{
     AutoSeal, BlobInfo, Error, Result, SealConfig, SealName,
+    auto::WithDataKey,
     configured::Configuration,
-    records::{RECOVERY_KEY, Record, Records, Recovery},
+    records::{CheckedRecords, Record, Records},
     retired::{OnRetired, RETIRED_KEYS, RetiredKeys, has_same_key},
     seal_key, stored,
 };
+
+mod recovery;
+mod renew;
+mod save;
 
 /// Barrier entry with a copy of the recovery keys' verifier. Everybody who can write to the storage
 /// can replace the verifier in the seal records, but cannot forge this copy.
 const VERIFIER: &str = "core/recovery-verifier";
 
-type Keys = BTreeMap<SealName, Secret<Vec<u8>>>;
+/// The key with which each seal encrypts the root key: a combined unseal key, or a data key.
+type SealKeys = BTreeMap<SealName, Secret<Vec<u8>>>;
 
 /// A draft of changes to the stored seal records. [`save`](Self::save) adds the differences to a
 /// transaction, whose commit fails if another change was faster.
 #[derive(Clone)]
 pub(super) struct Draft<'t> {
     transaction: &'t Transaction,
+    /// One check for each entry of the records, in the order of [`Records::entries`].
     checks: Vec<Check>,
+    /// The records at the start of the draft.
     pub(super) before: Records,
-    keys_before: Keys,
+    keys_before: SealKeys,
+    /// The records with the changes of the draft.
     pub(super) records: Records,
     /// Keys of the seals, as far as the server knows them.
-    pub(super) keys: Keys,
+    pub(super) keys: SealKeys,
     verifier_before: Option<String>,
     /// Verifier of the recovery key, as stored in the entry [`VERIFIER`].
     verifier: Option<String>,
@@ -52,7 +60,8 @@ impl<'t> Draft<'t> {
         storage: &dyn Storage,
         transaction: &'t Transaction,
     ) -> Result<Draft<'t>> {
-        let (records, checks) = Records::read(storage).await?.ok_or(Error::NotInitialized)?;
+        let CheckedRecords { records, checks } =
+            Records::read(storage).await?.ok_or(Error::NotInitialized)?;
         Self::new(records, checks, storage, transaction).await
     }
 
@@ -63,7 +72,7 @@ impl<'t> Draft<'t> {
         storage: &dyn Storage,
         transaction: &'t Transaction,
     ) -> Result<Draft<'t>> {
-        let mut keys = Keys::new();
+        let mut keys = SealKeys::new();
         for record in records.all() {
             // A wrong key would make the store unusable.
             if let Some(key) =
@@ -73,19 +82,19 @@ impl<'t> Draft<'t> {
                 keys.insert(record.name(), key);
             }
         }
+
         let is_atomic = storage.capabilities().atomic_batch();
-        let (before, keys_before) = (records.clone(), keys.clone());
         let verifier = transaction.get(VERIFIER).await?;
         let verifier = verifier.map(|stored| String::from_utf8_lossy(&stored).into_owned());
-        let verifier_before = verifier.clone();
+
         Ok(Self {
             transaction,
             checks,
-            before,
-            keys_before,
+            before: records.clone(),
+            keys_before: keys.clone(),
             records,
             keys,
-            verifier_before,
+            verifier_before: verifier.clone(),
             verifier,
             is_atomic,
             writes_all: false,
@@ -115,10 +124,11 @@ impl<'t> Draft<'t> {
         let retired = self.retired_keys().await?;
         if on_retired == OnRetired::Reinstate {
             retired.reinstate(provider, new).await;
-        } else if retired.is_return(provider, stored.as_ref(), new).await? {
+        } else if retired.is_return_to_retired_key(provider, stored.as_ref(), new).await? {
             return Err(Error::retired(stored.as_ref(), new));
         }
 
+        // If the provider cannot tell whether the keys differ, the stored key is not retired.
         if let Some(stored) = stored
             && !has_same_key(provider, &stored, new).await.unwrap_or(true)
         {
@@ -138,21 +148,21 @@ impl<'t> Draft<'t> {
         let mut blobs = Vec::new();
         for record in records.all() {
             let provider = seals.owner(&records, record).and_then(|seal| seal.provider.as_ref());
-            blobs.push(match (self.keys.get(&record.name()), provider) {
-                (Some(key), _) => (self.encrypt_root_key(record, key, root_key)?, None),
-                (None, Some(provider)) => {
-                    provider.check_not_replaced(record).await?;
-                    let (blob, key) = provider.protect(root_key, false).await?;
-                    self.accept_key(provider, record.blob().ok(), &blob).await?;
-                    (blob, key)
-                }
-                (None, None) => return Err(Error::InvalidKey),
-            });
+            let blob = if let Some(key) = self.keys.get(&record.name()) {
+                WithDataKey::without_key(self.encrypt_root_key(record, key, root_key)?)
+            } else {
+                let provider = provider.ok_or(Error::InvalidKey)?;
+                provider.check_not_replaced(record).await?;
+                let blob = provider.protect(root_key, false).await?;
+                self.accept_key(provider, record.blob().ok(), &blob.value).await?;
+                blob
+            };
+            blobs.push(blob);
         }
-        let all = std::iter::once(&mut self.records.main).chain(&mut self.records.others);
-        for (record, (blob, key)) in all.zip(blobs) {
-            record.root_key = blob.encode_to_vec().into();
-            if let Some(key) = key {
+
+        for (record, blob) in self.records.all_mut().zip(blobs) {
+            record.root_key = blob.value.encode_to_vec().into();
+            if let Some(key) = blob.data_key {
                 self.keys.insert(record.name(), key);
             }
         }
@@ -163,8 +173,7 @@ impl<'t> Draft<'t> {
     /// key. A crash can cause this on a storage without atomic batches.
     pub(super) fn repair(&mut self, root_key: &RootKey) -> Result<()> {
         let secret = stored::encode(root_key);
-        let all = std::iter::once(&mut self.records.main).chain(&mut self.records.others);
-        for record in all {
+        for record in self.records.all_mut() {
             let blob = record.blob()?;
             if let Some(key) = self.keys.get(&record.name())
                 && blob.open(key).is_some_and(|found| found != secret)
@@ -197,8 +206,7 @@ impl<'t> Draft<'t> {
         root_key: &RootKey,
     ) -> Result<()> {
         let blob = self.encrypt_root_key(self.records.find(name)?, key, root_key)?;
-        let all = std::iter::once(&mut self.records.main).chain(&mut self.records.others);
-        for record in all.filter(|record| record.name() == *name) {
+        for record in self.records.all_mut().filter(|record| record.name() == *name) {
             record.root_key = blob.encode_to_vec().into();
         }
         Ok(())
@@ -211,185 +219,14 @@ impl<'t> Draft<'t> {
         key: &Secret<Vec<u8>>,
         root_key: &RootKey,
     ) -> Result<BlobInfo> {
-        let blob = match record.is_shamir() {
-            true if self.is_atomic => BlobInfo::shamir(Vec::new()),
-            true => BlobInfo::shamir(Vec::new())
-                .with_split(record.config.threshold, record.config.shares),
-            false => record.blob()?,
+        let blob = if !record.is_shamir() {
+            record.blob()?
+        } else if self.is_atomic {
+            BlobInfo::shamir(Vec::new())
+        } else {
+            // A crash may leave this blob with the old configuration: see `read_share_counts`.
+            BlobInfo::shamir(Vec::new()).with_split(record.config.threshold, record.config.shares)
         };
         blob.with_secret(key, &stored::encode(root_key))
-    }
-
-    /// Replaces the recovery keys by new ones with this combined key.
-    pub(super) async fn set_recovery_key(
-        &mut self,
-        config: SealConfig,
-        key: &Secret<Vec<u8>>,
-        provider: Option<&AutoSeal>,
-    ) -> Result<()> {
-        let main = &self.records.main;
-        let wrapped = match (self.keys.get(&main.name()), provider) {
-            (Some(seal_key), _) => main.blob()?.with_secret(seal_key, key)?,
-            (None, Some(provider)) => {
-                let stored = main.blob().ok();
-                let wrapped = provider.wrap_to_store(key).await?;
-                self.accept_key(provider, stored, &wrapped).await?;
-                wrapped
-            }
-            (None, None) => return Err(Error::NoRecoverySeal),
-        };
-        let config = config.with_verifier(key);
-        self.verifier.clone_from(&config.verifier);
-        self.records.recovery =
-            Some(Recovery { config, key: Some(wrapped.encode_to_vec().into()) });
-        Ok(())
-    }
-
-    /// Reports whether the barrier contains the verifier of these recovery keys.
-    fn is_confirmed(&self, config: &SealConfig) -> bool {
-        self.verifier.is_some() && self.verifier == config.verifier
-    }
-
-    /// Verifies a combined recovery key. If the barrier does not confirm the verifier, the key is
-    /// compared with the stored one, which the main seal has encrypted.
-    pub(super) async fn verify_recovery_key(
-        &self,
-        key: &Secret<Vec<u8>>,
-        seals: &Configuration,
-    ) -> Result<()> {
-        let config = &self.records.recovery.as_ref().ok_or(Error::NoRecoveryKey)?.config;
-        let is_correct = match self.is_confirmed(config) {
-            true => config.verify(key) == Some(true),
-            false => {
-                self.recovery_key(seals.main_provider(&self.records)).await?.as_ref() == Some(key)
-            }
-        };
-        if is_correct { Ok(()) } else { Err(Error::RecoveryMismatch) }
-    }
-
-    /// Stores the recovery key's verifier in the barrier if it is missing there. It is computed
-    /// from the encrypted recovery key, because the verifier in the seal records may be forged.
-    pub(super) async fn confirm_verifier(&mut self, seals: &Configuration) {
-        let recovery = self.records.recovery.as_ref();
-        let Some(recovery) = recovery.filter(|it| !self.is_confirmed(&it.config)) else { return };
-        if recovery.key.is_none() {
-            tracing::warn!(
-                "the recovery keys cannot be verified and are removed; create new ones with \
-                 operator rekey -init -target=recovery"
-            );
-            self.records.recovery = None;
-        } else if let Ok(Some(key)) = self.recovery_key(seals.main_provider(&self.records)).await {
-            self.verifier = recovery.config.clone().with_verifier(&key).verifier;
-        }
-    }
-
-    /// Returns the combined recovery key. Returns `None` if nobody can decrypt it any more.
-    pub(super) async fn recovery_key(
-        &self,
-        provider: Option<&AutoSeal>,
-    ) -> Result<Option<Secret<Vec<u8>>>> {
-        let Some(recovery) = &self.records.recovery else { return Ok(None) };
-        let Some(stored) = &recovery.key else { return Ok(None) };
-        let blob = BlobInfo::decode_stored(RECOVERY_KEY, stored)?;
-        if let Some(key) = self.keys.get(&self.records.main.name()).and_then(|key| blob.open(key)) {
-            return Ok(Some(key));
-        }
-        let Some(provider) = provider else { return Ok(None) };
-        match provider.unwrap_blob(&blob).await {
-            Ok((key, _data_key)) => Ok(Some(key)),
-            // The verifier is enough to use the recovery keys.
-            Err(_) if self.is_confirmed(&recovery.config) => Ok(None),
-            Err(Error::Seal(error)) if !error.retryable => Ok(None),
-            Err(error) => Err(error),
-        }
-    }
-
-    /// Makes another seal the main seal, and removes the previous one. Unseal keys of a Shamir seal
-    /// become recovery keys of an auto-unseal.
-    pub(super) async fn promote(&mut self, index: usize, seals: &Configuration) -> Result<()> {
-        let mut recovery_key = self.recovery_key(seals.main_provider(&self.records)).await?;
-        // The successor may be the main seal under another name.
-        if recovery_key.is_none()
-            && let Some(recovery) = &self.records.recovery
-            && self.is_confirmed(&recovery.config)
-            && let Some(record) = self.records.others.get(index)
-            && let Some(seal) = seals.owner(&self.records, record)
-        {
-            let key = self.recovery_key(seal.provider.as_ref()).await?;
-            recovery_key = key.filter(|key| recovery.config.verify(key) == Some(true));
-        }
-        let successor = self.records.others.remove(index);
-        let successor = Record { becomes_main: false, ..successor };
-        let old = mem::replace(&mut self.records.main, successor);
-        let old_key = self.keys.remove(&old.name());
-        let recovery = self.records.recovery.take();
-        if self.records.main.is_shamir() {
-            return Ok(());
-        }
-        let (config, key) = match recovery {
-            _ if old.is_shamir() => (old.config, Some(old_key.ok_or(Error::InvalidKey)?)),
-            Some(recovery) => (recovery.config, recovery_key),
-            None => return Ok(()),
-        };
-        let config = SealConfig { name: None, ..config };
-        let provider = seals.main_provider(&self.records);
-        match key {
-            Some(key) => self.set_recovery_key(config, &key, provider).await?,
-            None if self.is_confirmed(&config) => {
-                self.records.recovery = Some(Recovery { config, key: None });
-            }
-            // Nobody can verify the recovery keys any more, so operators must create new ones.
-            None => {}
-        }
-        Ok(())
-    }
-
-    /// Adds the changed seal records and keys to the storage transaction, and a new root key if
-    /// there is one.
-    pub(super) fn save(self, protection: &Protection, root_key: Option<RootKey>) -> Result<()> {
-        let Self { transaction, checks, before, keys_before, records, keys, .. } = self;
-        if let Some(retired) = self.retired {
-            retired.save(transaction);
-        }
-        match self.verifier.filter(|_| records.recovery.is_some()) {
-            verifier if verifier == self.verifier_before => {}
-            Some(verifier) => transaction.put(VERIFIER, verifier),
-            None => transaction.delete(VERIFIER),
-        }
-        let copies = |records: &Records, keys: &Keys| -> BTreeMap<_, _> {
-            let copy = |record: &Record| {
-                Some((seal_key::path(records, record), keys.get(&record.name())?.clone()))
-            };
-            records.all().filter_map(copy).collect()
-        };
-        let (old, new) = (copies(&before, &keys_before), copies(&records, &keys));
-        for path in old.keys().filter(|path| !new.contains_key(*path)) {
-            transaction.delete(path);
-        }
-        for (path, key) in new {
-            if old.get(&path) != Some(&key) {
-                seal_key::put(transaction, &path, key);
-            }
-        }
-        let mut changed = Vec::new();
-        let entries = before.entries()?.into_iter().zip(records.entries()?).zip(checks);
-        for (((_, old), (key, new)), check) in entries {
-            match new {
-                new if new == old && !self.writes_all => transaction.check_plain(check),
-                Some(value) => changed.push((check, Write::Put(key.to_owned(), value))),
-                None => changed.push((check, Write::Delete(key.to_owned()))),
-            }
-        }
-        // A commit without writes checks nothing, so unchanged records may be outdated by then.
-        if !changed.is_empty() {
-            transaction.on_commit(protection.commit_callback(before, records));
-        }
-        match root_key {
-            Some(root_key) => transaction.change_root_key(root_key, changed),
-            None => changed.into_iter().for_each(|(check, write)| {
-                transaction.write_plain(check, write);
-            }),
-        }
-        Ok(())
     }
 }

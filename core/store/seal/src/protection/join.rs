@@ -38,6 +38,7 @@ pub fn wrapping_key_ids(wrapped: &[u8]) -> Vec<String> {
     blobs.iter().map(BlobInfo::shown_key_id).filter(|id| !id.is_empty()).collect()
 }
 
+/// Parses a result of [`Protection::wrap`] into the copies of the secret.
 fn decode(wrapped: &[u8]) -> Result<Vec<BlobInfo>> {
     if wrapped.len() > WRAPPED_BYTES_MAX {
         return Err(Error::corrupt(CHALLENGE, "the seal's ciphertext exceeds the size limit"));
@@ -56,7 +57,11 @@ impl Protection {
         kek: Option<&Secret<Vec<u8>>>,
         secret: &Secret<Vec<u8>>,
     ) -> Result<Vec<u8>> {
-        let mut blobs = Vec::from_iter(kek.map(|kek| shamir::wrap(kek, secret)).transpose()?);
+        let mut blobs = Vec::new();
+        if let Some(kek) = kek {
+            blobs.push(shamir::wrap(kek, secret)?);
+        }
+
         let providers = self.wrapping_providers();
         let mut running: FuturesUnordered<_> =
             providers.iter().map(|provider| provider.wrap(secret)).collect();
@@ -65,10 +70,12 @@ impl Protection {
             match timeout(SLOW_SEAL_WAIT, running.next()).await {
                 Ok(Some(Ok(blob))) => blobs.push(blob),
                 Ok(Some(Err(error))) => failure = error,
+                // Slow seals get more time only while there is no copy at all.
                 Err(_) if blobs.is_empty() => {}
                 Ok(None) | Err(_) => break,
             }
         }
+
         let (first, further) = blobs.split_first().ok_or(failure)?;
         let further = FurtherBlobs { blobs: further.to_vec() };
         Ok([first.encode_to_vec(), further.encode_to_vec()].concat())
@@ -87,15 +94,17 @@ impl Protection {
             Some(Err(error)) => error,
             None => Error::NotAuto,
         };
-        let providers = self.wrapping_providers();
+
         // Names and key IDs may have changed since a snapshot, so each provider tries each blob.
+        let providers = self.wrapping_providers();
         let mut running = FuturesUnordered::new();
         for blob in &blobs {
             running.extend(providers.iter().map(|provider| provider.unwrap_blob(blob)));
         }
+
         while let Some(unwrapped) = running.next().await {
             match unwrapped {
-                Ok((secret, _data_key)) => return Ok(secret),
+                Ok(secret) => return Ok(secret.value),
                 Err(_) if matches!(&failure, Error::Seal(error) if error.retryable) => {}
                 Err(error) => failure = error,
             }
@@ -119,7 +128,7 @@ impl Protection {
         if seals.enabled().any(|seal| seal.kind() == config.kind) {
             return Ok(());
         }
-        let configured = seals.first().kind().to_owned();
+        let configured = seals.preferred().kind().to_owned();
         Err(Error::KindMismatch { stored: config.kind.clone(), configured })
     }
 
@@ -138,7 +147,7 @@ impl Protection {
         wrapped: &[u8],
         key: Secret<Vec<u8>>,
     ) -> Result<Option<Secret<Vec<u8>>>> {
-        let Some(shares) = self.collect(None, key)? else { return Ok(None) };
+        let Some(shares) = self.collect_share(None, key)? else { return Ok(None) };
         let kek = shamir::combine(&shares)?;
         shamir::unwrap(&kek, CHALLENGE, wrapped)?;
         Ok(Some(kek))

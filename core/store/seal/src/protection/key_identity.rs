@@ -9,7 +9,9 @@ use plugin_api::ErrorKind;
 
 use super::Protection;
 use crate::{
-    AutoSeal, BlobInfo, ConfiguredSeal, Error, Result, SealName, configured::Configuration,
+    AutoSeal, BlobInfo, ConfiguredSeal, Error, Result, SealName,
+    auto::WithDataKey,
+    configured::{Configuration, UnwrapTest},
     records::Records,
 };
 
@@ -23,12 +25,14 @@ impl Protection {
         let Some(seal) = seals.possible_main(records) else { return Ok(()) };
         let Some(provider) = &seal.provider else { return Ok(()) };
         let blob = records.main.blob()?;
+
         // AWS KMS decrypts with any key of the account, so the IDs must be equal, too.
         if !can_unwrap(&seals, seal, &blob).await?
             || provider.status().await?.key_id != blob.key_id()
         {
             return Ok(());
         }
+
         let mut state = self.state.lock();
         // SIGHUP may have replaced the configuration in the meantime.
         if Arc::ptr_eq(&state.seals, &seals) {
@@ -44,9 +48,10 @@ impl Protection {
         let Some(records) = self.records() else { return Ok(()) };
 
         // A seal with a new name or type replaces nothing. It gets a record of its own.
-        let old = seals.enabled().find(|it| it.name == *name && it.kind() == new.kind());
-        let old = old.and_then(|it| it.provider.as_ref().zip(seals.record(&records, it)));
-        let Some((old, record)) = old else { return Ok(()) };
+        let seal = seals.enabled().find(|seal| seal.name == *name && seal.kind() == new.kind());
+        let Some(seal) = seal else { return Ok(()) };
+        let Some(old) = &seal.provider else { return Ok(()) };
+        let Some(record) = seals.record(&records, seal) else { return Ok(()) };
 
         // A proof also fails if only new instances cannot log in, so the running one decides.
         if old.health().has_failed_test()
@@ -56,8 +61,10 @@ impl Protection {
         }
 
         let blob = record.blob()?;
-        let Ok((stored, _)) = old.unwrap_blob(&blob).await else { return Ok(()) };
-        if new.unwrap_blob(&blob).await?.0 != stored {
+        let Ok(WithDataKey { value: stored, .. }) = old.unwrap_blob(&blob).await else {
+            return Ok(());
+        };
+        if new.unwrap_blob(&blob).await?.value != stored {
             let message = "the provider unwraps it to another value";
             return Err(Error::Seal(plugin_api::Error::new(ErrorKind::Corrupt, message)));
         }
@@ -73,12 +80,16 @@ pub(super) async fn can_unwrap(
     blob: &BlobInfo,
 ) -> Result<bool> {
     let Some(provider) = &seal.provider else { return Ok(false) };
-    let question = (seal.name.clone(), blob.wrapped_key().unwrap_or(&blob.ciphertext).to_vec());
-    if let Some(&answer) = seals.unwraps.lock().get(&question) {
+    let test = UnwrapTest {
+        seal: seal.name.clone(),
+        wrapped: blob.wrapped_key().unwrap_or(&blob.ciphertext).to_vec(),
+    };
+    if let Some(&answer) = seals.unwrap_results.lock().get(&test) {
         return Ok(answer);
     }
+
     let answer = provider.can_unwrap(blob).await?;
-    seals.unwraps.lock().insert(question, answer);
+    seals.unwrap_results.lock().insert(test, answer);
     Ok(answer)
 }
 
@@ -88,10 +99,9 @@ pub(super) async fn seals_with_shared_key(
     seals: &Configuration,
     records: &Records,
 ) -> Vec<(SealName, SealName)> {
-    let stored: Vec<_> = seals
-        .enabled()
-        .filter_map(|seal| Some((seal, seals.record(records, seal)?.blob().ok()?)))
-        .collect();
+    let stored: Vec<_> =
+        seals.enabled().filter_map(|seal| Some((seal, seals.blob(records, seal)?))).collect();
+
     let mut shared = Vec::new();
     for (index, (seal, blob)) in stored.iter().enumerate() {
         for (other, other_blob) in stored.iter().skip(index + 1) {
@@ -100,15 +110,18 @@ pub(super) async fn seals_with_shared_key(
                 && blob.key_id() == other_blob.key_id()
                 && can_unwrap(seals, seal, other_blob).await == Ok(true)
             {
-                let (name, other) = (seal.name.clone(), other.name.clone());
-                tracing::warn!(
-                    "the seals \"{name}\" and \"{other}\" use the same key, so neither unseals the \
-                     server if this key is lost; give each seal its own key, and check the \
-                     environment variables of the seals"
-                );
-                shared.push((name, other));
+                warn_of_shared_key(&seal.name, &other.name);
+                shared.push((seal.name.clone(), other.name.clone()));
             }
         }
     }
     shared
+}
+
+fn warn_of_shared_key(name: &SealName, other: &SealName) {
+    tracing::warn!(
+        "the seals \"{name}\" and \"{other}\" use the same key, so neither unseals the server if \
+         this key is lost; give each seal its own key, and check the environment variables of the \
+         seals"
+    );
 }

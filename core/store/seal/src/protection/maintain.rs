@@ -1,17 +1,12 @@
 //! Updates the stored seal records so that they match the configuration.
 
 use barrier::Transaction;
-use crypto::{Hmac, RootKey, Secret, random};
+use crypto::{Hmac, RootKey, Secret};
 use plugin_api::Storage;
-use prost::Message;
 
-use super::{
-    Protection,
-    draft::Draft,
-    key_identity::{can_unwrap, seals_with_shared_key},
-};
+use super::{Protection, draft::Draft, key_identity::seals_with_shared_key};
 use crate::{
-    AutoSeal, BlobInfo, ConfiguredSeal, Error, Result, SealConfig, SealName, Split,
+    BlobInfo, Error, Result, SealConfig, SealName,
     configured::Configuration,
     records::{ROOT_KEY, Record, Records},
     retired::{OnRetired, has_same_key},
@@ -65,6 +60,7 @@ impl Protection {
         self.detect_completed_migration(&draft.records).await?;
         let seals = self.configuration();
         seals.note_records(&draft.records);
+
         draft.repair(&root_key)?;
         draft.confirm_verifier(&seals).await;
 
@@ -117,7 +113,7 @@ impl Protection {
 
 /// Returns the name of a removed seal: one that has a record in `before`, but not in `after`.
 fn removed_seal(before: &Records, after: &Records) -> Option<SealName> {
-    before.all().map(Record::name).find(|name| after.find(name).is_err())
+    before.all().map(Record::name).find(|name| !after.contains(name))
 }
 
 /// Updates [`RETIRED_ROOT_KEY`], the marker of a root key that a removed seal has protected.
@@ -150,16 +146,18 @@ impl Draft<'_> {
         {
             successor.becomes_main = true;
         }
+
         let removed = records.others.iter().filter(|record| seals.has_removed(&records, record));
         let removed: Vec<SealName> = removed.map(Record::name).collect();
         self.records.others.retain(|record| !removed.contains(&record.name()));
+
         if let Some(successor) = self.records.others.iter().position(|record| record.becomes_main) {
             self.promote(successor, seals).await?;
         }
 
         for record in records.all().filter(|record| !record.is_shamir()) {
             let blob = record.blob()?;
-            if self.records.find(&record.name()).is_err() && !self.uses_key(seals, &blob).await {
+            if !self.records.contains(&record.name()) && !self.uses_key(seals, &blob).await {
                 self.retired_keys().await?.add(blob);
             }
         }
@@ -182,148 +180,8 @@ impl Draft<'_> {
     /// Returns the record of the preferred seal as the successor of the main seal. Returns `None`
     /// if it has no record or already is the main seal.
     pub(super) fn successor(&mut self, seals: &Configuration) -> Option<&mut Record> {
-        let first = seals.first();
-        self.records.others.iter_mut().find(|record| record.name() == first.name)
-    }
-
-    /// Renews the records of the enabled providers. Returns the seals for which this has failed.
-    async fn renew_all(
-        &mut self,
-        seals: &Configuration,
-        root_key: &RootKey,
-    ) -> Vec<(SealName, Error)> {
-        let mut failures = Vec::new();
-        for seal in seals.enabled() {
-            let Some(provider) = seal.provider.as_ref() else { continue };
-            // A renewal can fail half way. The next one would then find nothing to do.
-            let mut renewed = self.clone();
-            match renewed.renew(seals, seal, provider, root_key).await {
-                Ok(()) => *self = renewed,
-                Err(error) => {
-                    // An alias can return to a retired key without a change of the configuration.
-                    seals.compared.lock().retain(|_, (_, mismatch)| mismatch.is_some());
-                    failures.push((seal.name.clone(), error));
-                }
-            }
-        }
-        failures
-    }
-
-    /// Creates the record of a seal, or renews it if its KMS has another key. An unhealthy KMS is
-    /// asked to wrap, so that the error names the cause.
-    async fn renew(
-        &mut self,
-        seals: &Configuration,
-        seal: &ConfiguredSeal,
-        provider: &AutoSeal,
-        root_key: &RootKey,
-    ) -> Result<()> {
-        if let Some(record) = seals.record(&self.records, seal) {
-            if self.is_up_to_date(record, seal, provider, self.has_others(seals)).await?
-                && (!self.verifies_keys(seals) || can_unwrap(seals, seal, &record.blob()?).await?)
-            {
-                return Ok(());
-            }
-            // With a new name, or with a key in the configuration, an operator has chosen the key.
-            if record.name() == seal.name {
-                if seal.kind() == crate::static_key::KIND {
-                    provider.probe().await?;
-                }
-                provider.check_not_replaced(record).await?;
-            }
-        }
-        self.wrap_for(seals, seal, provider, root_key).await
-    }
-
-    fn has_others(&self, seals: &Configuration) -> bool {
-        seals.enabled().count() > 1 || !self.records.others.is_empty()
-    }
-
-    /// Creates or replaces the record of a seal, with the key that its provider has now.
-    pub(super) async fn wrap_for(
-        &mut self,
-        seals: &Configuration,
-        seal: &ConfiguredSeal,
-        provider: &AutoSeal,
-        root_key: &RootKey,
-    ) -> Result<()> {
-        let found = seals.record(&self.records, seal);
-        let is_main = found.is_some_and(|record| self.records.is_main(record));
-        let becomes_main = found.is_some_and(|record| record.becomes_main);
-        let needs_envelope = self.has_others(seals) || !is_main;
-        if found.is_none() && self.records.find(&seal.name).is_ok() {
-            return Err(Error::NameInUse(seal.name.clone()));
-        }
-        let recovery_key = if is_main { self.recovery_key(Some(provider)).await? } else { None };
-        let (blob, key) = provider.protect(root_key, needs_envelope).await?;
-        if seals.adds(seal) {
-            self.retired_keys().await?.reinstate(provider, &blob).await;
-        }
-        self.accept_key(provider, seals.blob(&self.records, seal), &blob).await?;
-        let blob = blob.encode_to_vec().into();
-        self.keys.remove(&seal.name);
-        if let Some(key) = key {
-            self.keys.insert(seal.name.clone(), key);
-        }
-        if !is_main {
-            let config = SealConfig::new(seal.kind(), &Split::one());
-            let config = SealConfig { name: Some(seal.name.clone()), ..config };
-            self.records.others.retain(|record| record.name() != seal.name);
-            self.records.others.push(Record { config, root_key: blob, becomes_main });
-            return Ok(());
-        }
-        self.records.main.root_key = blob;
-        if self.records.main.name() != seal.name {
-            self.records.main.config.name = Some(seal.name.clone());
-        }
-        if let (Some(key), Some(recovery)) = (recovery_key, &self.records.recovery) {
-            self.set_recovery_key(recovery.config.clone(), &key, Some(provider)).await?;
-        }
-        Ok(())
-    }
-
-    /// Reports whether a record is also renewed if its seal has another key with the same ID. With
-    /// several seals, nobody would notice that one cannot unseal. During a removal, such a key is
-    /// more likely a mistake, and must not replace the last working one.
-    fn verifies_keys(&self, seals: &Configuration) -> bool {
-        seals.enabled().count() > 1
-            && !self.records.all().any(|record| seals.has_removed(&self.records, record))
-    }
-
-    /// Reports whether a seal's record needs no renewal. Its KMS must work, and must still
-    /// use the key that wrapped the record.
-    async fn is_up_to_date(
-        &self,
-        record: &Record,
-        seal: &ConfiguredSeal,
-        provider: &AutoSeal,
-        needs_envelope: bool,
-    ) -> Result<bool> {
-        let has_key = self.keys.contains_key(&record.name());
-        let has_verifier =
-            self.records.recovery.as_ref().is_none_or(|it| it.config.verifier.is_some());
-        let stored = record.blob()?;
-
-        // A status can be outdated, so only a wrapped value shows that the key has changed.
-        let status = provider.status().await?;
-        if !status.healthy || status.key_id != stored.key_id() {
-            let test = provider.wrap_to_store(&random::secret(32)).await;
-            if !test.is_ok_and(|test| test.key_id() == stored.key_id()) {
-                return Ok(false);
-            }
-        }
-
-        // Without an envelope, a new root key can leave the recovery key under an older version.
-        if let Some(recovery) = self.records.recovery_blob(record)
-            && recovery.key_id() != stored.key_id()
-            && provider.can_unwrap(&recovery).await == Ok(true)
-        {
-            return Ok(false);
-        }
-
-        Ok((has_key || !needs_envelope)
-            && (has_verifier || !self.records.is_main(record))
-            && record.name() == seal.name)
+        let preferred = seals.preferred();
+        self.records.others.iter_mut().find(|record| record.name() == preferred.name)
     }
 
     /// Marks the preferred seal as the next main seal. If it is a Shamir seal, the recovery keys
@@ -334,13 +192,17 @@ impl Draft<'_> {
         entered: &Secret<Vec<u8>>,
         root_key: &RootKey,
     ) -> Result<()> {
-        let first = seals.first();
-        if seals.enabled().any(|seal| seals.record(&self.before, seal).is_some()) {
+        let preferred = seals.preferred();
+        let is_migrating = seals.enabled().all(|seal| seals.record(&self.before, seal).is_none());
+        if !is_migrating {
             return Ok(());
         }
-        if let (None, Some(recovery)) = (first.provider.as_ref(), &self.records.recovery) {
+
+        if preferred.provider.is_none()
+            && let Some(recovery) = &self.records.recovery
+        {
             let config = SealConfig {
-                name: Some(first.name.clone()),
+                name: Some(preferred.name.clone()),
                 verifier: None,
                 ..recovery.config.clone()
             };
@@ -348,6 +210,7 @@ impl Draft<'_> {
             self.verify_recovery_key(entered, seals).await?;
             self.add_shamir(config, entered.clone(), root_key)?;
         }
+
         if let Some(record) = self.successor(seals) {
             record.becomes_main = true;
         }

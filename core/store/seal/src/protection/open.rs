@@ -10,6 +10,7 @@ use tokio::time::timeout;
 use super::Protection;
 use crate::{
     AutoSeal, Error, Result, UnsealedKeys,
+    auto::WithDataKey,
     records::{ROOT_KEY, Record, Records},
     stored,
 };
@@ -21,7 +22,8 @@ pub(super) const SLOW_SEAL_WAIT: Duration = Duration::from_secs(2);
 impl Protection {
     /// Decrypts the root key with the first auto-unseal provider that works.
     pub async fn auto_unseal(&self, storage: &dyn Storage) -> Result<UnsealedKeys> {
-        self.open_noting(&Records::require(storage).await?, AutoSeal::note_unseal).await
+        let records = Records::require(storage).await?;
+        self.open_and_report(&records, AutoSeal::note_unseal).await
     }
 
     /// Unseals the main Shamir seal with its combined unseal key.
@@ -38,46 +40,51 @@ impl Protection {
     /// Unwraps the root key with the first enabled seal provider that succeeds. Tries the providers
     /// in order. If one is slow, the next one starts in parallel.
     pub(super) async fn open(&self, records: &Records) -> Result<UnsealedKeys> {
-        self.open_noting(records, |_, _| {}).await
+        self.open_and_report(records, |_, _| {}).await
     }
 
-    /// Works like [`open`](Self::open), and passes the result of each provider to `note`.
-    async fn open_noting(
+    /// Works like [`open`](Self::open), and passes the result of each provider to `report`.
+    async fn open_and_report(
         &self,
         records: &Records,
-        note: fn(&AutoSeal, Option<&Error>),
+        report: fn(&AutoSeal, Option<&Error>),
     ) -> Result<UnsealedKeys> {
         let seals = self.configuration();
         let mut waiting = seals.enabled().filter_map(|seal| {
             // The main record may belong to any seal of its type if the stanzas have new names.
             let main = Some(&records.main).filter(|main| main.config.kind == seal.kind());
-            Some((&seal.name, seal.provider.as_ref()?, seals.record(records, seal).or(main)?))
+            let provider = seal.provider.as_ref()?;
+            let record = seals.record(records, seal).or(main)?;
+            Some((&seal.name, provider, record))
         });
+
         let mut running = FuturesUnordered::new();
-        let mut failure = None;
+        let mut first_error = None;
         loop {
             match waiting.next() {
                 Some((name, provider, record)) => running.push(async move {
                     let opened = open_record(records, provider, record).await;
-                    note(provider, opened.as_ref().err());
+                    report(provider, opened.as_ref().err());
                     (name, opened)
                 }),
                 None if running.is_empty() => break,
                 None => {}
             }
+
             match timeout(SLOW_SEAL_WAIT, running.next()).await {
                 Ok(Some((_, Ok(unsealed)))) => return Ok(unsealed),
                 Ok(Some((seal, Err(error)))) => {
                     tracing::debug!(%seal, %error, "this seal cannot unseal the server");
-                    failure.get_or_insert(error);
+                    first_error.get_or_insert(error);
                 }
                 Ok(None) | Err(_) => {}
             }
         }
-        Err(match (self.is_migrating(), failure) {
-            (true, _) => Error::Migration(seals.first().name),
-            (false, failure) => failure.unwrap_or(Error::NotAuto),
-        })
+
+        if self.is_migrating() {
+            return Err(Error::Migration(seals.preferred().name));
+        }
+        Err(first_error.unwrap_or(Error::NotAuto))
     }
 
     /// Unseals with the provider of the main seal, even if it is disabled.
@@ -86,13 +93,14 @@ impl Protection {
     }
 }
 
+/// Unwraps the root key in one of the records with a provider.
 pub(super) async fn open_record(
     records: &Records,
     provider: &AutoSeal,
     record: &Record,
 ) -> Result<UnsealedKeys> {
     let blob = record.blob()?;
-    let (secret, data_key) = provider.unwrap_blob(&blob).await?;
+    let WithDataKey { value: secret, data_key } = provider.unwrap_blob(&blob).await?;
     provider.trust(blob);
     let seal_key = data_key.filter(|_| records.is_main(record));
     Ok(UnsealedKeys { root_key: stored::decode(ROOT_KEY, &secret)?, seal_key, entered: None })

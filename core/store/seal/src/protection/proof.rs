@@ -14,7 +14,7 @@ use plugin_api::{ErrorKind, SealStatus};
 use super::{Protection, open::open_record};
 use crate::{
     AutoSeal, Error, Result, SealName, StoredKeys,
-    health::Health,
+    health::{Failure, Health},
     records::{OTHERS, ROOT_KEY, Record, Records},
     seal_key,
 };
@@ -34,16 +34,26 @@ pub struct SealFailure {
     pub cause: String,
 }
 
+/// The health of a seal that has proofs.
+struct WatchedSeal {
+    health: Arc<Health>,
+    /// Maximum time between two proofs while they succeed.
+    period: Duration,
+}
+
 impl Protection {
     /// Returns the seals whose last check has failed.
     pub fn failures(&self) -> Vec<SealFailure> {
         let records = self.records();
-        let failure = |(seal, (health, _)): (SealName, (Arc<Health>, Duration))| {
-            let (since, cause) = health.failure()?;
+
+        let mut failures = Vec::new();
+        for (seal, watched) in self.watched() {
+            let Some(Failure { since, cause }) = watched.health.failure() else { continue };
             let is_other = records.iter().flat_map(|it| &it.others).any(|it| it.name() == seal);
-            Some(SealFailure { seal, key: if is_other { OTHERS } else { ROOT_KEY }, since, cause })
-        };
-        self.watched().into_iter().filter_map(failure).collect()
+            let key = if is_other { OTHERS } else { ROOT_KEY };
+            failures.push(SealFailure { seal, key, since, cause });
+        }
+        failures
     }
 
     /// Returns the names of the seals that have proofs.
@@ -53,24 +63,24 @@ impl Protection {
 
     /// Returns the seals that need a proof now.
     pub fn take_due(&self) -> Vec<SealName> {
-        let due = self.watched().into_iter().filter(|(_, (it, period))| it.take_due(*period));
+        let due = self.watched().into_iter().filter(|(_, seal)| seal.health.take_due(seal.period));
         due.map(|(name, _)| name).collect()
     }
 
     /// Makes all proofs due, because the stored keys may have changed.
     pub fn request_proofs(&self) {
-        self.watched().values().for_each(|(health, _)| health.request_proof());
+        self.watched().values().for_each(|seal| seal.health.request_proof());
     }
 
     /// Notes that no further proofs follow, because the node is sealed.
     pub fn end_proofs(&self) {
-        self.watched().values().for_each(|(health, _)| health.end_proofs());
+        self.watched().values().for_each(|seal| seal.health.end_proofs());
     }
 
     /// Proves a seal with the present keys of the storage, and records the result in its health.
     /// Returns whether the seal has opened the keys.
     pub async fn prove(&self, seal: &SealName, keys: &StoredKeys, barrier: &Barrier) -> bool {
-        let Some((health, _)) = self.watched().remove(seal) else { return true };
+        let Some(WatchedSeal { health, .. }) = self.watched().remove(seal) else { return true };
         let failure = self.try_seal(seal, keys, barrier).await.err().map(|error| match error {
             Error::Seal(error) => error.message,
             error => error.to_string(),
@@ -81,11 +91,13 @@ impl Protection {
         has_passed
     }
 
+    /// Runs the proof of one seal.
     async fn try_seal(&self, seal: &SealName, keys: &StoredKeys, barrier: &Barrier) -> Result<()> {
         let Some((_, running)) = self.providers().into_iter().find(|(name, _)| name == seal) else {
             return self.open_copy(seal, None, keys, barrier).await.map(drop);
         };
-        let fresh = running.opened_anew().await?;
+
+        let fresh = running.open_new_instance().await?;
         self.open_copy(seal, fresh.as_ref(), keys, barrier).await?;
 
         // After a rewrap on another node, this one need not wait for its next test.
@@ -111,11 +123,15 @@ impl Protection {
         self.load(keys.to_storage().await?.as_ref()).await?;
         let Some(records) = self.records() else { return Ok(()) };
 
-        let opened = match self.is_migrating() {
-            true if records.main.is_shamir() => return Ok(()),
-            true => self.open_main(&records).await,
-            false => self.open(&records).await,
+        let opened = if !self.is_migrating() {
+            self.open(&records).await
+        } else if records.main.is_shamir() {
+            // Only the key holders can open this record.
+            return Ok(());
+        } else {
+            self.open_main(&records).await
         };
+
         match opened {
             Ok(unsealed) => open_keyring(keys, &unsealed.root_key).await,
             Err(Error::NotAuto) => Ok(()),
@@ -127,10 +143,12 @@ impl Protection {
     pub async fn prove_any(&self, keys: &StoredKeys, barrier: &Barrier) -> Result<()> {
         // The first success is enough here, so the other seals get their proofs afterwards.
         self.request_proofs();
+
         let mut seals: Vec<_> = self.providers().into_iter().map(|(name, _)| name).collect();
         seals.extend(self.records().filter(|it| it.main.is_shamir()).map(|it| it.main.name()));
         let mut running: FuturesUnordered<_> =
             seals.iter().map(|seal| self.open_copy(seal, None, keys, barrier)).collect();
+
         let mut result = Ok(());
         while let Some(opened) = running.next().await {
             match opened {
@@ -150,9 +168,11 @@ impl Protection {
         seal: &SealName,
         fresh: Option<&AutoSeal>,
         keys: &StoredKeys,
-        own: &Barrier,
+        barrier: &Barrier,
     ) -> Result<bool> {
-        let (seals, records) = (self.configuration(), self.intact_records(keys).await?);
+        let seals = self.configuration();
+        let records = self.intact_records(keys).await?;
+
         let configured = seals.enabled().find(|it| it.name == *seal);
         let root_key = match configured.and_then(|it| Some((it, it.provider.as_ref()?))) {
             Some((configured, provider)) => {
@@ -161,26 +181,29 @@ impl Protection {
             }
             None => {
                 let Ok(record) = records.find(seal) else { return Ok(false) };
-                let Some(key) = self.unseal_key(&records, record, keys, own) else {
+                let Some(key) = self.unseal_key(&records, record, keys, barrier) else {
                     return Ok(false);
                 };
                 let damaged = |_| Error::corrupt(ROOT_KEY, "the unseal keys do not decrypt it");
                 record.open_shamir(&key).map_err(damaged)?
             }
         };
+
         open_keyring(keys, &root_key).await?;
         Ok(true)
     }
 
     /// Returns the records of the seals, unless they contradict what this node knows.
     pub(super) async fn intact_records(&self, keys: &StoredKeys) -> Result<Records> {
-        let records = Records::require(keys.to_storage().await?.as_ref()).await?;
+        let records = keys.records().await?;
         self.configuration().check_usable(&records)?;
+
         let Some(loaded) = self.records() else { return Ok(records) };
-        records.check_follows(&loaded)?;
+        records.check_unaltered_since(&loaded)?;
+
         // The removal of a seal also deletes the copy of its key.
         let is_lost = |record: &Record| {
-            records.find(&record.name()).is_err()
+            !records.contains(&record.name())
                 && keys.entries.contains_key(&seal_key::path(&loaded, record))
         };
         if loaded.others.iter().any(is_lost) {
@@ -198,33 +221,48 @@ impl Protection {
         keys: &StoredKeys,
         barrier: &Barrier,
     ) -> Option<Secret<Vec<u8>>> {
-        let path = Some(seal_key::path(records, record)).filter(|_| record.is_shamir())?;
-        let key = seal_key::secret(barrier.decrypt_entry(&path, keys.entries.get(&path)?).ok()?);
+        if !record.is_shamir() {
+            return None;
+        }
+
+        let path = seal_key::path(records, record);
+        let encrypted = keys.entries.get(&path)?;
+        let key = seal_key::secret(barrier.decrypt_entry(&path, encrypted).ok()?);
+
         let opens = |record: &Record| record.open_shamir(&key).is_ok();
         let is_known = barrier.has_atomic_batches()
             || opens(record)
             || self.records().is_some_and(|loaded| loaded.all().any(opens));
-        let (digest, mut state) = (sha256(key.expose()), self.state.lock());
-        state.proven_keys.extend(is_known.then_some(digest));
+
+        let digest = sha256(key.expose());
+        let mut state = self.state.lock();
+        if is_known {
+            state.proven_keys.insert(digest);
+        }
         state.proven_keys.contains(&digest).then_some(key)
     }
 
     /// Returns the enabled providers and the Shamir seals, each with the period of its proofs.
-    fn watched(&self) -> BTreeMap<SealName, (Arc<Health>, Duration)> {
+    fn watched(&self) -> BTreeMap<SealName, WatchedSeal> {
         let mut all = BTreeMap::new();
         for record in self.records().iter().flat_map(|it| it.all()).filter(|it| it.is_shamir()) {
-            let (name, mut state) = (record.name(), self.state.lock());
+            let name = record.name();
+            let mut state = self.state.lock();
             let health = state.shamir_health.entry(name.clone());
             let health = health.or_insert_with(|| Arc::new(Health::new(name.as_str())));
-            all.insert(name, (Arc::clone(health), SHAMIR_PERIOD));
+            all.insert(name, WatchedSeal { health: Arc::clone(health), period: SHAMIR_PERIOD });
         }
+
+        // A provider needs no period, because each test that it passes requests a proof.
         for (name, provider) in self.providers() {
-            all.insert(name, (Arc::clone(provider.health()), Duration::MAX));
+            let health = Arc::clone(provider.health());
+            all.insert(name, WatchedSeal { health, period: Duration::MAX });
         }
         all
     }
 }
 
+/// Checks that a root key opens the keyring in a copy of the stored keys.
 async fn open_keyring(keys: &StoredKeys, root_key: &RootKey) -> Result<()> {
     // The barrier's own errors advise a restore, which a running node does not need.
     let damaged = |_| Error::corrupt("core/keyring", "the stored root key does not open it");

@@ -6,6 +6,7 @@ use crypto::random;
 use super::Protection;
 use crate::{
     BlobInfo, Error, Result, SealName, StoredKeys,
+    configured::KeyComparison,
     records::{Record, Records},
     retired::{RETIRED_KEYS, RetiredKeys},
 };
@@ -37,7 +38,7 @@ pub struct KeyMismatch {
 impl StoredKeys {
     /// Returns the KMS keys that these entries need, the main seal's first. Calls no KMS.
     pub async fn wrapping_keys(&self) -> Result<Vec<WrappingKey>> {
-        Ok(wrapping_keys(&Records::require(self.to_storage().await?.as_ref()).await?))
+        Ok(wrapping_keys(&self.records().await?))
     }
 }
 
@@ -51,10 +52,11 @@ impl Protection {
     pub fn key_mismatches(&self) -> Vec<KeyMismatch> {
         let Some(records) = self.records() else { return Vec::new() };
         let seals = self.configuration();
-        let compared = seals.compared.lock();
+        let comparisons = seals.key_comparisons.lock();
 
+        // A comparison is outdated if the record has changed since then.
         let current = seals.enabled().filter_map(|seal| {
-            let (stored, mismatch) = compared.get(&seal.name)?;
+            let KeyComparison { stored, mismatch } = comparisons.get(&seal.name)?;
             mismatch.clone().filter(|_| *stored == seals.blob(&records, seal))
         });
         current.collect()
@@ -66,41 +68,52 @@ impl Protection {
         let seals = self.configuration();
         let Some(seal) = seals.enabled().find(|seal| seal.name == *name) else { return Ok(()) };
         let Some(provider) = &seal.provider else { return Ok(()) };
+
         let stored = self.records().and_then(|records| seals.blob(&records, seal));
-        if matches!(seals.compared.lock().get(name), Some((known, None)) if *known == stored) {
+        if seals.has_matched(name, stored.as_ref()) {
             return Ok(());
         }
 
         let retired = RetiredKeys::parse(barrier.get(RETIRED_KEYS).await)?;
         // The status of a plugin may name a cached version.
         let new = provider.wrap(&random::secret(32)).await?;
-        let is_retired =
-            !seals.adds(seal) && retired.is_return(provider, stored.as_ref(), &new).await?;
-        let message = match &stored {
-            _ if is_retired => Some(Error::retired(stored.as_ref(), &new).to_string()),
-            Some(stored) if stored.global_key_id() != new.global_key_id() => Some(format!(
-                "a failover to this node would move the root key from the key {:?} to {:?}; give \
-                 all nodes the same key",
-                stored.shown_key_id(),
-                new.shown_key_id()
-            )),
-            _ => None,
-        };
+        let is_retired = !seals.is_new_seal(seal)
+            && retired.is_return_to_retired_key(provider, stored.as_ref(), &new).await?;
 
+        let message = mismatch_message(stored.as_ref(), &new, is_retired);
         let mismatch =
             message.map(|message| KeyMismatch { seal: name.clone(), is_retired, message });
-        seals.compared.lock().insert(name.clone(), (stored, mismatch));
+        seals.key_comparisons.lock().insert(name.clone(), KeyComparison { stored, mismatch });
         Ok(())
     }
 }
 
+/// Describes how the key that has wrapped `new` differs from the key of the stored record. Returns
+/// `None` if operators have nothing to correct.
+fn mismatch_message(stored: Option<&BlobInfo>, new: &BlobInfo, is_retired: bool) -> Option<String> {
+    if is_retired {
+        return Some(Error::retired(stored, new).to_string());
+    }
+
+    let stored = stored.filter(|stored| stored.global_key_id() != new.global_key_id())?;
+    Some(format!(
+        "a failover to this node would move the root key from the key {:?} to {:?}; give all nodes \
+         the same key",
+        stored.shown_key_id(),
+        new.shown_key_id()
+    ))
+}
+
 fn wrapping_keys(records: &Records) -> Vec<WrappingKey> {
-    let id = |blob: BlobInfo| blob.shown_key_id();
-    let describe = |record: &Record| WrappingKey {
+    let kms_records = records.all().filter(|record| !record.is_shamir());
+    kms_records.map(|record| wrapping_key(records, record)).collect()
+}
+
+fn wrapping_key(records: &Records, record: &Record) -> WrappingKey {
+    WrappingKey {
         seal: record.name(),
         kind: record.config.kind.clone(),
-        key_id: record.blob().map(id).unwrap_or_default(),
-        recovery_key_id: records.recovery_blob(record).map(id),
-    };
-    records.all().filter(|record| !record.is_shamir()).map(describe).collect()
+        key_id: record.blob().map(|blob| blob.shown_key_id()).unwrap_or_default(),
+        recovery_key_id: records.recovery_blob(record).map(|blob| blob.shown_key_id()),
+    }
 }

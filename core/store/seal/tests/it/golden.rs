@@ -68,12 +68,12 @@ async fn static_store_of_openbao_is_unsealed() {
 async fn nonce_may_be_part_of_the_ciphertext() {
     let seal = provider(&[("a", KEY_A)]).await;
     let secret = Secret::new(vec![9; 100]);
-    let (blob, _) = seal_envelope(seal.as_ref(), op(), &secret, b"aad").await.unwrap();
+    let blob = seal_envelope(seal.as_ref(), op(), &secret, b"aad").await.unwrap().blob;
     assert_eq!(blob.iv.len(), NONCE_BYTES);
-    assert_eq!(open_envelope(seal.as_ref(), op(), &blob, b"aad").await.unwrap().0, secret);
+    assert_eq!(open_envelope(seal.as_ref(), op(), &blob, b"aad").await.unwrap().secret, secret);
     let ciphertext = [blob.iv.clone(), blob.ciphertext.clone()].concat();
     let joined = BlobInfo { ciphertext, iv: Vec::new(), ..blob.clone() };
-    assert_eq!(open_envelope(seal.as_ref(), op(), &joined, b"aad").await.unwrap().0, secret);
+    assert_eq!(open_envelope(seal.as_ref(), op(), &joined, b"aad").await.unwrap().secret, secret);
     assert!(open_envelope(seal.as_ref(), op(), &blob, b"other").await.is_err());
     let bare = BlobInfo { key_info: None, ..blob };
     assert!(open_envelope(seal.as_ref(), op(), &bare, b"aad").await.is_err());
