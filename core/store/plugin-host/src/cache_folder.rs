@@ -14,8 +14,18 @@ pub fn cache_folder(config: Option<&Config>) -> Option<PathBuf> {
 }
 
 fn default_folder() -> Option<PathBuf> {
-    let folder = |name: &str| env::var_os(name).map(PathBuf::from).filter(|it| it.is_absolute());
-    let of_user = || folder("XDG_CACHE_HOME").or_else(|| Some(folder("HOME")?.join(".cache")));
-    let ours = folder("CACHE_DIRECTORY").or_else(|| Some(of_user()?.join("strongroom")));
-    Some(ours?.join("plugins"))
+    let cache = match path_from_env("CACHE_DIRECTORY") {
+        Some(of_systemd) => of_systemd,
+        None => user_cache_folder()?.join("strongroom"),
+    };
+    Some(cache.join("plugins"))
+}
+
+fn user_cache_folder() -> Option<PathBuf> {
+    path_from_env("XDG_CACHE_HOME").or_else(|| Some(path_from_env("HOME")?.join(".cache")))
+}
+
+/// Returns the value of an environment variable, if it is an absolute path.
+fn path_from_env(variable: &str) -> Option<PathBuf> {
+    env::var_os(variable).map(PathBuf::from).filter(|path| path.is_absolute())
 }

@@ -41,7 +41,9 @@ pub(crate) fn text(what: &str, bytes: &[u8]) -> Result<String> {
 /// version.
 pub(crate) fn version(bytes: &[u8]) -> Result<Version> {
     ensure(!bytes.is_empty(), "a value has no version")?;
-    let (length, limit) = (bytes.len(), Version::BYTES_MAX);
+
+    let length = bytes.len();
+    let limit = Version::BYTES_MAX;
     let too_long = || violation(&format!("a version has {length} bytes, the limit is {limit}"));
     Version::new(bytes).ok_or_else(too_long)
 }
@@ -50,13 +52,18 @@ pub(crate) fn version(bytes: &[u8]) -> Result<Version> {
 /// has an empty version.
 pub(crate) fn versions(versions: &[impl AsRef<[u8]>], writes: &[Write]) -> Result<Vec<Version>> {
     version_count(versions.len(), writes)?;
-    let decode = |(bytes, write): (&[u8], &Write)| match write {
+    let pairs = versions.iter().zip(writes);
+    pairs.map(|(bytes, write)| version_of_write(bytes.as_ref(), write)).collect()
+}
+
+fn version_of_write(bytes: &[u8], write: &Write) -> Result<Version> {
+    match write {
         Write::Put(..) => version(bytes),
         Write::Delete(_) => {
-            ensure(bytes.is_empty(), "a deleted key has a version").map(|()| Version::NONE)
+            ensure(bytes.is_empty(), "a deleted key has a version")?;
+            Ok(Version::NONE)
         }
-    };
-    versions.iter().map(AsRef::as_ref).zip(writes).map(decode).collect()
+    }
 }
 
 /// Checks that a batch has returned one version for each write.
@@ -72,6 +79,7 @@ pub(crate) fn page(page: &Page, prefix: &str, after: &str, limit: usize) -> Resu
     let most = if limit == 0 { LIST_MAX } else { limit.min(LIST_MAX) };
     ensure(found <= most, &format!("a listing has {found} names, the limit is {most}"))?;
     ensure(!page.more || found > 0, "a listing has no names, but reports that more follow")?;
+
     let mut last = after;
     for name in &page.keys {
         ensure(name.as_str() > last, "a listing is not in byte order")?;
@@ -87,8 +95,8 @@ pub(crate) fn page(page: &Page, prefix: &str, after: &str, limit: usize) -> Resu
 /// Checks the number and the validity of the changed keys that a plugin reports.
 pub(crate) fn changes(changes: &Changes) -> Result<()> {
     ensure(changes.keys.len() <= LIST_MAX, "a list of changes has too many keys")?;
-    let mut keys = changes.keys.iter();
-    ensure(keys.all(|it| key::check_key(it).is_ok()), "a list of changes has an invalid key")
+    let are_valid = changes.keys.iter().all(|changed| key::check_key(changed).is_ok());
+    ensure(are_valid, "a list of changes has an invalid key")
 }
 
 /// Checks the length of a secret that a seal plugin has wrapped.
@@ -105,9 +113,6 @@ pub(crate) fn secret(bytes: Vec<u8>) -> Result<Secret<Vec<u8>>> {
     Ok(secret)
 }
 
-#[cfg(test)]
-mod tests;
-
 /// Corrects the error of a batch with this number of checks.
 ///
 /// A conflict promises that nothing was written. A plugin that has repeated a batch may have met its
@@ -116,7 +121,13 @@ pub(crate) fn batch_error(mut error: Error, checks: usize) -> Error {
     if error.kind == ErrorKind::Conflict && error.maybe_applied {
         error.kind = ErrorKind::Unavailable;
     }
+
+    // Only a conflict names a failed check, and the index must be one of this batch.
     let is_conflict = error.kind == ErrorKind::Conflict;
-    error.failed_check = error.failed_check.filter(|it| is_conflict && (*it as usize) < checks);
+    error.failed_check =
+        error.failed_check.filter(|index| is_conflict && (*index as usize) < checks);
     error
 }
+
+#[cfg(test)]
+mod tests;

@@ -17,7 +17,8 @@ pub(crate) struct ConcurrencyLimit {
     plugin: String,
     pub(crate) calls_max: Option<usize>,
     permits: Option<Arc<Semaphore>>,
-    /// Held by the only other call that waits for a permit beside those of the HA lock.
+    /// Ordinary calls queue here, so that only one of them waits for `permits` at a time. A call
+    /// for the HA lock skips this queue, and so has at most one ordinary call ahead of it.
     queue: Mutex<()>,
 }
 
@@ -55,6 +56,7 @@ impl ConcurrencyLimit {
     /// Waits for a permit on a thread outside of the async runtime. Gives up at the deadline.
     #[cfg(all(feature = "native", target_os = "linux"))]
     pub(crate) fn permit_blocking(&self, deadline: Instant) -> CallPermit {
+        // A plugin without a limit needs no permit, and so no runtime.
         self.calls_max?;
 
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().ok()?;

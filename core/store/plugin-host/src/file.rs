@@ -70,21 +70,26 @@ impl PluginFile {
 
 /// Reads a regular file of at most [`FILE_BYTES_MAX`] bytes.
 pub(crate) fn read(path: &Path) -> Result<Vec<u8>, LoadError> {
-    let unreadable = |error: std::io::Error| match error.kind() {
-        ErrorKind::NotFound | ErrorKind::NotADirectory => LoadError::Missing,
-        _ => LoadError::Unreadable(error),
-    };
     // Opening a pipe would block until there is a writer.
-    if !path.metadata().map_err(unreadable)?.is_file() {
+    if !path.metadata().map_err(read_error)?.is_file() {
         return Err(LoadError::NotAFile);
     }
-    let file = File::open(path).map_err(unreadable)?;
+
+    // One more byte than the limit shows that the file is too large.
+    let file = File::open(path).map_err(read_error)?;
     let mut bytes = Vec::new();
-    file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(unreadable)?;
-    match bytes.len() as u64 {
-        found if found > FILE_BYTES_MAX => {
-            Err(LoadError::TooLarge { found, limit: FILE_BYTES_MAX })
-        }
-        _ => Ok(bytes),
+    file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(read_error)?;
+
+    let found = bytes.len() as u64;
+    if found > FILE_BYTES_MAX {
+        return Err(LoadError::TooLarge { found, limit: FILE_BYTES_MAX });
+    }
+    Ok(bytes)
+}
+
+fn read_error(error: std::io::Error) -> LoadError {
+    match error.kind() {
+        ErrorKind::NotFound | ErrorKind::NotADirectory => LoadError::Missing,
+        _ => LoadError::Unreadable(error),
     }
 }

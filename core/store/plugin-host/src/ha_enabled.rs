@@ -58,32 +58,32 @@ pub(crate) fn inspect(
 }
 
 /// Works like [`open`], with any method that opens a plugin.
-pub(crate) async fn open_with<T: Outcome, F: Future<Output = Result<T>>>(
+pub(crate) async fn open_with<T: OpenOutcome, F: Future<Output = Result<T>>>(
     attempt: impl Fn(Settings) -> F,
     lockless: Option<Properties>,
     mut settings: Settings,
 ) -> Result<T> {
     let given = settings.clone();
-    let complete = |mut outcome: T| {
-        if let Some((opened, properties)) = outcome.opened().zip(lockless) {
-            *opened = with_lock(mem::take(opened), properties, &given);
-        }
-        outcome
-    };
+    let complete = |outcome: T| add_server_lock(outcome, lockless, &given);
 
+    // Some plugins need the setting, so the first attempt includes it.
     let refused = match attempt(settings.clone()).await {
         Err(error) if error.kind == ErrorKind::ConfigInvalid => error,
         result => return result.map(complete),
     };
-    let Ok(Some(is_enabled)) = settings.take_bool(NAME) else { return Err(refused) };
 
+    // The second attempt leaves the setting out.
+    let Ok(Some(is_enabled)) = settings.take_bool(NAME) else { return Err(refused) };
     let mut outcome = match attempt(settings).await {
         Ok(outcome) => complete(outcome),
+        // The first error was about `ha_enabled`, so the second one names the real problem.
         Err(error) if is_about(&refused, NAME) => return Err(error),
+        // Only the first error describes the settings as the operator wrote them.
         Err(error) if error.kind == ErrorKind::ConfigInvalid => return Err(refused),
         Err(error) => return Err(error),
     };
 
+    // The plugin has not seen the setting, so the server applies it.
     match outcome.opened() {
         Some(opened) if !is_enabled => opened.ha_lock = None,
         Some(Opened { ha_lock: None, storage, .. }) => {
@@ -98,18 +98,33 @@ pub(crate) async fn open_with<T: Outcome, F: Future<Output = Result<T>>>(
     Ok(outcome)
 }
 
+/// Applies [`with_lock`] to what a plugin without an HA lock has opened.
+fn add_server_lock<T: OpenOutcome>(
+    mut outcome: T,
+    lockless: Option<Properties>,
+    settings: &Settings,
+) -> T {
+    if let Some(opened) = outcome.opened()
+        && let Some(properties) = lockless
+    {
+        *opened = with_lock(mem::take(opened), properties, settings);
+    }
+    outcome
+}
+
 /// The result of a method that opens a provider.
-pub(crate) trait Outcome {
+pub(crate) trait OpenOutcome {
+    /// Returns the contracts of the instance, if one was opened.
     fn opened(&mut self) -> Option<&mut Opened>;
 }
 
-impl Outcome for Opened {
+impl OpenOutcome for Opened {
     fn opened(&mut self) -> Option<&mut Opened> {
         Some(self)
     }
 }
 
-impl Outcome for Existing {
+impl OpenOutcome for Existing {
     fn opened(&mut self) -> Option<&mut Opened> {
         match self {
             Self::Open(opened) => Some(opened),

@@ -43,11 +43,15 @@ fn load_with(
 ///
 /// Errors that only the dynamic linker or the WASM compiler can find are not included.
 pub fn check_file(spec: &PluginSpec) -> Vec<LoadError> {
-    let detected = PluginFile::read(&spec.path).and_then(|file| Ok((file.format()?, file)));
-    let (format, file) = match detected {
-        Ok(found) => found,
+    let file = match PluginFile::read(&spec.path) {
+        Ok(file) => file,
         Err(error) => return vec![error],
     };
+    let format = match file.format() {
+        Ok(format) => format,
+        Err(error) => return vec![error],
+    };
+
     let mut errors: Vec<LoadError> = file.check_digest(spec).err().into_iter().collect();
     errors.extend(match format {
         Format::Elf => check_native(spec, &file.bytes),
@@ -59,8 +63,10 @@ pub fn check_file(spec: &PluginSpec) -> Vec<LoadError> {
 fn load_file(spec: &PluginSpec, host: HostVersion) -> Result<LoadedPlugin, LoadError> {
     // The digest is computed first, so that the next reload notices any later change of TLS files.
     let tls_digest = spec.tls_digest();
+
     let file = PluginFile::read(&spec.path)?;
     file.check_digest(spec)?;
+
     let mut loaded = match file.format()? {
         Format::Elf => load_native(spec, file, host)?,
         Format::Wasm => load_wasm(spec, file)?,

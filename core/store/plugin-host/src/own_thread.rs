@@ -25,8 +25,10 @@ pub async fn on_own_thread<T: Send + 'static>(
 ) -> T {
     let is_stopped = Arc::new(Mutex::new(false));
     let stop = StopOnDrop(Arc::clone(&is_stopped));
+
     let mut future = Box::pin(future);
     let until_stopped = poll_fn(move |task| {
+        // The lock is held during the poll, so that `StopOnDrop` waits for its end.
         let is_stopped = is_stopped.lock();
         if *is_stopped { Poll::Ready(None) } else { future.as_mut().poll(task).map(Some) }
     });
@@ -36,9 +38,11 @@ pub async fn on_own_thread<T: Send + 'static>(
         let _stop = stop;
         spawn_blocking(move || Handle::current().block_on(until_stopped)).await
     });
+
     match supervisor.await.flatten() {
         Ok(Some(output)) => output,
         Err(error) if error.is_panic() => resume_unwind(error.into_panic()),
+        // The runtime is shutting down, so there is no output to return.
         Ok(None) | Err(_) => pending().await,
     }
 }

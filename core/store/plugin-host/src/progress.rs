@@ -1,4 +1,4 @@
-//! Where a slow load reports its progress.
+//! Progress messages of a slow plugin load, on standard error or in the log.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -9,6 +9,7 @@ pub fn log_progress() {
     HAS_LOG.store(true, Ordering::Relaxed);
 }
 
+/// Writes one line about the progress of a load.
 #[cfg(feature = "wasm")]
 pub(crate) fn report(line: &str) {
     use std::io::{Write as _, stderr};

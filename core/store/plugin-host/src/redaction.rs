@@ -41,11 +41,15 @@ impl Redaction {
     /// Returns the message with `[redacted]` in place of the texts.
     pub fn apply(&self, message: &str) -> String {
         let lower = message.to_ascii_lowercase();
+
         // Texts may overlap, so all of them are found before the first one is replaced.
         let matches = self.texts.iter().flat_map(|text| lower.match_indices(text.as_str()));
-        let mut ranges: Vec<_> = matches.map(|(start, it)| (start, start + it.len())).collect();
+        let mut ranges: Vec<_> = matches.map(|(start, text)| (start, start + text.len())).collect();
         ranges.sort_unstable();
-        let (mut redacted, mut done) = (String::new(), 0);
+
+        // The ranges also fit `message`, because ASCII case conversion keeps all byte offsets.
+        let mut redacted = String::new();
+        let mut done = 0;
         for (start, end) in ranges {
             if start >= done {
                 redacted.push_str(message.get(done..start).unwrap_or_default());
@@ -53,6 +57,7 @@ impl Redaction {
             }
             done = end.max(done);
         }
+
         redacted.push_str(message.get(done..).unwrap_or_default());
         redacted
     }

@@ -53,8 +53,8 @@ pub(crate) enum MetricUpdate {
     Observe(f64),
 }
 
-/// Reports whether the server would keep a line of this module, if the module were linked. So a
-/// talkative library is equally quiet in a plugin.
+/// Reports whether the server's log filter accepts a line with this target and level. A library
+/// inside a plugin then logs as little as it would if it were linked into the server.
 pub(crate) fn is_logged(target: &str, level: Level) -> bool {
     static CALLSITE: DefaultCallsite = DefaultCallsite::new(&ANY_LINE);
     static ANY_LINE: Metadata<'static> = line("plugin", Level::ERROR);
@@ -89,14 +89,8 @@ impl PluginTelemetry {
                 "dropped log lines of the plugin: it exceeded log_lines_per_second"
             );
         }
-        let mut line = printable(message, LINE_BYTES_MAX);
-        for (name, value) in fields {
-            if line.len() >= LINE_BYTES_MAX {
-                break;
-            }
-            let [name, value] = [name, value].map(|it| printable(it, LINE_BYTES_MAX));
-            line.push_str(&format!(" {name}={value:?}"));
-        }
+
+        let line = format_line(message, fields);
         let line = truncated(&line, LINE_BYTES_MAX);
         let plugin = &self.plugin;
         match level {
@@ -110,9 +104,7 @@ impl PluginTelemetry {
 
     /// Updates the metric `plugin.<plugin>.<name>`, unless a limit on metrics is exceeded.
     pub(crate) fn metric(&self, name: &str, labels: &[(String, String)], update: &MetricUpdate) {
-        let mut texts = labels.iter().flat_map(|(name, value)| [name, value]);
-        let fits = |text: &str| text.len() <= METRIC_BYTES_MAX;
-        if labels.len() > LABELS_MAX || !fits(name) || !texts.all(|it| fits(it)) {
+        if !is_within_limits(name, labels) {
             self.log(
                 Level::WARN,
                 "dropped a metric: its name or a label is too long, or it has too many labels",
@@ -124,6 +116,7 @@ impl PluginTelemetry {
             self.log(Level::WARN, "dropped a metric: the plugin has too many series", &[]);
             return;
         }
+
         let name = format!("plugin.{}.{name}", self.plugin);
         let label = |(name, value): &(String, String)| Label::new(name.clone(), value.clone());
         let labels: Vec<Label> = labels.iter().map(label).collect();
@@ -150,13 +143,37 @@ impl LineCount {
             self.since = Instant::now();
             self.written = 0;
         }
+
         if self.written >= limit {
             self.dropped += 1;
             return None;
         }
+
         self.written += 1;
         Some(std::mem::take(&mut self.dropped))
     }
+}
+
+/// Joins a plugin's message and its fields. The last field may exceed [`LINE_BYTES_MAX`].
+fn format_line(message: &str, fields: &[(String, String)]) -> String {
+    let mut line = printable(message, LINE_BYTES_MAX);
+    for (name, value) in fields {
+        if line.len() >= LINE_BYTES_MAX {
+            break;
+        }
+        let name = printable(name, LINE_BYTES_MAX);
+        let value = printable(value, LINE_BYTES_MAX);
+        line.push_str(&format!(" {name}={value:?}"));
+    }
+    line
+}
+
+/// Reports whether a metric has few enough labels, and only short names and values.
+fn is_within_limits(name: &str, labels: &[(String, String)]) -> bool {
+    let fits = |text: &str| text.len() <= METRIC_BYTES_MAX;
+    labels.len() <= LABELS_MAX
+        && fits(name)
+        && labels.iter().all(|(name, value)| fits(name) && fits(value))
 }
 
 /// Returns a plugin's text as one line of limited length, without the values of secret settings.

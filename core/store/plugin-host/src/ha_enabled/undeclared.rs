@@ -12,6 +12,7 @@ use super::NAME;
 /// [`open`](super::open) applies the setting on the plugin's behalf.
 pub(crate) struct Undeclared(pub(crate) Arc<dyn Provider>);
 
+/// Fails if the settings contain `ha_enabled`.
 fn check(mut settings: Settings) -> Result<Settings> {
     match settings.take_bool(NAME)? {
         Some(_) => plugin_api::settings::invalid(NAME, "is not known here; remove it"),
