@@ -8,7 +8,7 @@ use std::sync::Arc;
 use config::{Config, SealStanza};
 use node::Node;
 use plugin_api::{ErrorKind, Placement, Seal, Settings};
-use plugin_host::{Catalog, Change, ProviderKind, Runtime, StagedProviders};
+use plugin_host::{Catalog, Change, ProviderKind, Runtime, StagedProviders, StagedSeal};
 use seal::{AutoSeal, ConfiguredSeal, HealthChecks, Reopen, SHAMIR, SealName, WrapMode};
 
 use crate::{
@@ -68,7 +68,8 @@ impl<'c> NewSeals<'c> {
             }
 
             let opened = staged.seal(&seal.name, &stanza.label, Settings::new(stanza.flat())).await;
-            let (provider, change) = opened.map_err(|error| open_error(stanza, &error))?;
+            let StagedSeal { seal: provider, change } =
+                opened.map_err(|error| open_error(stanza, &error))?;
             seals.all.push(configured(staged.catalog(), seal, Some(provider))?);
 
             // A running instance needs the check too, if it gets another name or is enabled again.

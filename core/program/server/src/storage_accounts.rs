@@ -5,7 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use logical::ServerAccounts;
 use plugin_api::{Account, ErrorKind, Provider, Result, Settings};
-use plugin_host::Runtime;
+use plugin_host::{ProviderInUse, Runtime};
 use tokio::task::spawn_blocking;
 
 use crate::providers::is_reserved;
@@ -21,7 +21,7 @@ pub(crate) struct ProviderAccounts(pub(crate) Arc<Runtime>);
 impl ServerAccounts for ProviderAccounts {
     async fn read(&self, warnings: &mut Vec<String>) -> Vec<Account> {
         let mut accounts = Vec::new();
-        for (label, provider, settings) in self.0.in_use() {
+        for ProviderInUse { label, provider, settings } in self.0.in_use() {
             let name = label.clone();
             let error = match spawn_blocking(move || account(&name, &*provider, settings)).await {
                 Ok(Ok(account)) => {

@@ -6,7 +6,7 @@
 //! code. [`Catalog`] finds a provider by kind and label. [`Runtime`] opens providers, measures
 //! their calls and replaces plugins by new versions while the server runs. `report.rs` and
 //! `telemetry.rs` handle the conformance report, the log lines and the metrics of a plugin.
-//! `earlier.rs` describes the adapters for plugins of earlier contracts. Through `cloud_key.rs`, the
+//! `compat.rs` describes the adapters for plugins of earlier contracts. Through `cloud_key.rs`, the
 //! server supplies the credentials for the cloud keys that plugins are granted.
 //!
 //! Start with `catalog.rs`, `load.rs` and `runtime.rs`.
@@ -16,11 +16,11 @@ mod catalog;
 #[cfg(any(feature = "native", feature = "wasm"))]
 mod check;
 mod cloud_key;
+mod compat;
 #[cfg(any(feature = "native", feature = "wasm"))]
 mod concurrency;
 mod declared;
 mod describe;
-mod earlier;
 mod error;
 mod file;
 mod ha_enabled;
@@ -51,8 +51,8 @@ pub use crate::{
     cache_folder::cache_folder,
     catalog::Catalog,
     cloud_key::{CloudKey, KeyGrant, KeyOpener, KeyService, set_key_opener},
+    compat::EarlierContract,
     describe::{PluginDescription, describe},
-    earlier::EarlierContract,
     error::Error,
     file::FILE_BYTES_MAX,
     hcl_string::hcl_string,
@@ -65,6 +65,6 @@ pub use crate::{
     quiet::{is_quiet, quietly},
     redaction::Redaction,
     report::ReportSummary,
-    runtime::{Change, OpenedStorage, Runtime, StagedProviders},
+    runtime::{Change, OpenedStorage, ProviderInUse, Runtime, StagedProviders, StagedSeal},
     spec::{GrantTls, LoadedPlugin, Loader, PluginLimits, PluginSpec, SandboxGrant, TcpTls},
 };

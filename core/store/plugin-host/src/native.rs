@@ -8,7 +8,7 @@
 //! - `tables.rs`: the plugin's function tables. `host.rs`: the functions that a plugin may call.
 //! - `call.rs`: the functions of the contracts with their arguments and results as Rust types.
 //! - `arguments.rs`: conversion of arguments to the ABI. `answer.rs`: conversion of results.
-//! - `abi_0_2.rs`: the adapter for plugins of ABI 0.2.
+//! - `abi_version.rs`: the ABI version of a plugin. `abi_0_2.rs`: the adapter for plugins of ABI 0.2.
 //! - `packed.rs`: decoding of the packed lists in answers.
 //! - `check.rs` in the crate root: validation of answers, and the limits on them.
 //! - `library.rs`: a loaded library, and the execution of its calls: deadlines, cancellation,
@@ -40,7 +40,7 @@ use plugin_api::{
 };
 
 use crate::{
-    HostVersion, LoadError, LoadedPlugin, Loader, PluginSpec, ProviderKind, SandboxGrant, earlier,
+    HostVersion, LoadError, LoadedPlugin, Loader, PluginSpec, ProviderKind, SandboxGrant, compat,
     file::PluginFile,
     native::{
         library::Library,
@@ -49,6 +49,8 @@ use crate::{
 };
 
 mod abi_0_2;
+#[deny(unsafe_code)]
+mod abi_version;
 mod answer;
 #[deny(unsafe_code)]
 mod arguments;
@@ -84,13 +86,14 @@ const RTLD_NODELETE: c_int = 0x1000;
 /// the first of 110 runtimes would end the process.
 const GO_RUNTIMES_MAX: usize = 32;
 
-type Entry = unsafe extern "C" fn(*const SrHost) -> *const SrPlugin;
+/// The only function that a plugin exports. It takes the server's table and returns the plugin's.
+type EntryPoint = unsafe extern "C" fn(*const SrHost) -> *const SrPlugin;
 
 /// Returns all errors of a plugin's library and its stanza. No code of the library runs.
 pub(crate) fn check(spec: &PluginSpec, bytes: &[u8]) -> Vec<LoadError> {
-    let kind = image::manifest(bytes).and_then(|it| check_kind(spec.kind, &it)).err();
-    let trust = (!spec.trust_full).then_some(LoadError::NotTrusted);
-    kind.into_iter().chain(trust).chain(check_grants(spec).err()).collect()
+    let kind = image::manifest(bytes).and_then(|manifest| check_kind(spec.kind, &manifest));
+    let results = [kind, check_trust(spec), check_grants(spec)];
+    results.into_iter().filter_map(Result::err).collect()
 }
 
 /// Loads the library of a native plugin, which then has all rights of the server.
@@ -99,15 +102,15 @@ pub(crate) fn load(
     file: PluginFile,
     host: HostVersion,
 ) -> Result<LoadedPlugin, LoadError> {
+    // All checks come first, because loading runs code of the library and cannot be undone.
     let manifest = image::manifest(&file.bytes)?;
     check_kind(spec.kind, &manifest)?;
-    if !spec.trust_full {
-        return Err(LoadError::NotTrusted);
-    }
+    check_trust(spec)?;
     check_grants(spec)?;
     if image::has_go_runtime(&file.bytes) {
         count_go_runtime()?;
     }
+
     let library = Library::load(spec, &file.bytes, host, &manifest)?;
     Ok(LoadedPlugin {
         provider: Arc::new(library),
@@ -119,6 +122,11 @@ pub(crate) fn load(
         tls_digest: [0; 32],
         instances: Arc::new(library),
     })
+}
+
+/// Fails unless the stanza has `trust = "full"`.
+fn check_trust(spec: &PluginSpec) -> Result<(), LoadError> {
+    if spec.trust_full { Ok(()) } else { Err(LoadError::NotTrusted) }
 }
 
 /// Refuses a grant that promises TLS or credentials. A library opens its connections without the server.
@@ -147,36 +155,53 @@ fn check_kind(wanted: ProviderKind, manifest: &Manifest) -> Result<(), LoadError
         return Err(LoadError::WrongKind { found, wanted: wanted.to_string() });
     }
 
-    if manifest.kinds.iter().any(|word| ProviderKind::from_word(word) == Some(wanted)) {
-        return earlier::check_kind(image::earlier_contract(manifest), wanted);
+    let has_kind = manifest.kinds.iter().any(|word| ProviderKind::from_word(word) == Some(wanted));
+    if !has_kind {
+        let found = manifest.kinds.clone();
+        return Err(LoadError::WrongKind { found, wanted: wanted.to_string() });
     }
-    Err(LoadError::WrongKind { found: manifest.kinds.clone(), wanted: wanted.to_string() })
+
+    compat::check_kind(abi_0_2::earlier_contract(manifest), wanted)
+}
+
+/// Links a library into the process for good, and returns its entry point.
+///
+/// The dynamic linker gets a sealed copy of the checked bytes, so a later change of the plugin's
+/// file has no effect.
+fn link(spec: &PluginSpec, bytes: &[u8]) -> Result<EntryPoint, LoadError> {
+    let file = image::sealed_copy(bytes).map_err(|error| LoadError::Linker(error.to_string()))?;
+    let path = format!("/proc/self/fd/{}", file.as_raw_fd());
+    // The operator knows the path in the stanza, not the path of the copy.
+    let linker_error = |error: libloading::Error| {
+        LoadError::Linker(error.to_string().replace(&path, &spec.path.to_string_lossy()))
+    };
+
+    let flags = unix::RTLD_NOW | unix::RTLD_LOCAL | RTLD_NODELETE;
+    // SAFETY: this runs the library's constructors. The operator trusts exactly these bytes.
+    let linked = unsafe { unix::Library::open(Some(&path), flags) }.map_err(linker_error)?;
+    // The dynamic linker identifies libraries by path, so the descriptor must not be reused.
+    std::mem::forget(file);
+
+    // SAFETY: the symbol has this type in all plugins of this major version.
+    let entry = unsafe { linked.get::<EntryPoint>(abi::ENTRY.as_bytes()) }.map(|symbol| *symbol);
+    std::mem::forget(linked);
+    entry.map_err(linker_error)
 }
 
 impl Library {
+    /// Links a library, calls its entry point, and checks the function tables that it returns.
     fn load(
         spec: &PluginSpec,
         bytes: &[u8],
         host: HostVersion,
         manifest: &Manifest,
     ) -> Result<&'static Self, LoadError> {
-        let file =
-            image::sealed_copy(bytes).map_err(|error| LoadError::Linker(error.to_string()))?;
-        let path = format!("/proc/self/fd/{}", file.as_raw_fd());
-        let flags = unix::RTLD_NOW | unix::RTLD_LOCAL | RTLD_NODELETE;
-        let failed = |error: libloading::Error| {
-            LoadError::Linker(error.to_string().replace(&path, &spec.path.to_string_lossy()))
-        };
-        // SAFETY: this runs the library's constructors. The operator trusts exactly these bytes.
-        let linked = unsafe { unix::Library::open(Some(&path), flags) }.map_err(failed)?;
-        // The dynamic linker identifies libraries by path, so the descriptor must not be reused.
-        std::mem::forget(file);
-        // SAFETY: the symbol has this type in all plugins of this major version.
-        let entry = unsafe { linked.get::<Entry>(abi::ENTRY.as_bytes()) }.map(|it| *it);
-        std::mem::forget(linked);
-        let entry = entry.map_err(failed)?;
+        let entry = link(spec, bytes)?;
+
+        // The host table points to the library, and the plugin may keep it even if a check fails.
         let library: &'static Self = Box::leak(Box::new(Self::new(spec, manifest)?));
         let table = host::table(library, host);
+
         // SAFETY: the entry point of a plugin, and a host table that is never freed.
         let tables = unsafe { Tables::read(entry(table), spec.kind, library.abi()) }?;
         if !tables.has_manifest(manifest) {

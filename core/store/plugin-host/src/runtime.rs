@@ -36,7 +36,7 @@ mod source;
 mod status;
 mod storage;
 
-pub use crate::runtime::reload::{Change, StagedProviders};
+pub use crate::runtime::reload::{Change, StagedProviders, StagedSeal};
 
 /// Time after which a seal continues to open in the background.
 const SEAL_OPEN_WAIT: Duration = Duration::from_secs(10);
@@ -58,6 +58,16 @@ pub struct OpenedStorage {
     pub ha_lock: Option<Arc<dyn HaLock>>,
 }
 
+/// A provider that has an open instance.
+pub struct ProviderInUse {
+    /// Label of the provider's stanza.
+    pub label: String,
+    /// The provider that opened the instance.
+    pub provider: Arc<dyn Provider>,
+    /// Settings with which the current instance was opened.
+    pub settings: Settings,
+}
+
 /// The provider of one stanza.
 struct OpenProvider {
     kind: ProviderKind,
@@ -68,12 +78,20 @@ struct OpenProvider {
     state: Mutex<ProviderState>,
 }
 
+/// The wrapper through which the server calls an open provider.
 enum Contract {
     Storage(Arc<ReloadableStorage>),
     HaLock(Arc<ReloadableHaLock>),
     Seal(Arc<MeasuredSeal>),
 }
 
+/// A seal that is in service.
+struct RunningSeal {
+    provider: Arc<OpenProvider>,
+    seal: Arc<MeasuredSeal>,
+}
+
+/// The part of an [`OpenProvider`] that a reload changes.
 struct ProviderState {
     source: Source,
     /// Number of the instance in use. It starts at 1 and grows with each replacement.
@@ -102,7 +120,10 @@ impl OpenProvider {
 
     /// Returns `false` after a reload that could open neither the new nor the old storage.
     fn has_instance(&self) -> bool {
-        !matches!(&self.contract, Contract::Storage(storage) if storage.slot.plugin().is_none())
+        match &self.contract {
+            Contract::Storage(storage) => storage.slot.plugin().is_some(),
+            Contract::HaLock(_) | Contract::Seal(_) => true,
+        }
     }
 }
 
@@ -144,6 +165,7 @@ impl Runtime {
         let is_permanent = source.is_irreplaceable();
         let storage = ReloadableStorage::new(opened, ha_lock.clone(), is_permanent, &metrics);
         let storage = Arc::new(storage);
+
         let contract = Contract::Storage(Arc::clone(&storage));
         self.open.lock().push(OpenProvider::new(label, source, contract, metrics));
         Ok(OpenedStorage { storage, ha_lock: ha_lock.map(|lock| lock as _) })
@@ -172,11 +194,13 @@ impl Runtime {
         Ok(OpenedStorage { storage, ha_lock: Some(self.add_lock(source, lock)) })
     }
 
+    /// Returns the source of an `ha_storage` stanza. Fails if the storage serves only a single node.
     fn source_of_lock(&self, label: &str, settings: Settings) -> Result<Source, Error> {
         self.all().iter().try_for_each(|open| open.source().check_serves_cluster())?;
         Source::new(&self.catalog(), ProviderKind::HaLock, label, settings)
     }
 
+    /// Puts the HA lock of an `ha_storage` stanza into service.
     fn add_lock(&self, source: Source, opened: Arc<dyn HaLock>) -> Arc<dyn HaLock> {
         let label = source.label.clone();
         let metrics = ProviderMetrics::new(ProviderKind::HaLock, &label);
@@ -192,11 +216,13 @@ impl Runtime {
     /// provider that allows only one.
     pub async fn seal(&self, label: &str, settings: Settings) -> Result<Arc<dyn Seal>, Error> {
         let source = Source::new(&self.catalog(), ProviderKind::Seal, label, settings)?;
-        match (self.open_seal(&source).await, self.running_seal(&source)) {
+        let opened = self.open_seal(&source).await;
+        let running = self.running_seal(&source);
+
+        match (opened, running) {
             (Ok(seal), _) => Ok(Arc::new(seal)),
-            (Err(error), Some((_, exclusive))) if error.kind == ErrorKind::Conflict => {
-                Ok(exclusive)
-            }
+            // A conflict means that the provider allows only one instance.
+            (Err(error), Some(running)) if error.kind == ErrorKind::Conflict => Ok(running.seal),
             (Err(error), _) => Err(source.open_error(error)),
         }
     }
@@ -210,10 +236,17 @@ impl Runtime {
         })
     }
 
-    /// Returns the label, the provider and the current settings of each open instance.
-    pub fn in_use(&self) -> Vec<(String, Arc<dyn Provider>, Settings)> {
-        let sources = self.all().into_iter().map(|open| open.source());
-        sources.map(|it| (it.label, it.provider, it.settings)).collect()
+    /// Returns the provider and the current settings of each open instance.
+    pub fn in_use(&self) -> Vec<ProviderInUse> {
+        self.all()
+            .into_iter()
+            .map(|open| open.source())
+            .map(|Source { label, provider, settings, .. }| ProviderInUse {
+                label,
+                provider,
+                settings,
+            })
+            .collect()
     }
 
     /// Fails if the catalog has no provider with this kind and label.
@@ -222,22 +255,25 @@ impl Runtime {
     }
 
     async fn open_seal(&self, source: &Source) -> plugin_api::Result<RetryingSeal> {
-        RetryingSeal::open(Op::within(SEAL_OPEN_WAIT), source.clone(), self.rejections.clone())
-            .await
+        let op = Op::within(SEAL_OPEN_WAIT);
+        RetryingSeal::open(op, source.clone(), Arc::clone(&self.rejections)).await
     }
 
+    /// Returns a copy of the list of open providers, so that the caller holds no lock.
     fn all(&self) -> Vec<Arc<OpenProvider>> {
         self.open.lock().clone()
     }
 
     fn running(&self, kind: ProviderKind, name: &str) -> Option<Arc<OpenProvider>> {
-        self.all().into_iter().find(|it| it.kind == kind && it.name == name)
+        self.all().into_iter().find(|open| open.kind == kind && open.name == name)
     }
 
     /// Finds a seal by its code and settings, whatever its name.
-    fn running_seal(&self, source: &Source) -> Option<(Arc<OpenProvider>, Arc<MeasuredSeal>)> {
+    fn running_seal(&self, source: &Source) -> Option<RunningSeal> {
         self.all().iter().find_map(|open| match &open.contract {
-            Contract::Seal(seal) if open.source() == *source => Some((open.clone(), seal.clone())),
+            Contract::Seal(seal) if open.source() == *source => {
+                Some(RunningSeal { provider: Arc::clone(open), seal: Arc::clone(seal) })
+            }
             _ => None,
         })
     }

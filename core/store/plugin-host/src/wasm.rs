@@ -63,7 +63,7 @@ use plugin_api::{Manifest, manifest::WASM_SECTION};
 
 pub use crate::wasm::component_error::ComponentError;
 use crate::{
-    LoadError, LoadedPlugin, Loader, PluginSpec, earlier,
+    LoadError, LoadedPlugin, Loader, PluginSpec, compat,
     file::PluginFile,
     wasm::{component::CompiledComponent, outline::Outline, provider::WasmProvider},
 };
@@ -76,7 +76,7 @@ pub(crate) fn load(spec: &PluginSpec, file: PluginFile) -> Result<LoadedPlugin, 
     let manifest = manifest(&spec.name, &outline)?;
     outline.check_exports(spec.kind)?;
     let earlier_contract = outline.earlier_contract();
-    earlier::check_kind(earlier_contract, spec.kind)?;
+    compat::check_kind(earlier_contract, spec.kind)?;
     if let Some(error) = grants::missing_imports(&outline, spec).next() {
         return Err(error.into());
     }
@@ -111,7 +111,7 @@ pub(crate) fn check(spec: &PluginSpec, bytes: &[u8]) -> Vec<LoadError> {
         .err();
     let components =
         exports.into_iter().chain(grants::missing_imports(&outline, spec)).chain(grants);
-    let kind = earlier::check_kind(outline.earlier_contract(), spec.kind).err();
+    let kind = compat::check_kind(outline.earlier_contract(), spec.kind).err();
     manifest.into_iter().chain(kind).chain(components.map(LoadError::from)).collect()
 }
 

@@ -90,7 +90,7 @@ impl Rehearsal {
     fn is_in_use(&self, stanza: &Stanza) -> bool {
         let settings = Settings::new(stanza.flat());
         let name = provider_name(&stanza.label);
-        self.plugins.in_use().iter().any(|(label, _, used)| label == name && *used == settings)
+        self.plugins.in_use().iter().any(|used| used.label == name && used.settings == settings)
     }
 
     /// Opens a second instance. The result is empty if there can be only the running one.

@@ -41,6 +41,7 @@ pub(super) unsafe fn decode(
             Some(answer) => output_of(library, call, &answer),
         }
     };
+
     // An invalid answer does not tell whether a write took effect.
     output.map_err(|error| if call.writes() { error.maybe_applied() } else { error })
 }
@@ -62,35 +63,38 @@ unsafe fn output_of(
                 Output::Opened(open_result(library, &out(answer)?)?)
             }
             NativeCall::Get { .. } => {
-                let it: SrValue = out(answer)?;
-                let entry = || entry_of(slice(it.value)?, slice(it.version)?);
-                Output::Entry((it.found != 0).then(entry).transpose()?)
+                let value: SrValue = out(answer)?;
+                if value.found == 0 {
+                    Output::Entry(None)
+                } else {
+                    Output::Entry(Some(entry_of(slice(value.value)?, slice(value.version)?)?))
+                }
             }
             NativeCall::List { prefix, after, limit } => {
-                let it: SrPage = out(answer)?;
-                let keys = packed::unpack(slice(it.packed)?, it.count)?;
-                let page = Page { keys, more: it.more != 0 };
+                let listed: SrPage = out(answer)?;
+                let keys = packed::unpack(slice(listed.packed)?, listed.count)?;
+                let page = Page { keys, more: listed.more != 0 };
                 check::page(&page, prefix, after, *limit)?;
                 Output::Page(page)
             }
             NativeCall::Apply { writes, .. } => {
-                let it: SrApplied = out(answer)?;
-                Output::Applied(packed::versions(slice(it.packed)?, it.count, writes)?)
+                let applied: SrApplied = out(answer)?;
+                Output::Applied(packed::versions(slice(applied.packed)?, applied.count, writes)?)
             }
             NativeCall::Changes { .. } => Output::Changes(changes_of(&out(answer)?)?),
             NativeCall::Acquire { ttl_ms, .. } | NativeCall::Renew { ttl_ms, .. } => {
                 Output::Granted(granted_time(&out(answer)?, *ttl_ms)?)
             }
             NativeCall::Status => {
-                let it: SrSealStatus = out(answer)?;
-                let key_id = text("key id", slice(it.key_id)?)?;
-                let detail = check::message(slice(it.detail)?);
-                Output::Status(SealStatus { healthy: it.healthy != 0, key_id, detail })
+                let status: SrSealStatus = out(answer)?;
+                let key_id = text("key id", slice(status.key_id)?)?;
+                let detail = check::message(slice(status.detail)?);
+                Output::Status(SealStatus { healthy: status.healthy != 0, key_id, detail })
             }
             NativeCall::Wrap { .. } => Output::Wrapped(blob_of(&out(answer)?)?),
             NativeCall::Unwrap { .. } | NativeCall::Random { .. } => {
-                let it: SrSecret = out(answer)?;
-                Output::Secret(check::secret(slice(it.bytes)?.to_vec())?)
+                let secret: SrSecret = out(answer)?;
+                Output::Secret(check::secret(slice(secret.bytes)?.to_vec())?)
             }
             NativeCall::Close | NativeCall::Health | NativeCall::Release { .. } => Output::Nothing,
         })
@@ -101,13 +105,13 @@ unsafe fn output_of(
 ///
 /// # Safety
 ///
-/// The pointers in `it` are valid during this function.
-unsafe fn changes_of(it: &SrChanges) -> Result<Changes> {
+/// The pointers in `raw` are valid during this function.
+unsafe fn changes_of(raw: &SrChanges) -> Result<Changes> {
     // SAFETY: the caller's promise.
     unsafe {
-        let cursor = text("cursor", slice(it.cursor)?)?;
-        let keys = packed::unpack(slice(it.packed)?, it.count)?;
-        let changes = Changes { cursor, keys, overflow: it.overflow != 0 };
+        let cursor = text("cursor", slice(raw.cursor)?)?;
+        let keys = packed::unpack(slice(raw.packed)?, raw.count)?;
+        let changes = Changes { cursor, keys, overflow: raw.overflow != 0 };
         check::changes(&changes)?;
         Ok(changes)
     }
@@ -117,15 +121,15 @@ unsafe fn changes_of(it: &SrChanges) -> Result<Changes> {
 ///
 /// # Safety
 ///
-/// The pointers in `it` are valid during this function.
-unsafe fn blob_of(it: &SrBlob) -> Result<Blob> {
+/// The pointers in `raw` are valid during this function.
+unsafe fn blob_of(raw: &SrBlob) -> Result<Blob> {
     // SAFETY: the caller's promise.
     unsafe {
         let blob = Blob {
-            ciphertext: slice(it.ciphertext)?.to_vec(),
-            iv: slice(it.iv)?.to_vec(),
-            key_id: text("key id", slice(it.key_id)?)?,
-            mechanism: it.mechanism,
+            ciphertext: slice(raw.ciphertext)?.to_vec(),
+            iv: slice(raw.iv)?.to_vec(),
+            key_id: text("key id", slice(raw.key_id)?)?,
+            mechanism: raw.mechanism,
         };
         check::wrapped(&blob)?;
         Ok(blob)
@@ -133,10 +137,12 @@ unsafe fn blob_of(it: &SrBlob) -> Result<Blob> {
 }
 
 /// Returns the time for which a lock is exclusive, or `None` if the lock was not granted.
-fn granted_time(it: &SrGranted, ttl_ms: u64) -> Result<Option<Duration>> {
-    let time = (it.held != 0).then_some(it.exclusive_ms);
-    ensure(time <= Some(ttl_ms), "a lock is granted for longer than its time to live")?;
-    Ok(time.map(Duration::from_millis))
+fn granted_time(granted: &SrGranted, ttl_ms: u64) -> Result<Option<Duration>> {
+    if granted.held == 0 {
+        return Ok(None);
+    }
+    ensure(granted.exclusive_ms <= ttl_ms, "a lock is granted for longer than its time to live")?;
+    Ok(Some(Duration::from_millis(granted.exclusive_ms)))
 }
 
 /// Converts the error of a failed call to a native plugin.
@@ -148,9 +154,11 @@ unsafe fn error_of(call: &NativeCall, answer: &SrAnswer) -> Error {
     // SAFETY: the caller's promise.
     let message = unsafe { slice(answer.message) };
     let message = message.map_or_else(|error| error.message, check::message);
+
     let mut error = Error::new(ErrorKind::from_number(answer.kind), message);
     error.retryable = answer.flags & abi::RETRYABLE != 0;
     error.maybe_applied = answer.flags & abi::MAYBE_APPLIED != 0;
+
     let NativeCall::Apply { checks, .. } = call else { return error };
     error.failed_check = Some(answer.failed_check);
     check::batch_error(error, checks.len())
@@ -166,23 +174,34 @@ unsafe fn out<T: Copy>(answer: &SrAnswer) -> Result<T> {
     unsafe { read(answer.out.cast::<T>()) }.ok_or_else(|| violation("an answer has no content"))
 }
 
-fn open_result(library: &'static Library, it: &SrOpened) -> Result<OpenResult> {
+/// Takes over the instance that a plugin has opened, and validates its capabilities.
+fn open_result(library: &'static Library, opened: &SrOpened) -> Result<OpenResult> {
     // Created first, so that the instance is closed if the answer is invalid.
-    let instance = Instance::new(library, Handle(it.handle));
-    let size = |number: u64| usize::try_from(number).unwrap_or(usize::MAX);
-    let batch_bytes = if it.max_batch_bytes == 0 { u64::MAX } else { it.max_batch_bytes };
-    let mut capabilities = Capabilities::basic()
-        .with_batches(size(it.max_batch_ops).max(1), size(batch_bytes))
-        .with_entry_limits(size(it.max_key_bytes).min(KEY_BYTES_MAX), size(it.max_value_bytes));
-    capabilities.checks = it.caps & abi::CAP_CHECKS != 0;
-    capabilities.changes = it.caps & abi::CAP_CHANGES != 0;
+    let instance = Instance::new(library, Handle(opened.handle));
+    let capabilities = capabilities_of(opened);
+
     let storage = library.tables.get().and_then(|tables| tables.storage.as_ref());
-    let has_changes = storage.is_some_and(|it| it.changes.is_some());
+    let has_changes = storage.is_some_and(|table| table.changes.is_some());
     ensure(
         has_changes || !capabilities.changes,
         "it claims a capability and has no function for it",
     )?;
-    Ok(OpenResult { instance, interfaces: it.interfaces, capabilities })
+
+    Ok(OpenResult { instance, interfaces: opened.interfaces, capabilities })
+}
+
+fn capabilities_of(opened: &SrOpened) -> Capabilities {
+    let size = |number: u64| usize::try_from(number).unwrap_or(usize::MAX);
+    let batch_ops = size(opened.max_batch_ops).max(1);
+    let batch_bytes = if opened.max_batch_bytes == 0 { u64::MAX } else { opened.max_batch_bytes };
+    let key_bytes = size(opened.max_key_bytes).min(KEY_BYTES_MAX);
+
+    let mut capabilities = Capabilities::basic()
+        .with_batches(batch_ops, size(batch_bytes))
+        .with_entry_limits(key_bytes, size(opened.max_value_bytes));
+    capabilities.checks = opened.caps & abi::CAP_CHECKS != 0;
+    capabilities.changes = opened.caps & abi::CAP_CHANGES != 0;
+    capabilities
 }
 
 /// Returns a stored value with its version.

@@ -29,6 +29,7 @@ pub(super) struct Arguments {
     pub(super) batch_0_2: abi_0_2::Batch,
     pub(super) blob: Option<SrBlob>,
     pub(super) cursor: Option<SrBytes>,
+    /// The arrays that `batch` and `batch_0_2` point to.
     _checks: Vec<SrCheck>,
     _writes: Vec<SrWrite>,
 }
@@ -41,8 +42,13 @@ impl Arguments {
         instance: Option<InstanceGuard>,
         permit: CallPermit,
     ) -> Self {
-        let (mut settings, mut checks, mut writes) = (Vec::new(), Vec::new(), Vec::new());
-        let (mut cursor, mut blob) = (None, None);
+        let mut settings = Vec::new();
+        let mut checks = Vec::new();
+        let mut writes = Vec::new();
+        let mut cursor = None;
+        let mut blob = None;
+
+        // The pointers lead to heap memory, so they stay valid when `call` and the vectors move.
         match &call {
             NativeCall::Open { settings: pairs } => settings.extend(pairs.iter().map(setting_of)),
             NativeCall::Changes { cursor: text, .. } => {
@@ -55,6 +61,7 @@ impl Arguments {
             }
             _ => (),
         }
+
         let batch = SrBatch {
             struct_size: struct_size::<SrBatch>(),
             reserved: 0,
@@ -63,6 +70,7 @@ impl Arguments {
             writes: array_pointer(&writes),
             n_writes: writes.len(),
         };
+
         Self {
             call,
             context,

@@ -30,7 +30,8 @@ impl HaLock for Instance {
         owner: &str,
         ttl: Duration,
     ) -> Result<Option<Duration>> {
-        let (key, owner) = (key.to_owned(), owner.to_owned());
+        let key = key.to_owned();
+        let owner = owner.to_owned();
         self.granted(op, NativeCall::Acquire { key, owner, ttl_ms: milliseconds(ttl) }).await
     }
 
@@ -41,12 +42,14 @@ impl HaLock for Instance {
         owner: &str,
         ttl: Duration,
     ) -> Result<Option<Duration>> {
-        let (key, owner) = (key.to_owned(), owner.to_owned());
+        let key = key.to_owned();
+        let owner = owner.to_owned();
         self.granted(op, NativeCall::Renew { key, owner, ttl_ms: milliseconds(ttl) }).await
     }
 
     async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()> {
-        let (key, owner) = (key.to_owned(), owner.to_owned());
+        let key = key.to_owned();
+        let owner = owner.to_owned();
         match self.call(op, NativeCall::Release { key, owner }).await {
             // The instance is closed, and the lock of a clustered storage ends with its node.
             Err(error) if error.kind == ErrorKind::Cancelled && self.library.is_clustered => Ok(()),

@@ -31,11 +31,11 @@ struct HostTable {
 /// Creates the table of server functions for a native plugin. It is never freed.
 pub(super) fn table(library: &'static Library, host: HostVersion) -> *const SrHost {
     let threads = std::thread::available_parallelism().map_or(2, usize::from).clamp(2, 8);
-    let (abi_major, abi_minor) = library.abi();
+    let version = library.abi();
     let table = SrHost {
         struct_size: host.table_size(),
-        abi_major,
-        abi_minor,
+        abi_major: version.major,
+        abi_minor: version.minor,
         ctx: ptr::from_ref(library).cast_mut().cast(),
         done: Some(done),
         log_enabled: Some(log_enabled),
@@ -46,6 +46,7 @@ pub(super) fn table(library: &'static Library, host: HostVersion) -> *const SrHo
         worker_threads: threads as u32,
         reserved: 0,
     };
+
     let table = Box::leak(Box::new(HostTable {
         host: table,
         _newer: [0; HostVersion::NEWER_FIELDS_BYTES],
@@ -69,6 +70,7 @@ unsafe fn library(ctx: *mut c_void) -> Option<&'static Library> {
     unsafe { ctx.cast::<Library>().as_ref() }
 }
 
+/// Completes a pending call with the plugin's answer.
 unsafe extern "C" fn done(ctx: *mut c_void, op_id: u64, answer: *const SrAnswer) {
     guarded(|| {
         // SAFETY: the `ctx` of the host table.
@@ -77,6 +79,7 @@ unsafe extern "C" fn done(ctx: *mut c_void, op_id: u64, answer: *const SrAnswer)
             library.disable("completed a call twice or completed an unknown call");
             return;
         };
+
         // SAFETY: R4 of the header, the answer is valid until this function returns.
         let result = unsafe {
             match library.earlier_contract {
@@ -84,11 +87,13 @@ unsafe extern "C" fn done(ctx: *mut c_void, op_id: u64, answer: *const SrAnswer)
                 Some(_) => abi_0_2::decode(library, &call.arguments.call, answer.cast()),
             }
         };
+
         // If nobody waits any more, the result is dropped. This closes an instance that was opened.
         let _ = call.answer.send(result);
     });
 }
 
+/// Returns 1 if the server logs lines of this level, and 0 otherwise.
 unsafe extern "C" fn log_enabled(_ctx: *mut c_void, level: u32) -> u32 {
     guarded(|| {
         u32::from(match level_of(level) {
@@ -101,6 +106,7 @@ unsafe extern "C" fn log_enabled(_ctx: *mut c_void, level: u32) -> u32 {
     })
 }
 
+/// Writes a line of the plugin to the server's log.
 unsafe extern "C" fn log(ctx: *mut c_void, level: u32, target: SrBytes, message: SrBytes) {
     guarded(|| {
         // SAFETY: the `ctx` of the host table, and texts that are valid during this function.
@@ -126,24 +132,26 @@ const fn level_of(level: u32) -> Level {
     }
 }
 
+/// Updates a metric of the plugin. Ignores an unknown `kind`.
 unsafe extern "C" fn metric(
     ctx: *mut c_void,
     kind: u32,
     name: SrBytes,
     labels: *const SrSetting,
-    n: usize,
+    label_count: usize,
     value: f64,
 ) {
     guarded(|| {
         // One more than the limit, so that the limit is noticed.
-        let n = if labels.is_null() { 0 } else { n.min(LABELS_MAX + 1) };
+        let count = if labels.is_null() { 0 } else { label_count.min(LABELS_MAX + 1) };
         // SAFETY: the `ctx` of the host table, and labels and texts that are valid until this
         // function returns.
         let (library, name, labels) = unsafe {
-            let labels = if n == 0 { &[] } else { std::slice::from_raw_parts(labels, n) };
-            let pairs = labels.iter().map(|it| (text(it.name), text(it.value)));
+            let labels = if count == 0 { &[] } else { std::slice::from_raw_parts(labels, count) };
+            let pairs = labels.iter().map(|label| (text(label.name), text(label.value)));
             (library(ctx), text(name), pairs.collect::<Vec<_>>())
         };
+
         let update = match kind {
             abi::COUNTER => MetricUpdate::Add(value as u64),
             abi::GAUGE => MetricUpdate::Set(value),
@@ -156,15 +164,18 @@ unsafe extern "C" fn metric(
     });
 }
 
+/// Returns the time of the clock that the deadlines of calls refer to.
 unsafe extern "C" fn now_ns(_ctx: *mut c_void) -> u64 {
     guarded(|| clock_ns(Instant::now()))
 }
 
+/// Fills a buffer of the plugin with random bytes.
 unsafe extern "C" fn random(_ctx: *mut c_void, out: *mut u8, len: usize) {
     guarded(|| {
         if out.is_null() || len == 0 {
             return;
         }
+
         // SAFETY: a buffer of the plugin of this length, which the zeros initialise.
         let out = unsafe {
             ptr::write_bytes(out, 0, len);

@@ -47,35 +47,45 @@ impl Instance {
 
     /// Calls a function of the native plugin instance.
     pub(super) async fn call(&self, op: Op, call: NativeCall) -> Result<Output> {
-        let state = Arc::clone(&self.state).try_read_owned().ok();
-        let open = state.and_then(|it| OwnedRwLockReadGuard::try_map(it, Option::as_ref).ok());
-        let Some(open) = open else {
+        let Some(open) = self.keep_open() else {
             let message = format!("the instance of the plugin {} is closed", self.library.name);
             return Err(Error::new(ErrorKind::Cancelled, message));
         };
         self.library.call(op, Some(open), call).await
     }
 
+    /// Returns a guard that keeps the instance open, or `None` if it is closing or closed.
+    fn keep_open(&self) -> Option<InstanceGuard> {
+        // Only `close` takes the write lock, so there is no reason to wait for the read lock.
+        let state = Arc::clone(&self.state).try_read_owned().ok()?;
+        OwnedRwLockReadGuard::try_map(state, Option::as_ref).ok()
+    }
+
     /// Closes the native plugin instance after its running calls. New calls fail from now on. If a
     /// running call does not end, the instance stays open.
     pub(super) async fn close(&self) -> Result<()> {
-        let (plugin, call_time) = (&self.library.name, self.library.call_time);
-        let not_closed = |reason: &str, time: Duration| {
-            let message = format!("the plugin {plugin} was not closed: {reason} within {time:?}");
-            Err(Error::new(ErrorKind::Timeout, message))
-        };
+        let call_time = self.library.call_time;
         let wait_max = call_time.min(RUNNING_CALLS_MAX);
         let Ok(mut state) = timeout(wait_max, self.state.write()).await else {
-            return not_closed("a call did not end", wait_max);
+            return Err(self.close_timeout("a call did not end", wait_max));
         };
         let Some(open) = state.take() else { return Ok(()) };
+
         self.library.check_enabled()?;
         let answer = self.library.close(open.handle);
+        // Dropping the handle would close the instance a second time.
         std::mem::forget(open);
+
         match timeout(call_time, answer).await {
             Ok(Ok(answer)) => answer.map(drop),
-            _ => not_closed("it did not answer", call_time),
+            _ => Err(self.close_timeout("it did not answer", call_time)),
         }
+    }
+
+    fn close_timeout(&self, reason: &str, time: Duration) -> Error {
+        let plugin = &self.library.name;
+        let message = format!("the plugin {plugin} was not closed: {reason} within {time:?}");
+        Error::new(ErrorKind::Timeout, message)
     }
 }
 

@@ -13,7 +13,7 @@ use std::{
 use parking_lot::Mutex;
 use plugin_api::{
     Error, ErrorKind, Manifest, Op, Result,
-    abi::{ABI_MAJOR, ABI_MINOR, SrCall, struct_size},
+    abi::{SrCall, struct_size},
     channel::RemoteProvider,
 };
 use tokio::{
@@ -29,9 +29,9 @@ use crate::{
     instances::{InstanceCounts, Instances},
     native::{
         abi_0_2,
+        abi_version::AbiVersion,
         arguments::Arguments,
         call::{NativeCall, Output},
-        image,
         instance::InstanceGuard,
         tables::{Handle, Tables},
         threads::Threads,
@@ -66,7 +66,9 @@ pub(super) struct Library {
     threads: Threads,
     /// Limits the number of concurrent calls on the plugin's threads.
     permits: Semaphore,
+    /// The separate limit for renewals and releases of the HA lock.
     lock_permits: Semaphore,
+    /// The limit that the plugin's manifest declares.
     pub(super) concurrency: ConcurrencyLimit,
     calls: Mutex<PendingCalls>,
     /// The number of open plugin instances.
@@ -92,6 +94,12 @@ pub(super) struct PendingCall {
     pub(super) answer: oneshot::Sender<NativeResult>,
 }
 
+/// The caller's side of a [`PendingCall`].
+struct RegisteredCall {
+    arguments: Arc<Arguments>,
+    answer: oneshot::Receiver<NativeResult>,
+}
+
 /// Returns the time of the plugins' clock in nanoseconds.
 pub(super) fn clock_ns(time: Instant) -> u64 {
     u64::try_from(time.saturating_duration_since(*START).as_nanos()).unwrap_or(u64::MAX)
@@ -102,7 +110,7 @@ impl Library {
         Ok(Self {
             name: spec.name.clone(),
             kind: spec.kind,
-            earlier_contract: image::earlier_contract(manifest),
+            earlier_contract: abi_0_2::earlier_contract(manifest),
             is_clustered: declared::is_clustered(manifest),
             call_time: spec.limits.call_time,
             telemetry: PluginTelemetry::new(&spec.name, spec.limits.log_lines_per_second),
@@ -119,9 +127,9 @@ impl Library {
         })
     }
 
-    /// Returns the major and minor version of the ABI that the plugin was built for.
-    pub(super) fn abi(&self) -> (u16, u16) {
-        self.earlier_contract.map_or((ABI_MAJOR, ABI_MINOR), |_| abi_0_2::VERSION)
+    /// Returns the version of the ABI that the plugin was built for.
+    pub(super) fn abi(&self) -> AbiVersion {
+        if self.earlier_contract.is_some() { abi_0_2::VERSION } else { AbiVersion::CURRENT }
     }
 
     /// Disables a plugin that violates the rules of memory safety.
@@ -144,17 +152,15 @@ impl Library {
         call: NativeCall,
     ) -> Result<Output> {
         self.check_usable()?;
-        // The time for which a long poll may wait does not count against `call_time`.
-        let wait = match &call {
-            NativeCall::Changes { wait_ms, .. } => Duration::from_millis(*wait_ms),
-            _ => Duration::ZERO,
-        };
+
+        let name = call.name();
+        let writes = call.writes();
+        let is_nonblocking = self.tables.get().is_some_and(Tables::is_nonblocking);
+        // A call that opens an instance always gets a thread of the plugin.
+        let runs_inline = instance.is_some() && is_nonblocking;
+
         let start = Instant::now();
-        let limit = start.checked_add(self.call_time.saturating_add(wait));
-        let deadline = limit.map_or(op.deadline, |limit| limit.min(op.deadline));
-        let (name, writes) = (call.name(), call.writes());
-        let is_nonblocking = self.tables.get().is_some_and(|tables| tables.is_nonblocking());
-        let in_place = instance.is_some() && is_nonblocking;
+        let deadline = self.deadline(op, &call, start);
         if deadline <= start {
             let message =
                 format!("the deadline passed before {name} of the plugin {} was called", self.name);
@@ -166,44 +172,61 @@ impl Library {
             NativeCall::OpenObject { .. } => None,
             _ => self.concurrency.permit(call.is_for_lock(), deadline).await?,
         };
-        let permit = if in_place { None } else { Some(self.permit(&call, deadline).await?) };
+        let thread_permit =
+            if runs_inline { None } else { Some(self.thread_permit(&call, deadline).await?) };
 
         let handle = instance.as_ref().map_or(Handle::NULL, |instance| instance.handle());
-        let plugin_deadline = match &call {
-            // `acquire` may wait until its deadline. The answer must still arrive before
-            // `deadline`.
-            NativeCall::Acquire { .. } => start + (deadline - start) / 10 * 9,
-            _ => deadline,
-        };
-        let (arguments, answer) = self.register(call, plugin_deadline, handle, instance, admitted);
+        let plugin_deadline = plugin_deadline(&call, start, deadline);
+        // The plugin may answer before its function returns, so the call is registered first.
+        let RegisteredCall { arguments, answer } =
+            self.register(call, plugin_deadline, handle, instance, admitted);
         let _cancel = CancelOnDrop { library: self, op_id: arguments.context.op_id };
-        if in_place {
+
+        if runs_inline {
             self.run(&arguments);
         } else {
             self.threads.run(move || {
                 self.run(&arguments);
-                drop((arguments, permit));
+                drop((arguments, thread_permit));
             });
         }
-        let unknown = |error: Error| if writes { error.maybe_applied() } else { error };
-        match timeout_at(deadline.into(), answer).await {
-            Ok(Ok(answer)) => answer,
-            Ok(Err(_dropped)) => Err(unknown(violation("its answer could not be read"))),
-            Err(_elapsed) => {
-                let (plugin, time) = (&self.name, deadline.saturating_duration_since(start));
-                let message =
-                    format!("the plugin {plugin} did not answer {name} within {time:.1?}");
-                Err(unknown(Error::new(ErrorKind::Timeout, message)))
-            }
-        }
+
+        let error = match timeout_at(deadline.into(), answer).await {
+            Ok(Ok(answer)) => return answer,
+            Ok(Err(_dropped)) => violation("its answer could not be read"),
+            Err(_elapsed) => self.timeout_error(name, deadline.saturating_duration_since(start)),
+        };
+        // Without an answer, it is unknown whether a write took effect.
+        Err(if writes { error.maybe_applied() } else { error })
+    }
+
+    /// Returns the time until which the server waits for a call that begins at `start`.
+    fn deadline(&self, op: Op, call: &NativeCall, start: Instant) -> Instant {
+        // The time for which a long poll may wait does not count against `call_time`.
+        let wait = match call {
+            NativeCall::Changes { wait_ms, .. } => Duration::from_millis(*wait_ms),
+            _ => Duration::ZERO,
+        };
+
+        let limit = start.checked_add(self.call_time.saturating_add(wait));
+        limit.map_or(op.deadline, |limit| limit.min(op.deadline))
+    }
+
+    fn timeout_error(&self, function: &str, time: Duration) -> Error {
+        let plugin = &self.name;
+        let message = format!("the plugin {plugin} did not answer {function} within {time:.1?}");
+        Error::new(ErrorKind::Timeout, message)
     }
 
     /// Closes a plugin instance. This does not wait for a free thread, so that an instance can be
     /// closed while other calls block.
     pub(super) fn close(&'static self, handle: Handle) -> oneshot::Receiver<NativeResult> {
         self.open.fetch_sub(1, Ordering::Relaxed);
+
         let deadline = Instant::now() + self.call_time;
-        let (arguments, answer) = self.register(NativeCall::Close, deadline, handle, None, None);
+        let RegisteredCall { arguments, answer } =
+            self.register(NativeCall::Close, deadline, handle, None, None);
+
         self.threads.run(move || {
             let _admitted = self.concurrency.permit_blocking(deadline);
             self.run(&arguments);
@@ -224,6 +247,8 @@ impl Library {
     /// Fails if the plugin is disabled or leaves too many calls unanswered.
     fn check_usable(&self) -> Result<()> {
         self.check_enabled()?;
+
+        // The first test spares ordinary calls the count of the abandoned ones.
         let calls = &self.calls.lock().by_id;
         if calls.len() < CALLS_MAX {
             return Ok(());
@@ -232,6 +257,7 @@ impl Library {
         if abandoned < CALLS_MAX {
             return Ok(());
         }
+
         let message = format!(
             "the plugin {} has not answered {abandoned} calls and gets no new ones until it answers \
              some",
@@ -241,7 +267,7 @@ impl Library {
     }
 
     /// Waits until the plugin has a thread for one more call.
-    async fn permit(
+    async fn thread_permit(
         &'static self,
         call: &NativeCall,
         deadline: Instant,
@@ -276,16 +302,20 @@ impl Library {
         handle: Handle,
         instance: Option<InstanceGuard>,
         admitted: CallPermit,
-    ) -> (Arc<Arguments>, oneshot::Receiver<NativeResult>) {
-        let (answer, receiver) = oneshot::channel();
+    ) -> RegisteredCall {
+        let (sender, receiver) = oneshot::channel();
+
         let mut calls = self.calls.lock();
         calls.last_id += 1;
         let op_id = calls.last_id;
+
         let deadline_ns = clock_ns(deadline);
         let context = SrCall { struct_size: struct_size::<SrCall>(), flags: 0, op_id, deadline_ns };
         let arguments = Arc::new(Arguments::new(call, context, handle, instance, admitted));
-        calls.by_id.insert(op_id, PendingCall { arguments: Arc::clone(&arguments), answer });
-        (arguments, receiver)
+
+        let pending = PendingCall { arguments: Arc::clone(&arguments), answer: sender };
+        calls.by_id.insert(op_id, pending);
+        RegisteredCall { arguments, answer: receiver }
     }
 
     /// Removes and returns the pending call that the plugin is completing. Returns `None` if there
@@ -294,7 +324,8 @@ impl Library {
         self.calls.lock().by_id.remove(&op_id)
     }
 
-    /// Calls the requested function of the native plugin on this thread.
+    /// Calls the requested function of the native plugin on this thread. Completes the call with
+    /// an error if the plugin has no such function.
     fn run(&self, arguments: &Arguments) {
         let is_called = self.tables.get().is_some_and(|tables| tables.call(arguments));
         if !is_called && let Some(call) = self.take_call(arguments.context.op_id) {
@@ -303,9 +334,19 @@ impl Library {
     }
 }
 
+/// Returns the deadline that the plugin is told, for a call that the server awaits until `deadline`.
+fn plugin_deadline(call: &NativeCall, start: Instant, deadline: Instant) -> Instant {
+    match call {
+        // `acquire` may wait until its deadline. The answer must still arrive before `deadline`.
+        NativeCall::Acquire { .. } => start + (deadline - start) / 10 * 9,
+        _ => deadline,
+    }
+}
+
 impl InstanceCounts for &'static Library {
     fn now(&self) -> Instances {
-        let (open, busy) = (self.open.load(Ordering::Relaxed), self.calls.lock().by_id.len());
+        let open = self.open.load(Ordering::Relaxed);
+        let busy = self.calls.lock().by_id.len();
         Instances { open, busy, restarts: 0 }
     }
 }
@@ -320,11 +361,13 @@ impl Drop for CancelOnDrop {
     fn drop(&mut self) {
         let library = self.library;
         let pending =
-            library.calls.lock().by_id.get(&self.op_id).map(|it| Arc::clone(&it.arguments));
+            library.calls.lock().by_id.get(&self.op_id).map(|call| Arc::clone(&call.arguments));
+
         // An instance that is being opened or closed has no handle that could be used.
         let Some(arguments) = pending.filter(|arguments| arguments.instance.is_some()) else {
             return;
         };
+
         library.threads.run(move || {
             if let Some(tables) = library.tables.get() {
                 tables.cancel(&arguments);

@@ -15,16 +15,17 @@ pub(super) fn versions(packed: &[u8], count: u32, writes: &[Write]) -> Result<Ve
 pub(super) fn unpack(packed: &[u8], count: u32) -> Result<Vec<String>> {
     let is_short = count as usize <= LIST_MAX;
     ensure(is_short, &format!("a list has {count} names, the limit is {LIST_MAX}"))?;
-    let decode = |name: &[u8]| {
-        let name = String::from_utf8(name.to_vec());
-        name.map_err(|_| violation("a list has a name that is not UTF-8"))
-    };
-    split(packed, count)?.into_iter().map(decode).collect()
+    split(packed, count)?.into_iter().map(decode_name).collect()
+}
+
+fn decode_name(name: &[u8]) -> Result<String> {
+    String::from_utf8(name.to_vec()).map_err(|_| violation("a list has a name that is not UTF-8"))
 }
 
 /// Splits a list into `count` items, each a little-endian 32-bit length and its bytes.
 fn split(packed: &[u8], count: u32) -> Result<Vec<&[u8]>> {
     let cut_off = || violation("a list is cut off");
+
     let mut items = Vec::with_capacity(count as usize);
     let mut rest = packed;
     for _ in 0..count {
@@ -34,6 +35,7 @@ fn split(packed: &[u8], count: u32) -> Result<Vec<&[u8]>> {
         items.push(item);
         rest = after;
     }
+
     ensure(rest.is_empty(), "a list has more bytes than items")?;
     Ok(items)
 }

@@ -4,7 +4,8 @@ use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use plugin_api::{
-    Capabilities, ErrorKind, Existing, Op, Opened, Provider, Result, Settings, Transport, abi,
+    Capabilities, ErrorKind, Existing, Op, Opened, Provider, Result, Settings, Storage, Transport,
+    abi,
     channel::{Instances, RemoteBackend, RemoteProvider},
 };
 
@@ -42,7 +43,7 @@ impl Provider for &'static Library {
         let Some(remote) = self.remote()? else { return self.open(settings).await };
         let opened = remote.open_clustered(settings, transport).await?;
 
-        let has_cluster = opened.storage.as_ref().is_some_and(|it| it.clustered().is_some());
+        let has_cluster = opened.storage.as_deref().and_then(Storage::clustered).is_some();
         ensure(has_cluster, "it opened a clustered storage without a node")?;
         Ok(opened)
     }
@@ -64,11 +65,14 @@ impl Provider for &'static Library {
             match remote.open_existing(op, settings.clone()).await {
                 Err(error) if error.kind == ErrorKind::Unsupported && !self.is_clustered => {}
                 Ok(Existing::Open(opened)) => {
-                    return self.check_kind(&opened).map(|()| Existing::Open(opened));
+                    self.check_kind(&opened)?;
+                    return Ok(Existing::Open(opened));
                 }
                 existing => return existing,
             }
         }
+
+        // The plugin has no channel, or does not support `open_existing`.
         self.open(settings).await.map(Existing::Open)
     }
 }
@@ -81,6 +85,7 @@ impl Instances for &'static Library {
 }
 
 impl Library {
+    /// Returns the provider behind the plugin's channel, if any. Fails if the plugin is disabled.
     fn remote(&self) -> Result<Option<&RemoteProvider>> {
         self.check_enabled()?;
         Ok(self.remote.get())
@@ -88,11 +93,10 @@ impl Library {
 
     /// Calls a function that opens an instance, and returns the contracts of that instance.
     async fn open_instance(&'static self, call: NativeCall) -> Result<Opened> {
-        let Output::Opened(result) = self.call(Op::within(self.call_time), None, call).await?
-        else {
+        let output = self.call(Op::within(self.call_time), None, call).await?;
+        let Output::Opened(OpenResult { instance, interfaces, capabilities }) = output else {
             return Err(unexpected());
         };
-        let OpenResult { instance, interfaces, capabilities } = result;
 
         let mut opened = Opened::default();
         if interfaces & abi::STORAGE != 0 {
@@ -114,11 +118,11 @@ impl Library {
 
     /// Fails unless an instance has the contract that the plugin's stanza names.
     fn check_kind(&self, opened: &Opened) -> Result<()> {
-        let (is_there, kind) = match self.kind {
+        let (has_contract, kind) = match self.kind {
             ProviderKind::Storage => (opened.storage.is_some(), "storage"),
             ProviderKind::HaLock => (opened.ha_lock.is_some(), "HA lock"),
             ProviderKind::Seal => (opened.seal.is_some(), "seal"),
         };
-        ensure(is_there, &format!("it opened an instance that provides no {kind}"))
+        ensure(has_contract, &format!("it opened an instance that provides no {kind}"))
     }
 }

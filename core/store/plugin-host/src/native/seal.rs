@@ -16,6 +16,7 @@ use crate::{
 const PLAINTEXT_BYTES_MAX: usize = 64 << 10;
 
 impl Instance {
+    /// Calls `unwrap` or `random` of the plugin's seal.
     async fn secret(&self, op: Op, call: NativeCall) -> Result<Secret<Vec<u8>>> {
         match self.call(op, call).await? {
             Output::Secret(secret) => Ok(secret),
@@ -40,6 +41,7 @@ impl Seal for Instance {
                 format!("the secret has {bytes} bytes, the limit is {PLAINTEXT_BYTES_MAX}");
             return Err(Error::new(ErrorKind::TooLarge, message));
         }
+
         let call = NativeCall::Wrap { plaintext: plaintext.clone(), aad: aad.to_vec() };
         match self.call(op, call).await? {
             Output::Wrapped(blob) => Ok(blob),

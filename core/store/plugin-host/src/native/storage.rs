@@ -32,16 +32,16 @@ impl Storage for NativeStorage {
 
     async fn get(&self, op: Op, key: &str) -> Result<Option<Entry>> {
         self.capabilities.check_entry(key, 0)?;
-        let Output::Entry(entry) =
-            self.instance.call(op, NativeCall::Get { key: key.to_owned() }).await?
-        else {
+
+        let call = NativeCall::Get { key: key.to_owned() };
+        let Output::Entry(entry) = self.instance.call(op, call).await? else {
             return Err(unexpected());
         };
 
         // Another node of a clustered storage may have written with a higher limit.
         let longest = self.capabilities.max_value_bytes;
-        let is_valid = self.is_clustered || entry.iter().all(|it| it.value.len() <= longest);
-        ensure(is_valid, "a value is longer than the limit that it claims")?;
+        let fits = entry.as_ref().is_none_or(|entry| entry.value.len() <= longest);
+        ensure(self.is_clustered || fits, "a value is longer than the limit that it claims")?;
         Ok(entry)
     }
 
@@ -67,6 +67,7 @@ impl Storage for NativeStorage {
         if !self.capabilities.changes {
             return Err(Error::unsupported("changes"));
         }
+
         let call =
             NativeCall::Changes { cursor: cursor.map(str::to_owned), wait_ms: milliseconds(wait) };
         match self.instance.call(op, call).await? {

@@ -17,6 +17,7 @@ use crate::{
     check::{self, violation},
     native::{
         abi_0_2,
+        abi_version::AbiVersion,
         arguments::{Arguments, array_pointer, bytes_of, pointer},
         call::NativeCall,
     },
@@ -70,18 +71,21 @@ impl Tables {
     pub(super) unsafe fn read(
         plugin: *const SrPlugin,
         kind: ProviderKind,
-        version: (u16, u16),
+        version: AbiVersion,
     ) -> Result<Self, LoadError> {
         // SAFETY: the caller's promise.
         let plugin = unsafe { read(plugin) }
             .ok_or_else(|| refused("its entry point returned no function table"))?;
-        if (plugin.abi_major, plugin.abi_minor) != version {
+
+        let table_version = AbiVersion { major: plugin.abi_major, minor: plugin.abi_minor };
+        if table_version != version {
             return Err(refused("its function table has another ABI version than its manifest"));
         }
         let query = plugin.query.ok_or_else(|| refused("it has no function \"query\""))?;
         if plugin.open.is_none() || plugin.close.is_none() {
             return Err(refused("it has no function \"open\" or \"close\""));
         }
+
         let table = |name: &CStr| {
             // SAFETY: the plugin's function, with a name that ends in NUL.
             unsafe { query(name.as_ptr(), abi::ABI_MAJOR.into()) }
@@ -94,13 +98,14 @@ impl Tables {
             seal: None,
             channel: None,
         };
+
         // SAFETY: the plugin returns tables of these types for these names, or null.
         unsafe {
             tables.seal = read(table(c"seal").cast());
             if version == abi_0_2::VERSION {
                 tables.storage_0_2 = read(table(c"storage").cast());
                 tables.storage =
-                    tables.storage_0_2.map(|it| it.unchanged_functions()).transpose()?;
+                    tables.storage_0_2.map(|old| old.unchanged_functions()).transpose()?;
                 // The only flag of ABI 0.2 has the opposite meaning of `SR_NONBLOCKING`.
                 tables.plugin.flags = 0;
             } else {
@@ -113,22 +118,26 @@ impl Tables {
                 tables.channel = read(table(c"channel").cast());
             }
         }
+
         tables.check(kind)?;
         Ok(tables)
     }
 
     /// Checks that the plugin has the functions that its provider kind requires.
     fn check(&self, kind: ProviderKind) -> Result<(), LoadError> {
-        let is_there = match kind {
+        let has_table = match kind {
             ProviderKind::Storage => self.storage.is_some(),
             ProviderKind::HaLock => self.ha_lock.is_some(),
             ProviderKind::Seal => self.seal.is_some(),
         };
-        if !is_there {
+        if !has_table {
             return Err(refused("it has no function table for its kind"));
         }
-        let is_incomplete =
-            |it: &SrStorage| it.get.is_none() || it.list.is_none() || it.apply.is_none();
+
+        // ABI 0.2 has other mandatory functions, which its adapter has checked.
+        let is_incomplete = |table: &SrStorage| {
+            table.get.is_none() || table.list.is_none() || table.apply.is_none()
+        };
         if self.storage_0_2.is_none() && self.storage.as_ref().is_some_and(is_incomplete) {
             return Err(refused("its storage lacks the function \"get\", \"list\" or \"apply\""));
         }
@@ -173,7 +182,7 @@ impl Tables {
         /// Calls a plugin function if the plugin's function table has it.
         macro_rules! call {
             ($table:expr, $function:ident, $($argument:expr),*) => {
-                match $table.and_then(|table| table.$function) {
+                match $table.as_ref().and_then(|table| table.$function) {
                     // SAFETY: the arguments have the types of the header. They stay valid until the
                     // function has returned and the call is completed, because `PendingCalls` and
                     // the caller each own a reference to them (R3).
@@ -182,49 +191,56 @@ impl Tables {
                 }
             };
         }
+
         let Self { plugin, storage, storage_0_2, ha_lock, seal, channel } = self;
-        let (storage, ha_lock, seal) = (storage.as_ref(), ha_lock.as_ref(), seal.as_ref());
-        let (h, cx) = (arguments.handle.0, ptr::from_ref(&arguments.context));
+        let handle = arguments.handle.0;
+        let context = ptr::from_ref(&arguments.context);
         let text = |text: &String| bytes_of(text.as_bytes());
+
         match &arguments.call {
             NativeCall::Open { .. } => {
                 let settings = &arguments.settings;
-                call!(Some(plugin), open, array_pointer(settings), settings.len(), cx)
+                call!(Some(plugin), open, array_pointer(settings), settings.len(), context)
             }
             NativeCall::OpenObject { object } => {
-                call!(channel.as_ref(), open_object, object.number(), cx)
+                call!(channel, open_object, object.number(), context)
             }
-            NativeCall::Close => call!(Some(plugin), close, h, cx),
-            NativeCall::Get { key } => call!(storage, get, h, text(key), cx),
+            NativeCall::Close => call!(Some(plugin), close, handle, context),
+
+            NativeCall::Get { key } => call!(storage, get, handle, text(key), context),
             NativeCall::List { prefix, after, limit } => {
                 let limit = u32::try_from(*limit).unwrap_or(u32::MAX);
-                call!(storage, list, h, text(prefix), text(after), limit, cx)
+                call!(storage, list, handle, text(prefix), text(after), limit, context)
             }
             NativeCall::Apply { checks, writes } => match storage_0_2 {
                 Some(table) => table.send_batch(arguments, checks, writes),
-                None => call!(storage, apply, h, &raw const arguments.batch, cx),
+                None => call!(storage, apply, handle, &raw const arguments.batch, context),
             },
             NativeCall::Changes { wait_ms, .. } => {
-                call!(storage, changes, h, pointer(arguments.cursor.as_ref()), *wait_ms, cx)
+                let cursor = pointer(arguments.cursor.as_ref());
+                call!(storage, changes, handle, cursor, *wait_ms, context)
             }
-            NativeCall::Health => call!(storage, health, h, cx),
+            NativeCall::Health => call!(storage, health, handle, context),
+
             NativeCall::Acquire { key, owner, ttl_ms } => {
-                call!(ha_lock, acquire, h, text(key), text(owner), *ttl_ms, cx)
+                call!(ha_lock, acquire, handle, text(key), text(owner), *ttl_ms, context)
             }
             NativeCall::Renew { key, owner, ttl_ms } => {
-                call!(ha_lock, renew, h, text(key), text(owner), *ttl_ms, cx)
+                call!(ha_lock, renew, handle, text(key), text(owner), *ttl_ms, context)
             }
             NativeCall::Release { key, owner } => {
-                call!(ha_lock, release, h, text(key), text(owner), cx)
+                call!(ha_lock, release, handle, text(key), text(owner), context)
             }
-            NativeCall::Status => call!(seal, status, h, cx),
+
+            NativeCall::Status => call!(seal, status, handle, context),
             NativeCall::Wrap { plaintext, aad } => {
-                call!(seal, wrap, h, bytes_of(plaintext.expose()), bytes_of(aad), cx)
+                call!(seal, wrap, handle, bytes_of(plaintext.expose()), bytes_of(aad), context)
             }
             NativeCall::Unwrap { aad, .. } => {
-                call!(seal, unwrap, h, pointer(arguments.blob.as_ref()), bytes_of(aad), cx)
+                let blob = pointer(arguments.blob.as_ref());
+                call!(seal, unwrap, handle, blob, bytes_of(aad), context)
             }
-            NativeCall::Random { length } => call!(seal, random, h, *length, cx),
+            NativeCall::Random { length } => call!(seal, random, handle, *length, context),
         }
     }
 }
@@ -239,6 +255,7 @@ pub(super) unsafe fn read<T: Copy>(from: *const T) -> Option<T> {
     if from.is_null() {
         return None;
     }
+
     let mut to = MaybeUninit::<T>::zeroed();
     // SAFETY: the caller's promise. At most `struct_size` bytes are read.
     unsafe {
@@ -261,10 +278,12 @@ pub(super) unsafe fn slice<'a>(bytes: SrBytes) -> Result<&'a [u8]> {
     if ptr.is_null() || len > SLICE_BYTES_MAX {
         return Err(violation(&format!("an answer has an invalid slice of {len} bytes")));
     }
+
     // SAFETY: the caller's promise.
     Ok(unsafe { std::slice::from_raw_parts(ptr, len) })
 }
 
+/// Returns the error for a plugin whose function tables are missing or invalid.
 pub(super) fn refused(reason: &str) -> LoadError {
     LoadError::Refused(reason.to_owned())
 }

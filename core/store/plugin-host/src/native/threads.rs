@@ -32,6 +32,7 @@ struct State {
     idle: Vec<Arc<Condvar>>,
     /// Number of threads that were woken or started, and have not looked for a job yet.
     waking: usize,
+    /// Number of threads that were started.
     count: usize,
 }
 
@@ -47,6 +48,8 @@ impl Threads {
     pub(super) fn run(&self, job: impl FnOnce() + Send + 'static) {
         let mut state = self.state.lock();
         state.jobs.push_back(Box::new(job));
+
+        // The threads that are waking up suffice for all queued jobs.
         if state.jobs.len() <= state.waking {
             return;
         }
@@ -76,6 +79,7 @@ impl Threads {
     }
 }
 
+/// Runs queued jobs on a thread of the pool, and sleeps while there are none.
 fn work(state: &Mutex<State>) {
     let _ = rustix::process::nice(NICE);
     let woken = Arc::new(Condvar::new());

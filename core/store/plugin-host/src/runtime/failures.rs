@@ -45,7 +45,7 @@ impl FailureLog {
     /// The line contains neither keys nor values. Providers must not put secrets into the message
     /// of a [`plugin_api::Error`].
     pub(super) fn add(&self, kind: ProviderKind, provider: &str, operation: &str, error: &Error) {
-        // One line has said that the server makes no further calls.
+        // `Rejections::stop` has already logged that the server makes no further calls.
         if is_stop(error) {
             return;
         }
@@ -90,6 +90,7 @@ impl State {
             self.skipped += 1;
             return None;
         }
+
         self.last_line = Some(now);
         Some(std::mem::take(&mut self.skipped))
     }

@@ -102,6 +102,7 @@ impl ProviderMetrics {
             errors: AtomicU64::new(0),
             failures: FailureLog::new(access),
         });
+
         self.operations.lock().push(Arc::downgrade(&operation));
         operation
     }
@@ -112,8 +113,8 @@ impl ProviderMetrics {
         operations
             .iter()
             .filter_map(Weak::upgrade)
-            .map(|it| it.summary())
-            .filter(|it| it.count > 0)
+            .map(|operation| operation.summary())
+            .filter(|summary| summary.count > 0)
             .collect()
     }
 
@@ -162,6 +163,7 @@ impl OperationMetrics {
         // Cannot fail: the histogram grows with its values.
         let _ = self.latencies.lock().record(nanoseconds);
         self.milliseconds.record(latency.as_secs_f64() * 1_000.0);
+
         if let Some(error) = error
             && is_failure(error.kind)
         {
@@ -197,13 +199,17 @@ impl CallTimer<'_> {
 
 impl Drop for CallTimer<'_> {
     fn drop(&mut self) {
-        if self.expects_result {
-            let error = Error::new(ErrorKind::Timeout, "the caller stopped waiting for the result");
-            let error = self.operation.failures.mark_abandoned(error);
-            // The end of an activation cancels the reads of its background work.
-            if error.maybe_applied || self.start.elapsed() > CANCELLED_READ_MAX {
-                self.operation.record(self.start.elapsed(), Some(&error));
-            }
+        if !self.expects_result {
+            return;
+        }
+
+        let error = Error::new(ErrorKind::Timeout, "the caller stopped waiting for the result");
+        let error = self.operation.failures.mark_abandoned(error);
+
+        // A read that is cancelled early is no failure: the end of an activation cancels the reads
+        // of its background work.
+        if error.maybe_applied || self.start.elapsed() > CANCELLED_READ_MAX {
+            self.operation.record(self.start.elapsed(), Some(&error));
         }
     }
 }

@@ -16,9 +16,12 @@ use tokio::time::timeout;
 
 use self::{service::Service, storage::StorageReload};
 use super::{
-    Contract, OpenProvider,
+    Contract, OpenProvider, RunningSeal,
     metrics::ProviderMetrics,
-    seal::{MeasuredSeal, retrying::Handover},
+    seal::{
+        MeasuredSeal,
+        retrying::{Handover, RetryingSeal},
+    },
     source::Source,
 };
 use crate::{Catalog, Error, LoadedPlugin, PluginSpec, ProviderKind, Runtime};
@@ -36,11 +39,32 @@ pub struct StagedProviders<'r> {
     /// All seals of the new configuration: the kept instances and the new ones.
     seals: Vec<Arc<OpenProvider>>,
     /// The running seals that must close before their replacements can open.
-    handovers: Vec<(Arc<OpenProvider>, Arc<Handover>)>,
-    /// The running HA lock, with the source and the checked instance of its replacement.
-    ha_lock: Option<(Arc<OpenProvider>, Source, Arc<dyn HaLock>)>,
+    handovers: Vec<StagedHandover>,
+    ha_lock: Option<StagedLock>,
     /// The running providers that this reload would replace.
     outdated: Vec<Arc<OpenProvider>>,
+}
+
+/// The seal of one stanza of the new configuration.
+pub struct StagedSeal {
+    /// The running seal, or a new one that the caller must check.
+    pub seal: Arc<dyn Seal>,
+    /// Whether the seal is the running one or a replacement.
+    pub change: Change,
+}
+
+/// A running seal that allows no second instance, and so closes for its replacement.
+struct StagedHandover {
+    running: Arc<OpenProvider>,
+    /// Dropped with the reload, which lets the running seal open again.
+    _handover: Arc<Handover>,
+}
+
+/// The checked replacement of the running HA lock.
+struct StagedLock {
+    running: Arc<OpenProvider>,
+    source: Source,
+    new: Arc<dyn HaLock>,
 }
 
 /// The effect of a reload on one stanza.
@@ -63,6 +87,7 @@ impl<'r> StagedProviders<'r> {
         for open in runtime.all() {
             open.state.lock().reload_error = None;
         }
+
         Self {
             runtime,
             catalog,
@@ -80,12 +105,17 @@ impl<'r> StagedProviders<'r> {
 
     /// Adds the file of a `plugin` stanza to the catalog. Loads it only if it has changed.
     pub async fn load(&mut self, spec: PluginSpec) -> Result<(), Error> {
-        let loaded = self.runtime.load(&spec).await.inspect_err(|_| {
-            self.outdated
-                .extend(self.runtime.all().into_iter().filter(|it| it.source().uses(&spec)));
-        })?;
-        self.catalog.replace(spec, loaded);
-        Ok(())
+        match self.runtime.load(&spec).await {
+            Ok(loaded) => {
+                self.catalog.replace(spec, loaded);
+                Ok(())
+            }
+            Err(error) => {
+                let users = self.runtime.all().into_iter().filter(|open| open.source().uses(&spec));
+                self.outdated.extend(users);
+                Err(error)
+            }
+        }
     }
 
     /// Returns the provider of a `seal` stanza: the running one, or a new one that the caller must check.
@@ -97,15 +127,15 @@ impl<'r> StagedProviders<'r> {
         name: &str,
         label: &str,
         settings: Settings,
-    ) -> Result<(Arc<dyn Seal>, Change), Error> {
+    ) -> Result<StagedSeal, Error> {
         let source = Source::new(&self.catalog, ProviderKind::Seal, label, settings)?;
 
         // An instance cannot be kept if it closes for the replacement of an earlier stanza.
-        if let Some((open, seal)) = self.runtime.running_seal(&source)
-            && !self.handovers.iter().any(|(it, _)| Arc::ptr_eq(it, &open))
+        if let Some(RunningSeal { provider, seal }) = self.runtime.running_seal(&source)
+            && !self.handovers.iter().any(|handover| Arc::ptr_eq(&handover.running, &provider))
         {
-            self.seals.push(open);
-            return Ok((seal, Change::None));
+            self.seals.push(provider);
+            return Ok(StagedSeal { seal, change: Change::None });
         }
 
         let old = self.runtime.running(ProviderKind::Seal, name);
@@ -115,25 +145,37 @@ impl<'r> StagedProviders<'r> {
         self.runtime.rejections.allow_retry(source.clone());
         let mut opened = self.runtime.open_seal(&source).await;
 
-        // A conflict means that only one instance may be open. The old one makes way, unless an
-        // earlier stanza has kept it.
+        // A conflict means that only one instance may be open.
         if opened.as_ref().is_err_and(|error| error.kind == ErrorKind::Conflict)
             && let Some(old) = &old
-            && let Contract::Seal(exclusive) = &old.contract
-            && !self.seals.iter().any(|kept| Arc::ptr_eq(kept, old))
+            && let Some(successor) = self.stage_handover(old, &source)
         {
-            let (successor, handover) = exclusive.seal.successor(source.clone());
-            self.handovers.push((Arc::clone(old), handover));
             opened = Ok(successor);
         }
-
         let opened = opened.map_err(|error| source.open_error(error))?;
+
         let metrics = ProviderMetrics::new(ProviderKind::Seal, label);
         let seal = Arc::new(MeasuredSeal::new(opened, &metrics));
         let new = OpenProvider::new(name, source, Contract::Seal(Arc::clone(&seal)), metrics);
-        new.state.lock().generation += old.map_or(0, |old| old.state.lock().generation);
+        let old_generation = old.map_or(0, |old| old.state.lock().generation);
+        new.state.lock().generation += old_generation;
+
         self.seals.push(new);
-        Ok((seal, Change::Replaced))
+        Ok(StagedSeal { seal, change: Change::Replaced })
+    }
+
+    /// Returns a seal whose first call closes `old`, and opens `source` in its place. Returns
+    /// `None` if an earlier stanza has kept `old`.
+    fn stage_handover(&mut self, old: &Arc<OpenProvider>, source: &Source) -> Option<RetryingSeal> {
+        let Contract::Seal(exclusive) = &old.contract else { return None };
+        if contains(&self.seals, old) {
+            return None;
+        }
+
+        let successor = exclusive.seal.successor(source.clone());
+        let running = Arc::clone(old);
+        self.handovers.push(StagedHandover { running, _handover: successor.handover });
+        Some(successor.seal)
     }
 
     /// Checks the provider of the `ha_storage` stanza, or checks and replaces that of the `storage`
@@ -147,6 +189,7 @@ impl<'r> StagedProviders<'r> {
         let Some(open) = self.runtime.running(kind, label) else {
             return Ok(Change::NeedsRestart);
         };
+
         let old = open.source();
         let new = Source::new(&self.catalog, kind, label, settings)?;
         if new == old && open.has_instance() {
@@ -159,6 +202,8 @@ impl<'r> StagedProviders<'r> {
         self.outdated.push(Arc::clone(&open));
         let Err(why) = self.replace(&open, &new).await else { return Ok(Change::Replaced) };
         open.state.lock().reload_error = Some(why.clone());
+
+        // Only a new plugin file that does not pass fails the whole reload.
         if new.plugin.is_none() {
             tracing::warn!(%kind, name = label, error = why, "the provider keeps its old settings");
             return Ok(Change::NeedsRestart);
@@ -171,20 +216,22 @@ impl<'r> StagedProviders<'r> {
 
     /// Puts the new providers into service. An old seal closes when its last user drops it.
     pub fn commit(self) {
-        if let Some((open, source, new)) = self.ha_lock
-            && let Contract::HaLock(lock) = &open.contract
+        if let Some(StagedLock { running, source, new }) = self.ha_lock
+            && let Contract::HaLock(lock) = &running.contract
         {
             lock.replace(Some(new));
-            open.record_replacement(source);
+            running.record_replacement(source);
+        }
+
+        let mut all = self.runtime.all();
+        for seal in self.seals.iter().filter(|seal| !contains(&all, seal)) {
+            seal.log_replacement();
         }
 
         // This also removes the seals that have no stanza any more.
-        let mut all = self.runtime.all();
-        for seal in self.seals.iter().filter(|new| !all.iter().any(|it| Arc::ptr_eq(it, new))) {
-            seal.log_replacement();
-        }
-        all.retain(|it| it.kind != ProviderKind::Seal);
+        all.retain(|open| open.kind != ProviderKind::Seal);
         all.extend(self.seals);
+
         *self.runtime.open.lock() = all;
         *self.runtime.catalog.lock() = self.catalog;
     }
@@ -207,7 +254,7 @@ impl<'r> StagedProviders<'r> {
         match &open.contract {
             Contract::Storage(storage) => {
                 let is_shared = storage.ha_lock.is_some()
-                    || self.runtime.all().iter().any(|it| it.kind == ProviderKind::HaLock);
+                    || self.runtime.all().iter().any(|open| open.kind == ProviderKind::HaLock);
                 StorageReload { provider: open, storage, is_shared, service }.run(new).await?;
                 open.record_replacement(new.clone());
             }
@@ -215,7 +262,9 @@ impl<'r> StagedProviders<'r> {
                 let opened = new.open().await.map_err(|error| cannot_open(&error))?;
                 let lock = opened.ha_lock.ok_or("the new version provides no HA lock")?;
                 ha_lock::check(old.plugin().as_deref(), lock.as_ref(), service).await?;
-                self.ha_lock = Some((Arc::clone(open), new.clone(), lock));
+
+                let running = Arc::clone(open);
+                self.ha_lock = Some(StagedLock { running, source: new.clone(), new: lock });
             }
             Contract::Seal(_) => return Err("a seal is no backend".to_owned()),
         }
@@ -223,6 +272,11 @@ impl<'r> StagedProviders<'r> {
     }
 }
 
+fn contains(providers: &[Arc<OpenProvider>], wanted: &Arc<OpenProvider>) -> bool {
+    providers.iter().any(|provider| Arc::ptr_eq(provider, wanted))
+}
+
+/// Reports whether the new settings of a local storage name another data directory.
 fn has_other_directory(old: &Source, new: &Source) -> bool {
     let Some(name) = new.provider.properties().directory_setting else { return false };
     old.settings.clone().take(name) != new.settings.clone().take(name)
@@ -239,7 +293,9 @@ async fn check_tables_exist(new: &Source, service: Service) -> Result<(), String
     let late = |_| Err(plugin_api::Error::new(ErrorKind::Timeout, "its service does not respond"));
     match opening.await.unwrap_or_else(late) {
         Ok(Existing::NoTables(_)) => return Err("the new settings select new tables".to_owned()),
-        Ok(Existing::Open(Opened { storage: Some(it), .. })) => storage::close(it.as_ref()).await,
+        Ok(Existing::Open(Opened { storage: Some(opened), .. })) => {
+            storage::close(opened.as_ref()).await
+        }
         // A conflict means that another server uses the data, so closing the old instance is useless.
         Err(error) if service == Service::MayDiffer => return Err(cannot_open(&error)),
         _ => (),
@@ -251,13 +307,7 @@ impl Runtime {
     /// Loads a plugin's file, unless it is loaded already. Native libraries are never unloaded, so
     /// a second copy would waste memory.
     async fn load(&self, spec: &PluginSpec) -> Result<LoadedPlugin, Error> {
-        let mut known: Vec<_> = self.all().iter().filter_map(|it| it.source().plugin).collect();
-        known.extend_from_slice(self.catalog().loaded());
-        known.extend_from_slice(&self.last_loaded.lock());
-
-        let tls_digest = spec.tls_digest();
-        let same = known.into_iter().find(|(it, file)| it == spec && file.tls_digest == tls_digest);
-        if let Some((_, loaded)) = same {
+        if let Some(loaded) = self.find_loaded(spec) {
             return Ok(loaded);
         }
 
@@ -270,9 +320,23 @@ impl Runtime {
         tracing::info!(kind = %spec.kind, plugin = spec.name, "plugin loaded");
 
         let mut last = self.last_loaded.lock();
-        last.retain(|(it, _)| (it.kind, &it.name) != (spec.kind, &spec.name));
+        last.retain(|(known, _)| known.kind != spec.kind || known.name != spec.name);
         last.push((spec.clone(), loaded.clone()));
         Ok(loaded)
+    }
+
+    /// Returns a plugin that was loaded with this stanza and with the current content of its TLS
+    /// files.
+    fn find_loaded(&self, spec: &PluginSpec) -> Option<LoadedPlugin> {
+        let mut known: Vec<_> = self.all().iter().filter_map(|open| open.source().plugin).collect();
+        known.extend_from_slice(self.catalog().loaded());
+        known.extend_from_slice(&self.last_loaded.lock());
+
+        let tls_digest = spec.tls_digest();
+        known
+            .into_iter()
+            .find(|(known, loaded)| known == spec && loaded.tls_digest == tls_digest)
+            .map(|(_, loaded)| loaded)
     }
 }
 
@@ -282,20 +346,25 @@ impl OpenProvider {
         state.generation += 1;
         state.opened_at = Timestamp::now();
         state.source = source;
+        // `log_replacement` takes the lock again.
         drop(state);
+
         self.log_replacement();
     }
 
     fn log_replacement(&self) {
         let generation = self.state.lock().generation;
         let Source { kind, label, plugin, .. } = self.source();
-        match plugin {
-            _ if generation == 1 => (),
+        // The first instance of a new stanza replaces nothing.
+        if generation == 1 {
+            return;
+        }
+
+        if plugin.is_some() {
             // Scripts wait for this line.
-            Some(_) => {
-                tracing::info!(%kind, plugin = label, generation, "plugin replaced by its new version")
-            }
-            None => tracing::info!(%kind, name = self.name, generation, "provider replaced"),
+            tracing::info!(%kind, plugin = label, generation, "plugin replaced by its new version");
+        } else {
+            tracing::info!(%kind, name = self.name, generation, "provider replaced");
         }
     }
 }
@@ -304,6 +373,7 @@ fn cannot_open(error: &plugin_api::Error) -> String {
     format!("the new version cannot be opened: {error}")
 }
 
-fn op() -> Op {
+/// Returns the deadline for one call that checks an instance.
+fn check_op() -> Op {
     Op::within(CHECK_TIME_MAX)
 }

@@ -20,18 +20,22 @@ pub(super) struct SeenEntries {
 }
 
 impl SeenEntries {
+    /// Records an entry as the newest one.
     pub(super) fn record_entry(&mut self, key: &str, entry: &Entry) {
         self.recent.retain(|(known, _)| known != key);
         self.recent.truncate(RECENT_MAX - 1);
         self.recent.push_front((key.to_owned(), entry.clone()));
     }
 
+    /// Records the entries that a batch has stored. Forgets the keys that it has deleted, and
+    /// those whose value is now unknown.
     pub(super) fn record_writes(&mut self, writes: &[Write], result: &Result<Vec<Version>>) {
         let versions = match result {
             Ok(versions) => versions.as_slice(),
             Err(error) if error.maybe_applied => &[],
             Err(_) => return,
         };
+
         for (index, write) in writes.iter().enumerate() {
             if let (Write::Put(key, value), Some(version)) = (write, versions.get(index)) {
                 let entry = Entry { value: value.clone(), version: *version };

@@ -13,6 +13,7 @@ use tokio::{
 pub(super) struct Slot {
     /// The plugin in use. `None` while its old version is closed and the new one is not open yet.
     current: ArcSwapOption<Generation>,
+    /// Wakes the calls that wait while `current` is `None`.
     filled: Notify,
 }
 
@@ -34,8 +35,10 @@ impl Slot {
         if let Some(generation) = self.current.load_full() {
             return Ok(generation);
         }
+
         let waiting = async {
             loop {
+                // Created before the check, so that no notification in between is lost.
                 let filled = self.filled.notified();
                 if let Some(generation) = self.current.load_full() {
                     return generation;
@@ -83,6 +86,7 @@ impl Generation {
     /// Waits for the running calls of a generation that has left its slot.
     pub(super) async fn wait_for_calls(self: Arc<Self>, time_max: Duration) -> Result<(), Elapsed> {
         let mut alive = self.alive.subscribe();
+        // The channel cannot close while this function holds a reference to the generation.
         drop(self);
         timeout(time_max, alive.changed()).await.map(drop)
     }

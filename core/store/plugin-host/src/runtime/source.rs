@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use plugin_api::{Opened, Placement, Provider, Settings};
 
-use crate::{Catalog, Error, LoadedPlugin, PluginSpec, ProviderKind};
+use crate::{Catalog, Error, LoadedPlugin, PluginSpec, ProviderKind, compat};
 
 /// Everything that opens the provider of one stanza. A reload replaces the provider if this changes.
 #[derive(Clone)]
@@ -15,6 +15,7 @@ pub(super) struct Source {
     pub(super) provider: Arc<dyn Provider>,
     /// The native or WASM file that contains the provider.
     pub(super) plugin: Option<(PluginSpec, LoadedPlugin)>,
+    /// Whether the provider runs as a separate program.
     is_program: bool,
 }
 
@@ -43,27 +44,29 @@ impl Source {
         Error::Open { kind: self.kind, label: self.label.clone(), source }
     }
 
+    /// Reports whether two sources have the same label and run the same code.
     pub(super) fn has_code_of(&self, other: &Self) -> bool {
-        let code = |it: &Self| match &it.plugin {
-            Some((_, loaded)) => Some(Arc::as_ptr(&loaded.provider).cast::<()>()),
-            None => it.is_program.then(|| Arc::as_ptr(&it.provider).cast::<()>()),
-        };
-        self.label == other.label && code(self) == code(other)
+        self.label == other.label && self.code_address() == other.code_address()
+    }
+
+    /// Returns an address that identifies the loaded plugin file or program. Returns `None` for a
+    /// bundled provider, whose code cannot change.
+    fn code_address(&self) -> Option<*const ()> {
+        match &self.plugin {
+            Some((_, loaded)) => Some(Arc::as_ptr(&loaded.provider).cast()),
+            None => self.is_program.then(|| Arc::as_ptr(&self.provider).cast()),
+        }
     }
 
     /// Reports whether the provider comes from any version of this plugin.
     pub(super) fn uses(&self, spec: &PluginSpec) -> bool {
-        self.plugin.as_ref().is_some_and(|(it, _)| it.kind == spec.kind && it.name == spec.name)
+        self.plugin.as_ref().is_some_and(|(own, _)| own.kind == spec.kind && own.name == spec.name)
     }
 
     /// Fails for a storage plugin that serves only a single node.
     pub(super) fn check_serves_cluster(&self) -> Result<(), Error> {
-        match self.plugin.as_ref().and_then(|(_, loaded)| loaded.earlier_contract) {
-            Some(contract) if self.kind == ProviderKind::Storage => {
-                Err(Error::SingleNode { storage: self.label.clone(), contract })
-            }
-            _ => Ok(()),
-        }
+        let earlier = self.plugin.as_ref().and_then(|(_, loaded)| loaded.earlier_contract);
+        compat::check_serves_cluster(earlier, self.kind, &self.label)
     }
 
     /// Reports whether the data lives in the open instance, so that no other instance can take over.

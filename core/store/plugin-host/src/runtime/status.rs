@@ -19,14 +19,16 @@ impl Runtime {
     pub fn status(&self) -> Vec<Map<String, Value>> {
         let open = self.all();
         let catalog = self.catalog();
+
         let mut all = Vec::new();
         for open in &open {
             let source = open.source();
             let plugin = source.plugin.as_ref();
             all.push(status(open.kind, &source.label, plugin, Some(open), &catalog));
         }
+
         for plugin @ (spec, _) in catalog.loaded() {
-            if !open.iter().any(|it| it.source().uses(spec)) {
+            if !open.iter().any(|open| open.source().uses(spec)) {
                 all.push(status(spec.kind, &spec.name, Some(plugin), None, &catalog));
             }
         }
@@ -34,6 +36,7 @@ impl Runtime {
     }
 }
 
+/// Returns the status of one provider. `loaded` is its plugin file, and `open` its instance.
 fn status(
     kind: ProviderKind,
     name: &str,
@@ -42,40 +45,65 @@ fn status(
     catalog: &Catalog,
 ) -> Map<String, Value> {
     let origin = catalog.origin(kind, name);
-    let mut all = Map::new();
-    let mut add = |name: &str, value: Value| _ = all.insert(name.to_owned(), value);
-    add("kind", json!(kind.to_string()));
-    add("name", json!(name));
-    add("in_use", json!(open.is_some()));
-    add("loader", json!(loaded.map_or(origin.to_owned(), |(_, it)| it.loader.to_string())));
-    if let Some((spec, loaded)) = loaded {
-        add("path", json!(spec.path.display().to_string()));
-        add("sha256", json!(hex::encode(loaded.digest)));
-        add("manifest", json!(loaded.manifest));
-        add("grants", spec.grants.iter().map(grant).collect());
-        add("limits", limits(&spec.limits));
-        let now = loaded.instances.now();
-        add("instances", json!({ "open": now.open, "busy": now.busy, "restarts": now.restarts }));
-        if let Some(report) = &loaded.report {
-            add("conformance", report.summary());
-        }
+    let loader = loaded.map_or(origin.to_owned(), |(_, plugin)| plugin.loader.to_string());
+
+    let mut fields = Map::new();
+    add(&mut fields, "kind", json!(kind.to_string()));
+    add(&mut fields, "name", json!(name));
+    add(&mut fields, "in_use", json!(open.is_some()));
+    add(&mut fields, "loader", json!(loader));
+
+    if let Some((spec, plugin)) = loaded {
+        add_plugin_file(&mut fields, spec, plugin);
     }
     if let Some(open) = open {
-        let claimed = match &open.contract {
-            Contract::Storage(storage) => json!(storage.capabilities()),
-            Contract::HaLock(_) | Contract::Seal(_) => Value::Null,
-        };
-        let verified = loaded.and_then(|(_, it)| it.report.as_ref()).map(|it| it.verified());
-        add("capabilities", json!({ "claimed": claimed, "verified": verified }));
-        let state = open.state.lock();
-        add("generation", json!(state.generation));
-        add("since", json!(state.opened_at.to_string()));
-        add("reload_error", json!(state.reload_error));
-        let calls = open.metrics.calls();
-        add("calls", calls.iter().map(|it| (it.operation.to_owned(), summary(it))).collect());
-        add("last_error", open.metrics.last_error().as_ref().map(error).unwrap_or_default());
+        add_instance(&mut fields, open, loaded.map(|(_, plugin)| plugin));
     }
-    all
+    fields
+}
+
+fn add_plugin_file(fields: &mut Map<String, Value>, spec: &PluginSpec, plugin: &LoadedPlugin) {
+    add(fields, "path", json!(spec.path.display().to_string()));
+    add(fields, "sha256", json!(hex::encode(plugin.digest)));
+    add(fields, "manifest", json!(plugin.manifest));
+    add(fields, "grants", spec.grants.iter().map(grant).collect());
+    add(fields, "limits", limits(&spec.limits));
+
+    let now = plugin.instances.now();
+    let instances = json!({ "open": now.open, "busy": now.busy, "restarts": now.restarts });
+    add(fields, "instances", instances);
+
+    if let Some(report) = &plugin.report {
+        add(fields, "conformance", report.summary());
+    }
+}
+
+fn add_instance(
+    fields: &mut Map<String, Value>,
+    open: &OpenProvider,
+    plugin: Option<&LoadedPlugin>,
+) {
+    let claimed = match &open.contract {
+        Contract::Storage(storage) => json!(storage.capabilities()),
+        Contract::HaLock(_) | Contract::Seal(_) => Value::Null,
+    };
+    let report = plugin.and_then(|plugin| plugin.report.as_ref());
+    let verified = report.map(|report| report.verified());
+    add(fields, "capabilities", json!({ "claimed": claimed, "verified": verified }));
+
+    let state = open.state.lock();
+    add(fields, "generation", json!(state.generation));
+    add(fields, "since", json!(state.opened_at.to_string()));
+    add(fields, "reload_error", json!(state.reload_error));
+
+    let calls = open.metrics.calls();
+    let by_operation = calls.iter().map(|calls| (calls.operation.to_owned(), summary(calls)));
+    add(fields, "calls", by_operation.collect());
+    add(fields, "last_error", open.metrics.last_error().as_ref().map(error).unwrap_or_default());
+}
+
+fn add(fields: &mut Map<String, Value>, name: &str, value: Value) {
+    fields.insert(name.to_owned(), value);
 }
 
 fn summary(calls: &CallSummary) -> Value {

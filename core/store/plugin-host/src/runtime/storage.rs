@@ -29,7 +29,7 @@ pub(super) struct ReloadableStorage {
     /// Test entry from a failed reload that left no version of the plugin open. The old version
     /// wrote it, and the next version must find it.
     pub(super) probe: Mutex<Option<Entry>>,
-    /// Empty for a permanent storage.
+    /// Entries that identify the data for a reload. Empty for a permanent storage.
     pub(super) seen: Mutex<SeenEntries>,
     get: Arc<OperationMetrics>,
     list: Arc<OperationMetrics>,
@@ -79,7 +79,10 @@ impl Storage for ReloadableStorage {
         let current = self.slot.current(op).await?;
         let timer = self.get.start();
         let found = timer.end(current.plugin.get(op, key).await)?;
-        if let Some(entry) = found.as_ref().filter(|_| self.permanent.is_none()) {
+
+        if self.permanent.is_none()
+            && let Some(entry) = &found
+        {
             self.seen.lock().record_entry(key, entry);
         }
         Ok(found)
@@ -100,6 +103,7 @@ impl Storage for ReloadableStorage {
             _ => self.apply.start(),
         };
         let applied = timer.end(current.plugin.apply(op, checks, writes).await);
+
         if self.permanent.is_none() {
             self.seen.lock().record_writes(writes, &applied);
         }

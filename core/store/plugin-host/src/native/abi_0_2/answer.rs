@@ -62,6 +62,7 @@ pub(in crate::native) unsafe fn decode(
         let Some(Answer { kind, flags, message, out, .. }) = read(answer) else {
             return answer::decode(library, call, ptr::null());
         };
+
         let current = SrAnswer {
             struct_size: struct_size::<SrAnswer>(),
             kind: if kind == structs::FENCED { ErrorKind::Internal as i32 } else { kind },
@@ -71,24 +72,25 @@ pub(in crate::native) unsafe fn decode(
             out: ptr::null(),
         };
         let converter = Converter { library, call, current };
+
         match call {
             _ if kind != abi::OK => converter.finish(None::<()>),
             NativeCall::Open { .. } => {
-                converter.finish(read(out.cast()).map(|it| opened(library, it)))
+                converter.finish(read(out.cast()).map(|old| opened(library, old)))
             }
             NativeCall::Get { .. } => converter.value(read(out.cast()), &mut buffers),
             NativeCall::Apply { writes, .. } => Ok(Output::Applied(versions(writes))),
             NativeCall::List { .. } => {
-                converter.finish(read(out.cast()).map(|it| page(it, &mut buffers)))
+                converter.finish(read(out.cast()).map(|old| page(old, &mut buffers)))
             }
             NativeCall::Status => {
-                converter.finish(read(out.cast()).map(|it| status(it, &mut buffers)))
+                converter.finish(read(out.cast()).map(|old| status(old, &mut buffers)))
             }
             NativeCall::Wrap { .. } => {
-                converter.finish(read(out.cast()).map(|it| blob(it, &mut buffers)))
+                converter.finish(read(out.cast()).map(|old| blob(old, &mut buffers)))
             }
             NativeCall::Unwrap { .. } | NativeCall::Random { .. } => {
-                converter.finish(read(out.cast()).map(|it| secret(it, &mut buffers)))
+                converter.finish(read(out.cast()).map(|old| secret(old, &mut buffers)))
             }
             _ => converter.finish(None::<()>),
         }
@@ -125,80 +127,92 @@ impl Converter<'_> {
             let Some(Value { found, value, .. }) = value else { return self.finish(None::<()>) };
             let value = buffers.take(value);
             let digest = if found == 0 { Version::NONE } else { Version::of_value(slice(value)?) };
-            let (struct_size, version) = (struct_size::<SrValue>(), SrBytes::of(digest.as_bytes()));
+
+            let struct_size = struct_size::<SrValue>();
+            let version = SrBytes::of(digest.as_bytes());
             self.finish(Some(SrValue { struct_size, found, value, version }))
         }
     }
 }
 
 /// Converts the result of `open`, which has the current layout but other bits for capabilities.
-fn opened(library: &Library, it: SrOpened) -> SrOpened {
+fn opened(library: &Library, old: SrOpened) -> SrOpened {
     let table = library.tables.get().and_then(|tables| tables.storage_0_2.as_ref());
-    let has_batches =
-        it.caps & structs::CAP_ATOMIC_BATCH != 0 && table.is_some_and(|it| it.apply.is_some());
-    let has_checks = has_batches && it.caps & structs::CAP_CHECKS != 0;
+    let has_apply = table.is_some_and(|table| table.apply.is_some());
+    let has_batches = old.caps & structs::CAP_ATOMIC_BATCH != 0 && has_apply;
+    let has_checks = has_batches && old.caps & structs::CAP_CHECKS != 0;
+
+    // The HA lock and the changes are left out, because such a storage serves a single node.
     SrOpened {
         struct_size: struct_size::<SrOpened>(),
-        interfaces: it.interfaces & !abi::HA_LOCK,
+        interfaces: old.interfaces & !abi::HA_LOCK,
         caps: if has_checks { abi::CAP_CHECKS } else { 0 },
-        max_batch_ops: if has_batches { it.max_batch_ops } else { 1 },
-        max_batch_bytes: if has_batches { it.max_batch_bytes } else { 0 },
-        ..it
+        max_batch_ops: if has_batches { old.max_batch_ops } else { 1 },
+        max_batch_bytes: if has_batches { old.max_batch_bytes } else { 0 },
+        ..old
     }
 }
 
 /// Returns the versions of the written keys: the digests of their values.
 fn versions(writes: &[Write]) -> Vec<Version> {
-    let version = |write: &Write| match write {
+    writes.iter().map(version_after).collect()
+}
+
+fn version_after(write: &Write) -> Version {
+    match write {
         Write::Put(_, value) => Version::of_value(value),
         Write::Delete(_) => Version::NONE,
-    };
-    writes.iter().map(version).collect()
+    }
 }
 
 /// Converts a page of a listing.
 ///
 /// # Safety
 ///
-/// `it` is the result of the plugin's `list`.
-unsafe fn page(it: Page, buffers: &mut Buffers) -> SrPage {
+/// `old` is the result of the plugin's `list`.
+unsafe fn page(old: Page, buffers: &mut Buffers) -> SrPage {
     // SAFETY: the caller's promise.
-    let packed = unsafe { buffers.take(it.packed) };
+    let packed = unsafe { buffers.take(old.packed) };
     let struct_size = struct_size::<SrPage>();
-    SrPage { struct_size, count: it.count, more: it.more, reserved: 0, packed }
+    SrPage { struct_size, count: old.count, more: old.more, reserved: 0, packed }
 }
 
 /// Converts the status of a seal.
 ///
 /// # Safety
 ///
-/// `it` is the result of the plugin's `status`.
-unsafe fn status(it: SealStatus, buffers: &mut Buffers) -> SrSealStatus {
+/// `old` is the result of the plugin's `status`.
+unsafe fn status(old: SealStatus, buffers: &mut Buffers) -> SrSealStatus {
     // SAFETY: the caller's promise.
-    let (key_id, detail) = unsafe { (buffers.take(it.key_id), buffers.take(it.detail)) };
-    SrSealStatus { struct_size: struct_size::<SrSealStatus>(), healthy: it.healthy, key_id, detail }
+    let (key_id, detail) = unsafe { (buffers.take(old.key_id), buffers.take(old.detail)) };
+    SrSealStatus {
+        struct_size: struct_size::<SrSealStatus>(),
+        healthy: old.healthy,
+        key_id,
+        detail,
+    }
 }
 
 /// Converts a wrapped secret.
 ///
 /// # Safety
 ///
-/// `it` is the result of the plugin's `wrap`.
-unsafe fn blob(it: Wrapped, buffers: &mut Buffers) -> SrBlob {
+/// `old` is the result of the plugin's `wrap`.
+unsafe fn blob(old: Wrapped, buffers: &mut Buffers) -> SrBlob {
     // SAFETY: the caller's promise.
     let (ciphertext, iv, key_id) =
-        unsafe { (buffers.take(it.ciphertext), buffers.take(it.iv), buffers.take(it.key_id)) };
+        unsafe { (buffers.take(old.ciphertext), buffers.take(old.iv), buffers.take(old.key_id)) };
     let struct_size = struct_size::<SrBlob>();
-    SrBlob { struct_size, reserved: 0, mechanism: it.mechanism, ciphertext, iv, key_id }
+    SrBlob { struct_size, reserved: 0, mechanism: old.mechanism, ciphertext, iv, key_id }
 }
 
 /// Converts an unwrapped secret or random bytes.
 ///
 /// # Safety
 ///
-/// `it` is the result of the plugin's `unwrap` or `random`.
-unsafe fn secret(it: Secret, buffers: &mut Buffers) -> SrSecret {
+/// `old` is the result of the plugin's `unwrap` or `random`.
+unsafe fn secret(old: Secret, buffers: &mut Buffers) -> SrSecret {
     // SAFETY: the caller's promise.
-    let bytes = unsafe { buffers.take(it.bytes) };
+    let bytes = unsafe { buffers.take(old.bytes) };
     SrSecret { struct_size: struct_size::<SrSecret>(), reserved: 0, bytes }
 }

@@ -26,6 +26,7 @@ impl StorageTable {
                 "its storage lacks the function \"get\", \"put\", \"delete\" or \"list\"",
             ));
         }
+
         let struct_size = struct_size::<SrStorage>();
         Ok(SrStorage { struct_size, reserved: 0, get, list, apply: None, changes: None, health })
     }
@@ -38,19 +39,22 @@ impl StorageTable {
         checks: &[Check],
         writes: &[Write],
     ) -> bool {
-        let (h, cx) = (arguments.handle.0, ptr::from_ref(&arguments.context));
+        let handle = arguments.handle.0;
+        let context = ptr::from_ref(&arguments.context);
         let text = |text: &String| bytes_of(text.as_bytes());
+        let no_fence = ptr::null();
+
         // SAFETY: the arguments have the types of the header. `arguments` owns them until the
         // function has returned and the call is completed (R3).
         let called = unsafe {
             match (checks, writes) {
                 ([], [Write::Put(key, value)]) => {
-                    self.put.map(|put| put(h, text(key), bytes_of(value), ptr::null(), cx))
+                    self.put.map(|put| put(handle, text(key), bytes_of(value), no_fence, context))
                 }
                 ([], [Write::Delete(key)]) => {
-                    self.delete.map(|delete| delete(h, text(key), ptr::null(), cx))
+                    self.delete.map(|delete| delete(handle, text(key), no_fence, context))
                 }
-                _ => self.apply.map(|apply| apply(h, &raw const arguments.batch_0_2, cx)),
+                _ => self.apply.map(|apply| apply(handle, &raw const arguments.batch_0_2, context)),
             }
         };
         called.is_some()

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use plugin_api::{HaLock, Op};
 
-use super::{Service, op};
+use super::{Service, check_op};
 
 /// Lifetime of a test lock. It covers the calls of one check.
 const LOCK_TTL: Duration = Duration::from_secs(15);
@@ -18,30 +18,52 @@ pub(super) async fn check(
     new: &dyn HaLock,
     service: Service,
 ) -> Result<(), String> {
-    let (owner, rival) = (crypto::random::uuid(), crypto::random::uuid());
+    let owner = crypto::random::uuid();
+    let rival = crypto::random::uuid();
+
+    check_grants_free_lock(new, &owner).await?;
+    match old {
+        Some(old) => check_respects_held_lock(old, new, service, &owner, &rival).await,
+        None => Ok(()),
+    }
+}
+
+async fn check_grants_free_lock(new: &dyn HaLock, owner: &str) -> Result<(), String> {
     let key = format!("core/check-{owner}");
     let failed = |error| format!("a test of the new version's HA lock failed: {error}");
-    if new.acquire(op(), &key, &owner, LOCK_TTL).await.map_err(failed)?.is_none() {
+
+    let granted = new.acquire(check_op(), &key, owner, LOCK_TTL).await.map_err(failed)?;
+    if granted.is_none() {
         return Err("the new version does not grant a free HA lock".to_owned());
     }
-    new.release(op(), &key, &owner).await.map_err(failed)?;
-    let Some(old) = old else { return Ok(()) };
+    new.release(check_op(), &key, owner).await.map_err(failed)
+}
+
+/// Checks that the new version denies `rival` a lock that `owner` holds through the old version.
+async fn check_respects_held_lock(
+    old: &dyn HaLock,
+    new: &dyn HaLock,
+    service: Service,
+    owner: &str,
+    rival: &str,
+) -> Result<(), String> {
     let key = format!("core/check-{rival}");
-    if let Err(error) = old.acquire(op(), &key, &owner, LOCK_TTL).await {
+    if let Err(error) = old.acquire(check_op(), &key, owner, LOCK_TTL).await {
         return service.check_repair(&error);
     }
 
     // A slow service also denies the lock, so only a renewal proves that it is the same one.
     let is_unknown = service == Service::MayDiffer
-        && !matches!(new.renew(op(), &key, &owner, LOCK_TTL).await, Ok(Some(_)));
-    let taken = new.acquire(Op::within(CONTENTION_TIME), &key, &rival, LOCK_TTL).await;
+        && !matches!(new.renew(check_op(), &key, owner, LOCK_TTL).await, Ok(Some(_)));
+    let taken = new.acquire(Op::within(CONTENTION_TIME), &key, rival, LOCK_TTL).await;
+
     // A test lock that is not released expires.
-    drop(old.release(op(), &key, &owner).await);
+    drop(old.release(check_op(), &key, owner).await);
     if is_unknown || matches!(taken, Ok(Some(_))) {
-        drop(new.release(op(), &key, &rival).await);
+        drop(new.release(check_op(), &key, rival).await);
         return Err(
             "the new version does not see the HA locks of the old one; check its settings, \
-                    or stop all nodes to change the lock service"
+             or stop all nodes to change the lock service"
                 .to_owned(),
         );
     }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use plugin_api::Declaration;
+
 use crate::runtime::{is_denial, source::Source};
 
 /// Settings that belong to a login, although they are not secret. This list and the next one apply
@@ -23,6 +25,7 @@ pub(super) enum Service {
 }
 
 impl Service {
+    /// Compares the source of a running instance with the source of its replacement.
     pub(super) fn between(old: &Source, new: &Source) -> Self {
         if old.plugin.is_some() && new.plugin.is_some() {
             Self::OfPlugin
@@ -46,37 +49,49 @@ impl Service {
     }
 }
 
+/// Returns the settings that may select a service or its data.
 fn without_credentials(source: &Source) -> BTreeMap<String, String> {
     let declaration = source.provider.declaration();
-    let has_marks = declaration.settings.iter().any(|it| it.is_credential);
-    let is_credential = |name: &str| {
-        let declared = declaration.setting(name);
-        if has_marks {
-            return declared.is_some_and(|it| it.is_credential);
-        }
-
-        let has_ending = CREDENTIALS.iter().any(|ending| name.to_lowercase().ends_with(ending));
-        LOGIN.contains(&name) || (has_ending && declared.is_some_and(|it| it.is_secret))
-    };
 
     let mut settings = source.settings.clone().into_values();
-    settings.retain(|name, _| !is_credential(name));
+    settings.retain(|name, _| !is_credential(declaration, name));
     settings.into_iter().map(|(name, value)| (name, without_password(&value))).collect()
+}
+
+/// Reports whether a setting holds only a credential. Decides by the setting's name if the provider
+/// marks no setting as a credential.
+fn is_credential(declaration: Declaration, name: &str) -> bool {
+    let declared = declaration.setting(name);
+    let marks_credentials = declaration.settings.iter().any(|setting| setting.is_credential);
+    if marks_credentials {
+        return declared.is_some_and(|setting| setting.is_credential);
+    }
+
+    let has_ending = CREDENTIALS.iter().any(|ending| name.to_lowercase().ends_with(ending));
+    let is_secret = declared.is_some_and(|setting| setting.is_secret);
+    LOGIN.contains(&name) || (has_ending && is_secret)
 }
 
 /// Removes the password from a URL or a list of parameters. The user stays, because it can select
 /// a schema.
 fn without_password(text: &str) -> String {
-    let mut kept = String::from_iter(
-        text.split_inclusive([' ', '?', '&', ';']).filter(|it| !it.starts_with("password=")),
-    );
-    if let Some((_, rest)) = text.split_once("://")
-        && let Some((login, _)) = rest.split(['/', '?']).next().and_then(|it| it.rsplit_once('@'))
-        && let Some((user, _)) = login.split_once(':')
+    let parameters = text.split_inclusive([' ', '?', '&', ';']);
+    let mut kept: String = parameters.filter(|part| !part.starts_with("password=")).collect();
+
+    if let Some(login) = login_of_url(text)
+        && let Some((user, _password)) = login.split_once(':')
     {
         kept = kept.replacen(&format!("://{login}@"), &format!("://{user}@"), 1);
     }
     kept
+}
+
+/// Returns the part `user:password` or `user` of a URL. The password may contain `@`.
+fn login_of_url(text: &str) -> Option<&str> {
+    let (_scheme, rest) = text.split_once("://")?;
+    let authority = rest.split(['/', '?']).next()?;
+    let (login, _host) = authority.rsplit_once('@')?;
+    Some(login)
 }
 
 #[cfg(test)]

@@ -8,10 +8,10 @@ use std::{sync::Arc, time::Duration};
 
 use plugin_api::{Bytes, Entry, ErrorKind, HaLock, Opened, Storage};
 
-use super::{RUNNING_CALLS_MAX, Service, cannot_open, ha_lock, op};
+use super::{RUNNING_CALLS_MAX, Service, cannot_open, check_op, ha_lock};
 use crate::{
     ha_enabled,
-    runtime::{OpenProvider, source::Source, storage::ReloadableStorage},
+    runtime::{OpenProvider, OpenedStorage, source::Source, storage::ReloadableStorage},
 };
 
 /// Prefix of the storage key for testing a plugin reload. The old version writes the entry, and the
@@ -22,9 +22,6 @@ const PROBE_PREFIX: &str = "core/plugin-reload-probe-";
 const REOPEN_TRIES: u32 = 50;
 /// Pause between two attempts to reopen the old plugin version after a failed reload.
 const REOPEN_PAUSE: Duration = Duration::from_millis(200);
-
-/// An opened storage, and the HA lock of the same plugin.
-type StorageAndLock = (Arc<dyn Storage>, Option<Arc<dyn HaLock>>);
 
 /// The reload of an open storage. Errors are texts that say why the old version stays.
 pub(super) struct StorageReload<'r> {
@@ -47,7 +44,11 @@ impl StorageReload<'_> {
         }
 
         match new.open().await {
-            Ok(opened) => self.replace(self.check_beside_old(opened).await?).await,
+            Ok(opened) => {
+                let checked = self.check_beside_old(opened).await?;
+                self.replace(checked).await;
+            }
+            // A conflict means that only one instance may be open.
             Err(error) if error.kind == ErrorKind::Conflict => self.close_and_open(new).await?,
             Err(error) => return Err(cannot_open(&error)),
         }
@@ -55,17 +56,19 @@ impl StorageReload<'_> {
     }
 
     /// Checks a new version while the old one serves the calls.
-    async fn check_beside_old(&self, opened: Opened) -> Result<StorageAndLock, String> {
+    async fn check_beside_old(&self, opened: Opened) -> Result<OpenedStorage, String> {
         let Some(old) = self.storage.slot.plugin() else {
             // An earlier reload closed the old version. Its probe entry is still there.
             let probe = self.storage.probe.lock().clone().map(Probe);
             return self.check_or_close(opened, probe.as_ref(), None).await;
         };
+
         let probe = self.probe_of_old(old.as_ref()).await;
         if let (Err(_), Some(new)) = (&probe, &opened.storage) {
             close(new.as_ref()).await;
         }
         let probe = probe?;
+
         let old_lock = self.storage.ha_lock.as_ref().and_then(|lock| lock.plugin());
         let checked = self.check_or_close(opened, probe.as_ref(), old_lock.as_deref()).await;
         remove(probe.as_ref(), old.as_ref()).await;
@@ -73,7 +76,7 @@ impl StorageReload<'_> {
     }
 
     /// Sends the calls to a checked version, and closes the old one.
-    async fn replace(&self, (new, ha_lock): StorageAndLock) {
+    async fn replace(&self, OpenedStorage { storage: new, ha_lock }: OpenedStorage) {
         let left_over = self.storage.probe.lock().take().map(Probe);
         remove(left_over.as_ref(), new.as_ref()).await;
 
@@ -102,7 +105,10 @@ impl StorageReload<'_> {
             Ok(opened) => self.check_or_close(opened, probe.as_ref(), None).await,
             Err(error) => Err(cannot_open(&error)),
         };
+
+        // If neither version opens, the next reload needs the entry to recognize the data.
         *self.storage.probe.lock() = probe.map(|probe| probe.0);
+
         let why = match opened {
             Ok(new) => {
                 self.replace(new).await;
@@ -110,6 +116,7 @@ impl StorageReload<'_> {
             }
             Err(why) => why,
         };
+
         match self.reopen_old().await {
             Ok(old) => {
                 self.replace(old).await;
@@ -127,14 +134,16 @@ impl StorageReload<'_> {
         let slot = &self.storage.slot;
         let old = slot.plugin().ok_or("another process uses the data")?;
         let probe = self.probe_of_old(old.as_ref()).await?;
+
         if slot.empty(RUNNING_CALLS_MAX).await.is_err() {
             remove(probe.as_ref(), old.as_ref()).await;
             return Err("calls of the old version do not end, so it cannot be closed".to_owned());
         }
+
         // An old version that still works stays. A broken one must not prevent its repair.
         if let Err(error) = old.close().await
             && probe.is_some()
-            && old.health(op()).await.is_ok()
+            && old.health(check_op()).await.is_ok()
         {
             remove(probe.as_ref(), old.as_ref()).await;
             slot.replace(old);
@@ -143,7 +152,8 @@ impl StorageReload<'_> {
         Ok(probe)
     }
 
-    async fn reopen_old(&self) -> Result<StorageAndLock, String> {
+    /// Opens the old version again after the new one has failed.
+    async fn reopen_old(&self) -> Result<OpenedStorage, String> {
         let old = self.provider.source();
         let mut tries = 0;
         loop {
@@ -151,7 +161,7 @@ impl StorageReload<'_> {
             match old.open().await {
                 Ok(opened) => {
                     let storage = opened.storage.ok_or("it provides no storage")?;
-                    return Ok((storage, opened.ha_lock));
+                    return Ok(OpenedStorage { storage, ha_lock: opened.ha_lock });
                 }
                 Err(error) if tries >= REOPEN_TRIES => return Err(error.to_string()),
                 Err(_in_use) => tokio::time::sleep(REOPEN_PAUSE).await,
@@ -174,13 +184,13 @@ impl StorageReload<'_> {
         opened: Opened,
         probe: Option<&Probe>,
         old_lock: Option<&dyn HaLock>,
-    ) -> Result<StorageAndLock, String> {
+    ) -> Result<OpenedStorage, String> {
         let new = opened.storage.ok_or("the new version provides no storage")?;
         let checked = self.check(new.as_ref(), opened.ha_lock.as_deref(), probe, old_lock).await;
         if checked.is_err() {
             close(new.as_ref()).await;
         }
-        checked.map(|()| (new, opened.ha_lock))
+        checked.map(|()| OpenedStorage { storage: new, ha_lock: opened.ha_lock })
     }
 
     /// Checks that the new version is healthy, has the data and the HA lock of the old one, and writes.
@@ -192,23 +202,23 @@ impl StorageReload<'_> {
         old_lock: Option<&dyn HaLock>,
     ) -> Result<(), String> {
         const RESTART: &str = "restart the server to use it";
+
         if new.capabilities() != self.storage.capabilities() {
             return Err(format!("the new version has other capabilities; {RESTART}"));
         }
-        new.health(op()).await.map_err(|error| format!("the new version is unhealthy: {error}"))?;
+        new.health(check_op())
+            .await
+            .map_err(|error| format!("the new version is unhealthy: {error}"))?;
         let needs_lock = self.storage.ha_lock.is_some();
         if needs_lock && new_lock.is_none() {
             return Err(format!("the new version provides no HA lock; {RESTART}"));
         }
+
         match probe {
             Some(Probe(entry)) => expect_entry(new, &Probe::key(&entry.value), entry).await?,
             None => self.check_seen_entries(new).await?,
         }
-        let written = Probe::write(new).await;
-        let own = written.map_err(|it| format!("a test write of the new version failed: {it}"))?;
-        let checked = self.check_is_no_replica(&own).await;
-        remove(Some(&own), new).await;
-        checked?;
+        self.check_writes(new).await?;
 
         match new_lock.filter(|_| needs_lock) {
             Some(new_lock) => ha_lock::check(old_lock, new_lock, self.service).await,
@@ -216,11 +226,24 @@ impl StorageReload<'_> {
         }
     }
 
+    /// Checks that the new version can write, and that it writes to the data of the old one.
+    async fn check_writes(&self, new: &dyn Storage) -> Result<(), String> {
+        let failed = |error| format!("a test write of the new version failed: {error}");
+        let probe = Probe::write(new).await.map_err(failed)?;
+
+        let checked = self.check_is_no_replica(&probe).await;
+        remove(Some(&probe), new).await;
+        checked
+    }
+
     /// Checks that the old version sees a test entry of the new one. A replica that is prepared for
     /// a migration receives the writes of the old version, but sends none back.
     async fn check_is_no_replica(&self, Probe(entry): &Probe) -> Result<(), String> {
-        let old = self.storage.slot.plugin().filter(|_| self.service == Service::MayDiffer);
-        let Some(old) = old else { return Ok(()) };
+        if self.service != Service::MayDiffer {
+            return Ok(());
+        }
+        let Some(old) = self.storage.slot.plugin() else { return Ok(()) };
+
         let found = expect_entry(old.as_ref(), &Probe::key(&entry.value), entry).await;
         found.map_err(|_| "the old version does not see the writes of the new one".to_owned())
     }
@@ -229,9 +252,12 @@ impl StorageReload<'_> {
     /// entry of a shared storage, so there one of the recent entries is enough.
     async fn check_seen_entries(&self, new: &dyn Storage) -> Result<(), String> {
         let seen = self.storage.seen.lock().clone();
-        if let Some((key, entry)) = seen.last_write.as_ref().filter(|_| !self.is_shared) {
+        if !self.is_shared
+            && let Some((key, entry)) = &seen.last_write
+        {
             return expect_entry(new, key, entry).await;
         }
+
         let mut checked = Ok(());
         for (key, entry) in &seen.recent {
             checked = expect_entry(new, key, entry).await;
@@ -257,14 +283,14 @@ impl Probe {
     async fn write(storage: &dyn Storage) -> plugin_api::Result<Self> {
         let value: [u8; 16] = crypto::random::bytes();
         let value = Bytes::copy_from_slice(&value);
-        let version = storage.put(op(), &Self::key(&value), value.clone()).await?;
+        let version = storage.put(check_op(), &Self::key(&value), value.clone()).await?;
         Ok(Self(Entry { value, version }))
     }
 }
 
 /// Checks that the new version returns an entry of the old one.
 async fn expect_entry(new: &dyn Storage, key: &str, expected: &Entry) -> Result<(), String> {
-    let read = new.get(op(), key).await;
+    let read = new.get(check_op(), key).await;
     match read.map_err(|error| format!("a test read of the new version failed: {error}"))? {
         Some(entry) if entry == *expected => Ok(()),
         // Commits check versions that were read with the old plugin.
@@ -283,7 +309,7 @@ async fn expect_entry(new: &dyn Storage, key: &str, expected: &Entry) -> Result<
 async fn remove(probe: Option<&Probe>, storage: &dyn Storage) {
     let Some(Probe(entry)) = probe else { return };
     let key = Probe::key(&entry.value);
-    if let Err(error) = storage.delete(op(), &key).await {
+    if let Err(error) = storage.delete(check_op(), &key).await {
         tracing::warn!(
             %error,
             key,
@@ -292,6 +318,7 @@ async fn remove(probe: Option<&Probe>, storage: &dyn Storage) {
     }
 }
 
+/// Closes a version of a storage that is not in service. A failure is only logged.
 pub(super) async fn close(storage: &dyn Storage) {
     if let Err(error) = storage.close().await {
         tracing::warn!(

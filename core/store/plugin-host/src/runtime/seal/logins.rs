@@ -1,6 +1,10 @@
 //! Remembers the credentials that a KMS has rejected, so that no check or reload locks an HSM.
 
-use std::{path::Path, sync::Arc, time::SystemTime};
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::SystemTime,
+};
 
 use parking_lot::Mutex;
 use plugin_api::{Declaration, Error, ErrorKind, Result, Seal};
@@ -22,6 +26,7 @@ pub(super) struct Login {
     files: Vec<SystemTime>,
 }
 
+/// The result of opening a seal.
 type OpenResult = Result<Arc<dyn Seal>>;
 
 /// The rejected logins, each with the result of its `open`. That result stands in for further
@@ -34,12 +39,12 @@ pub(crate) struct Rejections {
 }
 
 /// Reports whether wrong logins with a setting can lock the service.
-fn is_pin(declaration: Declaration, is_file: bool, name: &str) -> bool {
-    let has_credentials = declaration.settings.iter().any(|it| it.is_credential);
+fn is_pin(declaration: Declaration, is_plugin_file: bool, name: &str) -> bool {
+    let marks_credentials = declaration.settings.iter().any(|setting| setting.is_credential);
     match (declaration.retry_rejected_credentials, declaration.setting(name)) {
-        (None, _) => is_file && sounds_like_pin(name),
-        (Some(false), Some(it)) if has_credentials => it.is_credential,
-        (Some(false), Some(it)) => it.is_secret,
+        (None, _) => is_plugin_file && sounds_like_pin(name),
+        (Some(false), Some(setting)) if marks_credentials => setting.is_credential,
+        (Some(false), Some(setting)) => setting.is_secret,
         (Some(_), _) => false,
     }
 }
@@ -49,38 +54,58 @@ pub(in crate::runtime) fn is_stop(error: &Error) -> bool {
     error.message.ends_with(STOPPED)
 }
 
-/// Protects plugin files that declare nothing about rejected credentials. A pinned certificate is no
-/// PIN, but a smart card has one.
+/// Reports whether the name of a setting suggests a PIN. This protects plugin files that declare
+/// nothing about rejected credentials.
 pub(super) fn sounds_like_pin(name: &str) -> bool {
-    let has = |word: &str| name.split('_').any(|it| it == word);
+    let has = |word: &str| name.split('_').any(|part| part == word);
+    // A pinned certificate is no PIN, but the smart card of a client certificate or key has one.
     let is_pinning =
         ["tls", "cert", "sha256"].into_iter().any(has) && !has("key") && !has("client");
     has("pin") && !is_pinning
+}
+
+/// Returns the paths of the files that the value of a setting may name. A sandboxed plugin sees a
+/// granted directory under the name of the grant, so each matching grant adds a path.
+fn possible_paths(source: &Source, value: &str) -> Vec<PathBuf> {
+    let path = value.trim_start_matches("file://");
+    let relative = Path::new(path.trim_start_matches('/'));
+
+    let mut paths = vec![PathBuf::from(path)];
+    for grant in source.plugin.iter().flat_map(|(spec, _)| &spec.grants) {
+        if let SandboxGrant::Dir { name, path: folder, .. } = grant
+            && let Ok(inside) = relative.strip_prefix(name.trim_start_matches('/'))
+        {
+            paths.push(folder.join(inside));
+        }
+    }
+    paths
+}
+
+/// Returns the modification time of a regular file, or `None` for any other path.
+fn modification_time(path: &Path) -> Option<SystemTime> {
+    let metadata = path.metadata().ok()?;
+    if metadata.is_file() { metadata.modified().ok() } else { None }
 }
 
 impl Login {
     pub(super) fn new(source: Source) -> Self {
         let settings = source.settings.clone().into_values();
         let declaration = source.provider.declaration();
-        let is_file = source.plugin.is_some();
-        let pins = settings.iter().filter(|(name, _)| is_pin(declaration, is_file, name));
-        let pins: Vec<_> = pins.map(|(_, value)| value.clone()).collect();
+        let is_plugin_file = source.plugin.is_some();
 
-        let mut paths = Vec::new();
-        for value in settings.values().filter(|it| pins.is_empty() || pins.contains(it)) {
-            let path = value.trim_start_matches("file://");
-            paths.push(Path::new(path).to_owned());
-            for grant in source.plugin.iter().flat_map(|(spec, _)| &spec.grants) {
-                if let SandboxGrant::Dir { name, path: folder, .. } = grant {
-                    let inside = Path::new(path.trim_start_matches('/'))
-                        .strip_prefix(name.trim_start_matches('/'));
-                    paths.extend(inside.map(|inside| folder.join(inside)));
-                }
-            }
-        }
+        let pins: Vec<String> = settings
+            .iter()
+            .filter(|(name, _)| is_pin(declaration, is_plugin_file, name))
+            .map(|(_, value)| value.clone())
+            .collect();
 
-        let files = paths.iter().flat_map(std::fs::metadata).filter(|it| it.is_file());
-        let files = files.flat_map(|it| it.modified()).collect();
+        let files = settings
+            .values()
+            .filter(|value| pins.is_empty() || pins.contains(value))
+            .flat_map(|value| possible_paths(&source, value))
+            .filter_map(|path| modification_time(&path))
+            .collect();
+
         Self { source, pins, files }
     }
 
@@ -97,10 +122,13 @@ impl Login {
 }
 
 impl Rejections {
+    /// Reports whether opening `source` would send a PIN that was rejected with other settings.
     pub(in crate::runtime) fn would_repeat_pin(&self, source: Source) -> bool {
         let new = Login::new(source);
         let has_same_pin =
             |(old, _): &(Login, OpenResult)| old.pins == new.pins && old.files == new.files;
+
+        // A login that is itself recorded gets its earlier result, and opens nothing.
         !new.pins.is_empty()
             && self.find(&new).is_none()
             && self.logins.lock().iter().any(has_same_pin)
@@ -119,11 +147,13 @@ impl Rejections {
         retried.truncate(REJECTIONS_MAX);
     }
 
+    /// Returns the result that stands in for opening a rejected login again.
     pub(super) fn find(&self, login: &Login) -> Option<OpenResult> {
         let logins = self.logins.lock();
         logins.iter().find(|(known, _)| known == login).map(|(_, opened)| opened.clone())
     }
 
+    /// Records a rejected login. Forgets the oldest one if the list is full.
     pub(super) fn add(&self, login: &Login, opened: OpenResult) {
         let mut all = self.logins.lock();
         all.retain(|(known, _)| known != login);
@@ -153,18 +183,17 @@ impl Rejections {
     /// Drops the rejected instances of a provider. Their logins stay rejected.
     pub(super) fn close(&self, label: &str) {
         let message = "the credentials were rejected; change the stanza, or a file that it names";
-        let is_open = |(login, opened): &&mut (Login, OpenResult)| {
-            login.source.label == label && opened.is_ok()
-        };
-        for (_, opened) in self.logins.lock().iter_mut().filter(is_open) {
-            *opened = Err(Error::new(ErrorKind::Unauthenticated, message));
+        for (login, opened) in self.logins.lock().iter_mut() {
+            if login.source.label == label && opened.is_ok() {
+                *opened = Err(Error::new(ErrorKind::Unauthenticated, message));
+            }
         }
     }
 
     /// Forgets the rejection of an instance, because a call of it has succeeded.
     pub(super) fn accept(&self, seal: &Arc<dyn Seal>) {
-        self.logins
-            .lock()
-            .retain(|(_, opened)| !opened.as_ref().is_ok_and(|it| Arc::ptr_eq(it, seal)));
+        let is_accepted =
+            |opened: &OpenResult| opened.as_ref().is_ok_and(|known| Arc::ptr_eq(known, seal));
+        self.logins.lock().retain(|(_, opened)| !is_accepted(opened));
     }
 }

@@ -1,4 +1,5 @@
-//! Opens a seal. After a failure, each call tries again, but not with credentials that could lock its service.
+//! Opens a seal. After a failure, each call tries again, but not with credentials that could lock
+//! its service.
 
 use std::{
     sync::{
@@ -43,6 +44,13 @@ pub(crate) struct Handover {
     closed: OnceCell<OwnedMutexGuard<State>>,
 }
 
+/// The replacement of a seal that allows only one instance.
+pub(in crate::runtime) struct Successor {
+    pub(in crate::runtime) seal: RetryingSeal,
+    /// The reload must keep this value, because `seal` has only a weak reference to it.
+    pub(in crate::runtime) handover: Arc<Handover>,
+}
+
 enum State {
     Closed,
     /// The attempt is a task, because it may take longer than the call that has started it.
@@ -50,9 +58,11 @@ enum State {
     Open(Arc<Instance>),
 }
 
+/// An open seal, and what its calls have shown about its credentials.
 struct Instance {
     login: Login,
     seal: Arc<dyn Seal>,
+    /// Whether the KMS has rejected the credentials. The next call then replaces this instance.
     is_rejected: AtomicBool,
     /// Whether a call has succeeded. Until then, calls that could lock the service take turns.
     is_accepted: AtomicBool,
@@ -61,8 +71,29 @@ struct Instance {
 
 impl Instance {
     fn new(login: Login, seal: Arc<dyn Seal>) -> Self {
-        let (is_rejected, is_accepted) = (false.into(), false.into());
-        Self { login, seal, is_rejected, is_accepted, turn: Mutex::default() }
+        Self {
+            login,
+            seal,
+            is_rejected: AtomicBool::new(false),
+            is_accepted: AtomicBool::new(false),
+            turn: Mutex::default(),
+        }
+    }
+}
+
+impl Handover {
+    /// Closes the old seal, and returns the lock that keeps it closed.
+    async fn close_old(&self) -> OwnedMutexGuard<State> {
+        let mut old = Arc::clone(&self.old).lock_owned().await;
+        *old = State::Closed;
+        old
+    }
+}
+
+impl State {
+    /// Starts an attempt to open a seal as a task.
+    fn opening(attempt: impl Future<Output = Result<Instance>> + Send + 'static) -> Self {
+        Self::Opening(tokio::spawn(crate::quiet::inherit(attempt)))
     }
 }
 
@@ -73,10 +104,10 @@ impl RetryingSeal {
         source: Source,
         rejections: Arc<Rejections>,
     ) -> Result<Self> {
-        let first = attempt(source.clone(), Arc::clone(&rejections));
-        let state = State::Opening(tokio::spawn(crate::quiet::inherit(first)));
-        let seal =
-            Self { source, rejections, state: Arc::new(state.into()), handover: Weak::new() };
+        let state = State::opening(attempt(source.clone(), Arc::clone(&rejections)));
+        let state = Arc::new(Mutex::new(state));
+        let seal = Self { source, rejections, state, handover: Weak::new() };
+
         match seal.instance(op).await {
             Err(error) if !error.retryable && !is_denial(&error) => Err(error),
             _ => Ok(seal),
@@ -84,48 +115,50 @@ impl RetryingSeal {
     }
 
     /// Returns a seal whose first call closes this one, and opens `source` in its place.
-    pub(in crate::runtime) fn successor(&self, source: Source) -> (Self, Arc<Handover>) {
+    pub(in crate::runtime) fn successor(&self, source: Source) -> Successor {
         let handover = Arc::new(Handover { old: Arc::clone(&self.state), closed: OnceCell::new() });
-        let rejections = Arc::clone(&self.rejections);
-        let state = Arc::new(State::Closed.into());
-        (Self { source, rejections, state, handover: Arc::downgrade(&handover) }, handover)
+        let seal = Self {
+            source,
+            rejections: Arc::clone(&self.rejections),
+            state: Arc::new(Mutex::new(State::Closed)),
+            handover: Arc::downgrade(&handover),
+        };
+        Successor { seal, handover }
     }
 
-    /// Returns the open instance, and opens one if necessary.
+    /// Returns the open instance, and opens one if necessary. Waits until the deadline at most.
     async fn instance(&self, op: Op) -> Result<Arc<Instance>> {
-        let opening = async {
-            if let Some(handover) = self.handover.upgrade() {
-                let close = || async {
-                    let mut old = Arc::clone(&handover.old).lock_owned().await;
-                    *old = State::Closed;
-                    old
-                };
-                handover.closed.get_or_init(close).await;
-            }
-
-            let mut state = self.state.lock().await;
-            loop {
-                match &mut *state {
-                    State::Closed => {
-                        let attempt = reopen(self.source.clone(), Arc::clone(&self.rejections));
-                        *state = State::Opening(tokio::spawn(crate::quiet::inherit(attempt)));
-                    }
-                    State::Opening(attempt) => {
-                        let panicked = |_| Error::new(ErrorKind::Panicked, "the seal has panicked");
-                        let opened = attempt.await.map_err(panicked);
-                        // If the attempt has failed, the next call starts another one.
-                        *state = State::Closed;
-                        *state = State::Open(Arc::new(opened??));
-                    }
-                    State::Open(instance) if instance.is_rejected.load(Ordering::Relaxed) => {
-                        *state = State::Closed;
-                    }
-                    State::Open(instance) => return Ok(Arc::clone(instance)),
-                }
-            }
-        };
         let late = |_| Error::new(ErrorKind::Timeout, "the seal is still opening; check its KMS");
-        timeout(op.remaining(), opening).await.map_err(late)?
+        timeout(op.remaining(), self.wait_until_open()).await.map_err(late)?
+    }
+
+    /// Advances the state until an instance is open or an attempt fails. If this future is dropped,
+    /// the attempt continues, and the next call waits for it.
+    async fn wait_until_open(&self) -> Result<Arc<Instance>> {
+        if let Some(handover) = self.handover.upgrade() {
+            handover.closed.get_or_init(|| handover.close_old()).await;
+        }
+
+        let mut state = self.state.lock().await;
+        loop {
+            match &mut *state {
+                State::Closed => {
+                    let attempt = reopen(self.source.clone(), Arc::clone(&self.rejections));
+                    *state = State::opening(attempt);
+                }
+                State::Opening(attempt) => {
+                    let panicked = |_| Error::new(ErrorKind::Panicked, "the seal has panicked");
+                    let opened = attempt.await.map_err(panicked);
+                    // If the attempt has failed, the next call starts another one.
+                    *state = State::Closed;
+                    *state = State::Open(Arc::new(opened??));
+                }
+                State::Open(instance) if instance.is_rejected.load(Ordering::Relaxed) => {
+                    *state = State::Closed;
+                }
+                State::Open(instance) => return Ok(Arc::clone(instance)),
+            }
+        }
     }
 
     /// Waits until a call may use an instance. At the start, the health check and the unseal would
@@ -138,6 +171,8 @@ impl RetryingSeal {
         let late =
             |_| Error::new(ErrorKind::Timeout, "the seal is still logging in; check its KMS");
         let turn = timeout(op.remaining(), instance.turn.lock()).await.map_err(late)?;
+
+        // The call that had the previous turn may have been rejected.
         self.rejections.find(&instance.login).transpose()?;
         Ok(Some(turn))
     }
@@ -198,6 +233,7 @@ async fn attempt(source: Source, rejections: Arc<Rejections>) -> Result<Instance
     Ok(Instance::new(login, opened.seal.ok_or_else(absent)?))
 }
 
+/// Reports whether the KMS has rejected the credentials for good.
 fn is_rejection(error: &Error) -> bool {
     error.kind == ErrorKind::Unauthenticated && !error.retryable
 }

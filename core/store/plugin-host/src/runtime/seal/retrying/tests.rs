@@ -109,7 +109,7 @@ async fn a_rejected_pin_gets_no_new_instance_until_its_file_changes() {
 async fn a_check_gets_the_running_instance_of_an_exclusive_seal() {
     let (runtime, hsm) = runtime(None);
     let mut start = StagedProviders::new(&runtime, runtime.catalog());
-    let (running, _) = start.seal("a", "hsm", Settings::default()).await.unwrap();
+    let running = start.seal("a", "hsm", Settings::default()).await.unwrap().seal;
     start.commit();
 
     *hsm.open_error.lock() = Some(ErrorKind::Conflict);

@@ -22,6 +22,11 @@ pub(super) struct EarlierStorage {
 impl EarlierStorage {
     /// Reads the checked keys, and returns the index of the first check that does not hold.
     async fn failed_check(&self, op: Op, checks: &[Check]) -> Result<Option<usize>> {
+        // A single check needs no read: no other check can have failed.
+        if checks.len() == 1 {
+            return Ok(Some(0));
+        }
+
         for (index, check) in checks.iter().enumerate() {
             let entry = self.adapter.get(op, check.key()).await?;
             if !check.holds(entry.as_ref().map(|entry| &entry.version)) {
@@ -48,15 +53,13 @@ impl Storage for EarlierStorage {
 
     async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {
         self.capabilities().check_batch(checks, writes)?;
+
         // A storage without atomic batches has no function that accepts an empty batch.
         if checks.is_empty() && writes.is_empty() {
             return Ok(Vec::new());
         }
-        // A version of another length never matches, and the plugin would call it invalid.
-        let can_hold = checks.iter().all(|check| match check {
-            Check::Absent(_) => true,
-            Check::VersionIs(_, version) => version.as_bytes().len() == DIGEST_BYTES,
-        });
+
+        let can_hold = checks.iter().all(can_hold);
         for _ in 0..ATTEMPTS_MAX {
             if can_hold {
                 match self.adapter.apply(op, checks, writes).await {
@@ -64,14 +67,14 @@ impl Storage for EarlierStorage {
                     result => return result,
                 }
             }
-            let failed =
-                if checks.len() == 1 { Some(0) } else { self.failed_check(op, checks).await? };
-            if let Some(index) = failed {
+
+            if let Some(index) = self.failed_check(op, checks).await? {
                 return Err(Error::check_failed(index));
             }
             // Another writer has restored the checked value. A conflict writes nothing, so the
             // batch can be sent again.
         }
+
         Err(Error::new(ErrorKind::Conflict, "other writers keep changing the checked keys"))
     }
 
@@ -81,6 +84,15 @@ impl Storage for EarlierStorage {
 
     async fn close(&self) -> Result<()> {
         self.adapter.close().await
+    }
+}
+
+/// Reports whether a check can hold at all. A version that is no digest never matches, and the
+/// plugin would reject it as invalid instead of reporting a conflict.
+fn can_hold(check: &Check) -> bool {
+    match check {
+        Check::Absent(_) => true,
+        Check::VersionIs(_, version) => version.as_bytes().len() == DIGEST_BYTES,
     }
 }
 

@@ -1,7 +1,8 @@
-//! Plugins that were built for the first contracts: C ABI 0.2 and WIT 0.1.
+//! Support for plugins that were built for the first contracts: C ABI 0.2 and WIT 0.1.
 //!
-//! Each form has an adapter that translates the calls: `native/abi_0_2` and `wasm/wit_0_1`. This
-//! module contains what both forms share.
+//! Each contract has an adapter that translates the calls. The adapter for ABI 0.2 is in
+//! `native/abi_0_2`, because only `native` may contain unsafe code. Both contracts differ from the
+//! current ones in the same ways:
 //!
 //! - The seal contract is the same as the current one.
 //! - A storage has no versions, and its checks compare the SHA-256 digest of a value. So the
@@ -16,7 +17,7 @@ use std::{fmt, sync::Arc};
 
 use plugin_api::{Error, ErrorKind, Opened, Provider, Result, Settings};
 
-use crate::{earlier::storage::EarlierStorage, ha_enabled};
+use crate::{ProviderKind, compat::storage::EarlierStorage, ha_enabled};
 
 /// An earlier version of the plugin contracts that the server loads through an adapter.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -36,7 +37,9 @@ impl EarlierContract {
         }
 
         let mut opened = ha_enabled::open(adapter, None, settings).await?;
-        opened.storage = opened.storage.map(|adapter| Arc::new(EarlierStorage { adapter }) as _);
+        if let Some(adapter) = opened.storage {
+            opened.storage = Some(Arc::new(EarlierStorage { adapter }));
+        }
         Ok(opened)
     }
 
@@ -58,16 +61,28 @@ impl fmt::Display for EarlierContract {
     }
 }
 
+/// Fails if a plugin of an earlier contract is used as the storage of a cluster.
+pub(crate) fn check_serves_cluster(
+    earlier: Option<EarlierContract>,
+    kind: ProviderKind,
+    label: &str,
+) -> Result<(), crate::Error> {
+    match (earlier, kind) {
+        (Some(contract), ProviderKind::Storage) => {
+            Err(crate::Error::SingleNode { storage: label.to_owned(), contract })
+        }
+        _ => Ok(()),
+    }
+}
+
 /// Fails if a plugin of an earlier contract is used as an HA lock.
 #[cfg(any(feature = "native", feature = "wasm"))]
 pub(crate) fn check_kind(
     earlier: Option<EarlierContract>,
-    kind: crate::ProviderKind,
+    kind: ProviderKind,
 ) -> Result<(), crate::LoadError> {
     match (earlier, kind) {
-        (Some(contract), crate::ProviderKind::HaLock) => {
-            Err(crate::LoadError::EarlierHaLock(contract))
-        }
+        (Some(contract), ProviderKind::HaLock) => Err(crate::LoadError::EarlierHaLock(contract)),
         _ => Ok(()),
     }
 }
