@@ -2,6 +2,7 @@
 
 mod chain;
 mod errors;
+mod profiles;
 mod propagation;
 mod reasons;
 mod stanza;
@@ -24,8 +25,9 @@ use plugin_api::{Error, Result};
 use tracing::{instrument::WithSubscriber, subscriber::NoSubscriber};
 
 pub use self::{
-    chain::{account, ca_file, endpoint_variant, profile_changes, sdk_config, variables},
+    chain::{account, ca_file, endpoint_variant, sdk_config, variables},
     errors::{explanation, is_temporary, retries},
+    profiles::profile_changes,
     propagation::Propagation,
     reasons::{credentials_failure, summary},
     stanza::{storage_account, storage_credentials},
@@ -70,16 +72,16 @@ impl Environment {
     /// Gets credentials from the variables, a profile, the pod, the task or the instance. `keys`
     /// says in an error how the user can give credentials directly.
     pub async fn credentials(&self, keys: &str) -> Result<Credentials> {
-        let missing = |cause: String| {
-            failed(format!(
-                "cannot get credentials ({cause}); give the machine or pod a role, or {keys}"
-            ))
-        };
         let provider = self.0.credentials_provider();
-        let provider = provider.ok_or_else(|| missing("no source".to_owned()))?;
+        let provider = provider.ok_or_else(|| no_credentials("no source", keys))?;
+
         let found = provider.provide_credentials().with_subscriber(NoSubscriber::new()).await;
-        found.map_err(|error| missing(credentials_failure(&error)))
+        found.map_err(|error| no_credentials(&credentials_failure(&error), keys))
     }
+}
+
+fn no_credentials(cause: &str, keys: &str) -> Error {
+    failed(format!("cannot get credentials ({cause}); give the machine or pod a role, or {keys}"))
 }
 
 impl Signer<'_> {
@@ -90,38 +92,47 @@ impl Signer<'_> {
         headers: &[(&str, &str)],
         body: String,
     ) -> Result<Request<Bytes>> {
-        let signing = || -> Result<_, BoxError> {
-            let identity = Identity::from(self.credentials.clone());
-            let parameters = SigningParams::builder()
-                .identity(&identity)
-                .region(self.region)
-                .name(self.service)
-                .time(SystemTime::now())
-                .settings(SigningSettings::default())
-                .build()?;
-
-            let mut request = Request::post(url);
-            for (name, value) in headers {
-                request = request.header(*name, *value);
-            }
-            let content = SignableBody::Bytes(body.as_bytes());
-            let signable = SignableRequest::new("POST", url, headers.iter().copied(), content)?;
-            let (signature, _) = sign(signable, &parameters.into())?.into_parts();
-            for (name, value) in signature.headers() {
-                request = request.header(name, value);
-            }
-            Ok(request.body(body.into())?)
-        };
-
+        let signing = || self.signed_post(url, headers, body);
         tracing::subscriber::with_default(NoSubscriber::new(), signing)
             .map_err(|error| failed(format!("cannot sign a request: {error}")))
+    }
+
+    fn signed_post(
+        &self,
+        url: &str,
+        headers: &[(&str, &str)],
+        body: String,
+    ) -> Result<Request<Bytes>, BoxError> {
+        let identity = Identity::from(self.credentials.clone());
+        let parameters = SigningParams::builder()
+            .identity(&identity)
+            .region(self.region)
+            .name(self.service)
+            .time(SystemTime::now())
+            .settings(SigningSettings::default())
+            .build()?;
+
+        let mut request = Request::post(url);
+        for (name, value) in headers {
+            request = request.header(*name, *value);
+        }
+
+        let content = SignableBody::Bytes(body.as_bytes());
+        let signable = SignableRequest::new("POST", url, headers.iter().copied(), content)?;
+        let (signature, _) = sign(signable, &parameters.into())?.into_parts();
+        for (name, value) in signature.headers() {
+            request = request.header(name, value);
+        }
+
+        Ok(request.body(body.into())?)
     }
 }
 
 /// Refuses a region that would change more than one label of a host name.
 pub fn check_region(region: &str) -> Result<()> {
-    match region.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-') {
-        true => Ok(()),
-        false => Err(Error::config("region must be a name such as eu-west-1")),
+    if region.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-') {
+        Ok(())
+    } else {
+        Err(Error::config("region must be a name such as eu-west-1"))
     }
 }

@@ -43,15 +43,22 @@ struct Shared<T> {
     fetch: Fetch<T>,
     /// Returns a number that grows when the files of the source change.
     version: Box<dyn Fn() -> u64 + Send + Sync>,
-    /// The credentials, and the version of the files before they were fetched.
-    current: RwLock<Option<(Expiring<Arc<T>>, u64)>>,
+    current: RwLock<Option<Cached<T>>>,
     is_rejected: AtomicBool,
-    /// The last version for which a request has waited.
-    tried: AtomicU64,
+    /// The last version of the files for which a request has waited.
+    awaited_version: AtomicU64,
     /// Held during a request to the source.
     fetching: Arc<Mutex<()>>,
     /// Held during a renewal in the background, and the pause after it.
     renewing: Arc<Mutex<()>>,
+}
+
+/// The credentials that the source has returned last.
+struct Cached<T> {
+    credentials: Arc<T>,
+    expiry: Option<SystemTime>,
+    /// Version of the files before the fetch, so that a change during the fetch is not missed.
+    version: u64,
 }
 
 impl<T> Cache<T> {
@@ -74,7 +81,7 @@ impl<T> Cache<T> {
         Self(Arc::new(Shared {
             version: Box::new(version),
             is_rejected: AtomicBool::new(false),
-            tried: AtomicU64::new(0),
+            awaited_version: AtomicU64::new(0),
             fetch: Box::new(move || Box::pin(fetch())),
             current: RwLock::default(),
             fetching: Arc::default(),
@@ -84,16 +91,38 @@ impl<T> Cache<T> {
 }
 
 impl<T: Send + Sync + 'static> Shared<T> {
+    /// Returns the credentials if they last for `margin`, and their files have at least `version`.
     fn valid_for(&self, margin: Duration, version: u64) -> Option<Arc<T>> {
-        let ((credentials, expiry), _) =
-            self.current.read().clone().filter(|(_, fetched)| *fetched >= version)?;
-        expiry.is_none_or(|expiry| SystemTime::now() + margin < expiry).then_some(credentials)
+        let cached = self.current.read().clone().filter(|cached| cached.version >= version)?;
+        let lasts = cached.expiry.is_none_or(|expiry| SystemTime::now() + margin < expiry);
+        lasts.then_some(cached.credentials)
+    }
+
+    /// Reports whether the credentials have no expiry, and their files are older than `version`.
+    fn has_outdated_static_credentials(&self, version: u64) -> bool {
+        let current = self.current.read();
+        current.as_ref().is_some_and(|cached| cached.expiry.is_none() && cached.version < version)
+    }
+
+    /// Starts a task that replaces the credentials, unless such a task or its pause still runs.
+    fn renew_in_background(self: &Arc<Self>) {
+        let Ok(renewing) = self.renewing.clone().try_lock_owned() else { return };
+
+        let shared = self.clone();
+        tokio::spawn(async move {
+            if let Err(error) = shared.replace(RENEWAL_MARGIN).await {
+                tracing::warn!("cannot renew the credentials for a cloud, retrying: {error}");
+            }
+            sleep(RENEWAL_PAUSE).await;
+            drop(renewing);
+        });
     }
 
     /// Asks the source, unless another task has got credentials that last for `margin`.
     async fn replace(self: &Arc<Self>, margin: Duration) -> Result<Arc<T>> {
         let fetching = self.fetching.clone().lock_owned().await;
-        let (version, is_rejected) = ((self.version)(), self.is_rejected.swap(false, Relaxed));
+        let version = (self.version)();
+        let is_rejected = self.is_rejected.swap(false, Relaxed);
         if let Some(credentials) = self.valid_for(margin, version).filter(|_| !is_rejected) {
             return Ok(credentials);
         }
@@ -110,14 +139,14 @@ impl<T: Send + Sync + 'static> Shared<T> {
     }
 
     async fn ask_source(&self, version: u64) -> Result<Arc<T>> {
-        let (credentials, expiry) =
-            timeout(FETCH_TIME_MAX, (self.fetch)()).await.map_err(|_| {
-                let text =
-                    format!("their source did not answer within {FETCH_TIME_MAX:?}; check it");
-                Error::new(ErrorKind::Unavailable, text)
-            })??;
+        let fetched = timeout(FETCH_TIME_MAX, (self.fetch)()).await.map_err(|_| {
+            let text = format!("their source did not answer within {FETCH_TIME_MAX:?}; check it");
+            Error::new(ErrorKind::Unavailable, text)
+        })?;
+        let (credentials, expiry) = fetched?;
+
         let credentials = Arc::new(credentials);
-        *self.current.write() = Some(((credentials.clone(), expiry), version));
+        *self.current.write() = Some(Cached { credentials: credentials.clone(), expiry, version });
         Ok(credentials)
     }
 }
@@ -130,31 +159,32 @@ impl<T: Send + Sync + 'static> Cache<T> {
 
     /// Returns valid credentials. Asks their source if the cache has none.
     pub async fn get(&self) -> Result<Arc<T>> {
-        let version = (self.0.version)();
-        let Some(credentials) = self.0.valid_for(USE_MARGIN, 0) else {
-            return self.0.replace(USE_MARGIN).await;
+        let shared = &self.0;
+        let version = (shared.version)();
+        let Some(credentials) = shared.valid_for(USE_MARGIN, 0) else {
+            return shared.replace(USE_MARGIN).await;
         };
+
         // Credentials without an expiry usually come from the file itself, so requests wait once.
-        if matches!(*self.0.current.read(), Some(((_, None), fetched)) if fetched < version)
-            && self.0.tried.load(Relaxed) < version
+        if shared.has_outdated_static_credentials(version)
+            && shared.awaited_version.load(Relaxed) < version
         {
-            let replaced = timeout(RELOAD_WAIT, self.0.replace(USE_MARGIN)).await;
-            self.0.tried.fetch_max(version, Relaxed);
+            let replaced = timeout(RELOAD_WAIT, shared.replace(USE_MARGIN)).await;
+            shared.awaited_version.fetch_max(version, Relaxed);
             return Ok(replaced.ok().and_then(Result::ok).unwrap_or(credentials));
         }
-        if (self.0.is_rejected.load(Relaxed) || self.0.valid_for(RENEWAL_MARGIN, version).is_none())
-            && let Ok(renewing) = self.0.renewing.clone().try_lock_owned()
-        {
-            let shared = self.0.clone();
-            tokio::spawn(async move {
-                if let Err(error) = shared.replace(RENEWAL_MARGIN).await {
-                    tracing::warn!("cannot renew the credentials for a cloud, retrying: {error}");
-                }
-                sleep(RENEWAL_PAUSE).await;
-                drop(renewing);
-            });
+
+        if shared.is_rejected.load(Relaxed) || shared.valid_for(RENEWAL_MARGIN, version).is_none() {
+            shared.renew_in_background();
         }
         Ok(credentials)
+    }
+}
+
+// A derived implementation would require `T: Clone`.
+impl<T> Clone for Cached<T> {
+    fn clone(&self) -> Self {
+        Self { credentials: Arc::clone(&self.credentials), ..*self }
     }
 }
 

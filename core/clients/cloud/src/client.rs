@@ -40,10 +40,12 @@ impl Http {
     /// Creates a client that trusts the authorities in `ca_file`, or else those of the system.
     pub async fn new(ca_file: Option<String>, variables: &Variables) -> Result<Self> {
         let proxies = Proxies::from_environment(&|name: &str| variables.get(name).cloned())?;
+
         let file = ca_file.map(PathBuf::from);
         let read = move || outbound::trust(file.as_deref(), "the CA setting");
         let trust = tokio::task::spawn_blocking(read).await;
         let trust = trust.map_err(|error| failed(error.to_string()))??;
+
         Self::with_resolver(Resolver::Standard, trust, proxies)
     }
 
@@ -60,6 +62,7 @@ impl Http {
             ..Limits::default()
         };
         let retries = Retries { count: 0, ..Retries::default() };
+
         let client = BoundedClient::with_resolver(resolver, trust, None, proxies, limits)?;
         Ok(Self { client, pause: None, retries, is_refused: Arc::default() })
     }
@@ -92,8 +95,11 @@ impl Http {
 
     async fn send_once(&self, request: Request<Bytes>) -> Result<Response<Bytes>> {
         let Some(pause) = &self.pause else { return self.client.send(request).await };
+
+        // With no time left, this fails at once during a pause.
         pause.wait(Op::within(Duration::ZERO), "the service").await?;
         let response = self.client.send(request).await?;
+
         let header = |name| response.headers().get(name)?.to_str().ok();
         pause.note(response.status().as_u16(), header);
         Ok(response)
@@ -106,6 +112,7 @@ impl fmt::Debug for Http {
     }
 }
 
+/// Reports whether a response is an error that a retry does not change.
 fn is_final_refusal(response: &Response<Bytes>) -> bool {
     // AWS STS sends these two codes with status 400.
     let has_temporary_code = || {
@@ -123,9 +130,11 @@ pub fn endpoint(text: &str, source: &str, schemes: &[&str]) -> Result<String> {
         uri.scheme_str().is_some_and(|scheme| schemes.contains(&scheme))
             && !url.contains(['@', '?', '#'])
     });
-    match is_valid {
-        true => Ok(url.trim_end_matches('/').to_owned()),
-        false => Err(Error::config(format!("{source} must be a URL such as https://host:port"))),
+
+    if is_valid {
+        Ok(url.trim_end_matches('/').to_owned())
+    } else {
+        Err(Error::config(format!("{source} must be a URL such as https://host:port")))
     }
 }
 

@@ -20,7 +20,9 @@ const RETRIES_MAX: u32 = 10;
 
 /// Returns the rules for the setting `max_retries`. A negative number selects the defaults.
 pub fn retries(max_retries: i64) -> Retries {
-    let (given, default) = (u32::try_from(max_retries).ok(), Retries::default());
+    let given = u32::try_from(max_retries).ok();
+    let default = Retries::default();
+
     Retries {
         count: given.unwrap_or(default.count).min(RETRIES_MAX),
         throttled_count: given.unwrap_or(RETRIES_MAX).min(RETRIES_MAX),
@@ -40,15 +42,21 @@ fn is_throttled(response: &Response<Bytes>) -> bool {
 }
 
 fn has_code(response: &Response<Bytes>, starts: &[&str]) -> bool {
-    let text = (!response.status().is_success()).then(|| explanation(response.body()));
-    text.is_some_and(|text| starts.iter().any(|start| text.starts_with(start)))
+    if response.status().is_success() {
+        return false;
+    }
+
+    let text = explanation(response.body());
+    starts.iter().any(|start| text.starts_with(start))
 }
 
 /// Returns the code and the message of an error of STS, IAM or EC2.
 pub fn explanation(body: &[u8]) -> String {
-    let part = |name| {
-        let of = |parent| xml::only(body, &format!("{parent}/Error/{name}"));
-        of("ErrorResponse").or_else(|| of("Response/Errors")).unwrap_or_default()
-    };
-    crate::reason(&format!("{}: {}", part("Code"), part("Message")))
+    crate::reason(&format!("{}: {}", error_field(body, "Code"), error_field(body, "Message")))
+}
+
+/// Returns an element of an error, or an empty text. EC2 nests it differently from STS and IAM.
+fn error_field(body: &[u8], name: &str) -> String {
+    let below = |parent| xml::only(body, &format!("{parent}/Error/{name}"));
+    below("ErrorResponse").or_else(|| below("Response/Errors")).unwrap_or_default()
 }

@@ -21,6 +21,7 @@ impl Propagation {
         if self.waited >= WAIT_MAX {
             return false;
         }
+
         let pause = self.waited.clamp(PAUSE_MIN, PAUSE_MAX);
         self.waited += pause;
         tokio::time::sleep(pause).await;

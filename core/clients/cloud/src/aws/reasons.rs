@@ -73,6 +73,7 @@ fn describe(error: &(dyn StdError + 'static)) -> String {
     reason(text.split(" Response {").next().unwrap_or_default())
 }
 
+/// Reports whether an error with this `text` adds nothing to its cause.
 fn is_wrapper(error: &(dyn StdError + 'static), text: &str) -> bool {
     let is_vague = error.is::<CredentialsError>()
         || error.is::<ConnectorError>()

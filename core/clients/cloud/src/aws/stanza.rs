@@ -7,11 +7,11 @@ use watched::{Credential, Watched};
 
 use super::{
     Credentials, Environment,
-    chain::{keep_to_profile, profile_changes},
+    profiles::{keep_to_profile, profile_changes},
 };
 use crate::{
     Http, Variables,
-    cache::{Cache, classified},
+    cache::{Cache, Expiring, classified},
 };
 
 /// Removes the settings `access_key`, `secret_key` and `session_token`, and returns the credentials
@@ -25,6 +25,7 @@ pub async fn storage_credentials(
     let mut variables = super::variables(environment.as_ref());
     // The SDK would ask the instance for a region.
     variables.insert("AWS_REGION".to_owned(), region.to_owned());
+
     match access_key(settings, &variables, environment)? {
         Some(key) => {
             let changes = key.clone();
@@ -57,6 +58,8 @@ fn access_key(
     let configured = [take("access_key")?, take("secret_key")?, take("session_token")?];
     let inherited = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"]
         .map(|name| variables.get(name).cloned().map(Credential::from));
+
+    // The parts of a key never come from both places.
     let (key, names) = if configured.iter().any(Option::is_some) {
         (configured, "access_key and secret_key")
     } else if inherited.iter().take(2).any(Option::is_some) {
@@ -67,6 +70,7 @@ fn access_key(
     let [Some(id), Some(secret), token] = key else {
         return Err(Error::config(format!("the access key is incomplete; set both {names}")));
     };
+
     let key = Watched::new(move |files| {
         let token = token.as_ref().map(|token| token.read(files));
         let token = token.as_ref().map(|token| token.expose().as_str());
@@ -77,18 +81,18 @@ fn access_key(
 
 /// Returns credentials without surrounding white space. Fails if a header cannot contain them.
 fn checked(id: &str, secret: &str, token: Option<&str>) -> Result<Credentials> {
-    let in_header = |name: &str, value: &str| {
-        let value = value.trim();
-        if value.bytes().all(|byte| byte.is_ascii_graphic()) {
-            return Ok(value.to_owned());
-        }
-        Err(Error::config(format!(
-            "{name} has a blank or a character that is not ASCII; correct it"
-        )))
-    };
-    let id = in_header("the ID of the access key", id)?;
-    let token = token.map(|token| in_header("the session token", token)).transpose()?;
+    let id = header_value("the ID of the access key", id)?;
+    let token = token.map(|token| header_value("the session token", token)).transpose()?;
     Ok(Credentials::new(id, secret.trim(), token, None, "storage"))
+}
+
+/// Trims a value, and checks that a header can contain it. `name` describes the value in the error.
+fn header_value(name: &str, value: &str) -> Result<String> {
+    let value = value.trim();
+    if value.bytes().all(|byte| byte.is_ascii_graphic()) {
+        return Ok(value.to_owned());
+    }
+    Err(Error::config(format!("{name} has a blank or a character that is not ASCII; correct it")))
 }
 
 /// Returns the credentials of a profile or a role. The first request gets them.
@@ -96,19 +100,21 @@ fn search(mut variables: Variables, http: Http) -> Result<Cache<Credentials>> {
     if !keep_to_profile(&mut variables)? {
         check_role(&variables)?;
     }
+
     let changes = profile_changes(variables.clone());
     let version = move || changes.version();
-    Ok(Cache::following(version, move || {
-        let (http, variables) = (http.clone(), variables.clone());
-        async move {
-            let environment = Environment::load(&http, variables).await;
-            let found =
-                environment.credentials("correct the profile, or configure an access key").await;
-            let found = found.map_err(|error| classified(&http, error))?;
-            let (id, secret) = (found.access_key_id(), found.secret_access_key());
-            Ok((checked(id, secret, found.session_token())?, found.expiry()))
-        }
-    }))
+    Ok(Cache::following(version, move || fetch_with_sdk(http.clone(), variables.clone())))
+}
+
+/// Gets new credentials of a profile or a role. Reads the files with profiles again.
+async fn fetch_with_sdk(http: Http, variables: Variables) -> Result<Expiring<Credentials>> {
+    let environment = Environment::load(&http, variables).await;
+    let found = environment.credentials("correct the profile, or configure an access key").await;
+    let found = found.map_err(|error| classified(&http, error))?;
+
+    let credentials =
+        checked(found.access_key_id(), found.secret_access_key(), found.session_token())?;
+    Ok((credentials, found.expiry()))
 }
 
 /// Refuses variables that name an identity which does not work. The SDK would take the role of the
@@ -121,12 +127,14 @@ fn check_role(variables: &Variables) -> Result<()> {
              SSO or a process, or remove the variable"
         )));
     }
-    if has("AWS_WEB_IDENTITY_TOKEN_FILE") && has("AWS_ROLE_ARN")
-        || has("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")
-        || has("AWS_CONTAINER_CREDENTIALS_FULL_URI")
-    {
+
+    let has_web_identity = has("AWS_WEB_IDENTITY_TOKEN_FILE") && has("AWS_ROLE_ARN");
+    let has_container_role =
+        has("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI") || has("AWS_CONTAINER_CREDENTIALS_FULL_URI");
+    if has_web_identity || has_container_role {
         return Ok(());
     }
+
     let disabled = variables.get("AWS_EC2_METADATA_DISABLED");
     if has("AWS_ROLE_ARN") {
         Err(Error::config(

@@ -46,6 +46,7 @@ pub(super) struct MetadataLimits {
     pub(super) attempts: Option<NonZeroU32>,
 }
 
+/// The HTTP client of the SDK. It applies time limits, and sends the requests with `S`.
 #[derive(Clone, Debug)]
 pub(super) struct Transport<S> {
     http: S,
@@ -73,13 +74,17 @@ impl<S: SdkSender> Transport<S> {
         let body = body.map_err(|error| ConnectorError::user(error.into()))?;
         *request.body_mut() = SdkBody::from(body.into_bytes());
 
-        if !METADATA_HEADERS.iter().any(|name| request.headers().contains_key(*name)) {
+        let is_for_metadata =
+            METADATA_HEADERS.iter().any(|name| request.headers().contains_key(*name));
+        if !is_for_metadata {
             return self.send_once(request, self.time_limit).await;
         }
 
         let configured = self.metadata.seconds.map(|it| 2 * Duration::from_secs(it.get().into()));
         let time_limit = configured.unwrap_or(self.time_limit);
         let attempts = self.metadata.attempts.map_or(1, NonZeroU32::get).min(METADATA_ATTEMPTS_MAX);
+
+        // The last attempt follows the loop, and only its error is returned.
         for _ in 1..attempts {
             let Some(copy) = request.try_clone() else { break };
             if let Ok(response) = self.send_once(copy, time_limit).await {

@@ -13,13 +13,16 @@ pub fn only(xml: &[u8], path: &str) -> Option<String> {
 pub fn texts(xml: &[u8], path: &str) -> Option<Vec<String>> {
     let mut document = Document::try_from(xml).ok()?;
     let mut texts = Vec::new();
+
     let path: Vec<&str> = path.split('/').collect();
     let (name, below) = path.split_first()?;
     let mut root = document.root_element().ok().filter(|root| root.start_el().local() == *name)?;
+
     collect(&mut root, below, &mut texts)?;
     Some(texts)
 }
 
+/// Appends the texts of the elements at `path` below `element`.
 fn collect(
     element: &mut ScopedDecoder<'_, '_>,
     path: &[&str],
@@ -29,6 +32,7 @@ fn collect(
         texts.push(try_data(element).ok()?.trim().to_owned());
         return Some(());
     };
+
     while let Some(mut child) = element.next_tag() {
         if child.start_el().local() == *name {
             collect(&mut child, below, texts)?;

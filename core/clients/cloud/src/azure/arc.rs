@@ -47,6 +47,7 @@ impl ArcCredential {
         url.query_pairs_mut().extend_pairs([("api-version", API_VERSION), ("resource", resource)]);
         let mut request = Request::new(url, Method::Get);
         request.insert_header("metadata", "true");
+
         let response = match self.client.execute_request(&request).await {
             Ok(response) => response,
             Err(error) => {
@@ -56,6 +57,7 @@ impl ArcCredential {
                 self.client.execute_request(&request).await?
             }
         };
+
         let response = response.try_into_raw_response().await?;
         parse_token(response.body()).ok_or_else(|| refusal("the response has no access token"))
     }
@@ -63,13 +65,15 @@ impl ArcCredential {
     /// Reads the file that the agent has named. Refuses other files than the agent's own, because
     /// any program on the machine can take the agent's port while the agent is down.
     fn read_challenge(&self, path: &Path) -> Result<String> {
-        let (folder, name) = (self.agent.token_directory.as_path(), path.display());
+        let folder = self.agent.token_directory.as_path();
+        let name = path.display();
         if path.parent() != Some(folder) || path.extension().is_none_or(|ending| ending != "key") {
             return Err(refusal(&format!(
                 "the challenge {name} is not a .key file in {}; check \"arc_token_directory\"",
                 folder.display()
             )));
         }
+
         let mut secret = String::new();
         let read = |file: File| file.take(CHALLENGE_BYTES_MAX + 1).read_to_string(&mut secret);
         // The name of the file changes with each request, and would repeat the line in the log.
@@ -80,6 +84,7 @@ impl ArcCredential {
                 folder.display()
             ))
         })?;
+
         if length as u64 > CHALLENGE_BYTES_MAX {
             return Err(refusal(&format!("the challenge exceeds {CHALLENGE_BYTES_MAX} bytes")));
         }
@@ -106,10 +111,12 @@ fn challenge_file(error: &Error) -> Option<&str> {
     else {
         return None;
     };
+
     let header = raw_response.as_ref()?.headers().get_optional_str(&WWW_AUTHENTICATE)?;
     Some(header.split_once("realm=")?.1.trim().trim_matches('"'))
 }
 
+/// Parses the response of a managed-identity endpoint. Its expiry is a number or a string.
 pub(super) fn parse_token(body: &[u8]) -> Option<AccessToken> {
     let json: Value = serde_json::from_slice(body).ok()?;
     let expiry = json.get("expires_on")?;

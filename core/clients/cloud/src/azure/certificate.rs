@@ -45,39 +45,20 @@ impl CertificateAssertion {
         application: &Application,
         authority: &str,
     ) -> Result<Self> {
-        let content = match &source.location {
-            CertificateLocation::File(path) => tls::read(path)
-                .map(|content| Secret::new(content.to_vec()))
-                .map_err(|error| certificate_error(format!("{}: {error}", path.display())))?,
-            CertificateLocation::Text(text) => match text.get().expose() {
-                text if is_pem(text.as_bytes()) => Secret::new(text.clone().into_bytes()),
-                text => {
-                    let text = Secret::new(text.replace(char::is_whitespace, ""));
-                    Secret::new(base64::decode(text.expose())?)
-                }
-            },
-        };
-        let (certificates, key) = if is_pem(content.expose()) {
+        let content = read_content(&source.location)?;
+        let CertificatesAndKey { certificates, key } = if is_pem(content.expose()) {
             parse_pem(content.expose(), source.password.get().expose())?
         } else {
             parse_pkcs12(content.expose(), source.password.get().expose())?
         };
-        let key = any_supported_type(&key).map_err(|_| {
-            certificate_error("the private key of the certificate is not supported")
-        })?;
-        if key.choose_scheme(&[SignatureScheme::RSA_PSS_SHA256]).is_none() {
-            return Err(certificate_error("the private key of the certificate must be an RSA key"));
-        }
-        let matches_key = |certificate: &CertificateDer<'static>| {
-            CertifiedKey::new(vec![certificate.clone()], key.clone()).keys_match().is_ok()
-        };
-        let certificate = certificates
-            .into_iter()
-            .find(matches_key)
-            .ok_or_else(|| certificate_error("no certificate belongs to the private key"))?;
+
+        let key = rsa_signing_key(&key)?;
+        let certificate = certificate_of_key(certificates, &key)?;
+
         let thumbprint = base64::encode_url_safe(plugin_api::digest::sha256(&certificate));
         let header = json!({ "alg": "PS256", "typ": "JWT", "x5t#S256": thumbprint });
-        let (authority, tenant) = (authority.trim_end_matches('/'), &application.tenant_id);
+        let authority = authority.trim_end_matches('/');
+        let tenant = &application.tenant_id;
         Ok(Self {
             header: base64::encode_url_safe(header.to_string()),
             key,
@@ -100,6 +81,7 @@ impl ClientAssertion for CertificateAssertion {
             "exp": now + LIFETIME_SECONDS,
         });
         let text = format!("{}.{}", self.header, base64::encode_url_safe(claims.to_string()));
+
         let signer = self.key.choose_scheme(&[SignatureScheme::RSA_PSS_SHA256]);
         let signature = signer.and_then(|signer| signer.sign(text.as_bytes()).ok());
         let signature = signature
@@ -108,12 +90,58 @@ impl ClientAssertion for CertificateAssertion {
     }
 }
 
-type CertificatesAndKey = (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>);
+/// The content of a PEM or PKCS#12 file.
+struct CertificatesAndKey {
+    certificates: Vec<CertificateDer<'static>>,
+    key: PrivateKeyDer<'static>,
+}
+
+/// Returns the bytes of a certificate in PEM or PKCS#12 format.
+fn read_content(location: &CertificateLocation) -> Result<Secret<Vec<u8>>> {
+    match location {
+        CertificateLocation::File(path) => tls::read(path)
+            .map(|content| Secret::new(content.to_vec()))
+            .map_err(|error| certificate_error(format!("{}: {error}", path.display()))),
+        CertificateLocation::Text(credential) => {
+            let current = credential.get();
+            let text = current.expose();
+            if is_pem(text.as_bytes()) {
+                return Ok(Secret::new(text.clone().into_bytes()));
+            }
+
+            let encoded = Secret::new(text.replace(char::is_whitespace, ""));
+            Ok(Secret::new(base64::decode(encoded.expose())?))
+        }
+    }
+}
+
+/// Returns the signing key. Fails unless it can sign with the algorithm PS256 of the assertions.
+fn rsa_signing_key(key: &PrivateKeyDer<'_>) -> Result<Arc<dyn SigningKey>> {
+    let key = any_supported_type(key)
+        .map_err(|_| certificate_error("the private key of the certificate is not supported"))?;
+
+    if key.choose_scheme(&[SignatureScheme::RSA_PSS_SHA256]).is_none() {
+        return Err(certificate_error("the private key of the certificate must be an RSA key"));
+    }
+    Ok(key)
+}
+
+/// Returns the first certificate that belongs to the private key.
+fn certificate_of_key(
+    certificates: Vec<CertificateDer<'static>>,
+    key: &Arc<dyn SigningKey>,
+) -> Result<CertificateDer<'static>> {
+    let found = certificates.into_iter().find(|certificate| {
+        CertifiedKey::new(vec![certificate.clone()], key.clone()).keys_match().is_ok()
+    });
+    found.ok_or_else(|| certificate_error("no certificate belongs to the private key"))
+}
 
 fn parse_pem(content: &[u8], password: &str) -> Result<CertificatesAndKey> {
     let convert = |error: tls::Error| certificate_error(error.to_string());
     let key = tls::private_key(content, Some(password).filter(|it| !it.is_empty()));
-    Ok((tls::certificates(content).map_err(convert)?, key.map_err(convert)?))
+    let certificates = tls::certificates(content).map_err(convert)?;
+    Ok(CertificatesAndKey { certificates, key: key.map_err(convert)? })
 }
 
 fn parse_pkcs12(content: &[u8], password: &str) -> Result<CertificatesAndKey> {
@@ -123,9 +151,11 @@ fn parse_pkcs12(content: &[u8], password: &str) -> Result<CertificatesAndKey> {
     let chain = store.private_key_chain();
     let (_, chain) =
         chain.ok_or_else(|| certificate_error("the PKCS#12 file has no private key"))?;
+
     let certificates =
         chain.certs().iter().map(|one| CertificateDer::from(one.as_der().to_vec())).collect();
-    Ok((certificates, PrivatePkcs8KeyDer::from(chain.key().as_der().to_vec()).into()))
+    let key = PrivatePkcs8KeyDer::from(chain.key().as_der().to_vec()).into();
+    Ok(CertificatesAndKey { certificates, key })
 }
 
 fn certificate_error(problem: impl Into<String>) -> Error {

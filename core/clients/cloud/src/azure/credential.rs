@@ -28,6 +28,7 @@ impl Identity {
         machine: &Arc<dyn HttpClient>,
     ) -> azure_core::Result<Arc<dyn TokenCredential>> {
         let client_options = self::client_options(authority, entra);
+
         let credential: Arc<dyn TokenCredential> = match self {
             Self::Secret(application, secret) => ClientSecretCredential::new(
                 &application.tenant_id,
@@ -55,18 +56,20 @@ impl Identity {
             }
             Self::Managed(identity) => {
                 ManagedIdentityCredential::new(Some(ManagedIdentityCredentialOptions {
-                    user_assigned_id: match identity {
-                        ManagedIdentity::SystemAssigned => None,
-                        ManagedIdentity::ClientId(id) => Some(UserAssignedId::ClientId(id.clone())),
-                        ManagedIdentity::ResourceId(id) => {
-                            Some(UserAssignedId::ResourceId(id.clone()))
-                        }
-                    },
+                    user_assigned_id: user_assigned_id(identity),
                     client_options: self::client_options(authority, machine),
                 }))?
             }
         };
         Ok(credential)
+    }
+}
+
+fn user_assigned_id(identity: &ManagedIdentity) -> Option<UserAssignedId> {
+    match identity {
+        ManagedIdentity::SystemAssigned => None,
+        ManagedIdentity::ClientId(id) => Some(UserAssignedId::ClientId(id.clone())),
+        ManagedIdentity::ResourceId(id) => Some(UserAssignedId::ResourceId(id.clone())),
     }
 }
 

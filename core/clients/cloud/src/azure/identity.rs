@@ -102,6 +102,7 @@ impl Identity {
         if !(settings.contains_key("tenant_id") && settings.contains_key("client_id")) {
             settings.insert("auth_method".to_owned(), "managed_identity".to_owned());
         }
+
         let is_ignored = |name: &str| match name {
             "AZURE_CLIENT_CERTIFICATE_PATH" => variables.contains_key("AZURE_FEDERATED_TOKEN_FILE"),
             // With Azure Arc, a client ID must fail only when a token is needed. The SDK refuses it then.
@@ -142,6 +143,7 @@ impl Source<'_> {
         let certificate = self.certificate()?;
         let token_file = self.variable("AZURE_FEDERATED_TOKEN_FILE").map(PathBuf::from);
         let method = self.take("auth_method")?.unwrap_or_default().to_ascii_lowercase();
+
         let identity = match (method.as_str(), secret, certificate, token_file) {
             ("" | "default" | "environment" | "client_secret", Some(secret), ..) => {
                 Identity::Secret(self.application()?, secret)
@@ -172,6 +174,7 @@ impl Source<'_> {
                 );
             }
         };
+
         // These settings may be left over, because an environment variable has precedence.
         for unused in
             ["tenant_id", "client_id", "resource_id", "managed_id_kind", "arc_token_directory"]
@@ -184,13 +187,16 @@ impl Source<'_> {
     fn application(&mut self) -> Result<Application> {
         let reason = "an application needs it";
         let tenant_id = self.require("tenant_id", reason)?;
-        Ok(Application { tenant_id, client_id: self.require("client_id", reason)? })
+        let client_id = self.require("client_id", reason)?;
+        Ok(Application { tenant_id, client_id })
     }
 
+    /// Reads the client certificate from `cert_path`, `cert_bytes` or the variable, in this order.
     fn certificate(&mut self) -> Result<Option<CertificateSource>> {
         let path = self.take("cert_path")?;
         let text = self.credential("cert_bytes")?.map(CertificateLocation::Text);
         let password = self.credential("cert_password")?;
+
         let path = path.or_else(|| match text {
             Some(_) => None,
             None => self.variable("AZURE_CLIENT_CERTIFICATE_PATH"),
@@ -198,6 +204,7 @@ impl Source<'_> {
         let password = password.unwrap_or_else(|| {
             self.variable("AZURE_CLIENT_CERTIFICATE_PASSWORD").unwrap_or_default().into()
         });
+
         let location = path.map(|path| CertificateLocation::File(path.into())).or(text);
         Ok(location.map(|location| CertificateSource { location, password }))
     }
@@ -205,12 +212,14 @@ impl Source<'_> {
     /// Chooses the agent of Azure Arc if its variables are set, or else another managed identity.
     fn managed_or_arc(&mut self) -> Result<Identity> {
         let identity = self.managed()?;
+
         let is_arc =
             self.variable("IMDS_ENDPOINT").is_some() && self.variable("IDENTITY_HEADER").is_none();
         let Some(endpoint) = self.variable("IDENTITY_ENDPOINT").filter(|_| is_arc) else {
             MetadataCredential::warn_if_needed();
             return Ok(Identity::Managed(identity));
         };
+
         // The agent would ignore the ID, and the server would use another identity than configured.
         let problem = "selects a user-assigned identity, but a server of Azure Arc has only a \
                        system-assigned one; remove the setting and its variable";
@@ -227,7 +236,9 @@ impl Source<'_> {
 
     fn managed(&mut self) -> Result<ManagedIdentity> {
         let kind = self.take("managed_id_kind")?.unwrap_or_default().to_ascii_lowercase();
-        let (client, resource) = (self.take("client_id")?, self.take("resource_id")?);
+        let client = self.take("client_id")?;
+        let resource = self.take("resource_id")?;
+
         match (kind.as_str(), client, resource) {
             ("" | "client_id", Some(id), _) => Ok(ManagedIdentity::ClientId(id)),
             ("" | "resource_id", _, Some(id)) => Ok(ManagedIdentity::ResourceId(id)),

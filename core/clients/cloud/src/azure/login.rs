@@ -86,6 +86,7 @@ impl Login {
             endpoint: self.identity_url.clone(),
             replaces_path: self.replaces_path,
         });
+
         let token = async {
             let credential = self.identity.credential(&self.authority, &client, &client)?;
             credential.get_token(&[&self.scope], None).await
@@ -93,28 +94,34 @@ impl Login {
         // The SDK would write its requests to the log.
         let token = token.with_subscriber(NoSubscriber::new()).await.map_err(|error| {
             let cause = cause(&error);
-            let remedy = match self.identity {
-                Identity::Secret(..) => format!("check {keys}"),
-                Identity::Certificate(..) => "check the certificate of the application".to_owned(),
-                Identity::Workload(..) => "check the workload identity of the pod".to_owned(),
-                Identity::Arc(_) => "check the agent of Azure Arc".to_owned(),
-                Identity::Managed(_) => {
-                    format!("give the machine a managed identity, or set {keys}")
-                }
-            };
+            let remedy = self.remedy(keys);
             failed(format!("cannot get an access token ({cause}); {remedy}"))
         })?;
+
         let secret = Secret::new(token.token.secret().to_owned());
         Ok(AccessToken { secret, expires: token.expires_on.into() })
+    }
+
+    /// Returns the advice for a failed login. `keys` names the settings of a client secret.
+    fn remedy(&self, keys: &str) -> String {
+        match self.identity {
+            Identity::Secret(..) => format!("check {keys}"),
+            Identity::Certificate(..) => "check the certificate of the application".to_owned(),
+            Identity::Workload(..) => "check the workload identity of the pod".to_owned(),
+            Identity::Arc(_) => "check the agent of Azure Arc".to_owned(),
+            Identity::Managed(_) => format!("give the machine a managed identity, or set {keys}"),
+        }
     }
 
     /// Returns the object `compute` from the metadata of the virtual machine. Returns `None` if the
     /// identity is not a managed one, or if the process runs elsewhere.
     pub async fn machine(&self, http: &Http) -> Option<serde_json::Value> {
         let Identity::Managed(_) = &self.identity else { return None };
+
         let origin = self.identity_url.as_ref().map(|url| url.origin().ascii_serialization());
         let origin = origin.unwrap_or_else(|| format!("http://{METADATA_HOST}"));
         let url = format!("{origin}/metadata/instance/compute?api-version=2021-02-01");
+
         let request = http::Request::get(url).header("metadata", "true").body(Bytes::new()).ok()?;
         let response = timeout(METADATA_TIME_MAX, http.send(request)).await.ok()?.ok()?;
         serde_json::from_slice(response.body()).ok().filter(|_| response.status().is_success())

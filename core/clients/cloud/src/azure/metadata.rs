@@ -37,6 +37,7 @@ impl MetadataCredential {
         if !Self::is_needed() {
             return;
         }
+
         WARNING.call_once(|| {
             tracing::warn!(
                 "the variable MSI_ENDPOINT has no effect, so the login to Azure uses the managed \
@@ -64,13 +65,16 @@ impl TokenCredential for MetadataCredential {
             ManagedIdentity::ClientId(id) => query.push(("client_id", id.as_str())),
             ManagedIdentity::ResourceId(id) => query.push(("msi_res_id", id.as_str())),
         }
+
         let url = format!("http://{METADATA_HOST}/metadata/identity/oauth2/token");
         let mut request = Request::new(Url::parse_with_params(&url, query)?, Method::Get);
         request.insert_header("metadata", "true");
+
         let failed =
             |error: Error| Error::with_error(ErrorKind::Credential, error, "managed identity");
         let response = self.client.execute_request(&request).await.map_err(failed)?;
         let response = response.try_into_raw_response().await?;
+
         parse_token(response.body()).ok_or_else(|| {
             Error::with_message(ErrorKind::Credential, "the response has no access token")
         })

@@ -37,32 +37,41 @@ impl IdentityClient {
         let endpoint = host.map(|host| variable_url(IDENTITY_HOST, host)).transpose()?;
         Ok(Self { client, endpoint, replaces_path: false })
     }
+
+    /// Changes a request for the metadata service so that it goes to the configured endpoint.
+    fn redirect(&self, request: &mut Request) {
+        let Some(endpoint) = &self.endpoint else { return };
+        if request.url().host_str() != Some(METADATA_HOST) {
+            return;
+        }
+
+        let mut url = endpoint.clone();
+        if !self.replaces_path {
+            url.set_path(request.url().path());
+        }
+        url.set_query(request.url().query());
+        *request.url_mut() = url;
+    }
 }
 
 #[async_trait]
 impl HttpClient for IdentityClient {
     async fn execute_request(&self, request: &Request) -> azure_core::Result<AsyncRawResponse> {
         let mut request = request.clone();
-        if let Some(endpoint) = &self.endpoint
-            && request.url().host_str() == Some(METADATA_HOST)
-        {
-            let mut url = endpoint.clone();
-            if !self.replaces_path {
-                url.set_path(request.url().path());
-            }
-            url.set_query(request.url().query());
-            *request.url_mut() = url;
-        }
+        self.redirect(&mut request);
+
         let response = self.client.execute_request(&request).await.map_err(|error| {
             azure_core::Error::with_error(SdkErrorKind::Other, error, "no response")
         })?;
         if response.status().is_success() {
             return Ok(response);
         }
+
         let response = response.try_into_raw_response().await?;
         let json: Option<Value> = serde_json::from_slice(response.body()).ok();
         let reason = json.as_ref().and_then(|json| json.get("error_description")?.as_str());
         let reason = reason.unwrap_or("the request was refused").to_owned();
+
         let kind = SdkErrorKind::HttpResponse {
             status: response.status(),
             error_code: None,
@@ -76,6 +85,7 @@ impl HttpClient for IdentityClient {
 impl HttpClient for Http {
     async fn execute_request(&self, request: &Request) -> azure_core::Result<AsyncRawResponse> {
         let failed = |text: String| azure_core::Error::with_message(SdkErrorKind::Other, text);
+
         let mut builder =
             http::Request::builder().method(request.method().as_str()).uri(request.url().as_str());
         for (name, value) in request.headers().iter() {
@@ -83,7 +93,9 @@ impl HttpClient for Http {
         }
         let sent =
             builder.body(Bytes::from(request.body())).map_err(|it| failed(it.to_string()))?;
+
         let (response, body) = self.send(sent).await.map_err(|it| failed(it.message))?.into_parts();
+
         let mut headers = Headers::new();
         for (name, value) in &response.headers {
             headers.insert(name.to_string(), value.to_str().unwrap_or_default().to_owned());
@@ -92,6 +104,7 @@ impl HttpClient for Http {
     }
 }
 
+/// Parses the URL in the environment variable `name`.
 pub(super) fn variable_url(name: &str, value: &str) -> Result<Url> {
     Url::parse(value).map_err(|_| Error::config(format!("the variable {name} is not a URL")))
 }
