@@ -51,6 +51,7 @@ impl Bucket {
         let ca_file = settings.take_filled("tls_ca_file");
         let context =
             Context { environment, ca_file, resolver, send_timeout, pause: Arc::default() };
+
         match cloud {
             #[cfg(feature = "s3")]
             Cloud::S3 => service::s3::open(settings, &context).await,
@@ -107,6 +108,7 @@ impl Bucket {
         if let Some(container) = &self.container {
             return container.delete(path).await;
         }
+
         match self.store.delete(path).await {
             Err(object_store::Error::NotFound { .. }) => Ok(()),
             result => result,

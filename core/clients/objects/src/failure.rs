@@ -17,6 +17,7 @@ const LOGIN_CODES: [&str; 9] = [
     "SignatureDoesNotMatch",
     "TokenRefreshRequired",
 ];
+/// Codes with which S3 rejects a request for the wrong region.
 const REGION_CODES: [&str; 2] =
     ["AuthorizationHeaderMalformed", "IllegalLocationConstraintException"];
 
@@ -43,6 +44,7 @@ pub(crate) fn of_response(status: u16, code: &str) -> Error {
         ConfigInvalid, Full, PermissionDenied, RateLimited, TooLarge, Unauthenticated, Unavailable,
         Unsupported,
     };
+
     let (kind, remedy) = match (status, code) {
         (404, "NoSuchBucket" | "ContainerNotFound") => {
             (ConfigInvalid, "create the bucket or container, or correct its name")
@@ -71,6 +73,7 @@ pub(crate) fn of_response(status: u16, code: &str) -> Error {
         }
         _ => (PermissionDenied, "check the endpoint, and the settings of the bucket"),
     };
+
     let separator = if code.is_empty() { "" } else { " " };
     let message = format!("the service answered {status}{separator}{code}; {remedy}");
     Error { maybe_applied: kind == Unavailable && status >= 500, ..Error::new(kind, message) }
@@ -95,6 +98,7 @@ pub(crate) fn cause(error: &object_store::Error) -> Error {
     if let Some(error) = chain().find_map(|it| it.downcast_ref::<HttpError>()) {
         return of_connection("the response is incomplete", error).maybe_applied();
     }
+
     let (kind, message) = match error {
         object_store::Error::NotFound { .. } => {
             (ErrorKind::ConfigInvalid, "the service answered 404; check the endpoint and the name")

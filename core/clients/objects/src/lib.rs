@@ -9,6 +9,8 @@
 )]
 
 mod bucket;
+#[cfg(feature = "azure")]
+mod compat;
 mod declaration;
 mod failure;
 mod provider;

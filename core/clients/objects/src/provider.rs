@@ -42,12 +42,16 @@ impl ObjectProvider {
     }
 
     async fn connect(&self, mut settings: Settings, check: ServiceCheck) -> Result<Opened> {
-        let (cloud, options) = (self.cloud, options(self.cloud, &mut settings)?);
-        let (environment, timeout) = (self.environment.clone(), options.tenancy.send_timeout());
+        let cloud = self.cloud;
+        let options = options(cloud, &mut settings)?;
+
+        let environment = self.environment.clone();
+        let timeout = options.tenancy.send_timeout();
         let resolver = outbound::Resolver::ForProviders;
         let bucket =
             Bucket::open_with(cloud, &mut settings, environment, resolver, timeout).await?;
         settings.finish()?;
+
         let storage =
             ObjectStorage::open(cloud, bucket, options, self.holder.clone(), check).await?;
         Ok(Opened { storage: Some(Arc::new(storage)), ..Opened::default() })
@@ -81,40 +85,53 @@ impl Provider for ObjectProvider {
 
     /// Opens the storage. Beside a server's own instance, as for its restart check, this only reads.
     async fn open_existing(&self, settings: Settings) -> Result<Existing> {
-        let check = match self.has_opened.load(Ordering::Relaxed) {
-            true => ServiceCheck::AtFirstWrite,
-            false => ServiceCheck::AtOpen,
-        };
+        let has_opened = self.has_opened.load(Ordering::Relaxed);
+        let check = if has_opened { ServiceCheck::AtFirstWrite } else { ServiceCheck::AtOpen };
         self.connect(settings, check).await.map(Existing::Open)
     }
 }
 
+/// Removes and checks the settings that all clouds have.
 fn options(cloud: Cloud, settings: &mut Settings) -> Result<Options> {
     settings.declare(cloud.declaration().settings);
     let is_cluster = settings.require_with("ha_enabled", Settings::take_bool)?;
+
     if cloud == Cloud::Gcs {
         let ignored = [("chunk_size", "each value is written with one request")];
         for warning in settings.take_without_effect(&ignored) {
             tracing::warn!("storage \"gcs\": {warning}");
         }
     }
-    let parse =
-        |text: &str| duration::parse(text).ok().filter(|it| (TTL_MIN..=TTL_MAX).contains(it));
+
     let ttl = settings.require_with("lease_ttl", |settings, name| {
-        settings.take_parsed(name, "a duration from \"3s\" to \"60s\"", parse)
+        settings.take_parsed(name, "a duration from \"3s\" to \"60s\"", parse_ttl)
     })?;
     let parallel = settings.require_with("max_parallel", Settings::take_limit)?;
-    let path = settings.take("path").unwrap_or_default();
-    let path = path.trim_matches('/');
-    let is_valid = check_key(path).is_ok()
-        && path.len() <= PATH_BYTES_MAX
-        && !path.contains(|c: char| c.is_control() || c == '\\');
-    if !path.is_empty() && !is_valid {
-        return invalid("path", "must be a folder such as \"prod/secrets\", of at most 200 bytes");
-    }
+
     Ok(Options {
-        root: if path.is_empty() { String::new() } else { format!("{path}/") },
+        root: take_root(settings)?,
         tenancy: if is_cluster { Tenancy::Cluster } else { Tenancy::Server { ttl } },
         parallel: parallel.min(PARALLEL_MAX),
     })
+}
+
+fn parse_ttl(text: &str) -> Option<Duration> {
+    duration::parse(text).ok().filter(|ttl| (TTL_MIN..=TTL_MAX).contains(ttl))
+}
+
+/// Removes the setting `path`, and returns the prefix of all objects. It is empty or ends in `/`.
+fn take_root(settings: &mut Settings) -> Result<String> {
+    let path = settings.take("path").unwrap_or_default();
+    let path = path.trim_matches('/');
+    if path.is_empty() {
+        return Ok(String::new());
+    }
+
+    let is_valid = check_key(path).is_ok()
+        && path.len() <= PATH_BYTES_MAX
+        && !path.contains(|c: char| c.is_control() || c == '\\');
+    if !is_valid {
+        return invalid("path", "must be a folder such as \"prod/secrets\", of at most 200 bytes");
+    }
+    Ok(format!("{path}/"))
 }

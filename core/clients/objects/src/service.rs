@@ -10,6 +10,7 @@ mod tokens;
 
 use std::{path::Path, sync::Arc, time::Duration};
 
+use cloud::Http;
 use object_store::RetryConfig;
 use outbound::{Pause, Proxies, Resolver};
 use plugin_api::{
@@ -61,6 +62,12 @@ pub(crate) struct Context {
     pub(crate) pause: Arc<Pause>,
 }
 
+/// The trusted authorities and the proxies of a client.
+struct Network {
+    trust: Trust,
+    proxies: Proxies,
+}
+
 impl Context {
     /// Returns an environment variable, unless it is empty. Trims even the values that the server
     /// passes on unchanged, such as the password of a certificate.
@@ -74,26 +81,36 @@ impl Context {
 
     /// Reads the trusted authorities and the proxies. `ca_variable` names a file that `tls_ca_file`
     /// overrides.
-    fn network(&self, ca_variable: Option<&str>) -> Result<(Trust, Proxies)> {
-        let setting = self.ca_file.clone().map(|it| (it, "the setting \"tls_ca_file\"".to_owned()));
-        let variable = |name| Some((self.variable(name)?, format!("the variable {name}")));
-        let trust = match setting.or_else(|| ca_variable.and_then(variable)) {
-            Some((file, source)) => outbound::trust(Some(Path::new(&file)), &source)?,
-            None => outbound::trust(None, "")?,
+    fn network(&self, ca_variable: Option<&str>) -> Result<Network> {
+        let trust = if let Some(file) = &self.ca_file {
+            outbound::trust(Some(Path::new(file)), "the setting \"tls_ca_file\"")?
+        } else if let Some(name) = ca_variable
+            && let Some(file) = self.variable(name)
+        {
+            outbound::trust(Some(Path::new(&file)), &format!("the variable {name}"))?
+        } else {
+            outbound::trust(None, "")?
         };
-        Ok((trust, Proxies::from_environment(&*self.environment)?))
+
+        Ok(Network { trust, proxies: Proxies::from_environment(&*self.environment)? })
+    }
+
+    /// Creates the HTTP client for the requests that get credentials.
+    fn login_client(&self, network: &Network) -> Result<Http> {
+        Http::with_resolver(self.resolver, network.trust.clone(), network.proxies.clone())
     }
 
     /// Creates the HTTP client for the service. `on_rejection` runs if it rejects the credentials.
     fn transport(
         &self,
-        (trust, proxies): (Trust, Proxies),
+        Network { trust, proxies }: Network,
         on_rejection: impl Fn() + Send + Sync + 'static,
     ) -> Result<Transport> {
         let builder = outbound::cloud_builder(self.resolver, trust, None, proxies)?;
         let builder = builder.pool_idle_timeout(IDLE_TIMEOUT);
         #[cfg(target_os = "linux")]
         let builder = builder.tcp_user_timeout(self.send_timeout);
+
         let client = builder.build().map_err(|error| {
             Error::config(format!("cannot create an HTTP client: {error}; check the proxy"))
         })?;
@@ -124,6 +141,7 @@ fn checked_name(setting: &str, name: &str) -> Result<String> {
     let is_valid = name.len() <= NAME_BYTES_MAX
         && name.starts_with(|c: char| c.is_ascii_alphanumeric())
         && name.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c));
+
     if is_valid {
         return Ok(name.to_owned());
     }
@@ -134,20 +152,25 @@ fn checked_name(setting: &str, name: &str) -> Result<String> {
 fn parse_endpoint(text: &str, scheme: &str) -> Result<Url> {
     let text = text.trim().trim_end_matches('/');
     let full = if text.contains("://") { text.to_owned() } else { format!("{scheme}://{text}") };
-    let is_plain = |url: &Url| {
-        matches!(url.scheme(), "http" | "https")
-            && (url.username(), url.password()) == ("", None)
-            && (url.query(), url.fragment()) == (None, None)
-            // `object_store` panics if this second parser refuses a URL.
-            && url.as_str().parse::<http::Uri>().is_ok()
-    };
-    match Url::parse(&with_default_host(&full)).ok().filter(is_plain) {
+
+    match Url::parse(&with_default_host(&full)).ok().filter(is_plain_url) {
         Some(url) => Ok(url),
         None => invalid(
             "endpoint",
             "must be a URL such as https://storage.example.com:9000, without a user or a query",
         ),
     }
+}
+
+/// Reports whether a URL uses HTTP or HTTPS, and has no user, query or fragment.
+fn is_plain_url(url: &Url) -> bool {
+    matches!(url.scheme(), "http" | "https")
+        && url.username().is_empty()
+        && url.password().is_none()
+        && url.query().is_none()
+        && url.fragment().is_none()
+        // `object_store` panics if this second parser refuses a URL.
+        && url.as_str().parse::<http::Uri>().is_ok()
 }
 
 /// Returns a URL in the form to which `object_store` appends a slash and a name.

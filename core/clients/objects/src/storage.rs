@@ -74,7 +74,7 @@ pub(crate) struct ObjectStorage {
     capabilities: Capabilities,
     lease: Arc<Lease>,
     renewal: AbortHandle,
-    /// The last known ETag or generation of objects. An outdated one costs two more requests.
+    /// The last known ETag or generation of each object. An outdated one costs two more requests.
     tags: Mutex<HashMap<Path, UpdateVersion>>,
     unconfirmed: Unconfirmed,
     /// A lock for each object that is being written. A repeated write must not undo another one.
@@ -92,11 +92,14 @@ impl ObjectStorage {
         holder: Arc<Holder>,
         check: ServiceCheck,
     ) -> Result<Self> {
-        let (remote, op) = (Remote::new(bucket, parallel), Op::within(OPEN_TIMEOUT));
+        let remote = Remote::new(bucket, parallel);
+        let op = Op::within(OPEN_TIMEOUT);
+
         let has_plain_data = remote.has_objects(op, &format!("{root}{CORE}")).await?;
         let layout = match cloud {
             Cloud::Gcs => Layout::Plain,
             Cloud::Azure => Layout::Azure,
+            // Data with Vault's names keeps them. A new storage gets marked folders.
             Cloud::S3 => {
                 let core = Names::new(&root, Layout::Marked).folder(CORE);
                 let is_plain = has_plain_data && !remote.has_objects(op, &core).await?;
@@ -104,6 +107,7 @@ impl ObjectStorage {
             }
         };
         let names = Names::new(&root, layout);
+
         let lease = Arc::new(Lease::observe(remote.unlimited(), &names, holder, tenancy).await?);
         if check == ServiceCheck::AtOpen {
             let may_be_foreign = has_plain_data && layout != Layout::Marked;
@@ -125,11 +129,13 @@ impl ObjectStorage {
         })
     }
 
+    /// Caches the tag of an object. `None` means that the object is missing.
     fn remember(&self, path: &Path, tag: Option<UpdateVersion>) {
         let mut tags = self.tags.lock();
         if tags.len() >= TAGS_MAX {
             tags.clear();
         }
+
         match tag {
             Some(tag) => tags.insert(path.clone(), tag),
             None => tags.remove(path),
@@ -140,14 +146,18 @@ impl ObjectStorage {
     /// delayed cannot replace a newer value.
     async fn put_object(&self, op: Op, path: &Path, value: &Bytes) -> Result<Version> {
         let mut expected = self.tags.lock().get(path).cloned();
+
         for _ in 0..ATTEMPTS_MAX {
             if let Some(tag) = self.remote.put(op, path, value.clone(), expected).await? {
                 self.remember(path, Some(tag));
                 return Ok(Version::of_value(value));
             }
+
+            // The cached tag was outdated or missing.
             expected = self.remote.head(op, path).await?;
             self.remember(path, expected.clone());
         }
+
         let message = format!(
             "cannot write {:?} in {}: the object changes all the time; stop other writers",
             path.as_ref(),
@@ -165,12 +175,18 @@ impl ObjectStorage {
         value: &Bytes,
     ) -> Result<Version> {
         let found = self.urgent.get(op, path).await?;
-        if !check.holds(found.as_ref().map(|it| Version::of_value(&it.content)).as_ref()) {
+        let version = found.as_ref().map(|it| Version::of_value(&it.content));
+        if !check.holds(version.as_ref()) {
             return Err(Error::check_failed(0));
         }
 
-        let tag = self.urgent.put(op, path, value.clone(), found.map(|it| it.tag)).await?;
-        self.remember(path, Some(tag.ok_or_else(|| Error::check_failed(0))?));
+        // With the tag as its condition, the write fails if the object has changed since the read.
+        let expected = found.map(|it| it.tag);
+        let Some(tag) = self.urgent.put(op, path, value.clone(), expected).await? else {
+            return Err(Error::check_failed(0));
+        };
+
+        self.remember(path, Some(tag));
         Ok(Version::of_value(value))
     }
 
@@ -183,26 +199,28 @@ impl ObjectStorage {
 
     /// Repeats a write after a failure with an unknown outcome, as all three services advise. The
     /// server repeats the other failures. A failed attempt stays unconfirmed after a later success.
-    async fn write(&self, op: Op, path: &Path, write: &Write) -> Result<Version> {
+    async fn write_with_retries(&self, op: Op, path: &Path, write: &Write) -> Result<Version> {
         let is_only_writer = self.lease.watch_writers();
         let mut result = self.attempt(op, path, None, write).await;
+
         for pause in RETRY_PAUSES {
-            let repeats = result.as_ref().is_err_and(|error| {
-                error.maybe_applied && error.retryable && error.kind != ErrorKind::Timeout
-            });
-            if !repeats || op.remaining() <= pause {
+            if !result.as_ref().is_err_and(should_retry) || op.remaining() <= pause {
                 break;
             }
             sleep(pause).await;
+
             // The lease excludes other servers, but not a second storage that this server has opened.
             if !is_only_writer() {
                 break;
             }
+
+            // The first attempt may have been applied, whatever the error of this one is.
             result = self.attempt(op, path, None, write).await.map_err(Error::maybe_applied);
         }
         result
     }
 
+    /// Sends a write once while the lease is valid. Records it if its outcome stays unknown.
     async fn attempt(
         &self,
         op: Op,
@@ -212,6 +230,7 @@ impl ObjectStorage {
     ) -> Result<Version> {
         self.lease.hold(op).await?;
         let sent = self.lease.while_valid(write.key(), self.send(op, path, check, write));
+
         // The caller of a swap expects that it may arrive late.
         if check.is_some() {
             return sent.await;
@@ -241,6 +260,11 @@ impl ObjectStorage {
     }
 }
 
+/// Reports whether the storage itself retries a write that has failed with this error.
+fn should_retry(error: &Error) -> bool {
+    error.maybe_applied && error.retryable && error.kind != ErrorKind::Timeout
+}
+
 fn too_long() -> Error {
     let message = "put failed due to key being too large: with its special characters escaped, it is \
                    too long for the name of an object";
@@ -262,6 +286,7 @@ impl Storage for ObjectStorage {
         let is_urgent = [key::LOCK_KEY, key::WRITER_KEY].contains(&key);
         let remote = if is_urgent { &self.urgent } else { &self.remote };
         let found = remote.get(op, &path).await?;
+
         self.remember(&path, found.as_ref().map(|it| it.tag.clone()));
         Ok(found.map(|it| Entry::hashed(it.content)))
     }
@@ -269,7 +294,7 @@ impl Storage for ObjectStorage {
     async fn list(&self, op: Op, prefix: &str, after: &str, limit: usize) -> Result<Page> {
         key::check_prefix(prefix)?;
         self.lease.check_not_lost()?;
-        list::page(&self.remote, &self.names, op, (prefix, after, limit)).await
+        list::page(&self.remote, &self.names, op, prefix, after, limit).await
     }
 
     async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {
@@ -280,17 +305,20 @@ impl Storage for ObjectStorage {
             (None, Write::Delete(_)) => return Ok(vec![Version::NONE]),
             (None, Write::Put(..)) => return Err(too_long()),
         };
+
+        // The guard lives until the write ends, so that `close` waits for the write.
         let is_open = self.is_open.read().await;
         if !*is_open {
             return Err(Error::new(ErrorKind::Cancelled, "the storage is closed"));
         }
+
         let _lock = self.lock(op, &path).await?;
         self.unconfirmed.wait(op, write).await?;
 
         // A second attempt could not tell the effect of the first one from a conflict.
         let written = match checks.first() {
             Some(check) => self.attempt(op, &path, Some(check), write).await,
-            None => self.write(op, &path, write).await,
+            None => self.write_with_retries(op, &path, write).await,
         };
         Ok(vec![written?])
     }
@@ -304,6 +332,7 @@ impl Storage for ObjectStorage {
     async fn close(&self) -> Result<()> {
         let was_open = std::mem::replace(&mut *self.is_open.write().await, false);
         self.renewal.abort();
+
         // The next server must not begin while a write may still arrive.
         if was_open
             && self.unconfirmed.is_empty()

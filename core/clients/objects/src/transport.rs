@@ -31,6 +31,7 @@ pub(crate) struct ServiceTime(pub(crate) SystemTime);
 /// Callback for a response that rejects the credentials.
 pub(crate) type OnRejection = Arc<dyn Fn() + Send + Sync>;
 
+/// The HTTP client of one bucket.
 #[derive(Clone)]
 pub(crate) struct Transport {
     client: reqwest::Client,
@@ -57,26 +58,31 @@ impl Transport {
         let url = Url::parse(&request.uri().to_string());
         let origin = url.map(|url| url.origin().ascii_serialization()).unwrap_or_default();
         let is_write = !request.method().is_safe();
+
         let mut response = HttpService::call(&self.client, request).await.map_err(|error| {
             let context = format!("the request to {origin} failed");
             let maybe_applied = is_write && error.kind() != HttpErrorKind::Connect;
             Error { maybe_applied, ..failure::of_connection(&context, &error) }
         })?;
+
         let header = |name: &'static str| response.headers().get(name)?.to_str().ok();
         let status = response.status().as_u16();
         self.pause.note(status, header);
+
         if response.status().is_success() {
             if let Some(time) = header("date").and_then(|it| httpdate::parse_http_date(it).ok()) {
                 response.extensions_mut().insert(ServiceTime(time));
             }
             return Ok(response);
         }
+
         let code = header("x-ms-error-code").map(str::to_owned);
         let (parts, body) = response.into_parts();
         let code = error_code(body).await.or(code).filter(|it| is_code(it)).unwrap_or_default();
         if failure::is_result(status, &code) {
             return Ok(HttpResponse::from_parts(parts, String::new().into()));
         }
+
         let error = failure::of_response(status, &code);
         // The response to HEAD has no code that tells these two apart.
         if matches!(error.kind, ErrorKind::Unauthenticated | ErrorKind::PermissionDenied) {
@@ -88,16 +94,21 @@ impl Transport {
 
 /// Returns the text of the element `Code`, which all three services use.
 async fn error_code(body: HttpResponseBody) -> Option<String> {
-    let (mut chunks, mut content) = (body.bytes_stream(), Vec::new());
+    let mut chunks = body.bytes_stream();
+    let mut content = Vec::new();
     while content.len() < ERROR_BYTES_MAX
         && let Some(Ok(chunk)) = chunks.next().await
     {
         content.extend_from_slice(&chunk);
     }
+
     let text = String::from_utf8_lossy(&content);
-    Some(text.split_once("<Code>")?.1.split_once("</Code>")?.0.to_owned())
+    let (_, rest) = text.split_once("<Code>")?;
+    let (code, _) = rest.split_once("</Code>")?;
+    Some(code.to_owned())
 }
 
+/// Reports whether a text has the form of an error code, so that a message may quote it.
 fn is_code(text: &str) -> bool {
     text.len() <= CODE_BYTES_MAX && text.chars().all(|c| c.is_ascii_alphanumeric() || c == '.')
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use cloud::{Http, aws, cache::Cache};
+use cloud::{aws, cache::Cache};
 use object_store::{
     CredentialProvider,
     aws::{AmazonS3Builder, AmazonS3ConfigKey as Key, AwsCredential},
@@ -16,14 +16,14 @@ use super::{
 };
 use crate::Bucket;
 
+/// Creates the client of a bucket. Sends no request.
 pub(crate) async fn open(settings: &mut Settings, context: &Context) -> Result<Bucket> {
     let name = take_name(settings, "bucket")?;
-    let region = settings.take_filled("region").or_else(|| context.variable("AWS_REGION"));
-    let region = region.or_else(|| context.variable("AWS_DEFAULT_REGION"));
-    let region = checked_name("region", &region.unwrap_or(settings.require("region")?))?;
+    let region = take_region(settings, context)?;
     let regional = aws::EndpointVariant::of(&*context.environment).url("s3", &region);
     let url = bucket_url(settings, &name, &regional)?;
     let network = context.network(Some("AWS_CA_BUNDLE"))?;
+
     let builder = AmazonS3Builder::new()
         .with_bucket_name(&name)
         .with_region(&region)
@@ -33,7 +33,8 @@ pub(crate) async fn open(settings: &mut Settings, context: &Context) -> Result<B
         .with_disable_bulk_delete(true)
         .with_retry(no_retries());
     let builder = with_encryption(builder, settings)?;
-    let http = Http::with_resolver(context.resolver, network.0.clone(), network.1.clone())?;
+
+    let http = context.login_client(&network)?;
     let credentials =
         aws::storage_credentials(settings, &context.environment, &region, http).await?;
     let store = builder
@@ -41,11 +42,22 @@ pub(crate) async fn open(settings: &mut Settings, context: &Context) -> Result<B
         .with_http_connector(context.transport(network, move || credentials.note_rejection())?)
         .build()
         .map_err(|error| Error::config(error.to_string()))?;
+
     let mut bucket = Bucket::new(store, format!("s3://{name}"), context);
     let host = url.host_str().unwrap_or_default();
-    bucket.keeps_empty_folders =
-        !aws::domains().any(|domain| host.ends_with(&format!(".{domain}")));
+    let is_amazon = aws::domains().any(|domain| host.ends_with(&format!(".{domain}")));
+    bucket.keeps_empty_folders = !is_amazon;
     Ok(bucket)
+}
+
+/// Returns the region from the setting, the variables, or the default of the setting.
+fn take_region(settings: &mut Settings, context: &Context) -> Result<String> {
+    let given = settings
+        .take_filled("region")
+        .or_else(|| context.variable("AWS_REGION"))
+        .or_else(|| context.variable("AWS_DEFAULT_REGION"));
+    let default = settings.require("region")?;
+    checked_name("region", &given.unwrap_or(default))
 }
 
 /// Returns the URL with the name of the bucket in its host or in its path. `regional` is the
@@ -55,6 +67,7 @@ fn bucket_url(settings: &mut Settings, bucket: &str, regional: &str) -> Result<U
     let is_forced = settings.require_bool("s3_force_path_style")?;
     let default = || regional.replacen("https", scheme, 1);
     let url = parse_endpoint(&settings.take_filled("endpoint").unwrap_or_else(default), scheme)?;
+
     // A wildcard certificate does not cover a name with a dot.
     let fits_host = bucket.chars().all(|c| matches!(c, 'a'..='z' | '0'..='9' | '-'));
     let text = match url.domain() {
@@ -66,6 +79,7 @@ fn bucket_url(settings: &mut Settings, bucket: &str, regional: &str) -> Result<U
     parse_endpoint(&text, scheme)
 }
 
+/// Applies the settings for server-side encryption.
 fn with_encryption(builder: AmazonS3Builder, settings: &mut Settings) -> Result<AmazonS3Builder> {
     const SETTING: &str = "server_side_encryption";
     match (settings.take_filled(SETTING).as_deref(), settings.take_filled("kms_key_id")) {

@@ -19,6 +19,8 @@ pub(super) async fn check_with(
         e_tag: Some("\"00000000000000000000000000000001\"".to_owned()),
         version: Some("1".to_owned()),
     };
+
+    // The first write requires a missing object, and the second one requires another version.
     for expected in [None, Some(wrong)] {
         if put(remote, op, path, content, expected).await? {
             return Err(unsuitable(remote));
@@ -32,11 +34,14 @@ pub(super) async fn check(remote: &Remote, op: Op, path: &Path) -> Result<()> {
     let content = Bytes::from_static(b"a test of conditional writes; you can delete this object\n");
     // If the object exists, an earlier check was interrupted.
     put(remote, op, path, &content, None).await?;
+
+    // The object is deleted even if the check fails.
     let checked = check_with(remote, op, path, &content).await;
     let deleted = remote.delete(op, path).await;
     checked.and(deleted)
 }
 
+/// Sends a conditional write, and reports whether the service has accepted it.
 async fn put(
     remote: &Remote,
     op: Op,

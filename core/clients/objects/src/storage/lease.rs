@@ -13,14 +13,16 @@
 //! The nodes of a cluster count as one server, and the server's write gate separates them. Whichever
 //! node writes also renews. None of them releases the lease, because another one may rely on it.
 
+mod holder;
+mod record;
+
 use std::{
     collections::BTreeSet,
-    hash::{BuildHasher, RandomState},
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicUsize, Ordering},
+        atomic::{AtomicBool, Ordering},
     },
-    time::{Duration, Instant, SystemTime},
+    time::{Duration, Instant},
 };
 
 use backoff::Moment;
@@ -28,9 +30,13 @@ use bytes::Bytes;
 use object_store::{UpdateVersion, path::Path};
 use parking_lot::Mutex;
 use plugin_api::{Error, ErrorKind, Op, Result};
-use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout_at};
 
+pub(crate) use self::holder::{Holder, Tenancy};
+use self::{
+    holder::{CLUSTER, CLUSTER_TTL},
+    record::{ClusterRecord, Record, random_id},
+};
 use super::{
     OPEN_TIMEOUT, conditions,
     names::Names,
@@ -38,7 +44,7 @@ use super::{
 };
 
 pub(crate) const TTL_MAX: Duration = Duration::from_secs(60);
-/// Time between two looks at the lease of another server.
+/// Time between two reads of the lease of another server.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Time between two attempts to renew or release.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -46,46 +52,21 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 const AGE_ERROR_MAX: Duration = Duration::from_secs(3);
 /// Maximum number of writes for one renewal.
 const ATTEMPTS_MAX: usize = 8;
-/// Time to live of a cluster's lease. It outlasts a failover.
-const CLUSTER_TTL: Duration = Duration::from_secs(30);
-/// The delay of a write that the server's write gate expects at most.
-const CLUSTER_SEND_TIMEOUT: Duration = Duration::from_secs(5);
-/// ID of the holder that all nodes of a cluster share.
-const CLUSTER: &str = "cluster";
 
-/// Who uses a bucket.
-#[derive(Clone, Copy, Eq, PartialEq)]
-pub(crate) enum Tenancy {
-    Server { ttl: Duration },
-    Cluster,
+/// One version of the object `!!owner`.
+struct Seen {
+    content: Bytes,
+    tag: UpdateVersion,
 }
 
-/// The identity of a server.
-pub(crate) struct Holder {
-    id: String,
-    /// Number of the server's open storages that have written.
-    writers: AtomicUsize,
-    /// Number of the server's storages that have written and are closed.
-    former_writers: AtomicUsize,
+/// The lease of another server, as a starting server has first read it.
+struct FirstRead {
+    content: Bytes,
+    /// Time of the response. The other server has sent its write before this time.
+    received: Instant,
 }
 
-/// The content of `!!owner`. This is a stored format.
-#[derive(Deserialize, Serialize)]
-struct Record {
-    holder: String,
-    /// A random value, so that each write changes the ETag.
-    nonce: String,
-    ttl_ms: u64,
-    released: bool,
-}
-
-/// The content of `!!owner` for a cluster. This is a stored format. Releases without clusters on
-/// buckets cannot parse it, so they do not start.
-#[derive(Deserialize, Serialize)]
-struct ClusterRecord {
-    cluster_nonce: String,
-}
-
+/// The results of the renewals.
 #[derive(Default)]
 struct State {
     /// Start of the last successful renewal.
@@ -97,9 +78,11 @@ struct State {
     late_keys: BTreeSet<String>,
 }
 
+/// The lease as one open storage holds it.
 pub(super) struct Lease {
     remote: Remote,
     path: Path,
+    /// Temporary object for the check of conditional writes.
     probe: Path,
     holder: Arc<Holder>,
     tenancy: Tenancy,
@@ -107,47 +90,17 @@ pub(super) struct Lease {
     /// Start of the last write of an entry.
     last_write: Mutex<Instant>,
     /// The object as this storage has last read or written it. Each request for it holds the lock.
-    seen: tokio::sync::Mutex<Option<(Bytes, UpdateVersion)>>,
+    seen: tokio::sync::Mutex<Option<Seen>>,
     state: Mutex<State>,
     is_service_checked: AtomicBool,
-    /// Whether this storage counts in [`Holder::writers`].
+    /// Whether the [`Holder`] counts this storage as a writer.
     is_writer: AtomicBool,
 }
 
-impl Tenancy {
-    /// Returns the time for which a request may be on its way after the storage has given it up.
-    pub(crate) fn send_timeout(self) -> Duration {
-        match self {
-            Self::Server { ttl } => ttl / 3,
-            Self::Cluster => CLUSTER_SEND_TIMEOUT,
-        }
+impl From<Object> for Seen {
+    fn from(object: Object) -> Self {
+        Self { content: object.content, tag: object.tag }
     }
-
-    const fn ttl(self) -> Duration {
-        match self {
-            Self::Server { ttl } => ttl,
-            Self::Cluster => CLUSTER_TTL,
-        }
-    }
-}
-
-impl Record {
-    fn new(holder: &str, ttl: Duration, released: bool) -> Self {
-        let ttl_ms = u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX);
-        Self { holder: holder.to_owned(), nonce: random(), ttl_ms, released }
-    }
-}
-
-impl Holder {
-    pub(crate) fn new() -> Self {
-        Self { id: random(), writers: AtomicUsize::new(0), former_writers: AtomicUsize::new(0) }
-    }
-}
-
-/// Returns 32 hexadecimal digits that no other server chooses. They are not secret.
-fn random() -> String {
-    let half = || RandomState::new().hash_one((SystemTime::now(), std::process::id()));
-    format!("{:016x}{:016x}", half(), half())
 }
 
 impl Lease {
@@ -161,7 +114,7 @@ impl Lease {
     ) -> Result<Self> {
         let mut lease = Self {
             path: names.internal("owner"),
-            probe: names.internal(&format!("probe-{}", random())),
+            probe: names.internal(&format!("probe-{}", random_id())),
             seen: tokio::sync::Mutex::default(),
             state: Mutex::default(),
             is_service_checked: AtomicBool::new(false),
@@ -172,44 +125,58 @@ impl Lease {
             ttl: tenancy.ttl(),
             last_write: Mutex::new(Instant::now()),
         };
-        *lease.seen.get_mut() = lease.wait_until_free().await?.map(|it| (it.content, it.tag));
+
+        *lease.seen.get_mut() = lease.wait_until_free().await?.map(Seen::from);
         Ok(lease)
     }
 
+    /// Polls the object until no other server holds the lease (rule 1). Returns its last version.
     async fn wait_until_free(&self) -> Result<Option<Object>> {
-        let mut first: Option<(Bytes, Instant)> = None;
+        let mut first: Option<FirstRead> = None;
+
         loop {
+            // The time is taken before the request, so that a slow response cannot shorten the wait.
             let asked = Instant::now();
             let found = self.remote.get(Op::within(OPEN_TIMEOUT), &self.path).await?;
             let Some(found) = found else { return Ok(None) };
-            let (record, url) = (self.parse(&found.content)?, self.remote.url());
+
+            let record = self.parse(&found.content)?;
             let ttl = Duration::from_millis(record.ttl_ms).min(TTL_MAX);
             if record.released || record.holder == self.id() || found.age > ttl + AGE_ERROR_MAX {
                 return Ok(Some(found));
             }
+
             match &first {
                 None => {
+                    let url = self.remote.url();
                     tracing::info!(
                         "waiting up to {ttl:?} to see whether another server uses {url}"
                     );
-                    first = Some((found.content, Instant::now()));
+                    first = Some(FirstRead { content: found.content, received: Instant::now() });
                 }
-                Some((content, _)) if *content != found.content => {
-                    let advice = match record.holder.as_str() {
-                        CLUSTER => "a cluster; use its HA lock, or stop all its nodes",
-                        _ => "another server; stop that server",
-                    };
-                    let message =
-                        format!("{url} is in use by {advice}, or set another bucket or path");
-                    return Err(Error::new(ErrorKind::Conflict, message));
+                Some(first) if first.content != found.content => return Err(self.in_use(&record)),
+                Some(first) if asked.duration_since(first.received) >= ttl => {
+                    return Ok(Some(found));
                 }
-                Some((_, since)) if asked.duration_since(*since) >= ttl => return Ok(Some(found)),
                 Some(_) => {}
             }
+
             sleep(POLL_INTERVAL).await;
         }
     }
 
+    /// Returns the error for a lease that another holder renews.
+    fn in_use(&self, record: &Record) -> Error {
+        let advice = match record.holder.as_str() {
+            CLUSTER => "a cluster; use its HA lock, or stop all its nodes",
+            _ => "another server; stop that server",
+        };
+        let url = self.remote.url();
+        let message = format!("{url} is in use by {advice}, or set another bucket or path");
+        Error::new(ErrorKind::Conflict, message)
+    }
+
+    /// Returns the ID under which this storage holds the lease.
     fn id(&self) -> &str {
         match self.tenancy {
             Tenancy::Server { .. } => &self.holder.id,
@@ -217,6 +184,7 @@ impl Lease {
         }
     }
 
+    /// Decodes the object. The lease of a cluster becomes a record of the holder [`CLUSTER`].
     fn parse(&self, content: &[u8]) -> Result<Record> {
         if serde_json::from_slice::<ClusterRecord>(content).is_ok() {
             return Ok(Record::new(CLUSTER, CLUSTER_TTL, false));
@@ -236,7 +204,7 @@ impl Lease {
     /// credentials that can only read existing data, the check waits for the first write.
     pub(super) async fn check_service(&self, op: Op, may_be_foreign: bool) -> Result<()> {
         let checked = match &*self.seen.lock().await {
-            Some((content, _)) => {
+            Some(Seen { content, .. }) => {
                 match conditions::check_with(&self.remote, op, &self.path, content).await {
                     Err(error) if error.kind == ErrorKind::PermissionDenied => return Ok(()),
                     checked => checked,
@@ -245,6 +213,7 @@ impl Lease {
             None if may_be_foreign => return Ok(()),
             None => conditions::check(&self.remote, op, &self.probe).await,
         };
+
         self.is_service_checked.store(checked.is_ok(), Ordering::Relaxed);
         checked
     }
@@ -260,6 +229,7 @@ impl Lease {
         if !state.is_lost {
             return Ok(());
         }
+
         let mut message = format!(
             "another server has taken over {}; run only one server or cluster on this storage",
             self.remote.url()
@@ -269,6 +239,7 @@ impl Lease {
                 ". A write of {key:?} had no answer, and may have reached the service later"
             ));
         }
+
         // The barrier would repeat a request after the error `conflict`.
         Err(Error { retryable: false, ..Error::new(ErrorKind::Unavailable, message) })
     }
@@ -280,6 +251,7 @@ impl Lease {
         if !self.time_until(self.ttl / 2).is_zero() {
             return Ok(());
         }
+
         // The write of the caller has not begun.
         self.renew(op).await.map_err(|error| Error { maybe_applied: false, ..error })
     }
@@ -290,18 +262,21 @@ impl Lease {
         key: &str,
         write: impl Future<Output = Result<T>>,
     ) -> Result<T> {
+        // The last third of the time to live is for requests on their way (rule 3).
         let time_left = || self.time_until(self.ttl - self.ttl / 3);
         let expiry = async {
             while !time_left().is_zero() {
                 sleep(time_left()).await;
             }
         };
+
         tokio::select! {
             biased;
             () = expiry => {}
             // The process may have been paused, so that the timer has not fired yet.
             result = write => if !time_left().is_zero() { return result },
         }
+
         self.state.lock().late_keys.insert(key.to_owned());
         let advice = if self.tenancy == Tenancy::Cluster { "" } else { ", or raise lease_ttl" };
         let message = format!(
@@ -325,6 +300,8 @@ impl Lease {
             if !self.is_writer.load(Ordering::Relaxed) {
                 continue;
             }
+
+            // Only the first failure in a row is logged.
             let failure = self.renew(Op::within(self.ttl)).await.err();
             let earlier = std::mem::replace(&mut self.state.lock().failure, failure.clone());
             if let (None, Some(error)) = (earlier, failure) {
@@ -333,29 +310,32 @@ impl Lease {
         }
     }
 
+    /// Takes or renews the lease. Does nothing if the last renewal is recent.
     async fn renew(&self, op: Op) -> Result<()> {
         let mut seen = self.lock(op).await?;
         self.check_not_lost()?;
+        // Another task may have renewed the lease while this one waited for the lock.
         if !self.time_until(self.ttl / 3).is_zero() {
             return Ok(());
         }
+
         if !self.is_service_checked.load(Ordering::Relaxed) {
             conditions::check(&self.remote, op, &self.probe).await?;
             self.is_service_checked.store(true, Ordering::Relaxed);
         }
         if !self.is_writer.swap(true, Ordering::Relaxed) {
-            self.holder.writers.fetch_add(1, Ordering::Relaxed);
+            self.holder.add_writer();
         }
+
+        // The lease counts from before the request, so it ends here earlier than for other servers.
         let start = Moment::now();
         self.replace(op, &mut seen, false).await?;
         *self.state.lock() = State { renewed: Some(start), ..State::default() };
         Ok(())
     }
 
-    async fn lock(
-        &self,
-        op: Op,
-    ) -> Result<tokio::sync::MutexGuard<'_, Option<(Bytes, UpdateVersion)>>> {
+    /// Waits until no other request for the object runs.
+    async fn lock(&self, op: Op) -> Result<tokio::sync::MutexGuard<'_, Option<Seen>>> {
         timeout_at(op.deadline.into(), self.seen.lock()).await.map_err(|_| {
             let message = format!(
                 "the renewal of the lease on {} has no answer; check the network and the service",
@@ -366,26 +346,22 @@ impl Lease {
     }
 
     /// Replaces the object, unless another server has changed it.
-    async fn replace(
-        &self,
-        op: Op,
-        seen: &mut Option<(Bytes, UpdateVersion)>,
-        released: bool,
-    ) -> Result<()> {
+    async fn replace(&self, op: Op, seen: &mut Option<Seen>, released: bool) -> Result<()> {
         let content = match self.tenancy {
             Tenancy::Server { ttl } => serde_json::to_vec(&Record::new(self.id(), ttl, released)),
-            Tenancy::Cluster => serde_json::to_vec(&ClusterRecord { cluster_nonce: random() }),
+            Tenancy::Cluster => serde_json::to_vec(&ClusterRecord::new()),
         };
-
         let content = Bytes::from(content.unwrap_or_default());
+
         for _ in 0..ATTEMPTS_MAX {
-            let expected = seen.as_ref().map(|(_, tag)| tag.clone());
+            let expected = seen.as_ref().map(|seen| seen.tag.clone());
             if let Some(tag) = self.remote.put(op, &self.path, content.clone(), expected).await? {
-                *seen = Some((content, tag));
+                *seen = Some(Seen { content, tag });
                 return Ok(());
             }
             self.refresh(op, seen).await?;
         }
+
         let message = format!(
             "{} refuses the renewal of the lease; check that the service has conditional writes",
             self.remote.url()
@@ -395,12 +371,15 @@ impl Lease {
 
     /// Reads the object again, and notes the loss of the lease if another server has changed it.
     /// This server may have changed it, by a write whose answer was lost.
-    async fn refresh(&self, op: Op, seen: &mut Option<(Bytes, UpdateVersion)>) -> Result<()> {
-        let found = self.remote.get(op, &self.path).await?.map(|it| (it.content, it.tag));
-        let content = found.as_ref().map(|(content, _)| content);
+    async fn refresh(&self, op: Op, seen: &mut Option<Seen>) -> Result<()> {
+        let found = self.remote.get(op, &self.path).await?.map(Seen::from);
+
+        let content = found.as_ref().map(|found| &found.content);
         let record = content.and_then(|content| self.parse(content).ok());
         let is_own = record.is_some_and(|record| record.holder == self.id());
-        if is_own || content == seen.as_ref().map(|(content, _)| content) {
+        let is_unchanged = content == seen.as_ref().map(|seen| &seen.content);
+
+        if is_own || is_unchanged {
             *seen = found;
         } else {
             self.state.lock().is_lost = true;
@@ -411,10 +390,12 @@ impl Lease {
     /// Fails with `conflict` if another server has taken the lease. Once the storage has written,
     /// returns the result of the last renewal, and sends no request.
     pub(super) async fn health(&self, op: Op) -> Result<()> {
-        let result = match self.is_writer.load(Ordering::Relaxed) {
-            true => self.state.lock().failure.clone().map_or(Ok(()), Err),
-            false => self.refresh(op, &mut *self.lock(op).await?).await,
+        let result = if self.is_writer.load(Ordering::Relaxed) {
+            self.state.lock().failure.clone().map_or(Ok(()), Err)
+        } else {
+            self.refresh(op, &mut *self.lock(op).await?).await
         };
+
         self.check_not_lost().map_err(|error| Error { kind: ErrorKind::Conflict, ..error })?;
         result
     }
@@ -424,25 +405,24 @@ impl Lease {
         if !self.is_writer.swap(false, Ordering::Relaxed) {
             return false;
         }
-        self.holder.former_writers.fetch_add(1, Ordering::SeqCst);
-        self.holder.writers.fetch_sub(1, Ordering::SeqCst) == 1
+        self.holder.remove_writer()
     }
 
     /// Returns a test of whether this storage has been the only writer of its server since this call.
     pub(super) fn watch_writers(&self) -> impl Fn() -> bool {
-        let Holder { writers, former_writers, .. } = &*self.holder;
-        let before = former_writers.load(Ordering::SeqCst);
-        move || {
-            writers.load(Ordering::SeqCst) == 1 && former_writers.load(Ordering::SeqCst) == before
-        }
+        self.holder.watch_writers()
     }
 
-    /// Lets the next server begin at once.
+    /// Releases the lease, so that the next server can begin at once. Only the last writer of a
+    /// single server does so.
     pub(super) async fn release(&self, op: Op) -> Result<()> {
         let mut seen = self.lock(op).await?;
-        if !self.abandon() || self.tenancy == Tenancy::Cluster || self.check_not_lost().is_err() {
+        let was_last_writer = self.abandon();
+        if !was_last_writer || self.tenancy == Tenancy::Cluster || self.check_not_lost().is_err() {
             return Ok(());
         }
+
+        // GCS takes one write of an object per second, and a renewal may just have happened.
         loop {
             match self.replace(op, &mut seen, true).await {
                 Err(error)

@@ -32,22 +32,38 @@ struct Listing<'a> {
     found: BTreeSet<String>,
 }
 
+/// An entry of the listed folder.
+struct Child {
+    name: String,
+    /// Whether the name of its object is escaped, so that the service lists it out of order.
+    is_escaped: bool,
+}
+
+/// Returns the names in the folder `prefix` that follow `after`.
 pub(super) async fn page(
     remote: &Remote,
     names: &Names,
     op: Op,
-    (prefix, after, limit): (&str, &str, usize),
+    prefix: &str,
+    after: &str,
+    limit: usize,
 ) -> Result<Page> {
     let limit = if limit == 0 { REQUEST_NAMES_MAX - EXTRA_NAMES } else { limit };
     let folder = names.folder(prefix);
     let Some(room) = NAME_BYTES_MAX.checked_sub(folder.len()) else { return Ok(Page::default()) };
+
     let bound = names.lower_bound(after);
     let bound = bound.get(..bound.floor_char_boundary(room)).unwrap_or_default();
     let mut listing = Listing { remote, names, op, folder, after, limit, found: BTreeSet::new() };
+
     let has_reached_end = listing.read("", bound).await?;
-    if !(has_reached_end && bound.is_empty()) && room > ESCAPED.len() {
+
+    // A pass over the whole folder has already seen the escaped names.
+    let has_read_all = has_reached_end && bound.is_empty();
+    if !has_read_all && room > ESCAPED.len() {
         listing.read(ESCAPED, "").await?;
     }
+
     let more = listing.found.len() > limit;
     Ok(Page { keys: listing.found.into_iter().take(limit).collect(), more })
 }
@@ -63,14 +79,17 @@ impl Listing<'_> {
             max_keys: Some(self.limit.saturating_add(EXTRA_NAMES).min(REQUEST_NAMES_MAX)),
             ..PaginatedListOptions::default()
         };
+
         let mut ordered = 0;
         loop {
             let page = self.remote.list(self.op, &prefix, options.clone()).await?;
             ordered += self.add(page.result).await?;
+
             options.page_token = page.page_token.filter(|token| !token.is_empty());
             if options.page_token.is_none() || ordered > self.limit {
                 return Ok(options.page_token.is_none());
             }
+
             // A service may ignore the offset, as Azurite does.
             options.max_keys = Some(REQUEST_NAMES_MAX);
         }
@@ -80,19 +99,27 @@ impl Listing<'_> {
     async fn add(&mut self, page: ListResult) -> Result<usize> {
         let objects = page.objects.iter().map(|object| (object.location.as_ref(), false));
         let folders = page.common_prefixes.iter().map(|folder| (folder.as_ref(), true));
-        let mut children = Vec::new();
+
+        let mut candidates = Vec::new();
         for (path, is_folder) in objects.chain(folders) {
             if let Some(stored) = path.strip_prefix(&self.folder)
                 && let Some(name) = self.names.child(stored, is_folder)
                 && name.as_str() > self.after
             {
-                children.push(self.confirm(name, path, stored.starts_with(ESCAPED)));
+                let child = Child { name, is_escaped: stored.starts_with(ESCAPED) };
+                candidates.push(self.unless_empty_folder(child, path));
             }
         }
-        let children = try_join_all(children).await?;
+        let children = try_join_all(candidates).await?;
+
         let mut ordered = 0;
-        for (name, is_escaped) in children.into_iter().flatten() {
-            ordered += usize::from(self.found.insert(name) && !is_escaped);
+        for Child { name, is_escaped } in children.into_iter().flatten() {
+            let is_new = self.found.insert(name);
+            if is_new && !is_escaped {
+                ordered += 1;
+            }
+
+            // One name beyond the limit stays, because it shows that another page follows.
             if self.found.len() - 1 > self.limit {
                 self.found.pop_last();
             }
@@ -100,16 +127,11 @@ impl Listing<'_> {
         Ok(ordered)
     }
 
-    /// Returns `name` and `is_escaped`, unless `path` is a folder without objects.
-    async fn confirm(
-        &self,
-        name: String,
-        path: &str,
-        is_escaped: bool,
-    ) -> Result<Option<(String, bool)>> {
-        let is_empty = name.ends_with('/')
+    /// Returns `child`, unless its `path` is a folder without objects.
+    async fn unless_empty_folder(&self, child: Child, path: &str) -> Result<Option<Child>> {
+        let is_empty = child.name.ends_with('/')
             && self.remote.keeps_empty_folders()
             && !self.remote.has_objects(self.op, &format!("{path}/")).await?;
-        Ok((!is_empty).then_some((name, is_escaped)))
+        Ok((!is_empty).then_some(child))
     }
 }

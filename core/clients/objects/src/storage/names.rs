@@ -30,6 +30,7 @@ pub(super) enum Layout {
     Marked,
 }
 
+/// The conversion between storage keys and the names of objects in one bucket.
 pub(super) struct Names {
     root: String,
     layout: Layout,
@@ -82,10 +83,12 @@ impl Names {
         (!segment.is_empty()).then(|| if is_folder { segment + "/" } else { segment })
     }
 
-    /// Returns a start of `after`. Each greater name that is not escaped has a greater object.
+    /// Returns a prefix of `after` from which a listing can start. The object of each greater name
+    /// sorts after this prefix, unless the name is escaped.
     pub(super) fn lower_bound<'a>(&self, after: &'a str) -> &'a str {
         let segment = after.split('/').next().unwrap_or_default();
-        segment.get(..self.first_special(segment).unwrap_or(segment.len())).unwrap_or_default()
+        let end = self.first_special(segment).unwrap_or(segment.len());
+        segment.get(..end).unwrap_or_default()
     }
 
     fn mark(&self) -> &'static str {
@@ -94,23 +97,34 @@ impl Names {
 
     /// Returns the position of the first character for which a segment must be escaped.
     fn first_special(&self, segment: &str) -> Option<usize> {
-        let next = segment.chars().skip(1).map(Some).chain([None]);
-        let is_special = |c: char, next: Option<char>| match (self.layout, c) {
+        let following = segment.chars().skip(1).map(Some).chain([None]);
+
+        for ((position, c), next) in segment.char_indices().zip(following) {
+            if self.is_special(c, next) {
+                return Some(position);
+            }
+        }
+        None
+    }
+
+    /// Reports whether a segment must be escaped if it has the character `c` before `next`.
+    fn is_special(&self, c: char, next: Option<char>) -> bool {
+        match (self.layout, c) {
             // XML cannot contain these characters.
             (_, '\u{fffe}' | '\u{ffff}') => true,
             (Layout::Azure | Layout::Marked, '\\') | (Layout::Azure, '\u{e000}'..) => true,
             (Layout::Azure, '.') => next.is_none(),
             (Layout::Marked, '.') => next.is_some_and(|next| next >= '~'),
             _ => c.is_control(),
-        };
-        let mut characters = segment.char_indices().zip(next);
-        characters.find(|&((_, c), next)| is_special(c, next)).map(|((position, _), _)| position)
+        }
     }
 
+    /// Returns the stored form of a segment, which is escaped if necessary.
     fn encode(&self, segment: &str) -> String {
         if !segment.starts_with(ESCAPED) && self.first_special(segment).is_none() {
             return segment.to_owned();
         }
+
         let mut name = ESCAPED.to_owned();
         for c in segment.chars() {
             if c.is_control() || matches!(c, '!' | '.' | '\\' | '\u{e000}'..) {
@@ -123,9 +137,11 @@ impl Names {
     }
 }
 
+/// Replaces each `!XX` with its byte. Returns `None` if the text is malformed.
 fn unescape(text: &str) -> Option<String> {
     let mut parts = text.split('!');
     let mut bytes = parts.next()?.as_bytes().to_vec();
+
     for part in parts {
         let (digits, rest) = part.split_at_checked(2)?;
         bytes.push(u8::from_str_radix(digits, 16).ok()?);

@@ -35,6 +35,7 @@ impl Reader {
     ) -> Result<(Vec<Listed>, Option<String>)> {
         let options = PaginatedListOptions { page_token, ..Default::default() };
         let page = self.remote.list(op, prefix, options).await?;
+
         let objects = page.result.objects.into_iter().map(Listed).collect();
         Ok((objects, page.page_token.filter(|token| !token.is_empty())))
     }
@@ -44,6 +45,7 @@ impl Reader {
         if let Some(found) = self.remote.get(op, &object.0.location).await? {
             return Ok(Some(found.content));
         }
+
         // `object_store` removes a final slash from a listed name. An empty segment restores it.
         // The client of Azure removes one such segment again.
         let path = object.0.location.clone().join("");

@@ -4,7 +4,7 @@ use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use object_store::{
-    Error as StoreError, ObjectMeta, ObjectStoreExt, PutMode, UpdateVersion,
+    Error as StoreError, GetResult, ObjectMeta, ObjectStoreExt, PutMode, UpdateVersion,
     list::{PaginatedListOptions, PaginatedListResult},
     path::Path,
 };
@@ -16,6 +16,7 @@ use crate::{Bucket, transport::ServiceTime};
 /// Maximum size of an object that the storage reads. Vault allows larger values than this server.
 const OBJECT_BYTES_MAX: u64 = 64 << 20;
 
+/// A client of a bucket with its own limit of concurrent requests.
 pub(super) struct Remote {
     bucket: Bucket,
     permits: Semaphore,
@@ -55,27 +56,32 @@ impl Remote {
         self.bucket.keeps_empty_folders
     }
 
+    /// Reads an object. Fails if it is larger than [`OBJECT_BYTES_MAX`].
     pub(super) async fn get(&self, op: Op, path: &Path) -> Result<Option<Object>> {
+        // The outer result has the errors of `object_store`, and the inner one that of the size.
         let request = async {
             let Some(found) = unless_missing(self.bucket.store().get(path).await)? else {
                 return Ok(Ok(None));
             };
             if found.meta.size > OBJECT_BYTES_MAX {
-                let message = format!(
-                    "the object {:?} in {} is too large for an entry; give the storage its own \
-                     bucket or path",
-                    path.as_ref(),
-                    self.url()
-                );
-                return Ok(Err(Error::new(ErrorKind::TooLarge, message)));
+                return Ok(Err(self.too_large(path)));
             }
-            let written = SystemTime::from(found.meta.last_modified);
-            let now = found.extensions.get::<ServiceTime>();
-            let age = now.and_then(|now| now.0.duration_since(written).ok()).unwrap_or_default();
+
+            let age = age(&found);
             let tag = tag(found.meta.clone());
             Ok(Ok(Some(Object { content: found.bytes().await?, tag, age })))
         };
         self.run(op, Action::Read, path.as_ref(), request).await?
+    }
+
+    fn too_large(&self, path: &Path) -> Error {
+        let message = format!(
+            "the object {:?} in {} is too large for an entry; give the storage its own bucket or \
+             path",
+            path.as_ref(),
+            self.url()
+        );
+        Error::new(ErrorKind::TooLarge, message)
     }
 
     /// Returns the ETag or generation of an object.
@@ -95,6 +101,7 @@ impl Remote {
     ) -> Result<Option<UpdateVersion>> {
         let is_update = expected.is_some();
         let mode = expected.map_or(PutMode::Create, PutMode::Update);
+
         let request = async {
             match self.bucket.store().put_opts(path, content.into(), mode.into()).await {
                 Ok(written) => Ok(Some(written.into())),
@@ -130,6 +137,7 @@ impl Remote {
             if page.result.objects.iter().any(|it| it.location.as_ref().starts_with(folder)) {
                 return Ok(true);
             }
+
             options.page_token = page.page_token.filter(|token| !token.is_empty());
             if options.page_token.is_none() {
                 return Ok(false);
@@ -137,6 +145,7 @@ impl Remote {
         }
     }
 
+    /// Runs a request for the object or prefix `name`, after any pause that the service has asked for.
     async fn run<T>(
         &self,
         op: Op,
@@ -149,11 +158,14 @@ impl Remote {
             let message = format!("cannot {} in {}: {cause}", describe(), self.url());
             Error::new(ErrorKind::Timeout, message)
         };
+
         self.bucket.pause(op).await?;
+        // The permit is held until the request ends.
         let permit = timeout_at(op.deadline.into(), self.permits.acquire()).await;
         if permit.is_err() || op.remaining().is_zero() {
             return Err(timed_out("the deadline passed before the request; try again"));
         }
+
         let error = match timeout_at(op.deadline.into(), request).await {
             Ok(Ok(done)) => return Ok(done),
             Ok(Err(error)) => self.bucket.write_error(&describe(), &error),
@@ -161,6 +173,7 @@ impl Remote {
                 timed_out("no answer in time; check the network and the service").maybe_applied()
             }
         };
+
         let is_write = matches!(action, Action::Write | Action::Delete);
         Err(Error { maybe_applied: is_write && error.maybe_applied, ..error })
     }
@@ -175,6 +188,13 @@ impl Action {
             Self::Delete => "delete",
         }
     }
+}
+
+/// Returns the time since the last write of an object by the clock of the service, or else zero.
+fn age(object: &GetResult) -> Duration {
+    let written = SystemTime::from(object.meta.last_modified);
+    let now = object.extensions.get::<ServiceTime>();
+    now.and_then(|now| now.0.duration_since(written).ok()).unwrap_or_default()
 }
 
 fn tag(meta: ObjectMeta) -> UpdateVersion {

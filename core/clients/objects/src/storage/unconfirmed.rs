@@ -1,8 +1,9 @@
 //! Writes without an answer, which may still reach the service.
 //!
 //! The condition of a put protects a later put. But a late put could undo a later deletion, and a
-//! deletion has no condition. So a put and a deletion of one key keep a distance after such a write.
-//! Other nodes do not know these writes, so the handover to them waits for all.
+//! deletion has no condition. So after such a write, a write of the other kind to the same key
+//! waits until the first one can no longer arrive. Other nodes do not know these writes, so the
+//! handover to another node waits for all of them.
 
 use std::{
     collections::HashMap,
@@ -13,11 +14,19 @@ use parking_lot::Mutex;
 use plugin_api::{Error, ErrorKind, Op, Result, Write, key::WRITER_KEY};
 use tokio::time::sleep_until;
 
+/// The writes of one storage whose outcome is unknown.
 pub(super) struct Unconfirmed {
     /// Time after which a request that was given up no longer arrives.
     delay_max: Duration,
-    /// The end of this time for each key, and for whether the write is a deletion.
-    ends: Mutex<HashMap<(String, bool), Instant>>,
+    /// The time until which each write may still arrive.
+    ends: Mutex<HashMap<WriteId, Instant>>,
+}
+
+/// The key and the kind of a write.
+#[derive(Eq, Hash, PartialEq)]
+struct WriteId {
+    key: String,
+    is_deletion: bool,
 }
 
 /// A running write. It counts as unconfirmed if its call is cancelled.
@@ -38,7 +47,7 @@ impl Unconfirmed {
 
     /// Waits until no earlier write can undo this one.
     pub(super) async fn wait(&self, op: Op, write: &Write) -> Result<()> {
-        let opposite = (write.key().to_owned(), !is_deletion(write));
+        let opposite = WriteId { key: write.key().to_owned(), is_deletion: !is_deletion(write) };
         let end = match write.key() {
             WRITER_KEY => self.ends.lock().values().max().copied(),
             _ => self.ends.lock().get(&opposite).copied(),
@@ -50,16 +59,19 @@ impl Unconfirmed {
                 "an earlier write of the key has no answer and may still arrive; try again";
             return Err(Error::new(ErrorKind::Timeout, message));
         }
+
         sleep_until(end.into()).await;
         Ok(())
     }
 
+    /// Starts to track a write. The caller passes its result to [`Attempt::end`].
     pub(super) fn begin<'a>(&'a self, write: &'a Write) -> Attempt<'a> {
         Attempt { unconfirmed: self, write: Some(write) }
     }
 }
 
 impl Attempt<'_> {
+    /// Ends the write. It counts as unconfirmed if it has failed but may have been applied.
     pub(super) fn end<T>(mut self, result: &Result<T>) {
         if !result.as_ref().is_err_and(|error| error.maybe_applied) {
             self.write = None;
@@ -70,9 +82,13 @@ impl Attempt<'_> {
 impl Drop for Attempt<'_> {
     fn drop(&mut self) {
         let Some(write) = self.write else { return };
-        let (mut ends, now) = (self.unconfirmed.ends.lock(), Instant::now());
+
+        let mut ends = self.unconfirmed.ends.lock();
+        let now = Instant::now();
         ends.retain(|_, end| *end > now);
-        ends.insert((write.key().to_owned(), is_deletion(write)), now + self.unconfirmed.delay_max);
+
+        let id = WriteId { key: write.key().to_owned(), is_deletion: is_deletion(write) };
+        ends.insert(id, now + self.unconfirmed.delay_max);
     }
 }
 
