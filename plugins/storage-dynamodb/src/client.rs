@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use cloud::aws::Signer;
+use cloud::aws::{Credentials, Signer};
 use futures_util::future::try_join_all;
 use plugin_api::{Error, ErrorKind, Op, Result};
 use serde_json::{Value, json};
@@ -41,8 +41,15 @@ pub(crate) struct Items {
     pub(crate) next: Option<Value>,
 }
 
+/// What a call does if a running transaction includes one of its items.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum OnConflict {
+    Retry,
+    Fail,
+}
+
 impl Client {
-    /// Creates a client that has at most `parallel` requests under way.
+    /// Creates a client that sends at most `parallel` concurrent requests.
     pub(crate) fn new(config: Arc<Config>, parallel: usize) -> Self {
         Self { config, permits: Semaphore::new(parallel) }
     }
@@ -61,17 +68,21 @@ impl Client {
     /// Reads an item. Fails with [`Cause::Conflict`] while a transaction includes it.
     pub(crate) async fn get_if_idle(&self, op: Op, key: Value) -> Result<Option<Item>, Failure> {
         let request = self.read_request(&[key]);
-        let response = self.repeat(op, "TransactGetItems", &|| request.clone(), false).await?;
+        let body = || request.clone();
+        let response =
+            self.send_with_retries(op, "TransactGetItems", &body, OnConflict::Fail).await?;
         Ok(read_items(response, 1)?.pop().flatten())
     }
 
     /// Reads items, and waits for the transactions that include them.
     pub(crate) async fn get_when_idle(&self, op: Op, keys: &[Value]) -> Result<Vec<Option<Item>>> {
-        let (mut calls, mut items) = (Vec::new(), Vec::new());
+        let mut calls = Vec::new();
         for keys in keys.chunks(READ_ITEMS_MAX) {
             calls.push(self.call(op, "TransactGetItems", self.read_request(keys)));
         }
         let responses = try_join_all(calls).await?;
+
+        let mut items = Vec::new();
         for (response, keys) in responses.into_iter().zip(keys.chunks(READ_ITEMS_MAX)) {
             items.extend(read_items(response, keys.len())?);
         }
@@ -89,6 +100,7 @@ impl Client {
         let start = start.map(|key| json!({"ExclusiveStartKey": key})).unwrap_or_default();
         let request = merged(merged(members, start), json!({"ConsistentRead": true}));
         let mut response = self.call(op, action, self.in_table(request)).await?;
+
         let next = Item::take(&mut response, "LastEvaluatedKey").map(|key| key.0);
         match response.get_mut("Items").map(Value::take) {
             Some(Value::Array(items)) => {
@@ -112,33 +124,41 @@ impl Client {
         action: &str,
         body: &(dyn Fn() -> Value + Sync),
     ) -> Result<Value, Failure> {
-        self.repeat(op, action, body, true).await
+        self.send_with_retries(op, action, body, OnConflict::Retry).await
     }
 
-    async fn repeat(
+    async fn send_with_retries(
         &self,
         op: Op,
         action: &str,
         body: &(dyn Fn() -> Value + Sync),
-        waits_for_conflicts: bool,
+        on_conflict: OnConflict,
     ) -> Result<Value, Failure> {
-        let (mut pauses, mut retries, mut maybe_applied) = (Pauses::new(), 0, false);
+        let mut pauses = Pauses::new();
+        let mut retries = 0;
+        let mut maybe_applied = false;
         let mut token = Value::Null;
+
         loop {
             // DynamoDB applies the attempts with one token at most once, and confirms all of them.
+            // So the token must stay the same once an attempt may have been applied.
             if action == COMMIT && !maybe_applied {
                 token = json!({"ClientRequestToken": hex::encode(random_id())});
             }
+
             let time = ATTEMPT_TIME * (retries + 1);
             let text = merged(body(), token.clone()).to_string();
             let mut failure = match self.send(op, time, action, text).await {
                 Ok(response) => return Ok(response),
                 Err(failure) => failure,
             };
+
+            // The rejection of a later attempt says nothing about the outcome of an earlier one.
             maybe_applied |= action == COMMIT && failure.error.maybe_applied;
             failure.error.maybe_applied = maybe_applied;
-            let repeats = match failure.cause {
-                Cause::Conflict => waits_for_conflicts,
+
+            let should_retry = match failure.cause {
+                Cause::Conflict => on_conflict == OnConflict::Retry,
                 Cause::Busy => true,
                 Cause::Other => {
                     retries += 1;
@@ -147,7 +167,7 @@ impl Client {
                 }
                 Cause::Condition(_) | Cause::MissingTable | Cause::ExistingTable => false,
             };
-            if !repeats || pauses.wait(op).await.is_err() {
+            if !should_retry || pauses.wait(op).await.is_err() {
                 return Err(failure);
             }
         }
@@ -161,27 +181,44 @@ impl Client {
         action: &str,
         body: String,
     ) -> Result<Value, Failure> {
-        let Config { url, region, http, credentials, .. } = &*self.config;
-        let credentials = timeout_at(op.deadline.into(), credentials.get()).await;
-        let late =
-            || Error::new(ErrorKind::Timeout, "their source did not answer in time; check it");
-        let credentials = credentials.unwrap_or_else(|_| Err(late())).map_err(|error| Error {
-            message: format!("cannot get the credentials for DynamoDB: {error}"),
-            ..error
-        })?;
+        let Config { url, region, http, .. } = &*self.config;
+        let credentials = self.credentials(op).await?;
+
         let permit = timeout_at(op.deadline.into(), self.permits.acquire()).await;
         let _permit = permit.ok().filter(|_| !op.remaining().is_zero()).ok_or_else(busy)?;
+
         let target = format!("DynamoDB_20120810.{action}");
         let headers = [("content-type", "application/x-amz-json-1.0"), ("x-amz-target", &target)];
         let signer = Signer { credentials: &credentials, service: "dynamodb", region };
+
         let sending = http.send(signer.post(url, &headers, body)?);
         let response = timeout(time.min(op.remaining()), sending).await.unwrap_or_else(|_| {
             let text = format!("{url} did not answer in time; check the endpoint and the network");
             Err(Error::new(ErrorKind::Timeout, text))
         });
         let response = response.map_err(Error::maybe_applied)?;
-        let body: Value = serde_json::from_slice(response.body()).unwrap_or_default();
-        match response.status().as_u16() {
+
+        self.parse_response(action, response.status().as_u16(), response.body())
+    }
+
+    /// Returns the credentials that sign a request. Waits for their source until the deadline.
+    async fn credentials(&self, op: Op) -> Result<Arc<Credentials>> {
+        let found = timeout_at(op.deadline.into(), self.config.credentials.get()).await;
+        let found = found.unwrap_or_else(|_| {
+            Err(Error::new(ErrorKind::Timeout, "their source did not answer in time; check it"))
+        });
+
+        found.map_err(|error| Error {
+            message: format!("cannot get the credentials for DynamoDB: {error}"),
+            ..error
+        })
+    }
+
+    /// Returns the JSON of a successful response. Reports rejected credentials to their cache.
+    fn parse_response(&self, action: &str, status: u16, body: &[u8]) -> Result<Value, Failure> {
+        let body: Value = serde_json::from_slice(body).unwrap_or_default();
+
+        match status {
             200 if body.is_object() => Ok(body),
             200 => Err(malformed().maybe_applied().into()),
             status => {
@@ -194,6 +231,7 @@ impl Client {
         }
     }
 
+    /// Returns the `TransactGetItems` request for these primary keys.
     fn read_request(&self, keys: &[Value]) -> Value {
         let get = |key: &Value| json!({"Get": self.in_table(json!({"Key": key}))});
         json!({"TransactItems": keys.iter().map(get).collect::<Vec<_>>()})

@@ -56,14 +56,21 @@ pub(crate) struct Config {
     pub(crate) url: String,
     pub(crate) http: Http,
     pub(crate) credentials: Cache<aws::Credentials>,
-    /// Read and write units of a new table. `None` means on-demand capacity.
-    pub(crate) capacity: Option<[u64; 2]>,
+    /// Capacity of a new table. `None` means on-demand capacity.
+    pub(crate) capacity: Option<ProvisionedCapacity>,
     pub(crate) creates_table: bool,
     pub(crate) ha_enabled: bool,
     pub(crate) max_parallel: usize,
     /// Maximum number of retries after errors of the network or of the service.
     pub(crate) max_retries: u32,
     pub(crate) warnings: Vec<String>,
+}
+
+/// The provisioned capacity of a table.
+#[derive(Clone, Copy)]
+pub(crate) struct ProvisionedCapacity {
+    pub(crate) read_units: u64,
+    pub(crate) write_units: u64,
 }
 
 impl Config {
@@ -74,14 +81,9 @@ impl Config {
     ) -> Result<Self> {
         settings.declare(SETTINGS);
         let variable = |name: &str| environment(name).filter(|value| !value.is_empty());
-        let region = settings.take_filled("region").or_else(|| variable("AWS_REGION"));
-        let region = region.or_else(|| variable("AWS_DEFAULT_REGION"));
-        let region = region.map_or_else(|| settings.require("region"), Ok)?.trim().to_owned();
-        aws::check_region(&region)?;
-        let url = match endpoint(&mut settings, &variable) {
-            Some((url, source)) => cloud::endpoint(url.trim(), source, &["https", "http"])?,
-            None => aws::EndpointVariant::of(&variable).url("dynamodb", &region),
-        };
+        let region = region(&mut settings, &variable)?;
+        let url = url(&mut settings, &variable, &region)?;
+
         let (ca_file, source) = match settings.take_filled("tls_ca_file") {
             Some(file) => (Some(file), "the setting \"tls_ca_file\""),
             None => (variable("AWS_CA_BUNDLE"), "the variable AWS_CA_BUNDLE"),
@@ -90,11 +92,13 @@ impl Config {
         let proxies = Proxies::from_environment(&**environment)?;
         // A client remembers its last refusal, so the requests for credentials have their own.
         let login = Http::with_trust(trust.clone(), proxies.clone())?;
+
         // As in Vault, 0 means the default number of requests, and -1 that of retries.
         let parallel = settings.require_with("max_parallel", Settings::take_limit)?;
         let retries = settings.require_with("dynamodb_max_retries", |settings, name| {
             Ok(settings.take_number::<i32>(name)?.and_then(|it| u32::try_from(it).ok()))
         })?;
+
         let config = Self {
             table: table(&mut settings)?,
             url: format!("{url}/"),
@@ -109,24 +113,52 @@ impl Config {
                 .await?,
             region,
         };
+
         settings.finish()?;
         Ok(config)
     }
 }
 
-/// Returns the configured endpoint, and the name of its setting or variable.
-fn endpoint(
+/// Returns the region from the setting, the variables, or the default of the setting.
+fn region(settings: &mut Settings, variable: &dyn Fn(&str) -> Option<String>) -> Result<String> {
+    let given = settings
+        .take_filled("region")
+        .or_else(|| variable("AWS_REGION"))
+        .or_else(|| variable("AWS_DEFAULT_REGION"));
+    let region = match given {
+        Some(region) => region,
+        None => settings.require("region")?,
+    };
+
+    let region = region.trim().to_owned();
+    aws::check_region(&region)?;
+    Ok(region)
+}
+
+/// Returns the URL of DynamoDB from the setting, the variables, or the region.
+fn url(
     settings: &mut Settings,
     variable: &dyn Fn(&str) -> Option<String>,
-) -> Option<(String, &'static str)> {
-    let setting = settings.take_filled("endpoint").map(|url| (url, "the setting \"endpoint\""));
-    let names = ["AWS_ENDPOINT_URL_DYNAMODB", "AWS_ENDPOINT_URL"];
-    setting.or_else(|| names.into_iter().find_map(|name| Some((variable(name)?, name))))
+    region: &str,
+) -> Result<String> {
+    const SCHEMES: &[&str] = &["https", "http"];
+
+    if let Some(url) = settings.take_filled("endpoint") {
+        return cloud::endpoint(url.trim(), "the setting \"endpoint\"", SCHEMES);
+    }
+    for name in ["AWS_ENDPOINT_URL_DYNAMODB", "AWS_ENDPOINT_URL"] {
+        if let Some(url) = variable(name) {
+            return cloud::endpoint(url.trim(), name, SCHEMES);
+        }
+    }
+
+    Ok(aws::EndpointVariant::of(variable).url("dynamodb", region))
 }
 
 fn table(settings: &mut Settings) -> Result<String> {
     let name = settings.require_filled("table")?;
     let name = name.trim();
+
     let is_valid = (3..=TABLE_BYTES_MAX).contains(&name.len())
         && name.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c));
     if is_valid {
@@ -137,20 +169,28 @@ fn table(settings: &mut Settings) -> Result<String> {
 
 /// Returns the capacity of a new table. Vault's default of five units is too low for transactions,
 /// so the table has on-demand capacity unless a setting asks for provisioned capacity.
-fn capacity(settings: &mut Settings) -> Result<Option<[u64; 2]>> {
+fn capacity(settings: &mut Settings) -> Result<Option<ProvisionedCapacity>> {
     let mut units = |name| settings.take_number::<u64>(name).map(|it| it.filter(|it| *it > 0));
     let read = units("read_capacity")?;
     let write = units("write_capacity")?;
-    let parse = |text: &str| match text.to_ascii_uppercase().as_str() {
-        "PROVISIONED" => Some(true),
-        "PAY_PER_REQUEST" => Some(false),
-        _ => None,
-    };
-    let mode = settings.take_parsed("billing_mode", "PROVISIONED or PAY_PER_REQUEST", parse)?;
+
+    let expected = "PROVISIONED or PAY_PER_REQUEST";
+    let mode = settings.take_parsed("billing_mode", expected, is_provisioned_mode)?;
     let is_provisioned = mode.unwrap_or(read.or(write).is_some());
 
     let mut default = |name| settings.require_with(name, Settings::take_number);
-    let units =
-        [read.unwrap_or(default("read_capacity")?), write.unwrap_or(default("write_capacity")?)];
-    Ok(is_provisioned.then_some(units))
+    let capacity = ProvisionedCapacity {
+        read_units: read.unwrap_or(default("read_capacity")?),
+        write_units: write.unwrap_or(default("write_capacity")?),
+    };
+    Ok(is_provisioned.then_some(capacity))
+}
+
+/// Reports whether a billing mode has provisioned capacity. Returns `None` for an unknown mode.
+fn is_provisioned_mode(mode: &str) -> Option<bool> {
+    match mode.to_ascii_uppercase().as_str() {
+        "PROVISIONED" => Some(true),
+        "PAY_PER_REQUEST" => Some(false),
+        _ => None,
+    }
 }

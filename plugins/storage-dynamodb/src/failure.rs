@@ -43,6 +43,21 @@ pub(crate) enum Cause {
     Other,
 }
 
+/// The code of an error response, or the decisive cancellation reason of a transaction.
+#[derive(Clone, Copy)]
+struct ErrorCode<'a> {
+    name: &'a str,
+    /// Index of the action with this cancellation reason. It is 0 for other errors.
+    action_index: usize,
+}
+
+/// The meaning of an error code.
+struct Diagnosis {
+    cause: Cause,
+    kind: ErrorKind,
+    remedy: &'static str,
+}
+
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
         Self { cause: Cause::Other, error }
@@ -58,40 +73,53 @@ impl From<Failure> for Error {
 impl Failure {
     /// Returns the failure for an error response. `maybe_applied` is set as for a write.
     pub(crate) fn of_response(action: &str, status: u16, body: &Value) -> Self {
-        let (code, index) = code(body);
-        let (cause, kind, remedy) = classify(status, code, index);
-        let message = ["message", "Message"].iter().find_map(|it| body.get(it)?.as_str());
-        // The message about an invalid parameter quotes its value.
-        let message = message.and_then(|it| it.split('\'').next()).unwrap_or_default();
-        let parts = [format!("status {status}"), cloud::reason(code), cloud::reason(message)];
-        let parts: Vec<String> = parts.into_iter().filter(|part| !part.is_empty()).collect();
-        let text = format!("DynamoDB refused {action} ({}); {remedy}", parts.join(", "));
+        let code = error_code(body);
+        let Diagnosis { cause, kind, remedy } = diagnose(status, code);
+
+        let details = describe(status, code.name, body);
+        let text = format!("DynamoDB refused {action} ({details}); {remedy}");
         let maybe_applied =
-            matches!(status, 408 | 500..) || code == "TransactionInProgressException";
+            matches!(status, 408 | 500..) || code.name == "TransactionInProgressException";
         Self { cause, error: Error { maybe_applied, ..Error::new(kind, text) } }
     }
 }
 
-/// Returns the code of an error. For a cancelled transaction, returns the decisive reason and the
-/// index of its action.
-fn code(body: &Value) -> (&str, usize) {
+/// Returns the status, the code and the message of an error response as one line.
+fn describe(status: u16, code: &str, body: &Value) -> String {
+    let message = ["message", "Message"].iter().find_map(|it| body.get(it)?.as_str());
+    // The message about an invalid parameter quotes its value.
+    let message = message.and_then(|it| it.split('\'').next()).unwrap_or_default();
+
+    let parts = [format!("status {status}"), cloud::reason(code), cloud::reason(message)];
+    let parts: Vec<String> = parts.into_iter().filter(|part| !part.is_empty()).collect();
+    parts.join(", ")
+}
+
+/// Returns the code of an error. For a cancelled transaction, returns the decisive reason.
+fn error_code(body: &Value) -> ErrorCode<'_> {
     let reasons = body.get("CancellationReasons").and_then(Value::as_array).into_iter().flatten();
-    let codes = reasons.map(|it| it.get("Code").and_then(Value::as_str).unwrap_or("None"));
-    // After any other reason, it is unknown which condition is the first that does not hold.
-    let reason = codes.zip(0..).filter(|(code, _)| *code != "None");
-    reason.min_by_key(|(code, _)| *code == FAILED_CONDITION).unwrap_or_else(|| {
-        let name = body.get("__type").and_then(Value::as_str).unwrap_or_default();
-        (name.rsplit('#').next().unwrap_or_default(), 0)
-    })
+    let names = reasons.map(|it| it.get("Code").and_then(Value::as_str).unwrap_or("None"));
+    let codes = names.enumerate().map(|(action_index, name)| ErrorCode { name, action_index });
+    let failed = codes.filter(|code| code.name != "None");
+
+    // Any other reason takes precedence over a failed condition. After such a reason, it is unknown
+    // which condition is the first that does not hold.
+    if let Some(decisive) = failed.min_by_key(|code| code.name == FAILED_CONDITION) {
+        return decisive;
+    }
+
+    let full_name = body.get("__type").and_then(Value::as_str).unwrap_or_default();
+    ErrorCode { name: full_name.rsplit('#').next().unwrap_or_default(), action_index: 0 }
 }
 
 /// Returns the cause, the kind and the remedy of an error.
-fn classify(status: u16, code: &str, index: usize) -> (Cause, ErrorKind, &'static str) {
+fn diagnose(status: u16, ErrorCode { name: code, action_index }: ErrorCode<'_>) -> Diagnosis {
     use ErrorKind::{Full, Internal, PermissionDenied, RateLimited, Unauthenticated, Unavailable};
     const LATER: &str = "try again later";
-    match (status, code) {
+
+    let (cause, kind, remedy) = match (status, code) {
         (_, FAILED_CONDITION | "ConditionalCheckFailedException") => {
-            (Cause::Condition(index), Internal, "another node has changed an item")
+            (Cause::Condition(action_index), Internal, "another node has changed an item")
         }
         (_, "TransactionConflict" | "TransactionConflictException") => {
             (Cause::Conflict, Unavailable, LATER)
@@ -118,5 +146,6 @@ fn classify(status: u16, code: &str, index: usize) -> (Cause, ErrorKind, &'stati
         }
         (408 | 500.., _) => (Cause::Other, Unavailable, LATER),
         _ => (Cause::Other, Internal, "check that the endpoint is one of DynamoDB"),
-    }
+    };
+    Diagnosis { cause, kind, remedy }
 }

@@ -34,7 +34,8 @@ pub(crate) type Id = [u8; 16];
 
 pub(crate) fn random_id() -> Id {
     let random = RandomState::new();
-    let [high, low] = [0_u8, 1].map(|half| u128::from(random.hash_one(half)));
+    let high = u128::from(random.hash_one(0_u8));
+    let low = u128::from(random.hash_one(1_u8));
     ((high << 64) | low).to_be_bytes()
 }
 

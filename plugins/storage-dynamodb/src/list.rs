@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::{
     client::Client,
-    layout::{ENTRIES, KEY_BYTES_MAX, merged},
+    layout::{ENTRIES, Item, KEY_BYTES_MAX, merged},
     log::{self, ChangedKeys},
     pauses::Pauses,
 };
@@ -41,6 +41,16 @@ struct Listing<'a> {
     horizon: Option<String>,
 }
 
+/// The position that the queries of one attempt have reached.
+#[derive(Default)]
+struct Progress {
+    last_name: String,
+    /// Number of keys that the queries have returned for `last_name`.
+    keys_of_last_name: usize,
+    /// Number of different names so far.
+    names: usize,
+}
+
 /// Returns a page of the names in a folder, as they were at one instant.
 pub(crate) async fn list(
     client: &Client,
@@ -52,81 +62,135 @@ pub(crate) async fn list(
     if prefix.len() >= KEY_BYTES_MAX {
         return Ok(Page::default());
     }
+
     let limit = if limit == 0 { DEFAULT_LIMIT } else { limit };
-    let (mut pauses, mut margin) = (Pauses::new(), 1);
+    let mut pauses = Pauses::new();
+    let mut margin = 1;
+
     loop {
-        let (keys, skipped, horizon) = Default::default();
-        let mut listing = Listing { prefix, after, limit, margin, keys, skipped, horizon };
+        let mut listing = Listing::new(prefix, after, limit, margin);
+
+        // The head comes first, so that the log covers all commits during the queries.
         let start = log::head(client, op).await?;
         listing.read(client, op).await?;
+
         if let Some(changes) = log::changes_since(client, op, start).await? {
             match listing.into_page(changes) {
                 Some(page) => return Ok(page),
                 None => margin = margin.saturating_mul(QUERY_ITEMS_MIN),
             }
         }
+
         pauses.wait(op).await?;
     }
 }
 
-impl Listing<'_> {
+impl<'a> Listing<'a> {
+    fn new(prefix: &'a str, after: &'a str, limit: usize, margin: usize) -> Self {
+        Self {
+            prefix,
+            after,
+            limit,
+            margin,
+            keys: BTreeSet::new(),
+            skipped: Vec::new(),
+            horizon: None,
+        }
+    }
+
     /// Sends queries until they have returned enough names.
     async fn read(&mut self, client: &Client, op: Op) -> Result<()> {
         let wanted = self.limit.saturating_add(self.margin);
-        let (mut from, mut start) = (self.first_key(self.after), None);
+        let mut from = self.first_key(self.after);
+        let mut start = None;
         let mut items = wanted.saturating_add(1).min(QUERY_ITEMS_MIN);
-        // The last name, the number of its keys, and the number of names.
-        let (mut name, mut keys, mut names) = (String::new(), 0, 0_usize);
+        let mut progress = Progress::default();
+
         for queries in 1.. {
             let page = client.page(op, "Query", self.query(&from, items), start).await?;
-            let known = names;
-            for item in &page.items {
-                let Some(key) = self.relative(item.text("Key")?) else { continue };
-                if name_of(key) != name {
-                    (name, keys, names) = (name_of(key).to_owned(), 0, names + 1);
-                }
-                keys += 1;
-                self.keys.insert(key.to_owned());
-            }
+            let names_before = progress.names;
+            self.add_keys(&page.items, &mut progress)?;
+
             start = page.next;
             if start.is_none() {
                 break;
             }
-            items = (names - known).saturating_mul(ITEMS_PER_NAME).max(self.margin);
-            items = items.min(wanted.saturating_sub(names).saturating_mul(ITEMS_PER_NAME));
-            items = items.clamp(QUERY_ITEMS_MIN, QUERY_ITEMS_MAX);
-            if name.ends_with('/') && keys < self.margin {
+
+            let names = progress.names;
+            items = self.next_query_items(names - names_before, wanted.saturating_sub(names));
+
+            // The rest of a subfolder is skipped only after `margin` of its keys.
+            let is_in_subfolder = progress.last_name.ends_with('/');
+            if is_in_subfolder && progress.keys_of_last_name < self.margin {
                 continue;
             }
-            if name.ends_with('/') && self.skipped.last() != Some(&name) {
-                (from, start) = (self.first_key(&name), None);
-                self.skipped.push(name.clone());
+            if is_in_subfolder && self.skipped.last() != Some(&progress.last_name) {
+                from = self.first_key(&progress.last_name);
+                start = None;
+                self.skipped.push(progress.last_name.clone());
             }
+
             if names >= wanted || (names >= self.margin && queries >= QUERIES_MAX) {
-                self.horizon = Some(name);
+                self.horizon = Some(progress.last_name);
                 break;
             }
         }
         Ok(())
     }
 
+    /// Adds the keys that a query has returned, and counts their names.
+    fn add_keys(&mut self, items: &[Item], progress: &mut Progress) -> Result<()> {
+        for item in items {
+            let Some(key) = self.relative(item.text("Key")?) else { continue };
+
+            if name_of(key) != progress.last_name {
+                progress.last_name = name_of(key).to_owned();
+                progress.keys_of_last_name = 0;
+                progress.names += 1;
+            }
+
+            progress.keys_of_last_name += 1;
+            self.keys.insert(key.to_owned());
+        }
+        Ok(())
+    }
+
+    /// Returns the number of items for the next query. The last query has found `new_names`.
+    fn next_query_items(&self, new_names: usize, missing_names: usize) -> usize {
+        let promising = new_names.saturating_mul(ITEMS_PER_NAME).max(self.margin);
+        let needed = missing_names.saturating_mul(ITEMS_PER_NAME);
+        promising.min(needed).clamp(QUERY_ITEMS_MIN, QUERY_ITEMS_MAX)
+    }
+
     /// Replays the changes, and returns the page. Returns `None` if they have deleted too many of
     /// the keys that were read.
     fn into_page(mut self, changes: ChangedKeys) -> Option<Page> {
+        self.replay(changes);
+
+        let names: BTreeSet<&str> = self.keys.iter().map(|key| name_of(key)).collect();
+        let more = self.horizon.is_some() || names.len() > self.limit;
+
+        // A skipped subfolder whose known keys are all deleted may still have other keys.
+        let has_all_skipped = self.skipped.iter().all(|name| names.contains(name.as_str()));
+        // An empty page has no name after which the caller could continue.
+        let can_continue = !(more && names.is_empty());
+
+        let keys = names.into_iter().take(self.limit).map(str::to_owned).collect();
+        (has_all_skipped && can_continue).then_some(Page { keys, more })
+    }
+
+    /// Applies the changes to the keys. Ignores a new key beyond the horizon, because the page would
+    /// lack the unread names before it.
+    fn replay(&mut self, changes: ChangedKeys) {
         for (key, exists) in changes {
             let Some(key) = self.relative(&key) else { continue };
+
             if !exists {
                 self.keys.remove(key);
             } else if self.horizon.as_deref().is_none_or(|horizon| name_of(key) <= horizon) {
                 self.keys.insert(key.to_owned());
             }
         }
-        let names: BTreeSet<&str> = self.keys.iter().map(|key| name_of(key)).collect();
-        let more = self.horizon.is_some() || names.len() > self.limit;
-        let is_certain = self.skipped.iter().all(|name| names.contains(name.as_str()))
-            && !(more && names.is_empty());
-        let keys = names.into_iter().take(self.limit).map(str::to_owned).collect();
-        is_certain.then_some(Page { keys, more })
     }
 
     /// Returns a key without the prefix, if its name may be in the page.
@@ -155,6 +219,7 @@ impl Listing<'_> {
             None if from.is_empty() => ("", Value::Null),
             None => (" AND #key >= :from", json!({":from": {"S": from}})),
         };
+
         json!({
             "KeyConditionExpression": format!("#path = :path{range}"),
             "ProjectionExpression": "#key",

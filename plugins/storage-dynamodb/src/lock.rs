@@ -11,7 +11,7 @@ use crate::{
     CAPABILITIES,
     client::Client,
     failure::Cause,
-    layout::{LAYOUT, LOCKS, binary, condition, merged, number, primary_key, random_id},
+    layout::{Id, LAYOUT, LOCKS, binary, condition, merged, number, primary_key, random_id},
 };
 
 /// The items of the HA locks in a table.
@@ -19,7 +19,7 @@ pub(crate) struct LockRecords(pub(crate) Client);
 
 impl LockRecords {
     /// Sends a request that depends on the version of its item. Returns `false` if the item has
-    /// another version. A repeated request may fail so because of its own first attempt.
+    /// another version. The first attempt of a repeated request may have stored that other version.
     async fn change(
         &self,
         op: Op,
@@ -29,6 +29,7 @@ impl LockRecords {
     ) -> Result<bool> {
         let version = version.map(|text| hex::decode(text).unwrap_or_default());
         let request = || self.0.in_table(merged(members(), condition(version.as_deref())));
+
         match self.0.call_with(op, action, &request).await {
             Ok(_) => Ok(true),
             Err(failure) if matches!(failure.cause, Cause::Condition(_)) => Ok(false),
@@ -41,8 +42,10 @@ impl LockRecords {
 impl Records for LockRecords {
     async fn read(&self, op: Op, key: &str) -> Result<Option<Record>> {
         CAPABILITIES.check_entry(key, 0)?;
+
         let Some(item) = self.0.get(op, primary_key(LOCKS, key)).await? else { return Ok(None) };
         item.check_layout()?;
+
         Ok(Some(Record {
             owner: item.text("Owner")?.to_owned(),
             ttl: Duration::from_millis(item.number("Milliseconds")?),
@@ -59,18 +62,13 @@ impl Records for LockRecords {
         ttl: Duration,
     ) -> Result<Option<String>> {
         let milliseconds = u64::try_from(ttl.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX);
+
         // Each attempt has its own version, and only the last attempt can report success.
         let last_version = Mutex::new(String::new());
         let members = || {
             let version = random_id();
             *last_version.lock() = hex::encode(version);
-            let attributes = json!({
-                "Version": binary(&version),
-                "Layout": number(LAYOUT),
-                "Owner": {"S": owner},
-                "Milliseconds": number(milliseconds),
-            });
-            json!({"Item": merged(primary_key(LOCKS, key), attributes)})
+            json!({"Item": lock_item(key, &version, owner, milliseconds)})
         };
 
         let is_written = self.change(op, "PutItem", &members, previous).await?;
@@ -81,4 +79,15 @@ impl Records for LockRecords {
         let members = || json!({"Key": primary_key(LOCKS, key)});
         self.change(op, "DeleteItem", &members, Some(version)).await
     }
+}
+
+/// Returns the item that stores the record of an HA lock.
+fn lock_item(key: &str, version: &Id, owner: &str, milliseconds: u64) -> Value {
+    let attributes = json!({
+        "Version": binary(version),
+        "Layout": number(LAYOUT),
+        "Owner": {"S": owner},
+        "Milliseconds": number(milliseconds),
+    });
+    merged(primary_key(LOCKS, key), attributes)
 }

@@ -36,6 +36,12 @@ pub(crate) struct Commit {
     pub(crate) changes: ChangedKeys,
 }
 
+/// The two items that record a commit. They differ only in their primary keys.
+pub(crate) struct CommitItems {
+    pub(crate) head: Value,
+    pub(crate) slot: Value,
+}
+
 impl Commit {
     pub(crate) fn new(number: u64, writes: &[Write]) -> Self {
         let change = |write: &Write| (write.key().to_owned(), matches!(write, Write::Put(..)));
@@ -46,10 +52,12 @@ impl Commit {
     pub(crate) fn parse(item: Option<Item>) -> Result<Self> {
         let Some(item) = item else { return Ok(Self::default()) };
         item.check_layout()?;
+
         // A writer creates the head before its first commit.
         if !item.has("Number") {
             return Ok(Self::default());
         }
+
         let mut changes = ChangedKeys::new();
         for (name, exists) in [("Written", true), ("Deleted", false)] {
             changes.extend(item.texts(name)?.into_iter().map(|key| (key.to_owned(), exists)));
@@ -58,19 +66,26 @@ impl Commit {
     }
 
     /// Returns the head and the slot that record this commit.
-    pub(crate) fn items(&self, version: &Id) -> [Value; 2] {
-        let keys = |exists: bool| {
-            let changes = self.changes.iter().filter(|(_, it)| **it == exists);
-            json!({"L": changes.map(|(key, _)| json!({"S": key})).collect::<Vec<_>>()})
-        };
+    pub(crate) fn items(&self, version: &Id) -> CommitItems {
         let attributes = json!({
             "Version": binary(version),
             "Layout": number(LAYOUT),
             "Number": number(self.number),
-            "Written": keys(true),
-            "Deleted": keys(false),
+            "Written": self.key_list(true),
+            "Deleted": self.key_list(false),
         });
-        [head_key(), slot_key(self.number)].map(|key| merged(key, attributes.clone()))
+
+        CommitItems {
+            head: merged(head_key(), attributes.clone()),
+            slot: merged(slot_key(self.number), attributes),
+        }
+    }
+
+    /// Returns the list attribute with the written keys if `exists`, or else with the deleted keys.
+    fn key_list(&self, exists: bool) -> Value {
+        let changes = self.changes.iter().filter(|(_, it)| **it == exists);
+        let keys: Vec<Value> = changes.map(|(key, _)| json!({"S": key})).collect();
+        json!({"L": keys})
     }
 }
 
@@ -103,11 +118,16 @@ pub(crate) async fn changes_since(
     if end.number.checked_sub(start.number).is_none_or(|count| count > SLOTS) {
         return Ok(None);
     }
+
     let between = start.number.saturating_add(1)..end.number;
     let slots: Vec<Value> = between.clone().map(slot_key).collect();
+    let items = client.get_when_idle(op, &slots).await?;
+
+    // The commits are replayed in their order, so that the last change of each key remains.
     let mut changes = start.changes;
-    for (number, slot) in between.zip(client.get_when_idle(op, &slots).await?) {
+    for (number, slot) in between.zip(items) {
         let commit = Commit::parse(slot)?;
+        // A later commit may have reused the slot.
         if commit.number != number {
             return Ok(None);
         }
@@ -119,17 +139,21 @@ pub(crate) async fn changes_since(
 
 /// Returns the newest commit that the earlier reads of the caller can have seen, or a later one.
 async fn last_visible(client: &Client, op: Op) -> Result<Commit> {
-    let (mut pauses, mut first) = (Pauses::new(), None);
+    let mut pauses = Pauses::new();
+    let mut first_number = None;
+
     loop {
         match client.get_if_idle(op, head_key()).await {
             Err(failure) if failure.cause == Cause::Conflict => {}
             idle => return Commit::parse(idle?),
         }
+
         // Under load, the head is rarely idle. But only one commit at a time can be ahead of it.
         let commit = head(client, op).await?;
-        if commit.number > *first.get_or_insert(commit.number) {
+        if commit.number > *first_number.get_or_insert(commit.number) {
             return Ok(commit);
         }
+
         pauses.wait(op).await?;
     }
 }

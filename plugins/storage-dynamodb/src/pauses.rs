@@ -28,6 +28,7 @@ impl Pauses {
         if pause >= op.remaining() {
             return Err(busy());
         }
+
         sleep(pause).await;
         Ok(())
     }

@@ -46,10 +46,11 @@ impl Provider for DynamodbProvider {
     }
 
     async fn open_existing(&self, mut settings: Settings) -> Result<Existing> {
-        let creates = settings.take_bool("skip_create_table")? != Some(true);
+        let would_create_table = settings.take_bool("skip_create_table")? != Some(true);
         settings.set("skip_create_table", "true");
+
         match self.open(settings).await {
-            Err(error) if creates && error.is_missing_tables() => {
+            Err(error) if would_create_table && error.is_missing_tables() => {
                 Ok(Existing::NoTables(CAPABILITIES))
             }
             opened => opened.map(Existing::Open),
@@ -60,10 +61,12 @@ impl Provider for DynamodbProvider {
         let config = Arc::new(Config::new(settings, &self.environment).await?);
         let client = Client::new(Arc::clone(&config), config.max_parallel);
         let warning = table::open(&client, &config).await?;
+
         // The server repeats `open` while DynamoDB is unreachable, so the warnings come only now.
         for warning in config.warnings.iter().chain(&warning) {
             tracing::warn!("storage \"dynamodb\": {warning}");
         }
+
         // Renewals of the lock must not wait behind the requests of a busy storage.
         let records = LockRecords(Client::new(Arc::clone(&config), LOCK_REQUESTS_MAX));
         Ok(Opened {

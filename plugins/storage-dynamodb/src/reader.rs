@@ -55,6 +55,7 @@ impl Reader {
             }
             response => response?,
         };
+
         let Some(lock) = Item::take(&mut response, "Item") else { return Ok(false) };
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
         Ok(Duration::from_nanos(lock.number("Expires")?) > now)
@@ -76,6 +77,7 @@ fn entry(item: &Item) -> Result<Option<(String, Vec<u8>)>> {
         (TOP | ENTRIES, name) => name.to_owned(),
         (folder, name) => format!("{folder}/{name}"),
     };
+
     // Vault stores an empty value as null.
     Ok(Some((key, item.bytes("Value").unwrap_or_default())))
 }

@@ -43,12 +43,16 @@ impl DynamodbStorage {
     /// Reads the item of an entry. `GetItem` alone could return an old value after another read
     /// has seen a part of the commit that replaces it.
     async fn item(&self, op: Op, key: &str) -> Result<Option<Item>> {
-        let (client, mut pauses) = (&self.client, Pauses::new());
+        let client = &self.client;
+        let mut pauses = Pauses::new();
+
         loop {
             match client.get_if_idle(op, primary_key(ENTRIES, key)).await {
                 Err(failure) if failure.cause == Cause::Conflict => {}
                 idle => return Ok(idle?),
             }
+
+            // A transaction includes the item, so the commit log must confirm a plain read.
             // An entry that each commit checks is rarely idle, although it does not change.
             let start = log::head(client, op).await?;
             let item = client.get(op, primary_key(ENTRIES, key)).await?;
@@ -56,6 +60,7 @@ impl DynamodbStorage {
             if changes.is_some_and(|changes| !changes.contains_key(key)) {
                 return Ok(item);
             }
+
             pauses.wait(op).await?;
         }
     }
@@ -70,6 +75,7 @@ impl Storage for DynamodbStorage {
     async fn get(&self, op: Op, key: &str) -> Result<Option<Entry>> {
         CAPABILITIES.check_entry(key, 0)?;
         let Some(item) = self.item(op, key).await? else { return Ok(None) };
+
         let version =
             Version::new(&item.bytes("Version")?).ok_or_else(|| item.damaged("Version"))?;
         Ok(Some(Entry { value: item.bytes("Value")?.into(), version }))

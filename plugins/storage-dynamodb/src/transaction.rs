@@ -17,13 +17,25 @@ pub(crate) struct Transaction<'a> {
     actions: Vec<Value>,
 }
 
+/// A write, with the version that its commit gives to the entry.
+struct VersionedWrite<'a> {
+    write: &'a Write,
+    version: Version,
+}
+
 impl<'a> Transaction<'a> {
     /// Creates one action for each key. Those with a check come first, in the order of the checks.
     /// All checks of one key must be equal.
     pub(crate) fn new(client: &'a Client, checks: &[Check], writes: &[Write], id: &Id) -> Self {
         let mut transaction = Self { client, actions: Vec::new() };
-        let mut last_writes: BTreeMap<&str, (&Write, Version)> =
-            writes.iter().zip(versions(writes, id)).map(|it| (it.0.key(), it)).collect();
+
+        // A later write of a key replaces an earlier one.
+        let mut last_writes = BTreeMap::new();
+        for (write, version) in writes.iter().zip(versions(writes, id)) {
+            last_writes.insert(write.key(), VersionedWrite { write, version });
+        }
+
+        // With this order, the index of a failed action identifies its check.
         for (_, check) in first_checks(checks) {
             let test = match check {
                 Check::Absent(_) => condition(None),
@@ -31,18 +43,23 @@ impl<'a> Transaction<'a> {
             };
             transaction.add_entry(check.key(), last_writes.remove(check.key()), test);
         }
+
         for (key, write) in last_writes {
             transaction.add_entry(key, Some(write), Value::Null);
         }
         transaction
     }
 
-    fn add_entry(&mut self, key: &str, write: Option<(&Write, Version)>, test: Value) {
+    /// Adds the only action for an entry. Without a write, the action only checks `test`.
+    fn add_entry(&mut self, key: &str, write: Option<VersionedWrite<'_>>, test: Value) {
         let key = primary_key(ENTRIES, key);
+        let Some(VersionedWrite { write, version }) = write else {
+            return self.add("ConditionCheck", json!({"Key": key}), test);
+        };
+
         match write {
-            None => self.add("ConditionCheck", json!({"Key": key}), test),
-            Some((Write::Delete(_), _)) => self.add("Delete", json!({"Key": key}), test),
-            Some((Write::Put(_, value), version)) => {
+            Write::Delete(_) => self.add("Delete", json!({"Key": key}), test),
+            Write::Put(_, value) => {
                 let content =
                     json!({"Version": binary(version.as_bytes()), "Value": binary(value)});
                 self.put(merged(key, content), test);
@@ -84,7 +101,9 @@ pub(crate) fn first_checks(checks: &[Check]) -> impl Iterator<Item = (usize, &Ch
 /// Returns the index of the first check that must fail if all earlier checks hold.
 pub(crate) fn first_impossible(checks: &[Check]) -> Option<usize> {
     checks.iter().enumerate().position(|(index, check)| {
-        matches!(check, Check::VersionIs(_, version) if *version == Version::NONE)
-            || checks.iter().take(index).any(|it| it.key() == check.key() && it != check)
+        let expects_no_version =
+            matches!(check, Check::VersionIs(_, version) if *version == Version::NONE);
+        let contradicts = |earlier: &Check| earlier.key() == check.key() && earlier != check;
+        expects_no_version || checks.iter().take(index).any(contradicts)
     })
 }

@@ -40,6 +40,13 @@ struct Head {
     version: Id,
 }
 
+/// The outcome of a commit that DynamoDB did not confirm.
+struct Resolution {
+    /// The head that this instance has taken afterwards.
+    head: Head,
+    is_applied: bool,
+}
+
 impl Writer {
     /// Applies a batch that is within the limits of the storage.
     pub(crate) async fn apply(
@@ -51,6 +58,8 @@ impl Writer {
     ) -> Result<Vec<Version>> {
         let mut head =
             timeout_at(op.deadline.into(), self.head.lock()).await.map_err(|_| busy())?;
+
+        // The error names the first check that fails, which may be an earlier one.
         if let Some(index) = first_impossible(checks) {
             verify(client, op, checks.get(..index).unwrap_or_default()).await?;
             return Err(Error::check_failed(index));
@@ -58,6 +67,7 @@ impl Writer {
         if writes.is_empty() {
             return verify(client, op, checks).await.map(|()| Vec::new());
         }
+
         let mut pauses = Pauses::new();
         loop {
             let last = match *head {
@@ -65,28 +75,29 @@ impl Writer {
                 None => *head.insert(take_head(client, op).await?),
             };
             let next = Head { number: last.number.saturating_add(1), version: random_id() };
-            let mut transaction = Transaction::new(client, checks, writes, &next.version);
-            let [head_item, slot] = Commit::new(next.number, writes).items(&next.version);
-            transaction.put(head_item, condition(Some(&last.version)));
-            transaction.put(slot, Value::Null);
+            let transaction = commit_transaction(client, checks, writes, last, next);
+
             let sent = Instant::now();
             let Err(failure) = transaction.send(op).await else {
                 *head = Some(next);
                 return Ok(versions(writes, &next.version));
             };
+
             // The condition may have failed because of an earlier attempt of this transaction.
             if failure.error.maybe_applied && matches!(failure.cause, Cause::Condition(_)) {
-                let (taken, is_applied) =
-                    resolve(client, op, next).await.map_err(Error::maybe_applied)?;
-                *head = Some(taken);
-                if is_applied {
+                let resolution = resolve(client, op, next).await.map_err(Error::maybe_applied)?;
+                *head = Some(resolution.head);
+                if resolution.is_applied {
                     return Ok(versions(writes, &next.version));
                 }
                 continue;
             }
+
             if let Some(error) = final_error(failure, checks) {
                 return Err(error);
             }
+
+            // Another instance has taken the head. The pause gives it time for its commit.
             *head = None;
             sleep((sent.elapsed() * YIELD_ROUND_TRIPS).min(op.remaining() / 4)).await;
             pauses.wait(op).await?;
@@ -94,17 +105,36 @@ impl Writer {
     }
 }
 
-/// Takes the head, after which no attempt of the commit `sent` can succeed. Returns the head, and
-/// whether the commit was applied.
-async fn resolve(client: &Client, op: Op, sent: Head) -> Result<(Head, bool)> {
+/// Returns the transaction that applies a batch, replaces the head `last`, and fills the next slot.
+fn commit_transaction<'a>(
+    client: &'a Client,
+    checks: &[Check],
+    writes: &[Write],
+    last: Head,
+    next: Head,
+) -> Transaction<'a> {
+    let mut transaction = Transaction::new(client, checks, writes, &next.version);
+
+    // The head follows the checks, so that `final_error` can tell its condition from theirs.
+    let items = Commit::new(next.number, writes).items(&next.version);
+    transaction.put(items.head, condition(Some(&last.version)));
+    transaction.put(items.slot, Value::Null);
+    transaction
+}
+
+/// Finds out whether the commit `sent` was applied. First takes the head, after which no attempt of
+/// that commit can succeed.
+async fn resolve(client: &Client, op: Op, sent: Head) -> Result<Resolution> {
     let head = take_head(client, op).await?;
     if head.number < sent.number {
-        return Ok((head, false));
+        return Ok(Resolution { head, is_applied: false });
     }
+
+    // The commit with this number may be that of another instance, which has another version.
     let slots = [slot_key(sent.number)];
     match client.get_when_idle(op, &slots).await?.pop().flatten() {
         Some(slot) if slot.number("Number")? == sent.number => {
-            Ok((head, slot.bytes("Version")? == sent.version))
+            Ok(Resolution { head, is_applied: slot.bytes("Version")? == sent.version })
         }
         _ => {
             let text =
@@ -119,7 +149,10 @@ pub(crate) async fn verify(client: &Client, op: Op, checks: &[Check]) -> Result<
     if checks.is_empty() {
         return Ok(());
     }
-    Transaction::new(client, checks, &[], &Id::default()).send(op).await.map_err(|mut failure| {
+
+    let transaction = Transaction::new(client, checks, &[], &Id::default());
+    transaction.send(op).await.map_err(|mut failure| {
+        // A transaction without writes changes nothing.
         failure.error.maybe_applied = false;
         final_error(failure, checks).unwrap_or_else(malformed)
     })
@@ -140,16 +173,7 @@ fn final_error(failure: Failure, checks: &[Check]) -> Option<Error> {
 /// The new version stops the next commit of another instance. After a mere read, a busy instance
 /// would always be faster, and a new active node could not replace its claim.
 async fn take_head(client: &Client, op: Op) -> Result<Head> {
-    let request = || {
-        client.in_table(json!({
-            "Key": head_key(),
-            "UpdateExpression": "SET #version = :version, #layout = :layout",
-            "ConditionExpression": "attribute_not_exists(#layout) OR #layout = :layout",
-            "ExpressionAttributeNames": {"#version": "Version", "#layout": "Layout"},
-            "ExpressionAttributeValues": {":version": binary(&random_id()), ":layout": number(LAYOUT)},
-            "ReturnValues": "ALL_NEW",
-        }))
-    };
+    let request = || take_head_request(client);
     let mut response = match client.call_with(op, "UpdateItem", &request).await {
         // The read explains that the head has another layout.
         Err(failure) if matches!(failure.cause, Cause::Condition(_)) => {
@@ -157,10 +181,26 @@ async fn take_head(client: &Client, op: Op) -> Result<Head> {
         }
         response => response?,
     };
+
     let item = Item::take(&mut response, "Attributes").ok_or_else(malformed)?;
     let version = Id::try_from(item.bytes("Version")?).map_err(|_| item.damaged("Version"))?;
     let commit = Commit::parse(Some(item))?;
+
+    // This read waits for the transaction of the commit, as rule 2 of the log requires.
     let keys: Vec<Value> = commit.changes.keys().map(|key| primary_key(ENTRIES, key)).collect();
     client.get_when_idle(op, &keys).await?;
     Ok(Head { number: commit.number, version })
+}
+
+/// Returns the `UpdateItem` request that gives the head a random version, unless it has another
+/// layout.
+fn take_head_request(client: &Client) -> Value {
+    client.in_table(json!({
+        "Key": head_key(),
+        "UpdateExpression": "SET #version = :version, #layout = :layout",
+        "ConditionExpression": "attribute_not_exists(#layout) OR #layout = :layout",
+        "ExpressionAttributeNames": {"#version": "Version", "#layout": "Layout"},
+        "ExpressionAttributeValues": {":version": binary(&random_id()), ":layout": number(LAYOUT)},
+        "ReturnValues": "ALL_NEW",
+    }))
 }
