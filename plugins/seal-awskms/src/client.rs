@@ -32,12 +32,14 @@ pub(crate) struct Login {
 pub(crate) async fn login(config: &Config, environment: &EnvironmentLookup, http: &Http) -> Login {
     let mut variables = variables(config, environment);
     let mut shared = sdk_config(variables.clone(), http.clone()).await;
+
     let has_default_region = shared.region().is_none();
     if has_default_region {
         // The sources of credentials need the region, too.
         variables.insert("AWS_REGION".to_owned(), DEFAULT_REGION.to_owned());
         shared = sdk_config(variables.clone(), http.clone()).await;
     }
+
     if let Some(role) = &config.role {
         let mut provider = AssumeRoleProvider::builder(&role.arn).configure(&shared);
         if let Some(name) = &role.session_name {
@@ -46,6 +48,7 @@ pub(crate) async fn login(config: &Config, environment: &EnvironmentLookup, http
         let provider = SharedCredentialsProvider::new(provider.build().await);
         shared = shared.into_builder().credentials_provider(provider).build();
     }
+
     Login { shared, variables, has_default_region }
 }
 
@@ -57,8 +60,10 @@ pub(crate) async fn connect(config: &Config, environment: &EnvironmentLookup, ht
     let mut variant = endpoint_variant(&variables, Some("KMS"));
     if let Some(url) = &config.endpoint {
         kms = kms.endpoint_url(url);
+        // The SDK rejects an explicit endpoint together with FIPS or dual-stack.
         variant = EndpointVariant::default();
     }
+
     let kms = kms.use_fips(variant.fips).use_dual_stack(variant.dual_stack);
     Kms { client: Client::from_conf(kms.build()), has_default_region }
 }

@@ -71,6 +71,13 @@ pub(crate) struct Role {
     pub(crate) session_name: Option<String>,
 }
 
+/// The AWS identity of the seal.
+struct Identity {
+    credentials: Credentials,
+    /// Role that the seal assumes with `credentials`.
+    role: Option<Role>,
+}
+
 impl Credentials {
     /// Returns a number that grows when a file with a part of the access key changes.
     pub(crate) fn version(&self) -> u64 {
@@ -89,17 +96,23 @@ impl Config {
         for warning in settings.take_without_effect(&WITHOUT_EFFECT) {
             warn(&warning);
         }
+
         let key_id = settings.require_filled("kms_key_id")?;
         let variable = |name: &str| environment(name).filter(|value| !value.is_empty());
-        let region = settings.take_filled("region").or_else(|| variable("AWS_REGION"));
-        let region =
-            region.or_else(|| variable("AWS_DEFAULT_REGION")).or_else(|| region_of(&key_id));
+        let region = settings
+            .take_filled("region")
+            .or_else(|| variable("AWS_REGION"))
+            .or_else(|| variable("AWS_DEFAULT_REGION"))
+            .or_else(|| region_of(&key_id));
+
         let ca_file = settings.take_filled("tls_ca_file");
         let endpoint = settings.take_filled("endpoint").map(|endpoint| {
             if endpoint.contains("://") { endpoint } else { format!("https://{endpoint}") }
         });
+
         let credentials = credentials(&mut settings, environment)?;
-        let (credentials, role) = with_role(credentials, &mut settings, &variable)?;
+        let Identity { credentials, role } = with_role(credentials, &mut settings, &variable)?;
+
         settings.finish()?;
         Ok(Self { key_id, region, endpoint, ca_file, credentials, role })
     }
@@ -111,6 +124,7 @@ fn region_of(key_id: &str) -> Option<String> {
     (!region.is_empty()).then(|| region.to_owned())
 }
 
+/// Reads the access key or the profile of the stanza. An access key has precedence.
 fn credentials(
     settings: &mut Settings,
     environment: &dyn Fn(&str) -> Option<String>,
@@ -120,12 +134,14 @@ fn credentials(
     let session_token = Credential::take(settings, "session_token", environment)?;
     let file = settings.take_filled("shared_creds_filename");
     let name = settings.take_filled("shared_creds_profile");
+
     if id.is_none() && session_token.is_some() {
         warn("the setting \"session_token\" has no effect without \"access_key\"");
     }
     if id.is_some() && (file.is_some() || name.is_some()) {
         warn("the settings \"shared_creds_*\" do not supply credentials if \"access_key\" is set");
     }
+
     match (id, secret) {
         (Some(id), Some(secret)) => Ok(Credentials::Key { id, secret, session_token }),
         (Some(_), None) => invalid("secret_key", "is missing; set it, or remove \"access_key\""),
@@ -136,15 +152,17 @@ fn credentials(
 }
 
 /// Reads the role, its session name and its token file. Each comes from the stanza, or else from
-/// its variable. Returns the source of the credentials, and the role to assume with them.
+/// its variable.
 fn with_role(
     credentials: Credentials,
     settings: &mut Settings,
     variable: &dyn Fn(&str) -> Option<String>,
-) -> Result<(Credentials, Option<Role>)> {
-    let written = ["role_arn", "role_session_name", "web_identity_token_file"];
-    let [arn, session_name, token_file] = written.map(|name| settings.take_filled(name));
+) -> Result<Identity> {
+    let arn = settings.take_filled("role_arn");
+    let session_name = settings.take_filled("role_session_name");
+    let token_file = settings.take_filled("web_identity_token_file");
     let pod_token_file = variable("AWS_WEB_IDENTITY_TOKEN_FILE");
+
     if arn.is_none() && session_name.is_none() && token_file.is_none() {
         // The SDK reads the variables itself if it finds no access key and no profile.
         if variable("AWS_ROLE_ARN").is_some() && pod_token_file.is_none() {
@@ -153,25 +171,32 @@ fn with_role(
                  assume the role with other credentials",
             );
         }
-        return Ok((credentials, None));
+        return Ok(Identity { credentials, role: None });
     }
+
     let Some(arn) = arn.or_else(|| variable("AWS_ROLE_ARN")) else {
         if token_file.is_none() {
             warn("the setting \"role_session_name\" has no effect without \"role_arn\"");
-            return Ok((credentials, None));
+            return Ok(Identity { credentials, role: None });
         }
         let problem = "is missing; a token file needs it, or the variable AWS_ROLE_ARN";
         return invalid("role_arn", problem);
     };
-    let role =
-        Role { arn, session_name: session_name.or_else(|| variable("AWS_ROLE_SESSION_NAME")) };
+    let session_name = session_name.or_else(|| variable("AWS_ROLE_SESSION_NAME"));
+    let role = Role { arn, session_name };
+
     let has_own_credentials = credentials != Credentials::Default;
     if has_own_credentials && token_file.is_some() {
         warn("an access key or profile has no effect if \"web_identity_token_file\" is set");
     }
-    Ok(match token_file.or(pod_token_file.filter(|_| !has_own_credentials)) {
-        Some(token_file) => (Credentials::WebIdentity { token_file, role }, None),
-        None => (credentials, Some(role)),
+
+    // The token file of the pod does not replace an access key or a profile in the stanza.
+    let token_file = token_file.or(pod_token_file.filter(|_| !has_own_credentials));
+    Ok(match token_file {
+        Some(token_file) => {
+            Identity { credentials: Credentials::WebIdentity { token_file, role }, role: None }
+        }
+        None => Identity { credentials, role: Some(role) },
     })
 }
 

@@ -14,6 +14,7 @@ pub(crate) fn variables(
     environment: &EnvironmentLookup,
 ) -> HashMap<String, String> {
     let mut variables = cloud::aws::variables(&**environment);
+
     let region = config.region.clone().map(|region| ("AWS_REGION", Some(region)));
     for (name, value) in credentials(&config.credentials).into_iter().chain(region) {
         match value {
@@ -38,6 +39,7 @@ fn credentials(source: &Credentials) -> Vec<(&'static str, Option<String>)> {
         Credentials::Profile { file, name } => {
             let file = file.clone().map(|file| ("AWS_SHARED_CREDENTIALS_FILE", Some(file)));
             let name = name.clone().map(|name| ("AWS_PROFILE", Some(name)));
+            // The SDK prefers an access key in the variables to a profile.
             let key = Some(("AWS_ACCESS_KEY_ID", None));
             [file, name, key].into_iter().flatten().collect()
         }

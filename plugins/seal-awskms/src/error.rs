@@ -14,17 +14,10 @@ where
 {
     let cause = tls::explain(error).unwrap_or_else(|| root_cause(error));
     let timed_out = || Error::new(ErrorKind::Timeout, format!("AWS KMS did not {action} in time"));
+
     match error {
         SdkError::ServiceError(refusal) => {
-            let (reason, status) = (refusal.err().meta(), refusal.raw().status().as_u16());
-            let hint = match reason.code() {
-                Some("NotFoundException") => "; check \"kms_key_id\" and \"region\"",
-                _ => "",
-            };
-            let summary = summary(reason).unwrap_or_else(|| format!("HTTP status {status}"));
-            let message = format!("AWS KMS failed to {action}: {summary}{hint}");
-            // The flag tells the server that KMS is reachable, so that it does not poll quickly.
-            Error::new(kind(reason, status), message).maybe_applied()
+            service_error(action, refusal.err().meta(), refusal.raw().status().as_u16())
         }
         SdkError::TimeoutError(_) => timed_out(),
         SdkError::DispatchFailure(failure) if failure.is_timeout() => timed_out(),
@@ -44,6 +37,19 @@ where
         }
         _ => Error::new(ErrorKind::Internal, format!("cannot ask AWS KMS to {action}: {cause}")),
     }
+}
+
+/// Converts an error response of KMS.
+fn service_error(action: &str, reason: &ErrorMetadata, status: u16) -> Error {
+    let hint = match reason.code() {
+        Some("NotFoundException") => "; check \"kms_key_id\" and \"region\"",
+        _ => "",
+    };
+    let summary = summary(reason).unwrap_or_else(|| format!("HTTP status {status}"));
+    let message = format!("AWS KMS failed to {action}: {summary}{hint}");
+
+    // The flag tells the server that KMS is reachable, so that it does not poll quickly.
+    Error::new(kind(reason, status), message).maybe_applied()
 }
 
 /// Returns the error kind for an error response of KMS. The HTTP status matters only if KMS gives

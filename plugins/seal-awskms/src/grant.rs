@@ -7,7 +7,7 @@ use bytes::Bytes;
 use cloud::{
     Variables,
     aws::{Credentials, Environment, Signer, check_region, endpoint_variant, profile_changes},
-    cache::Cache,
+    cache::{Cache, Expiring},
 };
 use plugin_api::{Account, EnvironmentLookup, Error, Op, Result, Settings, settings::invalid};
 use tokio::sync::OnceCell;
@@ -27,6 +27,14 @@ pub struct GrantedKmsKey {
 struct Connection {
     http: Http,
     credentials: Cache<Credentials>,
+}
+
+/// The inputs with which the cache of a [`Connection`] gets credentials.
+#[derive(Clone)]
+struct CredentialSource {
+    config: Arc<Config>,
+    environment: EnvironmentLookup,
+    http: Http,
 }
 
 impl GrantedKmsKey {
@@ -88,18 +96,25 @@ impl GrantedKmsKey {
         let config = Arc::clone(&self.config);
         let version = move || profiles.version() + config.credentials.version();
 
-        let sources = (Arc::clone(&self.config), Arc::clone(&self.environment), http.clone());
-        let credentials = Cache::following(version, move || {
-            let (config, environment, http) = sources.clone();
-            async move {
-                let login = login(&config, &environment, &http).await;
-                let keys = "set \"access_key\" and \"secret_key\" in the grant";
-                let found = Environment::from(login.shared).credentials(keys).await?;
-                let expiry = found.expiry();
-                Ok((found, expiry))
-            }
-        });
+        let source = CredentialSource {
+            config: Arc::clone(&self.config),
+            environment: Arc::clone(&self.environment),
+            http: http.clone(),
+        };
+        let credentials = Cache::following(version, move || source.clone().fetch());
         Ok(Connection { http, credentials })
+    }
+}
+
+impl CredentialSource {
+    /// Gets new credentials. Reads the files with keys and profiles again.
+    async fn fetch(self) -> Result<Expiring<Credentials>> {
+        let login = login(&self.config, &self.environment, &self.http).await;
+        let keys = "set \"access_key\" and \"secret_key\" in the grant";
+        let found = Environment::from(login.shared).credentials(keys).await?;
+
+        let expiry = found.expiry();
+        Ok((found, expiry))
     }
 }
 

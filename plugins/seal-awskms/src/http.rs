@@ -3,7 +3,7 @@
 //! The SDK's own client trusts only the authorities of the system, and has other rules for
 //! `NO_PROXY` than Vault.
 
-use std::{collections::HashMap, path::Path, sync::Arc};
+use std::{collections::HashMap, fmt::Display, path::Path, sync::Arc};
 
 use ::http::{Request, Response};
 use aws_smithy_runtime_api::{
@@ -16,6 +16,7 @@ use cloud::aws::SdkSender;
 use outbound::{Pause, Proxies};
 use plugin_api::{EnvironmentLookup, Error, Result};
 use tls::{Identity, Trust};
+use watched::Files;
 
 use crate::{config::Config, environment::variables};
 
@@ -78,7 +79,8 @@ impl SdkSender for Http {
     }
 }
 
-/// Removes the path and the query from the URL of an error. Those of a container's credentials are secret.
+/// Removes the path and the query from the URL of an error. They are secret in the URL of a
+/// container's credentials.
 fn without_path(mut error: reqwest::Error) -> reqwest::Error {
     if let Some(url) = error.url_mut() {
         url.set_path("");
@@ -92,33 +94,37 @@ async fn trust(config: &Config, variables: HashMap<String, String>) -> Result<Tr
     if let Some(file) = &config.ca_file {
         return outbound::trust(Some(Path::new(file)), "the setting \"tls_ca_file\"");
     }
-    let source = match variables.contains_key("AWS_CA_BUNDLE") {
-        true => "the variable AWS_CA_BUNDLE",
-        false => "\"ca_bundle\" of the AWS profile",
+
+    let source = if variables.contains_key("AWS_CA_BUNDLE") {
+        "the variable AWS_CA_BUNDLE"
+    } else {
+        "\"ca_bundle\" of the AWS profile"
     };
-    outbound::trust(cloud::aws::ca_file(&variables).await.as_deref().map(Path::new), source)
+    let file = cloud::aws::ca_file(&variables).await;
+    outbound::trust(file.as_deref().map(Path::new), source)
 }
 
 /// Reads the client certificate, for a proxy or gateway that asks for one.
 fn identity(environment: &EnvironmentLookup) -> Result<Option<Identity>> {
-    let [certificate_variable, key_variable] = IDENTITY_VARIABLES;
-    let invalid = move |problem: &dyn std::fmt::Display| {
-        let message = format!("the variables {certificate_variable} and {key_variable}: {problem}");
-        Error::config(message)
-    };
     match IDENTITY_VARIABLES.map(|name| environment(name).filter(|path| !path.is_empty())) {
         [Some(certificate), Some(key)] => {
-            let identity = Identity::watch(move |files| {
-                let mut read = |path: &str| {
-                    tls::read_watched(files, Path::new(path))
-                        .map_err(|error| invalid(&format!("{path}: {error}")))
-                };
-                Identity::from_pem(&read(&certificate)?, &read(&key)?, None)
-                    .map_err(|error| invalid(&error))
-            });
-            identity.map(Some)
+            Identity::watch(move |files| read_identity(files, &certificate, &key)).map(Some)
         }
         [None, None] => Ok(None),
-        _ => Err(invalid(&"only one is set; set both")),
+        _ => Err(invalid_identity("only one is set; set both")),
     }
+}
+
+/// Reads a client certificate and its key from the files with these paths.
+fn read_identity(files: &mut Files, certificate: &str, key: &str) -> Result<Identity> {
+    let mut read = |path: &str| {
+        tls::read_watched(files, Path::new(path))
+            .map_err(|error| invalid_identity(format!("{path}: {error}")))
+    };
+    Identity::from_pem(&read(certificate)?, &read(key)?, None).map_err(invalid_identity)
+}
+
+fn invalid_identity(problem: impl Display) -> Error {
+    let [certificate_variable, key_variable] = IDENTITY_VARIABLES;
+    Error::config(format!("the variables {certificate_variable} and {key_variable}: {problem}"))
 }

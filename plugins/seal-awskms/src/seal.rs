@@ -30,8 +30,14 @@ pub(crate) struct KmsSeal {
     environment: EnvironmentLookup,
     http: Http,
     profiles: Watched<()>,
-    /// KMS client, with the version of its credential files. The next call creates a missing one.
-    client: Mutex<Option<(Kms, u64)>>,
+    /// The KMS client. If it is missing or outdated, the next call creates one.
+    client: Mutex<Option<CachedClient>>,
+}
+
+struct CachedClient {
+    kms: Kms,
+    /// Version of the files with credentials before the client was created.
+    files_version: u64,
 }
 
 impl KmsSeal {
@@ -40,38 +46,49 @@ impl KmsSeal {
         Self { config, environment, http, profiles, client: Mutex::default() }
     }
 
+    /// Returns the KMS client. Creates a new one if a file with credentials has changed.
     async fn client(&self) -> Client {
         let mut current = self.client.lock().await;
-        let version = self.profiles.version() + self.config.credentials.version();
-        if let Some((kms, _)) = current.as_ref().filter(|(_, read)| *read == version) {
-            return kms.client.clone();
+        let files_version = self.profiles.version() + self.config.credentials.version();
+        if let Some(cached) = current.as_ref().filter(|it| it.files_version == files_version) {
+            return cached.kms.client.clone();
         }
+
         let kms = connect(&self.config, &self.environment, &self.http).await;
-        current.insert((kms, version)).0.client.clone()
+        current.insert(CachedClient { kms, files_version }).kms.client.clone()
     }
 
     /// Runs an AWS KMS call until its deadline. Drops the client if a new one may work better.
     async fn run<T>(&self, op: Op, call: impl Future<Output = Result<T>>) -> Result<T> {
         self.http.pause.wait(op, "AWS").await?;
+
         let mut result = timeout(op.remaining(), call).await.unwrap_or_else(|_| {
             let key = &self.config.key_id;
             let message = format!("AWS KMS did not respond in time for the key \"{key}\"");
             Err(Error::new(ErrorKind::Timeout, message))
         });
-        if let Err(error) = &mut result
-            && let Ok(mut kms) = self.client.try_lock()
-        {
-            let has_default_region = kms.as_ref().is_some_and(|(kms, _)| kms.has_default_region);
-            if has_default_region {
-                error.message += &format!("; no region is set, so the seal uses {DEFAULT_REGION}");
-            }
-            // A new client reads the files with credentials again, which may be correct by then.
-            // It also asks the metadata service for the region, which may answer by then.
-            if has_default_region || error.kind == ErrorKind::Unauthenticated {
-                *kms = None;
-            }
+
+        if let Err(error) = &mut result {
+            self.handle_failure(error);
         }
         result
+    }
+
+    /// Adds a hint about the default region to the error, and drops a client that may be its cause.
+    /// Does nothing while another call holds the lock of the client.
+    fn handle_failure(&self, error: &mut Error) {
+        let Ok(mut current) = self.client.try_lock() else { return };
+
+        let has_default_region = current.as_ref().is_some_and(|it| it.kms.has_default_region);
+        if has_default_region {
+            error.message += &format!("; no region is set, so the seal uses {DEFAULT_REGION}");
+        }
+
+        // A new client reads the files with credentials again, which may be correct by then.
+        // It also asks the metadata service for the region, which may answer by then.
+        if has_default_region || error.kind == ErrorKind::Unauthenticated {
+            *current = None;
+        }
     }
 
     /// Returns why the KMS key cannot be used, or `None` if it is usable.
@@ -106,6 +123,7 @@ impl Seal for KmsSeal {
             output.key_metadata.ok_or_else(incomplete_response)
         };
         let metadata = self.run(op, call).await?;
+
         let problem = self.problem(&metadata);
         Ok(SealStatus {
             healthy: problem.is_none(),
@@ -116,16 +134,8 @@ impl Seal for KmsSeal {
 
     async fn wrap(&self, op: Op, plaintext: &Secret<Vec<u8>>, _: &[u8]) -> Result<Blob> {
         let plaintext = plaintext.expose();
-        if plaintext.is_empty() {
-            return Err(Error::new(
-                ErrorKind::InvalidArgument,
-                "AWS KMS cannot encrypt empty data",
-            ));
-        }
-        if plaintext.len() > PLAINTEXT_BYTES_MAX {
-            let message = format!("AWS KMS encrypts at most {PLAINTEXT_BYTES_MAX} bytes");
-            return Err(Error::new(ErrorKind::TooLarge, message));
-        }
+        check_plaintext(plaintext)?;
+
         let key_id = &self.config.key_id;
         let call = async {
             let plaintext = primitives::Blob::new(plaintext.as_slice());
@@ -134,6 +144,7 @@ impl Seal for KmsSeal {
             request.send().await.map_err(|error| convert(&action, &error))
         };
         let output = self.run(op, call).await?;
+
         Ok(Blob {
             ciphertext: output.ciphertext_blob.ok_or_else(incomplete_response)?.into_inner(),
             iv: Vec::new(),
@@ -143,14 +154,8 @@ impl Seal for KmsSeal {
     }
 
     async fn unwrap(&self, op: Op, blob: &Blob, _: &[u8]) -> Result<Secret<Vec<u8>>> {
-        if blob.mechanism > ENVELOPE {
-            let mechanism = blob.mechanism;
-            let message = format!("the wrapped secret has the unknown mechanism {mechanism}");
-            return Err(Error::new(ErrorKind::Corrupt, message));
-        }
-        if blob.ciphertext.is_empty() {
-            return Err(Error::new(ErrorKind::Corrupt, "the ciphertext for AWS KMS is empty"));
-        }
+        check_blob(blob)?;
+
         let call = async {
             let ciphertext = primitives::Blob::new(blob.ciphertext.as_slice());
             // KMS finds the key by the ciphertext, also if it is not the configured key any more.
@@ -159,8 +164,34 @@ impl Seal for KmsSeal {
             request.send().await.map_err(|error| convert(&action, &error))
         };
         let output = self.run(op, call).await?;
+
         Ok(Secret::new(output.plaintext.ok_or_else(incomplete_response)?.into_inner()))
     }
+}
+
+/// Fails unless KMS can encrypt a secret of this size.
+fn check_plaintext(plaintext: &[u8]) -> Result<()> {
+    if plaintext.is_empty() {
+        return Err(Error::new(ErrorKind::InvalidArgument, "AWS KMS cannot encrypt empty data"));
+    }
+    if plaintext.len() > PLAINTEXT_BYTES_MAX {
+        let message = format!("AWS KMS encrypts at most {PLAINTEXT_BYTES_MAX} bytes");
+        return Err(Error::new(ErrorKind::TooLarge, message));
+    }
+    Ok(())
+}
+
+/// Fails if a wrapped secret has an unknown mechanism or no ciphertext.
+fn check_blob(blob: &Blob) -> Result<()> {
+    if blob.mechanism > ENVELOPE {
+        let mechanism = blob.mechanism;
+        let message = format!("the wrapped secret has the unknown mechanism {mechanism}");
+        return Err(Error::new(ErrorKind::Corrupt, message));
+    }
+    if blob.ciphertext.is_empty() {
+        return Err(Error::new(ErrorKind::Corrupt, "the ciphertext for AWS KMS is empty"));
+    }
+    Ok(())
 }
 
 fn incomplete_response() -> Error {

@@ -24,6 +24,7 @@ impl Cloud {
         if name.is_some_and(|name| name.eq_ignore_ascii_case("AzureStackCloud")) {
             return Self::azure_stack(environment("AZURE_ENVIRONMENT_FILEPATH"));
         }
+
         let Endpoints { authority, vault_domain, .. } = Endpoints::of(name).map_err(|_| {
             invalid(format!(
                 "is unknown: \"{}\"; use AzurePublicCloud, AzureChinaCloud, \
@@ -45,11 +46,13 @@ impl Cloud {
         })?;
         let text = bounded::read_file(&path, bounded::FILE_BYTES_MAX)
             .map_err(|error| invalid(format!("needs the unreadable file {path}: {error}")))?;
+
         // PowerShell writes a byte order mark.
         let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&text);
         let json: Value = serde_json::from_slice(text).map_err(|error| {
             invalid(format!("needs the file {path}, which is not valid JSON: {error}"))
         })?;
+
         let field = |name: &str| {
             let value = json.get(name).and_then(Value::as_str);
             value.map(str::to_owned).ok_or_else(|| invalid(format!("needs \"{name}\" in {path}")))

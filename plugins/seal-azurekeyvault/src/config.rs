@@ -144,6 +144,7 @@ impl Config {
     ) -> Result<Self> {
         let mut source = Source { settings, environment };
         source.settings.declare(SETTINGS);
+
         let cloud = source.take("environment")?;
         let cloud = Cloud::named(cloud.as_deref(), environment)?;
         let domain = source.take("resource")?.unwrap_or_else(|| cloud.vault_domain.clone());
@@ -151,9 +152,11 @@ impl Config {
         if !domain.bytes().all(|b| b.is_ascii_alphanumeric() || b"-.:".contains(&b)) {
             return invalid("resource", "must be a domain, such as \"managedhsm.azure.net\"");
         }
+
         for warning in source.settings.take_without_effect(&WITHOUT_EFFECT) {
             tracing::warn!("seal \"azurekeyvault\": {warning}");
         }
+
         let key_name = source.name("key_name")?;
         let vault_url = format!("https://{vault_name}.{domain}");
         Ok(Self { vault_url, key_name, ..Self::login(source, cloud)? })
@@ -169,10 +172,12 @@ impl Config {
         Self::login(source, cloud)
     }
 
+    /// Reads the settings for the login and the network. Fails if any other setting is left.
     fn login(mut source: Source<'_>, cloud: Cloud) -> Result<Self> {
         let environment = source.environment;
         let variable = |name: &str| environment(name).filter(|value| !value.is_empty());
         let api_version = source.take("api_version")?;
+
         let config = Self {
             vault_url: String::new(),
             key_name: String::new(),
@@ -186,6 +191,7 @@ impl Config {
                 ca_file: source.settings.take_filled("tls_ca_file").map(PathBuf::from),
             },
         };
+
         source.settings.finish()?;
         Ok(config)
     }
@@ -202,7 +208,11 @@ impl Source<'_> {
 
     /// Removes a setting with the name of a vault or key, and checks that a URL can contain it.
     fn name(&mut self, setting: &str) -> Result<String> {
-        let name = self.take(setting)?.map_or_else(|| self.settings.require(setting), Ok)?;
+        let name = match self.take(setting)? {
+            Some(name) => name,
+            None => self.settings.require(setting)?,
+        };
+
         if name.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-') {
             Ok(name)
         } else {

@@ -15,20 +15,21 @@ use crate::{config::Config, http::HttpClients};
 /// Creates an Azure Key Vault client with a new credential, which has no access token yet. Reads
 /// the files of the credential.
 pub(crate) fn connect(config: &Config, http: &HttpClients) -> Result<KeyClient> {
-    let client = credential(config, http).and_then(|credential| {
-        let client_options = cloud::azure::client_options(&config.authority, &http.azure);
-        let default = KeyClientOptions::default();
-        let options = KeyClientOptions {
-            api_version: config.api_version.clone().unwrap_or(default.api_version),
-            client_options,
-            verify_challenge_resource: Some(config.checks_audience),
-        };
-        KeyClient::new(&config.vault_url, credential, Some(options))
-    });
-    client.map_err(|error| {
-        let message = format!("the credential for Azure cannot be used: {error}");
-        Error::config(message)
-    })
+    let credential = credential(config, http).map_err(unusable)?;
+
+    let client_options = cloud::azure::client_options(&config.authority, &http.azure);
+    let default = KeyClientOptions::default();
+    let options = KeyClientOptions {
+        api_version: config.api_version.clone().unwrap_or(default.api_version),
+        client_options,
+        verify_challenge_resource: Some(config.checks_audience),
+    };
+    KeyClient::new(&config.vault_url, credential, Some(options)).map_err(unusable)
+}
+
+/// Returns the error for a credential that cannot be created or sent.
+pub(crate) fn unusable(error: impl std::fmt::Display) -> Error {
+    Error::config(format!("the credential for Azure cannot be used: {error}"))
 }
 
 /// Creates the credential of the configured identity, and reads its files.

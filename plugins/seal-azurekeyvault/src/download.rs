@@ -8,7 +8,7 @@ use azure_core::base64;
 use outbound::Pause;
 use p12_keystore::{KeyStore, Pkcs12ImportPolicy::Strict};
 use plugin_api::{Error, ErrorKind, Op, Result, Secret, settings::invalid};
-use reqwest::{Client, StatusCode, Url};
+use reqwest::{Client, Response, StatusCode, Url};
 use serde_json::Value;
 use tls::Identity;
 
@@ -20,6 +20,8 @@ use crate::{
 };
 
 const ID: &str = "certificate_id";
+const NO_KEY: &str =
+    "the certificate has no private key; create or import it with an exportable key";
 /// Maximum size of a response of Key Vault.
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 /// Maximum length of Key Vault's own text in an error.
@@ -39,85 +41,111 @@ pub async fn download_certificate(
     let mut settings = with_login_variables(settings, environment);
     let url = secret_url(settings.require(ID)?.trim())?;
     let config = Config::for_login(settings, environment)?;
+
     let Ok(secret) =
         tokio::time::timeout_at(op.deadline.into(), get_with_retries(op, &config, &url)).await
     else {
         let message = format!("{url}: Azure did not answer in time; check the network and proxy");
         return Err(Error::new(ErrorKind::Timeout, message));
     };
+
     to_pem(secret?.expose())
         .map_err(|problem| Error::new(ErrorKind::Corrupt, format!("{url}: {problem}")))
 }
 
 /// Returns the URL of the secret for the ID of a certificate or of its secret.
 fn secret_url(id: &str) -> Result<Url> {
-    let is_name = |part: &&str| {
-        !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
-    };
-    let parsed = Url::parse(id).ok().filter(|url| {
-        url.scheme() == "https" && !url.authority().contains('@') && url.query().is_none()
-    });
-    if let Some(mut url) = parsed {
+    if let Some(mut url) = Url::parse(id).ok().filter(is_plain_https) {
         let path = url.path().trim_matches('/').to_owned();
         let parts: Vec<_> = path.split('/').collect();
         if let ["secrets" | "certificates", rest @ ..] = parts.as_slice()
             && matches!(rest.len(), 1 | 2)
-            && rest.iter().all(is_name)
+            && rest.iter().all(|segment| is_name(segment))
         {
             url.set_path(&format!("/secrets/{}", rest.join("/")));
             return Ok(url);
         }
     }
+
     invalid(ID, "must be a URL like https://VAULT.vault.azure.net/secrets/NAME")
 }
 
-/// Repeats [`get`] after throttling and other passing errors, which would stop a first start.
+/// Reports whether a URL uses HTTPS, and has no user and no query.
+fn is_plain_https(url: &Url) -> bool {
+    url.scheme() == "https" && !url.authority().contains('@') && url.query().is_none()
+}
+
+/// Reports whether a segment of a path can be the name or the version of a secret.
+fn is_name(segment: &str) -> bool {
+    !segment.is_empty() && segment.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+}
+
+/// Retries [`get`] after throttling and other temporary errors, which would stop a first start.
 async fn get_with_retries(op: Op, config: &Config, url: &Url) -> Result<Secret<String>> {
     let requested = Pause::default();
+
     for pause in RETRY_PAUSES {
         let error = match get(config, url, &requested).await {
             Err(error) if error.retryable && op.remaining() > pause * 2 => error,
             result => return result,
         };
+
         tokio::time::sleep(pause).await;
+        // If Azure's pause ends after the deadline, the caller gets the error of the download.
         requested.wait(op, "Azure").await.or(Err(error))?;
     }
+
     get(config, url, &requested).await
 }
 
-/// Returns the value of a secret. The answer to a request without a token names the audience.
+/// Returns the value of a secret.
 async fn get(config: &Config, url: &Url, pause: &Pause) -> Result<Secret<String>> {
     let credential = credential(config, &HttpClients::new(&config.network)?)
         .map_err(|error| Error::config(format!("cannot use the credential: {error}")))?;
     let client = client(config)?;
+
     let mut target = url.clone();
     let version = config.api_version.as_deref().unwrap_or(API_VERSION);
     target.query_pairs_mut().append_pair("api-version", version);
+
+    // The first request has no access token. Its rejection names the scope for the token.
     let failed = |error: reqwest::Error| outbound::connection_error(url.as_str(), &error);
     let mut response = client.get(target.clone()).send().await.map_err(failed)?;
     if response.status() == StatusCode::UNAUTHORIZED {
-        let scope = scope(config, url.as_str(), response.headers()).ok_or_else(|| {
-            let message = format!("{url}: this host does not answer like a key vault; check {ID}");
-            Error::new(ErrorKind::Unauthenticated, message)
+        let scope =
+            scope(config, url.as_str(), response.headers()).ok_or_else(|| not_a_vault(url))?;
+        let token = credential.get_token(&[scope.as_str()], None).await.map_err(|error| {
+            note_pause(pause, &error);
+            convert(url.as_str(), ErrorKind::InvalidArgument, &error)
         })?;
-        let token = credential.get_token(&[scope.as_str()], None).await;
-        let token = token.inspect_err(|error| note_pause(pause, error));
-        let token = token.map_err(|it| convert(url.as_str(), ErrorKind::InvalidArgument, &it))?;
+
         let request = client.get(target).bearer_auth(token.token.secret());
         response = request.send().await.map_err(failed)?;
     }
     pause.note(response.status().as_u16(), |name| response.headers().get(name)?.to_str().ok());
-    let mut body = Vec::new();
-    while body.len() <= RESPONSE_BYTES_MAX
-        && let Some(chunk) = response.chunk().await.map_err(failed)?
-    {
-        body.extend_from_slice(&chunk);
-    }
-    let json: Value = serde_json::from_slice(&body).unwrap_or_default();
+
+    let json = read_json(&mut response).await.map_err(failed)?;
     match json.get("value").and_then(Value::as_str) {
         Some(value) if response.status().is_success() => Ok(Secret::new(value.to_owned())),
         _ => Err(refusal(url, response.status(), &json)),
     }
+}
+
+/// Reads a body until it ends or exceeds [`RESPONSE_BYTES_MAX`]. Returns null unless it is JSON.
+async fn read_json(response: &mut Response) -> reqwest::Result<Value> {
+    let mut body = Vec::new();
+    while body.len() <= RESPONSE_BYTES_MAX
+        && let Some(chunk) = response.chunk().await?
+    {
+        body.extend_from_slice(&chunk);
+    }
+
+    Ok(serde_json::from_slice(&body).unwrap_or_default())
+}
+
+fn not_a_vault(url: &Url) -> Error {
+    let message = format!("{url}: this host does not answer like a key vault; check {ID}");
+    Error::new(ErrorKind::Unauthenticated, message)
 }
 
 fn client(config: &Config) -> Result<Client> {
@@ -125,6 +153,7 @@ fn client(config: &Config) -> Result<Client> {
     outbound::client(trust, None, config.network.proxies.clone())
 }
 
+/// Returns the error for a response without a secret.
 fn refusal(url: &Url, status: StatusCode, json: &Value) -> Error {
     let (kind, remedy) = match status.as_u16() {
         401 => (ErrorKind::Unauthenticated, "check that the identity is of the vault's tenant"),
@@ -136,6 +165,7 @@ fn refusal(url: &Url, status: StatusCode, json: &Value) -> Error {
         404 => (ErrorKind::PermissionDenied, "create the certificate, or correct certificate_id"),
         _ => (ErrorKind::Unavailable, "try again later"),
     };
+
     let reason = json.pointer("/error/message").and_then(Value::as_str);
     let reason = reason.and_then(|text| text.lines().next()).unwrap_or("no secret in the response");
     let reason: String = reason.trim_end_matches('.').chars().take(REASON_CHARS_MAX).collect();
@@ -145,29 +175,39 @@ fn refusal(url: &Url, status: StatusCode, json: &Value) -> Error {
 /// Converts a secret to PEM that begins with the certificate of the key. The secret is PEM, or
 /// PKCS#12 without a password in base64. A secret that people upload may lack the content type.
 fn to_pem(secret: &str) -> Result<Secret<String>, String> {
-    const NO_KEY: &str =
-        "the certificate has no private key; create or import it with an exportable key";
-    let text = |error: tls::Error| match error {
-        tls::Error::NoKey(_) => NO_KEY.to_owned(),
-        other => other.to_string(),
-    };
     let (mut chain, key) = if tls::is_pem(secret.as_bytes()) {
-        let chain = tls::certificates(secret.as_bytes()).map_err(text)?;
-        (chain, tls::private_key(secret.as_bytes(), Some("")).map_err(text)?)
+        let chain = tls::certificates(secret.as_bytes()).map_err(explain)?;
+        (chain, tls::private_key(secret.as_bytes(), Some("")).map_err(explain)?)
     } else {
-        let bytes = base64::decode(secret.replace(char::is_whitespace, "")).ok();
-        let store = bytes.and_then(|bytes| KeyStore::from_pkcs12(&bytes, "", Strict).ok()).ok_or(
-            "the secret is neither PEM nor PKCS#12 without a password; name a certificate",
-        )?;
+        let store = parse_pkcs12(secret)?;
         let (_, entry) = store.private_key_chain().ok_or(NO_KEY)?;
         let chain = entry.certs().iter().map(|one| one.as_der().to_vec().into()).collect();
-        (chain, tls::private_key(entry.key().as_der(), Some("")).map_err(text)?)
+        (chain, tls::private_key(entry.key().as_der(), Some("")).map_err(explain)?)
     };
+
     match Identity::new(chain.clone(), &key) {
+        Ok(_) => {}
+        // The error has the number of the key's certificate, counted from 1.
         Err(tls::Error::ChainOrder(number)) => chain.swap(0, number - 1),
-        other => drop(other.map_err(text)?),
+        Err(error) => return Err(explain(error)),
     }
+
     let chain: tls::Result<String> = chain.iter().map(|der| tls::certificates_pem(der)).collect();
-    let key = tls::private_key_pem(key.secret_der(), Some("")).map_err(text)?;
-    Ok(Secret::new(chain.map_err(text)? + key.as_str()))
+    let key = tls::private_key_pem(key.secret_der(), Some("")).map_err(explain)?;
+    Ok(Secret::new(chain.map_err(explain)? + key.as_str()))
+}
+
+/// Parses PKCS#12 without a password from base64.
+fn parse_pkcs12(secret: &str) -> Result<KeyStore, &'static str> {
+    let bytes = base64::decode(secret.replace(char::is_whitespace, "")).ok();
+    let store = bytes.and_then(|bytes| KeyStore::from_pkcs12(&bytes, "", Strict).ok());
+    store.ok_or("the secret is neither PEM nor PKCS#12 without a password; name a certificate")
+}
+
+/// Returns the text of an error in a certificate. A missing key gets the remedy for Key Vault.
+fn explain(error: tls::Error) -> String {
+    match error {
+        tls::Error::NoKey(_) => NO_KEY.to_owned(),
+        other => other.to_string(),
+    }
 }

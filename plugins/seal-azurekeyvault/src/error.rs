@@ -14,10 +14,12 @@ pub(crate) fn convert(key: &str, bad_request: ErrorKind, error: &azure_core::Err
     let is_login = *error.kind() == SdkErrorKind::Credential;
     let cause = innermost(error);
     let step = if is_login { "cannot get an access token: " } else { "" };
+
     if let Some(explanation) = tls::explain(cause) {
         let error = Error::new(ErrorKind::Unavailable, format!("{key}: {step}{explanation}"));
         return Error { retryable: false, ..error };
     }
+
     let mut text = reason(cause);
     let kind = match cause.kind() {
         SdkErrorKind::HttpResponse { status, raw_response, .. } => {
@@ -35,6 +37,7 @@ pub(crate) fn convert(key: &str, bad_request: ErrorKind, error: &azure_core::Err
         }
         SdkErrorKind::Credential | SdkErrorKind::Other => ErrorKind::Unauthenticated,
     };
+
     // The flag tells the server that Azure is reachable, so that it does not poll quickly.
     let maybe_applied = !matches!(cause.kind(), SdkErrorKind::Connection | SdkErrorKind::Io);
     Error { maybe_applied, ..Error::new(kind, format!("{key}: {step}{text}")) }
@@ -81,6 +84,7 @@ fn reason(error: &azure_core::Error) -> String {
     while let Some(source) = cause.source() {
         cause = source;
     }
+
     let text = cause.to_string();
     let line = text.lines().next().unwrap_or_default();
     let text = line.split(" Trace ID:").next().unwrap_or_default();

@@ -10,7 +10,7 @@ use plugin_api::{Error, ErrorKind, Op, Result, Secret, Settings};
 
 use crate::{
     config::{API_VERSION, Config, with_login_variables},
-    credential::{credential, scope},
+    credential::{credential, scope, unusable},
     error::{convert, note_pause},
     http::HttpClients,
 };
@@ -140,8 +140,4 @@ impl Vault {
         self.pause.note(response.status().as_u16(), header);
         Ok(response)
     }
-}
-
-fn unusable(error: impl std::fmt::Display) -> Error {
-    Error::config(format!("the credential for Azure cannot be used: {error}"))
 }

@@ -24,11 +24,14 @@ impl HttpClients {
     pub(crate) fn new(network: &Network) -> Result<Self> {
         let trust = outbound::trust(network.ca_file.as_deref(), "the setting \"tls_ca_file\"")?;
         let azure = outbound::client(trust.clone(), None, network.proxies.clone())?;
+
+        // This client does not get the configured proxies, because its endpoint is local.
         let builder = outbound::builder(trust, None)?.dial_resolver(Resolver::ForProviders);
         let client = builder.dial_timeout(IDENTITY_CONNECT_TIMEOUT).build();
         let client = client
             .map_err(|error| Error::config(format!("cannot create an HTTP client: {error}")))?;
         let identity = IdentityClient::new(Arc::new(client), network.identity_endpoint.as_deref())?;
+
         Ok(Self { azure: Arc::new(azure), identity: Arc::new(identity) })
     }
 }

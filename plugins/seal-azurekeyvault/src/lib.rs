@@ -8,6 +8,7 @@
 //! the requests of a sandboxed plugin.
 
 mod addresses;
+mod compat;
 mod config;
 mod credential;
 mod download;

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use azure_core::{
-    base64,
     http::{RequestContent, StatusCode},
     time::OffsetDateTime,
 };
@@ -17,6 +16,7 @@ use parking_lot::RwLock;
 use plugin_api::{Blob, Error, ErrorKind, Op, Result, Seal, SealStatus, Secret};
 
 use crate::{
+    compat,
     config::Config,
     credential::connect,
     error::{convert, note_pause},
@@ -44,14 +44,22 @@ struct Client {
     has_token: tokio::sync::Mutex<bool>,
 }
 
+/// The newest version of the key in the vault.
+struct CurrentKey {
+    version: String,
+    attributes: Option<KeyAttributes>,
+}
+
 impl Client {
     fn new(keys: KeyClient) -> Arc<Self> {
         Arc::new(Self { keys, has_token: false.into() })
     }
 
-    /// Waits for the turn of a request, which it keeps until its response. Returns `None` once a
-    /// request has succeeded. Until then, the SDK sends each request without a token, and the refusal
-    /// of one discards the token that another has just received.
+    /// Lets only one request run until the client has a token. The caller holds the guard until the
+    /// response. Returns `None` once a request has succeeded.
+    ///
+    /// Until then, the SDK sends each request without a token. The rejection of one such request
+    /// would discard the token that another request has just received.
     async fn take_turn(&self) -> Option<tokio::sync::MutexGuard<'_, bool>> {
         Some(self.has_token.lock().await).filter(|has_token| !**has_token)
     }
@@ -79,19 +87,18 @@ impl AzureSeal {
         bad_request: ErrorKind,
         request: impl Future<Output = azure_core::Result<T>> + Send,
     ) -> Result<T> {
-        let late = |_| {
-            let message = format!("{}: no response before the deadline", self.key_description);
-            Error::new(ErrorKind::Timeout, message)
-        };
+        let late = |_| self.deadline_error();
         let turn =
             tokio::time::timeout_at(op.deadline.into(), client.take_turn()).await.map_err(late)?;
         // Azure may have asked for a pause in its response to the previous turn.
         self.pause.wait(op, &format!("{}: Azure", self.key_description)).await?;
+
         let result = tokio::time::timeout_at(op.deadline.into(), request).await.map_err(late)?;
         let result = result.inspect_err(|error| note_pause(&self.pause, error));
         if let Some(mut has_token) = turn {
             *has_token = result.is_ok();
         }
+
         result.map_err(|error| {
             let error = convert(&self.key_description, bad_request, &error);
             if error.kind == ErrorKind::Unauthenticated {
@@ -114,6 +121,24 @@ impl AzureSeal {
         }
     }
 
+    /// Reads the key. Returns `None` if it does not exist.
+    async fn current_key(&self, client: &Client) -> azure_core::Result<Option<CurrentKey>> {
+        let response = match client.keys.get_key(&self.config.key_name, None).await {
+            Ok(response) => response,
+            Err(error) if error.http_status() == Some(StatusCode::NotFound) => return Ok(None),
+            Err(error) => return Err(error),
+        };
+
+        let key = response.into_model()?;
+        let version = key.resource_id()?.version.unwrap_or_default();
+        Ok(Some(CurrentKey { version, attributes: key.attributes }))
+    }
+
+    fn deadline_error(&self) -> Error {
+        let message = format!("{}: no response before the deadline", self.key_description);
+        Error::new(ErrorKind::Timeout, message)
+    }
+
     fn incomplete_response(&self) -> Error {
         Error::new(
             ErrorKind::Unavailable,
@@ -127,24 +152,14 @@ impl AzureSeal {
 impl Seal for AzureSeal {
     async fn status(&self, op: Op) -> Result<SealStatus> {
         let client = self.client();
-        let request = async {
-            match client.keys.get_key(&self.config.key_name, None).await {
-                Ok(response) => {
-                    let key = response.into_model()?;
-                    Ok(Some((key.resource_id()?.version.unwrap_or_default(), key.attributes)))
-                }
-                Err(error) if error.http_status() == Some(StatusCode::NotFound) => Ok(None),
-                Err(error) => Err(error),
-            }
+        let request = self.current_key(&client);
+        let key = self.call(op, &client, ErrorKind::InvalidArgument, request).await?;
+
+        let problem = match &key {
+            Some(key) => key.attributes.as_ref().and_then(problem),
+            None => Some("does not exist; recover it, as a new key unseals no data"),
         };
-        let (key_id, problem) =
-            match self.call(op, &client, ErrorKind::InvalidArgument, request).await? {
-                Some((version, attributes)) => (version, attributes.as_ref().and_then(problem)),
-                None => (
-                    String::new(),
-                    Some("does not exist; recover it, as a new key unseals no data"),
-                ),
-            };
+        let key_id = key.map(|key| key.version).unwrap_or_default();
         let detail = problem
             .map(|problem| format!("{} {problem}", self.key_description))
             .unwrap_or_default();
@@ -152,19 +167,8 @@ impl Seal for AzureSeal {
     }
 
     async fn wrap(&self, op: Op, plaintext: &Secret<Vec<u8>>, _: &[u8]) -> Result<Blob> {
-        let length = plaintext.expose().len();
-        if length == 0 {
-            return Err(Error::new(
-                ErrorKind::InvalidArgument,
-                "Azure Key Vault cannot encrypt empty data",
-            ));
-        }
-        if length > SECRET_BYTES_MAX {
-            let message = format!(
-                "the secret has {length} bytes, but Key Vault encrypts at most {SECRET_BYTES_MAX}"
-            );
-            return Err(Error::new(ErrorKind::TooLarge, message));
-        }
+        check_secret_length(plaintext.expose().len())?;
+
         let client = self.client();
         let request = async {
             let content = request_body(plaintext.expose().clone())?;
@@ -175,6 +179,7 @@ impl Seal for AzureSeal {
             Ok(wrapped.result.zip(version))
         };
         let wrapped = self.call(op, &client, ErrorKind::InvalidArgument, request).await?;
+
         let (ciphertext, key_id) = wrapped.ok_or_else(|| self.incomplete_response())?;
         // Vault also stores the mechanism 0 for a data key that RSA-OAEP-256 has encrypted.
         Ok(Blob { ciphertext, iv: Vec::new(), key_id, mechanism: 0 })
@@ -186,10 +191,8 @@ impl Seal for AzureSeal {
             let message = format!("{}: the wrapped secret is malformed", self.key_description);
             return Err(Error::new(ErrorKind::Corrupt, message));
         }
-        // Old versions of Vault stored the ciphertext as base64url text.
-        let text = std::str::from_utf8(&blob.ciphertext).ok();
-        let decoded = text.and_then(|text| base64::decode_url_safe(text).ok());
-        let ciphertext = decoded.unwrap_or_else(|| blob.ciphertext.clone());
+        let ciphertext = compat::decode_ciphertext(&blob.ciphertext);
+
         let client = self.client();
         let request = async {
             let content = request_body(ciphertext)?;
@@ -198,8 +201,24 @@ impl Seal for AzureSeal {
             Ok(response.await?.into_model()?.result)
         };
         let secret = self.call(op, &client, ErrorKind::Corrupt, request).await?;
+
         secret.map(Secret::new).ok_or_else(|| self.incomplete_response())
     }
+}
+
+/// Fails unless Key Vault can encrypt a secret with this number of bytes.
+fn check_secret_length(length: usize) -> Result<()> {
+    if length == 0 {
+        let message = "Azure Key Vault cannot encrypt empty data";
+        return Err(Error::new(ErrorKind::InvalidArgument, message));
+    }
+    if length > SECRET_BYTES_MAX {
+        let message = format!(
+            "the secret has {length} bytes, but Key Vault encrypts at most {SECRET_BYTES_MAX}"
+        );
+        return Err(Error::new(ErrorKind::TooLarge, message));
+    }
+    Ok(())
 }
 
 /// Returns the body of a Key Vault request that wraps or unwraps `value`.
