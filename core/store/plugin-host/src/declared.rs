@@ -20,7 +20,7 @@ pub(crate) static SECRETS: LazyLock<RwLock<Redaction>> = LazyLock::new(RwLock::d
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(crate) enum Secrets {
     Redacted,
-    /// The conformance suite searches for them.
+    /// Secrets stay in the texts, so that the conformance suite can detect a leak.
     Visible,
 }
 
@@ -64,6 +64,7 @@ impl Declared {
     fn prepare(&self, settings: Settings) -> Result<Settings> {
         let settings = settings::apply(self.declaration, self.kind, settings)?;
 
+        // The checks below work on copies, because reading a setting removes it.
         let manifest = &self.plugin.manifest;
         let plugin_checks_required =
             manifest.declaration.as_ref().is_some_and(|it| it.checks_required);

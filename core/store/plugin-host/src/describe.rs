@@ -31,9 +31,14 @@ impl PluginDescription {
 pub fn describe(path: &Path) -> Result<PluginDescription, LoadError> {
     let file = PluginFile::read(path)?;
     let name = path.file_stem().unwrap_or_default().to_string_lossy().replace('_', "-");
-    let (manifest, loader) = match file.format()? {
-        Format::Elf => (library_manifest(&file.bytes)?, Loader::Native),
-        Format::Wasm => (component_manifest(&name, &file.bytes)?, Loader::Wasm),
+
+    let loader = match file.format()? {
+        Format::Elf => Loader::Native,
+        Format::Wasm => Loader::Wasm,
+    };
+    let manifest = match loader {
+        Loader::Native => library_manifest(&file.bytes)?,
+        Loader::Wasm => component_manifest(&name, &file.bytes)?,
     };
     Ok(PluginDescription { manifest, digest: file.digest, loader })
 }

@@ -47,7 +47,8 @@ impl ReportSummary {
     /// Reads the conformance report about the plugin file with this digest. An invalid report or
     /// failed tests are logged as a warning and do not prevent loading.
     pub(crate) fn read(path: &Path, plugin: &str, digest: &[u8; 32]) -> Self {
-        let outcome = read(path, &hex::encode(digest));
+        let outcome = read_document(path, &hex::encode(digest));
+
         match &outcome {
             Err(why) => {
                 tracing::warn!(
@@ -98,12 +99,14 @@ impl ReportSummary {
     }
 }
 
-fn read(path: &Path, digest: &str) -> Result<Document, String> {
+/// Reads a report, and checks that it is about the plugin file with this hexadecimal digest.
+fn read_document(path: &Path, digest: &str) -> Result<Document, String> {
     let failed = |why: String| format!("{}: {why}", path.display());
     let text =
         bounded::read_file(path, REPORT_BYTES_MAX).map_err(|error| failed(error.to_string()))?;
     let report: Document =
         serde_json::from_slice(&text).map_err(|error| failed(error.to_string()))?;
+
     if report.subject.sha256 != digest {
         return Err(failed(
             "the report is about another file; test the installed plugin again".to_owned(),

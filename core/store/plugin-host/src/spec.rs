@@ -34,16 +34,17 @@ impl PluginSpec {
     /// Returns a digest of the TLS files that grants name. These files can change without a change
     /// of the stanza, and a reload must notice that.
     pub(crate) fn tls_digest(&self) -> [u8; 32] {
-        let mut all = Vec::new();
+        let mut file_digests = Vec::new();
         for tls in self.grants.iter().filter_map(SandboxGrant::tls_files) {
             let client = tls.client.iter().flat_map(|(certificate, key)| [certificate, key]);
             for path in tls.ca_file.iter().chain(client) {
                 // An unreadable file is reported when the plugin is loaded.
                 let content = bounded::read_file(path, bounded::FILE_BYTES_MAX);
-                all.extend(digest::sha256(&content.unwrap_or_default()));
+                file_digests.extend(digest::sha256(&content.unwrap_or_default()));
             }
         }
-        digest::sha256(&all)
+
+        digest::sha256(&file_digests)
     }
 }
 

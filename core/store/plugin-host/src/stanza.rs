@@ -15,6 +15,7 @@ use crate::{
     TcpTls, file::path_of,
 };
 
+/// The settings of a block. Each parser removes those that it knows, so the rest are unknown.
 type Values = BTreeMap<String, String>;
 
 /// The largest value that a `plugin` stanza may set for the limit `instances`.
@@ -43,6 +44,7 @@ impl PluginSpec {
                 stanza.kind
             )
         })?;
+
         let mut settings = stanza.settings.clone();
         let path = PathBuf::from(require(&mut settings, "path")?);
         let sha256 = settings.remove("sha256").map(|text| digest(&text)).transpose()?;
@@ -53,11 +55,8 @@ impl PluginSpec {
         };
         let report =
             settings.remove("report").map(|path| path_of(Path::new(&path), plugin_directory));
-        finish(&settings)?;
-        let grants = stanza.grants.iter().map(|it| {
-            let at = |why| format!("{}: grant \"{}\" \"{}\": {why}", it.location, it.kind, it.name);
-            SandboxGrant::from_stanza(it).map_err(at)
-        });
+        reject_unknown(&settings)?;
+
         Ok(Self {
             kind,
             name: stanza.name.clone(),
@@ -66,15 +65,24 @@ impl PluginSpec {
             trust_full,
             report,
             code_cache: None,
-            grants: grants.collect::<Result<_, _>>()?,
+            grants: stanza.grants.iter().map(read_grant).collect::<Result<_, _>>()?,
             limits: PluginLimits::from_values(stanza.limits.clone())?,
         })
     }
 }
 
+/// Parses a `grant` block. The error names the grant and its place in the configuration.
+fn read_grant(grant: &PluginGrant) -> Result<SandboxGrant, String> {
+    SandboxGrant::from_stanza(grant).map_err(|why| {
+        format!("{}: grant \"{}\" \"{}\": {why}", grant.location, grant.kind, grant.name)
+    })
+}
+
 impl SandboxGrant {
     fn from_stanza(stanza: &PluginGrant) -> Result<Self, String> {
-        let (name, mut settings) = (stanza.name.clone(), stanza.settings.clone());
+        let name = stanza.name.clone();
+        let mut settings = stanza.settings.clone();
+
         let grant = match stanza.kind.as_str() {
             "http" => Self::Http {
                 name,
@@ -95,7 +103,8 @@ impl SandboxGrant {
             "env" => Self::Env { variable: name },
             other => return KeyGrant::from_values(other, name, settings).map(Self::Key),
         };
-        finish(&settings)?;
+
+        reject_unknown(&settings)?;
         Ok(grant)
     }
 }
@@ -138,6 +147,7 @@ impl TcpTls {
     fn from_values(values: &mut Values) -> Result<Option<Self>, String> {
         let server_name = values.remove("tls_server_name");
         let tls = Self { server_name, files: GrantTls::from_values(values)? };
+
         if boolean(values, "tls")? {
             return Ok(Some(tls));
         }
@@ -169,6 +179,7 @@ fn incomplete(present: &str, missing: &str) -> String {
 impl PluginLimits {
     fn from_values(mut values: Values) -> Result<Self, String> {
         let mut limits = Self::default();
+
         if let Some(bytes) = take_limit(&mut values, "memory", |text| units::size(text).ok())? {
             limits.memory_bytes = bytes;
         }
@@ -178,8 +189,6 @@ impl PluginLimits {
         if let Some(fuel) = take_limit(&mut values, "fuel", |text| text.parse().ok())? {
             limits.fuel = fuel;
         }
-        let instances =
-            |text: &str| text.parse().ok().filter(|it| (1..=INSTANCES_MAX).contains(it));
         if let Some(instances) = take_limit(&mut values, "instances", instances)? {
             limits.instances = instances;
         }
@@ -188,7 +197,8 @@ impl PluginLimits {
         {
             limits.log_lines_per_second = lines;
         }
-        finish(&values)?;
+
+        reject_unknown(&values)?;
         Ok(limits)
     }
 }
@@ -198,7 +208,7 @@ fn require(values: &mut Values, name: &str) -> Result<String, String> {
     value.ok_or_else(|| format!("the setting \"{name}\" is missing"))
 }
 
-fn finish(values: &Values) -> Result<(), String> {
+fn reject_unknown(values: &Values) -> Result<(), String> {
     match values.keys().next() {
         None => Ok(()),
         Some(name) => Err(format!("the setting \"{name}\" is unknown; remove it")),
@@ -230,6 +240,11 @@ fn boolean(values: &mut Values, name: &str) -> Result<bool, String> {
 fn digest(text: &str) -> Result<[u8; 32], String> {
     let bytes = hex::decode(text).ok().and_then(|bytes| bytes.try_into().ok());
     bytes.ok_or_else(|| "the setting \"sha256\" must be 64 hexadecimal digits".to_owned())
+}
+
+/// Parses the limit `instances`, which must be positive and at most [`INSTANCES_MAX`].
+fn instances(text: &str) -> Option<usize> {
+    text.parse().ok().filter(|count| (1..=INSTANCES_MAX).contains(count))
 }
 
 /// Parses the limit `call_time`, which must be positive and at most [`CALL_TIME_MAX`].

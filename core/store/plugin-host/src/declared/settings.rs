@@ -22,7 +22,7 @@ pub(crate) fn apply(
     let given = settings.clone().into_values();
     for setting in declaration.settings {
         let Some(text) = given.get(&*setting.name) else { continue };
-        match value(setting, text)? {
+        match normalized_value(setting, text)? {
             Some(value) => settings.set(&setting.name, &value),
             None => drop(settings.take(&setting.name)),
         }
@@ -30,6 +30,7 @@ pub(crate) fn apply(
     Ok(settings)
 }
 
+/// Fails if a setting is neither declared nor read by the server.
 fn reject_unknown(declaration: Declaration, kind: ProviderKind, given: &Settings) -> Result<()> {
     // The settings of a block have names such as `block.0.key`.
     let is_in_known_block = |name: &str| {
@@ -48,7 +49,7 @@ fn reject_unknown(declaration: Declaration, kind: ProviderKind, given: &Settings
 }
 
 /// Returns the value for the provider, or `None` if an empty value counts as missing.
-fn value(setting: &Setting, given: &str) -> Result<Option<String>> {
+fn normalized_value(setting: &Setting, given: &str) -> Result<Option<String>> {
     let text = if setting.is_resolved { resolve(&setting.name, given)? } else { given.to_owned() };
 
     let value_type = setting.value_type.unwrap_or_default();
@@ -63,6 +64,7 @@ fn value(setting: &Setting, given: &str) -> Result<Option<String>> {
     }
 }
 
+/// Reads the file or variable that a value names with `file://` or `env://`.
 fn resolve(name: &str, source: &str) -> Result<String> {
     let mut single = Settings::default();
     single.set(name, source);
