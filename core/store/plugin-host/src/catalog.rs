@@ -11,35 +11,50 @@ use plugin_api::{
     Storage, Transport,
 };
 
-use self::{
-    bundled_name::{NamedPlugin, inherited},
-    linked::Linked,
+use self::{bundled_name::NamedPlugin, linked::Linked};
+use crate::{
+    Error, LoadedPlugin, PluginSpec, ProviderKind, compat::declaration::inherited, declared,
 };
-use crate::{Error, LoadedPlugin, PluginSpec, ProviderKind, declared};
 
 /// All providers of a server, identified by kind and label.
 #[derive(Clone, Default)]
 pub struct Catalog {
-    providers: Vec<(ProviderKind, String, Arc<dyn Provider>)>,
+    providers: Vec<ListedProvider>,
     loaded: Vec<(PluginSpec, LoadedPlugin)>,
     /// Names of the seals that are programs of their own.
     programs: Vec<String>,
 }
 
+/// A provider with the kind and label under which stanzas find it.
+#[derive(Clone)]
+struct ListedProvider {
+    kind: ProviderKind,
+    label: String,
+    provider: Arc<dyn Provider>,
+}
+
+impl ListedProvider {
+    fn is(&self, kind: ProviderKind, label: &str) -> bool {
+        self.kind == kind && self.label == label
+    }
+}
+
 impl Catalog {
     /// Creates a catalog of bundled providers.
     pub fn new(bundled: Vec<(ProviderKind, Arc<dyn Provider>)>) -> Self {
-        let named = bundled.into_iter();
-        let named = named.map(|(kind, it)| (kind, it.name().to_owned(), Linked::strict(kind, it)));
-        Self { providers: named.collect(), ..Self::default() }
+        let listed = bundled.into_iter().map(|(kind, provider)| ListedProvider {
+            kind,
+            label: provider.name().to_owned(),
+            provider: Linked::strict(kind, provider),
+        });
+        Self { providers: listed.collect(), ..Self::default() }
     }
 
     /// Adds seals that are programs of their own. Each replaces a bundled seal of the same name.
     pub fn add_programs(&mut self, seals: Vec<Arc<dyn Provider>>) {
         for seal in seals {
-            let (kind, name) = (ProviderKind::Seal, seal.name().to_owned());
-            self.providers.retain(|it| (it.0, &it.1) != (kind, &name));
-            self.providers.push((kind, name.clone(), seal));
+            let name = seal.name().to_owned();
+            self.insert(ProviderKind::Seal, &name, seal);
             self.programs.push(name);
         }
     }
@@ -60,16 +75,14 @@ impl Catalog {
         let mut loaded = Vec::with_capacity(specs.len());
         for spec in specs {
             let mut earlier = self.loaded.iter().chain(&loaded);
-            if earlier.any(|(it, _)| it.kind == spec.kind && it.name == spec.name) {
-                let why =
-                    "there are two stanzas of this name; give each plugin its own name".to_owned();
-                let (kind, name) = (spec.kind.to_string(), spec.name.clone());
-                return Err(Error::Stanza { kind, name, why });
+            if earlier.any(|(other, _)| other.kind == spec.kind && other.name == spec.name) {
+                return Err(duplicate_stanza(spec));
             }
             loaded.push((spec.clone(), crate::load(spec)?));
         }
-        for (spec, it) in loaded {
-            self.replace(spec, it);
+
+        for (spec, plugin) in loaded {
+            self.replace(spec, plugin);
         }
         Ok(())
     }
@@ -96,16 +109,21 @@ impl Catalog {
         };
         let provider = NamedPlugin::new(loaded.provider.clone(), &spec.name, declaration);
 
-        self.providers.retain(|(kind, name, _)| (*kind, name) != (spec.kind, &spec.name));
-        self.providers.push((spec.kind, spec.name.clone(), Arc::new(provider)));
-        self.loaded.retain(|(it, _)| (it.kind, &it.name) != (spec.kind, &spec.name));
+        self.insert(spec.kind, &spec.name, Arc::new(provider));
+        self.loaded.retain(|(other, _)| other.kind != spec.kind || other.name != spec.name);
         self.loaded.push((spec, loaded));
+    }
+
+    /// Lists a provider, in place of the one with the same kind and label.
+    fn insert(&mut self, kind: ProviderKind, label: &str, provider: Arc<dyn Provider>) {
+        self.providers.retain(|listed| !listed.is(kind, label));
+        self.providers.push(ListedProvider { kind, label: label.to_owned(), provider });
     }
 
     /// Returns the sorted labels of all providers of a kind.
     pub fn labels(&self, kind: ProviderKind) -> Vec<String> {
-        let of_kind = self.providers.iter().filter(|(k, ..)| *k == kind);
-        let mut labels: Vec<String> = of_kind.map(|(_, name, _)| name.clone()).collect();
+        let of_kind = self.providers.iter().filter(|listed| listed.kind == kind);
+        let mut labels: Vec<String> = of_kind.map(|listed| listed.label.clone()).collect();
         labels.sort();
         labels
     }
@@ -155,10 +173,9 @@ impl Catalog {
             None => provider.open(settings).await,
         };
         let opened = opened.map_err(|source| open_error(ProviderKind::Storage, label, source))?;
-        Ok((
-            opened.storage.ok_or_else(|| wrong_kind(ProviderKind::Storage, label))?,
-            opened.ha_lock,
-        ))
+
+        let storage = opened.storage.ok_or_else(|| wrong_kind(ProviderKind::Storage, label))?;
+        Ok((storage, opened.ha_lock))
     }
 
     /// Opens the provider of a `ha_storage` stanza.
@@ -175,10 +192,13 @@ impl Catalog {
 
     /// Returns the provider with this kind and label.
     pub fn find(&self, kind: ProviderKind, label: &str) -> Result<&Arc<dyn Provider>, Error> {
-        let listed = self.listed_kind(kind, label);
-        let found = self.providers.iter().find(|(k, name, _)| *k == listed && name == label);
-        let absent = || Error::NotFound { kind, label: label.to_owned(), known: self.labels(kind) };
-        found.map(|(.., provider)| provider).ok_or_else(absent)
+        let listed_kind = self.listed_kind(kind, label);
+        match self.providers.iter().find(|listed| listed.is(listed_kind, label)) {
+            Some(listed) => Ok(&listed.provider),
+            None => {
+                Err(Error::NotFound { kind, label: label.to_owned(), known: self.labels(kind) })
+            }
+        }
     }
 
     /// Returns the kind under which a stanza's provider is listed. A storage serves `ha_storage` if
@@ -211,13 +231,23 @@ impl config::Backends for Catalog {
         // Loading the plugins reports an invalid stanza or file.
         let specs = plugins.iter().filter_map(|it| PluginSpec::from_stanza(it, folder).ok());
         let storages = specs.filter(|spec| spec.kind == ProviderKind::Storage);
-        let is_clustered = |spec: &PluginSpec| {
-            crate::describe(&spec.path).is_ok_and(|file| declared::is_clustered(&file.manifest))
-        };
 
         let mut labels = self.clustered_labels();
-        labels.extend(storages.filter(is_clustered).map(|spec| spec.name));
+        labels.extend(storages.filter(has_clustered_file).map(|spec| spec.name));
         labels
+    }
+}
+
+/// Reports whether the file of a plugin can be read and declares a clustered backend.
+fn has_clustered_file(spec: &PluginSpec) -> bool {
+    crate::describe(&spec.path).is_ok_and(|file| declared::is_clustered(&file.manifest))
+}
+
+fn duplicate_stanza(spec: &PluginSpec) -> Error {
+    Error::Stanza {
+        kind: spec.kind.to_string(),
+        name: spec.name.clone(),
+        why: "there are two stanzas of this name; give each plugin its own name".to_owned(),
     }
 }
 

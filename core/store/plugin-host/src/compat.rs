@@ -1,8 +1,8 @@
 //! Support for plugins that were built for the first contracts: C ABI 0.2 and WIT 0.1.
 //!
 //! Each contract has an adapter that translates the calls. The adapter for ABI 0.2 is in
-//! `native/abi_0_2`, because only `native` may contain unsafe code. Both contracts differ from the
-//! current ones in the same ways:
+//! `native/abi_0_2`, because only `native` may contain unsafe code. `wit_0_1.rs` is the adapter for
+//! WIT 0.1. Both contracts differ from the current ones in the same ways:
 //!
 //! - The seal contract is the same as the current one.
 //! - A storage has no versions, and its checks compare the SHA-256 digest of a value. So the
@@ -10,8 +10,13 @@
 //! - The HA lock does not say for how long it excludes other owners, and the storage is
 //!   linearizable only per key. A cluster needs both promises, so such a storage serves a single
 //!   node. The adapters offer neither its HA lock nor its changes.
+//!
+//! `declaration.rs` supplies a declaration for plugin files that have none.
 
+pub(crate) mod declaration;
 mod storage;
+#[cfg(feature = "wasm")]
+pub(crate) mod wit_0_1;
 
 use std::{fmt, sync::Arc};
 

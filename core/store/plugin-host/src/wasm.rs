@@ -16,19 +16,19 @@
 //! - `limits.rs`: limits on memory and resources. `log_stream.rs`, `backtrace.rs`: the output and
 //!   the traps of a guest in the server's log.
 //! - `component.rs`, `engine.rs`, `bindings.rs`: the compiled component and its interfaces.
-//!   `code_cache.rs`: its compiled code on disk.
+//!   `compiler.rs`, `code_cache.rs`: its compilation, and its compiled code on disk.
 //! - `instance.rs`, `host_state.rs`: one instance, and the host's state for it. `linker.rs`: the
 //!   functions of the host that it can call.
 //! - `pool.rs`, `worker.rs`, `counters.rs`: the instances of a provider, the threads they run on,
 //!   and their number.
 //! - `provider.rs`, `storage.rs`, `ha_lock.rs`, `seal.rs`: the contracts.
-//! - `exports.rs`: calls of the exported functions. `wit_0_1.rs`: the adapter for WIT 0.1.
+//! - `exports.rs`: calls of the exported functions. `compat/wit_0_1.rs`: the adapter for WIT 0.1.
 //! - `convert.rs`: conversion between the types of WIT and Rust.
 //! - `check.rs` in the crate root: validation of answers, and the limits on them.
 
 mod addresses;
 mod backtrace;
-mod bindings;
+pub(crate) mod bindings;
 mod code_cache;
 mod compiler;
 mod component;
@@ -41,9 +41,9 @@ mod folders;
 mod grant_tls;
 mod grants;
 mod ha_lock;
-mod host_state;
+pub(crate) mod host_state;
 mod http;
-mod instance;
+pub(crate) mod instance;
 mod key_grant;
 mod limits;
 mod linker;
@@ -54,7 +54,6 @@ mod provider;
 mod seal;
 mod storage;
 mod tcp;
-mod wit_0_1;
 mod worker;
 
 use std::sync::Arc;
@@ -64,7 +63,9 @@ use plugin_api::{Manifest, manifest::WASM_SECTION};
 pub use crate::wasm::component_error::ComponentError;
 use crate::{
     LoadError, LoadedPlugin, Loader, PluginSpec, compat,
+    concurrency::ConcurrencyLimit,
     file::PluginFile,
+    telemetry::PluginTelemetry,
     wasm::{component::CompiledComponent, outline::Outline, provider::WasmProvider},
 };
 
@@ -74,14 +75,17 @@ pub(crate) fn load(spec: &PluginSpec, file: PluginFile) -> Result<LoadedPlugin, 
     let PluginFile { bytes, digest } = file;
     let outline = Outline::read(&bytes)?;
     let manifest = manifest(&spec.name, &outline)?;
-    outline.check_exports(spec.kind)?;
     let earlier_contract = outline.earlier_contract();
+
+    outline.check_exports(spec.kind)?;
     compat::check_kind(earlier_contract, spec.kind)?;
     if let Some(error) = grants::missing_imports(&outline, spec).next() {
         return Err(error.into());
     }
+
     let mut component = CompiledComponent::compile(spec, &bytes, earlier_contract)?;
-    component.concurrency = crate::concurrency::ConcurrencyLimit::new(&spec.name, &manifest);
+    component.concurrency = ConcurrencyLimit::new(&spec.name, &manifest);
+
     let instances = component.instances.clone();
     let provider = Arc::new(WasmProvider { component: Arc::new(component) });
     Ok(LoadedPlugin {
@@ -102,17 +106,24 @@ pub(crate) fn check(spec: &PluginSpec, bytes: &[u8]) -> Vec<LoadError> {
         Ok(outline) => outline,
         Err(error) => return vec![error.into()],
     };
-    let manifest = manifest(&spec.name, &outline).err();
-    let exports = outline.check_exports(spec.kind).err();
-    let telemetry = Arc::new(crate::telemetry::PluginTelemetry::new(&spec.name, 0));
-    let grants = grants::Grants::new(spec)
-        .and_then(|_| http::HttpGrants::new(spec, Arc::clone(&telemetry)))
-        .and_then(|_| tcp::TcpGrants::new(spec, telemetry))
-        .err();
-    let components =
-        exports.into_iter().chain(grants::missing_imports(&outline, spec)).chain(grants);
-    let kind = compat::check_kind(outline.earlier_contract(), spec.kind).err();
-    manifest.into_iter().chain(kind).chain(components.map(LoadError::from)).collect()
+
+    let mut errors = Vec::new();
+    errors.extend(manifest(&spec.name, &outline).err());
+    errors.extend(compat::check_kind(outline.earlier_contract(), spec.kind).err());
+    errors.extend(outline.check_exports(spec.kind).err().map(LoadError::from));
+    errors.extend(grants::missing_imports(&outline, spec).map(LoadError::from));
+    errors.extend(check_grants(spec).err().map(LoadError::from));
+    errors
+}
+
+/// Returns the error of the first grant that cannot be used.
+fn check_grants(spec: &PluginSpec) -> Result<(), ComponentError> {
+    let telemetry = Arc::new(PluginTelemetry::new(&spec.name, 0));
+
+    grants::Grants::new(spec)?;
+    http::HttpGrants::new(spec, Arc::clone(&telemetry))?;
+    tcp::TcpGrants::new(spec, telemetry)?;
+    Ok(())
 }
 
 /// Reads the manifest of a component. Without one, the plugin gets this name.
@@ -133,6 +144,7 @@ fn manifest(name: &str, outline: &Outline) -> Result<Manifest, LoadError> {
             manifest
         }
     };
+
     if crate::declared::is_clustered(&manifest) {
         let why = "only a native library can have the placement \"clustered\"";
         return Err(LoadError::BadManifest(why.to_owned()));

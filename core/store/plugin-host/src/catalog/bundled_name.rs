@@ -1,40 +1,31 @@
 //! Plugin files that have the name of a bundled provider.
 //!
 //! Such a file is usually another build of the bundled provider. The host supplies `open_existing`,
-//! which WIT and older libraries lack, and the declaration of a file that has none.
+//! which WIT and older libraries lack. A file without a declaration gets one from
+//! `compat/declaration.rs`.
 
 use std::sync::Arc;
 
 use plugin_api::{
-    Account, Capabilities, Declaration, Existing, Opened, Placement, Properties, Provider, Result,
-    Settings, Transport, WrapMode, async_trait,
+    Account, Capabilities, Declaration, Existing, Opened, Provider, Result, Settings, Transport,
+    async_trait,
 };
 
-use crate::{Loader, declared};
-
-/// Seals whose files up to 0.3.0 need envelopes, so that Vault can unwrap their keys too.
-const ENVELOPE_SEALS: [&str; 3] = ["awskms", "azurekeyvault", "gcpckms"];
-/// Databases that create tables, with their limits for keys and values in bytes. The host cannot
-/// ask the bundled providers, because a binary that needs the plugin file usually lacks them.
-const DATABASES: [(&str, usize, usize); 3] =
-    [("dynamodb", 1_024, 392 << 10), ("mysql", 32_768, 1 << 20), ("postgresql", 2_048, 1 << 20)];
+/// The databases that create tables. The host cannot ask the bundled providers for their limits,
+/// because a binary that needs the plugin file usually lacks them.
+const DATABASES: [Database; 3] = [
+    Database { name: "dynamodb", key_bytes_max: 1_024, value_bytes_max: 392 << 10 },
+    Database { name: "mysql", key_bytes_max: 32_768, value_bytes_max: 1 << 20 },
+    Database { name: "postgresql", key_bytes_max: 2_048, value_bytes_max: 1 << 20 },
+];
+/// The setting that keeps each of the [`DATABASES`] from creating its tables.
 const SKIP_CREATION: &str = "skip_create_table";
 
-/// Returns the declaration of a file that has none. `replaced` is that of the provider that had
-/// its name, or the default.
-pub(super) fn inherited(name: &str, loader: Loader, mut replaced: Declaration) -> Declaration {
-    // Only its own declaration makes a file clustered.
-    if replaced.properties.placement == Placement::Clustered {
-        replaced.properties = Properties::default();
-    }
-    // A file without a declaration is older than this property.
-    replaced.properties.own_key_checks = false;
-    // Only the bundled code is known not to repeat a wrong PIN.
-    replaced.retry_rejected_credentials = None;
-    if ENVELOPE_SEALS.contains(&name) {
-        replaced.wrap_mode = WrapMode::Envelope;
-    }
-    declared::for_loader(replaced, loader)
+/// A bundled storage backend that creates tables, and its limits for an entry.
+struct Database {
+    name: &'static str,
+    key_bytes_max: usize,
+    value_bytes_max: usize,
 }
 
 /// A plugin, with what the host knows about the provider of the same name.
@@ -48,10 +39,9 @@ pub(super) struct NamedPlugin {
 impl NamedPlugin {
     /// Wraps the plugin of the stanza `name`.
     pub(super) fn new(plugin: Arc<dyn Provider>, name: &str, declaration: Declaration) -> Self {
-        let database = DATABASES
-            .into_iter()
-            .find(|(known, ..)| *known == name)
-            .map(|(_, key, value)| Capabilities::basic().with_entry_limits(key, value));
+        let database = DATABASES.into_iter().find(|known| known.name == name).map(|known| {
+            Capabilities::basic().with_entry_limits(known.key_bytes_max, known.value_bytes_max)
+        });
         Self { plugin, declaration, database }
     }
 }
@@ -91,6 +81,7 @@ impl Provider for NamedPlugin {
         let Some(limits) = self.database.filter(|_| creates) else {
             return self.plugin.open_existing(settings).await;
         };
+
         settings.set(SKIP_CREATION, "true");
         match self.plugin.open(settings).await {
             Err(error) if error.is_missing_tables() => Ok(Existing::NoTables(limits)),
@@ -133,18 +124,5 @@ mod tests {
         assert!(known.open(settings.clone()).await.is_ok());
         settings.set(SKIP_CREATION, "true");
         assert!(known.open_existing(settings).await.is_err());
-    }
-
-    #[test]
-    fn a_plugin_inherits_the_properties_that_it_can_have() {
-        let inherited = |loader, replaced| {
-            inherited("any", loader, Declaration::default().with_properties(replaced)).properties
-        };
-        let local = Properties::new(Placement::Local);
-        let with_directory = local.with_directory("path");
-        assert_eq!(inherited(Loader::Native, with_directory), with_directory);
-        assert_eq!(inherited(Loader::Wasm, with_directory), local);
-        let clustered = Properties::new(Placement::Clustered);
-        assert_eq!(inherited(Loader::Native, clustered), Properties::default());
     }
 }

@@ -14,7 +14,7 @@ use plugin_api::{
     Settings, Transport, async_trait,
 };
 
-use super::Catalog;
+use super::{Catalog, ListedProvider};
 use crate::{ProviderKind, declared, ha_enabled};
 
 /// Keys of the stanzas `storage` and `ha_storage` that the server reads itself.
@@ -38,7 +38,7 @@ impl Catalog {
     /// refusing it. Plugins that are loaded later are not affected.
     #[must_use]
     pub fn tolerating_unknown_settings(mut self) -> Self {
-        for (kind, _, provider) in &mut self.providers {
+        for ListedProvider { kind, provider, .. } in &mut self.providers {
             let inner = Arc::clone(provider);
             *provider = Arc::new(Linked { kind: *kind, inner, logged: Some(Arc::default()) });
         }
@@ -60,6 +60,7 @@ impl Linked {
         Arc::new(Self { kind, inner, logged: None })
     }
 
+    /// Returns the settings for the inner provider.
     fn prepare(&self, mut settings: Settings) -> Result<Settings> {
         // A tolerant provider wraps a strict one, so the declaration is applied once.
         let Some(logged) = self.logged.clone() else {
@@ -75,14 +76,19 @@ impl Linked {
                 STORAGE_KEYS
             }
         };
+
         let stanza = format!("{} \"{}\"", self.kind, self.name());
         let is_shared =
             self.kind != ProviderKind::Seal && self.properties().placement == Placement::Shared;
+
         Ok(settings.tolerating_unknown(server_keys, move |warning| {
+            // The host reads this setting itself when it adds the HA lock to a shared storage.
             if is_shared && warning.starts_with(&format!("the setting {:?}", ha_enabled::NAME)) {
                 return;
             }
-            if logged.lock().is_ok_and(|mut logged| logged.insert(warning.clone())) {
+
+            let is_new = logged.lock().is_ok_and(|mut logged| logged.insert(warning.clone()));
+            if is_new {
                 tracing::warn!("{stanza}: {warning}");
             }
         }))

@@ -41,6 +41,7 @@ pub(crate) fn is_denied(address: IpAddr) -> bool {
         Ipv4Addr::new(168, 63, 129, 16),
         Ipv4Addr::new(192, 0, 0, 192),
     ];
+
     match address {
         IpAddr::V4(it) => {
             it.is_link_local()
@@ -76,12 +77,13 @@ fn is_metadata(address: Ipv6Addr) -> bool {
 /// Returns the IPv4 address inside an IPv4-mapped or NAT64 address.
 fn embedded_v4(address: Ipv6Addr) -> Option<Ipv4Addr> {
     let [a, b, c, d, e, f, high, low] = address.segments();
-    let translated = matches!(
+    let is_translated = matches!(
         [a, b, c, d, e, f],
         [0x64, 0xff9b, 0, 0, 0, 0] | [0x64, 0xff9b, 1, _, _, _] | [0, 0, 0, 0, 0xffff, 0]
     );
-    let [[h, i], [j, k]] = [high.to_be_bytes(), low.to_be_bytes()];
-    address.to_ipv4_mapped().or(translated.then_some(Ipv4Addr::new(h, i, j, k)))
+
+    let last_32_bits = Ipv4Addr::from_bits((u32::from(high) << 16) | u32::from(low));
+    address.to_ipv4_mapped().or(is_translated.then_some(last_32_bits))
 }
 
 #[cfg(test)]

@@ -41,10 +41,10 @@ impl CacheEntry {
     /// Opens the cache entry for the compiled code of a component, or creates an empty one.
     pub(crate) fn open(root: &Path, engine: &Engine, component: &[u8]) -> Result<Self, String> {
         let root = private_folder(root)?;
-        let mut settings = DefaultHasher::new();
-        engine.precompile_compatibility_hash().hash(&mut settings);
-        let name = format!("{}-{:016x}", hex::encode(sha256(component)), settings.finish());
-        let (folder, digest) = (root.join(&name), root.join(format!("{name}.sha256")));
+        let name = entry_name(engine, component);
+        let folder = root.join(&name);
+        let digest = root.join(format!("{name}.sha256"));
+
         let describe_error = |why: io::Error| format!("{}: {why}", folder.display());
         if fs::read(&digest).ok() != code_digest(&folder).ok() {
             // The folders remain, because wasmtime in another server may be writing to them.
@@ -53,6 +53,7 @@ impl CacheEntry {
             }
         }
         create(&folder).map_err(describe_error)?;
+
         let mut config = CacheConfig::new();
         // wasmtime must not compress the code again later, which would change its digest.
         config.with_directory(&folder).with_optimized_compression_usage_counter_threshold(u64::MAX);
@@ -70,9 +71,17 @@ impl CacheEntry {
         if self.cache.cache_hits() > 0 {
             return File::options().write(true).open(&self.digest)?.set_modified(SystemTime::now());
         }
+
         fs::write(&self.digest, code_digest(&self.folder)?)?;
         self.folder.parent().map_or(Ok(()), delete_oldest)
     }
+}
+
+/// Returns the name of a cache entry: the component's SHA-256 and a hash of the engine's settings.
+fn entry_name(engine: &Engine, component: &[u8]) -> String {
+    let mut settings = DefaultHasher::new();
+    engine.precompile_compatibility_hash().hash(&mut settings);
+    format!("{}-{:016x}", hex::encode(sha256(component)), settings.finish())
 }
 
 /// Returns the files that wasmtime has written into an entry of the cache for compiled code.
@@ -92,6 +101,7 @@ fn code_digest(entry: &Path) -> io::Result<Vec<u8>> {
     let mut code = files(entry)?;
     code.retain(|path| path.extension().is_none());
     code.sort();
+
     let digests = code.iter().map(|path| Ok(sha256(&fs::read(path)?)));
     Ok(digests.collect::<io::Result<Vec<_>>>()?.concat())
 }
@@ -107,6 +117,7 @@ fn delete_oldest(root: &Path) -> io::Result<()> {
             entries.push((used.unwrap_or(SystemTime::UNIX_EPOCH), path));
         }
     }
+
     entries.sort();
     let beyond = entries.len().saturating_sub(ENTRIES_MAX);
     for (_, path) in entries.iter().take(beyond) {
@@ -121,7 +132,7 @@ fn is_entry(path: &Path) -> bool {
     let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
     let is_hex = |text: &str| text.bytes().all(|byte| byte.is_ascii_hexdigit());
     name.split_once('-').is_some_and(|(component, settings)| {
-        (component.len(), settings.len()) == (64, 16) && is_hex(component) && is_hex(settings)
+        component.len() == 64 && settings.len() == 16 && is_hex(component) && is_hex(settings)
     })
 }
 
@@ -142,16 +153,21 @@ fn create(folder: &Path) -> io::Result<()> {
 pub(crate) fn private_folder(folder: &Path) -> Result<PathBuf, String> {
     const WRITABLE_BY_OTHERS: u32 = 0o022;
     const STICKY: u32 = 0o1000;
+
     let describe_error = |why: io::Error| format!("{}: {why}", folder.display());
     create(folder).map_err(describe_error)?;
     let folder = folder.canonicalize().map_err(describe_error)?;
+
     let user = rustix::process::geteuid().as_raw();
     for path in folder.ancestors() {
         let found = path.metadata().map_err(describe_error)?;
-        let owned = found.uid() == user || (found.uid() == 0 && path != folder);
-        // In a sticky folder such as /tmp, only its owner can move an entry.
-        let sticky = found.mode() & STICKY != 0 && path != folder;
-        if !owned || (found.mode() & WRITABLE_BY_OTHERS != 0 && !sticky) {
+        let is_parent = path != folder;
+        let has_trusted_owner = found.uid() == user || (is_parent && found.uid() == 0);
+        let others_can_write = found.mode() & WRITABLE_BY_OTHERS != 0;
+        // In a sticky folder such as /tmp, other users cannot move our entries.
+        let is_sticky_parent = is_parent && found.mode() & STICKY != 0;
+
+        if !has_trusted_owner || (others_can_write && !is_sticky_parent) {
             return Err(format!(
                 "{} can be changed by other users; correct its owner and mode, or choose another \
                  \"plugin_cache_directory\"",

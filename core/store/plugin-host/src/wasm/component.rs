@@ -53,7 +53,10 @@ impl CompiledComponent {
             Arc::new(PluginTelemetry::new(&spec.name, spec.limits.log_lines_per_second));
         let http = HttpGrants::new(spec, telemetry.clone())?;
         let tcp = TcpGrants::new(spec, telemetry.clone())?;
-        let (linked, indices) = link(&compile(spec, bytes)?, spec.kind, earlier)?;
+
+        let linked = link(&compile(spec, bytes)?)?;
+        let indices = Indices::find(&linked, spec.kind, earlier).map_err(type_mismatch)?;
+
         Ok(Self {
             name: spec.name.clone(),
             kind: spec.kind,
@@ -77,6 +80,7 @@ impl CompiledComponent {
     ) -> wasmtime::Result<HostState> {
         let mut table = ResourceTable::new();
         table.set_max_capacity(RESOURCES_MAX);
+
         let tcp_access = TcpAccess::new(self.tcp.clone());
         Ok(HostState {
             wasi: self.grants.context(&self.telemetry, &tcp_access, access)?,
@@ -109,48 +113,54 @@ impl CompiledComponent {
 
 /// Compiles a component, or reads the code that an earlier start has kept on disk.
 fn compile(spec: &PluginSpec, bytes: &[u8]) -> Result<Component, ComponentError> {
-    let broken = |why: wasmtime::Error| ComponentError::Malformed(one_line(&why));
-    let compile_on = |engine| compiler::compile(&spec.name, engine, bytes).map_err(broken);
+    let compile_on = |engine| compiler::compile(&spec.name, engine, bytes).map_err(malformed);
+
     let plain = engine(None).map_err(no_engine)?;
     let Some(folder) = &spec.code_cache else {
         return compile_on(&plain);
     };
-    let not_kept = |why: &str| {
-        tracing::warn!(
-            plugin = spec.name,
-            "the plugin's compiled code is not kept for the next start, which must compile it \
-             again: {why}"
-        );
-    };
+
+    // The name of the entry depends on an engine's settings, so the plain engine is needed first.
     let entry = match CacheEntry::open(folder, &plain, bytes) {
         Ok(entry) => entry,
         Err(why) => {
-            not_kept(&why);
+            warn_not_cached(spec, &why);
             return compile_on(&plain);
         }
     };
+
     let caching = engine(Some(entry.cache())).map_err(no_engine)?;
     let component = compile_on(&caching)?;
     if let Err(why) = entry.record_use() {
-        not_kept(&why.to_string());
+        warn_not_cached(spec, &why.to_string());
     }
     Ok(component)
+}
+
+fn warn_not_cached(spec: &PluginSpec, why: &str) {
+    tracing::warn!(
+        plugin = spec.name,
+        "the plugin's compiled code is not kept for the next start, which must compile it \
+         again: {why}"
+    );
+}
+
+/// Connects the imports of a component to the functions of the host.
+fn link(component: &Component) -> Result<InstancePre<HostState>, ComponentError> {
+    let linker = linker(component.engine()).map_err(no_engine)?;
+    linker.instantiate_pre(component).map_err(type_mismatch)
 }
 
 fn no_engine(why: wasmtime::Error) -> ComponentError {
     ComponentError::Engine(one_line(&why))
 }
 
-fn link(
-    component: &Component,
-    kind: ProviderKind,
-    earlier: Option<EarlierContract>,
-) -> Result<(InstancePre<HostState>, Indices), ComponentError> {
-    let mismatch = |why: wasmtime::Error| ComponentError::TypeMismatch(one_line(&why));
-    let linker = linker(component.engine()).map_err(no_engine)?;
-    let linked = linker.instantiate_pre(component).map_err(mismatch)?;
-    let indices = Indices::find(&linked, kind, earlier).map_err(mismatch)?;
-    Ok((linked, indices))
+fn malformed(why: wasmtime::Error) -> ComponentError {
+    ComponentError::Malformed(one_line(&why))
+}
+
+fn type_mismatch(why: wasmtime::Error) -> ComponentError {
+    ComponentError::TypeMismatch(one_line(&why))
 }
 
 /// Formats a wasmtime error and its causes as one line.

@@ -82,6 +82,7 @@ fn kind(kind: types::ErrorKind) -> ErrorKind {
 pub(crate) fn capabilities(caps: types::Capabilities) -> Result<Capabilities> {
     ensure(!caps.clustered, "a storage in a sandbox cannot be clustered")?;
     ensure(caps.max_batch_ops > 0, "the storage declares a limit of 0 writes per batch")?;
+
     let max_key_bytes = (caps.max_key_bytes as usize).min(key::KEY_BYTES_MAX);
     let mut answer = Capabilities::basic()
         .with_batches(caps.max_batch_ops as usize, caps.max_batch_bytes as usize)
@@ -93,6 +94,7 @@ pub(crate) fn capabilities(caps: types::Capabilities) -> Result<Capabilities> {
 
 pub(crate) fn entry(entry: Option<storage::Entry>, bytes_max: usize) -> Result<Option<Entry>> {
     let Some(storage::Entry { value, version }) = entry else { return Ok(None) };
+
     let length = value.len();
     if length > bytes_max {
         let why = format!("a value has {length} bytes, more than the {bytes_max} that it claims");
@@ -125,12 +127,13 @@ pub(crate) fn changes(changes: storage_changes::Changes) -> Result<Changes> {
 /// Converts the time for which a WASM plugin has granted an HA lock from milliseconds to a
 /// duration. Fails if it exceeds the time to live.
 pub(crate) fn granted(granted: Option<u32>, ttl: Duration) -> Result<Option<Duration>> {
-    // The time to live that the guest got, which is rounded up.
-    let most = milliseconds(ttl);
+    // The guest got a time to live that was rounded up, so it may grant that much.
+    let rounded_ttl = milliseconds(ttl);
     ensure(
-        granted.is_none_or(|granted| granted <= most),
+        granted.is_none_or(|granted| granted <= rounded_ttl),
         "a lock is granted for longer than its time to live",
     )?;
+
     Ok(granted.map(|granted| Duration::from_millis(granted.into()).min(ttl)))
 }
 

@@ -36,6 +36,7 @@ pub(crate) fn engine(cache: Option<Cache>) -> wasmtime::Result<Engine> {
         .max_wasm_stack(STACK_BYTES)
         .async_stack_size(CALL_STACK_BYTES)
         .cache(cache);
+
     let engine = Engine::new(&config)?;
     timed_engines()?.lock().push(engine.weak());
     Ok(engine)
@@ -47,22 +48,21 @@ fn timed_engines() -> wasmtime::Result<&'static Mutex<Vec<EngineWeak>>> {
     if let Some(engines) = ENGINES.get() {
         return Ok(engines);
     }
-    thread::Builder::new().name("plugin-clock".to_owned()).spawn(tick)?;
+
+    thread::Builder::new().name("plugin-clock".to_owned()).spawn(run_timer)?;
     Ok(ENGINES.get_or_init(Mutex::default))
 }
 
 /// Runs the timer thread that interrupts WASM code.
-fn tick() {
+fn run_timer() {
     loop {
         thread::sleep(TICK);
-        if let Some(engines) = ENGINES.get() {
-            engines.lock().retain(|engine| match engine.upgrade() {
-                Some(engine) => {
-                    engine.increment_epoch();
-                    true
-                }
-                None => false,
-            });
-        }
+
+        let Some(engines) = ENGINES.get() else { continue };
+        engines.lock().retain(|engine| {
+            let Some(engine) = engine.upgrade() else { return false };
+            engine.increment_epoch();
+            true
+        });
     }
 }

@@ -7,14 +7,14 @@ use wasmtime::component::{Instance, InstancePre};
 
 use crate::{
     EarlierContract, ProviderKind,
+    compat::wit_0_1::{
+        self,
+        convert::{self, answer},
+    },
     wasm::{
         bindings::{ha_lock, provider, seal, storage, storage_changes, types::Op},
         host_state::HostState,
         instance::{GuestResult, absent},
-        wit_0_1::{
-            self,
-            convert::{self, answer},
-        },
     },
 };
 
@@ -63,33 +63,15 @@ impl Indices {
         if earlier.is_some() {
             return Ok(Self::Wit01(Box::new(wit_0_1::Indices::find(linked, kind)?)));
         }
-        Ok(Self::Current(Box::new(CurrentIndices {
-            provider: provider::GuestIndices::new(linked)?,
-            storage: optional(storage::GuestIndices::new(linked), kind == ProviderKind::Storage)?,
-            storage_changes: optional(storage_changes::GuestIndices::new(linked), false)?,
-            ha_lock: optional(ha_lock::GuestIndices::new(linked), kind == ProviderKind::HaLock)?,
-            seal: optional(seal::GuestIndices::new(linked), kind == ProviderKind::Seal)?,
-        })))
+        Ok(Self::Current(Box::new(CurrentIndices::find(linked, kind)?)))
     }
 
     /// Returns the exported interfaces of a new instance.
     pub(crate) fn load(&self, store: &mut Store, instance: &Instance) -> wasmtime::Result<Exports> {
-        let indices = match self {
-            Self::Current(indices) => indices,
-            Self::Wit01(it) => return Ok(Exports::Wit01(Box::new(it.load(store, instance)?))),
-        };
-        let provider = indices.provider.load(&mut *store, instance)?;
-        let storage = indices.storage.as_ref().map(|it| it.load(&mut *store, instance));
-        let changes = indices.storage_changes.as_ref().map(|it| it.load(&mut *store, instance));
-        let ha_lock = indices.ha_lock.as_ref().map(|it| it.load(&mut *store, instance));
-        let seal = indices.seal.as_ref().map(|it| it.load(&mut *store, instance));
-        Ok(Exports::Current(Box::new(CurrentExports {
-            provider,
-            storage: storage.transpose()?,
-            storage_changes: changes.transpose()?,
-            ha_lock: ha_lock.transpose()?,
-            seal: seal.transpose()?,
-        })))
+        match self {
+            Self::Current(it) => Ok(Exports::Current(Box::new(it.load(store, instance)?))),
+            Self::Wit01(it) => Ok(Exports::Wit01(Box::new(it.load(store, instance)?))),
+        }
     }
 
     pub(crate) fn has_storage(&self) -> bool {
@@ -108,8 +90,39 @@ impl Indices {
     }
 }
 
-fn optional<T>(found: wasmtime::Result<T>, needed: bool) -> wasmtime::Result<Option<T>> {
-    if needed { found.map(Some) } else { Ok(found.ok()) }
+// === impl CurrentIndices ===
+
+impl CurrentIndices {
+    fn find(linked: &InstancePre<HostState>, kind: ProviderKind) -> wasmtime::Result<Self> {
+        Ok(Self {
+            provider: provider::GuestIndices::new(linked)?,
+            storage: require_if(kind == ProviderKind::Storage, storage::GuestIndices::new(linked))?,
+            storage_changes: storage_changes::GuestIndices::new(linked).ok(),
+            ha_lock: require_if(kind == ProviderKind::HaLock, ha_lock::GuestIndices::new(linked))?,
+            seal: require_if(kind == ProviderKind::Seal, seal::GuestIndices::new(linked))?,
+        })
+    }
+
+    fn load(&self, store: &mut Store, instance: &Instance) -> wasmtime::Result<CurrentExports> {
+        let provider = self.provider.load(&mut *store, instance)?;
+        let storage = self.storage.as_ref().map(|it| it.load(&mut *store, instance));
+        let changes = self.storage_changes.as_ref().map(|it| it.load(&mut *store, instance));
+        let ha_lock = self.ha_lock.as_ref().map(|it| it.load(&mut *store, instance));
+        let seal = self.seal.as_ref().map(|it| it.load(&mut *store, instance));
+
+        Ok(CurrentExports {
+            provider,
+            storage: storage.transpose()?,
+            storage_changes: changes.transpose()?,
+            ha_lock: ha_lock.transpose()?,
+            seal: seal.transpose()?,
+        })
+    }
+}
+
+/// Returns the interface if it was found. Its absence is an error only if it is required.
+fn require_if<T>(is_required: bool, found: wasmtime::Result<T>) -> wasmtime::Result<Option<T>> {
+    if is_required { found.map(Some) } else { Ok(found.ok()) }
 }
 
 // === impl Exports ===

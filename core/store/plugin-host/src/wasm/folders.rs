@@ -19,6 +19,7 @@ use crate::{telemetry::PluginTelemetry, wasm::grants::Folder};
 /// Number of attempts to lock a folder that a plugin writes to. A plugin that was just closed may
 /// hold its lock for a moment.
 const TRIES: u32 = 25;
+/// Time between two attempts to lock a folder.
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// Locks on the folders that a plugin may write to. They are released when this value is dropped.
@@ -33,28 +34,19 @@ impl FolderLocks {
     pub(crate) async fn acquire(folders: &[&Folder], telemetry: &PluginTelemetry) -> Result<Self> {
         let mut locked: Vec<PathBuf> = Vec::new();
         let mut files = Vec::new();
+
         for folder in folders {
-            let failed = |why: io::Error| {
-                let message = format!("the folder {}: {why}", folder.path.display());
-                Error::new(ErrorKind::Unavailable, message)
-            };
-            let path = folder.path.canonicalize().map_err(failed)?;
+            let path = folder.path.canonicalize().map_err(|why| unavailable(folder, &why))?;
             // Two grants may name the same folder.
             if locked.contains(&path) {
                 continue;
             }
+
             match lock(&path).await {
                 Ok(file) => files.push(file),
                 Err(TryLockError::WouldBlock) => return Err(in_use(folder)),
                 // Some file systems do not support locks. The operator must then exclude writers.
-                Err(TryLockError::Error(why)) => {
-                    let line = format!(
-                        "the folder {} cannot be locked ({why}); make sure that nothing else \
-                         writes there",
-                        folder.path.display()
-                    );
-                    telemetry.log(Level::WARN, &line, &[]);
-                }
+                Err(TryLockError::Error(why)) => warn_not_locked(folder, &why, telemetry),
             }
             locked.push(path);
         }
@@ -71,6 +63,18 @@ async fn lock(path: &Path) -> Result<File, TryLockError> {
         }
     }
     file.try_lock().map(|()| file)
+}
+
+fn warn_not_locked(folder: &Folder, why: &io::Error, telemetry: &PluginTelemetry) {
+    let line = format!(
+        "the folder {} cannot be locked ({why}); make sure that nothing else writes there",
+        folder.path.display()
+    );
+    telemetry.log(Level::WARN, &line, &[]);
+}
+
+fn unavailable(folder: &Folder, why: &io::Error) -> Error {
+    Error::new(ErrorKind::Unavailable, format!("the folder {}: {why}", folder.path.display()))
 }
 
 fn in_use(folder: &Folder) -> Error {

@@ -16,18 +16,20 @@ pub(crate) fn client_config(grant: &GrantTls) -> Result<ClientConfig, String> {
         None => Trust::system_on_demand(),
     };
     let identity = grant.client.clone().map(|(certificate, key)| {
-        Identity::watch(move |files| identity(files, &certificate, &key))
+        Identity::watch(move |files| read_identity(files, &certificate, &key))
     });
+
     let config = tls::client_config(Verification::Full(trust), identity.transpose()?);
     config.map_err(|error| error.to_string())
 }
 
-fn identity(files: &mut Files, certificate: &Path, key: &Path) -> Result<Identity, String> {
+fn read_identity(files: &mut Files, certificate: &Path, key: &Path) -> Result<Identity, String> {
     let chain = load(files, "client_cert_file", certificate, tls::certificates)?;
     let private = load(files, "client_key_file", key, |pem| tls::private_key(pem, None))?;
+
     Identity::new(chain, &private).map_err(|error| {
-        let (certificate, key) = (certificate.display(), key.display());
-        format!("client_cert_file: {certificate}: with the key of {key}: {error}")
+        let certificate = certificate.display();
+        format!("client_cert_file: {certificate}: with the key of {}: {error}", key.display())
     })
 }
 
@@ -51,6 +53,7 @@ pub(crate) fn causes(error: &(dyn Error + 'static)) -> String {
     if let Some(explanation) = tls::explain(error) {
         return format!("{line}: {explanation}");
     }
+
     let mut source = error.source();
     while let Some(cause) = source {
         line.push_str(&format!(": {cause}"));

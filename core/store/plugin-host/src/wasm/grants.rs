@@ -1,7 +1,11 @@
 //! Access of a component to the machine. Each import must be harmless or granted, and an instance
 //! gets only the granted folders and environment variables.
 
-use std::{io, path::PathBuf, sync::Arc};
+use std::{
+    io,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 use tracing::Level;
 use wasmtime_wasi::{FsPerms, WasiCtx, WasiCtxBuilder};
@@ -59,6 +63,7 @@ pub(crate) struct Grants {
     environment: Vec<(String, String)>,
 }
 
+/// The folder of a grant "dir". The guest sees `path` under `name`.
 #[derive(Debug)]
 pub(crate) struct Folder {
     pub(crate) name: String,
@@ -85,27 +90,29 @@ pub(crate) fn missing_imports(
 
 fn check_import(import: &str, spec: &PluginSpec) -> Result<(), ComponentError> {
     let (name, version) = import.split_once('@').unwrap_or((import, ""));
-    let not_provided =
-        |advice| Err(ComponentError::NotProvided { import: import.to_owned(), advice });
+    let not_provided = |advice| ComponentError::NotProvided { import: import.to_owned(), advice };
+
     if name.starts_with("wasi:") && !version.starts_with("0.2.") {
-        return not_provided("build it for WASI 0.2 (the target wasm32-wasip2)");
+        return Err(not_provided("build it for WASI 0.2 (the target wasm32-wasip2)"));
     }
     if ALWAYS_ALLOWED.contains(&name) || name.starts_with(SOCKETS) {
         return Ok(());
     }
-    if HTTP.contains(&name) {
-        let allows_http = |grant: &SandboxGrant| {
-            matches!(grant, SandboxGrant::Http { .. } | SandboxGrant::Key(_))
-        };
-        if spec.grants.iter().any(allows_http) {
-            return Ok(());
-        }
-        return Err(ComponentError::NotGranted {
-            import: import.to_owned(),
-            grant: "grant \"http\" \"service\" { origins = [\"https://service.example.com\"] }",
-        });
+    if !HTTP.contains(&name) {
+        return Err(not_provided("build it without this import"));
     }
-    not_provided("build it without this import")
+
+    if spec.grants.iter().any(allows_http) {
+        return Ok(());
+    }
+    Err(ComponentError::NotGranted {
+        import: import.to_owned(),
+        grant: "grant \"http\" \"service\" { origins = [\"https://service.example.com\"] }",
+    })
+}
+
+fn allows_http(grant: &SandboxGrant) -> bool {
+    matches!(grant, SandboxGrant::Http { .. } | SandboxGrant::Key(_))
 }
 
 impl Grants {
@@ -114,34 +121,20 @@ impl Grants {
     pub(crate) fn new(spec: &PluginSpec) -> Result<Self, ComponentError> {
         let mut grants = Self { folders: Vec::new(), environment: Vec::new() };
         let code_cache = spec.code_cache.as_deref().and_then(|folder| private_folder(folder).ok());
+
         for grant in &spec.grants {
             match grant {
                 SandboxGrant::Http { .. } | SandboxGrant::Tcp { .. } | SandboxGrant::Key(_) => (),
                 SandboxGrant::Dir { name, path, writable } => {
-                    let unusable = |why: io::Error| {
-                        refused("dir", name, &format!("{}: {why}", path.display()))
-                    };
-                    std::fs::read_dir(path).map_err(unusable)?;
-                    let found = path.canonicalize().map_err(unusable)?;
-                    let overlaps =
-                        |other: &PathBuf| other.starts_with(&found) || found.starts_with(other);
-                    if *writable && code_cache.as_ref().is_some_and(overlaps) {
-                        let why = "the server keeps compiled plugins there, which run outside the \
-                                   sandbox; choose another \"plugin_cache_directory\"";
-                        return Err(refused("dir", name, why));
-                    }
-                    grants.folders.push(Folder {
-                        name: name.clone(),
-                        path: path.clone(),
-                        permissions: if *writable { FsPerms::ReadWrite } else { FsPerms::ReadOnly },
-                    });
+                    let folder = Folder::new(name, path, *writable, code_cache.as_deref())?;
+                    grants.folders.push(folder);
                 }
-                SandboxGrant::Env { variable } => match std::env::var(variable) {
-                    Ok(value) => grants.environment.push((variable.clone(), value)),
-                    Err(_absent) => {
+                SandboxGrant::Env { variable } => {
+                    let Ok(value) = std::env::var(variable) else {
                         return Err(refused("env", variable, "the server has no such variable"));
-                    }
-                },
+                    };
+                    grants.environment.push((variable.clone(), value));
+                }
             }
         }
         Ok(grants)
@@ -165,6 +158,7 @@ impl Grants {
             .stderr(LogStream::new(telemetry.clone(), Level::WARN))
             .envs(&self.environment)
             .max_random_size(RANDOM_BYTES_MAX);
+
         for folder in &self.folders {
             let permissions = match access {
                 FolderAccess::AsGranted => folder.permissions,
@@ -172,8 +166,34 @@ impl Grants {
             };
             builder.preopened_dir(&folder.path, &folder.name, permissions)?;
         }
+
         tcp_access.restrict_sockets(&mut builder);
         Ok(builder.build())
+    }
+}
+
+impl Folder {
+    /// Checks that a granted folder is readable, and that the guest cannot write to the code cache
+    /// through it. `code_cache` must be a path without symbolic links.
+    fn new(
+        name: &str,
+        path: &Path,
+        writable: bool,
+        code_cache: Option<&Path>,
+    ) -> Result<Self, ComponentError> {
+        let unusable = |why: io::Error| refused("dir", name, &format!("{}: {why}", path.display()));
+        std::fs::read_dir(path).map_err(unusable)?;
+        let canonical = path.canonicalize().map_err(unusable)?;
+
+        let overlaps = |other: &Path| other.starts_with(&canonical) || canonical.starts_with(other);
+        if writable && code_cache.is_some_and(overlaps) {
+            let why = "the server keeps compiled plugins there, which run outside the \
+                       sandbox; choose another \"plugin_cache_directory\"";
+            return Err(refused("dir", name, why));
+        }
+
+        let permissions = if writable { FsPerms::ReadWrite } else { FsPerms::ReadOnly };
+        Ok(Self { name: name.to_owned(), path: path.to_owned(), permissions })
     }
 }
 

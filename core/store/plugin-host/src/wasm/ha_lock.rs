@@ -24,13 +24,15 @@ impl HaLock for Pool {
         owner: &str,
         ttl: Duration,
     ) -> Result<Option<Duration>> {
-        let (key, owner) = (key.to_owned(), owner.to_owned());
+        let key = key.to_owned();
+        let owner = owner.to_owned();
         let call = guest_call(move |Instance { store, exports, .. }, op| {
             Box::pin(async move {
                 let ttl = convert::milliseconds(ttl);
                 exports.ha_lock()?.call_acquire(store, op, &key, &owner, ttl).await
             })
         });
+
         convert::granted(self.call(op, Effect::Lock, call).await?, ttl)
     }
 
@@ -41,18 +43,21 @@ impl HaLock for Pool {
         owner: &str,
         ttl: Duration,
     ) -> Result<Option<Duration>> {
-        let (key, owner) = (key.to_owned(), owner.to_owned());
+        let key = key.to_owned();
+        let owner = owner.to_owned();
         let call = guest_call(move |Instance { store, exports, .. }, op| {
             Box::pin(async move {
                 let ttl = convert::milliseconds(ttl);
                 exports.ha_lock()?.call_renew(store, op, &key, &owner, ttl).await
             })
         });
+
         convert::granted(self.call(op, Effect::Lock, call).await?, ttl)
     }
 
     async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()> {
-        let (key, owner) = (key.to_owned(), owner.to_owned());
+        let key = key.to_owned();
+        let owner = owner.to_owned();
         let call = guest_call(move |Instance { store, exports, .. }, op| {
             Box::pin(async move { exports.ha_lock()?.call_release(store, op, &key, &owner).await })
         });

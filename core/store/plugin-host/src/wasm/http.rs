@@ -5,12 +5,14 @@
 //! granted origin resolves to them. `grant_tls.rs` has the certificates of a grant.
 //! A request for the name of a key grant goes to `key_grant.rs` instead.
 
+mod origin;
+
 use std::{
     sync::Arc,
     time::{Duration, Instant},
 };
 
-use ::http::{Method, Request, Response, Uri, header::HOST, uri::Scheme};
+use ::http::{Method, Request, Response, Uri, header::HOST};
 use bytes::Bytes;
 use dial::http::DialSettings;
 use http_body_util::{BodyExt, Full};
@@ -21,11 +23,12 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tracing::Level;
 use wasmtime_wasi_http::{Error, RequestOptions, WasiBody, WasiHttpHooks};
 
+use self::origin::{Origin, origin_for_log};
 use crate::{
-    KeyGrant, PluginSpec, SandboxGrant,
+    GrantTls, KeyGrant, PluginSpec, SandboxGrant,
     telemetry::PluginTelemetry,
     wasm::{
-        addresses::{ip_literal, is_denied, resolve},
+        addresses::resolve,
         component_error::ComponentError,
         grant_tls::{causes, client_config},
         key_grant::{GrantedKey, KeyFailure, KeyResponse},
@@ -66,16 +69,6 @@ struct GrantedClient {
     client: Client,
 }
 
-/// An origin (scheme, host and port) to which the plugin may send requests.
-#[derive(Debug)]
-struct Origin {
-    scheme: Scheme,
-    host: String,
-    port: u16,
-    /// HTTP methods that the plugin may use at this origin. Empty allows all.
-    methods: Vec<Method>,
-}
-
 /// The HTTP access of one WASM instance. Without a grant all requests are refused.
 pub(crate) struct HttpHooks {
     http: Option<Arc<HttpGrants>>,
@@ -98,18 +91,12 @@ impl HttpGrants {
         let timeout = with_margin(spec.limits.call_time);
         let memory = usize::try_from(spec.limits.memory_bytes).unwrap_or(usize::MAX);
         let memory = Arc::new(Semaphore::new(memory.min(Semaphore::MAX_PERMITS)));
+
         let mut clients = Vec::new();
         for grant in &spec.grants {
-            if let SandboxGrant::Http { name, origins, methods, tls } = grant {
-                let refused = |why: String| super::grants::refused("http", name, &why);
-                let origins = origins.iter().map(|text| Origin::parse(text, methods));
-                let origins = origins.collect::<Result<_, _>>().map_err(refused)?;
-                let mut tls = client_config(tls).map_err(refused)?;
-                tls.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-                let client = client(timeout).tls_backend_preconfigured(tls);
-                let client = client.build().map_err(|why| refused(causes(&why)))?;
-                clients.push(GrantedClient { origins, client });
-            }
+            let SandboxGrant::Http { name, origins, methods, tls } = grant else { continue };
+            let client = GrantedClient::new(origins, methods, tls, timeout);
+            clients.push(client.map_err(|why| super::grants::refused("http", name, &why))?);
         }
 
         let keys = open_keys(spec)?;
@@ -136,11 +123,7 @@ impl HttpGrants {
 
         let sent = key.send(&Request::from_parts(parts, body), time_limit).await;
         let KeyResponse { response, reason } = sent.map_err(|error| {
-            let code = match error.kind {
-                ErrorKind::PermissionDenied => Error::HttpRequestDenied,
-                ErrorKind::Timeout => Error::HttpResponseTimeout,
-                _ => Error::DestinationUnavailable,
-            };
+            let code = key_error_for_guest(error.kind);
             *failure.lock() = Some(KeyFailure::Unanswered(error));
             code
         })?;
@@ -160,24 +143,17 @@ impl HttpGrants {
         requested.min(most)
     }
 
+    /// Sends a request if a grant "http" allows it, and reads the whole response.
     async fn send(
         &self,
         request: Request<WasiBody>,
         time_limit: Duration,
     ) -> Result<Response<WasiBody>, Error> {
         let (parts, body) = request.into_parts();
-        let allows = |granted: &&GrantedClient| {
-            granted.origins.iter().any(|it| it.allows(&parts.method, &parts.uri))
-        };
-        let Some(granted) = self.clients.iter().find(allows) else {
-            let target = target(&parts.uri);
-            let line =
-                format!("{} {target} is not granted: a grant \"http\" may add it", parts.method);
-            self.telemetry.log(Level::WARN, &line, &[]);
-            return Err(Error::HttpRequestDenied);
-        };
+        let client = self.granted_client(&parts.method, &parts.uri)?;
         let body = self.collect(body, Error::HttpRequestBodySize, |error| error).await?;
-        let mut request = granted.client.request(parts.method, parts.uri.to_string()).body(body);
+
+        let mut request = client.request(parts.method, parts.uri.to_string()).body(body);
         for (name, value) in &parts.headers {
             // The client sets this header itself, as HTTP/1 and HTTP/2 require.
             if *name != HOST {
@@ -186,13 +162,26 @@ impl HttpGrants {
         }
         request = request.timeout(time_limit);
         let mut response = request.send().await.map_err(|error| self.failed(error))?;
+
         let mut answer = Response::builder().status(response.status());
         if let Some(headers) = answer.headers_mut() {
             *headers = std::mem::take(response.headers_mut());
         }
+
         let body = reqwest::Body::from(response);
         let body = self.collect(body, Error::HttpResponseBodySize, |it| self.failed(it)).await?;
         answer.body(guest_body(body)).map_err(|_impossible| Error::HttpProtocolError)
+    }
+
+    /// Returns the client of the first grant that allows a request. Logs a refusal.
+    fn granted_client(&self, method: &Method, uri: &Uri) -> Result<&Client, Error> {
+        if let Some(granted) = self.clients.iter().find(|granted| granted.allows(method, uri)) {
+            return Ok(&granted.client);
+        }
+
+        let origin = origin_for_log(uri);
+        self.warn(&format!("{method} {origin} is not granted: a grant \"http\" may add it"));
+        Err(Error::HttpRequestDenied)
     }
 
     /// Reads a complete HTTP body, if the plugin's memory limit allows it.
@@ -208,9 +197,10 @@ impl HttpGrants {
             let Some(memory) = self.reserve(collected.bytes.len(), data.len()) else {
                 let line = "an HTTP body was refused: it has more than 16 MiB, or the bodies that \
                             the plugin keeps exceed its limit \"memory\"";
-                self.telemetry.log(Level::WARN, line, &[]);
+                self.warn(line);
                 return Err(too_large(None));
             };
+
             match &mut collected.memory {
                 Some(all) => all.merge(memory),
                 none => *none = Some(memory),
@@ -220,21 +210,21 @@ impl HttpGrants {
         Ok(Bytes::from_owner(collected))
     }
 
+    /// Reserves memory for `more` bytes of a body that already has `before` bytes.
     fn reserve(&self, before: usize, more: usize) -> Option<OwnedSemaphorePermit> {
         let more = u32::try_from(more).ok()?;
-        let fits = before + more as usize <= BODY_BYTES_MAX;
-        fits.then(|| Arc::clone(&self.memory).try_acquire_many_owned(more).ok()).flatten()
+        if before + more as usize > BODY_BYTES_MAX {
+            return None;
+        }
+        Arc::clone(&self.memory).try_acquire_many_owned(more).ok()
     }
 
     /// Logs the cause of a failed HTTP request, and returns the error for the WASM guest.
     fn failed(&self, error: reqwest::Error) -> Error {
         // The query of a URL may contain a secret.
         let error = error.without_url();
-        self.telemetry.log(
-            Level::WARN,
-            &format!("an HTTP request failed: {}", causes(&error)),
-            &[],
-        );
+        self.warn(&format!("an HTTP request failed: {}", causes(&error)));
+
         if error.is_timeout() {
             Error::HttpResponseTimeout
         } else if error.is_connect() {
@@ -242,6 +232,19 @@ impl HttpGrants {
         } else {
             Error::HttpProtocolError
         }
+    }
+
+    fn warn(&self, line: &str) {
+        self.telemetry.log(Level::WARN, line, &[]);
+    }
+}
+
+/// Returns the error that a guest gets if its request for a key has no response.
+fn key_error_for_guest(kind: ErrorKind) -> Error {
+    match kind {
+        ErrorKind::PermissionDenied => Error::HttpRequestDenied,
+        ErrorKind::Timeout => Error::HttpResponseTimeout,
+        _ => Error::DestinationUnavailable,
     }
 }
 
@@ -273,53 +276,33 @@ impl AsRef<[u8]> for CollectedBody {
     }
 }
 
-// === impl Origin ===
+// === impl GrantedClient ===
 
-impl Origin {
-    fn parse(text: &str, methods: &[String]) -> Result<Self, String> {
-        let uri: Uri = text.parse().map_err(|_bad| format!("\"{text}\" is not an origin"))?;
-        let (Some(scheme), Some(host)) = (uri.scheme(), uri.host()) else {
-            return Err(format!(
-                "\"{text}\" needs a scheme and a host, as in https://kms.example.com"
-            ));
-        };
-        let Some(port) = port(&uri) else {
-            return Err(format!("\"{text}\" is neither http nor https"));
-        };
-        if !matches!(uri.path(), "" | "/") || uri.query().is_some() {
-            return Err(format!("\"{text}\" has a path; an origin ends after the host and port"));
-        }
-        // The URL parser also accepts addresses in other forms, such as a single number.
-        let read = reqwest::Url::parse(text).ok();
-        let read = read.as_ref().and_then(|url| url.host_str()).unwrap_or(host);
-        if ip_literal(read).is_some_and(is_denied) {
-            let why = "is a link-local or metadata address, which no plugin may reach";
-            return Err(format!("\"{text}\" {why}"));
-        }
-        let methods = methods.iter().map(|method| {
-            Method::from_bytes(method.to_ascii_uppercase().as_bytes())
-                .map_err(|_bad| format!("\"{method}\" is not a method"))
-        });
-        Ok(Self {
-            scheme: scheme.clone(),
-            host: host.to_ascii_lowercase(),
-            port,
-            methods: methods.collect::<Result<_, _>>()?,
-        })
+impl GrantedClient {
+    fn new(
+        origins: &[String],
+        methods: &[String],
+        tls: &GrantTls,
+        timeout: Duration,
+    ) -> Result<Self, String> {
+        let origins = origins.iter().map(|text| Origin::parse(text, methods));
+        let origins = origins.collect::<Result<_, _>>()?;
+
+        let mut tls = client_config(tls)?;
+        tls.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+
+        let builder = client_builder(timeout).tls_backend_preconfigured(tls);
+        let client = builder.build().map_err(|why| causes(&why))?;
+        Ok(Self { origins, client })
     }
 
     fn allows(&self, method: &Method, uri: &Uri) -> bool {
-        let host = uri.host().map(str::to_ascii_lowercase);
-        uri.scheme() == Some(&self.scheme)
-            && host.as_deref() == Some(&self.host)
-            && port(uri) == Some(self.port)
-            && (self.methods.is_empty() || self.methods.contains(method))
-            && !ip_literal(&self.host).is_some_and(is_denied)
+        self.origins.iter().any(|origin| origin.allows(method, uri))
     }
 }
 
 /// Returns an HTTP client builder with the settings for all addresses that a WASM plugin may call.
-fn client(timeout: Duration) -> ClientBuilder {
+fn client_builder(timeout: Duration) -> ClientBuilder {
     dial::http::builder()
         .user_agent(concat!("strongroom/", env!("CARGO_PKG_VERSION")))
         .redirect(Policy::none())
@@ -334,22 +317,6 @@ fn client(timeout: Duration) -> ClientBuilder {
 /// Returns nine tenths of a time limit, so that the WASM guest can still handle a timeout.
 fn with_margin(time: Duration) -> Duration {
     time / 10 * 9
-}
-
-/// Returns the origin of a request, without the path, which may contain a secret.
-fn target(uri: &Uri) -> String {
-    let scheme = uri.scheme_str().unwrap_or_default();
-    let port = uri.port().map(|port| format!(":{port}")).unwrap_or_default();
-    format!("{scheme}://{}{port}", uri.host().unwrap_or_default())
-}
-
-fn port(uri: &Uri) -> Option<u16> {
-    let default = match uri.scheme_str() {
-        Some("https") => 443,
-        Some("http") => 80,
-        _ => return None,
-    };
-    Some(uri.port_u16().unwrap_or(default))
 }
 
 // === impl HttpHooks ===
@@ -376,9 +343,11 @@ impl WasiHttpHooks for HttpHooks {
         _options: Option<RequestOptions>,
         _processed: Box<dyn Future<Output = Result<(), Error>> + Send>,
     ) -> Box<dyn Future<Output = Result<ResponseWithDriver, Error>> + Send> {
-        let (http, options) = (self.http.clone(), self.options.take());
+        let http = self.http.clone();
+        let options = self.options.take();
         let left = self.deadline.saturating_duration_since(Instant::now());
         let key_failure = Arc::clone(&self.key_failure);
+
         Box::new(async move {
             let http = http.ok_or(Error::HttpRequestDenied)?;
             let time_limit = http.time_limit(options, left);
@@ -387,9 +356,10 @@ impl WasiHttpHooks for HttpHooks {
                 None => http.send(request, time_limit).await?,
             };
 
-            let nothing: Box<dyn Future<Output = Result<(), Error>> + Send> =
+            // The body is already complete, so the driver has nothing to do.
+            let driver: Box<dyn Future<Output = Result<(), Error>> + Send> =
                 Box::new(async { Ok(()) });
-            Ok((response, nothing))
+            Ok((response, driver))
         })
     }
 

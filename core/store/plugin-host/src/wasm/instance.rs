@@ -30,7 +30,14 @@ pub(crate) struct Instance {
     pub(crate) store: Store<HostState>,
     pub(crate) exports: Exports,
     component: Arc<CompiledComponent>,
+    /// Counts this instance as open in the plugin's `Counters`.
     _counted: Arc<()>,
+}
+
+/// A new WASM instance and its answer to `open`.
+pub(crate) struct OpenedInstance {
+    pub(crate) instance: Instance,
+    pub(crate) opened: provider::Opened,
 }
 
 /// The result of a call to a WASM plugin: an error of the WASM runtime, or the plugin's own answer.
@@ -66,21 +73,18 @@ impl Instance {
         component: &Arc<CompiledComponent>,
         settings: &[(String, String)],
         access: FolderAccess,
-    ) -> Result<(Self, provider::Opened), Error> {
+    ) -> Result<OpenedInstance, Error> {
         let limit = component.call_limit();
-        let failed = |why: wasmtime::Error| {
-            backtrace::log(&component.name, "cannot be started", &why);
-            component.error(ErrorKind::Internal, &format!("cannot be started: {}", one_line(&why)))
-        };
         let started = timeout_at(limit.into(), Self::start(component, access, limit)).await;
         let started = started.map_err(|_elapsed| component.call_time_exceeded("start"))?;
-        let mut instance = started.map_err(failed)?;
+        let mut instance = started.map_err(|why| start_failed(component, &why))?;
+
         let settings = settings.to_vec();
         let open = guest_call(move |Self { store, exports, .. }, _op| {
             Box::pin(async move { exports.call_open(store, &settings).await })
         });
         match instance.run(limit, limit, open).await {
-            Ok(opened) => Ok((instance, opened)),
+            Ok(opened) => Ok(OpenedInstance { instance, opened }),
             Err(CallError::Returned(error) | CallError::Fatal(error)) => Err(error),
         }
     }
@@ -99,6 +103,7 @@ impl Instance {
         store.set_max_component_handles(RESOURCES_MAX);
         store.set_epoch_deadline(YIELD_TICKS);
         store.epoch_deadline_async_yield_and_update(YIELD_TICKS);
+
         let instance = component.linked.instantiate_async(&mut store).await?;
         let exports = component.indices.load(&mut store, &instance)?;
         let counted = Arc::clone(&component.instances.open);
@@ -116,8 +121,11 @@ impl Instance {
         let deadline = deadline.min(limit);
         self.store.set_epoch_deadline(YIELD_TICKS);
         self.store.data_mut().http_hooks.deadline = deadline;
+
         let op = convert::op(deadline.saturating_duration_since(Instant::now()));
         let ended = timeout_at(limit.into(), call(self, op)).await;
+
+        // The failures are also taken after a success, so that no later call reports them.
         let tls_failure = self.store.data().tcp_access.take_tls_failure();
         let key_failure = self.store.data().http_hooks.take_key_failure();
         let mut failed = match ended {
@@ -126,7 +134,10 @@ impl Instance {
             Ok(Err(trap)) => CallError::Fatal(self.trapped(&trap)),
             Err(_elapsed) => CallError::Fatal(self.component.call_time_exceeded("answer")),
         };
-        if let (Some(failure), CallError::Returned(error)) = (key_failure, &mut failed) {
+
+        if let Some(failure) = key_failure
+            && let CallError::Returned(error) = &mut failed
+        {
             failure.explain(error);
         }
         // The guest has seen only a broken socket, so its own error cannot name the cause.
@@ -142,6 +153,7 @@ impl Instance {
         let close = guest_call(move |Self { store, exports, .. }, _op| {
             Box::pin(async move { exports.call_close(store).await })
         });
+
         let limit = self.component.call_limit();
         match self.run(limit, limit, close).await {
             Ok(()) => Ok(()),
@@ -169,9 +181,16 @@ impl Instance {
             let cause = cause.strip_prefix("wasm trap: ").unwrap_or(&cause);
             format!("trapped: {}", check::message(cause.as_bytes()))
         };
+
         backtrace::log(&self.component.name, &what, trap);
         self.component.error(ErrorKind::Panicked, &what)
     }
+}
+
+/// Logs the backtrace of an instance that could not be started, and returns its error.
+fn start_failed(component: &CompiledComponent, why: &wasmtime::Error) -> Error {
+    backtrace::log(&component.name, "cannot be started", why);
+    component.error(ErrorKind::Internal, &format!("cannot be started: {}", one_line(why)))
 }
 
 /// Returns the error for a call of an interface that the component does not export.

@@ -9,7 +9,7 @@ mod azure;
 
 use std::time::Duration;
 
-use ::http::{Request, Response, Uri};
+use ::http::{Request, Response, StatusCode, Uri};
 use bytes::Bytes;
 use plugin_api::{Account, Error, ErrorKind, Op, Result};
 use reqwest::Url;
@@ -107,13 +107,8 @@ impl GrantedKey {
         request: &Request<Bytes>,
         time_limit: Duration,
     ) -> Result<KeyResponse> {
-        let AllowedRequest { action, body } = self.rebuild(request).map_err(|rule| {
-            let (kind, name) = (self.service.word(), &self.name);
-            let message = format!(
-                "the grant \"{kind}\" \"{name}\" does not allow a request of the plugin: {rule}"
-            );
-            Error::new(ErrorKind::PermissionDenied, message)
-        })?;
+        let AllowedRequest { action, body } =
+            self.rebuild(request).map_err(|rule| self.denied(rule))?;
 
         let sending = self.key.send(Op::within(time_limit), &action, body);
         let Ok(response) = timeout(time_limit, sending).await else {
@@ -133,35 +128,62 @@ impl GrantedKey {
         (self.api.rebuild)(request, self.key.id())
     }
 
+    /// Returns the error for a request that breaks a rule of the grant.
+    fn denied(&self, rule: &str) -> Error {
+        let kind = self.service.word();
+        let name = &self.name;
+        let message = format!(
+            "the grant \"{kind}\" \"{name}\" does not allow a request of the plugin: {rule}"
+        );
+        Error::new(ErrorKind::PermissionDenied, message)
+    }
+
     /// Returns the status with the known results or the error code, and no header.
     fn reduce(&self, received: &Response<Bytes>) -> Result<KeyResponse> {
         let json = serde_json::from_slice::<Map<String, Value>>(received.body());
-        let mut reason = None;
 
-        let body = if received.status().is_success() {
-            let mut members = json.map_err(|_malformed| {
-                let message = format!("{}: the response is not JSON", self.description());
-                Error::new(ErrorKind::Unavailable, message).maybe_applied()
-            })?;
-            members.retain(|name, _| self.api.results.contains(&name.as_str()));
-            Value::Object(members)
-        } else {
+        if !received.status().is_success() {
             let json = Value::Object(json.unwrap_or_default());
-            let text = |pointer: &str| json.pointer(pointer).and_then(Value::as_str);
-            let message = self.api.error_messages.iter().find_map(|pointer| text(pointer));
-            let message = first_line(message.unwrap_or("the service gave no reason"));
-            reason = Some(format!("{}: {message}", self.description()));
-            (self.api.error_body)(plain_code(text(self.api.error_code).unwrap_or_default()))
-        };
+            let response = json_response(received.status(), &self.error_for_guest(&json));
+            return Ok(KeyResponse { response, reason: Some(self.reason_for_operator(&json)) });
+        }
 
-        let mut response = Response::new(Bytes::from(body.to_string()));
-        *response.status_mut() = received.status();
-        Ok(KeyResponse { response, reason })
+        let mut members = json.map_err(|_malformed| {
+            let message = format!("{}: the response is not JSON", self.description());
+            Error::new(ErrorKind::Unavailable, message).maybe_applied()
+        })?;
+        members.retain(|name, _| self.api.results.contains(&name.as_str()));
+
+        let response = json_response(received.status(), &Value::Object(members));
+        Ok(KeyResponse { response, reason: None })
+    }
+
+    /// Returns a body that has only the code of the service's error response.
+    fn error_for_guest(&self, error: &Value) -> Value {
+        let code = text_at(error, self.api.error_code).unwrap_or_default();
+        (self.api.error_body)(plain_code(code))
+    }
+
+    /// Returns the first line of the message in the service's error response.
+    fn reason_for_operator(&self, error: &Value) -> String {
+        let message = self.api.error_messages.iter().find_map(|pointer| text_at(error, pointer));
+        let message = first_line(message.unwrap_or("the service gave no reason"));
+        format!("{}: {message}", self.description())
     }
 
     fn description(&self) -> String {
         format!("key \"{}\" in {}", self.key.id(), self.key.url())
     }
+}
+
+fn json_response(status: StatusCode, body: &Value) -> Response<Bytes> {
+    let mut response = Response::new(Bytes::from(body.to_string()));
+    *response.status_mut() = status;
+    response
+}
+
+fn text_at<'a>(json: &'a Value, pointer: &str) -> Option<&'a str> {
+    json.pointer(pointer).and_then(Value::as_str)
 }
 
 /// Refuses the URL of a service if credentials and secrets would cross the network in plain text.
@@ -183,7 +205,7 @@ fn check_url(text: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Returns an error code without the namespace that AWS may add. Returns nothing for another text.
+/// Returns an error code without the namespace that AWS may add, or "" if the text is not a code.
 fn plain_code(text: &str) -> &str {
     let code = text.rsplit('#').next().unwrap_or_default();
     let is_word = code.len() <= CODE_BYTES_MAX && code.bytes().all(|it| it.is_ascii_alphabetic());

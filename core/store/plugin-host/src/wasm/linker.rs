@@ -16,36 +16,52 @@ use wasmtime_wasi_http::{
     },
 };
 
-use crate::wasm::{
-    bindings::{clock, log, metrics, random, types},
-    host_state::HostState,
-    tcp::{NameLookup, add_tls_to_linker},
-    wit_0_1,
+use crate::{
+    compat::wit_0_1,
+    wasm::{
+        bindings::{clock, log, metrics, random, types},
+        host_state::HostState,
+        tcp::{NameLookup, add_tls_to_linker},
+    },
 };
 
 /// Creates a WASM linker with all functions of the host. The imports of a component are checked
 /// against its grants before it is linked.
 pub(crate) fn linker(engine: &wasmtime::Engine) -> wasmtime::Result<Linker<HostState>> {
     let mut linker = Linker::new(engine);
+
+    // WASI comes first, because the next two steps replace some of its functions.
     wasmtime_wasi::p2::add_to_linker_async(&mut linker)?;
-    // Replaces the name lookups of WASI.
-    linker.allow_shadowing(true);
-    ip_name_lookup::add_to_linker::<_, HasNameLookup>(&mut linker, HostState::names)?;
-    linker.allow_shadowing(false);
+    replace_name_lookup(&mut linker)?;
     add_tls_to_linker(&mut linker)?;
-    http_types::add_to_linker::<_, WasiHttp>(
-        &mut linker,
-        &LinkOptions::default(),
-        HostState::http,
-    )?;
-    linker.instance("wasi:http/outgoing-handler@0.2.0")?.func_wrap("handle", send_request)?;
-    types::add_to_linker::<_, HasSelf<HostState>>(&mut linker, |state| state)?;
-    log::add_to_linker::<_, HasSelf<HostState>>(&mut linker, |state| state)?;
-    metrics::add_to_linker::<_, HasSelf<HostState>>(&mut linker, |state| state)?;
-    clock::add_to_linker::<_, HasSelf<HostState>>(&mut linker, |state| state)?;
-    random::add_to_linker::<_, HasSelf<HostState>>(&mut linker, |state| state)?;
+
+    add_http(&mut linker)?;
+    add_plugin_interfaces(&mut linker)?;
     wit_0_1::add_to_linker(&mut linker)?;
     Ok(linker)
+}
+
+/// Replaces the name lookup of WASI by one that resolves only granted names.
+fn replace_name_lookup(linker: &mut Linker<HostState>) -> wasmtime::Result<()> {
+    linker.allow_shadowing(true);
+    ip_name_lookup::add_to_linker::<_, HasNameLookup>(linker, HostState::names)?;
+    linker.allow_shadowing(false);
+    Ok(())
+}
+
+/// Adds the interfaces for outgoing HTTP requests.
+fn add_http(linker: &mut Linker<HostState>) -> wasmtime::Result<()> {
+    http_types::add_to_linker::<_, WasiHttp>(linker, &LinkOptions::default(), HostState::http)?;
+    linker.instance("wasi:http/outgoing-handler@0.2.0")?.func_wrap("handle", send_request)
+}
+
+/// Adds the host's interfaces of the package `strongroom:plugin`.
+fn add_plugin_interfaces(linker: &mut Linker<HostState>) -> wasmtime::Result<()> {
+    types::add_to_linker::<_, HasSelf<HostState>>(linker, |state| state)?;
+    log::add_to_linker::<_, HasSelf<HostState>>(linker, |state| state)?;
+    metrics::add_to_linker::<_, HasSelf<HostState>>(linker, |state| state)?;
+    clock::add_to_linker::<_, HasSelf<HostState>>(linker, |state| state)?;
+    random::add_to_linker::<_, HasSelf<HostState>>(linker, |state| state)
 }
 
 /// Tells the linker how to create [`NameLookup`] from the state of an instance.
@@ -66,6 +82,7 @@ fn send_request(
 ) -> wasmtime::Result<(Result<Resource<FutureIncomingResponse>, ErrorCode>,)> {
     let state = store.data_mut();
     state.http_hooks.options = options.map(|options| state.table.delete(options)).transpose()?;
+
     let mut http = state.http();
     let answer = match http.handle(request, None) {
         Ok(response) => Ok(response),

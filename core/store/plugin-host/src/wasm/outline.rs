@@ -1,11 +1,10 @@
 //! The imports, exports and manifest of a component, read before anything is compiled.
 
 use plugin_api::manifest::WASM_SECTION;
-use wasmparser::{Encoding, Parser, Payload};
+use wasmparser::{BinaryReaderError, Encoding, Parser, Payload};
 
 use crate::{
-    EarlierContract, ProviderKind,
-    wasm::{component_error::ComponentError, wit_0_1},
+    EarlierContract, ProviderKind, compat::wit_0_1, wasm::component_error::ComponentError,
 };
 
 /// The WIT package of the plugin interfaces.
@@ -25,19 +24,24 @@ pub(crate) struct Outline {
     pub(crate) manifest: Option<Vec<u8>>,
 }
 
+/// The name of a plugin interface without its package: `storage` and `0.2.0`.
+struct Interface<'a> {
+    name: &'a str,
+    version: &'a str,
+}
+
 impl Outline {
     /// Reads the imports, exports and manifest section of a WASM component.
     pub(crate) fn read(bytes: &[u8]) -> Result<Self, ComponentError> {
-        let broken = |error: wasmparser::BinaryReaderError| {
-            ComponentError::Malformed(error.message().trim_end_matches('.').to_owned())
-        };
         if Parser::is_core_wasm(bytes) {
             return Err(ComponentError::CoreModule);
         }
+
         let mut outline = Self::default();
+        // The component itself has depth 1. The modules and components inside it are deeper.
         let mut depth = 0_usize;
         for payload in Parser::new(0).parse_all(bytes) {
-            match payload.map_err(broken)? {
+            match payload.map_err(malformed)? {
                 Payload::Version { encoding: Encoding::Module, .. } if depth == 0 => {
                     return Err(ComponentError::CoreModule);
                 }
@@ -45,12 +49,12 @@ impl Outline {
                 Payload::End(_) => depth = depth.saturating_sub(1),
                 Payload::ComponentImportSection(imports) if depth == 1 => {
                     for import in imports {
-                        outline.imports.push(import.map_err(broken)?.name.name.to_owned());
+                        outline.imports.push(import.map_err(malformed)?.name.name.to_owned());
                     }
                 }
                 Payload::ComponentExportSection(exports) if depth == 1 => {
                     for export in exports {
-                        outline.exports.push(export.map_err(broken)?.name.name.to_owned());
+                        outline.exports.push(export.map_err(malformed)?.name.name.to_owned());
                     }
                 }
                 Payload::CustomSection(section) if section.name() == WASM_SECTION => {
@@ -58,6 +62,7 @@ impl Outline {
                 }
                 _ => (),
             }
+
             if outline.imports.len().max(outline.exports.len()) > NAMES_MAX {
                 let why = format!("it has more than {NAMES_MAX} imports or exports");
                 return Err(ComponentError::Malformed(why));
@@ -68,38 +73,46 @@ impl Outline {
 
     /// Checks that the component exports the interfaces of a plugin of this kind.
     pub(crate) fn check_exports(&self, kind: ProviderKind) -> Result<(), ComponentError> {
-        let ours = self.imports.iter().chain(&self.exports).filter_map(|it| contract(it));
-        for (_, version) in ours {
-            if !compatible(version, self.version()) {
-                let found = version.to_owned();
-                return Err(ComponentError::Version { found, ours: VERSION });
-            }
-        }
-        let found = self.kinds();
-        if found.is_empty() && !self.exports_contract("provider") {
+        self.check_versions()?;
+
+        let kinds = self.kinds();
+        if kinds.is_empty() && !self.exports_interface("provider") {
             let found = match self.exports.as_slice() {
                 [] => "nothing".to_owned(),
                 exports => exports.join(", "),
             };
             return Err(ComponentError::NoContract { found });
         }
-        let (wanted, world) = needed(kind);
-        let missing = ["provider", wanted].into_iter().find(|it| !self.exports_contract(it));
+
+        let wanted = interface_of(kind);
+        let missing = ["provider", wanted].into_iter().find(|name| !self.exports_interface(name));
         let Some(missing) = missing else { return Ok(()) };
-        let found = if found.is_empty() { "unknown".to_owned() } else { found.join(" and ") };
+
+        let found = if kinds.is_empty() { "unknown".to_owned() } else { kinds.join(" and ") };
         Err(ComponentError::World {
             found,
             wanted: wanted.to_owned(),
             missing: format!("{PACKAGE}{missing}@{}", self.version()),
-            world,
+            world: world_of(kind),
         })
+    }
+
+    /// Checks that all imported and exported plugin interfaces have one supported version.
+    fn check_versions(&self) -> Result<(), ComponentError> {
+        let names = self.imports.iter().chain(&self.exports);
+        for Interface { version, .. } in names.filter_map(|name| Interface::parse(name)) {
+            if !is_compatible(version, self.version()) {
+                return Err(ComponentError::Version { found: version.to_owned(), ours: VERSION });
+            }
+        }
+        Ok(())
     }
 
     /// Returns the kinds of provider that the WASM component exports: `storage`, `ha-lock`, `seal`.
     pub(crate) fn kinds(&self) -> Vec<String> {
         let kinds = [ProviderKind::Storage, ProviderKind::HaLock, ProviderKind::Seal];
-        let words = kinds.into_iter().map(|kind| needed(kind).0);
-        words.filter(|word| self.exports_contract(word)).map(str::to_owned).collect()
+        let names = kinds.into_iter().map(interface_of);
+        names.filter(|name| self.exports_interface(name)).map(str::to_owned).collect()
     }
 
     /// Returns the component's world, as the exports show it: `strongroom:plugin/storage@0.2.0`.
@@ -109,9 +122,9 @@ impl Outline {
 
     /// Returns the earlier contract that the component was built for, if it needs an adapter.
     pub(crate) fn earlier_contract(&self) -> Option<EarlierContract> {
-        let mut ours = self.exports.iter().filter_map(|it| contract(it));
-        let is_earlier =
-            ours.any(|(name, version)| name == "provider" && compatible(version, wit_0_1::VERSION));
+        let is_earlier = self.exported_interfaces().any(|interface| {
+            interface.name == "provider" && is_compatible(interface.version, wit_0_1::VERSION)
+        });
         is_earlier.then_some(EarlierContract::Wit01)
     }
 
@@ -120,28 +133,48 @@ impl Outline {
         self.earlier_contract().map_or(VERSION, |_| wit_0_1::VERSION)
     }
 
-    fn exports_contract(&self, name: &str) -> bool {
-        self.exports.iter().filter_map(|it| contract(it)).any(|(it, _)| it == name)
+    fn exports_interface(&self, name: &str) -> bool {
+        self.exported_interfaces().any(|interface| interface.name == name)
+    }
+
+    fn exported_interfaces(&self) -> impl Iterator<Item = Interface<'_>> {
+        self.exports.iter().filter_map(|name| Interface::parse(name))
     }
 }
 
-/// Returns the interface that a plugin of this kind must export, and the world that contains it.
-fn needed(kind: ProviderKind) -> (&'static str, &'static str) {
+impl<'a> Interface<'a> {
+    /// Parses the name of an import or export. Returns `None` if it belongs to another package.
+    fn parse(full_name: &'a str) -> Option<Self> {
+        let in_package = full_name.strip_prefix(PACKAGE)?;
+        let (name, version) = in_package.split_once('@').unwrap_or((in_package, ""));
+        Some(Self { name, version })
+    }
+}
+
+/// Returns the interface that a plugin of this kind must export.
+fn interface_of(kind: ProviderKind) -> &'static str {
     match kind {
-        ProviderKind::Storage => ("storage", "storage-plugin"),
-        ProviderKind::HaLock => ("ha-lock", "ha-plugin"),
-        ProviderKind::Seal => ("seal", "seal-plugin"),
+        ProviderKind::Storage => "storage",
+        ProviderKind::HaLock => "ha-lock",
+        ProviderKind::Seal => "seal",
     }
 }
 
-/// Splits the name of a plugin interface into name and version.
-fn contract(name: &str) -> Option<(&str, &str)> {
-    let name = name.strip_prefix(PACKAGE)?;
-    Some(name.split_once('@').unwrap_or((name, "")))
+/// Returns the WIT world for a plugin of this kind.
+fn world_of(kind: ProviderKind) -> &'static str {
+    match kind {
+        ProviderKind::Storage => "storage-plugin",
+        ProviderKind::HaLock => "ha-plugin",
+        ProviderKind::Seal => "seal-plugin",
+    }
+}
+
+fn malformed(error: BinaryReaderError) -> ComponentError {
+    ComponentError::Malformed(error.message().trim_end_matches('.').to_owned())
 }
 
 /// Reports whether two versions of a WIT interface differ only in their patch number.
-fn compatible(version: &str, other: &str) -> bool {
+fn is_compatible(version: &str, other: &str) -> bool {
     let minor = |version: &str| version.rsplit_once('.').map(|(minor, _)| minor.to_owned());
     minor(version) == minor(other)
 }

@@ -9,6 +9,8 @@
 //! task would cost several times as much as the call itself. A call that has to wait continues on a
 //! task of its own. So a caller that stops waiting does not interrupt the guest.
 
+mod failures;
+
 use std::{
     future::poll_fn,
     sync::Arc,
@@ -16,18 +18,18 @@ use std::{
     time::{Duration, Instant},
 };
 
-use backoff::Backoff;
 use futures_util::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
 use plugin_api::{Error, ErrorKind, Op, Result};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use self::failures::Failures;
 use crate::wasm::{
     bindings::provider,
     component::CompiledComponent,
     folders::FolderLocks,
     grants::FolderAccess,
-    instance::{CallError, GuestCall, Instance},
+    instance::{CallError, GuestCall, Instance, OpenedInstance},
     worker,
 };
 
@@ -37,16 +39,9 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 const WAIT_MAX: Duration = Duration::from_secs(1);
 /// Number of calls after which a WASM instance of a shareable provider is replaced.
 const CALLS_MAX: u64 = 100_000;
-/// Number of consecutive failures after which the pool delays new WASM instances.
-const FAILURES_MAX: u32 = 3;
-/// The first delay before a new WASM instance, after [`FAILURES_MAX`] consecutive failures. It
-/// doubles with each further failure.
-const BACKOFF_MIN: Duration = Duration::from_millis(100);
 /// The longest restart delay of a WASM instance that a call waits for. During a longer one it is
 /// refused.
 const PAUSE_MAX: Duration = Duration::from_millis(500);
-/// The longest delay before a failed WASM instance is replaced.
-const BACKOFF_MAX: Duration = Duration::from_secs(10);
 
 /// The WASM instances of one opened provider. They are closed in the background when the pool is
 /// dropped.
@@ -63,7 +58,8 @@ struct PoolState {
     max: usize,
     /// One permit for each WASM instance. Closed with the pool.
     permits: Arc<Semaphore>,
-    /// Held by the only other call that waits for a permit beside those of the HA lock.
+    /// Ordinary calls wait here, so that at most one of them waits for a permit. Calls for the HA
+    /// lock skip this queue.
     queue: tokio::sync::Mutex<()>,
     /// Idle WASM instances. The one used last is at the end.
     idle: Mutex<Vec<PooledInstance>>,
@@ -82,11 +78,10 @@ struct PooledInstance {
     used: Instant,
 }
 
-/// Consecutive failures of WASM instances.
-#[derive(Default)]
-struct Failures {
-    consecutive: u32,
-    not_before: Option<Instant>,
+/// A new pool and the answer of its first instance to `open`.
+pub(crate) struct OpenedPool {
+    pub(crate) pool: Pool,
+    pub(crate) opened: provider::Opened,
 }
 
 /// Whether a call to a WASM plugin can change something. If its answer is lost, the error says so.
@@ -106,7 +101,7 @@ impl Pool {
     pub(crate) async fn open(
         component: Arc<CompiledComponent>,
         settings: Vec<(String, String)>,
-    ) -> Result<(Self, provider::Opened)> {
+    ) -> Result<OpenedPool> {
         let folders =
             match FolderLocks::acquire(&component.grants.writable(), &component.telemetry).await {
                 Ok(folders) => folders,
@@ -114,9 +109,11 @@ impl Pool {
                     return Err(settings_error(&component, &settings).await.unwrap_or(in_use));
                 }
             };
-        let (first, opened) = open(&component, &settings, FolderAccess::AsGranted).await?;
-        let max = if opened.shareable { component.limits.instances.max(1) } else { 1 };
-        let max = component.concurrency.calls_max.map_or(max, |calls| calls.min(max));
+
+        let OpenedInstance { instance, opened } =
+            open_instance(&component, &settings, FolderAccess::AsGranted).await?;
+
+        let max = instances_max(&component, opened.shareable);
         let shared = PoolState {
             component,
             settings,
@@ -124,11 +121,11 @@ impl Pool {
             max,
             permits: Arc::new(Semaphore::new(max)),
             queue: tokio::sync::Mutex::default(),
-            idle: Mutex::new(vec![PooledInstance::new(first)]),
+            idle: Mutex::new(vec![PooledInstance::new(instance)]),
             failures: Mutex::default(),
             folders: Mutex::new(Some(folders)),
         };
-        Ok((Self { shared: Arc::new(shared) }, opened))
+        Ok(OpenedPool { pool: Self { shared: Arc::new(shared) }, opened })
     }
 
     /// Makes a call on a free WASM instance.
@@ -142,6 +139,7 @@ impl Pool {
             Ok(permit) => permit,
             Err(_busy_or_closed) => Box::pin(self.shared.wait_for_permit(op, effect)).await?,
         };
+
         let left = op.remaining();
         if left.is_zero() {
             return Err(self.shared.busy());
@@ -166,6 +164,7 @@ impl Pool {
             let error = self.shared.component.error(kind, what);
             if effect == Effect::Read { error } else { error.maybe_applied() }
         };
+
         match tokio::time::timeout(left, tokio::spawn(worker::finish(running))).await {
             Ok(Ok(answer)) => answer,
             Ok(Err(_panicked)) => Err(lost(ErrorKind::Panicked, "ended a call without an answer")),
@@ -196,6 +195,7 @@ impl Drop for Pool {
         if self.shared.permits.is_closed() {
             return;
         }
+
         let shared = Arc::clone(&self.shared);
         // Without a runtime nothing can run any more.
         if let Ok(runtime) = tokio::runtime::Handle::try_current() {
@@ -204,23 +204,31 @@ impl Drop for Pool {
     }
 }
 
+/// Returns the maximum number of instances in the pool of a component.
+fn instances_max(component: &CompiledComponent, is_shareable: bool) -> usize {
+    let max = if is_shareable { component.limits.instances.max(1) } else { 1 };
+    component.concurrency.calls_max.map_or(max, |calls| calls.min(max))
+}
+
 /// Opens a plugin without write access when its folders are in use, and returns the error if its
 /// settings are invalid. An error about a wrong setting is more useful than one about the folders.
 async fn settings_error(
     component: &Arc<CompiledComponent>,
     settings: &[(String, String)],
 ) -> Option<Error> {
-    let refused = open(component, settings, FolderAccess::ReadOnly).await.err()?;
+    let refused = open_instance(component, settings, FolderAccess::ReadOnly).await.err()?;
     (refused.kind == ErrorKind::ConfigInvalid).then_some(refused)
 }
 
 /// Opens a WASM instance. Its code may compute for as long as the limit `call_time` allows.
-async fn open(
+async fn open_instance(
     component: &Arc<CompiledComponent>,
     settings: &[(String, String)],
     access: FolderAccess,
-) -> Result<(Instance, provider::Opened)> {
-    let (component, settings) = (Arc::clone(component), settings.to_vec());
+) -> Result<OpenedInstance> {
+    let component = Arc::clone(component);
+    let settings = settings.to_vec();
+
     let opening = async move {
         let _admitted = component.concurrency.permit(false, component.call_limit()).await?;
         Instance::open(&component, &settings, access).await
@@ -228,8 +236,7 @@ async fn open(
     worker::finish(Box::pin(opening)).await
 }
 
-/// Closes a WASM instance.
-async fn close(component: Arc<CompiledComponent>, pooled: PooledInstance) -> Result<()> {
+async fn close_instance(component: Arc<CompiledComponent>, pooled: PooledInstance) -> Result<()> {
     let _admitted = component.concurrency.permit(false, component.call_limit()).await?;
     worker::finish(Box::pin(pooled.instance.close())).await
 }
@@ -262,34 +269,38 @@ impl PoolState {
         let _admitted = concurrency.permit(effect == Effect::Lock, op.deadline).await?;
 
         let idle = self.idle.lock().pop();
-        let mut instance = match idle {
-            Some(instance) => instance,
+        let mut pooled = match idle {
+            Some(pooled) => pooled,
             // This rare step is boxed, because it would make the future of each call large.
-            None => Box::pin(self.instance()).await?,
+            None => Box::pin(self.take_or_start_instance()).await?,
         };
+
         // The instance may have started too late. The caller does not expect a write after its
         // deadline.
-        instance.used = Instant::now();
-        if instance.used >= op.deadline {
-            self.release(instance);
+        pooled.used = Instant::now();
+        if pooled.used >= op.deadline {
+            self.release(pooled);
             return Err(self.busy());
         }
-        let busy = Arc::clone(&self.component.instances.busy);
-        let limit = instance.used + self.component.limits.call_time;
-        let ended = instance.instance.run(op.deadline, limit, call).await;
-        drop(busy);
+
+        let counted_as_busy = Arc::clone(&self.component.instances.busy);
+        let limit = pooled.used + self.component.limits.call_time;
+        let ended = pooled.instance.run(op.deadline, limit, call).await;
+        drop(counted_as_busy);
+
         match &ended {
             Ok(_) | Err(CallError::Returned(_)) => {
                 self.failures.lock().clear();
-                self.release(instance);
+                self.release(pooled);
             }
             Err(CallError::Fatal(_)) => {
-                drop(instance);
+                drop(pooled);
                 self.component.instances.restart();
                 self.failures.lock().add();
             }
         }
         drop(permit);
+
         ended.map_err(|ended| match ended {
             CallError::Returned(error) => error,
             CallError::Fatal(error) if effect != Effect::Read => error.maybe_applied(),
@@ -302,6 +313,7 @@ impl PoolState {
         // The semaphore reserves a free permit for the first waiting task, even before that task
         // runs. If new calls joined the queue at once, it would never become empty under load.
         tokio::task::yield_now().await;
+
         let waiting = async {
             let _turn = match effect {
                 Effect::Read | Effect::Write => Some(self.queue.lock().await),
@@ -317,12 +329,13 @@ impl PoolState {
 
     /// Returns an idle WASM instance or starts one. After repeated failures it waits before it
     /// starts one; if the delay is long, it returns an error.
-    async fn instance(&self) -> Result<PooledInstance> {
+    async fn take_or_start_instance(&self) -> Result<PooledInstance> {
         loop {
             if let Some(instance) = self.idle.lock().pop() {
                 return Ok(instance);
             }
-            let pause = self.failures.lock().wait();
+
+            let pause = self.failures.lock().remaining_delay();
             match pause {
                 None => break,
                 Some(pause) if pause <= PAUSE_MAX => tokio::time::sleep(pause).await,
@@ -332,8 +345,9 @@ impl PoolState {
                 }
             }
         }
+
         match Instance::open(&self.component, &self.settings, FolderAccess::AsGranted).await {
-            Ok((instance, _same)) => Ok(PooledInstance::new(instance)),
+            Ok(OpenedInstance { instance, .. }) => Ok(PooledInstance::new(instance)),
             Err(mut error) => {
                 self.failures.lock().add();
                 // `Conflict` from `open` means "in use", but the caller expects a failed check.
@@ -345,28 +359,35 @@ impl PoolState {
         }
     }
 
-    fn release(&self, mut instance: PooledInstance) {
-        instance.calls += 1;
-        if self.shareable && instance.needs_replacement() {
+    /// Returns an instance to the pool, or drops it if it needs a replacement. Also closes the
+    /// least recently used instance if that has been idle for [`IDLE_TIMEOUT`].
+    fn release(&self, mut pooled: PooledInstance) {
+        pooled.calls += 1;
+        if self.shareable && pooled.needs_replacement() {
             return;
         }
+
         let mut idle = self.idle.lock();
-        idle.push(instance);
+        idle.push(pooled);
+
         if idle.len() > 1 && idle.first().is_some_and(|it| it.used.elapsed() >= IDLE_TIMEOUT) {
             let unused = idle.remove(0);
-            tokio::spawn(close(Arc::clone(&self.component), unused));
+            tokio::spawn(close_instance(Arc::clone(&self.component), unused));
         }
     }
 
     async fn close(&self) -> Result<()> {
         let all = u32::try_from(self.max).unwrap_or(u32::MAX);
         let Ok(_permits) = self.permits.acquire_many(all).await else { return Ok(()) };
-        // Closed while all permits are held, so that no call can begin in between.
+        // The semaphore is closed while all permits are held, so that no call can begin in between.
         self.permits.close();
+
+        // The instances close concurrently, so that together they take no longer than one call may.
         let idle = std::mem::take(&mut *self.idle.lock());
-        // Concurrently, so that all of them together take no longer than one call may.
-        let closing = idle.into_iter().map(|it| close(Arc::clone(&self.component), it));
+        let closing = idle.into_iter().map(|it| close_instance(Arc::clone(&self.component), it));
         let closed = join_all(closing).await;
+
+        // The folders stay locked until here, because an instance may write while it closes.
         self.folders.lock().take();
         closed.into_iter().collect()
     }
@@ -379,27 +400,5 @@ impl PoolState {
         let what = "had no free instance before the deadline; raise \"instances\" in its limits if \
                     this happens often";
         self.component.error(ErrorKind::Timeout, what)
-    }
-}
-
-// === impl Failures ===
-
-impl Failures {
-    fn add(&mut self) {
-        self.consecutive = self.consecutive.saturating_add(1);
-        if let Some(beyond) = self.consecutive.checked_sub(FAILURES_MAX) {
-            let wait = Backoff::new(BACKOFF_MIN, BACKOFF_MAX).after(beyond);
-            self.not_before = Some(Instant::now() + wait);
-        }
-    }
-
-    fn clear(&mut self) {
-        *self = Self::default();
-    }
-
-    /// Returns the remaining backoff delay before a new WASM instance may start.
-    fn wait(&self) -> Option<Duration> {
-        let wait = self.not_before?.saturating_duration_since(Instant::now());
-        (!wait.is_zero()).then_some(wait)
     }
 }

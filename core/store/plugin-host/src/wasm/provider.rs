@@ -9,7 +9,11 @@ use plugin_api::{Account, Error, Opened, Provider, Result, Settings};
 use crate::{
     ProviderKind, check,
     wasm::{
-        bindings::provider, component::CompiledComponent, convert, pool::Pool, storage::WasmStorage,
+        bindings::provider,
+        component::CompiledComponent,
+        convert,
+        pool::{OpenedPool, Pool},
+        storage::WasmStorage,
     },
 };
 
@@ -26,18 +30,20 @@ impl WasmProvider {
             ProviderKind::HaLock => opened.ha_lock,
             ProviderKind::Seal => opened.seal,
         };
-        let exports = &self.component.indices;
         check::ensure(
             has_kind,
             "open did not return the kind of provider that the plugin stanza declares",
         )?;
+
+        let exports = &self.component.indices;
         check::ensure(
             !opened.ha_lock || exports.has_ha_lock(),
             "open returned an HA lock, but the component does not export ha-lock",
         )?;
-        let changes = opened.storage.is_some_and(|caps| caps.changes);
+
+        let claims_changes = opened.storage.is_some_and(|claimed| claimed.changes);
         check::ensure(
-            !changes || exports.has_storage_changes(),
+            !claims_changes || exports.has_storage_changes(),
             "open reported support for changes, but storage-changes is not exported",
         )
     }
@@ -58,12 +64,15 @@ impl Provider for WasmProvider {
 
     async fn open(&self, settings: Settings) -> Result<Opened> {
         let settings = settings.into_values().into_iter().collect();
-        let (pool, opened) = Pool::open(self.component.clone(), settings).await?;
+        let OpenedPool { pool, opened } = Pool::open(self.component.clone(), settings).await?;
         self.check(&opened)?;
+
         let pool = Arc::new(pool);
         let mut answer = Opened::default();
-        if let (Some(caps), true) = (opened.storage, self.component.indices.has_storage()) {
-            let capabilities = convert::capabilities(caps)?;
+        if let Some(claimed) = opened.storage
+            && self.component.indices.has_storage()
+        {
+            let capabilities = convert::capabilities(claimed)?;
             answer.storage = Some(Arc::new(WasmStorage { pool: pool.clone(), capabilities }));
         }
         if opened.ha_lock {

@@ -24,7 +24,8 @@ impl Seal for Pool {
     }
 
     async fn wrap(&self, op: Op, plaintext: &Secret<Vec<u8>>, aad: &[u8]) -> Result<Blob> {
-        let (plaintext, aad) = (plaintext.clone(), aad.to_vec());
+        let plaintext = plaintext.clone();
+        let aad = aad.to_vec();
         let call = guest_call(move |Instance { store, exports, .. }, op| {
             Box::pin(async move { exports.call_wrap(store, op, plaintext.expose(), &aad).await })
         });
@@ -32,7 +33,8 @@ impl Seal for Pool {
     }
 
     async fn unwrap(&self, op: Op, blob: &Blob, aad: &[u8]) -> Result<Secret<Vec<u8>>> {
-        let (blob, aad) = (convert::blob(blob), aad.to_vec());
+        let blob = convert::blob(blob);
+        let aad = aad.to_vec();
         let call = guest_call(move |Instance { store, exports, .. }, op| {
             Box::pin(async move { exports.call_unwrap(store, op, blob, &aad).await })
         });
@@ -44,6 +46,7 @@ impl Seal for Pool {
             let length = convert::number(length);
             Box::pin(async move { exports.call_random(store, op, length).await })
         });
+
         let bytes = check::secret(self.call(op, Effect::Read, call).await?)?;
         check::ensure(
             bytes.expose().len() == length,

@@ -60,13 +60,15 @@ impl Storage for WasmStorage {
     }
 
     async fn list(&self, op: Op, prefix: &str, after: &str, limit: usize) -> Result<Page> {
-        let (folder, from) = (prefix.to_owned(), after.to_owned());
+        let guest_prefix = prefix.to_owned();
+        let guest_after = after.to_owned();
         let call = guest_call(move |Instance { store, exports, .. }, op| {
             Box::pin(async move {
                 let limit = convert::number(limit);
-                exports.call_list(store, op, &folder, &from, limit).await
+                exports.call_list(store, op, &guest_prefix, &guest_after, limit).await
             })
         });
+
         let page = self.pool.call(op, Effect::Read, call).await?;
         convert::page(page, prefix, after, limit)
     }
@@ -90,18 +92,21 @@ impl Storage for WasmStorage {
         if !self.capabilities.changes {
             return Err(Error::unsupported("changes"));
         }
-        // Repeated short polls: a long one would occupy an instance.
+
+        // The host repeats short polls, because a long one would occupy an instance.
         let end = Instant::now() + wait.min(op.remaining() / 10 * 9);
         let mut cursor = cursor.map(str::to_owned);
         loop {
             let poll_start = Instant::now();
             let left = end.saturating_duration_since(poll_start);
             let found = self.poll(op, cursor.clone(), left.min(self.pool.poll_time())).await?;
+
             let pause = end.saturating_duration_since(Instant::now());
             let pause = pause.min(POLL_PAUSE.saturating_sub(poll_start.elapsed()));
             if !found.keys.is_empty() || found.overflow || Instant::now() >= end {
                 return Ok(found);
             }
+
             cursor = Some(found.cursor);
             tokio::time::sleep(pause).await;
         }

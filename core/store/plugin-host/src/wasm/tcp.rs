@@ -11,8 +11,9 @@
 //! guest ─ streams.rs ─ session.rs (TLS) ─ transport.rs ─ streams of WASI ─ socket
 //! ```
 //!
-//! `sockets.rs` puts these layers in place.
+//! `sockets.rs` puts these layers in place. `lookup.rs` resolves the granted names.
 
+mod lookup;
 mod session;
 mod sockets;
 mod streams;
@@ -21,39 +22,23 @@ mod transport;
 use std::{
     collections::BTreeMap,
     future::ready,
-    io,
     net::{IpAddr, SocketAddr},
     sync::{Arc, Weak},
 };
 
-use futures_util::{
-    FutureExt,
-    future::{BoxFuture, MaybeDone, maybe_done},
-};
 use parking_lot::Mutex;
 use tracing::Level;
-use wasmtime::component::Resource;
 use wasmtime_wasi::{
-    WasiCtxBuilder,
-    p2::{
-        DynPollable, Pollable, SocketError, SocketResult,
-        bindings::sockets::{
-            ip_name_lookup::{self, HostResolveAddressStream, ResolveAddressStream},
-            network::{self, ErrorCode, HostNetwork, IpAddress, Network},
-        },
-        subscribe,
-    },
-    runtime::with_ambient_tokio_runtime,
-    sockets::{SocketAddrUse, WasiSocketsCtxView},
+    WasiCtxBuilder, p2::bindings::sockets::network::ErrorCode, sockets::SocketAddrUse,
 };
 
 use self::session::{LastFailure, Session, TlsClient};
-pub(crate) use self::sockets::add_tls_to_linker;
+pub(crate) use self::{lookup::NameLookup, sockets::add_tls_to_linker};
 use crate::{
     PluginSpec, SandboxGrant, TcpTls,
     telemetry::PluginTelemetry,
     wasm::{
-        addresses::{ip_literal, is_denied, resolve},
+        addresses::{ip_literal, is_denied},
         component_error::ComponentError,
     },
 };
@@ -88,20 +73,11 @@ pub(crate) struct TcpAccess {
 #[derive(Debug, Default)]
 struct ResolvedAddresses(BTreeMap<usize, Vec<IpAddr>>);
 
-/// A DNS lookup of a WASM guest. The guest reads its addresses one by one.
-struct Lookup {
-    /// Indices of the TCP grants for this host.
+/// A granted host that a guest may look up.
+struct GrantedHost<'a> {
+    host: &'a str,
+    /// Indices of the TCP grants for which the addresses of the host become valid.
     targets: Vec<usize>,
-    result: MaybeDone<BoxFuture<'static, io::Result<Vec<SocketAddr>>>>,
-    /// Number of addresses that the guest has read.
-    read: usize,
-}
-
-#[async_trait::async_trait]
-impl Pollable for Lookup {
-    async fn ready(&mut self) {
-        (&mut self.result).await;
-    }
 }
 
 // === impl TcpGrants ===
@@ -114,29 +90,57 @@ impl TcpGrants {
     ) -> Result<Arc<Self>, ComponentError> {
         let mut targets: Vec<Target> = Vec::new();
         for grant in &spec.grants {
-            if let SandboxGrant::Tcp { name, address, tls } = grant {
-                let target = Target::new(name, address, tls.as_ref()).and_then(|new| {
-                    let same = |old: &&Target| old.host == new.host && old.port == new.port;
-                    let conflict = targets.iter().filter(same).find_map(|old| old.conflict(&new));
-                    conflict.map_or(Ok(new), Err)
-                });
-                targets.push(target.map_err(|why| super::grants::refused("tcp", name, &why))?);
+            let SandboxGrant::Tcp { name, address, tls } = grant else { continue };
+            let refused = |why: String| super::grants::refused("tcp", name, &why);
+            let target = Target::new(name, address, tls.as_ref()).map_err(refused)?;
+
+            let mut at_same_address = targets.iter().filter(|old| old.has_address_of(&target));
+            if let Some(why) = at_same_address.find_map(|old| old.conflict(&target)) {
+                return Err(refused(why));
             }
+            targets.push(target);
         }
         Ok(Arc::new(Self { targets, telemetry }))
     }
 
     /// Returns the granted host that a name stands for, and the indices of the matching TCP grants.
     /// The name of a grant takes precedence over the name of a host.
-    fn named(&self, name: &str) -> Option<(&str, Vec<usize>)> {
+    fn named(&self, name: &str) -> Option<GrantedHost<'_>> {
         let name = host_name(name);
         let all = || self.targets.iter().enumerate();
-        if let Some((number, target)) = all().find(|(_, target)| target.name == name) {
-            return Some((&target.host, vec![number]));
+
+        if let Some((index, target)) = all().find(|(_, target)| target.name == name) {
+            return Some(GrantedHost { host: &target.host, targets: vec![index] });
         }
+
         let matching: Vec<_> = all().filter(|(_, target)| target.host == name).collect();
         let (_, first) = matching.first()?;
-        Some((&first.host, matching.iter().map(|(number, _)| *number).collect()))
+        let targets = matching.iter().map(|(index, _)| *index).collect();
+        Some(GrantedHost { host: &first.host, targets })
+    }
+
+    /// Reports whether a socket may use an address in this way.
+    fn allows(
+        &self,
+        found: &Mutex<ResolvedAddresses>,
+        address: SocketAddr,
+        usage: SocketAddrUse,
+    ) -> bool {
+        match usage {
+            SocketAddrUse::TcpConnect => match self.refusal(&found.lock(), address) {
+                None => true,
+                Some(line) => {
+                    self.warn(&line);
+                    false
+                }
+            },
+            // A socket is bound to any local address and port before it connects.
+            SocketAddrUse::TcpBind => address.ip().is_unspecified() && address.port() == 0,
+            _ => {
+                self.warn("a socket operation was refused: a plugin may only open TCP connections");
+                false
+            }
+        }
     }
 
     /// Returns why a plugin's TCP connection to an address is refused, or `None` if it is allowed.
@@ -147,6 +151,7 @@ impl TcpGrants {
                 "{address} is a link-local or metadata address, which no plugin may reach"
             ));
         }
+
         if self.permitting(found, address).next().is_some() {
             return None;
         }
@@ -160,8 +165,8 @@ impl TcpGrants {
         address: SocketAddr,
     ) -> impl Iterator<Item = &Target> {
         let ip = address.ip().to_canonical();
-        let permitting = self.targets.iter().enumerate().filter(move |(number, target)| {
-            let looked_up = found.0.get(number).is_some_and(|all| all.contains(&ip));
+        let permitting = self.targets.iter().enumerate().filter(move |(index, target)| {
+            let looked_up = found.0.get(index).is_some_and(|all| all.contains(&ip));
             target.port == address.port() && (looked_up || ip_literal(&target.host) == Some(ip))
         });
         permitting.map(|(_, target)| target)
@@ -180,6 +185,7 @@ impl TcpGrants {
             let could_leak = self.targets.iter().any(may_need_tls);
             return if could_leak { Err(ErrorCode::ConnectionAborted) } else { Ok(None) };
         };
+
         if let Some(why) = permitting.find_map(|other| target.conflict(other)) {
             self.warn(&format!("a connection to {address} was refused: {why}"));
             return Err(ErrorCode::AccessDenied);
@@ -192,6 +198,8 @@ impl TcpGrants {
     }
 }
 
+// === impl Target ===
+
 impl Target {
     fn new(name: &str, address: &str, tls: Option<&TcpTls>) -> Result<Self, String> {
         let target = Self::parse(name, address)?;
@@ -199,17 +207,27 @@ impl Target {
         Ok(Self { tls: tls.map(Arc::new), ..target })
     }
 
+    fn has_address_of(&self, other: &Self) -> bool {
+        self.host == other.host && self.port == other.port
+    }
+
     /// Returns why two grants cannot share an address, or `None` if they can. A socket does not tell
     /// which of them the guest means, and a guess could send its data to the wrong service.
     fn conflict(&self, other: &Self) -> Option<String> {
-        let [first, second] = [self, other].map(|it| it.tls.as_ref().map(|tls| tls.identity()));
-        (first != second).then(|| {
-            format!(
-                "the grants \"{}\" and \"{}\" lead to the same address with different TLS settings; \
-                 remove one of them",
-                self.name, other.name
-            )
-        })
+        let has_same_tls = match (&self.tls, &other.tls) {
+            (Some(own), Some(other)) => own.has_settings_of(other),
+            (None, None) => true,
+            (Some(_), None) | (None, Some(_)) => false,
+        };
+        if has_same_tls {
+            return None;
+        }
+
+        Some(format!(
+            "the grants \"{}\" and \"{}\" lead to the same address with different TLS settings; \
+             remove one of them",
+            self.name, other.name
+        ))
     }
 
     fn parse(name: &str, address: &str) -> Result<Self, String> {
@@ -223,11 +241,13 @@ impl Target {
                 "\"{address}\" is not a host and a port, as in db.example.com:5432"
             ));
         };
+
         let ip = ip_literal(host).map(|ip| ip.to_canonical());
         if ip.is_some_and(is_denied) {
             let why = "is a link-local or metadata address, which no plugin may reach";
             return Err(format!("\"{address}\" {why}"));
         }
+
         let host = ip.map_or_else(|| host_name(host), |ip| ip.to_string());
         Ok(Self { name: host_name(name), host, port, tls: None })
     }
@@ -256,112 +276,12 @@ impl TcpAccess {
             builder.allow_tcp(false).allow_udp(false);
             return;
         }
-        let (tcp, found) = (self.tcp.clone(), self.found.clone());
-        let is_allowed = move |address: SocketAddr, usage: SocketAddrUse| match usage {
-            SocketAddrUse::TcpConnect => match tcp.refusal(&found.lock(), address) {
-                None => true,
-                Some(line) => {
-                    tcp.warn(&line);
-                    false
-                }
-            },
-            // A socket is bound to any local address and port before it connects.
-            SocketAddrUse::TcpBind => address.ip().is_unspecified() && address.port() == 0,
-            _ => {
-                tcp.warn("a socket operation was refused: a plugin may only open TCP connections");
-                false
-            }
-        };
-        builder
-            .allow_tcp(true)
-            .allow_udp(false)
-            .socket_addr_check(move |address, usage| Box::pin(ready(is_allowed(address, usage))));
-    }
-}
 
-// === impl NameLookup ===
-
-/// The name lookups of a WASM instance. Each `ResolveAddressStream` of the guest is a [`Lookup`]
-/// in the resource table.
-pub(crate) struct NameLookup<'a> {
-    pub(crate) wasi: WasiSocketsCtxView<'a>,
-    pub(crate) tcp_access: &'a mut TcpAccess,
-}
-
-impl network::Host for NameLookup<'_> {
-    fn convert_error_code(&mut self, error: SocketError) -> wasmtime::Result<ErrorCode> {
-        network::Host::convert_error_code(&mut self.wasi, error)
-    }
-
-    fn network_error_code(
-        &mut self,
-        error: Resource<wasmtime::Error>,
-    ) -> wasmtime::Result<Option<ErrorCode>> {
-        self.wasi.network_error_code(error)
-    }
-}
-
-impl HostNetwork for NameLookup<'_> {
-    fn drop(&mut self, network: Resource<Network>) -> wasmtime::Result<()> {
-        HostNetwork::drop(&mut self.wasi, network)
-    }
-}
-
-impl ip_name_lookup::Host for NameLookup<'_> {
-    fn resolve_addresses(
-        &mut self,
-        _network: Resource<Network>,
-        name: String,
-    ) -> SocketResult<Resource<ResolveAddressStream>> {
-        let tcp = &self.tcp_access.tcp;
-        let Some((host, targets)) = tcp.named(&name) else {
-            tcp.warn(&format!("the name {name} is not granted: a grant \"tcp\" may add it"));
-            return Err(ErrorCode::AccessDenied.into());
-        };
-
-        let result = maybe_done(resolve(host.to_owned()).boxed());
-        let lookup = self.wasi.table.push(Lookup { targets, result, read: 0 })?;
-        Ok(Resource::new_own(lookup.rep()))
-    }
-}
-
-impl HostResolveAddressStream for NameLookup<'_> {
-    fn resolve_next_address(
-        &mut self,
-        stream: Resource<ResolveAddressStream>,
-    ) -> SocketResult<Option<IpAddress>> {
-        let lookup: &mut Lookup = self.wasi.table.get_mut(&Resource::new_borrow(stream.rep()))?;
-        with_ambient_tokio_runtime(|| lookup.ready().now_or_never());
-        let addresses = match &lookup.result {
-            MaybeDone::Done(Ok(addresses)) => addresses,
-            MaybeDone::Done(Err(error)) if error.kind() == io::ErrorKind::PermissionDenied => {
-                self.tcp_access.tcp.warn(&error.to_string());
-                return Err(ErrorCode::AccessDenied.into());
-            }
-            MaybeDone::Done(Err(_)) => return Err(ErrorCode::NameUnresolvable.into()),
-            _ => return Err(ErrorCode::WouldBlock.into()),
-        };
-
-        let Some(next) = addresses.get(lookup.read) else { return Ok(None) };
-        lookup.read += 1;
-
-        let mut found = self.tcp_access.found.lock();
-        for target in &lookup.targets {
-            found.0.insert(*target, addresses.iter().map(SocketAddr::ip).collect());
-        }
-        Ok(Some(next.ip().into()))
-    }
-
-    fn subscribe(
-        &mut self,
-        stream: Resource<ResolveAddressStream>,
-    ) -> wasmtime::Result<Resource<DynPollable>> {
-        subscribe(self.wasi.table, Resource::<Lookup>::new_borrow(stream.rep()))
-    }
-
-    fn drop(&mut self, stream: Resource<ResolveAddressStream>) -> wasmtime::Result<()> {
-        self.wasi.table.delete(Resource::<Lookup>::new_own(stream.rep()))?;
-        Ok(())
+        let tcp = self.tcp.clone();
+        let found = self.found.clone();
+        builder.allow_tcp(true).allow_udp(false).socket_addr_check(move |address, usage| {
+            Box::pin(ready(tcp.allows(&found, address, usage)))
+        });
     }
 }
 

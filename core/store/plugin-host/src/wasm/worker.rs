@@ -18,7 +18,8 @@ const COMPUTING_MAX: Duration = Duration::from_millis(5);
 pub(crate) async fn finish<T: Send + 'static>(
     mut call: Pin<Box<dyn Future<Output = T> + Send>>,
 ) -> T {
-    let ended = poll_fn(|task| {
+    // Ends with `None` as soon as one poll has computed for too long.
+    let on_server_thread = poll_fn(|task| {
         let start = Instant::now();
         match call.as_mut().poll(task) {
             Poll::Ready(answer) => Poll::Ready(Some(answer)),
@@ -26,8 +27,9 @@ pub(crate) async fn finish<T: Send + 'static>(
             Poll::Pending => Poll::Pending,
         }
     });
-    if let Some(answer) = ended.await {
+    if let Some(answer) = on_server_thread.await {
         return answer;
     }
+
     on_own_thread(call).await
 }

@@ -32,7 +32,9 @@ struct Body {
 }
 
 fn rebuild(request: &Request<Bytes>, _key_name: &str) -> Result<AllowedRequest, &'static str> {
-    let (version, operation) = split_version(request.uri().path());
+    let path = request.uri().path();
+    let version = version_prefix(path);
+    let operation = path.strip_prefix(version).unwrap_or(path);
 
     let (operation, body) = match (request.method(), operation) {
         (&Method::GET, "" | "/") => ("", String::new()),
@@ -46,12 +48,12 @@ fn rebuild(request: &Request<Bytes>, _key_name: &str) -> Result<AllowedRequest, 
     Ok(AllowedRequest { action: format!("{version}{operation}"), body })
 }
 
-/// Splits a path after its key version. A name such as `versions` or `rotationpolicy` is no version.
-fn split_version(path: &str) -> (&str, &str) {
-    let is_version = |(start, _): &(&str, &str)| {
-        start.strip_prefix('/').is_some_and(|it| it.bytes().all(|byte| byte.is_ascii_hexdigit()))
-    };
-    path.split_at_checked(1 + VERSION_DIGITS).filter(is_version).unwrap_or(("", path))
+/// Returns the `/<key version>` at the start of a path, or "" if there is none. A name such as
+/// `versions` or `rotationpolicy` is not a version.
+fn version_prefix(path: &str) -> &str {
+    let Some(prefix) = path.get(..1 + VERSION_DIGITS) else { return "" };
+    let Some(digits) = prefix.strip_prefix('/') else { return "" };
+    if digits.bytes().all(|byte| byte.is_ascii_hexdigit()) { prefix } else { "" }
 }
 
 fn rebuild_body(bytes: &[u8]) -> Result<String, &'static str> {

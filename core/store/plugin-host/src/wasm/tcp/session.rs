@@ -42,8 +42,9 @@ pub(super) struct Session {
     state: State,
     /// Decrypted bytes that the guest has not read yet: at most one TLS record.
     received: Bytes,
-    /// Whether the guest has shut down the direction.
+    /// Whether the guest has shut down the receiving direction.
     pub(super) is_receive_closed: bool,
+    /// Whether the guest has shut down the sending direction.
     pub(super) is_send_closed: bool,
     client: Arc<TlsClient>,
     telemetry: Arc<PluginTelemetry>,
@@ -78,10 +79,12 @@ impl TlsClient {
                  name or IP address in the certificate"
             )
         })?;
+
         if tls.files.ca_file.is_none() {
             tls::Trust::system().map_err(|error| format!("it has no \"ca_file\": {error}"))?;
         }
         let connector = TlsConnector::from(Arc::new(client_config(&tls.files)?));
+
         Ok(Self {
             connector,
             server_name,
@@ -90,9 +93,9 @@ impl TlsClient {
         })
     }
 
-    /// Returns the name of the service, and the files with the certificates of both sides.
-    pub(super) fn identity(&self) -> (&ServerName<'static>, &GrantTls) {
-        (&self.server_name, &self.files)
+    /// Reports whether both clients verify the same name and use the same certificate files.
+    pub(super) fn has_settings_of(&self, other: &Self) -> bool {
+        self.server_name == other.server_name && self.files == other.files
     }
 }
 
@@ -237,6 +240,7 @@ impl Drop for Session {
                 "the other side did not finish the handshake; check that the port uses TLS",
             );
         }
+
         // Without the closing message, the service would log an error. Nobody waits for the result.
         self.is_send_closed = true;
         let _ = self.poll_flush(&mut no_task());

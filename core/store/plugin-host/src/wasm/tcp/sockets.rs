@@ -29,6 +29,7 @@ const INTERFACE: &str = "wasi:sockets/tcp@0.2.12";
 const FINISH_CONNECT: &str = "[method]tcp-socket.finish-connect";
 const SHUTDOWN: &str = "[method]tcp-socket.shutdown";
 
+/// The result of `finish-connect`, which WASI defines as a tuple.
 type Streams = (Resource<DynInputStream>, Resource<DynOutputStream>);
 type Store<'a> = StoreContextMut<'a, HostState>;
 
@@ -40,10 +41,13 @@ pub(crate) fn add_tls_to_linker(linker: &mut Linker<HostState>) -> wasmtime::Res
     let shut = |mut store: Store<'_>, (socket, how): (Resource<TcpSocket>, ShutdownType)| {
         for_guest(shutdown(&mut store.data_mut().names(), socket, how))
     };
-    // If wasmtime-wasi had another version, guests would get its function and send plaintext.
+
+    // Without shadowing, this definition must fail. If it succeeds, wasmtime-wasi has another
+    // version of the interface. Guests would then get its function and send plaintext.
     if linker.instance(INTERFACE)?.func_wrap(FINISH_CONNECT, connect).is_ok() {
         return Err(wasmtime::Error::msg(format!("WASI does not define {INTERFACE}")));
     }
+
     let mut interface = linker.allow_shadowing(true).instance(INTERFACE)?;
     interface.func_wrap(FINISH_CONNECT, connect)?;
     interface.func_wrap(SHUTDOWN, shut)?;
@@ -71,14 +75,21 @@ fn finish_connect(host: &mut NameLookup<'_>, socket: u32) -> SocketResult<Stream
             return Err(error);
         }
     };
-    let (table, access) = (&mut *host.wasi.table, &mut *host.tcp_access);
+
+    // The session takes the socket's streams out of the resource table.
+    let table = &mut *host.wasi.table;
     let transport = Transport::new(
         mem::replace(table.get_mut(&input)?, Box::new(ClosedInputStream)),
         mem::replace(table.get_mut(&output)?, Box::new(ClosedOutputStream)),
     );
-    let (telemetry, failure) = (access.tcp.telemetry.clone(), access.tls_failure.clone());
+
+    let access = &mut *host.tcp_access;
+    let telemetry = access.tcp.telemetry.clone();
+    let failure = access.tls_failure.clone();
     let session = Arc::new(Mutex::new(Session::new(client, transport, telemetry, failure)));
     access.sessions.insert(socket, Arc::downgrade(&session));
+
+    // The guest gets the same resources, which now contain the streams of the session.
     *table.get_mut(&input)? = Box::new(TlsInput(session.clone()));
     *table.get_mut(&output)? = Box::new(TlsOutput::new(session));
     Ok((input, output))
@@ -90,6 +101,7 @@ fn tls_client(host: &mut NameLookup<'_>, socket: u32) -> SocketResult<Option<Arc
     if access.tcp.targets.iter().all(|target| target.tls.is_none()) {
         return Ok(None);
     }
+
     // A socket that the other side has reset has no remote address any more.
     let address = host.wasi.remote_address(Resource::new_borrow(socket));
     let address = address.map_err(|_reset| ErrorCode::ConnectionReset)?;
@@ -102,13 +114,13 @@ fn shutdown(
     socket: Resource<TcpSocket>,
     how: ShutdownType,
 ) -> SocketResult<()> {
-    let Some(session) = host.tcp_access.sessions.get(&socket.rep()).and_then(|it| it.upgrade())
-    else {
-        return host.wasi.shutdown(socket, how);
-    };
+    let session = host.tcp_access.sessions.get(&socket.rep()).and_then(|it| it.upgrade());
+    let Some(session) = session else { return host.wasi.shutdown(socket, how) };
+
     let mut session = session.lock();
     session.is_receive_closed |= how != ShutdownType::Send;
     session.is_send_closed |= how != ShutdownType::Receive;
+
     // If the socket is busy, the message follows when the guest reads or closes its streams.
     let _ = session.poll_send(&mut no_task());
     Ok(())

@@ -67,6 +67,7 @@ impl OutputStream for TlsOutput {
         if session.is_send_closed {
             return Err(StreamError::Closed);
         }
+
         let is_ready = session.poll_send(&mut no_task())?.is_ready();
         self.permit = if is_ready { WRITE_BYTES_MAX } else { 0 };
         Ok(self.permit)
@@ -80,7 +81,9 @@ impl OutputStream for TlsOutput {
         if bytes.is_empty() {
             return Ok(());
         }
-        if bytes.len() > mem::take(&mut self.permit) {
+
+        let permit = mem::take(&mut self.permit);
+        if bytes.len() > permit {
             return Err(StreamError::trap("the plugin wrote more than check-write permits"));
         }
         Ok(session.send(&bytes)?)

@@ -38,7 +38,7 @@ fn named(name: &str, want: Option<(&str, &[usize])>) {
         ("other", "other.example.com:1"),
         ("other.example.com", "third.example.com:1"),
     ]);
-    let got = tcp.named(name);
+    let got = tcp.named(name).map(|granted| (granted.host, granted.targets));
     assert_eq!(got.as_ref().map(|(host, matching)| (*host, &matching[..])), want, "{name}");
 }
 

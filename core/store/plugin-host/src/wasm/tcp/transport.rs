@@ -7,7 +7,7 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-use bytes::{BufMut as _, BytesMut};
+use bytes::{BufMut as _, Bytes, BytesMut};
 use futures_util::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use wasmtime_wasi::p2::{DynInputStream, DynOutputStream, Pollable, StreamError, StreamResult};
@@ -25,7 +25,7 @@ enum Polled<S> {
     Idle(S),
     /// The future returns the stream when it is ready.
     Waiting(BoxFuture<'static, S>),
-    /// Only while [`Polled::poll`] runs.
+    /// A placeholder while [`Polled::poll`] has taken the stream out.
     Taken,
 }
 
@@ -40,6 +40,7 @@ impl<S: Pollable> Polled<S> {
             if let Self::Waiting(waiting) = self {
                 *self = Self::Idle(ready!(waiting.as_mut().poll(task)));
             }
+
             let Self::Idle(mut stream) = mem::replace(self, Self::Taken) else {
                 return Poll::Ready(Err(StreamError::Closed));
             };
@@ -47,6 +48,7 @@ impl<S: Pollable> Polled<S> {
                 *self = Self::Idle(stream);
                 return Poll::Ready(result);
             }
+
             *self = Self::Waiting(Box::pin(async move {
                 stream.ready().await;
                 stream
@@ -68,10 +70,7 @@ impl AsyncRead for Transport {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let size = buffer.remaining();
-        let read = |input: &mut DynInputStream| {
-            Ok(Some(input.read(size)?).filter(|bytes| !bytes.is_empty() || size == 0))
-        };
-        match ready!(self.input.poll(task, read)) {
+        match ready!(self.input.poll(task, |input| try_read(input, size))) {
             Ok(bytes) => buffer.put_slice(&bytes),
             Err(StreamError::Closed) => (),
             Err(error) => return Poll::Ready(Err(io_error(&error))),
@@ -97,10 +96,14 @@ impl AsyncWrite for Transport {
         parts: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         ready!(self.as_mut().poll_flush(task))?;
+
         let mut joined = BytesMut::new();
-        parts.iter().for_each(|part| joined.put_slice(part));
+        for part in parts {
+            joined.put_slice(part);
+        }
         joined.truncate(mem::take(&mut self.permit));
         let bytes = joined.freeze();
+
         let write = |output: &mut DynOutputStream| output.write(bytes.clone()).map(Some);
         self.output.poll(task, write).map_ok(|()| bytes.len()).map_err(|error| io_error(&error))
     }
@@ -112,10 +115,8 @@ impl AsyncWrite for Transport {
     /// Waits for the permit of the next write. WASI gives it when the previous write is complete.
     fn poll_flush(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<io::Result<()>> {
         if self.permit == 0 {
-            let check =
-                |output: &mut DynOutputStream| Ok(Some(output.check_write()?).filter(|it| *it > 0));
-            self.permit =
-                ready!(self.output.poll(task, check)).map_err(|error| io_error(&error))?;
+            let permit = ready!(self.output.poll(task, try_get_permit));
+            self.permit = permit.map_err(|error| io_error(&error))?;
         }
         Poll::Ready(Ok(()))
     }
@@ -124,6 +125,19 @@ impl AsyncWrite for Transport {
     fn poll_shutdown(self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<io::Result<()>> {
         self.poll_flush(task)
     }
+}
+
+/// Reads up to `size` bytes. Returns `None` if the caller must wait for data.
+fn try_read(input: &mut DynInputStream, size: usize) -> StreamResult<Option<Bytes>> {
+    let bytes = input.read(size)?;
+    let must_wait = bytes.is_empty() && size > 0;
+    Ok((!must_wait).then_some(bytes))
+}
+
+/// Returns the number of bytes that the next write may have, or `None` if the caller must wait.
+fn try_get_permit(output: &mut DynOutputStream) -> StreamResult<Option<usize>> {
+    let permit = output.check_write()?;
+    Ok((permit > 0).then_some(permit))
 }
 
 fn io_error(error: &StreamError) -> io::Error {

@@ -1,7 +1,7 @@
 //! Rust types and functions generated from `plugin.wit`.
 
 wasmtime::component::bindgen!({
-    path: "src/wasm/wit_0_1/plugin.wit",
+    path: "src/compat/wit_0_1/plugin.wit",
     world: "adapted",
     exports: { default: async },
 });

@@ -5,13 +5,13 @@ use wasmtime::{
     component::{Instance, InstancePre},
 };
 
+use super::{bindings as earlier, convert};
 use crate::{
     ProviderKind,
     wasm::{
         bindings::{storage, types::Op},
         host_state::HostState,
         instance::{GuestResult, absent},
-        wit_0_1::{bindings as earlier, convert},
     },
 };
 
@@ -76,6 +76,7 @@ impl Exports {
         let versions = writes.iter().map(convert::version).collect();
         let storage = self.storage()?;
         let op = op.into();
+
         let answer = match (checks.as_slice(), writes.as_slice()) {
             ([], [storage::Write::Put((key, value))]) => {
                 storage.call_put(store, op, key, value, None).await?

@@ -1,7 +1,7 @@
 //! The adapter for storage and seal components of WIT 0.1. It converts to and from the types of
 //! the current version, so that the same code validates the answers of both.
 //!
-//! `earlier.rs` in the crate root describes the limits of such plugins.
+//! `compat.rs` describes the limits of such plugins.
 //!
 //! - `plugin.wit`, `bindings.rs`: the exported interfaces.
 //! - `exports.rs`: the exports of an instance. `convert.rs`: conversion of arguments and results.

@@ -18,8 +18,8 @@ pub(crate) fn add_to_linker(linker: &mut Linker<HostState>) -> wasmtime::Result<
     log.func_wrap("enabled", |mut cx: Context<'_>, (level,): (log::Level,)| {
         Ok((cx.data_mut().enabled(level),))
     })?;
-    log.func_wrap("emit", |mut cx: Context<'_>, line: (log::Level, String, Pairs)| {
-        cx.data_mut().emit(line.0, line.1, line.2);
+    log.func_wrap("emit", |mut cx: Context<'_>, (level, message, fields)| {
+        cx.data_mut().emit(level, message, fields);
         Ok(())
     })?;
 

@@ -2,10 +2,10 @@
 
 use plugin_api::digest::sha256;
 
+use super::bindings as earlier;
 use crate::wasm::{
     bindings::{provider, seal, storage, types},
     instance::GuestResult,
-    wit_0_1::bindings as earlier,
 };
 
 impl From<types::Op> for earlier::types::Op {
