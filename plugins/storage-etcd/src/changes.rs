@@ -60,11 +60,13 @@ impl Feed {
             Some(Ok(revision)) => revision,
         };
         let end = Instant::now() + wait.min(op.remaining());
+
         let open_watch = self.open_watch.lock().take().filter(|watch| watch.revision == revision);
         let mut watch = match open_watch {
             Some(watch) => watch,
             None => self.watch(op, revision).await?,
         };
+
         let mut keys = BTreeSet::new();
         while keys.is_empty() {
             // Without a change, the watch is kept for the next call.
@@ -89,6 +91,7 @@ impl Feed {
                 Err(error) => return Err(watch_ended(&Failure::from(error).error.message)),
             }
         }
+
         let cursor = watch.revision.to_string();
         *self.open_watch.lock() = Some(watch);
         Ok(Changes { cursor, keys: keys.into_iter().collect(), overflow: false })
@@ -102,10 +105,12 @@ impl Feed {
             kv(&client).get(root, Some(GetOptions::new().with_count_only())).await
         };
         let response = self.cluster.call(op, Repeat::Allowed, request).await?;
+
         let revision = response.header().map_or(0, |header| header.revision());
         Ok(Changes { cursor: revision.to_string(), keys: Vec::new(), overflow })
     }
 
+    /// Opens a watch for all changes after `revision`.
     async fn watch(&self, op: Op, revision: i64) -> Result<Watch> {
         let root = self.keys.root();
         let request = |client: Arc<Client>| async move {
@@ -118,6 +123,7 @@ impl Feed {
             let mut watches = client.watch_client().max_decoding_message_size(MESSAGE_BYTES_MAX);
             watches.watch(root, Some(options)).await
         };
+
         let stream = self.cluster.call(op, Repeat::Allowed, request).await?;
         Ok(Watch { revision, stream })
     }
@@ -125,11 +131,12 @@ impl Feed {
 
 impl Watch {
     /// Collects the changed keys of an etcd watch response.
-    fn read(&mut self, message: &WatchResponse, all: &Keys, keys: &mut BTreeSet<String>) {
+    fn read(&mut self, message: &WatchResponse, mapping: &Keys, keys: &mut BTreeSet<String>) {
         for changed in message.events().iter().filter_map(|event| event.kv()) {
             self.revision = self.revision.max(changed.mod_revision());
-            keys.extend(all.entry_of(changed.key()).map(ToOwned::to_owned));
+            keys.extend(mapping.entry_of(changed.key()).map(ToOwned::to_owned));
         }
+
         // The first message has the present revision, although older changes may follow.
         if message.events().is_empty() && !message.created() {
             let revision = message.header().map_or(0, |header| header.revision());
@@ -142,7 +149,8 @@ impl Watch {
 /// first message of a watch has the present revision.
 fn has_overflowed(message: &WatchResponse, revision: i64) -> bool {
     let present = message.header().map_or(0, |header| header.revision());
-    message.compact_revision() > 0 || message.created() && present - revision > MISSED_REVISIONS_MAX
+    let is_compacted = message.compact_revision() > 0;
+    is_compacted || (message.created() && present - revision > MISSED_REVISIONS_MAX)
 }
 
 fn watch_ended(reason: &str) -> Error {

@@ -40,26 +40,30 @@ pub(crate) async fn open(
     files: &Tls,
     shared: &OnceCell<TlsConnector>,
 ) -> Result<Channel> {
+    let Some(authority) = url.strip_prefix("https://") else { return plain_channel(url) };
+
+    let connector = shared.get_or_try_init(|| load_connector(files.clone())).await?;
+    tls_channel(url, authority, connector.clone())
+}
+
+fn plain_channel(url: &str) -> Result<Channel> {
     let is_used = Arc::new(AtomicBool::new(false));
-    let Some(authority) = url.strip_prefix("https://") else {
-        let service = tower::service_fn(move |uri: Uri| {
-            let connecting = async move { connect_tcp(&uri, HTTP_PORT).await.map(TokioIo::new) };
-            only_once(is_used.clone(), connecting)
-        });
-        return Ok(endpoint(url)?.connect_with_connector_lazy(service));
-    };
-    let files = files.clone();
-    let read = async {
-        spawn_blocking(move || connector(files)).await.map_err(|error| {
-            Error::new(ErrorKind::Panicked, format!("cannot read the TLS files: {error}"))
-        })?
-    };
-    let connector = shared.get_or_try_init(|| read).await?.clone();
+    let service = tower::service_fn(move |uri: Uri| {
+        let connecting = async move { connect_tcp(&uri, HTTP_PORT).await.map(TokioIo::new) };
+        only_once(is_used.clone(), connecting)
+    });
+    Ok(endpoint(url)?.connect_with_connector_lazy(service))
+}
+
+/// Returns a channel over TLS. `authority` is the part of `url` after the scheme.
+fn tls_channel(url: &str, authority: &str, connector: TlsConnector) -> Result<Channel> {
     let origin = endpoint(url)?.uri().clone();
     // With the scheme `https`, the library would add its own TLS to the connection.
     let endpoint = endpoint(&format!("http://{authority}"))?.origin(origin);
+
+    let is_used = Arc::new(AtomicBool::new(false));
     let service = tower::service_fn(move |uri: Uri| {
-        only_once(is_used.clone(), connect(uri, connector.clone()))
+        only_once(is_used.clone(), connect_tls(uri, connector.clone()))
     });
     Ok(endpoint.connect_with_connector_lazy(service))
 }
@@ -86,7 +90,10 @@ fn endpoint(url: &str) -> Result<Endpoint> {
         .keep_alive_while_idle(false))
 }
 
-async fn connect(uri: Uri, connector: TlsConnector) -> io::Result<TokioIo<TlsStream<TcpStream>>> {
+async fn connect_tls(
+    uri: Uri,
+    connector: TlsConnector,
+) -> io::Result<TokioIo<TlsStream<TcpStream>>> {
     let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
     let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
     let socket = connect_tcp(&uri, HTTPS_PORT).await?;
@@ -102,6 +109,13 @@ async fn connect_tcp(uri: &Uri, default_port: u16) -> io::Result<TcpStream> {
     Ok(socket)
 }
 
+/// Runs [`connector`] on a thread that may block.
+async fn load_connector(files: Tls) -> Result<TlsConnector> {
+    spawn_blocking(move || connector(files)).await.map_err(|error| {
+        Error::new(ErrorKind::Panicked, format!("cannot read the TLS files: {error}"))
+    })?
+}
+
 /// Reads the TLS files, and returns the settings of a connection. This function blocks.
 fn connector(files: Tls) -> Result<TlsConnector> {
     let trust = match &files.ca_file {
@@ -111,8 +125,12 @@ fn connector(files: Tls) -> Result<TlsConnector> {
         None => Trust::system()
             .map_err(|error| Error::config(format!("\"tls_ca_file\" is not set, and {error}")))?,
     };
+
     let settings = ["tls_cert_file", "tls_key_file"];
-    let identity = files.identity.map(|pair| Identity::watch_files(pair, None, settings, unusable));
+    let identity = files.identity.map(|identity| {
+        Identity::watch_files((identity.cert_file, identity.key_file), None, settings, unusable)
+    });
+
     let mut config = tls::client_config(Verification::Full(trust), identity.transpose()?)
         .map_err(|error| Error::config(format!("TLS cannot be used: {error}")))?;
     config.alpn_protocols = vec![b"h2".to_vec()];

@@ -58,8 +58,7 @@ pub(crate) struct Config {
     /// Whether the provider also uses the members that the etcd cluster reports, besides the
     /// configured ones.
     pub(crate) sync: bool,
-    /// User name and password for etcd.
-    pub(crate) credentials: Option<(String, Secret<String>)>,
+    pub(crate) credentials: Option<Credentials>,
     /// Certificate and key files for TLS connections to etcd.
     pub(crate) tls: Tls,
     /// Timeout of an etcd request. After it, another member is asked, or a write fails.
@@ -70,14 +69,27 @@ pub(crate) struct Config {
     pub(crate) max_request_bytes: usize,
 }
 
-/// Files for TLS connections, in PEM format. They are read for each new connection.
+/// The login for etcd.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(crate) struct Credentials {
+    pub(crate) user: String,
+    pub(crate) password: Secret<String>,
+}
+
+/// Files for TLS connections, in PEM format.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Tls {
     /// File with the trusted CA certificates. Without a file, the system's certificate authorities
     /// are trusted.
     pub(crate) ca_file: Option<PathBuf>,
-    /// Files of the client certificate with its chain, and of its private key.
-    pub(crate) identity: Option<(PathBuf, PathBuf)>,
+    pub(crate) identity: Option<IdentityFiles>,
+}
+
+/// Files of the client certificate with its chain, and of its private key.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(crate) struct IdentityFiles {
+    pub(crate) cert_file: PathBuf,
+    pub(crate) key_file: PathBuf,
 }
 
 impl Config {
@@ -85,24 +97,14 @@ impl Config {
     pub(crate) fn from_settings(mut settings: Settings) -> Result<Self> {
         settings.declare(SETTINGS);
         let address = settings.take("address");
-        if address.is_none() && settings.take("discovery_srv").is_some() {
-            return invalid("discovery_srv", "is not supported; list the members in \"address\"");
-        }
-        if let Some(api) = settings.take("etcd_api")
-            && !["3", "v3", "etcd3"].contains(&api.as_str())
-        {
-            return invalid(
-                "etcd_api",
-                "must be \"v3\", because newer versions of etcd have no other",
-            );
-        }
-        for warning in settings.take_without_effect(&WITHOUT_EFFECT) {
-            tracing::warn!("storage \"etcd\": {warning}");
-        }
+        take_vault_settings(&mut settings, address.is_some())?;
+
         let tls = Tls::from_settings(&mut settings)?;
         let scheme = if tls == Tls::default() { "http" } else { "https" };
+        let address = address.unwrap_or(settings.require("address")?);
+
         let config = Self {
-            endpoints: endpoints(&address.unwrap_or(settings.require("address")?), scheme)?,
+            endpoints: endpoints(&address, scheme)?,
             path: settings.require("path")?,
             ha_enabled: settings.require_bool("ha_enabled")?,
             sync: settings.require_bool("sync")?,
@@ -113,12 +115,14 @@ impl Config {
             max_request_bytes: settings.require_with("max_request_bytes", Settings::take_size)?,
         };
         settings.finish()?;
+
         if let Some(url) = config.unprotected_endpoint() {
             tracing::warn!(
                 "storage \"etcd\": the tls_ settings have no effect on {url}, so this connection \
                  is not encrypted; write https:// in \"address\""
             );
         }
+
         if config.max_txn_ops == 0 {
             return invalid("max_txn_ops", "must be greater than 0");
         }
@@ -139,14 +143,33 @@ impl Tls {
     fn from_settings(settings: &mut Settings) -> Result<Self> {
         let mut file = |name| settings.take_filled(name).map(PathBuf::from);
         let ca_file = file("tls_ca_file");
+
         let identity = match (file("tls_cert_file"), file("tls_key_file")) {
-            (Some(certificate), Some(key)) => Some((certificate, key)),
+            (Some(cert_file), Some(key_file)) => Some(IdentityFiles { cert_file, key_file }),
             (None, None) => None,
             (Some(_), None) => return invalid("tls_key_file", "is missing; set it, too"),
             (None, Some(_)) => return invalid("tls_cert_file", "is missing; set it, too"),
         };
         Ok(Self { ca_file, identity })
     }
+}
+
+/// Takes the settings of Vault that this provider does not use. Fails if one of them asks for an
+/// unsupported feature.
+fn take_vault_settings(settings: &mut Settings, has_address: bool) -> Result<()> {
+    if !has_address && settings.take("discovery_srv").is_some() {
+        return invalid("discovery_srv", "is not supported; list the members in \"address\"");
+    }
+    if let Some(api) = settings.take("etcd_api")
+        && !["3", "v3", "etcd3"].contains(&api.as_str())
+    {
+        return invalid("etcd_api", "must be \"v3\", because newer versions of etcd have no other");
+    }
+
+    for warning in settings.take_without_effect(&WITHOUT_EFFECT) {
+        tracing::warn!("storage \"etcd\": {warning}");
+    }
+    Ok(())
 }
 
 /// Splits a list of etcd addresses. An address without a scheme gets the given one.
@@ -162,15 +185,18 @@ fn endpoints(address: &str, scheme: &str) -> Result<Vec<String>> {
             }
         }
     }
+
     if endpoints.is_empty() {
         return invalid("address", "is empty; list the members of the etcd cluster");
     }
     Ok(endpoints)
 }
 
-fn credentials(settings: &mut Settings) -> Result<Option<(String, Secret<String>)>> {
+fn credentials(settings: &mut Settings) -> Result<Option<Credentials>> {
     match (settings.take_filled("username"), settings.take_filled("password")) {
-        (Some(name), Some(password)) => Ok(Some((name, Secret::new(password)))),
+        (Some(user), Some(password)) => {
+            Ok(Some(Credentials { user, password: Secret::new(password) }))
+        }
         (None, None) => Ok(None),
         (Some(_), None) => invalid("password", "is missing; set it, or remove \"username\""),
         (None, Some(_)) => invalid("username", "is missing; set it, or remove \"password\""),

@@ -130,20 +130,20 @@ fn from_status(status: &Status) -> Failure {
     if let Some(message) = status.message().strip_prefix("etcdserver: ") {
         return from_etcd(message);
     }
+
     let connect = sources(status).find_map(|error| error.downcast_ref::<ConnectError>());
     if let Some(error) = connect {
         let message = format!("cannot connect to etcd: {}", causes(error));
         return Failure::not_applied(ErrorKind::Unavailable, message, Retry::NewConnection);
     }
-    // With TLS 1.3, this alert arrives after the client's handshake. The HTTP library keeps only
-    // its text.
+
     let reason = causes(status);
-    let alert = reason.split_once("received fatal alert: ").map_or("", |(_, alert)| alert);
-    if alert.contains("Certificate") || alert.contains("UnknownCA") {
+    if is_certificate_alert(&reason) {
         let message = "etcd refused the client certificate, or requires one; set \"tls_cert_file\" \
                        to a valid certificate for clientAuth from etcd's --trusted-ca-file";
         return Failure::not_applied(ErrorKind::Unavailable, message, Retry::NewConnection);
     }
+
     match status.code() {
         Code::ResourceExhausted | Code::OutOfRange => too_large(status.message()),
         // The message of etcd's Raft library if there is no leader.
@@ -155,6 +155,13 @@ fn from_status(status: &Status) -> Failure {
     }
 }
 
+/// Reports whether an error text contains a TLS alert about the client certificate. With TLS 1.3,
+/// this alert arrives after the client's handshake. The HTTP library keeps only its text.
+fn is_certificate_alert(reason: &str) -> bool {
+    let alert = reason.split_once("received fatal alert: ").map_or("", |(_, alert)| alert);
+    alert.contains("Certificate") || alert.contains("UnknownCA")
+}
+
 /// Converts an error message of etcd, without its prefix. The messages are in `rpctypes/error.go`.
 fn from_etcd(message: &str) -> Failure {
     let refused = |kind, text: &str| Failure::not_applied(kind, text, Retry::Never);
@@ -163,6 +170,7 @@ fn from_etcd(message: &str) -> Failure {
     };
     let interrupted =
         |retry| Failure::outcome_unknown(format!("a request to etcd failed: {message}"), retry);
+
     match message {
         "mvcc: database space exceeded" => Failure { error: full(), retry: Retry::Never },
         "request is too large" | "too many operations in txn request" => too_large(message),
@@ -233,6 +241,7 @@ fn causes(error: &(dyn std::error::Error + 'static)) -> String {
     if let Some(cause) = tls::explain(error) {
         return format!("the TLS handshake failed: {cause}");
     }
+
     let mut text = String::new();
     for error in sources(error) {
         // The text of a status contains the debug output of its cause.

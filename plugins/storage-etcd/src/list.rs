@@ -45,48 +45,53 @@ pub(crate) async fn list(
 ) -> Result<Page> {
     let limit = if limit == 0 { PAGE_MAX } else { limit.min(PAGE_MAX) };
     let mut range = KeyRange::new(folder, after);
+    let mut page = Page::default();
+
     // One more key than names tells whether more names follow.
     let mut count = (limit + 1).min(KEYS_MAX);
-    let (mut revision, mut requests) = (0, 0);
-    let mut page = Page::default();
+    // The revision 0 asks for the newest one.
+    let mut revision = 0;
+    let mut requests = 0;
+
     loop {
-        let KeyRange { from, to, .. } = &range;
-        let request = |client: Arc<Client>| async move {
-            let options = GetOptions::new()
-                .with_range(to.as_slice())
-                .with_keys_only()
-                .with_limit(i64::try_from(count).unwrap_or(i64::MAX))
-                .with_revision(revision);
-            kv(&client).get(from.as_slice(), Some(options)).await
-        };
-        let response = cluster.call(op, Repeat::Allowed, request).await?;
+        let response = range.read(cluster, op, count, revision).await?;
         // All parts of a page are read at the same revision, so that it shows a batch as a whole.
         if revision == 0 {
             revision = response.header().map_or(0, |header| header.revision());
         }
-        let known = page.keys.len();
-        for name in response.kvs().iter().filter_map(|kv| child(folder, kv.key())) {
-            if page.keys.last().is_some_and(|last| last == name) {
-                continue;
-            }
-            if page.keys.len() == limit {
-                page.more = true;
-                return Ok(page);
-            }
-            page.keys.push(name.to_owned());
-        }
-        if !range.advance(&response, count) {
+
+        let known_names = page.keys.len();
+        add_names(&mut page, folder, &response, limit);
+        if page.more || !range.advance(&response, count) {
             return Ok(page);
         }
         if page.keys.len() == limit {
             page.more = true;
             return Ok(page);
         }
+
         // Large subtrees make most of the keys useless, small ones do not.
-        let useful = (page.keys.len() - known) * 4 >= response.kvs().len();
+        let new_names = page.keys.len() - known_names;
+        let is_useful = new_names * 4 >= response.kvs().len();
         requests += 1;
-        let grows = useful || requests >= SMALL_REQUESTS_MAX;
-        count = if grows { count * 4 } else { count / 4 }.clamp(KEYS_MIN, KEYS_MAX);
+        let grows = is_useful || requests >= SMALL_REQUESTS_MAX;
+        let wanted = if grows { count * 4 } else { count / 4 };
+        count = wanted.clamp(KEYS_MIN, KEYS_MAX);
+    }
+}
+
+/// Adds the names in an etcd response to a page. Sets `more` if a name exceeds the limit.
+fn add_names(page: &mut Page, folder: &str, response: &GetResponse, limit: usize) {
+    for name in response.kvs().iter().filter_map(|kv| child(folder, kv.key())) {
+        // All keys of a subfolder have the same name, and follow each other.
+        if page.keys.last().is_some_and(|last| last == name) {
+            continue;
+        }
+        if page.keys.len() == limit {
+            page.more = true;
+            return;
+        }
+        page.keys.push(name.to_owned());
     }
 }
 
@@ -99,6 +104,25 @@ impl<'a> KeyRange<'a> {
             to: subtree_end(folder.as_bytes()),
             depth: 0,
         }
+    }
+
+    /// Reads the first `count` keys of the range at a revision, without their values.
+    async fn read(
+        &self,
+        cluster: &Cluster,
+        op: Op,
+        count: usize,
+        revision: i64,
+    ) -> Result<GetResponse> {
+        let request = |client: Arc<Client>| async move {
+            let options = GetOptions::new()
+                .with_range(self.to.as_slice())
+                .with_keys_only()
+                .with_limit(i64::try_from(count).unwrap_or(i64::MAX))
+                .with_revision(revision);
+            kv(&client).get(self.from.as_slice(), Some(options)).await
+        };
+        cluster.call(op, Repeat::Allowed, request).await
     }
 
     /// Advances the listing past an etcd response that was limited to `count` keys. Returns `false`
@@ -115,7 +139,9 @@ impl<'a> KeyRange<'a> {
     /// `last` is the last key of the response if the range has more keys. `visited` is the number
     /// of keys in the range.
     fn advance_after(&mut self, last: Option<&[u8]>, visited: usize, count: usize) -> bool {
-        let (start, own) = (self.from.clone(), self.from.len() - self.folder.len());
+        let start = self.from.clone();
+        let start_name_bytes = start.len() - self.folder.len();
+
         if let Some(last) = last {
             self.from = key_after(self.folder, last);
             if visited <= RANGE_MAX {
@@ -126,14 +152,16 @@ impl<'a> KeyRange<'a> {
         } else {
             self.from.clone_from(&self.to);
         }
+
         if visited > RANGE_MAX {
             // A part that is too small costs one request for each byte that its prefix has too many.
             let shared = start.iter().zip(&self.from).take_while(|(old, new)| old == new).count();
             self.depth = self.depth.max(shared.saturating_sub(self.folder.len())) + 1;
-        } else if visited < count && own <= self.depth {
+        } else if visited < count && start_name_bytes <= self.depth {
             // The whole part was small, not only its end.
             self.depth -= 1;
         }
+
         self.to = self.end_of_part();
         true
     }
@@ -142,13 +170,12 @@ impl<'a> KeyRange<'a> {
     fn end_of_part(&self) -> Vec<u8> {
         let mut end = self.from.clone();
         end.truncate(self.folder.len() + self.depth);
+
+        // Increments the last byte of the prefix. A byte 0xff is dropped, like a carry.
         while end.len() > self.folder.len() {
-            match end.pop().and_then(|byte| byte.checked_add(1)) {
-                Some(byte) => {
-                    end.push(byte);
-                    return end;
-                }
-                None => continue,
+            if let Some(next_byte) = end.pop().and_then(|byte| byte.checked_add(1)) {
+                end.push(next_byte);
+                return end;
             }
         }
         subtree_end(self.folder.as_bytes())

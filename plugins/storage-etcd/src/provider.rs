@@ -23,8 +23,10 @@ impl Provider for EtcdProvider {
     async fn open(&self, settings: Settings) -> Result<Opened> {
         let config = Config::from_settings(settings)?;
         let keys = Keys::new(&config.path);
+
         let cluster = Cluster::new(config.clone());
         cluster.open().await?;
+
         let lock = config.ha_enabled.then(|| EtcdLock::new(cluster.separate(), keys.clone()));
         let storage = EtcdStorage::new(cluster, keys, &config);
         Ok(Opened {

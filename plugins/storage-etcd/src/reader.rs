@@ -67,21 +67,28 @@ impl Reader {
     /// Reads one page. Fails with the kind `TooLarge` if the response has too many bytes.
     pub async fn read(&self, op: Op, range: &Range) -> Result<RangePage> {
         let request = |client: Arc<Client>| async move {
-            let options = GetOptions::new().with_range(range.end.clone());
-            let options = options.with_revision(range.revision).with_limit(range.limit);
-            let options = if range.has_values { options } else { options.with_keys_only() };
-            kv(&client).get(range.from.clone(), Some(options)).await
+            kv(&client).get(range.from.clone(), Some(options_for(range))).await
         };
         let mut response = self.cluster.call(op, Repeat::Allowed, request).await?;
-        let stored = |found: KeyValue| {
-            let revision = found.mod_revision();
-            let (key, value) = found.into_key_value();
-            Stored { key, value, revision }
-        };
+
         Ok(RangePage {
             more: response.more(),
             revision: response.header().map_or(0, |header| header.revision()),
-            entries: response.take_kvs().into_iter().map(stored).collect(),
+            entries: response.take_kvs().into_iter().map(to_stored).collect(),
         })
     }
+}
+
+fn options_for(range: &Range) -> GetOptions {
+    let options = GetOptions::new()
+        .with_range(range.end.clone())
+        .with_revision(range.revision)
+        .with_limit(range.limit);
+    if range.has_values { options } else { options.with_keys_only() }
+}
+
+fn to_stored(found: KeyValue) -> Stored {
+    let revision = found.mod_revision();
+    let (key, value) = found.into_key_value();
+    Stored { key, value, revision }
 }

@@ -7,21 +7,29 @@ use etcd_client::{AlarmAction, AlarmType, Client, Error as ClientError, GetOptio
 
 use crate::{cluster::kv, error::is_permission_denied};
 
-/// Returns the ID of a member's cluster, and the member's version if the user may read it. `key` is
-/// an etcd key that the user may read.
-pub(crate) async fn identify(
-    client: &Client,
-    key: &str,
-) -> Result<(u64, Option<String>), ClientError> {
-    let (header, version) = match client.maintenance_client().status().await {
-        Ok(mut status) => (status.take_header(), Some(status.version().to_owned())),
+/// The cluster and the version of an etcd member.
+pub(crate) struct MemberStatus {
+    pub(crate) cluster_id: u64,
+    /// The version of etcd, or `None` if the user may not read it.
+    pub(crate) version: Option<String>,
+}
+
+/// Asks a member for its cluster and its version. `key` is an etcd key that the user may read.
+pub(crate) async fn identify(client: &Client, key: &str) -> Result<MemberStatus, ClientError> {
+    match client.maintenance_client().status().await {
+        Ok(status) => Ok(MemberStatus {
+            cluster_id: status.header().map_or(0, |header| header.cluster_id()),
+            version: Some(status.version().to_owned()),
+        }),
         Err(error) if is_permission_denied(&error) => {
+            // The header of each response has the cluster ID.
             let options = GetOptions::new().with_count_only().with_serializable();
-            (kv(client).get(key, Some(options)).await?.take_header(), None)
+            let response = kv(client).get(key, Some(options)).await?;
+            let cluster_id = response.header().map_or(0, |header| header.cluster_id());
+            Ok(MemberStatus { cluster_id, version: None })
         }
-        Err(error) => return Err(error),
-    };
-    Ok((header.map_or(0, |header| header.cluster_id()), version))
+        Err(error) => Err(error),
+    }
 }
 
 /// Returns the name of an alarm that etcd has raised, such as `NOSPACE`.
@@ -34,6 +42,7 @@ pub(crate) async fn alarm(client: &Client) -> Result<Option<String>, ClientError
         Err(error) if is_permission_denied(&error) => (),
         Err(error) => return Err(error),
     }
+
     // This request is the second choice, because etcd writes it to its Raft log.
     match client.maintenance_client().alarm(AlarmAction::Get, AlarmType::None, None).await {
         Ok(raised) => Ok(raised.alarms().iter().find_map(|member| match member.alarm() {

@@ -42,6 +42,7 @@ impl EtcdStorage {
             .with_checks()
             .with_entry_limits(KEY_BYTES_MAX, batch_bytes - KEY_BYTES_MAX);
         capabilities.changes = true;
+
         Self { feed: Feed::new(cluster.separate(), keys.clone()), cluster, keys, capabilities }
     }
 
@@ -49,8 +50,11 @@ impl EtcdStorage {
         let key = &self.keys.entry(key);
         let request =
             |client: Arc<Client>| async move { kv(&client).get(key.as_str(), None).await };
+
+        // The version must name the generation of the cluster that has answered.
         let generation = self.cluster.generation();
         let mut response = self.cluster.call_in(generation, op, Repeat::Allowed, request).await?;
+
         Ok(response.take_kvs().pop().map(|found| Entry {
             version: version(generation, found.mod_revision()),
             value: Bytes::from(found.into_key_value().1),
@@ -73,6 +77,7 @@ impl EtcdStorage {
             Write::Delete(_) => None,
         });
         let Some((key, value)) = put else { return Ok(None) };
+
         let Some(entry) = self.read(op, key).await? else { return Ok(None) };
         let unchanged = checks.contains(&Check::VersionIs(key.clone(), entry.version));
         if unchanged || entry.value != *value {
@@ -108,6 +113,7 @@ impl Storage for EtcdStorage {
         let request = |client: Arc<Client>| async move {
             kv(&client).txn(transaction(generation, &self.keys, checks, writes)).await
         };
+
         match self.cluster.call_in(generation, op, Repeat::Forbidden, request).await {
             Ok(response) => outcome(generation, checks, writes, &response),
             Err(error) if error.kind == ErrorKind::Full => {

@@ -20,25 +20,31 @@ pub(crate) fn transaction(
     checks: &[Check],
     writes: &[Write],
 ) -> Txn {
-    let compares = checks.iter().map(|check| {
-        let revision = match check {
-            // A missing key has the revision 0.
-            Check::Absent(_) => 0,
-            Check::VersionIs(_, version) => revision_of(generation, version).unwrap_or(NEVER),
-        };
-        Compare::mod_revision(keys.entry(check.key()), CompareOp::Equal, revision)
-    });
-    let reads = checks
-        .iter()
-        .map(|check| TxnOp::get(keys.entry(check.key()), Some(GetOptions::new().with_keys_only())));
-    let writes = last_writes(writes).into_iter().map(|write| match write {
+    let compares: Vec<_> = checks.iter().map(|check| comparison(generation, keys, check)).collect();
+    let writes: Vec<_> = last_writes(writes).iter().map(|write| operation(keys, write)).collect();
+    let reads: Vec<_> = checks.iter().map(|check| read_of_revision(keys, check)).collect();
+    Txn::new().when(compares).and_then(writes).or_else(reads)
+}
+
+fn comparison(generation: Generation, keys: &Keys, check: &Check) -> Compare {
+    let revision = match check {
+        // A missing key has the revision 0.
+        Check::Absent(_) => 0,
+        Check::VersionIs(_, version) => revision_of(generation, version).unwrap_or(NEVER),
+    };
+    Compare::mod_revision(keys.entry(check.key()), CompareOp::Equal, revision)
+}
+
+fn operation(keys: &Keys, write: &Write) -> TxnOp {
+    match write {
         Write::Put(key, value) => TxnOp::put(keys.entry(key), value.as_ref(), None),
         Write::Delete(key) => TxnOp::delete(keys.entry(key), None),
-    });
-    Txn::new()
-        .when(compares.collect::<Vec<_>>())
-        .and_then(writes.collect::<Vec<_>>())
-        .or_else(reads.collect::<Vec<_>>())
+    }
+}
+
+/// Returns the operation that reads a checked key without its value.
+fn read_of_revision(keys: &Keys, check: &Check) -> TxnOp {
+    TxnOp::get(keys.entry(check.key()), Some(GetOptions::new().with_keys_only()))
 }
 
 /// Converts the response to an etcd transaction into the versions of the written keys, or an error
@@ -53,17 +59,19 @@ pub(crate) fn outcome(
         let revision = response.header().map_or(0, |header| header.revision());
         return Ok(versions(writes, version(generation, revision)));
     }
-    let present = response.op_responses().into_iter().map(|response| match response {
-        TxnOpResponse::Get(found) => {
-            found.kvs().first().map(|kv| version(generation, kv.mod_revision()))
-        }
-        _ => None,
-    });
+
+    let present = response.op_responses().into_iter().map(|read| version_found(generation, &read));
     let failed = checks.iter().zip(present).position(|(check, found)| !check.holds(found.as_ref()));
     Err(match failed {
         Some(index) => Error::check_failed(index),
         None => Error::new(ErrorKind::Internal, "etcd refused a transaction without a reason"),
     })
+}
+
+/// Returns the version that a read in a transaction has found, or `None` if the key is missing.
+fn version_found(generation: Generation, read: &TxnOpResponse) -> Option<Version> {
+    let TxnOpResponse::Get(found) = read else { return None };
+    found.kvs().first().map(|kv| version(generation, kv.mod_revision()))
 }
 
 /// Returns the version of each write in a batch: `version` for a put, and no version for a delete.
@@ -75,7 +83,8 @@ pub(crate) fn versions(writes: &[Write], version: Version) -> Vec<Version> {
     writes.iter().map(written).collect()
 }
 
-/// Returns the storage version of an entry that was last written at this etcd revision.
+/// Returns the storage version of an entry that was last written at this etcd revision. After a
+/// restore, the version also contains the generation, because revisions can repeat.
 pub(crate) fn version(generation: Generation, revision: i64) -> Version {
     match generation {
         Generation(0) => Version::from(revision.cast_unsigned()),

@@ -1,8 +1,17 @@
 //! Versions of etcd that can return stale reads.
 
-/// First versions without the stale reads of etcd issue 20418, by minor version: 3.4.42, 3.5.28 and
-/// 3.6.9.
-const FIXED: [(u32, u32); 3] = [(4, 42), (5, 28), (6, 9)];
+/// A release of etcd 3.
+struct Release {
+    minor: u32,
+    patch: u32,
+}
+
+/// First releases without the stale reads of etcd issue 20418.
+const FIXED: [Release; 3] = [
+    Release { minor: 4, patch: 42 },
+    Release { minor: 5, patch: 28 },
+    Release { minor: 6, patch: 9 },
+];
 
 /// Reports whether a version of etcd can return stale reads. Unknown versions are considered good.
 pub(crate) fn has_stale_reads(version: &str) -> bool {
@@ -10,12 +19,13 @@ pub(crate) fn has_stale_reads(version: &str) -> bool {
     let numbers = version.split(['.', '-', '+']).map_while(|number| number.parse().ok());
     let numbers: Vec<u32> = numbers.collect();
     let [major, minor, patch, ..] = numbers[..] else { return false };
+
     if major != 3 {
         return major < 3;
     }
-    match FIXED.iter().find(|(line, _)| *line == minor) {
-        Some((_, fixed)) => patch < *fixed,
-        None => FIXED.iter().all(|(line, _)| minor < *line),
+    match FIXED.iter().find(|fixed| fixed.minor == minor) {
+        Some(fixed) => patch < fixed.patch,
+        None => FIXED.iter().all(|fixed| minor < fixed.minor),
     }
 }
 

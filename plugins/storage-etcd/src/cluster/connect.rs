@@ -1,12 +1,13 @@
 //! Opens and checks the connection to one etcd member.
 
-use std::sync::atomic::Ordering;
+use std::sync::{Arc, atomic::Ordering};
 
 use etcd_client::{Channel, Client, ConnectOptions, Error as ClientError, MemberListResponse};
 
-use super::{Cluster, Generation};
+use super::{Cluster, Connection};
 use crate::{
     channel,
+    config::Credentials,
     error::{Failure, Retry, is_authentication_off},
     keys::Keys,
     status::identify,
@@ -18,25 +19,30 @@ use crate::{
 const CONNECT_FACTOR: u32 = 3;
 
 impl Cluster {
-    pub(super) async fn connect_in_time(&self, url: &str) -> Result<(Generation, Client), Failure> {
+    /// Connects to a member within a time limit. The message of an error names the member's URL.
+    pub(super) async fn connect_in_time(&self, url: &str) -> Result<Connection, Failure> {
         let limit = self.shared.config.request_timeout.saturating_mul(CONNECT_FACTOR);
         let connected = dial::timeout(limit, self.connect(url)).await;
-        connected.map_err(|_elapsed| Failure::connect_timeout(url))?.map_err(|mut failure| {
+        let connected = connected.map_err(|_elapsed| Failure::connect_timeout(url))?;
+
+        connected.map_err(|mut failure| {
             failure.error.message = format!("{url}: {}", failure.error.message);
             failure.without_effect()
         })
     }
 
-    async fn connect(&self, url: &str) -> Result<(Generation, Client), Failure> {
+    /// Connects to a member, and checks that it belongs to the right cluster.
+    async fn connect(&self, url: &str) -> Result<Connection, Failure> {
         let config = &self.shared.config;
         let client = self.open_client(url).await?;
 
         let keys = Keys::new(&config.path);
-        let (identity, reported) =
+        let (status, reported) =
             tokio::join!(identify(&client, keys.root()), Self::list_members(url, &client));
-        let (id, version) = identity?;
-        let generation = self.admit(&client, id).await?;
-        self.warn_of_stale_reads(url, version.as_deref());
+        let status = status?;
+
+        let generation = self.admit(&client, status.cluster_id).await?;
+        self.warn_of_stale_reads(url, status.version.as_deref());
 
         // The gRPC proxy reports itself as a member without an ID. In doubt, the lock uses the
         // renewals for a proxy, which are slower but safe everywhere.
@@ -46,7 +52,7 @@ impl Cluster {
         if let Some(reported) = reported.filter(|_| config.sync) {
             self.record_members(url, &reported);
         }
-        Ok((generation, client))
+        Ok(Connection { generation, client: Arc::new(client) })
     }
 
     /// Returns a client whose member may belong to any cluster.
@@ -60,13 +66,15 @@ impl Cluster {
     /// Returns a client with the configured user, or without a user if etcd has no authentication.
     async fn log_in(&self, channel: Channel) -> Result<Client, ClientError> {
         let options = ConnectOptions::new().with_require_leader(true);
-        if let Some((user, password)) = &self.shared.config.credentials {
+
+        if let Some(Credentials { user, password }) = &self.shared.config.credentials {
             let options =
                 options.clone().with_user(user, password.expose()).with_auto_token_refresh(true);
             match Client::from_channel(channel.clone(), Some(options)).await {
                 Err(error) if is_authentication_off(&error) => (),
                 result => return result,
             }
+
             if !self.shared.warned_of_authentication.swap(true, Ordering::Relaxed) {
                 tracing::warn!(
                     "storage \"etcd\": \"username\" is set, but etcd lets every client use all \
@@ -74,11 +82,12 @@ impl Cluster {
                 );
             }
         }
+
         Client::from_channel(channel, Some(options)).await
     }
 
     fn warn_of_stale_reads(&self, url: &str, version: Option<&str>) {
-        let is_first = || !self.shared.warned.swap(true, Ordering::Relaxed);
+        let is_first = || !self.shared.warned_of_stale_reads.swap(true, Ordering::Relaxed);
         match version {
             Some(version) if has_stale_reads(version) && is_first() => tracing::warn!(
                 "etcd {version} at {url} can return old values after a pause or a change of its \

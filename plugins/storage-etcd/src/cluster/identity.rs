@@ -33,10 +33,17 @@ pub(super) struct Identity {
     marks: BTreeSet<Vec<u8>>,
 }
 
+/// The cluster to which a member says that it belongs.
+struct ClusterReport {
+    url: String,
+    cluster_id: u64,
+}
+
 impl Identity {
     /// Returns the generation if `id` is that of the current cluster, or the first known ID.
     fn generation_of(&mut self, id: u64) -> Option<Generation> {
-        (*self.id.get_or_insert(id) == id).then_some(Generation(self.replaced_ids.len()))
+        let current = *self.id.get_or_insert(id);
+        (current == id).then_some(Generation(self.replaced_ids.len()))
     }
 }
 
@@ -45,6 +52,7 @@ impl Cluster {
         Generation(self.shared.identity.lock().replaced_ids.len())
     }
 
+    /// Reports whether this provider has switched to a restored cluster less than `time` ago.
     pub(crate) fn was_replaced_within(&self, time: Duration) -> bool {
         self.shared.identity.lock().replaced_at.is_some_and(|at| at.elapsed() < time)
     }
@@ -77,14 +85,12 @@ impl Cluster {
             ));
         }
 
-        let reported = self.ask_for_ids().await;
-        let configured = &self.shared.config.endpoints;
-        let moved = reported.iter().filter(|(url, found)| *found == id && configured.contains(url));
+        let reports = self.ask_for_cluster_ids().await;
 
         let mut identity = self.shared.identity.lock();
         if let Some(previous) = identity.id
-            && moved.count() > configured.len() / 2
-            && reported.iter().all(|(_, found)| *found != previous)
+            && self.most_addresses_lead_to(id, &reports)
+            && reports.iter().all(|report| report.cluster_id != previous)
             && !identity.replaced_ids.contains(&id)
         {
             tracing::warn!(
@@ -104,29 +110,40 @@ impl Cluster {
         })
     }
 
-    /// Returns the URL and the cluster ID of each known member that responds.
-    async fn ask_for_ids(&self) -> Vec<(String, u64)> {
+    /// Reports whether more than half of the configured addresses lead to the cluster `id`.
+    fn most_addresses_lead_to(&self, id: u64, reports: &[ClusterReport]) -> bool {
+        let configured = &self.shared.config.endpoints;
+        let moved = reports.iter().filter(|it| it.cluster_id == id && configured.contains(&it.url));
+        moved.count() > configured.len() / 2
+    }
+
+    /// Returns the report of each known member that responds.
+    async fn ask_for_cluster_ids(&self) -> Vec<ClusterReport> {
         let urls: Vec<String> =
             self.current_members().ordered.iter().map(|it| it.url.clone()).collect();
+
         let mut tasks = JoinSet::new();
         for url in urls {
-            let cluster = self.clone();
-            tasks.spawn(async move {
-                let config = &cluster.shared.config;
-                let asking = async {
-                    let client = cluster.open_client(&url).await.ok()?;
-                    identify(&client, Keys::new(&config.path).root()).await.ok()
-                };
-                let (id, _version) = dial::timeout(config.request_timeout, asking).await.ok()??;
-                Some((url, id))
-            });
+            tasks.spawn(self.clone().ask_for_cluster_id(url));
         }
 
-        let mut reported = Vec::new();
+        let mut reports = Vec::new();
         while let Some(joined) = tasks.join_next().await {
-            reported.extend(joined.ok().flatten());
+            reports.extend(joined.ok().flatten());
         }
-        reported
+        reports
+    }
+
+    /// Asks one member over a new connection. Returns `None` if the member does not respond in time.
+    async fn ask_for_cluster_id(self, url: String) -> Option<ClusterReport> {
+        let config = &self.shared.config;
+        let asking = async {
+            let client = self.open_client(&url).await.ok()?;
+            identify(&client, Keys::new(&config.path).root()).await.ok()
+        };
+
+        let status = dial::timeout(config.request_timeout, asking).await.ok()??;
+        Some(ClusterReport { url, cluster_id: status.cluster_id })
     }
 }
 

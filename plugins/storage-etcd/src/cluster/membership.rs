@@ -35,18 +35,23 @@ impl Cluster {
     }
 
     async fn ask_for_members(&self) {
-        let ask = |member: Arc<Member>| async move {
-            let client = self.client(&member).await?;
-            let op = Op::within(self.shared.config.request_timeout);
-            let mut cluster = client.cluster_client();
-            let reported = self.send(op, &member, &client, cluster.member_list()).await?;
-            self.record_members(&member.url, &reported);
-            Ok::<_, Failure>(())
-        };
+        let result = self.first_success(|member| self.ask_one_for_members(member)).await;
+        let Err(failures) = result else { return };
 
-        for failure in self.first_success(ask).await.err().into_iter().flatten() {
+        for failure in failures {
             tracing::debug!("etcd does not report the members of its cluster: {}", failure.error);
         }
+    }
+
+    async fn ask_one_for_members(&self, member: Arc<Member>) -> Result<(), Failure> {
+        let client = self.client(&member).await?;
+
+        let op = Op::within(self.shared.config.request_timeout);
+        let mut cluster = client.cluster_client();
+        let reported = self.send(op, &member, &client, cluster.member_list()).await?;
+
+        self.record_members(&member.url, &reported);
+        Ok(())
     }
 
     /// Records the members that the member at `url` has reported, for all connections of the provider.
@@ -63,7 +68,7 @@ impl Cluster {
         }
     }
 
-    /// Returns the members, after it has applied the latest report to them.
+    /// Applies the latest report to the list of members, and returns the locked list.
     pub(super) fn current_members(&self) -> MutexGuard<'_, Members> {
         let mut members = self.members.lock();
         let reported = self.shared.reported.lock().clone();
@@ -78,6 +83,7 @@ impl Cluster {
                 members.ordered.push(Arc::new(Member::new(url)));
             }
         }
+
         members.reported = reported;
         members
     }

@@ -1,5 +1,5 @@
-//! What an instance knows of the HA lock that it has granted, and how it may renew it. These
-//! states read no clock, and send nothing.
+//! The state of an HA lock that this instance has granted, which decides how a renewal begins. This
+//! module reads no clock, and sends no request.
 
 use std::{sync::Weak, time::Duration};
 
@@ -32,15 +32,15 @@ pub(super) struct Grant {
     pub(super) name: String,
     pub(super) owner: String,
     pub(super) lease: Lease,
-    pub(super) state: State,
+    pub(super) state: GrantState,
 }
 
 /// How the last call for a lock has ended.
-pub(super) enum State {
-    /// It has succeeded. The next keep-alive counts only from `usable_from`, because etcd's gRPC
-    /// proxy repeats a slow keep-alive, and can return a late response to a later request.
+pub(super) enum GrantState {
+    /// The call has succeeded. The next keep-alive counts only from `usable_from`, because etcd's
+    /// gRPC proxy repeats a slow keep-alive, and can return a late response to a later request.
     Confirmed { baseline: Baseline, usable_from: Instant },
-    /// It is running, has failed or was cancelled, so its requests may still arrive.
+    /// The call is running, has failed or was cancelled, so its requests may still arrive.
     InDoubt,
 }
 
@@ -70,20 +70,25 @@ impl Baseline {
 impl Grant {
     /// Chooses the first attempt of a renewal. The grant is in doubt until a success replaces it.
     pub(super) fn begin_renewal(&mut self, now: Instant, wanted: Duration) -> Renewal {
+        // A keep-alive cannot change the time to live of a lease.
         let has_same_ttl = self.lease.ttl == whole_seconds(self.lease.ttl_for(now, wanted));
 
-        match std::mem::replace(&mut self.state, State::InDoubt) {
-            State::Confirmed { baseline, usable_from } if has_same_ttl && usable_from <= now => {
+        match std::mem::replace(&mut self.state, GrantState::InDoubt) {
+            GrantState::Confirmed { baseline, usable_from }
+                if has_same_ttl && usable_from <= now =>
+            {
                 Renewal::KeepAlive(self.lease, baseline)
             }
-            State::Confirmed { .. } | State::InDoubt => Renewal::Move,
+            GrantState::Confirmed { .. } | GrantState::InDoubt => Renewal::Move,
         }
     }
 }
 
 /// Rounds the time to live of an etcd lease up to whole seconds. etcd has no shorter unit.
 pub(super) fn whole_seconds(ttl: Duration) -> Duration {
-    Duration::from_secs(ttl.as_secs().saturating_add(u64::from(ttl.subsec_nanos() > 0)).max(1))
+    let has_fraction = ttl.subsec_nanos() > 0;
+    let seconds = ttl.as_secs().saturating_add(u64::from(has_fraction));
+    Duration::from_secs(seconds.max(1))
 }
 
 #[cfg(test)]
@@ -98,7 +103,7 @@ mod tests {
     fn grant(start: Instant) -> Grant {
         let lease = Lease { id: 1, ttl: seconds(10), needed_until: start + seconds(10), term: 1 };
         let baseline = Baseline { term: 1, client: Weak::new() };
-        let state = State::Confirmed { baseline, usable_from: start + seconds(2) };
+        let state = GrantState::Confirmed { baseline, usable_from: start + seconds(2) };
         Grant { name: "lock".to_owned(), owner: "a".to_owned(), lease, state }
     }
 
