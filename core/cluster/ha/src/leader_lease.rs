@@ -126,7 +126,8 @@ impl LeaderLease {
         }
 
         let next = start.deadline(granted);
-        let _ = self.deadline.fetch_update(SeqCst, SeqCst, |now| (now != ENDED).then_some(next));
+        let unless_ended = |current| (current != ENDED).then_some(next);
+        let _ = self.deadline.fetch_update(SeqCst, SeqCst, unless_ended);
         self.change.notify_waiters();
     }
 
@@ -170,8 +171,9 @@ impl LeaderLease {
             self.question.notify_one();
         }
 
-        self.wait_until(|state| state.allows_changes() || self.granted_at.load(SeqCst) > asked_at)
-            .await
+        // A renewal that began after this call is an answer, even if its time has passed already.
+        let is_renewed_since = || self.granted_at.load(SeqCst) > asked_at;
+        self.wait_until(|state| state.allows_changes() || is_renewed_since()).await
     }
 
     /// Reports whether a request has asked for a renewal that a call from `start` cannot answer.
@@ -192,10 +194,14 @@ impl LeaderLease {
         let mut work = pin!(work);
         while self.wait_until(LeaderLeaseState::allows_changes).await {
             // A process that was stopped must check its lease before it continues the work.
-            let until_lapse = poll_fn(|context| match self.state().allows_changes() {
-                true => work.as_mut().poll(context).map(Some),
-                false => Poll::Ready(None),
+            let until_lapse = poll_fn(|context| {
+                if self.state().allows_changes() {
+                    work.as_mut().poll(context).map(Some)
+                } else {
+                    Poll::Ready(None)
+                }
             });
+
             let done = tokio::select! {
                 done = until_lapse => done,
                 () = self.ended() => None,
@@ -249,7 +255,8 @@ impl LeaderLease {
 /// Returns the time on [`CLOCK`] in nanoseconds.
 fn now() -> u64 {
     let time = clock_gettime(CLOCK);
-    let (seconds, nanos) = (time.tv_sec.unsigned_abs(), time.tv_nsec.unsigned_abs());
+    let seconds = time.tv_sec.unsigned_abs();
+    let nanos = time.tv_nsec.unsigned_abs();
     seconds.saturating_mul(1_000_000_000).saturating_add(nanos)
 }
 

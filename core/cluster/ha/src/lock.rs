@@ -58,6 +58,13 @@ pub enum LockLoss {
     Expired(Error),
 }
 
+/// The call of the provider that has granted the HA lock.
+struct Acquisition {
+    start: CallStart,
+    /// The time for which the lock excludes other nodes, counted from `start`.
+    granted: Duration,
+}
+
 /// The HA lock of a server that shares its storage with no other server. It is always free and
 /// never expires.
 struct AlwaysFree;
@@ -108,28 +115,18 @@ impl Lock {
             loss: Arc::default(),
             is_released: AtomicBool::new(false),
         };
-        let round = Op::within(wait);
-        let (called, granted) = loop {
-            // The last call of a round needs as much time for its answer as the others.
-            let op = Op::within(round.remaining().max(limit.min(wait)));
-            let called = CallStart::now();
-            let answer = self.provider.acquire(op, KEY, &held.owner, ttl).await;
-            // The lock may have expired during a slow call.
-            let granted = answer.inspect_err(|_| self.ttl.lock().require(called.elapsed()))?;
-            if let Some(granted) = granted {
-                break (called, granted);
-            }
-            if round.remaining() <= POLL {
-                held.is_released.store(true, Ordering::SeqCst);
-                return Ok(None);
-            }
-            // A provider that cannot wait returns at once.
-            sleep(POLL).await;
+
+        let Some(Acquisition { start, granted }) =
+            self.ask_until_granted(&held.owner, ttl, wait, limit).await?
+        else {
+            // Each call was answered with a refusal, so there is nothing to release.
+            held.is_released.store(true, Ordering::SeqCst);
+            return Ok(None);
         };
 
-        held.lease.extend(called, granted);
+        held.lease.extend(start, granted);
         if !held.lease.is_unlimited() {
-            let renewer = Renewer::new(self, &held.owner, &held.lease, called, ttl, granted);
+            let renewer = Renewer::new(self, &held.owner, &held.lease, start, ttl, granted);
             let loss = Arc::clone(&held.loss);
             tokio::spawn(async move { loss.set(renewer.run().await) });
         }
@@ -141,6 +138,35 @@ impl Lock {
         match held.lost().await {
             LockLoss::Taken => Ok(None),
             LockLoss::Expired(error) => Err(error),
+        }
+    }
+
+    /// Asks the provider for the lock until it is granted. Returns `None` once `wait` has passed.
+    async fn ask_until_granted(
+        &self,
+        owner: &str,
+        ttl: Duration,
+        wait: Duration,
+        call_timeout: Duration,
+    ) -> Result<Option<Acquisition>> {
+        let round = Op::within(wait);
+        loop {
+            // The last call of a round needs as much time for its answer as the others.
+            let op = Op::within(round.remaining().max(call_timeout.min(wait)));
+            let start = CallStart::now();
+            let answer = self.provider.acquire(op, KEY, owner, ttl).await;
+
+            // The lock may have expired during a slow call.
+            let granted = answer.inspect_err(|_| self.ttl.lock().require(start.elapsed()))?;
+            if let Some(granted) = granted {
+                return Ok(Some(Acquisition { start, granted }));
+            }
+            if round.remaining() <= POLL {
+                return Ok(None);
+            }
+
+            // A provider that cannot wait returns at once.
+            sleep(POLL).await;
         }
     }
 
@@ -162,6 +188,7 @@ impl Lock {
             let start = CallStart::now();
             let released = self.provider.release(Op::within(limit), KEY, &owner).await;
             self.call_timeout.lock().require(2 * start.elapsed());
+
             match released {
                 Err(error) if error.retryable => return Err(error),
                 Err(error) => {
@@ -173,6 +200,8 @@ impl Lock {
                 }
                 Ok(()) => {}
             }
+
+            // The owner stays in the list until here, so that a cancelled release is repeated.
             self.unreleased.lock().retain(|other| *other != owner);
         }
     }
@@ -195,6 +224,7 @@ impl HeldLock {
         if self.is_released.swap(true, Ordering::SeqCst) {
             return;
         }
+
         self.lock.unreleased.lock().push(self.owner.clone());
         if let Err(error) = self.lock.release_previous(CALL_TIMEOUT_MIN).await {
             tracing::warn!(
@@ -213,6 +243,7 @@ impl Drop for HeldLock {
         if self.is_released.load(Ordering::SeqCst) {
             return;
         }
+
         let lock = self.lock.clone();
         lock.unreleased.lock().push(std::mem::take(&mut self.owner));
         if let Ok(runtime) = tokio::runtime::Handle::try_current() {

@@ -44,7 +44,7 @@ pub(crate) struct Renewer {
     renewals: Mutex<Renewals>,
 }
 
-/// What earlier calls have asked for and got.
+/// The times to live that earlier calls have requested, and the time that was granted.
 struct Renewals {
     /// The time to live with which the lock was acquired.
     first_ttl: Duration,
@@ -82,10 +82,12 @@ impl Renewals {
     fn begin(&mut self, start: CallStart, ttl: Duration) -> Duration {
         self.last_start = start;
         self.last_ttl = ttl;
+
         *self.unsettled.entry(ttl).or_default() += 1;
         self.unsettled.keys().next().copied().unwrap_or(ttl)
     }
 
+    /// Records the success of a renewal that has asked for `ttl`.
     fn succeed(&mut self, ttl: Duration, granted: Duration) {
         self.granted = granted;
         self.unsettled.entry(ttl).and_modify(|count| *count -= 1);
@@ -125,6 +127,8 @@ impl Renewer {
     /// Renews the HA lock until it is lost. Then ends the leader lease, and returns the reason.
     pub(crate) async fn run(self) -> LockLoss {
         let loss = self.renew_repeatedly().await;
+
+        // If this node has not given up the lock itself, its next acquisition gets more time.
         if self.lease.state() != LeaderLeaseState::Ended {
             self.lock.ttl.lock().back_off();
             self.lock.call_timeout.lock().back_off();
@@ -143,6 +147,7 @@ impl Renewer {
             let holds = self.lease.state().allows_changes();
             let is_asked = self.lease.is_asked_since(self.renewals.lock().last_start);
 
+            // Starts a renewal if one is due. Without a pause, only an event ends the wait below.
             let pause = match attempts.next(now, holds, is_asked) {
                 Step::Renew(reason) if running.len() < self.parallel_max() => {
                     let pause = self.time_until_renewal(now, reason);
@@ -166,6 +171,7 @@ impl Renewer {
                 () = self.lease.asked() => continue,
                 Some(ended) = running.next() => ended,
             };
+
             match renewed {
                 Ok(()) => attempts.succeed(start),
                 Err(LockLoss::Taken) => return LockLoss::Taken,
@@ -176,6 +182,7 @@ impl Renewer {
                 }
             }
         }
+
         LockLoss::Expired(Error::new(ErrorKind::Cancelled, "the leader lease has ended"))
     }
 
@@ -205,13 +212,21 @@ impl Renewer {
         let start = CallStart::now();
         let ttl = self.renewals.lock().next_ttl(start, wanted);
         let shortest = self.renewals.lock().begin(start, ttl);
+
+        // Unless the provider renews in any order, a late renewal may shorten the time to live.
+        // The node then relies only on the shortest time to live that may still arrive.
         let reliable = if self.lock.provider.renews_in_any_order() { ttl } else { shortest };
 
         async move {
             let answer = self.ask_provider(ttl).await;
             self.lock.ttl.lock().require(start.elapsed() * TTL_PER_RENEWAL);
 
-            let granted = answer.map_err(LockLoss::Expired)?.ok_or(LockLoss::Taken)?.min(reliable);
+            let granted = match answer {
+                Ok(Some(granted)) => granted.min(reliable),
+                Ok(None) => return Err(LockLoss::Taken),
+                Err(error) => return Err(LockLoss::Expired(error)),
+            };
+
             self.lock.call_timeout.lock().require(start.elapsed() * TIMEOUT_PER_RENEWAL);
             self.renewals.lock().succeed(ttl, granted);
             self.lease.extend(start, granted);
@@ -219,6 +234,7 @@ impl Renewer {
         }
     }
 
+    /// Sends one renewal. Fails with a timeout even if the provider ignores its deadline.
     async fn ask_provider(&self, ttl: Duration) -> plugin_api::Result<Option<Duration>> {
         let limit = self.lock.call_timeout.lock().get().max(self.renewals.lock().interval());
         let call = self.lock.provider.renew(Op::within(limit), KEY, &self.owner, ttl);

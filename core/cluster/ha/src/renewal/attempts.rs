@@ -1,4 +1,4 @@
-//! When a node starts a renewal, and when it gives up the HA lock. This state reads no clock.
+//! Decides when a node starts a renewal, and when it gives up the HA lock. This module reads no clock.
 
 use plugin_api::Error;
 
@@ -16,6 +16,7 @@ pub(super) struct Attempts {
     held_at: CallStart,
 }
 
+/// The state of the leader lease and its renewals.
 enum Phase {
     /// The lease holds. Renewals start at their interval, even while earlier ones run.
     Holding,
@@ -78,6 +79,7 @@ impl Attempts {
         self.requested = (reason == Reason::Request).then_some(start);
     }
 
+    /// Records a successful renewal. The renewals that began before it are no longer awaited.
     pub(super) fn succeed(&mut self, start: CallStart) {
         self.awaited.retain(|other| *other > start);
         self.failure = None;
