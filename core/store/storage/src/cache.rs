@@ -27,7 +27,7 @@ use crate::{
     LargeValues,
     cache::{
         pinned::Pins,
-        shard::{Lookup, Outcome, Shard},
+        shard::{Lookup, Shard, WriteOutcome},
     },
 };
 
@@ -78,6 +78,12 @@ struct Counters {
     delete: Counter,
 }
 
+/// The hash of a storage key, and the shard that caches the key.
+struct KeyLocation<'a> {
+    shard: &'a Shard,
+    hash: u64,
+}
+
 /// Guard for storage writes that the cache tracks while they run. If this guard is dropped before
 /// [`settle`](Self::settle), their outcome is unknown.
 struct WriteGuard<'a> {
@@ -111,8 +117,11 @@ impl Cache {
     /// Adds a read cache to a storage.
     pub fn new(inner: Arc<dyn Storage>, options: &CacheOptions) -> Self {
         let wanted = (options.entries / SHARD_ENTRIES_MIN).clamp(1, SHARDS_MAX);
+        // `shard_at` needs a power of two.
         let count = 1_usize << wanted.ilog2();
-        let (entries, bytes) = (options.entries / count, options.bytes / count);
+        let entries = options.entries / count;
+        let bytes = options.bytes / count;
+
         let counter = |event: &str| metrics::counter!(format!("vault.cache.{event}"));
         Self {
             inner,
@@ -140,7 +149,7 @@ impl Cache {
     /// Removes a key from the storage cache, because another node has changed it.
     pub fn forget(&self, key: &str) {
         self.pins.forget(key);
-        if let Some((shard, hash)) = self.shard(key) {
+        if let Some(KeyLocation { shard, hash }) = self.locate(key) {
             shard.forget(hash, key);
         }
     }
@@ -161,9 +170,9 @@ impl Cache {
         self.shards.iter().map(Shard::bytes).sum()
     }
 
-    fn shard(&self, key: &str) -> Option<(&Shard, u64)> {
+    fn locate(&self, key: &str) -> Option<KeyLocation<'_>> {
         let hash = self.hasher.hash_one(key);
-        self.shard_at(hash).map(|shard| (shard, hash))
+        self.shard_at(hash).map(|shard| KeyLocation { shard, hash })
     }
 
     fn shard_at(&self, hash: u64) -> Option<&Shard> {
@@ -195,14 +204,18 @@ impl Cache {
         // If a key is written several times, the last write counts.
         keys.sort_unstable_by_key(|&(key, index)| (key, Reverse(index)));
         keys.dedup_by_key(|&mut (key, _)| key);
-        let written = |(key, index): (&'a str, usize)| {
-            self.pins.forget(key);
-            let (shard, hash) = self.shard(key)?;
-            shard.begin(hash, key);
-            Some(TrackedKey { shard, hash, key, index })
-        };
-        let keys = keys.into_iter().filter_map(written).collect();
+
+        let keys = keys.into_iter().filter_map(|(key, index)| self.track(key, index)).collect();
         WriteGuard { cache: self, keys }
+    }
+
+    /// Removes a key from the cache, and registers the start of its write.
+    fn track<'a>(&'a self, key: &'a str, index: usize) -> Option<TrackedKey<'a>> {
+        self.pins.forget(key);
+
+        let KeyLocation { shard, hash } = self.locate(key)?;
+        shard.begin(hash, key);
+        Some(TrackedKey { shard, hash, key, index })
     }
 }
 
@@ -213,29 +226,31 @@ impl Storage for Cache {
     }
 
     async fn get(&self, op: Op, key: &str) -> Result<Option<Entry>> {
-        let Some((shard, hash)) = self.shard(key) else {
+        let Some(KeyLocation { shard, hash }) = self.locate(key) else {
             return self.inner.get(op, key).await;
         };
-        match shard.lookup(hash, key) {
+
+        let version = match shard.lookup(hash, key) {
             Lookup::Hit(entry) => {
                 self.counters.hit.increment(1);
-                Ok(entry)
+                return Ok(entry);
             }
-            Lookup::Miss(version) => {
-                self.counters.miss.increment(1);
-                let read = || self.inner.get(op, key);
-                let entry = match self.pins.get(key) {
-                    Some(first) => Box::pin(first.entry.get_or_try_init(read)).await?.clone(),
-                    None => read().await?,
-                };
-                if self.is_cacheable(key)
-                    && let Some(bytes) = shard.install(hash, key, entry.clone(), version)
-                {
-                    self.count_large(hash, bytes);
-                }
-                Ok(entry)
-            }
+            Lookup::Miss(version) => version,
+        };
+        self.counters.miss.increment(1);
+
+        let read = || self.inner.get(op, key);
+        let entry = match self.pins.get(key) {
+            Some(first) => Box::pin(first.entry.get_or_try_init(read)).await?.clone(),
+            None => read().await?,
+        };
+
+        if self.is_cacheable(key)
+            && let Some(bytes) = shard.install(hash, key, entry.clone(), version)
+        {
+            self.count_large(hash, bytes);
         }
+        Ok(entry)
     }
 
     async fn list(&self, op: Op, prefix: &str, after: &str, limit: usize) -> Result<Page> {
@@ -251,9 +266,11 @@ impl Storage for Cache {
             [Write::Delete(_)] => self.counters.delete.increment(1),
             _ => self.counters.write.increment(1),
         }
+
         let guard = self.begin(writes);
         let result = self.inner.apply(op, checks, writes).await;
         guard.settle(writes, &result);
+
         if result.is_err() {
             // The checks may come from outdated cache entries. A retry must read the stored values.
             checks.iter().for_each(|check| self.forget(check.key()));
@@ -289,9 +306,9 @@ impl WriteGuard<'_> {
                 Ok(versions) if self.cache.is_cacheable(key) => {
                     outcome(writes.get(index), versions.get(index))
                 }
-                Ok(_) => Outcome::Uncacheable,
-                Err(Error { maybe_applied: true, .. }) => Outcome::Unknown,
-                Err(_) => Outcome::Uncacheable,
+                Ok(_) => WriteOutcome::Uncacheable,
+                Err(Error { maybe_applied: true, .. }) => WriteOutcome::Unknown,
+                Err(_) => WriteOutcome::Uncacheable,
             };
             shard.end(hash, key, outcome);
         }
@@ -301,12 +318,12 @@ impl WriteGuard<'_> {
 /// Returns what the cache may keep for a written key. A deleted key is cached only after a read.
 /// Most deleted keys, such as old versions of secrets, are never read again, and would evict useful
 /// entries.
-fn outcome(write: Option<&Write>, version: Option<&Version>) -> Outcome {
+fn outcome(write: Option<&Write>, version: Option<&Version>) -> WriteOutcome {
     match (write, version) {
         (Some(Write::Put(_, value)), Some(&version)) => {
-            Outcome::Written(Entry { value: value.clone(), version })
+            WriteOutcome::Written(Entry { value: value.clone(), version })
         }
-        _ => Outcome::Uncacheable,
+        _ => WriteOutcome::Uncacheable,
     }
 }
 
@@ -314,7 +331,7 @@ impl Drop for WriteGuard<'_> {
     fn drop(&mut self) {
         // `settle` leaves no keys.
         for TrackedKey { shard, hash, key, .. } in &self.keys {
-            shard.end(*hash, key, Outcome::Unknown);
+            shard.end(*hash, key, WriteOutcome::Unknown);
         }
     }
 }

@@ -51,6 +51,12 @@ struct Queue {
 /// commit.
 struct InFlightGuard(Arc<Shared>);
 
+/// The result of a storage call, with the guard that holds back the next group commit.
+struct FinishedCall<T> {
+    _guard: InFlightGuard,
+    result: T,
+}
+
 // === impl GroupCommit ===
 
 impl GroupCommit {
@@ -86,6 +92,7 @@ impl Storage for GroupCommit {
         if let Some(result) = self.shared.enqueue(op, checks, writes) {
             return result.await.unwrap_or_else(|_dropped| Err(interrupted()));
         }
+
         let mut call = self.shared.inner.apply(op, checks, writes);
         // A storage in memory completes the call at once. Then no other batch has to wait.
         tokio::select! {
@@ -93,7 +100,8 @@ impl Storage for GroupCommit {
             result = &mut call => return result,
             () = std::future::ready(()) => {}
         }
-        let (_guard, result) = InFlightGuard::new(&self.shared).run(call).await;
+
+        let FinishedCall { _guard, result } = InFlightGuard::new(&self.shared).run(call).await;
         result
     }
 
@@ -134,13 +142,19 @@ impl Shared {
         if !self.capabilities.atomic_batch() {
             return None;
         }
+
         let mut queue = self.queue.lock();
         if queue.in_flight == 0 {
             return None;
         }
+
         let (sender, receiver) = oneshot::channel();
-        let (checks, writes) = (checks.to_vec(), writes.to_vec());
-        queue.waiting.push(Batch { deadline: op.deadline, checks, writes, result: sender });
+        queue.waiting.push(Batch {
+            deadline: op.deadline,
+            checks: checks.to_vec(),
+            writes: writes.to_vec(),
+            result: sender,
+        });
         Some(receiver)
     }
 
@@ -156,26 +170,37 @@ impl Shared {
         waiting.retain(|batch| !batch.result.is_closed());
         // The layer `Limits` ends the wait of each caller at its own deadline.
         let Some(deadline) = waiting.iter().map(|batch| batch.deadline).max() else { return };
+
         crate::order_fairly(&mut waiting, &self.capabilities);
         let group = Group::new(&waiting, &self.capabilities, group_max);
         let call = self.inner.apply(Op { deadline }, group.checks(), group.writes());
-        let (_guard, result) = guard.run(call).await;
+        // The guard lives until the end, so that the next group commit includes the unanswered
+        // batches. Its drop locks the queue, so it must follow the drop of `queue`.
+        let FinishedCall { _guard, result } = guard.run(call).await;
+
         let results = group.results(&waiting, &result);
         // A group that was refused as a whole is divided until the batch is found that causes this.
         let is_refused = results.iter().all(Option::is_none);
         let group_max = if is_refused { group.len().div_ceil(2) } else { usize::MAX };
-        let mut rest = Vec::new();
-        for (batch, result) in waiting.into_iter().zip(results) {
-            match result {
-                // If this fails, the caller has stopped waiting.
-                Some(result) => drop(batch.result.send(result)),
-                None => rest.push(batch),
-            }
-        }
+        let unanswered = send_results(waiting, results);
+
         let mut queue = self.queue.lock();
         queue.group_max = group_max;
-        queue.waiting.splice(0..0, rest);
+        queue.waiting.splice(0..0, unanswered);
     }
+}
+
+/// Sends each result to the caller of its batch. Returns the batches that have no result yet.
+fn send_results(batches: Vec<Batch>, results: Vec<Option<Result<Vec<Version>>>>) -> Vec<Batch> {
+    let mut unanswered = Vec::new();
+    for (batch, result) in batches.into_iter().zip(results) {
+        match result {
+            // If this fails, the caller has stopped waiting.
+            Some(result) => drop(batch.result.send(result)),
+            None => unanswered.push(batch),
+        }
+    }
+    unanswered
 }
 
 // === impl InFlightGuard ===
@@ -188,15 +213,16 @@ impl InFlightGuard {
 
     /// Waits for a storage call. If the call is slow, lets the next group commit start in the
     /// meantime.
-    async fn run<T>(self, call: impl Future<Output = T>) -> (Self, T) {
+    async fn run<T>(self, call: impl Future<Output = T>) -> FinishedCall<T> {
         let mut call = pin!(call);
         if let Ok(result) = timeout(self.0.slow_call_wait, call.as_mut()).await {
-            return (self, result);
+            return FinishedCall { _guard: self, result };
         }
+
         let shared = Arc::clone(&self.0);
         drop(self);
         let result = call.await;
-        (Self::new(&shared), result)
+        FinishedCall { _guard: Self::new(&shared), result }
     }
 }
 
@@ -207,8 +233,12 @@ impl Drop for InFlightGuard {
         if queue.waiting.is_empty() || queue.in_flight > 0 {
             return;
         }
-        let (waiting, group_max) = (std::mem::take(&mut queue.waiting), queue.group_max);
+
+        let waiting = std::mem::take(&mut queue.waiting);
+        let group_max = queue.group_max;
+        // The new guard locks the queue too.
         drop(queue);
+
         // Without a runtime, the process is stopping, and the callers are gone.
         if let Ok(runtime) = Handle::try_current() {
             let guard = Self::new(&self.0);

@@ -86,23 +86,33 @@ impl Storage for Inmem {
         self.capabilities.check_batch(checks, writes)?;
         let mut content = self.content.write();
         let Content { entries, revision } = &mut *content;
+
         let holds = |check: &Check| check.holds(entries.get(check.key()).map(|it| &it.version));
         if let Some(failed) = checks.iter().position(|check| !holds(check)) {
             return Err(Error::check_failed(failed));
         }
+
         *revision += 1;
         let version = Version::from(*revision);
-        let apply = |write: &Write| match write {
-            Write::Put(key, value) => {
-                entries.insert(key.as_str().into(), Entry { value: value.clone(), version });
-                version
-            }
-            Write::Delete(key) => {
-                entries.remove(key.as_str());
-                Version::NONE
-            }
-        };
-        Ok(writes.iter().map(apply).collect())
+        Ok(writes.iter().map(|write| apply_write(entries, write, version)).collect())
+    }
+}
+
+/// Applies one write, and returns the version that its key has afterwards.
+fn apply_write(
+    entries: &mut BTreeMap<Box<str>, Entry>,
+    write: &Write,
+    version: Version,
+) -> Version {
+    match write {
+        Write::Put(key, value) => {
+            entries.insert(key.as_str().into(), Entry { value: value.clone(), version });
+            version
+        }
+        Write::Delete(key) => {
+            entries.remove(key.as_str());
+            Version::NONE
+        }
     }
 }
 
@@ -120,6 +130,7 @@ fn children(entries: &BTreeMap<Box<str>, Entry>, prefix: &str, after: &str, limi
         let Some(rest) = key.strip_prefix(prefix) else {
             return page;
         };
+
         let name = match rest.find('/') {
             Some(slash) => rest.get(..=slash).unwrap_or(rest),
             None => rest,
@@ -131,6 +142,7 @@ fn children(entries: &BTreeMap<Box<str>, Entry>, prefix: &str, after: &str, limi
             }
             page.keys.push(name.to_owned());
         }
+
         from = match name.strip_suffix('/') {
             // '0' follows '/' in ASCII, so this is the first possible key after the subtree.
             Some(folder) => Bound::Included(format!("{prefix}{folder}0")),

@@ -47,6 +47,24 @@ impl InmemLock {
     }
 }
 
+impl Service {
+    /// Gives a lock to `owner`. If another owner holds it, fails with the time at which it expires.
+    fn try_acquire(&self, key: &str, owner: &str, ttl: Duration) -> Result<(), Instant> {
+        let mut holders = self.holders.lock();
+        let now = Instant::now();
+        if let Some(holder) = holders.get(key)
+            && holder.owner != owner
+            && now < holder.until
+        {
+            return Err(holder.until);
+        }
+
+        let holder = Holder { owner: owner.to_owned(), until: now + ttl };
+        holders.insert(key.into(), holder);
+        Ok(())
+    }
+}
+
 #[async_trait]
 impl HaLock for InmemLock {
     async fn acquire(
@@ -58,21 +76,14 @@ impl HaLock for InmemLock {
     ) -> Result<Option<Duration>> {
         key::check_key(key)?;
         loop {
+            // Created before the attempt, so that no release is missed.
             let released = self.service.released.notified();
-            let held_until = {
-                let mut holders = self.service.holders.lock();
-                let now = Instant::now();
-                match holders.get(key) {
-                    Some(holder) if holder.owner != owner && now < holder.until => holder.until,
-                    _ => {
-                        let holder = Holder { owner: owner.to_owned(), until: now + ttl };
-                        holders.insert(key.into(), holder);
-                        // The granted time counts from the start of the call, so it ends before
-                        // `until`.
-                        return Ok(Some(ttl));
-                    }
-                }
+            let Err(held_until) = self.service.try_acquire(key, owner, ttl) else {
+                // The granted time counts from the start of the call, so it ends before the lock
+                // expires.
+                return Ok(Some(ttl));
             };
+
             let wake = held_until.min(op.deadline);
             // Waits until the lock is released or expires, or until the deadline of the call.
             let _ = timeout_at(wake.into(), released).await;

@@ -10,7 +10,12 @@ use parking_lot::Mutex;
 /// The hashes and sizes of a cache's large values, the oldest first. A value that the cache has
 /// removed counts until its turn for eviction, so a removal needs no call.
 #[derive(Default)]
-pub struct LargeValues(Mutex<VecDeque<(u64, usize)>>);
+pub struct LargeValues(Mutex<VecDeque<LargeValue>>);
+
+struct LargeValue {
+    hash: u64,
+    bytes: usize,
+}
 
 impl LargeValues {
     /// Records a value that the cache has inserted. Returns the hashes of the values that the cache
@@ -20,16 +25,18 @@ impl LargeValues {
         if bytes > bytes_max / 2 {
             return vec![hash];
         }
+
         let mut values = self.0.lock();
-        values.retain(|&(known, _)| known != hash);
-        values.push_back((hash, bytes));
-        let mut total: usize = values.iter().map(|&(_, size)| size).sum();
+        values.retain(|value| value.hash != hash);
+        values.push_back(LargeValue { hash, bytes });
+
+        let mut total: usize = values.iter().map(|value| value.bytes).sum();
         let mut evicted = Vec::new();
         while total > bytes_max
-            && let Some((oldest, size)) = values.pop_front()
+            && let Some(oldest) = values.pop_front()
         {
-            total -= size;
-            evicted.push(oldest);
+            total -= oldest.bytes;
+            evicted.push(oldest.hash);
         }
         evicted
     }

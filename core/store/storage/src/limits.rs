@@ -40,7 +40,7 @@ pub struct Limits {
     is_closed: AtomicBool,
 }
 
-type Call<'a, T> = Pin<Box<dyn Future<Output = Result<T>> + Send + 'a>>;
+type StorageCall<'a, T> = Pin<Box<dyn Future<Output = Result<T>> + Send + 'a>>;
 
 /// Whether a storage call may have an effect after its caller has stopped waiting.
 #[derive(Clone, Copy)]
@@ -65,13 +65,14 @@ impl Limits {
         op: Op,
         effect: Effect,
         tenant: impl FnOnce() -> Tenant,
-        call: Call<'_, T>,
+        call: StorageCall<'_, T>,
     ) -> Result<T> {
         if op.remaining().is_zero() {
             let message = "the deadline passed before the call of the storage";
             return Err(Error::new(ErrorKind::Timeout, message));
         }
         self.check_open()?;
+
         let _permit = match self.permits.try_acquire_uncontended() {
             Some(permit) => permit,
             None => Box::pin(self.wait_for_permit(op, tenant())).await?,
@@ -102,15 +103,15 @@ impl Limits {
     }
 
     fn check_open(&self) -> Result<()> {
-        match self.is_closed.load(Ordering::Acquire) {
-            true => Err(Error::new(ErrorKind::Cancelled, "the storage is closed")),
-            false => Ok(()),
+        if self.is_closed.load(Ordering::Acquire) {
+            return Err(Error::new(ErrorKind::Cancelled, "the storage is closed"));
         }
+        Ok(())
     }
 }
 
 /// Runs a storage call, and fails with a timeout at its deadline.
-async fn with_deadline<T>(op: Op, effect: Effect, call: Call<'_, T>) -> Result<T> {
+async fn with_deadline<T>(op: Op, effect: Effect, call: StorageCall<'_, T>) -> Result<T> {
     timeout_at(Instant::from_std(op.deadline), call).await.unwrap_or_else(|_elapsed| {
         let message = "the storage did not answer within the deadline";
         let error = Error::new(ErrorKind::Timeout, message);

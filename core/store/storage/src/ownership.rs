@@ -105,7 +105,8 @@ impl Foreign {
     /// Returns the folders that have a keyring here, but not in a snapshot. Each may be a cluster
     /// without its seal records, so a restore deletes nothing in it.
     pub fn keyrings_missing_in(&self, snapshot: &Self) -> BTreeSet<String> {
-        &self.keyrings - &(&snapshot.keyrings - &snapshot.clusters)
+        let restored = &snapshot.keyrings - &snapshot.clusters;
+        &self.keyrings - &restored
     }
 
     /// Reports whether any folder has a keyring that `sys/raw` may have written.
@@ -113,7 +114,7 @@ impl Foreign {
         !self.keyrings.is_empty()
     }
 
-    /// Returns the sentences for the operator. `place` is a phrase such as "the snapshot".
+    /// Returns the warnings for the operator. `place` is a phrase such as "the snapshot".
     pub fn warnings(&self, place: &str) -> Vec<String> {
         let clusters = self.clusters.iter().map(|it| format!("{} (another cluster)", shown(it)));
         let mut paths = clusters.chain(self.strays.iter().map(|stray| shown(stray)));
@@ -147,12 +148,14 @@ impl Foreign {
         warnings
     }
 
+    /// Records the folder of `key` if the key is a keyring outside the cluster's own prefixes.
     pub(crate) fn note_keyring(&mut self, key: &str) {
         if key.ends_with("/keyring") && !has_own_prefix(key) {
             self.keyrings.extend(cluster_folder(key).map(str::to_owned));
         }
     }
 
+    /// Records a foreign path. Keeps one more than a warning names, so that it can say "and more".
     pub(crate) fn add_stray(&mut self, path: String) {
         if self.strays.len() <= NAMED_MAX {
             self.strays.insert(path);
@@ -160,6 +163,7 @@ impl Foreign {
     }
 }
 
+/// Shortens and quotes a path for a warning.
 fn shown(path: &str) -> String {
     format!("{:?}", path.chars().take(SHOWN_CHARS_MAX).collect::<String>())
 }

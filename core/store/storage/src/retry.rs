@@ -50,10 +50,12 @@ impl Retry {
         if !error.retryable || error.maybe_applied || timed_out || *retries == RETRIES_MAX {
             return Err(error);
         }
+
         let pause = self.jittered(Backoff::new(PAUSE_FIRST, PAUSE_MAX).after(*retries));
         if pause >= op.remaining() {
             return Err(error);
         }
+
         *retries += 1;
         tracing::debug!(%error, retry = *retries, "a storage call failed and is repeated");
         tokio::time::sleep(pause).await;

@@ -34,7 +34,7 @@ const BATCH_BYTES: usize = 1 << 20;
 pub struct KeyScan {
     storage: Arc<dyn Storage>,
     parallel: usize,
-    /// What the scan has not returned yet, in the order of the keys.
+    /// The keys and folders that the scan has not handled yet, in the order of the keys.
     waiting: VecDeque<Waiting>,
     /// The key after which the scan has started.
     start: Arc<str>,
@@ -60,12 +60,12 @@ pub struct EntryScan {
     keys: KeyScan,
     /// Running reads, in the order of their keys. Each is a task, so that it also ends in time
     /// while the caller is busy.
-    reads: VecDeque<Read>,
+    reads: VecDeque<ReadTask>,
     /// The value that stands for an entry which the storage reports as corrupt.
     corrupt_value: Option<Bytes>,
 }
 
-type Read = JoinHandle<Result<Option<(String, Bytes)>>>;
+type ReadTask = JoinHandle<Result<Option<(String, Bytes)>>>;
 
 // === impl Foreign ===
 
@@ -95,7 +95,9 @@ impl KeyScan {
 
     /// Starts after `key`, which need not exist.
     pub fn after(storage: Arc<dyn Storage>, parallel: usize, key: &str) -> Self {
-        let (mut waiting, mut prefix) = (VecDeque::new(), String::new());
+        // The rest of each folder that contains `key` is waiting, the innermost folder first.
+        let mut waiting = VecDeque::new();
+        let mut prefix = String::new();
         let mut rest = key;
         while let Some((folder, inner)) = rest.split_once('/') {
             let after = format!("{folder}/");
@@ -104,6 +106,7 @@ impl KeyScan {
             rest = inner;
         }
         waiting.push_front(Waiting::Folder { prefix, after: rest.to_owned() });
+
         Self {
             storage,
             parallel: parallel.max(1),
@@ -139,13 +142,14 @@ impl KeyScan {
                 }
                 return Ok(Some(key));
             }
-            Some(Waiting::Key(key)) => match probe::is_stray(storage, &key).await? {
-                true => self.foreign.add_stray(key),
-                false => {
+            Some(Waiting::Key(key)) => {
+                if probe::is_stray(storage, &key).await? {
+                    self.foreign.add_stray(key);
+                } else {
                     self.foreign.note_keyring(&key);
                     return Ok(Some(key));
                 }
-            },
+            }
             Some(Waiting::Stray(path)) => self.foreign.add_stray(path),
             Some(Waiting::Cluster(folder)) => {
                 self.foreign.clusters.insert(folder);
@@ -157,7 +161,10 @@ impl KeyScan {
 
     /// Replaces the first waiting folders by one page of their content.
     async fn list_folders(&mut self) -> Result<()> {
-        let (mut passed, mut listings) = (Vec::new(), Vec::new());
+        // Takes items from the front, and starts a listing for each folder. In `passed`, `None`
+        // marks the position of a listing.
+        let mut passed = Vec::new();
+        let mut listings = Vec::new();
         while listings.len() < self.parallel && passed.len() < LOOKAHEAD {
             match self.waiting.pop_front() {
                 None => break,
@@ -171,6 +178,8 @@ impl KeyScan {
                 item => passed.push(item),
             }
         }
+
+        // Puts the items back, the last one first, so that they keep their order.
         for item in passed.into_iter().rev() {
             if let Some(item) = item {
                 self.waiting.push_front(item);
@@ -227,22 +236,42 @@ async fn list(
     limit: usize,
 ) -> Result<Vec<Waiting>> {
     let page = storage.list(Op::within(CALL_TIME_MAX), prefix, after, limit).await?;
-    let child = |name: &String| {
-        let path = format!("{prefix}{name}");
-        match path.strip_suffix('/') {
-            folder if check_key(folder.unwrap_or(&path)).is_err() => Waiting::Stray(path),
-            Some(_) => Waiting::Folder { prefix: path, after: String::new() },
-            None => Waiting::Key(path),
-        }
-    };
 
-    let mut children: Vec<_> = page.keys.iter().map(child).collect();
+    let mut children: Vec<_> = page.keys.iter().map(|name| child(prefix, name)).collect();
     if let Some(last) = page.keys.last().filter(|_| page.more) {
         children.push(Waiting::Folder { prefix: prefix.to_owned(), after: last.clone() });
     }
     Ok(children)
 }
 
+/// Classifies a name that the listing of `prefix` has returned.
+fn child(prefix: &str, name: &str) -> Waiting {
+    let path = format!("{prefix}{name}");
+    let folder = path.strip_suffix('/');
+
+    if check_key(folder.unwrap_or(&path)).is_err() {
+        Waiting::Stray(path)
+    } else if folder.is_some() {
+        Waiting::Folder { prefix: path, after: String::new() }
+    } else {
+        Waiting::Key(path)
+    }
+}
+
+/// Reads an entry. Returns `None` if it is missing, and `corrupt_value`, if set, for a corrupt value.
+async fn read_entry(
+    storage: Arc<dyn Storage>,
+    key: String,
+    corrupt_value: Option<Bytes>,
+) -> Result<Option<(String, Bytes)>> {
+    let value = match storage.get(Op::within(CALL_TIME_MAX), &key).await {
+        Err(error) if error.kind == ErrorKind::Corrupt => Some(corrupt_value.ok_or(error)?),
+        entry => entry?.map(|entry| entry.value),
+    };
+    Ok(value.map(|value| (key, value)))
+}
+
+/// Waits for the result of a task that reads from the storage.
 async fn joined<T>(call: JoinHandle<Result<T>>) -> Result<T> {
     let interrupted = |_| Error::new(ErrorKind::Cancelled, "a read of the storage was interrupted");
     call.await.map_err(interrupted)?
@@ -284,16 +313,9 @@ impl EntryScan {
                 let Some(key) = self.keys.next().await? else { break };
                 let storage = self.keys.storage.clone();
                 let corrupt_value = self.corrupt_value.clone();
-                self.reads.push_back(tokio::spawn(async move {
-                    let value = match storage.get(Op::within(CALL_TIME_MAX), &key).await {
-                        Err(error) if error.kind == ErrorKind::Corrupt => {
-                            Some(corrupt_value.ok_or(error)?)
-                        }
-                        entry => entry?.map(|entry| entry.value),
-                    };
-                    Ok(value.map(|value| (key, value)))
-                }));
+                self.reads.push_back(tokio::spawn(read_entry(storage, key, corrupt_value)));
             }
+
             let Some(read) = self.reads.pop_front() else { return Ok(None) };
             if let Some(entry) = joined(read).await? {
                 return Ok(Some(entry));
@@ -305,7 +327,8 @@ impl EntryScan {
 #[async_trait]
 impl EntryStream for EntryScan {
     async fn next(&mut self) -> Result<Vec<(String, Bytes)>> {
-        let (mut batch, mut bytes) = (Vec::new(), 0);
+        let mut batch = Vec::new();
+        let mut bytes = 0;
         while bytes < BATCH_BYTES {
             let Some((key, value)) = self.next_entry().await? else { break };
             bytes += key.len() + value.len();

@@ -41,6 +41,7 @@ pub fn stack(storage: Arc<dyn Storage>, options: &StackOptions) -> Arc<Stack> {
         inner = Arc::new(GroupCommit::new(inner));
     }
     let limits: Arc<dyn Storage> = Arc::new(Limits::new(inner, options.parallel));
+
     let stack = match &options.cache {
         None => Stack { top: limits, cache: None },
         Some(cache_options) => {

@@ -53,17 +53,26 @@ pub fn lock_on(storage: &Arc<dyn Storage>, properties: Properties) -> Option<Arc
     Some(Arc::new(RecordLock::new(records)))
 }
 
-fn parse(Entry { value, version }: &Entry) -> Record {
-    let fields = || {
-        let (ttl, rest) = str::from_utf8(value).ok()?.split_once(' ')?;
-        let (_nonce, owner) = rest.split_once(' ')?;
-        Some((owner, Duration::from_millis(ttl.parse().ok()?)))
-    };
+/// The fields in the value of a lock entry, without the nonce.
+struct LockFields<'a> {
+    owner: &'a str,
+    ttl: Duration,
+}
 
-    let (owner, ttl) = fields().unwrap_or(("unknown", UNKNOWN_TTL));
+/// Converts a lock entry to a record. An invalid value counts as a lock that another node holds.
+fn parse(Entry { value, version }: &Entry) -> Record {
+    let unknown = LockFields { owner: "unknown", ttl: UNKNOWN_TTL };
+    let LockFields { owner, ttl } = parse_fields(value).unwrap_or(unknown);
     Record { owner: owner.to_owned(), ttl, version: hex::encode(version.as_bytes()) }
 }
 
+fn parse_fields(value: &[u8]) -> Option<LockFields<'_>> {
+    let (millis, rest) = str::from_utf8(value).ok()?.split_once(' ')?;
+    let (_nonce, owner) = rest.split_once(' ')?;
+    Some(LockFields { owner, ttl: Duration::from_millis(millis.parse().ok()?) })
+}
+
+/// Returns the check that a lock entry still has the version `previous`, or is still missing.
 fn unchanged(key: &str, previous: Option<&str>) -> Result<Check> {
     let Some(previous) = previous else { return Ok(Check::Absent(key.to_owned())) };
 

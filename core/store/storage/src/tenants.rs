@@ -22,11 +22,16 @@ pub(crate) enum Access {
 pub(crate) fn of_key(key: &str, access: Access) -> Tenant {
     let below = key.strip_prefix("namespaces/").and_then(|rest| rest.split_once('/'));
     let (namespace, key) = below.unwrap_or(("", key));
+
     let mut folders = key.split_inclusive('/').filter(|name| name.ends_with('/'));
-    let part = (folders.find(|name| *name != "local/"), folders.next(), access);
-    match (namespace, part.0) {
-        ("", Some("core/")) => Tenant::server(part),
-        _ => Tenant::new(namespace, part),
+    let first_folder = folders.find(|name| *name != "local/");
+    let second_folder = folders.next();
+
+    let part = (first_folder, second_folder, access);
+    if namespace.is_empty() && first_folder == Some("core/") {
+        Tenant::server(part)
+    } else {
+        Tenant::new(namespace, part)
     }
 }
 
@@ -41,12 +46,15 @@ pub(crate) fn of_batch(writes: &[Write]) -> Tenant {
 /// Sorts waiting batches so that their tenants take turns, unless all fit into one storage call.
 /// The first batch stays first.
 pub fn order_fairly(waiting: &mut Vec<impl GroupMember>, limits: &Capabilities) {
-    let (mut checks, mut writes, mut bytes) = (0_usize, 0, 0);
+    let mut checks = 0_usize;
+    let mut writes = 0;
+    let mut bytes = 0;
     for batch in &*waiting {
         checks += batch.checks().len();
         writes += batch.writes().len();
         bytes += batch.writes().iter().map(Write::bytes).sum::<usize>();
     }
+
     if checks.max(writes) > limits.max_batch_ops || bytes > limits.max_batch_bytes {
         fair::interleave(waiting, |batch| of_batch(batch.writes()));
     }

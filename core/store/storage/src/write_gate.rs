@@ -61,14 +61,14 @@ pub struct WriteGate {
     /// The same storage, for the calls of the gate itself.
     retrying: Retry,
     can_swap: bool,
-    state: watch::Sender<State>,
+    state: watch::Sender<GateState>,
     /// The entry that this node has stored last. Opening and closing hold this mutex.
     own: Mutex<Option<Entry>>,
     /// Each write holds a read lock.
     writing: RwLock<()>,
 }
 
-struct State {
+struct GateState {
     phase: Phase,
     /// The time from which no earlier write of any node can arrive.
     settled_at: Instant,
@@ -85,7 +85,7 @@ enum Phase {
     Taken,
 }
 
-/// Writes in flight. Dropping this value puts them in doubt.
+/// Writes in flight. Dropping this value puts them in doubt, so it also covers a cancelled call.
 struct Unanswered<'a> {
     gate: &'a WriteGate,
     writes: &'a [Write],
@@ -101,7 +101,7 @@ impl WriteGate {
             return None;
         }
 
-        let state = State { phase: Phase::Closed, settled_at: Instant::now(), reader: None };
+        let state = GateState { phase: Phase::Closed, settled_at: Instant::now(), reader: None };
         Some(Arc::new(Self {
             inner: Arc::clone(storage),
             retrying: Retry::new(Arc::clone(storage)),
@@ -122,6 +122,7 @@ impl WriteGate {
         let mut own = self.own.lock().await;
         let found = self.read(CALL_TIME_MAX).await?;
         if !is_same(found.as_ref(), own.as_ref()) {
+            // The former ID is forgotten first, in case the swap fails or is cancelled.
             *own = None;
             *own = Some(self.replace(found, id.into()).await?);
         }
@@ -132,6 +133,7 @@ impl WriteGate {
             sleep_until(settled_at).await;
         }
 
+        // Another node may have stored its ID during the wait. The window begins before the read.
         let start = Moment::now();
         let found = self.read(CALL_TIME_MAX).await?;
         let stored = found.filter(|it| is_same(Some(it), own.as_ref())).ok_or_else(not_writer)?;
@@ -155,20 +157,26 @@ impl WriteGate {
     async fn close_gate(&self, op: Op) -> Result<()> {
         self.enter(Phase::Closed, None);
 
-        let handover = async {
-            let mut own = self.own.lock().await;
-            drop(self.writing.write().await);
-
-            let is_settled = self.state.borrow().settled_at <= Instant::now();
-            let may_free =
-                self.has_fast_handover() && (is_settled || is_planted(Bug::FreedInDoubt));
-            // The mark may arrive late, so this ID must never open the gate again.
-            let Some(entry) = own.take_if(|_| may_free) else { return Ok(()) };
-            self.swap(op, Some(&entry), [FREE, &entry.value].concat().into()).await.map(drop)
-        };
-        timeout_at(op.deadline.into(), handover).await.unwrap_or_else(|_| Err(no_answer()))
+        let handover = timeout_at(op.deadline.into(), self.hand_over(op)).await;
+        handover.unwrap_or_else(|_| Err(no_answer()))
     }
 
+    /// Replaces the ID of this node by the mark [`FREE`], if rule 4 allows that.
+    async fn hand_over(&self, op: Op) -> Result<()> {
+        let mut own = self.own.lock().await;
+        // Waits for the running writes, because each of them may still end in doubt.
+        drop(self.writing.write().await);
+
+        let is_settled = self.state.borrow().settled_at <= Instant::now();
+        let may_free = self.has_fast_handover() && (is_settled || is_planted(Bug::FreedInDoubt));
+        // The mark may arrive late, so this ID must never open the gate again.
+        let Some(entry) = own.take_if(|_| may_free) else { return Ok(()) };
+
+        let mark = [FREE, &entry.value].concat().into();
+        self.swap(op, Some(&entry), mark).await.map(drop)
+    }
+
+    /// Sets the phase, and replaces the task that reads the ID.
     fn enter(&self, phase: Phase, reader: Option<AbortHandle>) {
         self.state.send_modify(|state| {
             state.phase = phase;
@@ -182,6 +190,7 @@ impl WriteGate {
         self.can_swap || is_planted(Bug::HandoverWithoutSwap)
     }
 
+    /// Reads the entry of the gate within a time limit.
     async fn read(&self, time: Duration) -> Result<Option<Entry>> {
         let op = Op::within(time);
         let read = timeout_at(op.deadline.into(), self.retrying.get(op, WRITER_KEY)).await;
@@ -217,6 +226,7 @@ impl WriteGate {
         }
     }
 
+    /// Holds back all writes until `time`, or longer if an earlier call has asked for that.
     fn settle_at(&self, time: Instant) {
         self.state.send_modify(|state| state.settled_at = state.settled_at.max(time));
     }
@@ -226,9 +236,10 @@ impl WriteGate {
         let state = self.state.borrow();
         let Phase::Open(start) = state.phase else { return Err(not_writer()) };
 
-        let rest = match is_planted(Bug::EndlessWindow) {
-            true => WINDOW,
-            false => WINDOW.saturating_sub(start.elapsed()),
+        let rest = if is_planted(Bug::EndlessWindow) {
+            WINDOW
+        } else {
+            WINDOW.saturating_sub(start.elapsed())
         };
         let is_settled = state.settled_at <= Instant::now() || is_planted(Bug::OwnDoubtIgnored);
         Ok((is_settled && rest >= WRITE_TIME_MIN).then_some(rest))
@@ -246,7 +257,8 @@ impl WriteGate {
         let answer = answer.filter(|_| start.elapsed() <= rest);
         let result = answer.unwrap_or_else(|| Err(no_answer().maybe_applied()));
 
-        if !result.as_ref().is_err_and(|error| error.maybe_applied) {
+        let is_in_doubt = result.as_ref().is_err_and(|error| error.maybe_applied);
+        if !is_in_doubt {
             unanswered.writes = &[];
         }
         result
@@ -278,6 +290,7 @@ async fn keep_open(gate: Weak<WriteGate>, own: Entry) {
             }
         };
 
+        // The gate may have been closed during the read, and must then stay closed.
         gate.state.send_modify(|state| {
             if matches!(state.phase, Phase::Open(_)) {
                 state.phase = phase;
@@ -303,6 +316,7 @@ fn takeover_wait() -> Duration {
     }
 }
 
+/// Reports whether both entries exist and have the same ID.
 fn is_same(found: Option<&Entry>, own: Option<&Entry>) -> bool {
     found.zip(own).is_some_and(|(found, own)| found.value == own.value)
 }
@@ -352,11 +366,14 @@ impl Storage for WriteGate {
 
     async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {
         self.capabilities().check_batch(checks, writes)?;
+
+        // Any node may write the heartbeat.
         if writes.iter().all(|write| write.key() == HEARTBEAT_KEY) {
             return self.inner.apply(op, checks, writes).await;
         }
 
         let _writing = self.writing.read().await;
+        // Created before the state is read, so that no change is missed.
         let mut changes = self.state.subscribe();
         loop {
             if let Some(rest) = self.window()? {

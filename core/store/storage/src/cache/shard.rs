@@ -21,12 +21,12 @@ const ENTRY_BYTES: usize = 200;
 /// Time during which a write with an unknown outcome may still take effect. It is longer than the
 /// deadline of any call.
 const LATE_WRITE_WINDOW: Duration = Duration::from_secs(120);
-/// Minimum number of writes that the cache tracks in [`State::writes`] before it removes old ones.
+/// Minimum number of writes that the cache tracks in [`ShardState::writes`] before it removes old ones.
 const WRITES_SWEEP: usize = 256;
 
 /// A part of the storage cache with its own lock.
 pub(super) struct Shard {
-    state: RwLock<State>,
+    state: RwLock<ShardState>,
     entries_max: usize,
     bytes_max: usize,
 }
@@ -42,27 +42,32 @@ pub(super) enum Lookup {
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(super) struct ShardVersion(u64);
 
-/// Outcome of a storage write, which decides what the cache keeps for its key.
-pub(super) enum Outcome {
+/// WriteOutcome of a storage write, which decides what the cache keeps for its key.
+pub(super) enum WriteOutcome {
     /// The storage write succeeded, so the storage has this value.
     Written(Entry),
-    /// Outcome of a storage write after which the key's value must not be cached.
+    /// WriteOutcome of a storage write after which the key's value must not be cached.
     Uncacheable,
     /// The outcome of the storage write is unknown. It may still take effect.
     Unknown,
 }
 
 #[derive(Default)]
-struct State {
+struct ShardState {
+    /// Positions in `slots`, by the hash of the key.
     index: HashTable<usize>,
     slots: Vec<Option<Slot>>,
+    /// Positions of the empty slots.
     free: Vec<usize>,
+    /// Position of the slot that the next eviction examines first.
     hand: usize,
     bytes: usize,
+    /// Counter that rises whenever a stored value may change. See [`ShardVersion`].
     version: u64,
     /// Storage writes that the cache tracks, by the hash of their key. Keys with the same hash
     /// count as one, which at worst prevents caching.
-    writes: BTreeMap<u64, Writes>,
+    writes: BTreeMap<u64, PendingWrites>,
+    /// Size of `writes` at which the writes that can no longer take effect are removed.
     sweep_at: usize,
 }
 
@@ -71,6 +76,7 @@ struct Slot {
     key: Arc<str>,
     /// Cached value with its version. `None` if the key is known to be missing.
     entry: Option<Entry>,
+    /// Whether a lookup has found the entry since the clock hand last passed it.
     used: AtomicBool,
     /// Whether the value counts against the budget for large values, and not against the shard.
     is_large: bool,
@@ -78,11 +84,12 @@ struct Slot {
 
 /// Writes of one key that are under way or have an unknown outcome.
 #[derive(Default)]
-struct Writes {
+struct PendingWrites {
     under_way: usize,
     /// Whether the cache cannot know a key's final value, because writes overlapped or another node
     /// changed the key.
     overlapped: bool,
+    /// Time until which a write with an unknown outcome may still take effect.
     uncertain_until: Option<Instant>,
 }
 
@@ -117,9 +124,10 @@ impl Shard {
         if ShardVersion(state.version) != version || state.is_being_written(hash) {
             return None;
         }
-        let large = entry.as_ref().filter(|it| self.is_large(it)).map(|it| it.value.len());
+
+        let large_bytes = entry.as_ref().filter(|it| self.is_large(it)).map(|it| it.value.len());
         self.insert(&mut state, hash, key, entry);
-        large
+        large_bytes
     }
 
     /// Removes the entries with a hash. Their stored values have not changed.
@@ -130,42 +138,45 @@ impl Shard {
         }
     }
 
+    /// Records the start of a write, and removes the cache entry of its key.
     pub(super) fn begin(&self, hash: u64, key: &str) {
         let mut state = self.state.write();
         state.version += 1;
         state.remove(hash, key);
-        if state.writes.len() >= state.sweep_at {
-            state.writes.retain(|_, writes| writes.may_take_effect());
-            // The threshold doubles, so that the cost per write stays constant.
-            state.sweep_at = WRITES_SWEEP.max(state.writes.len() * 2);
-        }
+        state.sweep_writes();
+
         let writes = state.writes.entry(hash).or_default();
         writes.overlapped |= writes.may_take_effect();
         writes.under_way += 1;
     }
 
-    pub(super) fn end(&self, hash: u64, key: &str, outcome: Outcome) {
+    /// Records the end of a write. Caches its value if no other change of the key has overlapped.
+    pub(super) fn end(&self, hash: u64, key: &str, outcome: WriteOutcome) {
         let mut state = self.state.write();
         state.version += 1;
         let Some(writes) = state.writes.get_mut(&hash) else {
             return;
         };
+
         writes.under_way = writes.under_way.saturating_sub(1);
-        let alone = !writes.overlapped;
-        if matches!(outcome, Outcome::Unknown) {
+        let was_alone = !writes.overlapped;
+        if matches!(outcome, WriteOutcome::Unknown) {
             writes.uncertain_until = Some(Instant::now() + LATE_WRITE_WINDOW);
         }
         if !writes.may_take_effect() {
             state.writes.remove(&hash);
         }
+
         // Only a read caches a large value, because many of them are never read.
-        if let (Outcome::Written(entry), true) = (outcome, alone)
+        if let WriteOutcome::Written(entry) = outcome
+            && was_alone
             && !self.is_large(&entry)
         {
             self.insert(&mut state, hash, key, Some(entry));
         }
     }
 
+    /// Removes the entry of a key that may have changed. A running read or write does not restore it.
     pub(super) fn forget(&self, hash: u64, key: &str) {
         let mut state = self.state.write();
         state.version += 1;
@@ -175,13 +186,17 @@ impl Shard {
         }
     }
 
+    /// Removes all entries. The running reads and writes do not cache their values.
     pub(super) fn purge(&self) {
         let mut state = self.state.write();
         let version = state.version + 1;
+        let sweep_at = state.sweep_at;
+
+        // The writes stay tracked, because they may still take effect.
         let mut writes = std::mem::take(&mut state.writes);
         writes.values_mut().for_each(|writes| writes.overlapped = true);
-        let sweep_at = state.sweep_at;
-        *state = State { version, writes, sweep_at, ..State::default() };
+
+        *state = ShardState { version, writes, sweep_at, ..ShardState::default() };
     }
 
     pub(super) fn entries(&self) -> usize {
@@ -197,12 +212,13 @@ impl Shard {
         entry.value.len() > self.bytes_max / 4
     }
 
-    fn insert(&self, state: &mut State, hash: u64, key: &str, entry: Option<Entry>) {
+    fn insert(&self, state: &mut ShardState, hash: u64, key: &str, entry: Option<Entry>) {
         let is_large = entry.as_ref().is_some_and(|it| self.is_large(it));
         let slot = Slot { hash, key: key.into(), entry, used: AtomicBool::new(false), is_large };
         if self.entries_max == 0 {
             return;
         }
+
         state.remove(hash, key);
         while state.index.len() >= self.entries_max || state.bytes + slot.bytes() > self.bytes_max {
             if !state.evict() {
@@ -213,9 +229,9 @@ impl Shard {
     }
 }
 
-// === impl State ===
+// === impl ShardState ===
 
-impl State {
+impl ShardState {
     fn find(&self, hash: u64, key: &str) -> Option<usize> {
         let is_key = |&at: &usize| self.slot(at).is_some_and(|slot| &*slot.key == key);
         self.index.find(hash, is_key).copied()
@@ -240,8 +256,19 @@ impl State {
         }
     }
 
+    /// Removes the writes that can no longer take effect, if many writes are tracked.
+    fn sweep_writes(&mut self) {
+        if self.writes.len() >= self.sweep_at {
+            self.writes.retain(|_, writes| writes.may_take_effect());
+            // The threshold doubles, so that the cost per write stays constant.
+            self.sweep_at = WRITES_SWEEP.max(self.writes.len() * 2);
+        }
+    }
+
     fn add(&mut self, slot: Slot) {
-        let (hash, bytes) = (slot.hash, slot.bytes());
+        let hash = slot.hash;
+        let bytes = slot.bytes();
+
         let at = match self.free.pop() {
             Some(at) => at,
             None => {
@@ -253,6 +280,7 @@ impl State {
             *place = Some(slot);
         }
         self.bytes += bytes;
+
         let Self { index, slots, .. } = self;
         index.insert_unique(hash, at, |&other| {
             slots.get(other).and_then(Option::as_ref).map_or(0, |slot| slot.hash)
@@ -282,6 +310,7 @@ impl State {
         for _ in 0..self.slots.len() * 2 {
             let at = self.hand;
             self.hand = (self.hand + 1) % self.slots.len();
+
             let victim = match self.slot(at) {
                 Some(slot) if !slot.used.swap(false, Ordering::Relaxed) => slot.hash,
                 _ => continue,
@@ -302,9 +331,9 @@ impl Slot {
     }
 }
 
-// === impl Writes ===
+// === impl PendingWrites ===
 
-impl Writes {
+impl PendingWrites {
     /// Reports whether any write of the storage key may still take effect.
     fn may_take_effect(&self) -> bool {
         self.under_way > 0 || self.uncertain_until.is_some_and(|until| Instant::now() < until)

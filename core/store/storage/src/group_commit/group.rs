@@ -64,6 +64,7 @@ impl<'a> Group<'a> {
         let writes: usize = waiting.iter().map(|batch| batch.writes().len()).sum();
         group.writes.reserve(writes.min(limits.max_batch_ops));
         group.written.reserve(writes.min(limits.max_batch_ops));
+
         for batch in waiting {
             let is_member =
                 group.len == 0 || (group.len < group_max && group.has_room(batch, limits));
@@ -103,23 +104,35 @@ impl<'a> Group<'a> {
 
     /// Reports whether a write batch can join the group commit.
     fn has_room(&self, batch: &impl GroupMember, limits: &Capabilities) -> bool {
-        let (checks, writes) = (batch.checks(), batch.writes());
+        let checks = batch.checks();
+        let writes = batch.writes();
         let bytes: usize = writes.iter().map(Write::bytes).sum();
-        self.checks.len() + checks.len() <= limits.max_batch_ops
+        let fits = self.checks.len() + checks.len() <= limits.max_batch_ops
             && self.writes.len() + writes.len() <= limits.max_batch_ops
-            && self.bytes.saturating_add(bytes) <= limits.max_batch_bytes
-            && !checks.iter().any(|check| self.written.contains_key(check.key()))
-            && crate::uses_reserve(writes) == self.written.contains_key(crate::RESERVE_KEY)
+            && self.bytes.saturating_add(bytes) <= limits.max_batch_bytes;
+        if !fits {
+            return false;
+        }
+
+        // The storage evaluates all checks first, so a check would miss an earlier member's write.
+        if checks.iter().any(|check| self.written.contains_key(check.key())) {
+            return false;
+        }
+
+        // The reserve of a full storage opens for a whole group, so all members must agree on it.
+        crate::uses_reserve(writes) == self.written.contains_key(crate::RESERVE_KEY)
     }
 
     fn add(&mut self, batch: &'a impl GroupMember) {
         self.len += 1;
+
         for check in batch.checks() {
             self.checked.entry(identity(check)).or_insert_with(|| {
                 self.checks.push(check.clone());
                 self.checks.len() - 1
             });
         }
+
         for write in batch.writes() {
             self.written.insert(write.key(), self.writes.len());
             self.writes.push(write.clone());
@@ -134,34 +147,60 @@ impl<'a> Group<'a> {
         waiting: &[B],
         result: &Result<Vec<Version>>,
     ) -> Vec<Option<Result<Vec<Version>>>> {
-        let mut next = 0;
-        let result_of = |(batch, is_member): (&B, &bool)| {
-            if let (Ok(versions), true) = (result, *is_member) {
-                let own = next..next + batch.writes().len();
-                next = own.end;
-                return Some(Ok(self.versions(versions, own)));
+        let mut results = Vec::with_capacity(waiting.len());
+        let mut next_write = 0;
+
+        for (batch, &is_member) in waiting.iter().zip(&self.members) {
+            if is_member && let Ok(versions) = result {
+                let own = next_write..next_write + batch.writes().len();
+                next_write = own.end;
+                results.push(Some(Ok(self.versions(versions, own))));
+            } else {
+                results.push(self.error_of(batch, is_member, result).map(Err));
             }
-            if let Some(index) = self.failed_check(batch, result) {
-                return Some(Err(Error::check_failed(index)));
-            }
-            let error = result.as_ref().err().filter(|_| *is_member)?;
-            // Any other error may come from one member alone. It must not fail the others.
-            let is_common = error.maybe_applied || error.retryable || self.len == 1;
-            is_common.then(|| Err(error.clone()))
-        };
-        waiting.iter().zip(&self.members).map(result_of).collect()
+        }
+        results
+    }
+
+    /// Returns the error of a batch that was left out or whose group has failed. Returns `None` if
+    /// the batch must be sent again.
+    fn error_of(
+        &self,
+        batch: &impl GroupMember,
+        is_member: bool,
+        result: &Result<Vec<Version>>,
+    ) -> Option<Error> {
+        if let Some(index) = self.failed_check(batch, result) {
+            return Some(Error::check_failed(index));
+        }
+
+        let error = result.as_ref().err().filter(|_| is_member)?;
+        // Any other error may come from one member alone. It must not fail the others.
+        let is_common = error.maybe_applied || error.retryable || self.len == 1;
+        is_common.then(|| error.clone())
     }
 
     /// Returns the versions of the writes of one batch in a group commit. A value that a later
     /// batch has replaced never had a version of its own, so it gets one that no check accepts.
     fn versions(&self, versions: &[Version], own: Range<usize>) -> Vec<Version> {
+        let own_writes = self.writes.iter().zip(versions).skip(own.start).take(own.len());
+        own_writes
+            .map(
+                |(write, version)| {
+                    if self.is_written_from(write.key(), own.end) {
+                        Version::NONE
+                    } else {
+                        *version
+                    }
+                },
+            )
+            .collect()
+    }
+
+    /// Reports whether a key of an earlier write is written again at `position` or later.
+    fn is_written_from(&self, key: &str, position: usize) -> bool {
         let repeats_keys = self.written.len() < self.writes.len();
-        let of_write = |(write, version): (&Write, &Version)| {
-            let last = if repeats_keys { self.written.get(write.key()) } else { None };
-            if last.is_some_and(|last| *last >= own.end) { Version::NONE } else { *version }
-        };
-        let writes = self.writes.iter().zip(versions);
-        writes.skip(own.start).take(own.len()).map(of_write).collect()
+        repeats_keys && self.written.get(key).is_some_and(|last| *last >= position)
     }
 
     /// Returns the index of a batch's first failing check, if the result of the group commit
@@ -174,7 +213,10 @@ impl<'a> Group<'a> {
     ) -> Option<usize> {
         let holds = |check| self.holds(check, result);
         let index = batch.checks().iter().position(|check| holds(check) != Some(true))?;
-        batch.checks().get(index).and_then(holds).is_some().then_some(index)
+
+        // The first check that is not known to hold either fails, or its result is unknown.
+        let is_known = batch.checks().get(index).and_then(holds).is_some();
+        is_known.then_some(index)
     }
 
     /// Reports whether a batch's check holds immediately after a group commit. Returns `None` if
@@ -185,8 +227,9 @@ impl<'a> Group<'a> {
             Ok(versions) => match self.written.get(check.key()) {
                 None => position.map(|_| true),
                 Some(&write) => {
-                    let present = versions.get(write)?;
-                    Some(check.holds(Some(present).filter(|version| **version != Version::NONE)))
+                    let version = versions.get(write)?;
+                    let present = (*version != Version::NONE).then_some(version);
+                    Some(check.holds(present))
                 }
             },
             // The storage reports the first check that does not hold.

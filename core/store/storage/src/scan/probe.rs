@@ -26,7 +26,8 @@ pub async fn is_cluster(storage: &dyn Storage, folder: &str) -> Result<bool> {
     Ok(false)
 }
 
-/// Reads only listed records, because the cache would remember that the others are missing.
+/// Reports whether a folder has one of the [`KEYRING_RECORDS`] as text. Reads only listed records,
+/// because the cache would remember that the others are missing.
 async fn has_record(storage: &dyn Storage, core: &str) -> Result<bool> {
     let mut after = String::new();
     loop {
@@ -46,7 +47,8 @@ async fn has_record(storage: &dyn Storage, core: &str) -> Result<bool> {
 /// name is encrypted, and a corrupt one is no JSON.
 pub(super) async fn overlap(storage: &dyn Storage, key: &str) -> Result<Option<String>> {
     let Some(folder) = cluster_folder(key) else { return Ok(None) };
-    Ok(record(storage, key).await?.starts_with(b"{\"").then(|| folder.to_owned()))
+    let is_json = record(storage, key).await?.starts_with(b"{\"");
+    Ok(is_json.then(|| folder.to_owned()))
 }
 
 /// Returns the value of a record, which is empty if the record is missing or corrupt.

@@ -8,6 +8,7 @@ use plugin_api::{HaLock, Op, Result};
 
 use super::{Phase, WriteGate};
 
+/// An HA lock whose release closes the write gate, and which is lost when the gate is taken.
 pub(super) struct TiedLock {
     gate: Arc<WriteGate>,
     lock: Arc<dyn HaLock>,
@@ -51,6 +52,8 @@ impl HaLock for TiedLock {
     }
 
     async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()> {
+        // The gate is freed first, so that the next owner of the lock need not wait. The other half
+        // of the time remains for the release.
         let is_last_owner = *self.owner.lock() == owner;
         if is_last_owner
             && let Err(error) = self.gate.close_gate(Op::within(op.remaining() / 2)).await
