@@ -262,6 +262,7 @@ pub fn settings(config: &Config, plugins: &Arc<Runtime>, metrics: RenderMetrics)
             cluster_addr: cluster_addr.unwrap_or_default(),
         },
         commit: "",
+        waits: node::Waits::default(),
         backend_types: catalog::backend_types,
         programs: Some(Arc::new(ExternalPlugins::default())),
         ttls: SystemTtls { default: config.default_lease_ttl, max: config.max_lease_ttl },

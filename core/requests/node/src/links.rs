@@ -6,6 +6,11 @@ use std::{
     time::Duration,
 };
 
+use activation::{
+    active::{Active, known_nodes},
+    background::workers::StepResult,
+    errors::no_longer_active,
+};
 use async_trait::async_trait;
 use barrier::Transaction;
 use bytes::Bytes;
@@ -13,21 +18,16 @@ use cluster::link::{LinkAcceptor, LinkRequest};
 use jiff::Timestamp;
 use logical::Result;
 use outlined::outlined;
+use pipeline::pause::RequestLock;
 use replication::{
     Kind, Link, Roles,
     link::{self, DATA_FORMAT, Host, Identity, Links, Stopped},
 };
+use supervision::{cluster::leader, facts::state::State, readiness};
 use tokio::{sync::mpsc, time::timeout};
 
 use crate::{
     Node,
-    active::{Active, known_nodes},
-    background::workers::StepResult,
-    cluster::leader,
-    errors::no_longer_active,
-    facts::state::State,
-    readiness,
-    request::pause::RequestLock,
     roles::{proof, relay::RelayConnection},
 };
 
@@ -213,7 +213,7 @@ impl Host for ActiveHost {
     async fn answer(&self, id: &str, request: Bytes) -> Bytes {
         let requests = self.node.upgrade().map(|node| node.replication.requests.clone());
         let (active, requests) = (Arc::clone(&self.active), requests.unwrap_or_default());
-        crate::request::remote::answer(active, id, request, &requests).await
+        pipeline::remote::answer(active, id, request, &requests).await
     }
 
     fn log(&self) -> Option<&barrier::CommitLog> {

@@ -18,36 +18,37 @@ mod ui_headers;
 
 use std::sync::{Arc, Weak};
 
+use activation::{
+    active::read_state::ReadState,
+    errors::{no_longer_active, removed},
+    settings::NodeSettings,
+    status::{HealthState, InitStatus, NodeSealStatus, SealBackend, WitnessState},
+};
 use arc_swap::ArcSwapOption;
+use backup::{Archives, BackupSettings};
 use barrier::Store;
 use futures_util::future::BoxFuture;
 use ha::Lock;
 use logical::{Clock, Error, Flag, NodeAction, Raw, Request, Response, Result};
 use metrics::gauge;
+use pipeline::serve;
 use plugin_api::Storage;
 use seal::{Protection, SHAMIR, SealName};
 use storage::{Cache, WriteGate};
-use sys::{InFlight, LogControl, MetricsFormat, UiHeaders};
-use tokio::sync::Mutex;
-
-use crate::{
-    active::read_state::ReadState,
+use supervision::{
     cluster::{
         connectivity::{LocalConnectivity, description},
         join::Joining,
         witness,
     },
-    errors::{no_longer_active, removed},
     facts::{Facts, Locking, state::State, transition::Transitions},
     health::{self, rollback::RollbackDetector, seals::SealProofs},
-    links::Replication,
-    node::initialization::Initialization,
     readiness::rounds::Rounds,
-    request::pipeline,
-    settings::NodeSettings,
-    snapshots::{Archives, BackupSettings},
-    status::{HealthState, InitStatus, NodeSealStatus, SealBackend, WitnessState},
 };
+use sys::{InFlight, LogControl, MetricsFormat, UiHeaders};
+use tokio::sync::Mutex;
+
+use crate::{links::Replication, node::initialization::Initialization};
 
 /// The components from which [`Node::start`] builds a node.
 pub struct NodeComponents {
@@ -221,7 +222,7 @@ impl Node {
                     return Err(Error::sealed());
                 }
             };
-            let mut response = pipeline::serve(active, request).await?;
+            let mut response = serve::serve(active, request).await?;
             drop(running);
             if may_change_role {
                 Box::pin(self.enter_new_role(active)).await?;

@@ -5,20 +5,20 @@
 
 use std::time::Duration;
 
+use activation::{
+    active::{self, ACTIVATION},
+    errors::{lock_error, unfinished_restore},
+};
 use barrier::{Barrier, Transaction};
 use logical::{Call, Code, Error, Memo, MountInfo, Operation, Request, Response, Result};
 use mount::{TransactionView, translate};
+use pipeline::stages::capability;
 use policy::{AccessRequest, PathAuth, Verbatim};
 use serde_json::Value;
+use supervision::verify;
 use sys::{RecoveryToken, SealAccess};
 
-use crate::{
-    Node,
-    active::{self, ACTIVATION},
-    errors::{lock_error, unfinished_restore},
-    request::stages::capability,
-    verify,
-};
+use crate::Node;
 
 /// Time for which a write waits for the HA lock.
 const LOCK_WAIT: Duration = Duration::from_secs(10);

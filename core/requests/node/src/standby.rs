@@ -8,18 +8,17 @@ use std::{
     time::{Duration, Instant},
 };
 
+use activation::{active::read_state::ReadState, metrics};
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use logical::{Request, Response, Result};
+use pipeline::standby::{Forward, serve};
+use supervision::facts::state::State;
 use tokio::time::sleep;
 
 use crate::{
     Node,
-    active::read_state::ReadState,
-    facts::state::State,
-    metrics,
-    request::standby::{Forward, serve},
     standby::{problem::Problem, session::Session},
 };
 

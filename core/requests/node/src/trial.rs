@@ -7,6 +7,14 @@ use std::{
     sync::{Arc, Weak},
 };
 
+use activation::{
+    active::{
+        cluster_record,
+        namespaces::{NamespaceState, SharedServices},
+    },
+    data_format::{EngineFeature, search},
+    settings::NodeSettings,
+};
 use audit::Broker;
 use barrier::Barrier;
 use jiff::Timestamp;
@@ -14,15 +22,7 @@ use logical::{Clock, Error, Namespace, Result, View};
 use mount::{NamespaceView, TransactionView, view::translate};
 use sys::{NAMESPACE_RECORDS, NamespaceRecord};
 
-use crate::{
-    active::{
-        cluster_record,
-        namespaces::{NamespaceState, SharedServices},
-    },
-    data_format::{EngineFeature, search},
-    node::control::NodeControl,
-    settings::NodeSettings,
-};
+use crate::node::control::NodeControl;
 
 /// Fails unless a node can load each namespace with its mounts, policies and leases. Stores the
 /// data format and the missing default records, as the first activation would.

@@ -154,7 +154,7 @@ fn crates_inherit_the_lints() {
 fn only_the_pipeline_authorizes_requests() {
     let allowed = [
         "core/base/policy/",
-        "core/requests/node/src/request/pipeline.rs",
+        "core/requests/pipeline/src/serve.rs",
         "core/services/sdk/src/testing/",
         // An import has the keys of the whole storage, and serves no clients.
         "core/program/import/src/target.rs",

@@ -29,7 +29,11 @@ const SAME_LAYER: &[(&str, &[&str])] = &[
     ("offline", &["server", "import"]),
     ("terminal", &["server"]),
     ("api", &["node"]),
-    ("node", &["sys"]),
+    ("node", &["supervision", "backup", "pipeline", "activation", "sys"]),
+    ("supervision", &["backup", "activation", "sys"]),
+    ("backup", &["activation", "sys"]),
+    ("pipeline", &["activation", "sys"]),
+    ("activation", &["sys"]),
     ("access", &["sdk", "jose", "identity"]),
     ("identity", &["sdk", "jose", "otp"]),
     ("otp", &["sdk"]),
@@ -56,6 +60,9 @@ const SAME_LAYER: &[(&str, &[&str])] = &[
 const NOT_FOR_ENGINES: &[&str] =
     &["store", "policy", "engines", "mount", "access", "identity", "audit", "quota", "replication"];
 
+/// What the crates of the node must not use.
+const NOT_FOR_THE_NODE: &[&str] = &["config", "hcl", "plugin-host", "auth"];
+
 /// What the command line must not use.
 const INTERNALS: &[&str] = &["requests", "storage", "barrier", "seal", "plugin-host", "logical"];
 
@@ -65,10 +72,14 @@ const FORBIDDEN: &[(&str, &[&str])] = &[
     ("setup", INTERNALS),
     ("terminal", INTERNALS),
     ("plugin-tools", &["requests", "barrier", "logical"]),
-    ("import", &["api", "node"]),
+    ("import", &["api", "node", "supervision", "backup", "pipeline", "activation"]),
     ("api", &["store", "engines", "mount", "access", "audit"]),
     ("client", &["logical"]),
-    ("node", &["config", "hcl", "plugin-host", "auth"]),
+    ("node", NOT_FOR_THE_NODE),
+    ("supervision", NOT_FOR_THE_NODE),
+    ("backup", NOT_FOR_THE_NODE),
+    ("pipeline", NOT_FOR_THE_NODE),
+    ("activation", NOT_FOR_THE_NODE),
     ("engines", NOT_FOR_ENGINES),
     ("auth", NOT_FOR_ENGINES),
     ("sdk", &["store"]),

@@ -305,6 +305,7 @@ fn settings(machine: Machine) -> NodeSettings {
             cluster_addr: name,
         },
         commit: "",
+        waits: node::Waits::default(),
         backend_types: catalog::backend_types,
         programs: None,
         ttls: SystemTtls { default: month, max: month },

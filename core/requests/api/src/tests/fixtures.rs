@@ -70,6 +70,7 @@ pub(super) async fn node(
     let settings = NodeSettings {
         cluster_name: None,
         commit: "",
+        waits: node::Waits::default(),
         backend_types: catalog::backend_types,
         programs: None,
         identity,

@@ -3,6 +3,15 @@
 
 use std::sync::Arc;
 
+use activation::{
+    active::{self, Active},
+    background::{
+        intents, keyring, namespaces, periodic, presence, stream,
+        workers::{Workers, start, with},
+    },
+    errors::{seal_error, unfinished_restore},
+};
+use backup::{schedules, stage};
 use barrier::{
     Barrier, Claim,
     Error::{NotInitialized, WrongRootKey},
@@ -11,24 +20,19 @@ use crypto::Secret;
 use ha::LeaderLease;
 use logical::{Error, Result};
 use mount::view::translate;
-
-use crate::{
-    Node,
-    active::{self, Active},
-    background::{
-        intents, keyring, namespaces, periodic, presence, stream,
-        workers::{Workers, start, with},
-    },
+use supervision::{
     cluster::{autopilot, known_nodes, leader, lock_cluster},
-    errors::{seal_error, unfinished_restore},
     facts::{
         HoldFlag,
         state::{Activation, LeadershipCommand, SealedBy, State, Unsealed},
     },
+};
+
+use crate::{
+    Node,
     lifecycle::{checks, hold, read_ahead, reopen, seals},
     node::control::NodeControl,
     roles,
-    snapshots::{schedules, stage},
 };
 
 impl Node {
@@ -84,7 +88,7 @@ impl Node {
         hold::begin(&self.facts, &self.archives, &active).await?;
         Box::pin(active.load_format(&self.facts.storage)).await?;
         active.namespaces.shared.active.get_or_init(|| Arc::downgrade(&active));
-        crate::performance::start(&active).await?;
+        activation::performance::start(&active).await?;
         roles::begin::complete(&active, &self.replication.links(&active)).await?;
         if let Some(key) = unsealed.seal_key() {
             if !has_seal_key(&active.barrier, &key).await? {
@@ -147,7 +151,7 @@ impl Node {
             start(active, "watching the stream of commits", stream::watch),
             start(active, "deleting old records of the commit log", stream::trim),
             start(active, "the hold on work", with(node, hold::run)),
-            start(active, "finding the data format", crate::data_format::search::run),
+            start(active, "finding the data format", activation::data_format::search::run),
             start(active, "keyring maintenance", keyring::run),
             start(active, "updating the seals", with(node, seals::run)),
             start(active, "metrics of replication", with(node, roles::status_worker::run)),

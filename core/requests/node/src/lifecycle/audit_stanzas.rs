@@ -2,14 +2,12 @@
 
 use std::sync::Arc;
 
+use activation::active::{Active, served_view};
 use audit::DeclaredDevice;
 use futures_util::future::BoxFuture;
 use logical::{Error, Result};
 
-use crate::{
-    Node,
-    active::{Active, served_view},
-};
+use crate::Node;
 
 impl Node {
     /// Replaces the audit devices that the configuration declares. An active node uses them at once,

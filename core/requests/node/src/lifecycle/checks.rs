@@ -4,17 +4,15 @@
 
 use std::sync::Arc;
 
-use tokio::task::JoinHandle;
-
-use crate::{
-    Node,
-    active::Active,
-    background::usage,
+use activation::{active::Active, background::usage};
+use supervision::{
     facts::state::Unsealed,
     health::{self, issuers, rollback, seals, successor},
     readiness::rounds,
-    roles::relay,
 };
+use tokio::task::JoinHandle;
+
+use crate::{Node, roles::relay};
 
 /// Starts the checks that run until the node is sealed.
 pub(super) fn start_while_unsealed(node: &Node, unsealed: Arc<Unsealed>) {

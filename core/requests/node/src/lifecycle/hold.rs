@@ -6,6 +6,17 @@ use std::{
     time::Duration,
 };
 
+use activation::{
+    active::{
+        Active,
+        hold::{Reasons, Restored, Succession},
+    },
+    background::workers::StepResult,
+};
+use backup::{
+    Archives,
+    copy::{COPY_ID, HOLD_MARKER},
+};
 use barrier::Barrier;
 use futures_util::future::try_join_all;
 use jiff::Timestamp;
@@ -15,21 +26,10 @@ use replication::{
     Kind, Role,
     link::{Answer, Links},
 };
+use supervision::facts::{Facts, HoldFlag};
 use tokio::time::{Instant, sleep};
 
-use crate::{
-    Node,
-    active::{
-        Active,
-        hold::{Reasons, Restored, Succession},
-    },
-    background::workers::StepResult,
-    facts::{Facts, HoldFlag},
-    snapshots::{
-        Archives,
-        copy::{COPY_ID, HOLD_MARKER},
-    },
-};
+use crate::Node;
 
 /// Storage key of the time of the last release. It ends the flag on the other nodes too.
 const RELEASED: &str = "core/hold-released";
@@ -46,11 +46,9 @@ const ASKING_PAUSE: Duration = Duration::from_millis(250);
 /// Pause between two questions after the first has shown another primary.
 const WATCHING_PAUSE: Duration = Duration::from_secs(2);
 
-impl HoldFlag {
-    /// Reports whether the content of [`RELEASED`] ends this flag.
-    fn is_released(self, stored: &[u8], now: Timestamp) -> bool {
-        serde_json::from_slice::<Timestamp>(stored).is_ok_and(|it| (self.since..=now).contains(&it))
-    }
+/// Reports whether the content of [`RELEASED`] ends this flag.
+fn is_released(flag: HoldFlag, stored: &[u8], now: Timestamp) -> bool {
+    serde_json::from_slice::<Timestamp>(stored).is_ok_and(|it| (flag.since..=now).contains(&it))
 }
 
 /// Finds the reasons for a hold, before an activation does any work.
@@ -92,7 +90,7 @@ async fn has_hold_flag(facts: &Facts, active: &Active) -> Result<bool> {
     }
     let stored = TransactionView(&active.begin()).get(RELEASED).await;
     let stored = Error::unless_damaged(stored)?.flatten();
-    let applies = !stored.is_some_and(|it| flag.is_released(&it, facts.clock.now()));
+    let applies = !stored.is_some_and(|it| is_released(flag, &it, facts.clock.now()));
     *facts.hold_flag.lock() = applies.then_some(HoldFlag { has_served: !is_secondary, ..flag });
     Ok(applies)
 }
@@ -102,7 +100,7 @@ async fn has_hold_flag(facts: &Facts, active: &Active) -> Result<bool> {
 pub(crate) async fn follow_release(facts: &Facts, barrier: &Barrier) {
     let Some(flag) = *facts.hold_flag.lock() else { return };
     if let Ok(Some(stored)) = barrier.get(RELEASED).await
-        && flag.is_released(&stored, facts.clock.now())
+        && is_released(flag, &stored, facts.clock.now())
     {
         *facts.hold_flag.lock() = None;
     }

@@ -2,6 +2,12 @@
 
 use std::{sync::Arc, time::Duration};
 
+use activation::{
+    active::{ACTIVATION, Active},
+    errors::{barrier_error, seal_error},
+    status::{InitRequest, InitResult, InitStatus},
+    storage_calls::{op, storage_error},
+};
 use barrier::{Barrier, Claim};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use crypto::PgpKey;
@@ -10,20 +16,18 @@ use ha::{HeldLock, LeaderLease};
 use logical::{Error, Reason, Result};
 use plugin_api::{Check, Membership, Secret};
 use seal::{InitParams, SplitRequest};
-use tokio::time::timeout;
-
-use crate::{
-    ClusterContact, Node,
-    active::{ACTIVATION, Active},
+use supervision::{
     cluster::witness,
-    errors::{barrier_error, seal_error},
     facts::{
         state::{SealedBy, State, Unsealed},
         transition::Transition,
     },
+};
+use tokio::time::timeout;
+
+use crate::{
+    ClusterContact, Node,
     node::{cleanup::Cleanup, stored},
-    status::{InitRequest, InitResult, InitStatus},
-    storage_calls::{op, storage_error},
 };
 
 /// Time limit of the request that asks whether another node is initialized.

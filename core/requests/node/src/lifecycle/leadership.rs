@@ -7,23 +7,24 @@ use std::{
     time::{Duration, Instant},
 };
 
+use activation::{
+    errors::{barrier_error, explain_damage, lock_error, unfinished_restore},
+    metrics,
+    storage_calls::{STORAGE_TIMEOUT, storage_error},
+};
 use ha::{HeldLock, LockLoss};
 use logical::{Error, Result};
 use storage::bugs::{Bug, is_planted};
-use tokio::time::{sleep, timeout};
-
-use crate::{
-    Node,
+use supervision::{
     cluster::lock_cluster,
-    errors::{barrier_error, explain_damage, lock_error, unfinished_restore},
     facts::{
         state::{LeadershipCommand, Unsealed},
         transition::Transition,
     },
-    lifecycle::checks,
-    metrics,
-    storage_calls::{STORAGE_TIMEOUT, storage_error},
 };
+use tokio::time::{sleep, timeout};
+
+use crate::{Node, lifecycle::checks};
 
 /// Maximum duration of one attempt to acquire the HA lock.
 const LOCK_WAIT: Duration = Duration::from_secs(30);

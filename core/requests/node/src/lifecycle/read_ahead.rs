@@ -2,11 +2,10 @@
 
 use std::pin::pin;
 
+use activation::storage_calls::op;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use plugin_api::Storage;
 use storage::Cache;
-
-use crate::storage_calls::op;
 
 /// Number of concurrent reads. Each may need its own connection to the storage backend.
 const READS_MAX: usize = 8;

@@ -1,21 +1,21 @@
 //! Replacement of an activation whose in-memory state is no longer reliable (see
-//! [`gate`](crate::active::gate)).
+//! [`gate`](activation::active::gate)).
 
 use std::sync::{Arc, Weak};
 
-use barrier::Claim;
-use logical::{Error, Result};
-
-use crate::{
-    HealthState, Node,
+use activation::{
     active::{Active, gate::Invalidation},
     background::workers::StepResult,
     errors::is_deposed,
-    facts::{
-        state::{Activation, LeadershipCommand, SealedBy, State},
-        transition::Transition,
-    },
 };
+use barrier::Claim;
+use logical::{Error, Result};
+use supervision::facts::{
+    state::{Activation, LeadershipCommand, SealedBy, State},
+    transition::Transition,
+};
+
+use crate::{HealthState, Node};
 
 /// Reloads the node's state in memory as soon as it is unreliable, even if no request arrives.
 pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepResult> {

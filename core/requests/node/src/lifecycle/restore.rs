@@ -2,25 +2,25 @@
 
 use std::{fs::File, sync::Arc};
 
+use activation::{
+    active::{Active, gate::Invalidation},
+    background::presence,
+    errors::no_longer_active,
+    storage_calls::{op, storage_error},
+};
+use backup::{
+    archive::ArchiveEntries,
+    kept::Kept,
+    stage::{self, Stage, not_restored},
+    transfer_op, undo,
+};
 use logical::{Error, Response, Result};
 use mount::translate;
 use plugin_api::{ClusteredStorage, ErrorKind};
 use replication::Kind;
+use supervision::facts::state::State;
 
-use crate::{
-    HealthState, Node,
-    active::{Active, gate::Invalidation},
-    background::presence,
-    errors::no_longer_active,
-    facts::state::State,
-    snapshots::{
-        archive::ArchiveEntries,
-        kept::Kept,
-        stage::{self, Stage, not_restored},
-        transfer_op, undo,
-    },
-    storage_calls::{op, storage_error},
-};
+use crate::{HealthState, Node};
 
 /// Disk space that a restore needs, as a multiple of its archive: for the log or the staged copy, for
 /// the new entries, and for an edited archive.

@@ -9,14 +9,13 @@ use std::{
     time::Duration,
 };
 
+use activation::{active::Active, background::workers::StepResult, errors::seal_error};
+use backup::schedules::Schedules;
 use logical::Result;
 use seal::{AutoSeal, ConfiguredSeal, KeyChange, NextStep, SHAMIR, SealName};
 use tokio::time::timeout;
 
-use crate::{
-    Node, active::Active, background::workers::StepResult, errors::seal_error,
-    snapshots::schedules::Schedules,
-};
+use crate::Node;
 
 /// Time between two checks whether a KMS has a new version of its key.
 const PERIOD: Duration = Duration::from_secs(3600);

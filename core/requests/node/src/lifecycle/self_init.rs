@@ -14,25 +14,24 @@ use std::{
     time::Duration,
 };
 
+use activation::{
+    active::Active,
+    errors::{barrier_error, seal_error},
+};
 use async_trait::async_trait;
 use futures_util::future::BoxFuture;
 use ha::{HeldLock, LeaderLease};
 use logical::{
     Code, Data, Error, Flag, Namespace, Operation, Peer, Reason, Request, Response, Result,
 };
+use pipeline::serve;
 use plugin_api::Secret;
+use supervision::facts::transition::Transition;
 use tokio::time::sleep;
 
 pub use self::founder::FounderRule;
 use super::init::{InitialState, SHARED, lost_lock, params};
-use crate::{
-    InitRequest, Node,
-    active::Active,
-    errors::{barrier_error, seal_error},
-    facts::transition::Transition,
-    node::cleanup::Cleanup,
-    request::pipeline,
-};
+use crate::{InitRequest, Node, node::cleanup::Cleanup};
 
 /// Time between two looks at the state of this node while it waits for the HA lock.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -86,7 +85,7 @@ impl InitSession<'_> {
             if request.operation.writes() && sys::has_flag(&request.path, Flag::ChangesRole) {
                 return Err(too_early());
             }
-            let response = pipeline::serve(self.active, request).await?;
+            let response = serve::serve(self.active, request).await?;
             if response.then.is_some() { Err(too_early()) } else { Ok(*response) }
         })
     }

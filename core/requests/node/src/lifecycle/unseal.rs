@@ -5,24 +5,26 @@ use std::{
     time::{Duration, Instant},
 };
 
+use activation::{
+    active,
+    background::presence,
+    errors::{barrier_error, removed, seal_error, unfinished_restore},
+    status::{NodeSealStatus, UnsealRequest},
+};
+use backup::replace;
 use barrier::Barrier;
 use futures_util::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
 use logical::{Error, Result};
 use seal::{SealName, UnsealOutcome};
-
-use crate::{
-    Node, active,
-    background::presence,
+use supervision::{
     cluster::{join::JoinOutcome, witness},
-    errors::{barrier_error, removed, seal_error, unfinished_restore},
     facts::{
         state::{LeadershipCommand, SealedBy, State, Unsealed},
         transition::Transition,
     },
-    lifecycle::activation::has_seal_key,
-    snapshots::replace,
-    status::{NodeSealStatus, UnsealRequest},
 };
+
+use crate::{Node, lifecycle::activation::has_seal_key};
 
 /// Maximum time that sealing waits for the encryption counter to be stored.
 const COUNTER_TIMEOUT: Duration = Duration::from_secs(5);

@@ -2,21 +2,19 @@
 
 use std::{net::IpAddr, sync::Arc};
 
+use activation::active::{Active, namespaces::NamespaceState};
 use audit::{AuditedRequest, AuditedResult, Permission};
 use futures_util::future::BoxFuture;
 use logical::{Code, Error, Namespace, Operation, PathAuth, Request, Result};
 use mount::TransactionView;
+use pipeline::{
+    locate::{self, counted_path},
+    quota_repair, role,
+};
 use quota::{Kind, Place, RateDecision};
 use sys::Cors;
 
-use crate::{
-    Node,
-    active::{Active, namespaces::NamespaceState},
-    request::{
-        locate::{self, counted_path},
-        quota_repair, role,
-    },
-};
+use crate::Node;
 
 /// A request whose body is not parsed yet.
 #[derive(Clone, Copy)]

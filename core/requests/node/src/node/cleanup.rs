@@ -10,14 +10,13 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use barrier::Transaction;
-use plugin_api::{Bytes, Check, Error, ErrorKind, Result, Storage, Version, Write};
-use storage::{Foreign, KeyScan};
-
-use crate::{
+use activation::{
     active::ACTIVATION,
     storage_calls::{op, storage_error},
 };
+use barrier::Transaction;
+use plugin_api::{Bytes, Check, Error, ErrorKind, Result, Storage, Version, Write};
+use storage::{Foreign, KeyScan};
 
 const KEYRING: &str = "core/keyring";
 /// Storage key of the marker of an unfinished initialization. Its value is a random ID and the list

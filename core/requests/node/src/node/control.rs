@@ -6,6 +6,7 @@ mod storage_cluster;
 
 use std::sync::{Arc, Weak};
 
+use activation::active::{Active, namespaces::NamespaceState};
 use async_trait::async_trait;
 use logical::{Code, Data, Error, Namespace, Raw, Result, View};
 use mount::MountTable;
@@ -13,19 +14,17 @@ use outlined::outlined;
 use plugin_api::{Candidate, NodeIdentity, Storage};
 use replication::Mode;
 use serde_json::Value;
+use supervision::{
+    cluster::{admission, connectivity, known_nodes, leader},
+    readiness::standbys,
+    verify,
+};
 use sys::{
     Connectivity, Control, Fault, HaNode, InstalledVersion, LogControl, MetricsFormat, PeerAccess,
     SealAccess, Snapshots, StorageCluster,
 };
 
-use crate::{
-    Node,
-    active::{Active, namespaces::NamespaceState},
-    cluster::{admission, connectivity, known_nodes, leader},
-    lifecycle::hold,
-    readiness::standbys,
-    verify,
-};
+use crate::{Node, lifecycle::hold};
 
 /// Implements [`Control`] with a weak reference, because the node owns the `sys/` backend.
 pub(crate) struct NodeControl {
@@ -164,7 +163,7 @@ impl Control for NodeControl {
         let Some(node) = self.node.upgrade() else { return Vec::new() };
         let mut all = (node.facts.settings.plugins)();
         if let Some(active) = node.facts.state.load().active() {
-            all.extend(crate::health::plugins::status(active));
+            all.extend(supervision::health::plugins::status(active));
         }
         all
     }

@@ -1,6 +1,8 @@
 //! Describes the state of a node for an operator who looks for a fault.
 
-use crate::{Node, cluster::leader, health};
+use supervision::{cluster::leader, health};
+
+use crate::Node;
 
 impl Node {
     /// Returns lines that describe the node, its seals, its audit devices and its cluster. They

@@ -5,9 +5,10 @@ use std::sync::{
     atomic::{AtomicBool, Ordering},
 };
 
+use activation::active::Active;
 use parking_lot::Mutex;
 
-use crate::{active::Active, node::cleanup::Cleanup};
+use crate::node::cleanup::Cleanup;
 
 /// What a node remembers during an initialization, and between two attempts.
 #[derive(Default)]

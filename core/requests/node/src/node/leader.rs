@@ -2,20 +2,21 @@
 
 use std::time::Duration;
 
+use activation::{
+    active::LEADER,
+    errors::removed,
+    status::{ActiveNode, Leader},
+};
 use futures_util::future::BoxFuture;
 use logical::{Error, Result};
 use mount::view::translate;
+use supervision::{
+    cluster::leader::Record,
+    facts::state::{State, Unsealed},
+};
 use tokio::time::timeout;
 
-use crate::{
-    Node,
-    active::LEADER,
-    cluster::leader::Record,
-    errors::removed,
-    facts::state::{State, Unsealed},
-    lifecycle::hold,
-    status::{ActiveNode, Leader},
-};
+use crate::{Node, lifecycle::hold};
 
 /// Time after which a standby whose storage does not respond reports that it knows no active node.
 /// A Raft leader that has lost its majority answers no reads.

@@ -3,20 +3,18 @@
 use std::{sync::Arc, time::Duration};
 
 use ::cluster::ClusterSecret;
+use activation::errors::removed;
 use futures_util::future::BoxFuture;
 use logical::{Error, Result};
 use plugin_api::Progress;
+use supervision::cluster::{
+    connections::{self, UnsealedPeriod},
+    connectivity::{self, LocalConnectivity, join_targets},
+    leader, lock_cluster, metrics, monitor,
+};
 use sys::HaNode;
 
-use crate::{
-    JoinRequest, JoinResult, Node,
-    cluster::{
-        connections::{self, UnsealedPeriod},
-        connectivity::{self, LocalConnectivity, join_targets},
-        leader, lock_cluster, metrics, monitor,
-    },
-    errors::removed,
-};
+use crate::{JoinRequest, JoinResult, Node};
 
 /// Member of a join request with the address of a node of the cluster.
 const LEADER_ADDRESS: &str = "leader_api_addr";

@@ -5,15 +5,13 @@ use std::{
     time::{Duration, Instant},
 };
 
+use activation::background::presence;
 use plugin_api::ErrorKind;
+use supervision::health::{self, NO_RENEWAL};
 use sys::{Condition, Fault, HaNode};
 use tokio::sync::Notify;
 
-use crate::{
-    Health, Node,
-    background::presence,
-    health::{self, NO_RENEWAL},
-};
+use crate::{Health, Node};
 
 impl Node {
     /// Replaces the conditions of this node that the check `source` has found.

@@ -2,24 +2,24 @@
 
 use std::time::Duration;
 
+use activation::{
+    errors::{barrier_error, seal_error},
+    settings::NodeSettings,
+    storage_calls::op,
+};
+use backup::replace;
 use barrier::{Barrier, Store};
 use ha::Lock;
 use plugin_api::{Membership, Storage};
 use seal::Protection;
 use storage::Cache;
+use supervision::facts::{
+    Facts,
+    state::{SealedBy, State},
+};
 use tokio::time::{Instant, sleep};
 
 use super::{StartError, cleanup::Cleanup};
-use crate::{
-    errors::{barrier_error, seal_error},
-    facts::{
-        Facts,
-        state::{SealedBy, State},
-    },
-    settings::NodeSettings,
-    snapshots::replace,
-    storage_calls::op,
-};
 
 /// Time between two attempts to read the state.
 const PERIOD: Duration = Duration::from_secs(1);

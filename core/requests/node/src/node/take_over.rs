@@ -10,26 +10,25 @@ use std::{
     time::{Duration, Instant},
 };
 
+use activation::{
+    active::{self, Active},
+    errors::{barrier_error, lock_error, removed},
+    storage_calls::{STORAGE_TIMEOUT, member_error, op, storage_error},
+};
 use barrier::{Barrier, Store};
 use futures_util::future::BoxFuture;
 use ha::Lock;
 use logical::{Code, Error, Flag, Request, Response, Result};
+use pipeline::serve;
 use plugin_api::{Op, Storage};
+use supervision::facts::state::Unsealed;
 use sys::TakeOver;
 use tokio::{
     sync::MutexGuard,
     time::{sleep, timeout},
 };
 
-use crate::{
-    HealthState, Node,
-    active::{self, Active},
-    errors::{barrier_error, lock_error, removed},
-    facts::state::Unsealed,
-    node::control::NodeControl,
-    request::pipeline,
-    storage_calls::{STORAGE_TIMEOUT, member_error, op, storage_error},
-};
+use crate::{HealthState, Node, node::control::NodeControl};
 
 /// Deadline of each step in the storage. A step may wait for two of the longest leases.
 const STEP_MAX: Duration = Duration::from_secs(30);
@@ -123,7 +122,7 @@ impl Node {
         let active =
             Active::start(barrier, claim, lease, &self.facts.settings, &audit, control, clock)
                 .await?;
-        let response = pipeline::serve(&active, request).await;
+        let response = serve::serve(&active, request).await;
         active.namespaces.close();
         response.map(|it| *it)
     }

@@ -5,13 +5,12 @@ use std::{sync::Arc, time::Duration};
 use arc_swap::ArcSwap;
 use logical::Result;
 use mount::view::translate;
+use supervision::facts::transition::CurrentState;
 use sys::UiHeaders;
 use tokio::{
     sync::Mutex,
     time::{Instant, timeout},
 };
-
-use crate::facts::transition::CurrentState;
 
 /// Time for which a node uses the headers without another read. Requests for the web UI need no
 /// token, so each of them must not cause a read of the storage.

@@ -7,12 +7,19 @@ use std::{
     time::Duration,
 };
 
+use activation::{
+    active::{Active, gate::Invalidation},
+    background::namespaces,
+    performance,
+    transfers::log_of,
+};
 use async_trait::async_trait;
 use barrier::Transaction;
 use jiff::Timestamp;
 use logical::{Error, Memo, Result, View};
 use mount::{MountClass, TransactionView};
 use outlined::outlined;
+use pipeline::pause::{Pause, RequestLock};
 use replication::{
     Kind, Mode, Phase, Role, Unfinished,
     link::{IssuedToken, Links, TokenRequest, parse_address},
@@ -23,15 +30,7 @@ use sys::{
 use tokio::time::timeout;
 
 use super::{begin::failed, status};
-use crate::{
-    Node,
-    active::{Active, gate::Invalidation},
-    background::namespaces,
-    node::control::NodeControl,
-    performance,
-    request::pause::{Pause, RequestLock},
-    transfers::log_of,
-};
+use crate::{Node, node::control::NodeControl};
 
 /// Time for which a planned switch waits until the successor has the commits so far.
 const CATCH_UP_MAX: Duration = Duration::from_secs(10);

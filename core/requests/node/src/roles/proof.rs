@@ -3,18 +3,17 @@
 use std::{collections::HashMap, sync::Arc};
 
 use access::BatchKeys;
+use activation::active::{
+    Active,
+    namespaces::{NamespaceState, SharedServices},
+};
 use logical::{Error, Namespace, Result, View};
 use mount::{NamespaceView, TransactionView, translate};
-use sys::{NamespaceRecord, PathFilters};
-
-use crate::{
-    active::{
-        Active,
-        namespaces::{NamespaceState, SharedServices},
-    },
+use supervision::{
     facts::Facts,
     health::{seals::SealProofs, successor::test_audit_devices},
 };
+use sys::{NamespaceRecord, PathFilters};
 
 /// Writes to the audit devices that this secondary would have as the primary, proves a seal, and loads
 /// all namespaces and mounts. Stores nothing.

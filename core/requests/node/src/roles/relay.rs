@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use activation::active::Active;
 use cluster::Stream;
 use futures_util::future::BoxFuture;
 use health_checks::{Next, repeat};
@@ -14,7 +15,7 @@ use logical::Result;
 use replication::link::RelayPermit;
 use tokio::time::{Instant, timeout};
 
-use crate::{Node, active::Active};
+use crate::Node;
 
 /// Time between two tests of the connection to the primary.
 const TEST_PERIOD: Duration = Duration::from_secs(2);

@@ -1,5 +1,10 @@
 //! The status of replication: combines the role, the links and the progress of the data.
 
+use activation::{
+    active::Active,
+    errors::no_longer_active,
+    transfers::{log_of, read_only},
+};
 use barrier::{CommitLog, Position};
 use futures_util::future::BoxFuture;
 use logical::Result;
@@ -7,22 +12,17 @@ use replication::{
     Compared, ComparisonState, Kind, Mode, Phase, Status,
     link::{self, DifferenceKind, LinkStatus, Links, Profile},
 };
+use supervision::readiness::{
+    compare::{Candidate, compare},
+    size,
+};
 use sys::{
     ComparisonStatus, CopyStatus, Following, Readiness, ReadinessState, RemoteCluster,
     ReplicationDetails, ReplicationLag, ReplicationProblem, ReplicationStatus, SecondaryStatus,
 };
 
 use super::begin::failed;
-use crate::{
-    Replication,
-    active::Active,
-    errors::no_longer_active,
-    readiness::{
-        compare::{Candidate, compare},
-        size,
-    },
-    transfers::{log_of, read_only},
-};
+use crate::Replication;
 
 impl Replication {
     /// Returns the status of one kind of replication. Fails if this node is not active.

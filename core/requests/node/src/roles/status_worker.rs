@@ -5,13 +5,13 @@ use std::{
     time::Duration,
 };
 
+use activation::{active::Active, background::workers::StepResult};
 use logical::Result;
 use replication::Kind;
+use supervision::replication_metrics::ReplicationMetrics;
 use tokio::time::sleep;
 
-use crate::{
-    Node, active::Active, background::workers::StepResult, replication_metrics::ReplicationMetrics,
-};
+use crate::Node;
 
 /// Time between two readings of the status.
 const INTERVAL: Duration = Duration::from_secs(2);

@@ -5,19 +5,18 @@ use std::{
     time::Duration,
 };
 
+use activation::{
+    active::Active,
+    background::workers::{StepResult, start, with},
+    transfers::log_of,
+};
 use logical::Result;
 use replication::{Kind, Receiver};
 use sys::ReplicationCommand;
 use tokio::{task::JoinHandle, time::sleep};
 
 use super::{begin::take_schedules, commands::Command};
-use crate::{
-    Node,
-    active::Active,
-    background::workers::{StepResult, start, with},
-    links,
-    transfers::log_of,
-};
+use crate::{Node, links};
 
 /// Time between two decisions which log records the secondaries still need.
 const RELEASE_PERIOD: Duration = Duration::from_secs(1);

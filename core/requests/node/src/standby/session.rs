@@ -10,6 +10,14 @@ use std::{
     time::Duration,
 };
 
+use activation::{
+    active::{
+        Active,
+        read_state::{Commits, Confirmation, ReadState, keys},
+    },
+    errors::lock_error,
+    storage_calls::STORAGE_TIMEOUT,
+};
 use audit::Broker;
 use backoff::Backoff;
 use barrier::{ChangedKeys, Cursor};
@@ -20,6 +28,7 @@ use mount::TransactionView;
 use plugin_api::Storage;
 use replication::Roles;
 use storage::Cache;
+use supervision::facts::state::Unsealed;
 use tokio::time::{sleep, timeout};
 
 use super::{
@@ -27,17 +36,7 @@ use super::{
     problem::Problem,
     validation::{Answer, Comparable, Question},
 };
-use crate::{
-    Node,
-    active::{
-        Active,
-        read_state::{Commits, Confirmation, ReadState, keys},
-    },
-    errors::lock_error,
-    facts::state::Unsealed,
-    node::control::NodeControl,
-    storage_calls::STORAGE_TIMEOUT,
-};
+use crate::{Node, node::control::NodeControl};
 
 /// Time between two calls while no request waits for one.
 const IDLE_PERIOD: Duration = Duration::from_millis(100);

@@ -1,14 +1,14 @@
 //! The call with which a standby asks the active node for the keys of its latest commits. The
 //! messages are JSON, and only nodes of the same version exchange them.
 
+use activation::{errors::no_longer_active, settings::NodeSettings};
 use barrier::{ChangedKeys, Cursor};
 use bytes::Bytes;
 use jiff::Timestamp;
 use logical::{Code, Error, Result};
 use mount::translate;
 use serde::{Deserialize, Serialize};
-
-use crate::{errors::no_longer_active, facts::Facts, settings::NodeSettings};
+use supervision::facts::Facts;
 
 #[derive(Deserialize, Serialize)]
 pub(super) struct Question {

@@ -10,6 +10,7 @@ use std::{
     sync::Arc,
 };
 
+use activation::active::ACTIVATION;
 use barrier::{
     Class::{self, Local, Private, Shared},
     CommitLog, LogOptions, StreamOptions,
@@ -19,10 +20,7 @@ use mount::keys::{KeyClasses, known_rule};
 use serde_json::json;
 use storage::KeyScan;
 
-use crate::{
-    active::ACTIVATION,
-    tests::server::{Server, TestRequest},
-};
+use crate::tests::server::{Server, TestRequest};
 
 /// Uses the features that store something, in the namespace with this path.
 async fn use_features(server: &Server, namespace: &str) {

@@ -8,17 +8,19 @@ use std::{
     time::Duration,
 };
 
+use activation::{
+    active::{gate::Invalidation, known_nodes::KnownNode},
+    storage_calls::op,
+};
 use async_trait::async_trait;
 use logical::Code;
 use plugin_api::{Error, ErrorKind, HaLock, Op, Result, Storage};
 use serde_json::json;
 use storage::InmemLock;
+use supervision::cluster::known_nodes;
 
 use crate::{
     Fault, HealthState, Leader, Lock,
-    active::{gate::Invalidation, known_nodes::KnownNode},
-    cluster::known_nodes,
-    storage_calls::op,
     tests::{
         READ, WRITE,
         database::{Database, create_user},

@@ -2,15 +2,16 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use activation::storage_calls::op;
 use bytes::Bytes;
 use logical::{Code, Operation, Result};
 use plugin_api::Storage;
 use serde_json::{Value, json};
 use storage::{EntryScan, InmemLock};
+use supervision::health;
 
 use crate::{
-    Fault, HealthState, Lock, health,
-    storage_calls::op,
+    Fault, HealthState, Lock,
     tests::{
         READ, WRITE,
         server::{FlakyStorage, Server, TestRequest},

@@ -1,13 +1,11 @@
 //! The gate for features that older releases would misread. Heartbeats simulate the older standbys.
 
+use activation::active::cluster_record;
 use replication::{Kind, link::DATA_FORMAT};
 use serde_json::{Value, json};
 use sys::HaNode;
 
-use crate::{
-    active::cluster_record,
-    tests::site::{Site, until},
-};
+use crate::tests::site::{Site, until};
 
 const ENFORCEMENT: &str = "identity/mfa/login-enforcement/all";
 

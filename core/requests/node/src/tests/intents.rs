@@ -3,15 +3,12 @@
 
 use std::time::Duration;
 
+use activation::{active::intent_queue::OpenIntent, background::work::Work};
 use logical::{INTENTS, Operation};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use crate::{
-    active::intent_queue::OpenIntent,
-    background::work::Work,
-    tests::server::{Server, TestRequest},
-};
+use crate::tests::server::{Server, TestRequest};
 
 /// The limit of etcd on operations per batch.
 const BATCH_MAX: usize = 128;

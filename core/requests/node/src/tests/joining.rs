@@ -326,7 +326,7 @@ async fn challenges_do_not_use_the_seals_for_a_while_after_a_failure() {
     let (first, _) = setup.first_node().await;
     let (_, provider) = first.facts.protection.providers().remove(0);
     first.facts.protection.configure(Vec::new());
-    let challenge = || crate::cluster::admission::challenge(&first.facts, "b", "");
+    let challenge = || supervision::cluster::admission::challenge(&first.facts, "b", "");
     assert!(challenge().await.is_err());
     first.facts.protection.configure(vec![ConfiguredSeal::auto(provider)]);
     assert_eq!(challenge().await.err().unwrap().code, Code::Unavailable);

@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use activation::background::keyring;
 use async_trait::async_trait;
 use crypto::Secret;
 use logical::Operation;
@@ -17,7 +18,6 @@ use serde_json::json;
 
 use crate::{
     HealthState, InitRequest,
-    background::keyring,
     tests::server::{FlakyStorage, Server, TestRequest},
 };
 

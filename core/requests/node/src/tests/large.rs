@@ -3,6 +3,7 @@
 use std::{future::poll_fn, pin::pin, sync::Arc, time::Duration};
 
 use access::{LoginContext, TtlLimits};
+use activation::background::leases::{expire_leases, read_leases};
 use bytes::Bytes;
 use jiff::Timestamp;
 use logical::{Login, Operation, View};
@@ -14,7 +15,6 @@ use tokio::task::{coop::has_budget_remaining, yield_now};
 
 use crate::{
     Node,
-    background::leases::{expire_leases, read_leases},
     tests::server::{Server, TestRequest},
 };
 

@@ -9,6 +9,7 @@ use std::{
 };
 
 use access::{LoginContext, TtlLimits};
+use activation::{active::gate::Invalidation, background::leases::find_leases};
 use async_trait::async_trait;
 use jiff::Timestamp;
 use logical::{Login, Operation};
@@ -21,8 +22,6 @@ use storage::{Cache, CacheOptions, Inmem};
 
 use crate::{
     Node,
-    active::gate::Invalidation,
-    background::leases::find_leases,
     tests::server::{Server, TestRequest},
 };
 

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use activation::storage_calls::op;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use crypto::Secret;
 use logical::{Code, Operation};
@@ -12,7 +13,6 @@ use storage::InmemLock;
 
 use crate::{
     HealthState, Lock, Node, UnsealRequest,
-    storage_calls::op,
     tests::{
         READ, WRITE,
         server::{Server, TestRequest},

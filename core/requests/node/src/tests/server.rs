@@ -1,7 +1,8 @@
 //! A test server: an unsealed node on a storage with injected faults.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
+use activation::active::{Active, namespaces::NamespaceState};
 use audit::DeclaredDevice;
 use bytes::Bytes;
 use crypto::Secret;
@@ -13,15 +14,23 @@ use plugin_api::{Op, Storage};
 use seal::Protection;
 use serde_json::{Value, json};
 use storage::{Cache, CacheOptions};
+use supervision::facts::state::State;
 
-pub(super) use super::flaky::FlakyStorage;
 use crate::{
     DeviceRestrictions, InitRequest, JoinSettings, Lock, Node, NodeAddresses, NodeComponents,
-    NodeSealStatus, NodeSettings, SysSettings, SystemTtls, UnsealRequest,
-    active::{Active, namespaces::NamespaceState},
-    facts::state::State,
-    tests::topology::Standby,
+    NodeSealStatus, NodeSettings, SysSettings, SystemTtls, UnsealRequest, tests::topology::Standby,
 };
+/// Waits that a test runs into are short. The others are long, so that tests pass on a busy machine.
+pub(super) const WAITS: crate::Waits = crate::Waits {
+    change_set: Duration::from_secs(120),
+    primary_commit: Duration::from_secs(120),
+    dr_secondaries: Duration::from_secs(3),
+    late_call: Duration::from_secs(3),
+    lease_call: |kind| Duration::from_secs(if kind == "simulated-database" { 3 } else { 30 }),
+    revocation_warning: Duration::from_millis(500),
+};
+
+pub(super) use super::flaky::FlakyStorage;
 
 const MONTH: std::time::Duration = std::time::Duration::from_secs(2_764_800);
 
@@ -111,6 +120,7 @@ impl Server {
             cluster_name: None,
             identity: NodeAddresses::default(),
             commit: "",
+            waits: WAITS,
             backend_types: super::backend_types,
             programs: None,
             ttls: SystemTtls { default: MONTH, max: MONTH },

@@ -117,10 +117,11 @@ impl Site {
     /// Ends the node and its links. Nothing reaches the storage any more.
     pub(super) async fn kill(&self) {
         self.links.send_replace(None);
-        if let Some(state) = self.node.become_sealed(crate::facts::state::SealedBy::Operator) {
+        if let Some(state) = self.node.become_sealed(supervision::facts::state::SealedBy::Operator)
+        {
             let unsealed = state.unsealed().unwrap();
             unsealed.barrier.seal();
-            unsealed.send(crate::facts::state::LeadershipCommand::Stop);
+            unsealed.send(supervision::facts::state::LeadershipCommand::Stop);
             unsealed.release_lock().await;
         }
         self.connection.cut().await;

@@ -6,6 +6,7 @@ mod recover;
 use std::{fs::File, io::Write, sync::Arc};
 
 use async_trait::async_trait;
+use backup::schedules;
 use crypto::Secret;
 use logical::{Code, Namespace, Operation, Peer, Request, Response, Result, Upload};
 use plugin_api::Storage;
@@ -20,7 +21,6 @@ use testkit::poll::until_true as until;
 
 use crate::{
     HealthState, InitRequest, Lock, Node, UnsealRequest,
-    snapshots::schedules,
     tests::{
         READ, WRITE,
         replica::{Replica, TestCluster},
@@ -132,7 +132,7 @@ async fn a_snapshot_restores_local_data() {
         server.send(READ, "db/session", Content::Data(json!({}))).await.unwrap().lease_id;
     let has_local_data = async || {
         let page =
-            server.node.facts.storage.list(crate::storage_calls::op(), logical::LOCAL, "", 0);
+            server.node.facts.storage.list(activation::storage_calls::op(), logical::LOCAL, "", 0);
         !page.await.unwrap().keys.is_empty()
     };
     let archive = server.snapshot().await;

@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use activation::active::read_state::ReadState;
 use async_trait::async_trait;
 use bytes::Bytes;
 use logical::{Operation, Result};
@@ -28,9 +29,7 @@ use super::{
     READ,
     server::{FlakyStorage, Server, TestRequest},
 };
-use crate::{
-    ActiveLink, Forward, HealthState, Lock, Node, NodeComponents, active::read_state::ReadState,
-};
+use crate::{ActiveLink, Forward, HealthState, Lock, Node, NodeComponents};
 
 mod audited;
 mod changes;

@@ -10,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use activation::background::work::Work;
 use async_trait::async_trait;
 use barrier::Class;
 use bytes::Bytes;
@@ -22,7 +23,6 @@ use tokio::time::{sleep, timeout};
 
 use crate::{
     ActiveLink, Forward, HealthState, Lock, Node,
-    background::work::Work,
     tests::{
         READ, WRITE,
         server::{FlakyStorage, Server, TestRequest},

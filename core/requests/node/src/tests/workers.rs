@@ -5,16 +5,14 @@ use std::{
     time::Duration,
 };
 
+use activation::background::{
+    leases::expire_leases,
+    workers::{StepResult, repeat},
+};
 use serde_json::json;
 use tokio::time::sleep;
 
-use crate::{
-    background::{
-        leases::expire_leases,
-        workers::{StepResult, repeat},
-    },
-    tests::server::Server,
-};
+use crate::tests::server::Server;
 
 async fn leases(server: &Server) -> Vec<String> {
     server.names("sys/expire/id/auth/token/create/").await

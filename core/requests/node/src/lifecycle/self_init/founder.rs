@@ -6,9 +6,10 @@
 use futures_util::future::join_all;
 use logical::{Code, Error, Result};
 use plugin_api::Candidate;
+use supervision::facts::Facts;
 use tokio::time::timeout;
 
-use crate::{ClusterContact, InitStatus, facts::Facts, lifecycle::init::STATUS_TIMEOUT};
+use crate::{ClusterContact, InitStatus, lifecycle::init::STATUS_TIMEOUT};
 
 const REMEDY: &str = "if this lasts and no cluster exists, name one node in initialize_first_node";
 

@@ -1,22 +1,22 @@
 //! Access of `sys/peers` to the cluster.
 
+use activation::{
+    errors::no_longer_active,
+    storage_calls::{member_error, member_op},
+};
 use async_trait::async_trait;
 use logical::Result;
 use outlined::outlined;
 use peering::{SharedKey, StorageMember};
 use plugin_api::Candidate;
+use supervision::cluster::{
+    admission,
+    enrolled::{identity, member},
+    leader,
+};
 use sys::{ClusterState, PeerAccess};
 
-use crate::{
-    cluster::{
-        admission,
-        enrolled::{identity, member},
-        leader,
-    },
-    errors::no_longer_active,
-    node::control::NodeControl,
-    storage_calls::{member_error, member_op},
-};
+use crate::node::control::NodeControl;
 
 #[async_trait]
 #[outlined]

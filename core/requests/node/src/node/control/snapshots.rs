@@ -3,26 +3,24 @@
 use std::{fs::File, sync::Arc};
 
 use async_trait::async_trait;
+use backup::{
+    folder,
+    recover::Host,
+    schedules::{self, Schedules},
+};
 use jiff::Timestamp;
 use logical::{Error, Namespace, Result};
 use outlined::outlined;
 use sys::{RecoveryHost, ScheduleStatus, SnapshotSchedule, Snapshots};
 
-use crate::{
-    node::control::NodeControl,
-    snapshots::{
-        folder,
-        recover::Host,
-        schedules::{self, Schedules},
-    },
-};
+use crate::node::control::NodeControl;
 
 #[async_trait]
 #[outlined]
 impl Snapshots for NodeControl {
     async fn create(&self) -> Result<Arc<File>> {
         let (node, active) = self.active()?;
-        let file = snapshot::temporary_file().map_err(crate::snapshots::archive_error)?;
+        let file = snapshot::temporary_file().map_err(backup::archive_error)?;
         let start = active.clock.now();
         let archive = node.archives.create_snapshot(&active, file).await?;
         *Schedules::of(&active).last_download.lock() = Some(start);

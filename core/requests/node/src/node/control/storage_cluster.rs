@@ -5,9 +5,10 @@ use logical::Result;
 use mount::TransactionView;
 use outlined::outlined;
 use plugin_api::Progress;
+use supervision::cluster::autopilot;
 use sys::{AutopilotConfig, MemberChange, MemberState, StorageCluster};
 
-use crate::{cluster::autopilot, node::control::NodeControl};
+use crate::node::control::NodeControl;
 
 #[async_trait]
 #[outlined]

@@ -3,17 +3,15 @@
 //! Each runs its checks, saves a safety snapshot, and only then uses the activation token and stores
 //! the operator's consent. Without this consent, a receiver discards no commit.
 
+use activation::errors::no_longer_active;
+use backup::undo::{Purpose, not_saved};
 use logical::{Error, Memo, Result};
 use mount::TransactionView;
 use replication::{Consent, Kind, Mode, Role};
 use sys::{FollowCommand, Replaced};
 
 use super::{Command, check_activation};
-use crate::{
-    errors::no_longer_active,
-    roles::begin::failed,
-    snapshots::undo::{Purpose, not_saved},
-};
+use crate::roles::begin::failed;
 
 /// Key in the memo of a request that has saved the data. Its value is the warning for the response.
 #[derive(PartialEq)]

@@ -4,15 +4,13 @@ use std::{sync::atomic::Ordering::SeqCst, time::Duration};
 
 use logical::Operation;
 use serde_json::json;
+use supervision::health;
 use sys::Fault;
 
 use super::{Database, lease, open_sessions};
-use crate::{
-    health,
-    tests::{
-        server::Server,
-        site::{Site, until},
-    },
+use crate::tests::{
+    server::Server,
+    site::{Site, until},
 };
 
 #[tokio::test]

@@ -6,13 +6,10 @@ use replication::Kind;
 use serde_json::json;
 
 use super::{Database, create_user};
-use crate::{
-    background::dr_wait::WAIT_MAX,
-    tests::{
-        WRITE,
-        server::TestRequest,
-        site::{Site, until},
-    },
+use crate::tests::{
+    WRITE,
+    server::{TestRequest, WAITS},
+    site::{Site, until},
 };
 
 #[tokio::test]
@@ -29,9 +26,9 @@ async fn a_shared_task_waits_for_a_connected_secondary() {
         west.send(create_user()).await.unwrap();
     };
     tokio::select! {
-        () = request.as_mut() => assert!(began.elapsed() >= WAIT_MAX, "the task has not waited"),
+        () = request.as_mut() => assert!(began.elapsed() >= WAITS.dr_secondaries, "the task has not waited"),
         () = meanwhile => {
-            assert!(!has_admin() || began.elapsed() >= WAIT_MAX);
+            assert!(!has_admin() || began.elapsed() >= WAITS.dr_secondaries);
             east.storage.unblock();
             request.await;
         }
@@ -49,7 +46,7 @@ async fn a_secondary_that_hangs_delays_a_task_only_for_a_while() {
     east.storage.block_at("/admin");
     let began = Instant::now();
     west.write("db/admin", json!({})).await;
-    assert!(began.elapsed() >= WAIT_MAX && database.users.lock().contains("admin"));
+    assert!(began.elapsed() >= WAITS.dr_secondaries && database.users.lock().contains("admin"));
 }
 
 #[tokio::test]

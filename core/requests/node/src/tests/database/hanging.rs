@@ -3,14 +3,12 @@
 use std::sync::atomic::Ordering::SeqCst;
 
 use access::LeaseState;
+use activation::background::{periodic, scheduler::RUNNING_PER_QUEUE_MAX};
 use logical::{Code, Operation};
 use serde_json::json;
 
 use super::{Database, create_user, disable, lease, open_sessions, wait_for_empty, wait_until};
-use crate::{
-    background::{periodic, scheduler::RUNNING_PER_QUEUE_MAX},
-    tests::server::{Server, TestRequest},
-};
+use crate::tests::server::{Server, TestRequest};
 
 /// More leases than the expiry worker takes in one batch.
 const MANY: usize = 300;

@@ -2,16 +2,16 @@
 
 use std::{sync::Arc, time::Duration};
 
+use activation::background::periodic;
 use logical::{Code, Operation, Request};
 use replication::Kind;
 use serde_json::json;
+use supervision::health;
 use tokio::time::Instant;
 
 use super::{Database, create_user, open_sessions};
 use crate::{
     HealthState,
-    background::periodic,
-    health,
     lifecycle::hold::{self, ASKING_MAX},
     tests::{
         server::TestRequest,

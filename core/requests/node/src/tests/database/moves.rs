@@ -2,14 +2,12 @@
 
 use std::sync::atomic::Ordering::SeqCst;
 
+use activation::background::periodic;
 use logical::{Code, Operation};
 use serde_json::json;
 
 use super::{Database, create_user, disable, folders, open_sessions, wait_for_empty};
-use crate::{
-    background::periodic,
-    tests::server::{Server, TestRequest},
-};
+use crate::tests::server::{Server, TestRequest};
 
 #[tokio::test]
 async fn a_secret_over_the_quota_is_not_created() {
@@ -64,5 +62,7 @@ async fn a_disabled_mount_keeps_its_data_for_the_leases_of_its_former_path() {
     let key = format!("{}{}", mount::PURGE_INTENTS, prefix.split('/').nth(1).unwrap());
     let transaction = active.begin();
     let view = namespace.view(&transaction);
-    assert!(crate::background::work::is_needed(&active, &namespace, &view, &key).await.unwrap());
+    assert!(
+        activation::background::work::is_needed(&active, &namespace, &view, &key).await.unwrap()
+    );
 }

@@ -3,19 +3,19 @@
 use std::sync::{Arc, atomic::Ordering::SeqCst};
 
 use access::{LeaseId, LeaseState};
+use activation::{
+    active::intent_queue::OpenIntent,
+    background::{periodic, work::Work},
+};
 use jiff::SignedDuration;
 use logical::{Code, Error, INTENTS, NAMESPACES, Operation};
 use serde_json::json;
 use sys::{NAMESPACE_DELETIONS, NAMESPACE_RECORDS};
 use tokio::time::Instant;
 
-use crate::{
-    active::intent_queue::OpenIntent,
-    background::{periodic, work::Work},
-    tests::{
-        database::{Database, wait_for_empty, wait_until},
-        server::{Server, TestRequest},
-    },
+use crate::tests::{
+    database::{Database, wait_for_empty, wait_until},
+    server::{Server, TestRequest},
 };
 
 /// Creates the namespace `team` with a database at `db/`. Returns its UUID and the database.

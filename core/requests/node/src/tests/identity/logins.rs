@@ -107,7 +107,7 @@ async fn a_damaged_auth_method_does_not_take_a_token_out_of_its_groups() {
     let (token, _) = world.login("ada").await;
     let uuid = world.server.namespace().mounts.at("auth/dir").unwrap().record.uuid.clone();
     let (key, op) =
-        (format!("{}{uuid}", mount::MountClass::Auth.records()), crate::storage_calls::op);
+        (format!("{}{uuid}", mount::MountClass::Auth.records()), activation::storage_calls::op);
     let mut value = world.server.storage.get(op(), &key).await.unwrap().unwrap().value.to_vec();
     *value.last_mut().unwrap() ^= 1;
     world.server.storage.put(op(), &key, value.into()).await.unwrap();

@@ -5,6 +5,7 @@ use std::{
     sync::{Arc, atomic::Ordering::SeqCst},
 };
 
+use activation::performance::target;
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures_util::FutureExt;
@@ -16,14 +17,11 @@ use serde_json::{Value, json};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use super::{assert_refused, pair, until_empty};
-use crate::{
-    performance::target,
-    tests::{
-        READ,
-        database::Database,
-        site::{Site, until},
-        topology::assert_same_shared_data,
-    },
+use crate::tests::{
+    READ,
+    database::Database,
+    site::{Site, until},
+    topology::assert_same_shared_data,
 };
 
 const FILTER: &str = "sys/replication/performance/primary/paths-filter/south";
@@ -361,7 +359,7 @@ async fn local_data_outlasts_a_filter_and_ends_when_the_primary_has_deleted_its_
     west.delete(FILTER).await;
     until_filtered(&west, &south).await;
     south.unseal_again().await.unwrap();
-    until_empty(&south, crate::performance::filtered::FILTERED).await;
+    until_empty(&south, activation::performance::filtered::FILTERED).await;
 }
 
 #[tokio::test]
@@ -378,6 +376,6 @@ async fn filtered_local_data_outlasts_a_promotion_and_a_demotion() {
     south.write("sys/replication/performance/secondary/promote", json!({"force": true})).await;
     south.write("sys/replication/performance/primary/demote", json!({})).await;
     south.until_active().await;
-    assert_eq!(south.names(crate::performance::filtered::FILTERED).await.len(), 1);
+    assert_eq!(south.names(activation::performance::filtered::FILTERED).await.len(), 1);
     assert_eq!(south.names(&folder).await, ["counter"]);
 }

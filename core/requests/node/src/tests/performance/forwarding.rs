@@ -2,6 +2,7 @@
 
 use std::{pin::pin, sync::Arc, time::Duration};
 
+use activation::performance::index::HEADER;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use logical::{Code, Response, Result, Wrap, WrapFormat};
 use replication::Kind::Performance;
@@ -11,7 +12,6 @@ use storage::InmemLock;
 use super::{assert_refused, pair, take_away};
 use crate::{
     Forward, Lock,
-    performance::index::HEADER,
     tests::{
         READ, WRITE,
         database::Database,

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use activation::background::keyring;
 use logical::{Code, Result};
 use replication::Kind::Dr;
 use serde_json::{Value, json};
 
 use super::{assert_refused, batch_token, pair, secret};
-use crate::{background::keyring, tests::site::Site};
+use crate::tests::site::Site;
 
 const SCHEDULE: &str = "sys/storage/raft/snapshot-auto/config/hourly";
 

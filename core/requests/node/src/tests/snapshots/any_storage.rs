@@ -11,6 +11,7 @@ use std::{
     time::Duration,
 };
 
+use activation::active::{ACTIVATION, Active};
 use barrier::Barrier;
 use bytes::Bytes;
 use logical::Code;
@@ -18,13 +19,12 @@ use plugin_api::Storage;
 use seal::Protection;
 use serde_json::{Value, json};
 use storage::InmemLock;
+use supervision::facts::state::State;
 use testkit::flaky::{FlakyStorage, KINDS, Kind, Power};
 
 use super::{Content, FORCE, SNAPSHOT, SingleNode, until};
 use crate::{
     HEARTBEAT_KEY, HealthState, Lock, Node, RESTORE_MARKER, UnsealRequest,
-    active::{ACTIVATION, Active},
-    facts::state::State,
     tests::{READ, server::Server},
 };
 

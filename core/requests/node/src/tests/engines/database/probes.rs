@@ -6,14 +6,14 @@ use std::sync::{
 };
 
 use serde_json::json;
+use supervision::{
+    facts::probes::Depth,
+    probes::{Outcome, Probes, Verdict},
+};
 use testkit::postgresql;
 use tokio::net::TcpListener;
 
-use crate::{
-    facts::probes::Depth,
-    probes::{Outcome, Probes, Verdict},
-    tests::server::Server,
-};
+use crate::tests::server::Server;
 
 async fn connect(server: &Server, path: &str, address: &str, user: &str) {
     let connection = json!({

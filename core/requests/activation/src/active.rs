@@ -1,0 +1,381 @@
+//! The [`Active`] state: everything that an unsealed node needs to serve requests.
+//!
+//! Requests and background work share this state. Mounts, policies, tokens and leases belong to one
+//! of the `namespaces`. Each commit passes the `gate`, and adds its intents to the `intent_queue`.
+//! A standby has a read-only state (`read_state`), in which it replaces what is `outdated`.
+
+mod attached;
+pub mod cluster_record;
+pub mod contention;
+mod detached;
+pub mod gate;
+pub(crate) mod health;
+pub mod hold;
+pub mod intent_queue;
+pub mod known_nodes;
+pub(crate) mod lease_counts;
+pub mod mounts;
+pub mod namespaces;
+pub(crate) mod outdated;
+pub mod performance;
+pub(crate) mod plugin_host;
+pub mod read_state;
+pub(crate) mod usage;
+pub mod versions;
+mod write_pause;
+
+use std::{
+    any::Any,
+    sync::{Arc, atomic::Ordering},
+};
+
+use audit::{Broker, DeclaredDevice};
+use barrier::{Barrier, Claim, Stream, Transaction};
+use ha::{LeaderLease, LeaderLeaseState};
+use logical::{Clock, Code, Error, Result};
+use mount::{NamespaceView, TransactionView, view::translate};
+use replication::{DR_SECONDARY_FOLDER, Roles};
+use sys::Control;
+
+use crate::{
+    active::health::ActiveHealth,
+    active::{
+        contention::Contention,
+        gate::{Gate, Invalidation},
+        intent_queue::IntentQueue,
+        namespaces::{Namespaces, SharedServices},
+        performance::Performance,
+    },
+    data_format::DataFormat,
+    errors::no_longer_active,
+    metrics::Metrics,
+    settings::NodeSettings,
+    status::Cluster,
+    transfers::Transfers,
+    waits::Waits,
+};
+
+/// Storage key of the claim of the active node.
+pub const ACTIVATION: &str = barrier::CLAIM_KEY;
+/// Storage key of the active node's addresses.
+pub const LEADER: &str = "core/leader";
+
+/// The namespaces and audit devices of one activation, that is, one period in which this node is
+/// active. A new activation reads them from the storage again.
+pub struct Active {
+    /// Name and ID of the cluster.
+    pub cluster: Cluster,
+    /// The roles of the cluster in replication. A change of role ends the activation.
+    pub roles: Roles,
+    /// The senders and receivers of replication.
+    pub replication: Transfers,
+    /// The state of performance replication.
+    pub performance: Performance,
+    /// The connections to other clusters.
+    pub links: Arc<replication::link::LinkState>,
+    /// Versions of the server that have been active, the oldest first.
+    pub versions: Vec<sys::InstalledVersion>,
+    /// The data format that commits must keep to.
+    pub format: DataFormat,
+    /// The source of the current time.
+    pub clock: Clock,
+    /// The open barrier, which encrypts all stored data.
+    pub barrier: Barrier,
+    /// The time for which this node may answer requests from memory.
+    pub leader_lease: Arc<LeaderLease>,
+    /// Fencing token that each commit checks. `None` if the storage accepted no writes when this
+    /// node became active.
+    pub claim: Option<Claim>,
+    /// The root namespace, and the others that are loaded.
+    pub namespaces: Namespaces,
+    /// The audit devices.
+    pub audit: Arc<Broker>,
+    /// The tasks that background work must still carry out.
+    pub intents: Arc<IntentQueue>,
+    /// Gate that runs every commit of the active node, and detects when the state in memory may
+    /// differ from the storage.
+    pub gate: Gate,
+    /// The queue of requests that keep conflicting on a key.
+    pub contention: Contention,
+    /// The running calls that may change other systems outside a transaction.
+    pub detached: detached::DetachedCalls,
+    /// The keys whose writes must wait for the recovery of an object.
+    pub write_pause: write_pause::WritePause,
+    /// Failures that requests and workers have noticed.
+    pub health: ActiveHealth,
+    /// The metrics of requests.
+    pub metrics: Metrics,
+    attached: attached::Attached,
+    /// Address of this node for clients (`api_addr`), or empty.
+    pub address: String,
+}
+
+impl Active {
+    /// Loads the server state from an open barrier. An empty barrier gets the default mounts,
+    /// policies and cluster name.
+    pub async fn start(
+        barrier: Barrier,
+        claim: Option<Claim>,
+        leader_lease: Arc<LeaderLease>,
+        settings: &NodeSettings,
+        declared_audit: &[DeclaredDevice],
+        control: Arc<dyn Control>,
+        clock: Clock,
+    ) -> Result<Self> {
+        let roles = Roles::load(&barrier).await?;
+        let performance = Performance::load(&barrier, roles, &settings.waits).await?;
+        let transaction = performance.for_loading(barrier.begin().with_claim(claim.clone()));
+        let (view, now) = (TransactionView(&transaction), clock.now());
+        let cluster = cluster_record::open(&view, settings, !roles.owns_shared_data()).await?;
+        let history = versions::open(&view, settings, claim.is_some(), now).await?;
+        let view = served_view(&transaction, roles);
+        let audit = load_audit(settings, &clock, &view, declared_audit, claim.as_ref()).await?;
+        let shared = SharedServices {
+            barrier: barrier.clone(),
+            audit: Arc::clone(&audit),
+            quotas: Arc::new(load_quotas(&view, &history, roles, claim.as_ref()).await?),
+            batch_keys: Arc::new(access::BatchKeys::new(&cluster.id)),
+            control,
+            hold: Arc::default(),
+            usage: Arc::new(usage::Usage::new(settings.maximum_gauge_cardinality)),
+            active: Arc::default(),
+            settings: settings.clone(),
+        };
+        let namespaces = Namespaces::open(&view, shared, now).await?;
+        drop(view);
+        transaction.commit().await.map_err(translate)?;
+        Ok(Self {
+            gate: Gate::new(claim.as_ref().and_then(Claim::stream).cloned()),
+            cluster,
+            roles,
+            replication: Transfers::default(),
+            links: Arc::default(),
+            performance,
+            versions: history.versions,
+            format: DataFormat::new(settings),
+            clock,
+            barrier,
+            leader_lease,
+            claim,
+            namespaces,
+            audit,
+            intents: Arc::new(IntentQueue::new(settings.waits.late_call)),
+            contention: Contention::default(),
+            detached: detached::DetachedCalls::default(),
+            write_pause: write_pause::WritePause::default(),
+            health: ActiveHealth::default(),
+            metrics: Metrics::new(),
+            attached: attached::Attached::default(),
+            address: settings.identity.api_addr.clone(),
+        })
+    }
+
+    /// Returns state that another crate keeps for this activation, such as that of the snapshot
+    /// schedules. The first call creates it. The owner of the type wraps this call in a function.
+    pub fn attached<T: Any + Default + Send + Sync>(&self) -> &T {
+        self.attached.get()
+    }
+
+    /// Returns the time limits that have no configuration key.
+    pub fn waits(&self) -> &Waits {
+        &self.namespaces.shared.settings.waits
+    }
+
+    /// Returns the hold on work and links.
+    pub fn hold(&self) -> &hold::Hold {
+        &self.namespaces.shared.hold
+    }
+
+    /// Reports whether this cluster has moved, and leaves a request to its primary. Without a primary,
+    /// operators get the snapshots and the metrics of this cluster.
+    pub fn relays_request(&self, is_in_root: bool, path: &str, is_read: bool) -> bool {
+        let has_primary = || !self.health.cannot_relay.load(Ordering::Relaxed);
+        self.roles.relays && sys::is_relayed(is_in_root, path, is_read && has_primary())
+    }
+
+    /// Returns the stream of the commits of this activation. There is none without a claim.
+    pub fn stream(&self) -> Option<&Stream> {
+        self.claim.as_ref()?.stream()
+    }
+
+    /// Begins a transaction that fails to commit once another server has taken over the storage.
+    pub fn begin(&self) -> Transaction {
+        self.barrier.begin().with_claim(self.claim.clone())
+    }
+
+    /// Commits a transaction. After a conflict ([`Error::is_conflict`]) the caller must retry with
+    /// a new transaction, as [`mount::retry_conflicts`] does.
+    pub async fn commit(&self, transaction: Transaction) -> Result<()> {
+        if transaction.has_writes() {
+            self.admit_writes(&transaction, None).await?;
+        }
+        self.commit_awaiting(transaction, None).await
+    }
+
+    /// Commits a transaction. `awaited` is the key of an intent that the caller carries out itself.
+    /// The background worker skips this intent for the duration of one attempt. The caller must have
+    /// called [`admit_writes`](Self::admit_writes).
+    pub async fn commit_awaiting(
+        &self,
+        transaction: Transaction,
+        awaited: Option<&str>,
+    ) -> Result<()> {
+        if !transaction.has_writes() {
+            return transaction.commit().await.map_err(translate);
+        }
+        self.intents.add_on_commit(&transaction, awaited);
+        match &self.claim {
+            Some(_) => self.commit_in_format(transaction).await,
+            None => Box::pin(self.claim_writable_storage()).await,
+        }
+    }
+
+    /// Claims a storage that accepted no writes when the activation began. The current commit fails
+    /// even if the claim succeeds: the node must first read its state again under the claim.
+    async fn claim_writable_storage(&self) -> Result<()> {
+        let claim = async {
+            self.barrier.claim(self.barrier.find_claim(ACTIVATION).await?).await?;
+            self.gate.invalidate(Invalidation::Outdated);
+            Ok(())
+        };
+        self.gate.commit(claim).await?;
+        let why =
+            "the storage accepts writes again, and the server reloads its state; retry the request";
+        Err(Error::unavailable(why, "the storage was read-only when this node became active"))
+    }
+
+    /// Returns the result of a request that has committed nothing, or an error if another node may
+    /// be active by now. Such a result comes from memory, which may then be outdated. So the caller
+    /// must read nothing from memory after this call.
+    pub async fn if_still_active<T>(&self, result: Result<T>) -> Result<T> {
+        // The next active node must not repeat a request that may have taken effect, and a sealed
+        // node forwards nothing.
+        if matches!(&result, Err(Error { code: Code::Unconfirmed | Code::Sealed, .. })) {
+            return result;
+        }
+        self.gate.check_reads()?;
+        let is_active = match (self.leader_lease.state(), &self.claim) {
+            (LeaderLeaseState::Valid, _) => true,
+            (_, Some(claim)) => {
+                let confirmed = self.leader_lease.confirm(self.barrier.has_claim(claim));
+                Box::pin(confirmed).await.map_err(translate)?
+            }
+            (_, None) => false,
+        };
+        if is_active { result } else { Err(no_longer_active()) }
+    }
+
+    /// Runs work that may change other systems. It pauses while the leader lease has lapsed, and is
+    /// cancelled when the activation ends, because the next activation takes over.
+    pub async fn while_leading<T>(&self, work: impl Future<Output = T>) -> Result<T> {
+        tokio::select! {
+            biased;
+            _ = self.gate.invalidated() => Err(no_longer_active()),
+            done = self.leader_lease.guard(Box::pin(work)) => done.ok_or_else(no_longer_active),
+        }
+    }
+
+    /// Waits until this node stops being active, or must reload its state.
+    pub async fn ended(&self) {
+        tokio::select! {
+            () = self.leader_lease.ended() => {}
+            _ = self.gate.invalidated() => {}
+        }
+    }
+}
+
+async fn load_audit(
+    settings: &NodeSettings,
+    clock: &Clock,
+    view: &NamespaceView<'_>,
+    declared: &[DeclaredDevice],
+    claim: Option<&Claim>,
+) -> Result<Arc<Broker>> {
+    let audit = Arc::new(Broker::new(clock.clone(), settings.audit_restrictions.clone()));
+    audit.load(view, declared).await?;
+    // Without a claim, the storage accepts no writes.
+    if claim.is_some() {
+        audit.store_declared(view, declared).await?;
+    }
+    Ok(audit)
+}
+
+/// Returns the view from which an activation loads its root namespace and its audit devices. A DR
+/// secondary must not use the replicated data, so it has a folder of its own.
+pub fn served_view(transaction: &Transaction, roles: Roles) -> NamespaceView<'_> {
+    NamespaceView::new(transaction, if roles.is_dr_secondary() { DR_SECONDARY_FOLDER } else { "" })
+}
+
+/// Loads the quotas. Exemptions from before 0.3.0 stay exact. Their meaning is stored in the commit
+/// that extends the version history, because only the history tells their age.
+async fn load_quotas(
+    view: &NamespaceView<'_>,
+    history: &versions::History,
+    roles: Roles,
+    claim: Option<&Claim>,
+) -> Result<quota::Quotas> {
+    let quotas = quota::Quotas::load(view).await?;
+    let has_changed = history.ends_before_0_3 && quotas.assume_exact_exemptions();
+    if claim.is_none() {
+        return Ok(quotas);
+    }
+
+    if has_changed && roles.owns_shared_data() {
+        quotas.configure(view, quota::Config::clone).await?;
+    }
+    if let Some(warning) = quotas.config().widening_warning() {
+        tracing::warn!("{warning}");
+    }
+    Ok(quotas)
+}
+
+/// Stores a claim again if the stored keyring cannot decrypt it, because a restore has undone a key
+/// rotation. Otherwise the next active node would not continue the history of replication.
+pub async fn keep_claim_readable(
+    barrier: &Barrier,
+    lease: &LeaderLease,
+    own: Option<Claim>,
+) -> Result<Option<Claim>> {
+    match own {
+        Some(own) if barrier.get(ACTIVATION).await.is_err() => {
+            claim(barrier, lease, Some(&own)).await
+        }
+        own => Ok(own),
+    }
+}
+
+/// Stores a new claim (fencing token), so that earlier active nodes can no longer write. `previous`
+/// is the claim of this node that it replaces.
+///
+/// Returns `None` if the storage rejects writes, for example because the disk is full. A single
+/// server can then still serve reads.
+pub async fn claim(
+    barrier: &Barrier,
+    lease: &LeaderLease,
+    previous: Option<&Claim>,
+) -> Result<Option<Claim>> {
+    let claimed = match previous {
+        Some(previous) => barrier.replace_claim(previous).await,
+        None => match barrier.find_claim(ACTIVATION).await {
+            // If the lock is lost, the claim that was found may belong to a newer active node, and
+            // must not be replaced.
+            Ok(_) if !lease.is_still_owner().await => return Err(no_longer_active()),
+            Ok(found) => barrier.claim(found).await,
+            Err(error) => Err(error),
+        },
+    };
+    match claimed {
+        Ok(claim) => Ok(Some(claim)),
+        Err(barrier::Error::Storage(cause))
+            if lease.is_unlimited() && !cause.retryable && !cause.maybe_applied =>
+        {
+            tracing::warn!(
+                error = %cause,
+                "the storage rejects writes, so the server is read-only; fix the storage, for \
+                 example free disk space"
+            );
+            Ok(None)
+        }
+        Err(error) => Err(translate(error)),
+    }
+}

@@ -1,0 +1,157 @@
+//! Lets requests take turns if their commits keep conflicting.
+//!
+//! Requests run at the same time, and the one whose commit conflicts runs again. If many clients
+//! replace one record, such as a secret or the counter of a mount table, one could lose every time.
+//! So a repeated attempt notes the storage keys that it reads and replaces, and the next attempt
+//! locks them. Other requests that would replace a locked key do not commit, but join its queue.
+//!
+//! Only requests that share a record wait for each other. A deletion, and a write that has not read
+//! its key, never wait before their first conflict. The locks only make conflicts less likely: each
+//! commit still checks what it has read.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use barrier::Transaction;
+use fair::{KeyedLimiter, Ticket};
+use logical::{Error, Result};
+use parking_lot::Mutex;
+use tokio::time::{Instant, timeout, timeout_at};
+
+/// Time after which an attempt releases its locks, for example while it waits for another system.
+const HOLD_MAX: Duration = Duration::from_secs(2);
+/// Time after its first conflict at which a request stops waiting for locks, and fails.
+const WAIT_MAX: Duration = Duration::from_secs(60);
+/// Number of attempts after which a request queues again. From then on, it also takes shared locks
+/// of the keys that it only reads.
+const ATTEMPTS_PER_TURN: u32 = 6;
+/// Permits of a lock. An exclusive holder takes all of them, and a shared holder takes one.
+const PERMITS: u32 = 1 << 24;
+
+/// Locks of the storage keys that requests hold or wait for. Clones share the locks.
+#[derive(Clone)]
+pub struct Contention(KeyedLimiter);
+
+/// The locks of one request. It allocates nothing before the first conflict.
+#[derive(Default)]
+pub struct Turn(OnceLock<Arc<Mutex<TurnState>>>);
+
+/// Storage keys, and whether their locks are exclusive. Locking in this order prevents deadlocks.
+type Keys = BTreeMap<String, bool>;
+
+struct TurnState {
+    /// The keys that attempts have read.
+    noted: Keys,
+    /// The keys of the current turn. They stay after [`HOLD_MAX`], so that a slow attempt commits.
+    granted: Keys,
+    held: Vec<Ticket>,
+    deadline: Instant,
+}
+
+impl Default for Contention {
+    fn default() -> Self {
+        Self(KeyedLimiter::new(PERMITS))
+    }
+}
+
+impl Contention {
+    /// Reports whether any request holds a lock or waits for one.
+    pub fn is_used(&self) -> bool {
+        !self.0.is_empty()
+    }
+}
+
+impl Turn {
+    /// Locks the keys that earlier attempts have noted. `tried` is the number of these attempts.
+    /// After a conflict, the request keeps its locks.
+    pub async fn wait(&self, contention: &Contention, tried: u32) -> Result<()> {
+        if tried.is_multiple_of(ATTEMPTS_PER_TURN) {
+            self.release();
+        }
+        self.acquire(contention, tried >= ATTEMPTS_PER_TURN).await
+    }
+
+    /// Runs work under the locks, and releases them if it takes longer than [`HOLD_MAX`].
+    pub async fn run<T>(&self, mut work: impl Future<Output = T> + Unpin) -> T {
+        if let Ok(result) = timeout(HOLD_MAX, &mut work).await {
+            return result;
+        }
+        self.release();
+        work.await
+    }
+
+    /// Prepares the commit of an attempt. Returns a conflict if the commit would replace a key for
+    /// which other requests have queued.
+    pub fn admit(&self, contention: &Contention, transaction: &Transaction) -> Result<()> {
+        if contention.is_used() && self.would_overtake(contention, transaction) {
+            self.note(transaction);
+            self.release();
+            return Err(mount::conflict());
+        }
+        if let Some(state) = self.0.get().cloned() {
+            self.note(transaction);
+            // After its commit, the attempt may wait for a task in another system.
+            transaction.on_commit(Box::new(move || state.lock().held.clear()));
+        }
+        Ok(())
+    }
+
+    /// Notes the keys of an attempt for the next turn.
+    pub fn note(&self, transaction: &Transaction) {
+        let mut state = self.state().lock();
+        transaction.visit_reads(|key, is_replaced| {
+            *state.noted.entry(key.to_owned()).or_default() |= is_replaced;
+        });
+    }
+
+    /// Releases all locks. The next attempt queues again.
+    pub fn release(&self) {
+        self.state().lock().held.clear();
+    }
+
+    fn would_overtake(&self, contention: &Contention, transaction: &Transaction) -> bool {
+        let (state, mut overtakes) = (self.0.get().map(|state| state.lock()), false);
+        transaction.visit_reads(|key, is_replaced| {
+            let is_own = state.as_ref().is_some_and(|it| it.granted.get(key) == Some(&true));
+            overtakes |= is_replaced && !is_own && contention.0.contains(key);
+        });
+        overtakes
+    }
+
+    async fn acquire(&self, contention: &Contention, includes_reads: bool) -> Result<()> {
+        let (mut keys, deadline) = {
+            let state = self.state().lock();
+            if !state.held.is_empty() {
+                return Ok(());
+            }
+            (state.noted.clone(), state.deadline)
+        };
+        keys.retain(|_, is_exclusive| *is_exclusive || includes_reads);
+        let mut held = Vec::new();
+        for (key, is_exclusive) in &keys {
+            let locked = match is_exclusive {
+                true => timeout_at(deadline, contention.0.lock(key)).await,
+                false => timeout_at(deadline, contention.0.acquire(key)).await,
+            };
+            let Ok(ticket) = locked else {
+                let why = "too many concurrent requests change the same record; retry the request";
+                return Err(Error::unavailable(why, "the queue of a storage key is too long"));
+            };
+            held.push(ticket);
+        }
+        let mut state = self.state().lock();
+        state.granted = keys;
+        state.held = held;
+        Ok(())
+    }
+
+    fn state(&self) -> &Arc<Mutex<TurnState>> {
+        self.0.get_or_init(|| {
+            let (noted, granted, deadline) = (Keys::new(), Keys::new(), Instant::now() + WAIT_MAX);
+            Arc::new(Mutex::new(TurnState { noted, granted, held: Vec::new(), deadline }))
+        })
+    }
+}

@@ -1,0 +1,167 @@
+//! The hold of an activation: the reasons why it must not act on other systems as the original would.
+//!
+//! The reasons are set before the activation serves requests. Afterwards a hold can only end.
+
+use std::time::Duration;
+
+use logical::{Error, Result};
+use mount::Mount;
+use tokio::{sync::watch, time::timeout};
+
+pub(crate) mod recovered;
+
+const RELEASE: &str = "\"strongroom operator hold release\"";
+/// Time for which a rotation right after a promotion waits for the answer of the former primary.
+/// The question has a shorter limit, unless the storage fails.
+const ANSWER_WAIT_MAX: Duration = Duration::from_secs(20);
+
+/// What the restore of a snapshot has made of a cluster. A later variant holds more.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub enum Restored {
+    /// A copy of a secondary, whose links stay closed.
+    Secondary,
+    /// A test copy, which also holds its work.
+    TestCopy,
+}
+
+/// What a primary knows about other primaries among its DR secondaries.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum Succession {
+    /// This cluster was just promoted, and briefly waits for the answer of its former primary.
+    JustPromoted,
+    /// Not all of them have answered yet.
+    Unknown,
+    /// The secondary with this ID is a primary now.
+    Promoted(String),
+    /// The former primary with this ID still answers as a primary.
+    NotDemoted(String),
+}
+
+/// The reasons for a hold.
+#[derive(Clone, Debug, Default)]
+pub struct Reasons {
+    /// What a restore has made of this cluster, if that is a reason.
+    pub restored: Option<Restored>,
+    /// Whether the server was started with `-hold`.
+    pub has_flag: bool,
+    /// Clients still get new credentials, because the promotion may be a drill.
+    pub succession: Option<Succession>,
+}
+
+/// The hold of one activation.
+#[derive(Default)]
+pub struct Hold(pub watch::Sender<Reasons>);
+
+impl Reasons {
+    /// Reports whether not even a request may change another system.
+    pub fn holds_requests(&self) -> bool {
+        self.has_flag || self.restored == Some(Restored::TestCopy)
+    }
+
+    /// Reports whether background work must not change other systems.
+    pub fn holds_work(&self) -> bool {
+        self.holds_requests() || self.succession.is_some()
+    }
+
+    /// Reports whether the work may be held for longer than a request should wait for it.
+    pub fn holds_work_for_long(&self) -> bool {
+        self.holds_requests() || !matches!(self.succession, None | Some(Succession::JustPromoted))
+    }
+
+    /// Returns a sentence for each reason, with the remedy.
+    pub fn sentences(&self) -> Vec<String> {
+        let restored = self.restored.map(|restored| match restored {
+            Restored::Secondary => format!(
+                "this cluster was restored from the snapshot of another secondary, so its links are \
+                 closed; if that secondary is gone, run {RELEASE}"
+            ),
+            Restored::TestCopy => format!(
+                "this cluster is a test copy, so its links are closed and it changes no other \
+                 systems; if it must replace the original, run {RELEASE}"
+            ),
+        });
+        let flag = self.has_flag.then(|| {
+            format!(
+                "the server was started with -hold, so it changes no other systems; run {RELEASE}"
+            )
+        });
+        let succession = self.succession.as_ref().and_then(|succession| {
+            match succession {
+            Succession::JustPromoted => None,
+            Succession::Unknown => Some(
+                "background work on other systems waits until the DR secondaries have said whether \
+                 they were promoted".to_owned()),
+            Succession::NotDemoted(id) => Some(format!(
+                "the former primary {id} is still a primary, so this cluster holds its rotations, \
+                 lease revocations and automatic snapshots; unless this is a drill, demote or stop \
+                 {id}, or run {RELEASE}"
+            )),
+            Succession::Promoted(id) => Some(format!(
+                "the DR secondary {id} was promoted, so this cluster holds its background work on \
+                 other systems; demote one of them, or run {RELEASE} if this is a drill"
+            )),
+        }
+        });
+        [restored, flag, succession].into_iter().flatten().collect()
+    }
+}
+
+impl Hold {
+    /// Reports whether the background work of a mount must wait.
+    pub(crate) fn holds(&self, mount: &Mount) -> bool {
+        changes_other_systems(mount) && self.0.borrow().holds_work()
+    }
+
+    /// Reports whether the cluster must not connect to other clusters, nor accept them.
+    pub fn closes_links(&self) -> bool {
+        self.0.borrow().restored.is_some()
+    }
+
+    /// Fails if not even a request may let this mount change another system.
+    pub(crate) fn check(&self, mount: &Mount) -> Result<()> {
+        let reasons = self.0.borrow();
+        if !reasons.holds_requests() || !changes_other_systems(mount) {
+            return Ok(());
+        }
+        let (path, reasons) = (mount.path(), reasons.sentences().join("; "));
+        Err(Error::invalid(format!("the mount {path} would change another system, but {reasons}")))
+    }
+
+    /// Fails if the former primary still runs, and so uses the credentials that this mount stores.
+    pub async fn check_rotation(&self, mount: &Mount) -> Result<()> {
+        if !changes_other_systems(mount) {
+            return Ok(());
+        }
+        let answered = self.until(|reasons| reasons.succession != Some(Succession::JustPromoted));
+        // A silent former primary counts as lost.
+        if timeout(ANSWER_WAIT_MAX, answered).await.is_err() {
+            tracing::warn!(
+                mount = mount.path(),
+                "cannot check whether the former primary still uses a credential; changing it anyway"
+            );
+        }
+
+        let succession = self.0.borrow().succession.clone();
+        let Some(Succession::NotDemoted(id)) = succession else { return Ok(()) };
+        Err(Error::invalid(format!(
+            "the former primary {id} is still a primary, and this request would change a \
+             credential without its knowledge; send the request to {id}, or demote {id} first; \
+             if {id} is gone, run {RELEASE}"
+        )))
+    }
+
+    /// Waits until background work may change other systems.
+    pub async fn work_released(&self) {
+        self.until(|reasons| !reasons.holds_work()).await;
+    }
+
+    /// Waits until a condition holds for the reasons.
+    pub async fn until(&self, is_reached: fn(&Reasons) -> bool) {
+        // The sender lives as long as `self`, so this cannot fail.
+        let _ = self.0.subscribe().wait_for(is_reached).await.is_ok();
+    }
+}
+
+pub(super) fn changes_other_systems(mount: &Mount) -> bool {
+    !mount.backend.has_internal_intents()
+}

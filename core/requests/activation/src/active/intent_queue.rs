@@ -1,0 +1,159 @@
+//! The queue of intents. An intent is background work that a request has stored with its commit.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use access::REVOKE_INTENTS;
+use backoff::Backoff;
+use barrier::Transaction;
+use fair::KeyedLimiter;
+use logical::{INTENTS, Namespace};
+use mount::PURGE_INTENTS;
+use parking_lot::Mutex;
+use sys::NAMESPACE_DELETIONS;
+use tokio::{
+    sync::Notify,
+    time::{Instant, timeout_at},
+};
+
+/// Storage folders of the background work for backends, revocations, removed mounts and deleted
+/// namespaces. Each namespace has its own folders, and one queue holds the full keys of all.
+pub(crate) const FOLDERS: [&str; 4] = [INTENTS, REVOKE_INTENTS, PURGE_INTENTS, NAMESPACE_DELETIONS];
+
+/// Maximum duration of one attempt at the background work of an intent.
+pub(crate) const ATTEMPT_TIME: Duration = Duration::from_secs(60);
+
+/// Pause after the first failure of background work. It doubles with each further failure.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+
+const PAUSE_MAX: Duration = Duration::from_secs(600);
+
+/// A task in the queue.
+#[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub struct OpenIntent {
+    /// Time of the next attempt at this background work.
+    pub at: Instant,
+    /// Storage key of the task.
+    pub key: String,
+    /// Number of failed attempts at this background work since the node last loaded its state.
+    pub failures: u32,
+}
+
+/// Queue of unfinished background work, ordered by the time of the next attempt.
+pub struct IntentQueue {
+    open: Mutex<BTreeSet<OpenIntent>>,
+    changed: Notify,
+    /// Storage keys of the intents that wait for the end of the hold.
+    held: Mutex<BTreeSet<String>>,
+    /// A task locks the storage key of an intent while it carries the intent out. Otherwise a slow
+    /// creation could end after the deletion that has replaced it.
+    pub(crate) running: KeyedLimiter,
+    /// Time at which backends repeat the background work that an earlier activation has left.
+    second_round: Instant,
+}
+
+/// Returns the storage keys that a transaction writes below these folders of any namespace.
+pub fn written_intents(transaction: &Transaction, folders: &[&str]) -> Vec<String> {
+    transaction.filter_puts(|key, _| {
+        let (_, in_namespace) = Namespace::split_key(key);
+        folders.iter().any(|folder| in_namespace.starts_with(folder)).then(|| key.to_owned())
+    })
+}
+
+impl IntentQueue {
+    /// Creates the queue of background work for a node that becomes active or reloads its state.
+    pub(crate) fn new(late_call_time: Duration) -> Self {
+        Self {
+            open: Mutex::default(),
+            changed: Notify::new(),
+            held: Mutex::default(),
+            running: KeyedLimiter::default(),
+            second_round: Instant::now() + late_call_time,
+        }
+    }
+
+    /// Adds the intents that a transaction writes, as soon as the transaction is committed. The
+    /// intent with the key `awaited` is due later, because the request carries it out itself.
+    pub fn add_on_commit(self: &Arc<Self>, transaction: &Transaction, awaited: Option<&str>) {
+        let keys = written_intents(transaction, &FOLDERS);
+        if !keys.is_empty() {
+            let queue = Arc::clone(self);
+            let awaited = awaited.unwrap_or_default().to_owned();
+            transaction.on_commit(Box::new(move || queue.add(keys, &awaited)));
+        }
+    }
+
+    /// Queues the background work that an earlier activation has left. Intents of backends run
+    /// twice: at once, and again when no call of that activation can take effect any more.
+    pub(crate) fn add_inherited(&self, keys: Vec<String>) {
+        let of_backends =
+            keys.iter().filter(|key| Namespace::split_key(key).1.starts_with(INTENTS));
+        self.open.lock().extend(of_backends.map(|key| self.in_second_round(key)));
+        self.add(keys, "");
+    }
+
+    /// Reports whether an intent must stay stored, because its background work runs a second time.
+    pub(crate) fn is_due_again(&self, key: &str) -> bool {
+        self.open.lock().contains(&self.in_second_round(key))
+    }
+
+    fn in_second_round(&self, key: &str) -> OpenIntent {
+        OpenIntent { at: self.second_round, key: key.to_owned(), failures: 0 }
+    }
+
+    fn add(&self, keys: Vec<String>, awaited: &str) {
+        let now = Instant::now();
+        let open = keys.into_iter().map(|key| {
+            let at = if key == awaited { now + ATTEMPT_TIME } else { now };
+            OpenIntent { at, key, failures: 0 }
+        });
+        self.open.lock().extend(open);
+        self.changed.notify_one();
+    }
+
+    /// Keeps an intent until [`release`](Self::release), if `is_held` returns true.
+    pub(crate) fn hold_if(&self, key: &str, is_held: impl FnOnce() -> bool) -> bool {
+        // The lock comes first, so that a release cannot miss this intent.
+        let mut held = self.held.lock();
+        let is_held = is_held();
+        if is_held {
+            held.insert(key.to_owned());
+        }
+        is_held
+    }
+
+    /// Reports whether a task waits for the end of a hold.
+    pub fn has_held(&self) -> bool {
+        !self.held.lock().is_empty()
+    }
+
+    /// Queues the intents that were held.
+    pub fn release(&self) {
+        let held = std::mem::take(&mut *self.held.lock());
+        self.add(held.into_iter().collect(), "");
+    }
+
+    /// Removes an intent that is due from the queue of background work, and returns it.
+    pub(crate) fn next(&self) -> Option<OpenIntent> {
+        let mut open = self.open.lock();
+        open.first().filter(|first| first.at <= Instant::now())?;
+        open.pop_first()
+    }
+
+    /// Schedules another attempt at failed background work, and returns the pause before it.
+    pub(crate) fn retry(&self, failed: OpenIntent) -> Duration {
+        let pause = Backoff::new(PAUSE_MIN, PAUSE_MAX).after(failed.failures);
+        let (at, failures) = (Instant::now() + pause, failed.failures + 1);
+        self.open.lock().insert(OpenIntent { at, failures, ..failed });
+        self.changed.notify_one();
+        pause
+    }
+
+    /// Waits until background work is due, or until the queue has changed.
+    pub(crate) async fn wait(&self) {
+        let next = self.open.lock().first().map(|first| first.at);
+        match next {
+            Some(at) => drop(timeout_at(at, self.changed.notified()).await),
+            None => self.changed.notified().await,
+        }
+    }
+}

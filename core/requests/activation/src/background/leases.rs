@@ -1,0 +1,166 @@
+//! Background work for the leases of one namespace: loads their timers, and revokes
+//! expired ones.
+//!
+//! Expired leases wait in one queue for each destination of a mount, and tokens have a queue of their
+//! own. So a database that hangs delays only its own leases.
+
+use std::{sync::Arc, time::Duration};
+
+use access::LeaseId;
+use backoff::Backoff;
+use futures_util::{FutureExt, StreamExt, stream};
+use logical::Result;
+use mount::view::is_store_failure;
+use tokio::time::sleep;
+
+use crate::{
+    active::{Active, namespaces::NamespaceState},
+    background::{
+        scheduler::Scheduler,
+        work::Work,
+        workers::{PAUSE_MAX, PAUSE_MIN, StepResult, catch_panic, repeat},
+    },
+};
+
+/// Maximum number of leases that one step queues.
+const BATCH_MAX: usize = 256;
+
+/// Maximum number of leases that a namespace loads before the next namespace has its turn.
+const LOADED_MAX: usize = 960;
+
+/// Maximum number of records of expired leases that are read at the same time.
+const READS_MAX: usize = 32;
+
+/// Pause before the next attempt to revoke a lease whose record cannot be changed.
+const DAMAGED_PAUSE: Duration = Duration::from_secs(600);
+
+/// Maximum time that the lease expiry worker sleeps when no lease expires.
+const IDLE_MAX: Duration = Duration::from_secs(60);
+
+/// Finds the leases that existed when the namespace was loaded, and sets their timers.
+pub async fn find_leases(
+    active: Arc<Active>,
+    namespace: Arc<NamespaceState>,
+) -> Result<StepResult> {
+    let permit = active.namespaces.readers.acquire().await;
+    namespace.access.leases.load(&namespace.view(&active.begin())).await?;
+    drop(permit);
+    let step = move || read_leases(Arc::clone(&active), Arc::clone(&namespace)).boxed();
+    repeat("reading leases", Box::new(step)).await;
+    Ok(StepResult::Done)
+}
+
+/// Reads one batch of the records of the leases that [`find_leases`] has found.
+pub async fn read_leases(
+    active: Arc<Active>,
+    namespace: Arc<NamespaceState>,
+) -> Result<StepResult> {
+    let _permit = active.namespaces.readers.acquire().await;
+    let transaction = active.begin();
+    match namespace.access.leases.load_timers(&namespace.view(&transaction), LOADED_MAX).await? {
+        true => Ok(StepResult::Repeat),
+        false => Ok(StepResult::Done),
+    }
+}
+
+/// Revokes leases as they expire, until all expired ones are done. Waits if there are none.
+pub async fn expire_leases(
+    active: Arc<Active>,
+    namespace: Arc<NamespaceState>,
+) -> Result<StepResult> {
+    // Tokens wait too, because their leases end with them.
+    active.hold().work_released().await;
+    let for_jobs = (Arc::clone(&active), Arc::clone(&namespace));
+    let mut scheduler =
+        Scheduler::new(move |id| expire(Arc::clone(&for_jobs.0), Arc::clone(&for_jobs.1), id));
+    loop {
+        queue_expired(&active, &namespace, &mut scheduler).await;
+        namespace.access.leases.set_waiting(scheduler.waiting());
+        tokio::select! {
+            _ = scheduler.advance() => {}
+            () = wait(&active, &namespace) => {}
+        }
+        if scheduler.is_idle() {
+            return Ok(StepResult::Repeat);
+        }
+    }
+}
+
+/// Moves a batch of expired leases from their timers to the queues of their destinations.
+async fn queue_expired(
+    active: &Active,
+    namespace: &NamespaceState,
+    scheduler: &mut Scheduler<LeaseId>,
+) {
+    let due = namespace.access.leases.due(active.clock.now(), BATCH_MAX);
+    let reads: Vec<_> = due.into_iter().map(|id| with_mount(active, namespace, id)).collect();
+    let mut reads = stream::iter(reads).buffered(READS_MAX);
+    while let Some((mount, id)) = reads.next().await {
+        scheduler.add(&mount, id);
+    }
+}
+
+/// Returns the name of the queue for an expired lease, and the lease's ID. The ID does not tell the
+/// mount, because another mount may have its path by now.
+async fn with_mount(active: &Active, namespace: &NamespaceState, id: LeaseId) -> (String, LeaseId) {
+    let transaction = active.begin();
+    let view = namespace.view(&transaction);
+    let mount = catch_panic(namespace.access.leases.revocation_queue(&view, &id)).await;
+    // The revocation reads the record again, and handles the error.
+    (mount.unwrap_or_else(|_| "unreadable".to_owned()), id)
+}
+
+/// Revokes a lease, unless the activation ends first. While the storage fails, the lease keeps its
+/// place among the running ones, so that the others wait.
+async fn expire(active: Arc<Active>, namespace: Arc<NamespaceState>, id: LeaseId) {
+    let attempts = async {
+        let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
+        while let Err(error) = expire_lease(&active, &namespace, &id).await {
+            // The storage layers already log storage failures.
+            let error = error.with_cause();
+            tracing::debug!(lease = %id, error, "cannot revoke a lease, because the storage fails");
+            sleep(backoff.next_pause()).await;
+        }
+    };
+    // The next activation revokes the lease if this one ends.
+    active.while_leading(attempts).await.ok();
+}
+
+/// Revokes a lease. If the backend fails, this schedules another attempt and returns `Ok`. Only
+/// storage failures are returned as errors.
+async fn expire_lease(active: &Active, namespace: &NamespaceState, id: &LeaseId) -> Result<()> {
+    let refused = match Work::Expire(id).run(active, namespace, active.clock.now()).await {
+        Err(error) if !is_store_failure(&error) => error,
+        result => return result,
+    };
+    let error = refused.with_cause();
+    let path = &*namespace.namespace.path;
+    tracing::warn!(namespace = path, lease = %id, error, "cannot revoke a lease, retrying later");
+    // The pause before the next attempt counts from the end of this one.
+    let now = active.clock.now();
+    match Work::Failed(id, &refused).run(active, namespace, now).await {
+        Err(error) if !is_store_failure(&error) => {
+            let error = error.with_cause();
+            tracing::error!(
+                lease = %id,
+                error,
+                "cannot record the failed revocation of a lease, retrying in 10 min"
+            );
+            namespace.access.leases.retry_at(id, now.saturating_add(DAMAGED_PAUSE).unwrap_or(now));
+            Ok(())
+        }
+        recorded => recorded,
+    }
+}
+
+/// Waits until the next lease expires or the set of leases changes.
+async fn wait(active: &Active, namespace: &NamespaceState) {
+    let next = namespace.access.leases.next_due();
+    let until = next.map(|at| at.duration_since(active.clock.now()));
+    // The wait is negative, and becomes zero, if the lease has expired in the meantime.
+    let most = until.map_or(IDLE_MAX, |wait| Duration::try_from(wait).unwrap_or_default());
+    tokio::select! {
+        () = sleep(most.min(IDLE_MAX)) => {}
+        () = namespace.access.leases.changed() => {}
+    }
+}

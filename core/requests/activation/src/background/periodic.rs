@@ -1,0 +1,90 @@
+//! Periodic maintenance of the mounts, on the active node.
+
+use std::{sync::Arc, time::Duration};
+
+use logical::{Code, Result};
+use mount::Mount;
+use tokio::{
+    task::JoinSet,
+    time::{sleep, timeout},
+};
+
+use crate::{
+    active::{Active, namespaces::NamespaceState},
+    background::{
+        work::{Work, run_in_time},
+        workers::StepResult,
+    },
+};
+
+const PERIOD: Duration = Duration::from_secs(60);
+
+/// Period of the backends that report [`has_short_period`](logical::Backend::has_short_period).
+const SHORT_PERIOD: Duration = Duration::from_secs(5);
+
+/// Time for which the maintenance of one mount can delay that of the next.
+const DELAY_MAX: Duration = Duration::from_millis(10);
+
+/// Runs the maintenance of all mounts after each period.
+pub async fn run(active: Arc<Active>) -> Result<StepResult> {
+    let all = async {
+        sleep(PERIOD).await;
+        loop {
+            // A hanging mount is cancelled after one period, so it does not delay the next round.
+            tokio::join!(run_all(&active), sleep(PERIOD));
+        }
+    };
+    let frequent = async {
+        loop {
+            sleep(SHORT_PERIOD).await;
+            run_some(&active, |mount| mount.backend.has_short_period()).await;
+        }
+    };
+    tokio::select! {
+        result = all => result,
+        result = frequent => result,
+    }
+}
+
+/// Calls [`Backend::periodic`](logical::Backend::periodic) of each mount, and waits for all calls.
+pub async fn run_all(active: &Arc<Active>) {
+    run_some(active, |_| true).await;
+}
+
+async fn run_some(active: &Arc<Active>, is_chosen: fn(&Mount) -> bool) {
+    let mut mounts = Vec::new();
+    for namespace in active.namespaces.loaded() {
+        let routes = namespace.mounts.routes();
+        let is_held = |mount: &Mount| mount.record.is_held || active.hold().holds(mount);
+        let chosen = routes.all().iter().filter(|it| is_chosen(it) && !is_held(it));
+        mounts.extend(chosen.map(|mount| (Arc::clone(&namespace), Arc::clone(mount))));
+    }
+    let mut running = JoinSet::new();
+    for (namespace, mount) in mounts {
+        running.spawn(run_mount(Arc::clone(active), namespace, mount));
+        let _ = timeout(DELAY_MAX, running.join_next()).await;
+    }
+    while running.join_next().await.is_some() {}
+}
+
+async fn run_mount(active: Arc<Active>, namespace: Arc<NamespaceState>, mount: Arc<Mount>) {
+    // A paused commit would delay the next round of all mounts.
+    if active.write_pause.check_mount(&mount).is_err() {
+        return;
+    }
+
+    let maintenance = Work::Periodic(&mount).run(&active, &namespace, active.clock.now());
+    if let Err(error) = run_in_time(&active, maintenance).await
+        && error.code != Code::Standby
+    {
+        let period = if mount.backend.has_short_period() { SHORT_PERIOD } else { PERIOD };
+        let (mount, error) = (mount.path(), error.with_cause());
+        tracing::error!(
+            namespace = &*namespace.namespace.path,
+            mount,
+            error,
+            "periodic maintenance of a mount failed, retrying in {} s",
+            period.as_secs()
+        );
+    }
+}

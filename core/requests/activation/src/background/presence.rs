@@ -1,0 +1,87 @@
+//! The heartbeat in a shared storage, by which `operator migrate` recognizes a running server.
+//!
+//! The command has no keys and must not take the HA lock, and a single server has no lock at all.
+//! So the active node writes a new random value regularly, and deletes it when it is sealed. The
+//! write does not check the claim: its failure must not end an activation.
+//!
+//! While the active node cannot write the entry, its standbys try. A value from a standby proves
+//! that a failover would help.
+
+use std::{
+    sync::{Arc, atomic::Ordering::Relaxed},
+    time::Duration,
+};
+
+use logical::Result;
+use plugin_api::{Op, Storage};
+pub use storage::HEARTBEAT_KEY;
+use tokio::time::sleep;
+
+use crate::{active::Active, background::workers::StepResult, storage_calls::op};
+
+/// Time between two heartbeats in the storage.
+pub const HEARTBEAT_PERIOD: Duration = Duration::from_secs(10);
+/// Maximum time that sealing waits for the deletion of the heartbeat.
+const DELETION_TIME_MAX: Duration = Duration::from_secs(2);
+/// Start of the values that standbys write.
+const STANDBY_PREFIX: &str = "standby-";
+
+/// Writes heartbeats for as long as this node is active.
+pub async fn run(active: Arc<Active>, storage: Arc<dyn Storage>) -> Result<StepResult> {
+    let mut previous = None;
+    loop {
+        let has_failed = !write(&active, storage.as_ref()).await;
+        active.health.needs_write_test.store(has_failed, Relaxed);
+
+        let read = if has_failed { storage.get(op(), HEARTBEAT_KEY).await.ok() } else { None };
+        let stored = read.map(|entry| entry.map(|it| it.value).unwrap_or_default());
+        let is_new = previous.is_some() && stored != previous;
+        let is_from_standby =
+            stored.as_ref().is_some_and(|it| it.starts_with(STANDBY_PREFIX.as_bytes()));
+        active.health.only_standby_writes.store(is_new && is_from_standby, Relaxed);
+
+        previous = stored;
+        sleep(HEARTBEAT_PERIOD).await;
+    }
+}
+
+/// Writes one heartbeat of the active node, and reports whether that has succeeded.
+async fn write(active: &Active, storage: &dyn Storage) -> bool {
+    let value = crypto::random::uuid().into();
+    let failure = storage.put(op(), HEARTBEAT_KEY, value).await.err();
+    // Other log lines report a storage that fails.
+    if let Some(error) = &failure {
+        tracing::debug!(%error, "cannot write the heartbeat to the storage, retrying");
+    }
+
+    let is_written = failure.is_none();
+    // The health checks of the storage find an outage, and notice its end sooner.
+    *active.health.write_failure.lock() = failure.filter(|error| !error.retryable).map(|error| {
+        format!("the storage accepts no writes: {error}; check its space and its permissions")
+    });
+    is_written
+}
+
+/// Reports whether a node is writing heartbeats. If the storage has one, this waits for the next.
+pub async fn is_renewed(storage: &dyn Storage) -> plugin_api::Result<bool> {
+    let Some(first) = storage.get(op(), HEARTBEAT_KEY).await? else { return Ok(false) };
+    sleep(HEARTBEAT_PERIOD * 3 / 2).await;
+
+    let second = storage.get(op(), HEARTBEAT_KEY).await?;
+    Ok(second.is_some_and(|it| it.value != first.value))
+}
+
+/// Shows the active node that this standby can write.
+pub async fn write_as_standby(storage: Arc<dyn Storage>) {
+    let value = format!("{STANDBY_PREFIX}{}", crypto::random::uuid()).into();
+    if let Err(error) = storage.put(Op::within(HEARTBEAT_PERIOD), HEARTBEAT_KEY, value).await {
+        tracing::debug!(%error, "this standby cannot write to the storage either");
+    }
+}
+
+/// Deletes the heartbeat. If it stays, a migration only waits before it begins.
+pub async fn remove(storage: &dyn Storage) {
+    if let Err(error) = storage.delete(Op::within(DELETION_TIME_MAX), HEARTBEAT_KEY).await {
+        tracing::debug!(%error, "cannot delete the heartbeat from the storage");
+    }
+}

@@ -1,0 +1,316 @@
+//! Background work that changes the storage, one transaction at a time.
+
+use std::sync::Arc;
+
+use access::{LeaseId, REVOKE_INTENTS, UndeliveredLease};
+use barrier::Transaction;
+use jiff::Timestamp;
+use logical::{BackgroundCall, Error, INTENTS, LOCAL, Namespace, Result, View, budget};
+use mount::{Mount, PURGE_INTENTS};
+use sys::NAMESPACE_DELETIONS;
+use tokio::time::timeout;
+
+use crate::{
+    active::{
+        Active,
+        intent_queue::{ATTEMPT_TIME, OpenIntent, written_intents},
+        namespaces::{NamespaceState, WriteOrigin},
+    },
+    background::{awaited::Awaited, deletion, dr_wait, last_rollback, workers::catch_panic},
+};
+
+/// Number of failures after which the background work of a removed mount is dropped. Nobody can
+/// correct that mount's settings any more.
+pub(super) const REMOVED_FAILURES_MAX: u32 = 10;
+
+/// Background work of one namespace that fits into one transaction.
+#[derive(Clone, Copy)]
+pub enum Work<'w> {
+    /// Background work that revokes an expired lease.
+    Expire(&'w LeaseId),
+    /// Background work that records that the revocation of a lease has failed.
+    Failed(&'w LeaseId, &'w Error),
+    /// Carry out an intent: background work that a request has stored.
+    Resume(&'w OpenIntent),
+    /// Carry out an intent that a request waits for, and give its lease the full lifetime.
+    Awaited(&'w Awaited),
+    /// Revoke the lease of a failed request, and drop the intent at this key.
+    Abandon(&'w str, &'w UndeliveredLease),
+    /// Run the periodic maintenance of a mount.
+    Periodic(&'w Mount),
+}
+
+impl Work<'_> {
+    /// Does the background work in a transaction and commits it. Retries after conflicts.
+    pub async fn run(
+        self,
+        active: &Active,
+        namespace: &NamespaceState,
+        now: Timestamp,
+    ) -> Result<()> {
+        mount::retry_conflicts(|_| async move {
+            // The maintenance of thousands of mounts may read nothing, but must yield too.
+            budget::spend(1).await;
+            let mark = active.performance.whole().await;
+            let transaction = self.begin(active);
+            let view = namespace.view(&transaction);
+
+            let done = catch_panic(self.attempt(active, namespace, &view, now)).await;
+            active.performance.check(mark).and(done)?;
+
+            if self.may_use_reserve(namespace, &transaction) {
+                transaction.allow_reserve();
+            }
+            namespace.admit(&transaction, WriteOrigin::Background).await?;
+            active.commit(transaction).await
+        })
+        .await
+    }
+
+    /// Reports whether the work completes a revocation or an accepted task. A task that writes secrets
+    /// in many steps, such as a KV upgrade, would leave nothing of a full disk's reserve.
+    fn may_use_reserve(self, namespace: &NamespaceState, transaction: &Transaction) -> bool {
+        let writes = |folder| !written_intents(transaction, &[folder]).is_empty();
+        match self {
+            Self::Periodic(_) | Self::Failed(..) => false,
+            Self::Resume(open) if Namespace::split_key(&open.key).1.starts_with(INTENTS) => {
+                let prefix = data_prefix(Namespace::split_key(&open.key).1);
+                let mount = namespace.mounts.by_data_prefix(prefix);
+                mount.is_some_and(|it| it.backend.intents_free_space())
+                    || !(writes(INTENTS) && writes("logical/"))
+            }
+            _ => true,
+        }
+    }
+
+    fn begin(self, active: &Active) -> Transaction {
+        match self {
+            // A performance secondary deletes the record of a namespace itself, which is shared.
+            Self::Resume(open) if open.key.starts_with(NAMESPACE_DELETIONS) => {
+                active.begin().replicated().after_failures(open.failures)
+            }
+            Self::Resume(open) => active.begin().after_failures(open.failures),
+            _ => active.begin(),
+        }
+    }
+
+    async fn attempt(
+        self,
+        active: &Active,
+        namespace: &NamespaceState,
+        view: &dyn View,
+        now: Timestamp,
+    ) -> Result<()> {
+        let leases = &namespace.access.leases;
+        match self {
+            Self::Expire(id) => leases.expire(view, id, now).await,
+            Self::Failed(id, error) => leases.record_failure(view, id, error, now).await,
+            Self::Resume(open) => resume(active, namespace, view, open, false, now).await,
+            Self::Awaited(Awaited { open, lease }) => {
+                resume(active, namespace, view, open, true, now).await?;
+                let Some(lease) = lease else { return Ok(()) };
+                leases.deliver(view, lease).await
+            }
+            Self::Abandon(key, lease) => match leases.abandon(view, lease, now).await? {
+                true => view.delete(Namespace::split_key(key).1),
+                // The revocation of the lease may have replaced the intent.
+                false => Ok(()),
+            },
+            Self::Periodic(mount) => {
+                let mount_view = mount.view(view);
+                let is_primary = is_primary(active, mount);
+                let call =
+                    BackgroundCall { mount: &mount.info, view: &mount_view, now, is_primary };
+                mount.backend.periodic(call).await
+            }
+        }
+    }
+}
+
+/// Runs background work with a timeout, and cancels it when the activation ends. Then the next
+/// activation does the work.
+pub(crate) async fn run_in_time(
+    active: &Active,
+    work: impl Future<Output = Result<()>>,
+) -> Result<()> {
+    match timeout(ATTEMPT_TIME, active.while_leading(work)).await {
+        Ok(done) => done?,
+        Err(late) => Err(Error::unavailable("the background work of the mount timed out", late)),
+    }
+}
+
+/// Carries out the background work of an intent, and removes the intent in the same transaction.
+///
+/// The previous activation may have sent a call to another system that takes effect after the
+/// present call. An intent of that activation therefore stays stored, and is carried out again a
+/// minute later. If a request replaces it in the meantime, the new work is carried out twice.
+async fn resume(
+    active: &Active,
+    namespace: &NamespaceState,
+    view: &dyn View,
+    open: &OpenIntent,
+    is_awaited: bool,
+    now: Timestamp,
+) -> Result<()> {
+    let (_, key) = Namespace::split_key(&open.key);
+    if key.starts_with(NAMESPACE_DELETIONS) && namespace.namespace.is_root() {
+        return Box::pin(deletion::resume(active, view, open, now)).await;
+    }
+    if key.starts_with(REVOKE_INTENTS) {
+        return namespace.access.leases.resume(view, key, now).await;
+    }
+    if key.starts_with(PURGE_INTENTS) {
+        return Box::pin(purge(active, namespace, view, open, key)).await;
+    }
+    let prefix = data_prefix(key);
+    if active.intents.hold_if(&open.key, || active.detached.staging.lock().contains(prefix)) {
+        return Ok(());
+    }
+    let Some(work) = view.get(key).await? else { return Ok(()) };
+    let mount = match namespace.mounts.by_data_prefix(prefix) {
+        Some(mount) => mount,
+        None => match Box::pin(unmounted(active, namespace, view, open)).await? {
+            Some(mount) => mount,
+            None => return Ok(()),
+        },
+    };
+    // An operator may release the mount at this moment, so its record is looked up again.
+    let is_held = || {
+        awaits_release(&mount, key)
+            && namespace.mounts.by_data_prefix(prefix).is_none_or(|it| it.record.is_held)
+    };
+    if is_awaited {
+        active.hold().check(&mount)?;
+    } else if active.intents.hold_if(&open.key, || active.hold().holds(&mount) || is_held()) {
+        return Ok(());
+    }
+    dr_wait::before_task(active, &mount, key).await;
+    if !runs_here(active, &mount, key) {
+        return Ok(());
+    }
+    if mount.backend.has_internal_intents() || !active.intents.is_due_again(&open.key) {
+        view.delete(key)?;
+    }
+    let mount_view = mount.view(view);
+    if !is_awaited {
+        Box::pin(super::rotation::check_stored(active, &mount, &mount_view, key)).await?;
+    }
+    let is_primary = is_primary(active, &mount);
+    let call = BackgroundCall { mount: &mount.info, view: &mount_view, now, is_primary };
+    mount.backend.resume(&work, call).await
+}
+
+/// Returns the removed mount that must carry out an intent. Returns `None` after it has dropped the
+/// intent, or has done a step of the recovery to which the intent belongs.
+async fn unmounted(
+    active: &Active,
+    namespace: &NamespaceState,
+    view: &dyn View,
+    open: &OpenIntent,
+) -> Result<Option<Arc<Mount>>> {
+    let (_, key) = Namespace::split_key(&open.key);
+    if sys::resume_recovery(view, key, active.roles.owns_shared_data()).await? {
+        return Ok(None);
+    }
+    let mount = namespace.mounts.removed(view, data_prefix(key)).await?;
+    let mount = mount.filter(|it| open.failures < REMOVED_FAILURES_MAX && !awaits_release(it, key));
+    if mount.is_none() {
+        tracing::error!(
+            intent = open.key,
+            "the server gives up unfinished background work of a mount that no longer exists; \
+             check external systems for objects that the mount has created"
+        );
+        view.delete(key)?;
+    }
+    Ok(mount)
+}
+
+/// Reports whether an intent waits for the release of a recovered mount. Local intents belong to
+/// new leases, whose revocation must not wait.
+pub(super) fn awaits_release(mount: &Mount, key: &str) -> bool {
+    mount.record.is_held && !is_local(key)
+}
+
+pub(super) fn is_local(intent: &str) -> bool {
+    intent.strip_prefix(INTENTS).is_some_and(|it| it.starts_with(LOCAL))
+}
+
+/// Deletes data of a removed mount, unless its backend still needs it. `key` is the key of the intent.
+async fn purge(
+    active: &Active,
+    namespace: &NamespaceState,
+    view: &dyn View,
+    open: &OpenIntent,
+    key: &str,
+) -> Result<()> {
+    let removed = removed_mount(namespace, view, key).await?;
+    if is_needed(active, namespace, view, key).await? {
+        // Nobody can release a removed mount, so its held intents are queued to be dropped.
+        if removed.is_some_and(|mount| mount.record.is_held) {
+            active.intents.release();
+        }
+        active.intents.retry(open.clone());
+        return Ok(());
+    }
+    if !last_rollback::run(active, &namespace.namespace, removed.as_slice(), open).await? {
+        return Ok(());
+    }
+    namespace.mounts.forget_removed(view, key);
+    crate::performance::filtered::purge(view, key).await
+}
+
+/// Returns the mount whose data the intent at `key` deletes, if the record of that mount still exists.
+pub(super) async fn removed_mount(
+    namespace: &NamespaceState,
+    view: &dyn View,
+    key: &str,
+) -> Result<Option<Arc<Mount>>> {
+    let Some(prefix) = view.get(key).await? else { return Ok(None) };
+    namespace.mounts.removed(view, &String::from_utf8_lossy(&prefix)).await
+}
+
+/// Reports whether this cluster may change the shared data of a mount.
+pub(super) fn is_primary(active: &Active, mount: &Mount) -> bool {
+    active.roles.owns_shared_data() || mount.record.local
+}
+
+/// Reports whether this cluster carries out an intent of a mount, or the intents in a folder. A
+/// performance secondary only stores the shared ones, in case of its promotion.
+pub(super) fn runs_here(active: &Active, mount: &Mount, key: &str) -> bool {
+    is_primary(active, mount) || is_local(key)
+}
+
+/// Reports whether a removed mount still has intents or leases, whose backend needs the data of the
+/// mount. `key` is the key of the intent to delete that data.
+pub async fn is_needed(
+    active: &Active,
+    namespace: &NamespaceState,
+    view: &dyn View,
+    key: &str,
+) -> Result<bool> {
+    let Some(prefix) = view.get(key).await? else { return Ok(false) };
+    let prefix = String::from_utf8_lossy(&prefix);
+    let Some(mount) = namespace.mounts.removed(view, &prefix).await? else { return Ok(false) };
+    if active.detached.running.contains(&mount.record.uuid) {
+        return Ok(true);
+    }
+    // Leases are checked first, because the revocation of a lease may create an intent.
+    for path in mount.record.former_paths.iter().chain([&mount.info.path]) {
+        if namespace.access.leases.has_any_of(view, &prefix, path).await? {
+            return Ok(true);
+        }
+    }
+    for folder in [format!("{INTENTS}{prefix}"), format!("{INTENTS}{LOCAL}{prefix}")] {
+        if runs_here(active, &mount, &folder) && !view.list(&folder, "", 1).await?.keys.is_empty() {
+            return Ok(true);
+        }
+    }
+    crate::performance::is_awaited(active, &mount).await
+}
+
+/// Returns the storage prefix of the mount that created a shared or local intent.
+pub(crate) fn data_prefix(key: &str) -> &str {
+    let part = key.strip_prefix(INTENTS).unwrap_or(key);
+    let part = part.strip_prefix(LOCAL).unwrap_or(part);
+    part.rfind('/').and_then(|end| part.get(..=end)).unwrap_or_default()
+}

@@ -1,0 +1,244 @@
+//! The data format of a cluster, which keeps older releases away from data that they would misread.
+//!
+//! The first commit that uses one of the `features` raises the format. It fails while an older standby
+//! or secondary is present. Afterwards, older releases cannot become active (`cluster_record`) or
+//! connect as a secondary. So safety does not depend on knowing all peers.
+
+mod features;
+pub mod search;
+
+use std::{
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicU32, Ordering},
+    },
+    time::Duration,
+};
+
+use barrier::{CommitLog, Transaction};
+use futures_util::future::BoxFuture;
+use logical::{Error, Result};
+use mount::{TransactionView, translate};
+use plugin_api::{ErrorKind, Storage};
+use replication::{
+    Kind,
+    link::{self, DATA_FORMAT, Reader},
+};
+use tokio::time::{Instant, sleep};
+
+pub use self::features::{EngineFeature, EngineFeatures};
+use self::features::{Feature, Use};
+use crate::{
+    active::{Active, cluster_record, known_nodes, versions},
+    settings::NodeSettings,
+    storage_calls::op,
+};
+
+/// Time after a failover within which the running standbys and secondaries have announced themselves.
+const ANNOUNCEMENT_TIME: Duration = Duration::from_secs(6);
+const POLL_PERIOD: Duration = Duration::from_millis(100);
+
+/// The data format during one activation.
+#[derive(Default)]
+pub struct DataFormat {
+    pub(crate) engines: EngineFeatures,
+    stored: Arc<AtomicU32>,
+    /// The newest format that the first release of this cluster supports.
+    of_creator: AtomicU32,
+    /// Held while a commit raises the format.
+    raising: tokio::sync::Mutex<()>,
+    /// Start of the activation, and the storage backend, which may know further nodes.
+    start: OnceLock<(Instant, Arc<dyn Storage>)>,
+}
+
+impl DataFormat {
+    pub(crate) fn new(settings: &NodeSettings) -> Self {
+        Self { engines: EngineFeature::all(settings), ..Self::default() }
+    }
+
+    /// Returns the data format of the stored data.
+    pub fn get(&self) -> u32 {
+        self.stored.load(Ordering::SeqCst)
+    }
+
+    /// Returns a warning if the format has risen above `before`, and if that may lock out a release
+    /// that has served this cluster.
+    pub fn warning_since(&self, before: u32) -> Option<String> {
+        let format = self.get();
+        (format > before && format > self.of_creator.load(Ordering::SeqCst)).then(|| {
+            format!(
+                "The first use of a newer feature has raised the data format to {format}. To roll \
+                 back to a release without this format, first run \"strongroom operator snapshot \
+                 restore\" with an earlier snapshot."
+            )
+        })
+    }
+}
+
+impl Active {
+    /// Reads the format when the node becomes active, and catches up with what older releases did.
+    pub async fn load_format(&self, storage: &Arc<dyn Storage>) -> Result<()> {
+        let format = cluster_record::stored_format(&self.barrier).await?;
+        self.format.stored.store(format, Ordering::SeqCst);
+        let of_creator = cluster_record::creator_format(&self.barrier).await?;
+        self.format.of_creator.store(of_creator, Ordering::SeqCst);
+        self.format.start.get_or_init(|| (Instant::now(), Arc::clone(storage)));
+        self.links.require_format(format);
+        if self.claim.is_none() {
+            return Ok(());
+        }
+        let recorded = if format == versions::FENCED_FORMAT {
+            let transaction = self.begin();
+            versions::fence(&transaction).await?;
+            self.commit(transaction).await
+        } else if format < search::UNRECORDED_MAX
+            && let Some(feature) = search::in_root(self).await?
+        {
+            self.adopt_format(feature).await
+        } else {
+            Ok(())
+        };
+        // A full storage backend must not keep the node from serving.
+        if let Err(error) = recorded {
+            tracing::warn!(
+                error = error.with_cause(),
+                "cannot store the data format; do not start an older release on this storage backend"
+            );
+        }
+        Ok(())
+    }
+
+    /// Commits the writes of this cluster, and raises the format if they use a new feature.
+    pub(crate) fn commit_in_format(&self, transaction: Transaction) -> BoxFuture<'_, Result<()>> {
+        let uses = features::uses(&self.format.engines, &transaction, self.format.get());
+        match uses.is_empty() {
+            true => Box::pin(self.gate.commit(transaction.commit())),
+            false => Box::pin(self.commit_first_use(transaction, uses)),
+        }
+    }
+
+    async fn commit_first_use(&self, transaction: Transaction, uses: Vec<Use<'_>>) -> Result<()> {
+        let Some(feature) = features::confirm(&transaction, uses).await else {
+            return self.gate.commit(transaction.commit()).await;
+        };
+        self.check_readers(feature.name, feature.format).await?;
+        let _raising = self.format.raising.lock().await;
+        let before = self.links.try_require_format(feature.format);
+        let before = before.map_err(|older| rejection(feature.name, &older))?;
+        let committed = self.commit_raising(transaction, feature).await;
+        if committed.is_err() && self.gate.invalidation().is_none() {
+            self.links.require_format(before);
+        }
+        committed
+    }
+
+    /// Raises the format for a feature that is in use already. Older peers cannot prevent that.
+    async fn adopt_format(&self, feature: Feature) -> Result<()> {
+        let _raising = self.format.raising.lock().await;
+        if feature.format <= self.format.get() {
+            return Ok(());
+        }
+        self.links.require_format(feature.format);
+        self.commit_raising(self.begin(), feature).await
+    }
+
+    async fn commit_raising(&self, transaction: Transaction, feature: Feature) -> Result<()> {
+        let Feature { name, format } = feature;
+        cluster_record::raise_format(&transaction, format).await?;
+        let stored = Arc::clone(&self.format.stored);
+        transaction.on_commit(Box::new(move || {
+            if stored.fetch_max(format, Ordering::SeqCst) < format {
+                tracing::info!(
+                    "the data format is now {format}, because {name} is in use; releases without \
+                     this format can no longer serve the data"
+                );
+            }
+        }));
+        self.gate.commit(transaction.commit()).await
+    }
+
+    /// Fails if `subject` would raise the format beyond what this node or a present peer supports.
+    pub async fn check_readers(&self, subject: &str, format: u32) -> Result<()> {
+        if format <= self.format.get() {
+            return Ok(());
+        }
+        self.await_announcements().await;
+        let mut older = self.readers();
+        older.push(Reader { name: "the active node".to_owned(), format: DATA_FORMAT });
+        older.retain(|reader| reader.format < format);
+        if older.is_empty() { Ok(()) } else { Err(rejection(subject, &older)) }
+    }
+
+    /// Returns the standbys and secondaries that have sent a heartbeat recently.
+    pub fn readers(&self) -> Vec<Reader> {
+        let nodes = self.namespaces.shared.control.nodes();
+        let standbys = nodes.iter().filter(|node| !node.active).map(|node| Reader {
+            name: format!("the standby {:.200}", node.api_address.escape_debug().to_string()),
+            format: link::supported_format(node.data_format, &node.version),
+        });
+        standbys.chain(self.links.readers()).collect()
+    }
+
+    /// Waits for the first heartbeats of the known peers, if the activation has just begun.
+    async fn await_announcements(&self) {
+        let Some((start, storage)) = self.format.start.get() else { return };
+        let transaction = self.begin();
+        let nodes = match storage.clustered() {
+            Some(clustered) => clustered.members(op()).await.map_or(0, |it| it.len()),
+            None if self.leader_lease.is_unlimited() => 0,
+            None => known_nodes::read(&transaction).await.map_or(0, |it| it.len()),
+        };
+        let mut expected = nodes.saturating_sub(1);
+        for kind in Kind::ALL {
+            let ids = link::secondary_ids(&TransactionView(&transaction), kind).await;
+            expected += ids.map_or(0, |it| it.len());
+        }
+        while start.elapsed() < ANNOUNCEMENT_TIME && self.readers().len() < expected {
+            sleep(POLL_PERIOD).await;
+        }
+    }
+}
+
+/// Commits the writes that a secondary has received. `active` is `None` while the node becomes active.
+/// A new format gets an earlier commit, because the received writes may fill theirs.
+pub(crate) async fn commit_received(
+    engines: &[EngineFeature],
+    active: Option<&Active>,
+    log: &CommitLog,
+    transaction: Transaction,
+) -> barrier::Result<()> {
+    let uses = features::uses(engines, &transaction, active.map_or(0, |it| it.format.get()));
+    if let Some(feature) = features::confirm(&transaction, uses).await {
+        let raised = match active {
+            Some(active) => Box::pin(active.adopt_format(feature)).await,
+            None => Box::pin(raise_before_activation(log, feature.format)).await,
+        };
+        raised.map_err(|error| {
+            let other = plugin_api::Error::new(ErrorKind::Internal, error.with_cause());
+            let cause = error.chain::<barrier::Error>().next().cloned();
+            cause.unwrap_or(barrier::Error::Storage(other))
+        })?;
+    }
+    match active {
+        Some(active) => active.gate.commit_untranslated(transaction).await,
+        None => transaction.commit().await,
+    }
+}
+
+async fn raise_before_activation(log: &CommitLog, format: u32) -> Result<()> {
+    mount::retry_conflicts(|_| async {
+        let transaction = log.begin();
+        cluster_record::raise_format(&transaction, format).await?;
+        transaction.commit().await.map_err(translate)
+    })
+    .await
+}
+
+fn rejection(subject: &str, older: &[Reader]) -> Error {
+    let names: Vec<&str> = older.iter().map(|reader| reader.name.as_str()).collect();
+    Error::invalid(format!(
+        "{subject} needs a newer release on {}; upgrade there first, or stop the older nodes and \
+         retry after 30 seconds",
+        names.join(" and ")
+    ))
+}

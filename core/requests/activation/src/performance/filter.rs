@@ -1,0 +1,94 @@
+//! Applies the path filter of a secondary to the changes that the primary sends.
+//!
+//! Keys name UUIDs, and filters name paths. So the present records decide, or the last record of a
+//! removed mount. Data without a record is never sent.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use barrier::Barrier;
+use logical::{NAMESPACE_NAMES, Namespace, Result, View};
+use mount::{MountClass, MountRecord, TransactionView, keys};
+use replication::{Change, Filter};
+use sys::{NAMESPACE_RECORDS, NamespaceRecord, PathFilter, PathFilters, is_built_in};
+
+use crate::active::Active;
+
+struct SecondaryFilter {
+    barrier: Barrier,
+    id: String,
+}
+
+/// Returns the filter of the performance secondary with this ID. It follows the stored filter.
+pub fn filter(active: &Active, id: &str) -> Arc<dyn Filter> {
+    Arc::new(SecondaryFilter { barrier: active.barrier.clone(), id: id.to_owned() })
+}
+
+#[async_trait]
+impl Filter for SecondaryFilter {
+    async fn apply(&self, changes: &[Change], keep: &mut [bool]) -> replication::Result<u64> {
+        Ok(self.decide(changes, keep).await.map_err(super::target::to_barrier)?)
+    }
+}
+
+impl SecondaryFilter {
+    async fn decide(&self, changes: &[Change], keep: &mut [bool]) -> Result<u64> {
+        let stored = async || {
+            let filters = PathFilters::read(&TransactionView(&self.barrier.begin())).await?;
+            Result::<_>::Ok(filters.of(&self.id).cloned())
+        };
+        while let Some(filter) = stored().await? {
+            // The transaction reads each record only once.
+            let transaction = self.barrier.begin();
+            let mut sent = Vec::new();
+            for change in changes {
+                sent.push(is_sent(&filter, &TransactionView(&transaction), change).await?);
+            }
+            // A mount may have moved across the filter since the filter was read.
+            if stored().await?.is_some_and(|after| after.generation == filter.generation) {
+                keep.iter_mut().zip(sent).for_each(|(keep, is_sent)| *keep &= is_sent);
+                return Ok(filter.generation);
+            }
+        }
+        Ok(0)
+    }
+}
+
+async fn is_sent(filter: &PathFilter, root: &dyn View, change: &Change) -> Result<bool> {
+    let (key, is_deletion) = (change.key.as_str(), change.value.is_none());
+    // The filters name paths that this secondary must not learn.
+    if key == sys::SHARED_FILTERS {
+        return Ok(false);
+    }
+    // Nothing tells any more whether the secondary has a deleted object. Its key is only a UUID.
+    if is_deletion && key.starts_with(NAMESPACE_RECORDS) {
+        return Ok(true);
+    }
+    let owner = keys::owner(key, change.value.as_deref());
+    let mut path = String::new();
+    if !owner.namespace.is_empty() {
+        match NamespaceRecord::by_uuid(root, owner.namespace).await? {
+            Some(record) if filter.has_namespace(&record.path) => path.clone_from(&record.path),
+            Some(_) | None => return Ok(false),
+        }
+    }
+    if is_deletion && let Some(name) = Namespace::split_key(key).1.strip_prefix(NAMESPACE_NAMES) {
+        return Ok(filter.has_namespace(&format!("{path}{name}/")));
+    }
+    let Some(uuid) = owner.mount else { return Ok(true) };
+    let prefix = Namespace::storage_prefix_of(owner.namespace);
+    for class in [MountClass::Secret, MountClass::Auth] {
+        let record = format!("{prefix}{}{uuid}", class.records());
+        if let Some(record) = root.get_parsed::<MountRecord>(&record).await? {
+            let mount = record.filtered_path(class);
+            return Ok(is_built_in(&mount) || filter.has_mount(&format!("{path}{mount}")));
+        }
+    }
+    if let Some(class) = keys::class_of_data(key).filter(|_| !is_deletion) {
+        let removed = format!("{prefix}{}{uuid}", keys::REMOVED_MOUNTS);
+        let record = root.get_parsed::<MountRecord>(&removed).await?;
+        let full = record.map(|record| format!("{path}{}{}", class.prefix(), record.path));
+        return Ok(full.is_some_and(|full| filter.has_mount(&full)));
+    }
+    Ok(is_deletion && keys::mount_record(key).is_some())
+}

@@ -1,0 +1,208 @@
+//! The data of a performance secondary, as the receiver of the primary's changes uses it.
+//!
+//! After each change set, the memory of the activation follows the storage. Requests wait while a set
+//! needs several commits, or changes something that the memory holds.
+
+use std::{collections::BTreeSet, mem, sync::Arc};
+
+use async_trait::async_trait;
+use barrier::{Barrier, CommitLog, Transaction};
+use logical::{Error, Result};
+use mount::{TransactionView, translate};
+use outlined::outlined;
+use parking_lot::Mutex;
+use plugin_api::ErrorKind;
+use replication::{Change, Target};
+
+use super::{
+    departures::{self, Removed},
+    filtered,
+};
+use crate::{
+    active::{Active, gate::Invalidation},
+    data_format::{EngineFeatures, commit_received},
+};
+
+/// Folder of the role, the link and the position of the secondary.
+const OWN_RECORDS: &str = "core/replication/";
+
+/// Number of outdated keys from which the node loads its state again instead.
+const OUTDATED_MAX: usize = 100_000;
+
+struct Secondary {
+    barrier: Barrier,
+    log: CommitLog,
+    engines: EngineFeatures,
+    /// `None` before the activation has loaded its state.
+    active: Option<Arc<Active>>,
+    set: Mutex<OpenSet>,
+}
+
+/// The change set that is being applied.
+#[derive(Default)]
+struct OpenSet {
+    /// Whether the set needs several commits.
+    is_staged: bool,
+    /// The mounts and namespaces that the set removes. `None` if it has not been prepared.
+    removed: Option<Removed>,
+    /// Whether the set changes the record of a mount or a namespace.
+    has_records: bool,
+    /// Applied keys of which the activation holds something in memory.
+    outdated: BTreeSet<String>,
+    needs_reload: bool,
+}
+
+/// Returns the target of a performance secondary. Before its state is loaded, `active` is `None`,
+/// and the target only finishes a marked stage.
+pub fn target(
+    barrier: &Barrier,
+    log: &CommitLog,
+    engines: EngineFeatures,
+    active: Option<&Arc<Active>>,
+) -> Arc<dyn Target> {
+    let (barrier, log, active) = (barrier.clone(), log.clone(), active.cloned());
+    Arc::new(Secondary { barrier, log, engines, active, set: Mutex::default() })
+}
+
+#[async_trait]
+#[outlined]
+impl Target for Secondary {
+    fn barrier(&self) -> &Barrier {
+        &self.barrier
+    }
+
+    fn log(&self) -> &CommitLog {
+        &self.log
+    }
+
+    async fn commit(&self, transaction: Transaction) -> barrier::Result<()> {
+        let committed =
+            commit_received(&self.engines, self.active.as_deref(), &self.log, transaction).await;
+        committed.inspect_err(|error| self.give_up(error))
+    }
+
+    /// The first copy also deletes the tokens, leases and local mounts. They refer to policies and
+    /// namespaces that the cluster no longer has.
+    fn is_replicated(&self, key: &str, _: bool) -> bool {
+        !key.starts_with(OWN_RECORDS) || key == sys::SHARED_FILTERS
+    }
+
+    fn mark_filtered(&self, key: &str) -> Option<Change> {
+        departures::is_record(key).then(|| filtered::mark(key))
+    }
+
+    async fn prepare(&self, changes: &[Change]) -> barrier::Result<()> {
+        let prepared = self.note_records(changes).await.map_err(to_barrier);
+        prepared.inspect_err(|error| self.give_up(error))
+    }
+
+    fn accepts(&self, change: &Change) -> bool {
+        // The last settings of a removed mount may be needed to revoke its leases.
+        (change.value.is_some() && mount::keys::class_of_data(&change.key).is_some())
+            || self.set.lock().removed.as_ref().is_none_or(|it| !it.has_data_at(&change.key))
+    }
+
+    async fn applied(&self, keys: &[String]) {
+        let Some(active) = self.active.as_ref().filter(|_| self.has_data()) else { return };
+        let mut set = self.set.lock();
+        set.outdated.extend(keys.iter().filter(|key| active.held(key).is_some()).cloned());
+        if set.outdated.len() > OUTDATED_MAX {
+            (set.outdated, set.needs_reload) = (BTreeSet::new(), true);
+        }
+    }
+
+    async fn pause(&self) {
+        let mut set = self.set.lock();
+        (set.is_staged, set.removed) = (true, None);
+        self.active.iter().for_each(|active| active.performance.pause());
+    }
+
+    async fn resume(&self) {
+        let set = mem::take(&mut *self.set.lock());
+        let Some(active) = &self.active else { return };
+        // The activation stays paused until the next one replaces it.
+        if set.needs_reload || !self.has_data() {
+            return active.gate.invalidate(Invalidation::NewRole);
+        }
+        match follow(active, &set).await {
+            Ok(()) => active.performance.resume(),
+            Err(error) => {
+                tracing::error!(
+                    error = error.with_cause(),
+                    "cannot update the server state after changes of the primary, so the node \
+                     loads it again; check the storage"
+                );
+                active.performance.pause();
+                active.gate.invalidate(Invalidation::Outdated);
+            }
+        }
+    }
+}
+
+impl Secondary {
+    /// Reports whether the first copy has ended.
+    fn has_data(&self) -> bool {
+        self.active.as_ref().is_none_or(|active| active.performance.has_data())
+    }
+
+    /// Stores what the secondary must know about the records of mounts and namespaces before they
+    /// change, and finds the data that it must keep.
+    async fn note_records(&self, changes: &[Change]) -> Result<()> {
+        let (has_data, known) = (self.has_data(), self.set.lock().removed.take());
+        let mut removed = match known {
+            Some(removed) => removed,
+            // A crash may have interrupted the stage after the change of a record.
+            None if has_data && self.set.lock().is_staged => {
+                Removed::load(&TransactionView(&self.log.begin())).await?
+            }
+            None => Removed::default(),
+        };
+        // Otherwise a new request could read a new secret with the policy from before this set.
+        if let Some(active) = &self.active
+            && changes.iter().any(|change| active.held(&change.key).is_some())
+        {
+            active.performance.hold();
+        }
+        for change in changes.iter().filter(|change| departures::is_record(&change.key)) {
+            self.set.lock().has_records = true;
+            self.active.iter().for_each(|active| active.performance.pause());
+            if has_data && departures::clear_returning(self, change).await? {
+                self.set.lock().needs_reload = true;
+            }
+            let transaction = self.log.begin();
+            departures::note(&TransactionView(&transaction), change, has_data).await?;
+            self.commit(transaction).await.map_err(translate)?;
+            if has_data {
+                removed.note(&change.key, change.value.as_ref())?;
+            }
+        }
+        self.set.lock().removed = Some(removed);
+        Ok(())
+    }
+
+    /// Lets requests continue with the old data after a set of one commit has failed.
+    fn give_up(&self, error: &barrier::Error) {
+        let mut set = self.set.lock();
+        let is_unknown = matches!(error, barrier::Error::Storage(cause) if cause.maybe_applied);
+        if !set.is_staged && !is_unknown {
+            set.removed = None;
+            self.active.iter().for_each(|active| active.performance.resume());
+        }
+    }
+}
+
+/// Brings the leases and the memory of an activation in line with an applied set.
+async fn follow(active: &Active, set: &OpenSet) -> Result<()> {
+    // This comes first, because it keeps a deleted namespace from leaving the memory.
+    if set.has_records {
+        departures::settle(active).await?;
+    }
+    active.outdate(&Vec::from_iter(set.outdated.iter().map(String::as_str))).await
+}
+
+/// Returns the barrier's error that has caused an error. Any other one comes from a stored record.
+pub(super) fn to_barrier(error: Error) -> barrier::Error {
+    let damaged = || plugin_api::Error::new(ErrorKind::Corrupt, error.with_cause());
+    let cause = error.chain::<barrier::Error>().next().cloned();
+    cause.unwrap_or_else(|| barrier::Error::Storage(damaged()))
+}

@@ -1,0 +1,42 @@
+//! The two copies of a snapshot's checksums, which the seals and the keyring encrypt.
+//!
+//! The keyring outlasts rekeys and seal migrations, and emergency keys open it. So its copy proves
+//! that a snapshot is complete after the seal that has encrypted the first copy is gone.
+
+use activation::{active::Active, errors::seal_error};
+use barrier::Barrier;
+use logical::Result;
+use mount::translate;
+use seal::Protection;
+use snapshot::Summary;
+
+const PURPOSE: &[u8] = b"snapshot checksums";
+
+/// Adds the keyring's copy to the checksums that the seals have encrypted.
+pub(super) fn add_copy(barrier: &Barrier, checksums: &[u8], sealed: Vec<u8>) -> Result<Vec<u8>> {
+    let copy = barrier.encrypt_blob(PURPOSE, checksums).map_err(translate)?;
+    Ok(snapshot::with_keyring_copy(sealed, copy))
+}
+
+/// Reports whether the content of a snapshot matches the checksums that the keyring has encrypted.
+/// Returns `None` if the snapshot has no such checksums, or if this keyring cannot decrypt them.
+pub fn match_keyring(barrier: &Barrier, summary: &Summary) -> Option<bool> {
+    let checksums = barrier.decrypt_blob(PURPOSE, &summary.keyring_copy()).ok()?;
+    Some(summary.has_checksums(&checksums))
+}
+
+/// Compares the checksums that a seal has encrypted. Returns `None` if no seal decrypts them.
+pub(super) async fn match_seal(
+    protection: &Protection,
+    active: &Active,
+    summary: &Summary,
+) -> Result<Option<bool>> {
+    let key = super::combined_key(protection, &active.barrier).await?;
+    match protection.unwrap(key.as_ref(), &summary.sealed).await {
+        Ok(checksums) => Ok(Some(summary.has_checksums(checksums.expose()))),
+        Err(seal::Error::Seal(error)) if error.retryable => {
+            Err(seal_error(seal::Error::Seal(error)))
+        }
+        Err(_) => Ok(None),
+    }
+}

@@ -1,0 +1,249 @@
+//! Keeps the present facts about other machines when a cluster restores its own snapshot.
+//!
+//! `mount::keys` declares which entries these are. They are merged with those of the archive, so
+//! they arrive with the data, also after a crash.
+
+use std::{fs::File, sync::Arc};
+
+use activation::active::{Active, cluster_record};
+use barrier::{Barrier, Class};
+use bytes::Bytes;
+use logical::{Error, Result, View, keys_below, read_each};
+use mount::{
+    TransactionView,
+    keys::{OnRestore, kept_prefixes, known_rule, on_restore},
+    translate,
+};
+use replication::{Kind, Mode, PlainEntries, Role};
+use serde::de::IgnoredAny;
+
+use super::{
+    blocking,
+    copy::{COPY_ID, Edits, REPLICATION},
+};
+
+/// Maximum number of kept entries below one prefix.
+const KEYS_MAX: usize = 100_000;
+/// The first storage key after all that a restore keeps.
+const END: &str = "core0";
+/// An entry that is always encrypted with the newest key of the keyring.
+const ROOT_KEY: &str = "core/root-key";
+/// Prefixes of the history and the log of commits.
+const HISTORY: [&str; 2] = ["core/history", "core/log/"];
+
+/// What a restore changes in a snapshot. The default changes nothing.
+#[derive(Default, PartialEq)]
+pub struct Kept {
+    /// The changes, with unencrypted values.
+    edits: Edits,
+    /// An entry whose encryption key both the snapshot and the cluster have.
+    sample: Bytes,
+    /// Sentences about roles that have changed since the snapshot, and about corrupt entries.
+    pub(super) warnings: Vec<String>,
+}
+
+/// The entries of a snapshot that are compared with the present ones.
+#[derive(Default)]
+struct Saved {
+    entries: PlainEntries,
+    cluster_record: Bytes,
+    root_key: Option<Bytes>,
+    needs_offline_restore: bool,
+}
+
+impl Kept {
+    /// Compares a snapshot with the present state. That of another cluster gets no changes.
+    pub async fn find(active: &Active, archive: &Arc<File>) -> Result<Self> {
+        let (file, barrier) = (Arc::clone(archive), active.barrier.clone());
+        let Saved { entries: saved, cluster_record: record, root_key, needs_offline_restore } =
+            blocking(move || read_saved(&file, &barrier)).await?;
+        if needs_offline_restore {
+            return Err(Error::invalid(
+                "the snapshot has a commit that a crash of its cluster has interrupted; stop all \
+                 servers, and restore it with -config",
+            ));
+        }
+
+        if !cluster_record::is_of(&active.barrier, &record, &active.cluster) {
+            return Ok(Self::default());
+        }
+        let mut kept = Self { sample: root_key.unwrap_or(record), ..Self::default() };
+        let mut present = read_present(&active.barrier).await?;
+        kept.keep_roles(active, &saved, &mut present).await?;
+        let has_new_role = !kept.warnings.is_empty();
+        let keeps_links = has_new_role || !is_of_original(active, &saved, &present);
+        mark_corrupt(active, &saved, &mut present);
+        kept.warnings.extend(describe_corrupt(&saved, &present));
+        for key in saved.keys().chain(present.keys()) {
+            let value = match (present.get(key), on_restore(key)) {
+                _ if key.starts_with(REPLICATION) && !keeps_links => continue,
+                (Some(value @ Some(_)), _) if saved.get(key) != Some(value) => value.clone(),
+                (None, OnRestore::Kept) => None,
+                // The snapshot repairs an unreadable entry.
+                _ => continue,
+            };
+            kept.edits.entries.insert(key.clone(), value);
+        }
+        // No commit has made these changes, so no secondary may continue from a position.
+        let is_sent = |key: &String| known_rule(key).is_some_and(|it| it.class != Class::Private);
+        if has_new_role || kept.edits.entries.keys().any(is_sent) {
+            kept.edits.removed_prefixes.extend(HISTORY);
+        }
+        Ok(kept)
+    }
+
+    /// Returns the changes of the archive, with encrypted values.
+    pub fn encrypt(&self, barrier: &Barrier) -> Result<Edits> {
+        if self.edits.entries.is_empty() {
+            return Ok(Edits::default());
+        }
+        let mut edits = self.edits.clone();
+        for (key, value) in &mut edits.entries {
+            let Some(value) = value else { continue };
+            *value = barrier.encrypt_entry_like(key, value, &self.sample).map_err(translate)?;
+        }
+        Ok(edits)
+    }
+
+    /// Returns the archive with the kept entries.
+    pub(crate) async fn apply(&self, barrier: &Barrier, archive: &Arc<File>) -> Result<Arc<File>> {
+        let (edits, archive) = (self.encrypt(barrier)?, Arc::clone(archive));
+        if edits.entries.is_empty() {
+            return Ok(archive);
+        }
+        blocking(move || edits.apply(&archive)).await.map(Arc::new)
+    }
+
+    /// Replaces the roles in `present` by those that fit the data of the snapshot.
+    async fn keep_roles(
+        &mut self,
+        active: &Active,
+        saved: &PlainEntries,
+        present: &mut PlainEntries,
+    ) -> Result<()> {
+        // This transaction only encodes the roles, and is never committed.
+        let scratch = active.barrier.begin();
+        let mut has_left = false;
+        for (kind, now) in
+            [(Kind::Dr, active.roles.dr), (Kind::Performance, active.roles.performance)]
+        {
+            let then = Role::among(saved, kind).mode;
+            // A join has deleted the cluster's own data, so the restore of that data undoes the join.
+            // A DR secondary has also received its performance role.
+            has_left |= (then, now) == (Mode::Disabled, Mode::Secondary)
+                && Role::among(present, kind).demoted_at.is_none()
+                && active.roles.is_secondary(kind);
+            let mode = if has_left { Mode::Disabled } else { now };
+            if has_left {
+                let is_of_kind = |key: &str| key.contains("/dr/") == (kind == Kind::Dr);
+                present.retain(|key, _| !(key.starts_with(REPLICATION) && is_of_kind(key)));
+            }
+            Role::restored(saved, kind, mode)?.write(&scratch, kind)?;
+            let key = Role::key(kind);
+            present.remove(key);
+            let role = scratch.peek(key).await.map_err(translate)?;
+            present.extend(role.map(|role| (key.to_owned(), Some(role))));
+            if then != mode {
+                self.edits.removed_prefixes.push(Role::receiver_folder(kind));
+            }
+            if then != now {
+                self.warnings.push(describe(kind, then, now, mode));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Reports whether this cluster is a restored copy, and its original has saved the snapshot. The
+/// links in such a snapshot may be newer than the present ones.
+fn is_of_original(active: &Active, saved: &PlainEntries, present: &PlainEntries) -> bool {
+    let ids = [saved.get(COPY_ID), present.get(COPY_ID)];
+    let [then, now] = ids;
+    active.hold().closes_links() || (then != now && !ids.contains(&Some(&None)))
+}
+
+/// Marks the present entries as unreadable that are no longer JSON, and the lost link of a primary.
+fn mark_corrupt(active: &Active, saved: &PlainEntries, present: &mut PlainEntries) {
+    let is_json = |value: &Bytes| serde_json::from_slice::<IgnoredAny>(value).is_ok();
+    let is_own_link = |key: &str, kind: Kind| {
+        key.ends_with(&format!("/{kind}/link"))
+            && active.roles.is_primary(kind)
+            && Role::among(saved, kind).mode == Mode::Primary
+    };
+    for (key, old) in saved {
+        let is_corrupt = match present.get(key) {
+            Some(new) => old.as_ref().is_some_and(is_json) && !new.as_ref().is_some_and(is_json),
+            None => Kind::ALL.into_iter().any(|kind| is_own_link(key, kind)),
+        };
+        if is_corrupt {
+            present.insert(key.clone(), None);
+        }
+    }
+}
+
+/// Returns a warning if the snapshot replaces unreadable entries, which may undo revocations.
+fn describe_corrupt(saved: &PlainEntries, present: &PlainEntries) -> Option<String> {
+    let key = saved.keys().find(|key| matches!(present.get(*key), Some(None)))?;
+    Some(format!(
+        "The snapshot replaces corrupt records of nodes or replication, such as {key:?}. Repeat \
+         later revocations of nodes and secondaries, and later changes of path filters."
+    ))
+}
+
+fn read_saved(archive: &File, barrier: &Barrier) -> snapshot::Result<Saved> {
+    let (mut saved, mut is_done) = (Saved::default(), false);
+    let positions = Kind::ALL.map(|kind| format!("{}state", Role::receiver_folder(kind)));
+    let read = snapshot::read(archive, |key, value| {
+        is_done = key.as_str() >= END;
+        if is_done {
+            return Err(snapshot::Error::Invalid("the rest is not needed".to_owned()));
+        }
+
+        saved.needs_offline_restore |= barrier.needs_offline_restore(&key);
+        if key == cluster_record::CLUSTER {
+            saved.cluster_record = value;
+        } else if key == ROOT_KEY {
+            saved.root_key = barrier.decrypt_entry(&key, &value).is_ok().then_some(value);
+        } else if on_restore(&key) != OnRestore::Replaced || positions.contains(&key) {
+            let plain = barrier.decrypt_entry(&key, &value).ok();
+            saved.entries.insert(key, plain);
+        }
+        Ok(())
+    });
+    if is_done { Ok(saved) } else { read.map(|_| saved) }
+}
+
+async fn read_present(barrier: &Barrier) -> Result<PlainEntries> {
+    let transaction = barrier.begin().without_read_checks();
+    let view: &dyn View = &TransactionView(&transaction);
+    let mut entries = PlainEntries::new();
+    for prefix in kept_prefixes() {
+        let names = match prefix.ends_with('/') {
+            true => keys_below(view, prefix, KEYS_MAX).await?,
+            false => vec![String::new()],
+        };
+        let present = read_each(names, |name| async move {
+            let key = format!("{prefix}{name}");
+            if on_restore(&key) == OnRestore::Replaced {
+                return Ok(None);
+            }
+            let found = Error::unless_damaged(view.peek(&key).await)?;
+            Ok((found != Some(None)).then_some((key, found.flatten())))
+        });
+        entries.extend(present.await?);
+    }
+    Ok(entries)
+}
+
+fn describe(kind: Kind, then: Mode, now: Mode, after: Mode) -> String {
+    let result = match after {
+        _ if after != now => "The restore disables it. Remove this secondary on its primary.",
+        Mode::Secondary => {
+            "The cluster stays a secondary, and stops following. Promote it to serve the restored \
+             data, or run update-primary to discard that data."
+        }
+        Mode::Primary | Mode::Disabled => "The restore keeps the present mode.",
+    };
+    let (then, now) = (then.as_str(), now.as_str());
+    format!("Since the snapshot, {kind} replication has changed from {then} to {now}. {result}")
+}

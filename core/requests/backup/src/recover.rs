@@ -1,0 +1,142 @@
+//! The node's side of the recovery of one mount, KV path or policy. `sys` has the steps.
+
+use std::{fs::File, sync::Arc};
+
+use activation::active::{
+    Active,
+    cluster_record::CLUSTER,
+    namespaces::{NamespaceState, WriteOrigin},
+};
+use async_trait::async_trait;
+use barrier::Transaction;
+use bytes::Bytes;
+use logical::{Error, Memo, Result};
+use outlined::outlined;
+use plugin_api::EntryStream;
+use sys::{Overwrite, RecoveryHost};
+
+use super::{
+    archive::ArchiveEntries,
+    blocking, checksums,
+    undo::{Purpose, not_saved},
+};
+use crate::Archives;
+
+/// The activation and the namespace in which a recovery runs.
+pub struct Host {
+    /// The archives that save the safety snapshot.
+    pub archives: Arc<Archives>,
+    /// The activation that serves the request.
+    pub active: Arc<Active>,
+    /// The namespace of the request.
+    pub namespace: Arc<NamespaceState>,
+}
+
+impl Host {
+    /// Returns the command that recovers the same object again, without the program and the file.
+    fn undo_command(&self, flag: &str, name: &str) -> Result<String> {
+        let argument = |flag: &str, value: &str| match shlex::try_quote(value) {
+            Ok(value) => Ok(format!(" -{flag}={value}")),
+            Err(error) => Err(Error::invalid(format!("{flag} is invalid: {error}"))),
+        };
+
+        let namespace = match &*self.namespace.namespace.path {
+            "" => String::new(),
+            path => argument("namespace", path)?,
+        };
+        Ok(format!("operator snapshot recover{namespace}{} -overwrite", argument(flag, name)?))
+    }
+}
+
+#[async_trait]
+#[outlined]
+impl RecoveryHost for Host {
+    fn check_owns(&self, is_local: bool) -> Result<()> {
+        let Active { roles, performance, .. } = &*self.active;
+        let owns_local = roles.is_performance_secondary() && performance.has_data();
+        match !roles.is_dr_secondary() && (roles.owns_shared_data() || (is_local && owns_local)) {
+            true => Ok(()),
+            false => Err(Error::invalid(
+                "this cluster receives the data from its replication primary; recover it there, \
+                 from a snapshot of the primary",
+            )),
+        }
+    }
+
+    async fn authenticate(&self, archive: Arc<File>, force: bool) -> Result<()> {
+        let read = move || {
+            let mut cluster = Bytes::new();
+            let summary = snapshot::read(&archive, |key, value| {
+                if key == CLUSTER {
+                    cluster = value;
+                }
+                Ok(())
+            })?;
+            Ok((summary, cluster))
+        };
+        let ((summary, cluster), barrier) = (blocking(read).await?, &self.active.barrier);
+        let matches = match checksums::match_keyring(barrier, &summary) {
+            None if barrier.decrypt_entry(CLUSTER, &cluster).is_err() => {
+                return Err(Error::invalid(
+                    "the snapshot comes from a cluster with other encryption keys; recover on that \
+                     cluster if it is the replication primary, or use a snapshot of this one",
+                ));
+            }
+            None => {
+                checksums::match_seal(&self.archives.protection, &self.active, &summary).await?
+            }
+            known => known,
+        };
+        match matches {
+            Some(false) => Err(Error::invalid(
+                "the snapshot was changed after it was saved; use another copy of it",
+            )),
+            None if !force => Err(Error::invalid(
+                "no present key opens the checksums of the snapshot, so entries may have been \
+                 removed; if you trust the file, set force (the flag -force)",
+            )),
+            Some(true) | None => Ok(()),
+        }
+    }
+
+    fn entries(&self, archive: Arc<File>) -> Box<dyn EntryStream> {
+        Box::new(ArchiveEntries::read(archive))
+    }
+
+    fn begin(&self) -> Transaction {
+        self.active.begin()
+    }
+
+    async fn commit(&self, transaction: Transaction, memo: Option<&Memo>) -> Result<()> {
+        self.namespace.admit(&transaction, WriteOrigin::Request).await?;
+        self.active.admit_writes(&transaction, memo).await?;
+        self.active.commit_awaiting(transaction, None).await
+    }
+
+    async fn save_first(&self, overwrite: Overwrite<'_>, memo: &Memo) -> Result<Vec<String>> {
+        let Overwrite { paused, flag, name, rejects_losses } = overwrite;
+        let command = self.undo_command(flag, name)?;
+
+        let mut texts = Vec::new();
+        if let Some(replaced) = paused
+            && let Err(error) = self.active.pause_writes(replaced, memo).await
+        {
+            texts.push(not_saved(&error, rejects_losses)?);
+        }
+
+        match self.archives.save_first(&self.active, Purpose::Recovery).await {
+            Ok(saved) => texts.extend(saved.map(|saved| saved.undo_by(&command))),
+            Err(error) => texts.push(not_saved(&error, rejects_losses)?),
+        }
+        Ok(texts)
+    }
+
+    fn pause_tasks(&self, prefix: &str, is_paused: bool) {
+        if is_paused {
+            self.active.detached.staging.lock().insert(prefix.to_owned());
+        } else {
+            self.active.detached.staging.lock().remove(prefix);
+            self.active.intents.release();
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! Writes the entries of the storage to a snapshot archive.
+
+use std::{fs::File, sync::Arc};
+
+use activation::{active::Active, errors::seal_error, storage_calls::storage_error};
+use crypto::Secret;
+use logical::{Error, Result};
+use mount::translate;
+use plugin_api::EntryStream;
+use seal::{RESCUE, StoredKeys};
+use snapshot::Writer;
+use storage::EntryScan;
+
+use super::{Archives, Batch, PARALLEL, archive::is_skipped, blocking, transfer_op};
+
+impl Archives {
+    /// Writes a snapshot to an empty file. Requests continue meanwhile. Fails if no seal opens it.
+    pub async fn create_snapshot(&self, active: &Active, file: File) -> Result<File> {
+        let progress = self.storage.clustered().map(|it| it.progress()).unwrap_or_default();
+        let mut writer =
+            blocking(move || Writer::new(file, progress.applied, progress.term)).await?;
+        let mut keys = StoredKeys::default();
+        let writer = match self.storage.clustered() {
+            Some(clustered) => {
+                let mut entries = clustered.export(transfer_op()).await.map_err(storage_error)?;
+                loop {
+                    let batch = entries.next().await.map_err(storage_error)?;
+                    if batch.is_empty() {
+                        break writer;
+                    }
+                    writer = add(writer, &mut keys, batch).await?;
+                }
+            }
+            None => self.add_scanned(writer, &mut keys, active).await?,
+        };
+        self.protection.prove_any(&keys, &active.barrier).await.map_err(unusable)?;
+        let ended = blocking(move || writer.end()).await?;
+        let checksums = Secret::new(ended.checksums().as_bytes().to_vec());
+        let key = super::combined_key(&self.protection, &active.barrier).await?;
+        let sealed = self.protection.wrap(key.as_ref(), &checksums).await.map_err(cannot_wrap)?;
+        let sealed = super::checksums::add_copy(&active.barrier, checksums.expose(), sealed)?;
+        blocking(move || ended.finish(&sealed)).await
+    }
+
+    /// Adds the entries that a storage without its own snapshots has at the time of this call.
+    async fn add_scanned(
+        &self,
+        mut writer: Writer,
+        keys: &mut StoredKeys,
+        active: &Active,
+    ) -> Result<Writer> {
+        let view = active.barrier.point_in_time().await.map_err(|error| self.no_view(error))?;
+        let mut scan = EntryScan::new(Arc::clone(&self.storage), PARALLEL);
+        loop {
+            let read = scan.next().await.map_err(storage_error)?;
+            let is_end = read.is_empty();
+            let mut batch = view.correct(read);
+            batch.retain(|(key, _)| !is_skipped(key));
+            // The view misses a write with an unknown outcome that takes effect late, and a restore.
+            if active.gate.invalidation().is_some() {
+                return Err(interrupted());
+            }
+            writer = add(writer, keys, batch).await?;
+            if is_end {
+                scan.foreign().report();
+                break;
+            }
+        }
+        // The view also misses the writes of another node, which replaces the claim first.
+        match &active.claim {
+            Some(claim) if !active.barrier.has_claim(claim).await.map_err(translate)? => {
+                Err(interrupted())
+            }
+            _ => Ok(writer),
+        }
+    }
+
+    /// Converts the error at the start of a scan, which reads the stored keyring.
+    fn no_view(&self, error: barrier::Error) -> Error {
+        use barrier::Error::{NotInitialized, WrongRootKey};
+        if !error.is_damage() && !matches!(error, NotInitialized | WrongRootKey) {
+            return translate(error);
+        }
+        self.protection.request_proofs();
+        let reason = "the root key does not open it";
+        unusable(seal::Error::Corrupt { key: super::KEYRING.to_owned(), reason })
+    }
+}
+
+/// Adds entries to an archive, and those that an unseal reads to `keys`.
+pub(super) async fn add(mut writer: Writer, keys: &mut StoredKeys, batch: Batch) -> Result<Writer> {
+    batch.iter().for_each(|(key, value)| keys.add(key, value));
+    blocking(move || {
+        for (key, value) in batch {
+            writer.add(key, value)?;
+        }
+        Ok(writer)
+    })
+    .await
+}
+
+fn unusable(cause: seal::Error) -> Error {
+    not_created("no seal opens it", cause, RESCUE)
+}
+
+fn cannot_wrap(cause: seal::Error) -> Error {
+    let remedy = "if the key is retired, configure the one that \"strongroom operator seals list\" \
+                  shows, and send SIGHUP; otherwise repair the access to the key";
+    not_created("the active node cannot encrypt with the key in its seal stanza", cause, remedy)
+}
+
+fn not_created(reason: &str, cause: seal::Error, remedy: &str) -> Error {
+    let public = format!("no snapshot was created, because {reason}: {cause}; {remedy}").into();
+    Error { public, source: Some(Box::new(cause.clone())), ..seal_error(cause) }
+}
+
+fn interrupted() -> Error {
+    let text = "a failover, a restore or a storage failure has interrupted the snapshot; retry the \
+                request";
+    Error::unavailable(text, "the activation has ended")
+}

@@ -1,0 +1,281 @@
+//! Saves a *safety snapshot* before an operation replaces stored data in bulk, and tells the operator
+//! how to undo the operation with it.
+
+pub mod folders;
+mod retention;
+
+use std::{fs::File, path::Path, sync::Arc};
+
+use activation::{active::Active, errors::no_longer_active};
+use jiff::Timestamp;
+use logical::{Error, Result, View, keys_below};
+use mount::{TransactionView, keys::known_rule};
+use serde_json::Value;
+use storage::EntryScan;
+use sys::SnapshotSchedule;
+
+use self::folders::SafetyFile;
+use super::{Archives, PARALLEL, blocking, folder, stopped::save_scan};
+
+const DEFAULT_POLICY: &str = "sys/policy/default";
+/// What an initialization stores besides private keys: prefixes with their numbers of entries.
+const INITIAL: [(&str, usize); 7] = [
+    ("core/auth/", 1),
+    ("core/mounts/", 3),
+    ("core/wrapping/", 1),
+    ("sys/policy/", 2),
+    ("sys/token/accessor/", 1),
+    ("sys/token/id/", 1),
+    ("sys/token/salt", 1),
+];
+/// Number of keys that no new cluster reaches.
+const INITIAL_KEYS_MAX: usize = 100;
+
+/// The operation before which a safety snapshot is saved.
+#[derive(Clone, Copy)]
+pub enum Purpose {
+    /// All data is replaced, for which the storage needs `room` free bytes.
+    Replacement {
+        /// Number of bytes that the storage backend is about to need.
+        room: u64,
+    },
+    /// One object is overwritten. These files have their own retention, so they displace no others.
+    Recovery,
+}
+
+/// What a saved file is known to hold.
+#[derive(Clone, Copy)]
+enum Content {
+    /// All entries of one moment, which a seal opens.
+    Verified,
+    /// The entries that the storage can still read.
+    Readable,
+}
+
+/// A snapshot of the data that an operation is about to replace.
+pub struct SafetySnapshot {
+    file: SafetyFile,
+    /// The copy in a bucket, if the file is in a temporary folder.
+    url: Option<String>,
+    /// API address of the node that has the file.
+    node: String,
+}
+
+impl SafetySnapshot {
+    /// Returns the instructions for a restore of all data, online or else offline.
+    pub fn undo_by_restore(&self) -> String {
+        self.undo_or_offline("operator snapshot restore -force -test-copy=false")
+    }
+
+    /// Returns the instructions for a restore with `command`, or else offline.
+    pub fn undo_or_offline(&self, command: &str) -> String {
+        let online = self.undo_by(command);
+        format!("{online}\nIf the cluster is sealed or no token may do this, {}", self.offline())
+    }
+
+    /// Returns the instructions for a cluster that will accept no restore while it runs.
+    pub fn undo_offline(&self) -> String {
+        format!("{}\nTo undo, {}", self.place(), self.offline())
+    }
+
+    /// Returns the instructions for a command that takes the file as its last argument.
+    pub(crate) fn undo_by(&self, command: &str) -> String {
+        let place = self.place();
+        format!("{place}\nTo undo, run there with a valid token:{}", self.line(command))
+    }
+
+    fn offline(&self) -> String {
+        let line = self.line("operator snapshot restore -config=SERVER_CONFIG");
+        format!("stop all nodes, and run there:{line}")
+    }
+
+    fn line(&self, command: &str) -> String {
+        let path = self.file.path.to_string_lossy();
+        // Quoting fails only for a zero byte, which no path has.
+        format!("\n    strongroom {command} {}", shlex::try_quote(&path).unwrap_or_default())
+    }
+
+    fn advice(&self) -> String {
+        match &self.url {
+            Some(url) => format!(" (a copy is at {url})"),
+            None if self.file.is_temporary => " (the folder is temporary, so copy the file)".into(),
+            None => String::new(),
+        }
+    }
+
+    fn place(&self) -> String {
+        let advice = self.advice();
+        let node = format!("The active node {}", self.node);
+        format!("{} has saved the previous data as {:?}{advice}.", node.trim_end(), self.file.path)
+    }
+}
+
+/// Returns the warning about an error of [`Archives::save_first`], or the refusal to go on.
+pub fn not_saved(error: &Error, rejects_losses: bool) -> Result<String> {
+    match rejects_losses {
+        true => Err(Error::invalid(format!("reject_losses is set: {error}; nothing was changed"))),
+        false => Ok(format!("An undo may be impossible: {error}.")),
+    }
+}
+
+impl Archives {
+    /// Saves and verifies a snapshot of all data, unless the cluster has no user data. The caller has
+    /// stopped the writes to what it replaces.
+    pub async fn save_first(
+        &self,
+        active: &Active,
+        purpose: Purpose,
+    ) -> Result<Option<SafetySnapshot>> {
+        if !has_user_data(active).await {
+            return Ok(None);
+        }
+
+        report("Saving the present data first.".to_owned());
+        let error = match Box::pin(self.save_anywhere(active, purpose, Content::Verified)).await {
+            Ok(saved) => {
+                tracing::warn!("{}", saved.place());
+                return Ok(Some(saved));
+            }
+            Err(error) => error,
+        };
+
+        // One corrupt entry or a KMS outage must not cost all other data.
+        let mut public = format!("the present data could not be saved ({error})");
+        if let Ok(rest) = Box::pin(self.save_anywhere(active, purpose, Content::Readable)).await {
+            let advice = rest.advice();
+            let path = rest.file.path;
+            let node = format!("the active node {}", rest.node);
+            public += &format!(
+                "; {} has an unverified copy of the readable entries at {path:?}{advice}; \
+                 check it with \"operator snapshot verify -force\" before you restore it",
+                node.trim_end()
+            );
+        }
+
+        tracing::warn!(cause = ?error.source, "{public}");
+        Err(Error { public: public.into(), ..error })
+    }
+
+    /// Writes a snapshot to an empty file. Stops as soon as the node is sealed or steps down.
+    async fn write(&self, active: &Active, file: File, content: Content) -> Result<File> {
+        let writing = async {
+            match content {
+                Content::Verified => self.create_snapshot(active, file).await,
+                Content::Readable => {
+                    let scan = EntryScan::new(Arc::clone(&self.storage), PARALLEL);
+                    save_scan(scan.listing_corrupt(), file).await
+                }
+            }
+        };
+
+        tokio::select! {
+            biased;
+            () = active.leader_lease.ended() => Err(no_longer_active()),
+            written = writing => written,
+        }
+    }
+
+    async fn save_anywhere(
+        &self,
+        active: &Active,
+        purpose: Purpose,
+        content: Content,
+    ) -> Result<SafetySnapshot> {
+        let mut folders = self.safety_folders.clone();
+        let mut bucket = None;
+        for schedule in schedules(active).await.into_iter().rev() {
+            if !schedule.is_local() {
+                bucket = Some(schedule);
+            } else if folder::refuse_temporary(&schedule).await.is_ok() {
+                folders.durable.insert(0, schedule.path_prefix.into());
+            }
+        }
+
+        // With this prefix, neither a schedule nor an unrelated cluster deletes the file.
+        let id: String = active.cluster.id.chars().filter(char::is_ascii_hexdigit).collect();
+        let (mut file_prefix, room) = match purpose {
+            Purpose::Replacement { room } => (format!("before-restore-{id:.8}"), room),
+            Purpose::Recovery => (format!("before-restore-{id:.8}-recover"), 0),
+        };
+        // These files must not displace verified ones.
+        if matches!(content, Content::Readable) {
+            file_prefix += "-unverified";
+        }
+
+        let mut last = self.last_safety_snapshot.lock().await;
+        let next = last.checked_add(jiff::SignedDuration::from_nanos(1)).unwrap_or(*last);
+        let now = active.clock.now().max(next);
+        *last = now;
+        let write = |file| self.write(active, file, content);
+        let file = folders.save(&file_prefix, now, room, write).await?;
+
+        let mut url = None;
+        if let Some(schedule) = bucket.filter(|_| file.is_temporary) {
+            let schedule = SnapshotSchedule { file_prefix, ..schedule };
+            match self.copy_to_bucket(&schedule, &file.path, now).await {
+                Ok(copy) => url = Some(copy),
+                Err(error) => tracing::warn!(%error, "cannot copy the safety snapshot to a bucket"),
+            }
+        }
+        Ok(SafetySnapshot { file, url, node: self.api_addr.clone() })
+    }
+
+    async fn copy_to_bucket(
+        &self,
+        schedule: &SnapshotSchedule,
+        path: &Path,
+        now: Timestamp,
+    ) -> Result<String> {
+        report("Copying the saved data to a bucket.".to_owned());
+        let path = path.to_owned();
+        let file = blocking(move || Ok(File::open(path)?)).await?;
+        let bucket = self.open_bucket(schedule).await?;
+        let url = bucket.upload(&schedule.file_name(now), file).await?;
+
+        let names = bucket.names().await?;
+        let times = names.iter().filter_map(|name| schedule.time_of_file(name));
+        let mut all = Vec::from_iter(times.filter(|time| *time <= now).map(|time| (time, 0)));
+        all.sort();
+        for time in retention::expired(&all, u64::MAX) {
+            bucket.delete(&schedule.file_name(time)).await?;
+        }
+        Ok(url)
+    }
+}
+
+async fn schedules(active: &Active) -> Vec<SnapshotSchedule> {
+    // The schedules of a copy name the destinations of its original.
+    if active.hold().closes_links() {
+        return Vec::new();
+    }
+
+    // Unreadable schedules leave the folders of the node.
+    let schedules = SnapshotSchedule::read_all(&TransactionView(&active.begin())).await;
+    schedules.unwrap_or_default().into_values().collect()
+}
+
+/// Reports whether the storage may have more than an initialization writes.
+pub(super) async fn has_user_data(active: &Active) -> bool {
+    let transaction = active.barrier.begin().without_read_checks();
+    let view: &dyn View = &TransactionView(&transaction);
+    let Ok(mut keys) = keys_below(view, "", INITIAL_KEYS_MAX).await else { return true };
+    if keys.len() == INITIAL_KEYS_MAX {
+        return true;
+    }
+
+    keys.retain(|key| known_rule(key).is_none_or(|rule| rule.class != barrier::Class::Private));
+    let count = |prefix: &str| keys.iter().filter(|key| key.starts_with(prefix)).count();
+    let initial: usize = INITIAL.iter().map(|(prefix, most)| count(prefix).min(*most)).sum();
+    if keys.len() > initial {
+        return true;
+    }
+
+    let Ok(Some(default)) = view.peek(DEFAULT_POLICY).await else { return true };
+    let default: Value = serde_json::from_slice(&default).unwrap_or_default();
+    default.get("text").and_then(Value::as_str) != Some(policy::DEFAULT)
+}
+
+fn report(progress: String) {
+    tracing::info!("{progress}");
+    logical::report_progress(progress);
+}

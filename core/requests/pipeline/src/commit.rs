@@ -1,0 +1,189 @@
+//! The stage `commit`: stores the writes of an attempt and the use of its token in one atomic batch.
+
+use std::future::ready;
+
+use access::{REVOKE_INTENTS, Use};
+use activation::{
+    active::{Active, intent_queue::written_intents, namespaces::WriteOrigin},
+    background::awaited::Awaited,
+    errors::{is_deposed, no_longer_active},
+};
+use audit::ImpliedOperation;
+use barrier::Transaction;
+use futures_util::future::{BoxFuture, Either};
+use logical::{INTENTS, Result};
+
+use crate::{
+    implied,
+    rerun::{Plan, Rerun, Stop},
+    serve::RequestState,
+    space::{self, Space},
+    stages::{Answer, Decided, Identified, Impact},
+};
+
+/// Commits an attempt. The writes of a failed handler are discarded, but its token use counts.
+/// A rejected commit stores nothing, so it counts no use.
+///
+/// This is no async function, because the future of each request would contain the transaction twice.
+pub(super) fn commit<'a>(
+    active: &'a Active,
+    audited: &'a RequestState<'_>,
+    mut transaction: Transaction,
+    answer: &Result<Answer>,
+    used: Use,
+    implied: Vec<ImpliedOperation>,
+    plan: &'a Plan,
+) -> impl Future<Output = Result<Impact, Stop>> {
+    let unchanged = || Either::Left(ready(Ok(Impact::Unchanged)));
+    let boxed = |commit: BoxFuture<'a, _>| Either::Right(commit);
+
+    let awaited = match (&audited.decided, answer) {
+        (Decided::Allowed(_), Err(_)) if used == Use::NotCounted => return unchanged(),
+        (Decided::Allowed(_), Err(_)) => return boxed(Box::pin(commit_use(active, audited, plan))),
+        (Decided::Allowed(request), Ok(Answer::Response(response))) => {
+            let key = |name| format!("{INTENTS}{}{name}", request.target.mount.data_prefix());
+            response.awaited_intent.as_ref().map(key)
+        }
+        (Decided::Allowed(_), Ok(Answer::Deferred(_))) | (Decided::Refused(_), _) => None,
+    };
+
+    let has_more_work = used == Use::Last || awaited.is_some() || !implied.is_empty();
+    if !has_more_work && transaction.commit_if_read_only() {
+        return unchanged();
+    }
+    boxed(Box::pin(commit_writes(active, audited, transaction, used, awaited, implied, plan)))
+}
+
+/// Commits a transaction between the audit entries of its implied operations. Then carries out the
+/// intent whose key in the namespace is `awaited`.
+async fn commit_writes(
+    active: &Active,
+    audited: &RequestState<'_>,
+    transaction: Transaction,
+    used: Use,
+    awaited: Option<String>,
+    implied: Vec<ImpliedOperation>,
+    plan: &Plan,
+) -> Result<Impact, Stop> {
+    let RequestState { decided, memo, .. } = audited;
+    if used == Use::Last {
+        Box::pin(end_token(decided, &transaction)).await?;
+    }
+    let impact = admit_writes(active, audited, &transaction, plan).await?;
+    space::grant_reserve(decided, &transaction);
+
+    let mut trails = Vec::new();
+    if !implied.is_empty() {
+        trails = Box::pin(implied::open(active, decided, implied)).await?;
+    }
+
+    let namespace = decided.identified().namespace();
+    let revokes = awaited.is_none() && !written_intents(&transaction, &[REVOKE_INTENTS]).is_empty();
+    // From here on, each result must reach `implied::close`.
+    let mut result = async {
+        let mut cubbyholes = Vec::new();
+        if revokes && plan.space == Space::Full {
+            cubbyholes = Box::pin(space::keep_intents_in_memory(active, &transaction)).await?;
+        }
+        namespace.admit(&transaction, WriteOrigin::Request).await?;
+        let intent = match awaited {
+            Some(key) => {
+                Some(Box::pin(Awaited::prepare(active, namespace, &transaction, key)).await?)
+            }
+            None => None,
+        };
+
+        let key = intent.as_ref().map(|intent| intent.open.key.as_str());
+        active.commit_awaiting(transaction, key).await.map_err(|error| {
+            // Nothing was written, so the request can be sent to the node that is active now.
+            let has_successor = is_deposed(&error) && !active.leader_lease.is_unlimited();
+            if has_successor { no_longer_active() } else { error }
+        })?;
+
+        for of_token in &cubbyholes {
+            Box::pin(space::delete_cubbyholes(active, of_token)).await;
+        }
+        match &intent {
+            Some(intent) => memo.run_task(Box::pin(intent.run(active, namespace))).await,
+            None => Ok(()),
+        }
+    }
+    .await;
+
+    if !trails.is_empty() {
+        result = Box::pin(implied::close(trails, decided, result)).await;
+    }
+    if revokes && plan.space == Space::Unknown && result.as_ref().is_err_and(space::is_full) {
+        return Err(Stop::Rerun(Rerun::StorageFull));
+    }
+    result?;
+    Ok(impact)
+}
+
+/// Commits only the token use of a failed request, in a new transaction.
+async fn commit_use(
+    active: &Active,
+    audited: &RequestState<'_>,
+    plan: &Plan,
+) -> Result<Impact, Stop> {
+    let identified = audited.decided.identified();
+    let transaction = active.begin();
+    if count_use(identified, &transaction).await? == Use::Last {
+        end_token(&audited.decided, &transaction).await?;
+    }
+
+    admit_writes(active, audited, &transaction, plan).await?;
+    identified.home().admit(&transaction, WriteOrigin::Request).await?;
+    active.commit_awaiting(transaction, None).await?;
+
+    // Another node must not repeat the request, and count the use again.
+    Ok(Impact::Changed)
+}
+
+/// Returns the impact that a commit will have. Fails with a conflict if the request must wait for
+/// its turn, or writes to what a recovery replaces.
+async fn admit_writes(
+    active: &Active,
+    audited: &RequestState<'_>,
+    transaction: &Transaction,
+    plan: &Plan,
+) -> Result<Impact> {
+    plan.turn.admit(&active.contention, transaction)?;
+    if !transaction.has_writes() {
+        return Ok(Impact::Unchanged);
+    }
+    active.admit_writes(transaction, Some(&audited.memo)).await?;
+
+    // A slow handler can outlast a whole recovery.
+    if let Decided::Allowed(request) = &audited.decided
+        && let Some(current) = request.identified.namespace().mounts.at(request.target.mount.path())
+        && current.record.uuid != request.target.mount.record.uuid
+    {
+        return Err(mount::conflict());
+    }
+    Ok(Impact::Changed)
+}
+
+/// Counts one use of the token, unless the path requires no token.
+pub(super) async fn count_use(
+    identified: &Identified<'_>,
+    transaction: &Transaction,
+) -> Result<Use> {
+    match &identified.identity {
+        Some(identity) if !identified.routed.is_open() => {
+            let home = identified.home();
+            home.access.tokens.use_once(&home.view(transaction), identity).await
+        }
+        Some(_) | None => Ok(Use::NotCounted),
+    }
+}
+
+/// Revokes a token after its last permitted use.
+async fn end_token(decided: &Decided<'_>, transaction: &Transaction) -> Result<()> {
+    let identified = decided.identified();
+    let Some(caller) = identified.caller() else { return Ok(()) };
+
+    let home = identified.home();
+    let view = home.view(transaction);
+    home.access.tokens.revoke(&view, &caller.token_id, identified.now).await.map(drop)
+}

@@ -1,0 +1,33 @@
+//! Refuses the requests that a damaged mount record or a damaged rate limit may concern.
+//!
+//! Nothing tells which paths such an entry had. So it counts for all that it may have had.
+
+use activation::active::namespaces::NamespaceState;
+use logical::{Error, Flag};
+use quota::Kind;
+
+use crate::stages::Identified;
+
+/// Reports whether damage may concern a request for this path.
+pub(super) fn may_concern(namespace: &NamespaceState, path: &str) -> bool {
+    namespace.quotas.all.check_undamaged(Kind::RateLimit).is_err()
+        || (namespace.mounts.resolve(path).is_none() && namespace.mounts.damaged().is_some())
+}
+
+/// Returns the error for a request that damage may concern.
+pub(super) fn refusal(identified: &Identified<'_>) -> Option<Error> {
+    let (namespace, path) = (identified.namespace(), identified.routed.request.path.as_str());
+    // Clients would take the status 404 for a secret that does not exist.
+    if identified.routed.target.is_none()
+        && let Err(error) = namespace.mounts.check_undamaged()
+    {
+        return Some(error);
+    }
+    let quotas = &namespace.quotas.all;
+    let error = quotas.check_undamaged(Kind::RateLimit).err()?;
+    // A root token can delete any quota.
+    let is_root = identified.caller().is_some_and(|it| it.is_root() && it.namespace.is_root());
+    let is_repair = namespace.namespace.is_root() && sys::has_flag(path, Flag::RepairsQuotas);
+    let is_exempt = quotas.config().exempts(&namespace.namespace.path, path);
+    (!(is_root || is_repair || is_exempt)).then_some(error)
+}

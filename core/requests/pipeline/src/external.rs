@@ -1,0 +1,215 @@
+//! Requests to external plugins, and other requests whose handler needs a detached call.
+//!
+//! The pipeline authorizes and audits such a request, and commits the use of its token. Then
+//! [`complete`] calls the plugin once. A conflict repeats only the commit of the lease or token.
+//!
+//! A built-in handler can store an intent and a lease before its detached call, which then only adds
+//! the data of the response.
+
+use access::RevokeMode;
+use activation::active::{Active, namespaces::WriteOrigin};
+use logical::{Code, Error, Memo, Response, Result, Writes};
+
+use crate::{
+    execute::{call_backend, deliver},
+    forward::commit_tokens,
+    headers::{filter_error, redirect_refusal},
+    listing, remote,
+    stages::{Authorized, Identified, Routed},
+    undelivered,
+};
+
+/// Waits until the plugin of a request runs, and takes the declaration of the endpoint from it.
+pub(super) async fn prepare(routed: &mut Routed<'_>) -> Result<()> {
+    let Some(target) = &mut routed.target else { return Ok(()) };
+    if routed.remote.is_some() {
+        return Err(only_for_clients());
+    }
+    if let Some(plugin) = target.mount.backend.as_plugin() {
+        plugin.ready().await?;
+    }
+    target.endpoint = target.mount.backend.endpoint(target.path, routed.request.operation);
+    Ok(())
+}
+
+/// Hides from a client without a valid token why a plugin does not run.
+pub(super) fn conceal(identified: &Identified<'_>, error: Error) -> Error {
+    if identified.routed.is_external()
+        && identified.identity.is_none()
+        && error.code == Code::Unavailable
+    {
+        let text = "the plugin of this mount does not run; the log of the server has the cause";
+        return Error::unavailable(text, error);
+    }
+    error
+}
+
+/// Returns the error for a request that a performance secondary has forwarded.
+pub(super) fn only_for_clients() -> Error {
+    Error::invalid("an external plugin serves this path; ask the primary itself")
+}
+
+/// Calls the handler of a request whose `first` response is pending, and returns the one for the
+/// client.
+pub(super) async fn complete(
+    active: &Active,
+    request: &Authorized<'_>,
+    memo: &Memo,
+    mut first: Box<Response>,
+) -> Result<Box<Response>> {
+    let _running = active.detached.begin(&request.target.mount.record.uuid);
+    let called = call(active, request, memo).await;
+    if let Some(secret) = memo.take_late() {
+        undelivered::revoke_later(active, request, secret);
+    }
+
+    if first.awaited_intent.is_some() {
+        // The commit has stored the lease already, so each failure must revoke it.
+        let completed = async {
+            let mut response = called?;
+            response.lease = first.lease.take();
+            response.lease_id.clone_from(&first.lease_id);
+            response.warn_all(first.warnings.take_body());
+            if request.identified.routed.remote.is_none() {
+                return settle(active, request, memo, &mut response).await;
+            }
+            remote::respond(
+                request,
+                &request.identified.namespace().view(&active.begin()),
+                response,
+            )
+        }
+        .await;
+        return match completed {
+            Ok(response) => Ok(response),
+            Err(error) => Err(revoke_stored(active, request, &first.lease_id, error).await),
+        };
+    }
+
+    let mut response = called.map_err(|error| restrict(request, error))?;
+    if let Some(error) = redirect_refusal(&request.target.mount, &response) {
+        return Err(abandon(active, request, &response, error).await);
+    }
+
+    let headers = std::mem::take(&mut response.headers);
+    let mut settled = match settle(active, request, memo, &mut response).await {
+        Ok(settled) => settled,
+        Err(error) => return Err(abandon(active, request, &response, error).await),
+    };
+
+    // The headers of a plugin may be as secret as its data.
+    let withholds_data = settled.wrap_info.is_some() || settled.mfa_requirement.is_some();
+    if !(request.target.endpoint.is_external && withholds_data) {
+        settled.headers = headers;
+    }
+    Ok(settled)
+}
+
+/// Removes the parts of a plugin's error that the client may not see.
+fn restrict(request: &Authorized<'_>, mut error: Error) -> Error {
+    if let Some(details) = error.details_mut() {
+        filter_error(&request.target.mount, details);
+        if request.grant.requires_wrapping() {
+            details.data = None;
+        }
+    }
+    error
+}
+
+/// Queues the revocation of the stored lease of a failed request, if it has one. Returns the error
+/// for the client.
+async fn revoke_stored(
+    active: &Active,
+    request: &Authorized<'_>,
+    lease_id: &str,
+    error: Error,
+) -> Error {
+    let revoke = async {
+        let (transaction, namespace) = (active.begin(), request.identified.namespace());
+        let (view, now) = (namespace.view(&transaction), active.clock.now());
+        namespace.access.leases.revoke(&view, lease_id, RevokeMode::Queued, now).await?;
+        namespace.admit(&transaction, WriteOrigin::Background).await?;
+        active.commit(transaction).await
+    };
+    if !lease_id.is_empty()
+        && let Err(failure) = revoke.await
+    {
+        let error = failure.with_cause();
+        tracing::warn!(error, "cannot revoke the lease of a failed request; it ends at its expiry");
+    }
+    match error.code {
+        Code::InvalidRequest | Code::PermissionDenied | Code::RateLimited | Code::Upstream => error,
+        _ => Error::unconfirmed(
+            format!("the request has taken effect, but its response is withheld: {error}"),
+            error.with_cause(),
+        ),
+    }
+}
+
+async fn call(active: &Active, request: &Authorized<'_>, memo: &Memo) -> Result<Box<Response>> {
+    let transaction = active.begin();
+    let view = request.identified.namespace().view(&transaction);
+    active.write_pause.check_mount(&request.target.mount)?;
+    // The call counts already, so the mount keeps its data if it is disabled after this check.
+    if !request.target.mount.is_enabled(&view).await? {
+        return Err(Error::invalid("the mount was disabled during the request"));
+    }
+    memo.detach();
+    let read_only = request.target.mount.view_for(&view, Writes::Nothing);
+    call_backend(active, request, &view, &read_only, memo).await
+}
+
+/// Filters a plugin's response, and stores its lease, its token or its wrapped form.
+async fn settle(
+    active: &Active,
+    request: &Authorized<'_>,
+    memo: &Memo,
+    response: &mut Response,
+) -> Result<Box<Response>> {
+    let transaction = active.begin();
+    let view = request.identified.namespace().view(&transaction);
+    listing::filter(request, &view, response).await?;
+    let is_wrapped =
+        request.identified.routed.request.wrap.is_some() || response.forced_wrap.is_some();
+    if response.lease.is_some() && request.identified.identity.is_none() {
+        return Err(Error::invalid("the plugin returns a lease, which needs a token"));
+    }
+    if response.lease.is_some() && request.identified.caller().is_some_and(|it| it.num_uses == 1) {
+        return Err(Error::invalid(
+            "Secret cannot be returned; token had one use left, so leased credentials were \
+             immediately revoked.",
+        ));
+    }
+    if response.lease.is_some() && logical::has_client_left() {
+        return Err(Error::invalid("the client no longer waits, so its new secret is revoked"));
+    }
+    let settled = match response.lease.is_some() || response.login.is_some() || is_wrapped {
+        true => commit_tokens(active, request, memo, response).await,
+        false => deliver(active, request, &view, memo, Box::new(std::mem::take(response))).await,
+    };
+    match settled {
+        Ok(settled) if !settled.lease_id.is_empty() => Ok(settled),
+        // The plugin may have answered from a cache.
+        settled => active.if_still_active(settled).await,
+    }
+}
+
+/// Revokes the secret of a response that the client does not get. Returns the error for the client.
+async fn abandon(
+    active: &Active,
+    request: &Authorized<'_>,
+    response: &Response,
+    error: Error,
+) -> Error {
+    if let Some(internal) = response.lease.as_ref().and_then(|lease| lease.internal.as_ref()) {
+        undelivered::revoke(active, request, internal).await;
+    }
+    match error.code {
+        Code::InvalidRequest | Code::PermissionDenied | Code::RateLimited => error,
+        // A standby or a client would repeat the request after most other errors.
+        _ => Error::unconfirmed(
+            format!("the plugin has handled the request, but its response is withheld: {error}"),
+            error.with_cause(),
+        ),
+    }
+}

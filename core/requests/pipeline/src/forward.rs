@@ -1,0 +1,245 @@
+//! Requests to a performance secondary whose handler runs on the primary.
+//!
+//! The pipeline authorizes and audits such a request, and commits the use of its token. Then [`send`]
+//! sends it, at most once. The secondary waits for the primary's commit, and issues the token of a
+//! login or the wrapping token itself.
+
+use access::RemoteCaller;
+use activation::{
+    active::{
+        Active,
+        namespaces::{NamespaceState, WriteOrigin},
+    },
+    performance::{
+        index,
+        messages::{Origin, PrimaryAnswer, PrimaryCall, SentRequest, decode, encode},
+    },
+};
+use identity::Change;
+use logical::{
+    Code, Error, Flag, LoginRecord, Memo, Reason, Reauthorization, Request, Response, Result,
+    Warning,
+};
+use mount::Retries;
+use replication::link::CallError;
+
+use crate::{execute::deliver, live_tokens, placement, rerun::Stop, role, stages::Authorized};
+
+const LATE: &str = "The primary has stored the change, but this performance secondary has not \
+                    received it yet. Reads here may return older data.";
+
+/// A request that the primary must handle.
+#[derive(Clone, Default)]
+pub(super) struct Deferred {
+    /// Key of the failed logins that this cluster has counted for the user.
+    pub(super) failures_key: Option<String>,
+}
+
+/// Key in the memo of a login whose records the primary has not taken. It saves later
+/// attempts the slow call.
+#[derive(PartialEq)]
+struct Unrecorded;
+
+/// Reports whether a request needs no replicated data, so that an operator can always send it.
+pub(super) fn is_administration(request: &Request) -> bool {
+    let has = |flag| sys::has_flag(&request.path, flag);
+    request.namespace.is_root() && (has(Flag::BeforeFirstCopy) || has(Flag::OnDrSecondaries))
+}
+
+/// Waits until a performance secondary has the data that a request needs.
+pub(super) async fn admit(active: &Active, request: &Request) -> Result<()> {
+    if is_administration(request) {
+        return Ok(());
+    }
+    if !active.performance.has_data() {
+        let text = "this performance secondary has not finished the first copy of its primary; \
+                    retry later, \"strongroom operator replication status\" shows the progress";
+        return Err(Error::new(Code::Unavailable, text));
+    }
+    index::require(active, request).await?;
+    active.performance.enter().await.map(drop)
+}
+
+/// Lets the primary run the handler of a request, and returns the response for the client.
+pub(super) async fn send(
+    active: &Active,
+    request: &Authorized<'_>,
+    memo: &Memo,
+    deferred: Deferred,
+) -> Result<Box<Response>> {
+    let routed = &request.identified.routed;
+    let namespace = routed.namespace;
+    let quota_role = role::for_lease_count(request, &namespace.view(&active.begin())).await?;
+
+    let accessor = placement::parameter(request, "mount_accessor");
+    let named = accessor.and_then(|it| namespace.mounts.by_accessor(it.as_str()?));
+    let origin = Origin {
+        caller: request.identified.caller().map(RemoteCaller::from),
+        mount: request.target.mount.record.uuid.clone(),
+        local_accessor: named.filter(|it| it.record.local).map(|it| it.record.accessor.clone()),
+    };
+    let mut sent = SentRequest::new(routed.request, routed.withheld_headers);
+    // The primary does not know that the token may have no use left for a confirmation.
+    if request.identified.caller().is_some_and(|it| it.num_uses != 0) {
+        sent.headers.retain(|(name, _)| name != logical::CAN_CONFIRM_HEADER);
+    }
+
+    let message = PrimaryCall::Request(Box::new(sent), Box::new(origin));
+    let (mut response, has_arrived) = call(active, &message).await?;
+    if !has_arrived {
+        response.warn(Warning::in_body(LATE));
+    }
+
+    if let Some(login) = &mut response.login {
+        login.quota_role = quota_role;
+        login.failures_key = deferred.failures_key;
+    } else if routed.request.wrap.is_none() {
+        if let Some(tokens) = live_tokens::declared(request) {
+            let transaction = active.begin();
+            let view = namespace.view(&transaction);
+            Box::pin(live_tokens::warn(tokens, request, &view, &mut response)).await;
+        }
+        return Ok(Box::new(response));
+    }
+
+    let headers = std::mem::take(&mut response.headers);
+    let mut delivered =
+        commit_tokens(active, request, memo, &response).await.map_err(undelivered)?;
+
+    // The primary's headers also reach a client whose response is wrapped. Its warnings do not.
+    delivered.headers.extend(headers);
+    Ok(delivered)
+}
+
+/// Creates the lease or the token of a response whose handler cannot run again, and wraps it.
+pub(super) async fn commit_tokens(
+    active: &Active,
+    request: &Authorized<'_>,
+    memo: &Memo,
+    response: &Response,
+) -> Result<Box<Response>> {
+    let namespace = request.identified.namespace();
+    let mut retries = Retries::default();
+    loop {
+        let attempt = async {
+            let mark = active.performance.enter().await?;
+            let transaction = active.begin();
+            let view = namespace.view(&transaction);
+            // Nothing would revoke the lease or the token.
+            if !request.target.mount.is_enabled(&view).await? {
+                return Err(Error::invalid("the mount was disabled during the request"));
+            }
+
+            let delivered = deliver(active, request, &view, memo, Box::new(response.clone())).await;
+            active.performance.check(mark)?;
+            let delivered = delivered?;
+            namespace.admit(&transaction, WriteOrigin::Request).await?;
+            active.commit(transaction).await.map(|()| delivered)
+        };
+
+        match attempt.await.map_err(Stop::from) {
+            Ok(delivered) => return Ok(delivered),
+            Err(Stop::Failed(error)) => return Err(error),
+            Err(Stop::Rerun(reason)) => Box::pin(reason.prepare(active, request, memo)).await?,
+        }
+        retries.back_off().await.ok_or_else(mount::conflict)?;
+    }
+}
+
+/// Returns the error for a request that the primary has carried out, so that nobody repeats it.
+fn undelivered(error: Error) -> Error {
+    if matches!(error.code, Code::PermissionDenied | Code::InvalidRequest) {
+        return error;
+    }
+    let text = format!(
+        "the primary has carried out the request, but this performance secondary cannot issue its \
+         token: {error}"
+    );
+    Error::unconfirmed(text, error.with_cause())
+}
+
+/// Lets the primary create or update the entity of a login, and waits until the change has arrived.
+pub(super) async fn link(
+    active: &Active,
+    namespace: &NamespaceState,
+    change: Change,
+) -> Result<()> {
+    let message = PrimaryCall::Link(namespace.namespace.uuid.to_string(), change);
+    let cause = match call(active, &message).await {
+        Ok((_, true)) => return Ok(()),
+        Ok((_, false)) => "the change has not arrived here yet; retry the request".to_owned(),
+        // The change is idempotent, so the client may always repeat it.
+        Err(error) if matches!(error.code, Code::Unavailable | Code::Unconfirmed) => {
+            error.to_string()
+        }
+        Err(error) => return Err(error),
+    };
+    let text = format!(
+        "the user's entity is new, its groups or metadata have changed, or the login has an MFA \
+         code: {cause}"
+    );
+    Err(Error::new(Code::Unavailable, text))
+}
+
+/// Lets the primary store the records of a login, and repeats the login with the resulting data.
+///
+/// Logins must outlast a primary that is down or has an older release. They then rely on the
+/// replicated data alone, and a later login stores the records.
+pub(super) async fn login_records(
+    active: &Active,
+    request: &Authorized<'_>,
+    memo: &Memo,
+    records: &[LoginRecord],
+) -> Result<()> {
+    if memo.get::<_, ()>(&Unrecorded).is_some() {
+        return Ok(());
+    }
+
+    let message = PrimaryCall::LoginRecords {
+        namespace: request.identified.namespace().namespace.uuid.to_string(),
+        accessor: request.target.mount.record.accessor.clone(),
+        records: records.to_vec(),
+    };
+    match call(active, &message).await {
+        Ok((_, true)) => Err(Error::needs(Reauthorization)),
+        Ok((_, false)) => Err(Error::new(
+            Code::Unavailable,
+            "the user's names have not arrived from the primary yet; retry the request",
+        )),
+        // `Upstream` is the answer of a release that does not know the call.
+        Err(error)
+            if matches!(error.code, Code::Unavailable | Code::Unconfirmed | Code::Upstream) =>
+        {
+            tracing::warn!(%error, "the primary has not recorded the names of a login");
+            memo.insert(Unrecorded, ());
+            Ok(())
+        }
+        Err(error) => Err(error),
+    }
+}
+
+/// Sends a call to the primary. Also reports whether its commits have arrived on this cluster.
+async fn call(active: &Active, message: &PrimaryCall) -> Result<(Response, bool)> {
+    let answer = active.links.call(encode(message)?).await.map_err(|error| match error {
+        CallError::NotSent(cause) => Error::new(
+            Code::Unavailable,
+            format!("only the primary can change shared data, and nothing was changed: {cause}"),
+        ),
+        CallError::UnknownOutcome(text) => Error::new(Code::Unconfirmed, text),
+    })?;
+    let answer: PrimaryAnswer = decode(&answer).map_err(|error| {
+        Error::new(Code::Unconfirmed, format!("the outcome is unknown: {error}"))
+    })?;
+    match answer.result {
+        Ok(response) => Ok((response.into(), index::wait_for(active, answer.number).await)),
+        // These codes describe the primary. They must not make this cluster repeat or redirect.
+        Err((Code::Standby | Code::Sealed | Code::Conflict, text)) => {
+            let text = format!("the primary cannot take the request now; retry it: {text}");
+            Err(Error::new(Code::Unavailable, text))
+        }
+        Err((code, text)) => {
+            let reason = Reason::of_message(answer.reason.as_deref(), &text);
+            Err(Error { reason, line: answer.line, ..Error::new(code, text) })
+        }
+    }
+}

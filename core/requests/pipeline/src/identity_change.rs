@@ -1,0 +1,37 @@
+//! Commits the change of the identity store that a request needs before its own commit.
+
+use activation::active::{
+    Active,
+    contention::Turn,
+    namespaces::{NamespaceState, WriteOrigin},
+};
+use identity::Change;
+use logical::Result;
+
+/// Applies a change in as many commits as it needs. This is the only place where a login or a
+/// renewal writes shared data of the identity store.
+pub(super) async fn commit(
+    active: &Active,
+    namespace: &NamespaceState,
+    change: Change,
+) -> Result<()> {
+    let mut rest = Some(change);
+    while let Some(change) = &rest {
+        let turn = &Turn::default();
+        let commit_part = || async move {
+            let transaction = active.begin();
+            let view = namespace.view(&transaction);
+            let rest = namespace.access.identities.apply(&view, change, active.clock.now()).await?;
+
+            turn.admit(&active.contention, &transaction)?;
+            namespace.admit(&transaction, WriteOrigin::Request).await?;
+            active.commit(transaction).await.map(|()| rest)
+        };
+        let in_turn = |tried| async move {
+            turn.wait(&active.contention, tried).await?;
+            turn.run(Box::pin(commit_part())).await
+        };
+        rest = mount::retry_conflicts(in_turn).await?;
+    }
+    Ok(())
+}

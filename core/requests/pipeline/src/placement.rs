@@ -1,0 +1,77 @@
+//! Decides which cluster runs the handler of a request to a performance secondary.
+
+use activation::active::Active;
+use logical::Writes;
+use serde_json::Value;
+
+use crate::stages::Authorized;
+
+/// The cluster that runs a handler.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Placement {
+    Here,
+    Primary,
+    /// The handler runs here first, and its writes decide.
+    Undecided,
+}
+
+/// Returns the cluster for a request, as a performance secondary sees it.
+pub(super) fn of(active: &Active, request: &Authorized<'_>) -> Placement {
+    match request.target.endpoint.writes {
+        _ if request.target.mount.record.local => Placement::Here,
+        Writes::Nothing | Writes::Local => Placement::Here,
+        Writes::SharedOrLocal => Placement::Undecided,
+        Writes::Shared if is_about_local(active, request) => Placement::Here,
+        Writes::Shared => Placement::Primary,
+    }
+}
+
+/// Reports whether a request to `sys/` is about a local mount or audit device, or about the storage.
+fn is_about_local(active: &Active, request: &Authorized<'_>) -> bool {
+    let Some(path) = system_path(request) else { return false };
+    if parameter(request, "local") == Some(Value::Bool(true)) || path.starts_with("raw/") {
+        return true;
+    }
+    if let Some(device) = path.strip_prefix("audit/") {
+        let device = format!("{}/", device.trim_matches('/'));
+        return active.audit.list().iter().any(|it| it.local && it.path == device);
+    }
+    let routes = request.identified.namespace().mounts.routes();
+    let is_local = |path: &String| routes.conflict(path).is_some_and(|mount| mount.record.local);
+    named_mounts(request).iter().any(is_local)
+}
+
+/// Returns the paths at or below the mounts that a request to `sys/` changes, each with a trailing
+/// `/`.
+pub(super) fn named_mounts(request: &Authorized<'_>) -> Vec<String> {
+    let text = |name: &&str| Some(parameter(request, name)?.as_str()?.to_owned());
+    let paths = match system_path(request).unwrap_or_default().trim_end_matches('/') {
+        "remount" => ["from"].iter().filter_map(text).collect(),
+        "kv/copy" | "kv/move" => ["source", "destination"].iter().filter_map(text).collect(),
+        path if path.starts_with("auth/") => vec![path.to_owned()],
+        path => Vec::from_iter(path.strip_prefix("mounts/").map(str::to_owned)),
+    };
+    paths.iter().map(|path: &String| format!("{}/", path.trim_matches('/'))).collect()
+}
+
+/// Returns the path of the namespace that a request to `sys/namespaces` changes, relative to that of
+/// the request.
+pub(super) fn named_namespace(request: &Authorized<'_>) -> Option<String> {
+    let path = system_path(request)?.strip_prefix("namespaces/")?;
+    let locks = ["api-lock/lock", "api-lock/unlock"];
+    let path = locks.iter().find_map(|it| path.strip_prefix(it)).unwrap_or(path).trim_matches('/');
+    (!path.is_empty()).then(|| format!("{path}/"))
+}
+
+/// Returns the path of a request below `sys/`.
+pub(super) fn system_path<'r>(request: &Authorized<'r>) -> Option<&'r str> {
+    (request.target.mount.path() == "sys/").then_some(request.target.path)
+}
+
+/// Returns a parameter as the handler gets it.
+pub(super) fn parameter(request: &Authorized<'_>, name: &str) -> Option<Value> {
+    let given = request.identified.routed.request.data.get(name)?;
+    let endpoint = &request.target.endpoint;
+    let value = endpoint.field(name)?.decode(given, endpoint.is_patch).ok()??;
+    Some(value.into_owned()).filter(|value| value != "")
+}

@@ -1,0 +1,56 @@
+//! Checks the rotation of a credential against the storage backend, the seals and all other mounts.
+
+use activation::{active::Active, background::rotation::accounts_at_risk};
+use logical::{Memo, Operation, Response, Result, RotationCheck, View};
+use mount::MountClass;
+
+use crate::stages::Authorized;
+
+/// Checks the task that a response awaits, before its commit.
+pub(super) async fn check(
+    active: &Active,
+    request: &Authorized<'_>,
+    mount_view: &dyn View,
+    memo: &Memo,
+    response: &mut Response,
+) -> Result<()> {
+    // A task with a lease creates a new credential, which no other cluster uses.
+    if response.lease.is_none() {
+        active.hold().check_rotation(&request.target.mount).await?;
+    }
+
+    let own = &request.target.mount;
+    let Some(server) = accounts_at_risk(active, own) else { return Ok(()) };
+    let Some(task) = &response.awaited_intent else { return Ok(()) };
+    if request.operation == Operation::Read {
+        return Ok(());
+    }
+
+    let transaction = active.begin().without_read_checks();
+    let mut mounts = Vec::new();
+    for state in active.namespaces.loaded() {
+        for mount in state.mounts.list(MountClass::Secret) {
+            if mount.record.kind != own.record.kind || mount.record.is_external {
+                continue;
+            }
+            let path = format!("{}{}", state.namespace.path, mount.path());
+            mounts.push((path, mount, state.view(&transaction)));
+        }
+    }
+    let views: Vec<_> = mounts.iter().map(|(path, mount, view)| (path, mount.view(view))).collect();
+    let all: Vec<_> = views.iter().map(|(path, view)| (path.as_str(), view as &dyn View)).collect();
+    let path = format!("{}{}", request.identified.namespace().namespace.path, own.path());
+    let check = RotationCheck { task, path: &path, view: mount_view, mounts: &all, server };
+
+    let warnings = own.backend.check_rotation(check).await?;
+    if !warnings.effects.is_empty() {
+        let Authorized { identified, target, operation, grant } = request;
+        let text =
+            format!("If you change this password, the result is: {}", warnings.effects.join(" "));
+        identified.call(target, *operation, mount_view, grant, memo).confirm(&text)?;
+    }
+    for warning in warnings.effects.iter().chain(&warnings.unchecked) {
+        response.warn(warning);
+    }
+    Ok(())
+}

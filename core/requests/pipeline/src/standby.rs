@@ -1,0 +1,227 @@
+//! The request pipeline of a standby. It runs a request first, and validates the answer afterwards
+//! (see [`read_state`](activation::active::read_state)).
+//!
+//! A standby answers only requests that succeed without a write. It forwards all others, so every
+//! refusal and every error comes from the active node.
+
+use std::{pin::pin, sync::Arc, time::Instant};
+
+use activation::active::{
+    namespaces::NamespaceState,
+    read_state::{Conflict, ReadState, Reads},
+};
+use barrier::ReadSet;
+use logical::{Request, Response, Writes, budget, has_client_left, unless_abandoned};
+use quota::{Kind, Place};
+
+use crate::{
+    complete::for_client,
+    execute::handle,
+    headers,
+    locate::{counted_path, locate},
+    replica::Replica,
+    role,
+    serve::{RequestState, authorize, route, write_request_entry, write_response_entry},
+    stages::{Completed, Decided, Impact, Received, Routed},
+};
+
+mod paths;
+
+/// Number of attempts of a request before it is forwarded. A commit can cause two conflicts: one
+/// while it runs, and one when it has finished.
+const ATTEMPTS_MAX: u32 = 3;
+
+/// The reason why a standby leaves a request to the active node.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Forward {
+    /// The request writes, or needs something that only the active node has.
+    Endpoint,
+    /// The request was refused, or has failed.
+    Refused,
+    /// A rate limit applies, which only the active node counts.
+    RateLimit,
+    /// The active node has changed what the request has read.
+    Conflict,
+    /// No audit device has accepted an entry.
+    Audit,
+    /// The standby has no state to read from, or the active node has not answered.
+    Unavailable,
+}
+
+impl Forward {
+    /// Returns the label of this reason in the metrics.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Endpoint => "endpoint",
+            Self::Refused => "refused",
+            Self::RateLimit => "rate_limit",
+            Self::Conflict => "conflict",
+            Self::Audit => "audit",
+            Self::Unavailable => "unavailable",
+        }
+    }
+}
+
+/// Only the active node returns errors to clients.
+impl From<logical::Error> for Forward {
+    fn from(_: logical::Error) -> Self {
+        Self::Refused
+    }
+}
+
+/// Answers a request, or returns why the active node must do it. The request then has had no effect.
+pub async fn serve(state: &ReadState, mut request: Request) -> Result<Response, Forward> {
+    let active = &state.active;
+    let start = state.position().ok_or(Forward::Unavailable)?;
+    if !paths::allows_request(&request, active.roles) || !active.performance.has_data() {
+        return Err(Forward::Endpoint);
+    }
+
+    let namespace = locate(active, &mut request).await?;
+    if (namespace.quotas.all.has_any(Kind::RateLimit) && has_rate_limit(&namespace, &request))
+        || super::damage::may_concern(&namespace, &request.path)
+    {
+        return Err(Forward::RateLimit);
+    }
+    let received = headers::withhold(namespace, request);
+    route_read(&received)?;
+
+    let _in_flight = active.metrics.begin();
+    budget::spend(budget::of_data(&received.request.data)).await;
+    let mut audited = None;
+    let result = run_with_retries(state, &received, start, &mut audited).await;
+
+    match (result, audited) {
+        (result, None) => result.map(|it| *it),
+        (Ok(response), Some(audited)) => {
+            let completed = Completed { response, impact: Impact::Unchanged };
+            let closed = write_response_entry(audited, Ok(completed)).await;
+            closed.map(|it| *it).map_err(|_| audit_failure(state))
+        }
+        (Err(reason), Some(audited)) => {
+            audited.trail.close_as_forwarded().await;
+            Err(reason)
+        }
+    }
+}
+
+/// Runs a request until the active node confirms that its answer is current. `request_start` is the
+/// position of this standby at the start of the request.
+async fn run_with_retries<'r>(
+    state: &ReadState,
+    received: &'r Received,
+    request_start: u64,
+    audited: &mut Option<RequestState<'r>>,
+) -> Result<Box<Response>, Forward> {
+    let active = &state.active;
+    let began = Instant::now();
+    let mut attempt_start = request_start;
+    for tried in 1..=ATTEMPTS_MAX {
+        let routed = route_read(received)?;
+
+        let start = Instant::now();
+        let keys = Arc::new(ReadSet::default());
+        let transaction = active.begin().recording(Arc::clone(&keys));
+        let view = routed.namespace.view(&transaction);
+        let identified =
+            unless_abandoned(true, pin!(Replica(active).identify(routed, &transaction))).await?;
+        match &identified.identity {
+            Some(identity) if identity.entry.num_uses != 0 => return Err(Forward::Endpoint),
+            // Also where no token is needed, only the active node decides that one has expired.
+            None if received.request.token.is_some() => return Err(Forward::Refused),
+            Some(_) | None => {}
+        }
+
+        let decided = authorize(identified, &view).await?;
+        match &decided {
+            Decided::Allowed(allowed) if allowed.target.endpoint.writes == Writes::Nothing => {}
+            // The request would create its target.
+            Decided::Allowed(_) => return Err(Forward::Endpoint),
+            Decided::Refused(_) => return Err(Forward::Refused),
+        }
+        active.metrics.checked_token(start);
+
+        let entry = write_request_entry(active, audited, decided).await;
+        let RequestState { decided, memo, .. } = entry.map_err(|_| audit_failure(state))?;
+        let Decided::Allowed(allowed) = decided else { return Err(Forward::Refused) };
+
+        let handled =
+            unless_abandoned(allowed.only_reads(), pin!(handle(active, allowed, &view, memo)))
+                .await;
+        let mut response = handled.map_err(|_| Forward::Refused)?;
+        if transaction.has_writes() || needs_active_node(&response) {
+            return Err(Forward::Endpoint);
+        }
+        for_client(allowed, &mut response)?;
+
+        let confirmation = state.confirmation().await.ok_or(Forward::Unavailable)?;
+        let identity = allowed.identified.identity.as_ref();
+        let conflict = {
+            // The server's own backends can show the entities of other tokens.
+            let is_builtin = allowed.target.mount.builtin;
+            let uses_entity =
+                &|id: &str| is_builtin || identity.is_some_and(|it| it.has_entity(id));
+            let reads = Reads { request_start, attempt_start, keys: &keys, uses_entity };
+            state.conflict(&reads, &confirmation)
+        };
+        match conflict {
+            // The clock of this node may be behind.
+            None if identity.is_some_and(|it| !it.is_live(confirmation.now)) => {
+                return Err(Forward::Refused);
+            }
+            None => {
+                // Without writes, this only runs the callbacks, which may rely on what was read.
+                transaction.commit().await.map_err(|_| Forward::Refused)?;
+                return Ok(response);
+            }
+            Some(Conflict::Attempt) if tried < ATTEMPTS_MAX => {
+                // A waiting request must not keep the values that it has read in memory.
+                drop(response);
+                drop(view);
+                drop(transaction);
+
+                let position = state.catch_up(confirmation.number, began).await;
+                attempt_start = position.ok_or(Forward::Conflict)?;
+            }
+            Some(Conflict::Attempt | Conflict::Request) => break,
+        }
+    }
+    Err(Forward::Conflict)
+}
+
+/// Finds the endpoint of a request, if a standby may call it.
+fn route_read(received: &Received) -> Result<Routed<'_>, Forward> {
+    let routed = route(received)?;
+    match &routed.target {
+        Some(target) if paths::allows_target(target) => Ok(routed),
+        Some(_) => Err(Forward::Endpoint),
+        None => Err(Forward::Refused),
+    }
+}
+
+/// Reports whether the active node may count a request against a rate limit.
+fn has_rate_limit(namespace: &NamespaceState, request: &Request) -> bool {
+    let path = &*counted_path(&request.path, request.operation.lists());
+    let quotas = &namespace.quotas.all;
+    let has_quota = |place: &Place<'_>| quotas.find(Kind::RateLimit, place).is_some();
+    !quotas.config().exempts(&namespace.namespace.path, path)
+        && (role::matters(namespace, Kind::RateLimit, path)
+            || namespace.quotas.at(path, "", has_quota))
+}
+
+/// Reports whether a response has a lease or a token, or asks something of the node.
+fn needs_active_node(response: &Response) -> bool {
+    !response.lease_id.is_empty()
+        || response.auth.is_some()
+        || response.then.is_some()
+        || response.awaited_intent.is_some()
+}
+
+/// Stops the reads of this standby for a while, so that a broken device does not delay each request.
+fn audit_failure(state: &ReadState) -> Forward {
+    // The cancellation of a request is no failure of a device.
+    if !has_client_left() {
+        state.audit_failed.notify_one();
+    }
+    Forward::Audit
+}

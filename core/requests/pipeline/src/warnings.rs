@@ -1,0 +1,51 @@
+//! Warnings that a handler cannot give, because it knows neither its transaction nor other clusters.
+
+use barrier::Transaction;
+use logical::{Response, Writes};
+use mount::MountClass;
+
+use crate::{live_tokens, stages::Authorized};
+
+const OF_LOGINS: &str = "With performance replication, tokens on other clusters are not counted, \
+    and stay valid. To revoke them, run \"strongroom lease revoke -prefix\" on each cluster, with \
+    the path of the login.";
+
+/// Says what a revocation leaves on the other clusters of a performance replication.
+pub(super) fn warn_of_other_clusters(request: &Authorized<'_>, response: &mut Response) {
+    // The secondary that has forwarded a request adds the warning itself.
+    if request.identified.routed.remote.is_some() {
+        return;
+    }
+
+    let endpoint = &request.target.endpoint;
+    let warning = if response.is_unmatched {
+        (endpoint.writes == Writes::Local).then_some(sys::REVOKED_ONLY_HERE)
+    } else if live_tokens::declared(request).is_some() {
+        Some(OF_LOGINS)
+    } else {
+        endpoint.consequences.on_other_clusters
+    };
+    if let Some(warning) = warning {
+        response.warn(warning);
+    }
+}
+
+/// Adds the declared warning to the response of a deletion whose object did not exist.
+pub(super) async fn warn_if_absent(
+    request: &Authorized<'_>,
+    transaction: &Transaction,
+    response: &mut Response,
+) {
+    let mount = &request.target.mount;
+    let of_class = (mount.class == MountClass::Auth).then_some(sdk::NOTHING_DELETED);
+    // A plugin may keep its objects in another system.
+    let is_handled = !(mount.record.is_external || response.is_pending);
+    if let Some(warning) = request.target.endpoint.consequences.if_absent.or(of_class)
+        && is_handled
+        && response.is_empty()
+        && !response.is_unmatched
+        && transaction.changes_no_value().await
+    {
+        response.warn(warning);
+    }
+}

@@ -1,0 +1,123 @@
+//! What a member of a clustered storage tells the other members about itself.
+//!
+//! A witness receives this too, so it contains no settings.
+
+use std::sync::Arc;
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+use sys::{Condition, Fault, NodeConnection, NodeRole};
+
+use super::findings::{Findings, SEALED};
+use crate::{
+    facts::{
+        Facts, JoinKey,
+        state::{SealedBy, State},
+    },
+    health::{self, NO_RENEWAL, SPLIT_BRAIN},
+};
+
+/// The state of a node. Nodes of different versions exchange it, so all fields have defaults.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+#[serde(default)]
+pub(super) struct Description {
+    pub(super) role: NodeRole,
+    /// Whether the node is sealed, and has a seal or keys with which it unseals itself.
+    is_unsealing: bool,
+    is_removed: bool,
+    has_split_brain: bool,
+    is_renewal_refused: bool,
+    /// Why the storage of the node cannot store writes or lead.
+    storage_problem: Option<String>,
+    /// All conditions of the node. Older versions send and read only the three fields above.
+    conditions: Option<Vec<Condition>>,
+    pub(super) time: Option<Timestamp>,
+    /// Index of the last write that the node has applied.
+    pub(super) applied: u64,
+    pub(super) hostname: String,
+    pub(super) api_address: String,
+    pub(super) version: String,
+}
+
+impl Description {
+    /// Returns the conditions whose messages contain no paths, addresses or settings.
+    fn general_conditions(&self) -> Vec<Condition> {
+        let all = [
+            self.has_split_brain.then(|| Fault::SPLIT_BRAIN.because(SPLIT_BRAIN)),
+            self.storage_problem.as_ref().map(|why| Fault::STORAGE.because(why)),
+            self.is_renewal_refused.then(|| Fault::RENEWAL_REFUSED.because(NO_RENEWAL)),
+        ];
+        all.into_iter().flatten().collect()
+    }
+
+    /// Records the role and the conditions of the node, and the problem if it cannot do its work in
+    /// this state. A report that needs no token is not `detailed`.
+    pub(super) fn check(&self, tested: &mut NodeConnection, detailed: bool) {
+        tested.role = self.role;
+        tested.sealed = !matches!(self.role, NodeRole::Active | NodeRole::Standby);
+        let all = self.conditions.clone().filter(|_| detailed);
+        let mut all = all.unwrap_or_else(|| self.general_conditions());
+        all.retain(|condition| !(self.is_removed && condition.is(Fault::RENEWAL_REFUSED)));
+        tested.add_conditions(all);
+        match self.role {
+            NodeRole::Active | NodeRole::Standby | NodeRole::Witness | NodeRole::Unknown => {}
+            NodeRole::Sealed if self.is_unsealing => tested.wait(
+                "the node has not unsealed itself yet; its log says why its seal does not work",
+            ),
+            NodeRole::Sealed => tested.fail(SEALED),
+            NodeRole::Joining => tested.wait(
+                "the node has not received the data of its cluster yet; \"strongroom status\" on it \
+                 shows whether it waits for unseal keys",
+            ),
+            NodeRole::Outside if self.is_removed => tested.fail(
+                "the node was removed from its cluster; to add it again, stop it, delete the \
+                 folder of its storage, and let it join",
+            ),
+            NodeRole::Outside => tested.fail(
+                "the node belongs to no cluster; initialize it, or read in its log why it cannot \
+                 join",
+            ),
+        }
+    }
+}
+
+/// Tells a clustered storage the role of this node, and how to describe it to other members.
+pub fn describe_to_storage(facts: &Arc<Facts>) {
+    let Some(clustered) = facts.cluster() else { return };
+    clustered.set_witness(facts.is_witness());
+    let facts = Arc::downgrade(facts);
+    clustered.set_description(Arc::new(move || {
+        let description = facts.upgrade().map(|facts| describe(&facts)).unwrap_or_default();
+        serde_json::to_vec(&description).unwrap_or_default().into()
+    }));
+}
+
+pub(super) fn describe(facts: &Facts) -> Description {
+    let (state, is_removed) = (facts.state.load(), facts.is_removed());
+    let role = match &**state {
+        State::Active(_) => NodeRole::Active,
+        _ if is_removed => NodeRole::Outside,
+        State::Uninitialized => NodeRole::Outside,
+        State::Joining => NodeRole::Joining,
+        State::Sealed(_) if facts.is_witness() => NodeRole::Witness,
+        State::Sealed(_) => NodeRole::Sealed,
+        State::Standby(_) => NodeRole::Standby,
+    };
+    let has_key = matches!(*facts.join_key.lock(), Some(JoinKey::Combined(_)))
+        || !facts.protection.providers().is_empty();
+    let (identity, conditions) = (&facts.settings.identity, health::own_conditions(facts));
+    Description {
+        role,
+        is_unsealing: has_key && matches!(&**state, State::Sealed(SealedBy::Start)),
+        is_removed,
+        has_split_brain: facts.has_split_brain(),
+        is_renewal_refused: conditions.iter().any(|it| it.is(Fault::RENEWAL_REFUSED)),
+        storage_problem: facts.storage_problem(),
+        conditions: Some(conditions),
+        time: Some(facts.clock.now()),
+        applied: facts.storage_progress().unwrap_or_default().applied,
+        hostname: identity.hostname.clone(),
+        api_address: identity.api_addr.clone(),
+        version: identity.version.clone(),
+    }
+}

@@ -1,0 +1,177 @@
+//! Finds the nodes that `retry_join` names, but that are not members of the cluster.
+//!
+//! An address may also be another name of a member, a load balancer, or a removed member.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use activation::{active::known_nodes::KnownNode, settings::ClusterContact};
+use futures_util::future::join_all;
+use health_checks::{Next, repeat};
+use serde::Deserialize;
+use sys::{Condition, Fault, HaNode, NodeConnection, NodeRole};
+use tokio::time::timeout;
+
+use super::{findings::Findings, shared::TIMEOUT};
+use crate::facts::Facts;
+
+/// Maximum number of addresses that are tested.
+const ADDRESSES_MAX: usize = 64;
+/// First and longest pause between two searches for a second cluster.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+const PAUSE_MAX: Duration = Duration::from_secs(30);
+
+/// The fields of `sys/seal-status` that tell whether a node belongs to this cluster.
+#[derive(Deserialize)]
+struct SealStatus {
+    initialized: bool,
+    sealed: bool,
+    cluster_id: Option<String>,
+    #[serde(default)]
+    removed_from_cluster: bool,
+    #[serde(default)]
+    witness: bool,
+}
+
+/// Reports a condition while this node is active, and `retry_join` leads to another cluster.
+pub async fn watch_for_second_cluster(facts: Arc<Facts>) {
+    let mut next_pause = PAUSE_MIN;
+
+    repeat(Duration::ZERO, async move || {
+        if facts.is_removed() {
+            return Next::Stop(());
+        }
+
+        let own_id = facts.state.load().active().map(|active| active.cluster.id.clone());
+        let found = match &own_id {
+            Some(id) => find_other_clusters(&facts, id).await,
+            None => Vec::new(),
+        };
+        facts.observed.replace("second cluster", found);
+
+        let pause = next_pause;
+        next_pause = if own_id.is_some() { PAUSE_MAX.min(pause * 2) } else { PAUSE_MIN };
+        Next::After(pause)
+    })
+    .await;
+}
+
+/// Returns a condition for each address that leads to an unsealed node of another cluster. The
+/// addresses of members count too, because a node that has lost its disk keeps its address.
+async fn find_other_clusters(facts: &Facts, own_id: &str) -> Vec<Condition> {
+    let (addresses, _) = join_addresses(facts).await;
+    let count = facts.settings.join.tries().max(addresses.len()).min(ADDRESSES_MAX);
+    let mut requests = Vec::new();
+    for (url, contact) in addresses.iter().cycle().take(count) {
+        requests.push(seal_status(contact.as_ref(), url));
+    }
+    let answers = join_all(requests).await;
+    let mut others = BTreeSet::new();
+    for ((url, _), answer) in addresses.iter().cycle().zip(answers) {
+        if answer.is_ok_and(|status| status.cluster_id.is_some_and(|id| id != own_id)) {
+            others.insert(url.as_str());
+        }
+    }
+    let fault = Fault::SECOND_CLUSTER;
+    others.into_iter().map(|url| fault.about(url, fault.public)).collect()
+}
+
+/// Returns the configured nodes that are not `members`, and notes about other addresses.
+pub(super) async fn test_join_targets(
+    facts: &Facts,
+    members: &[NodeConnection],
+    known: &[KnownNode],
+) -> (Vec<NodeConnection>, Vec<String>) {
+    let (mut addresses, mut notes) = join_addresses(facts).await;
+    // A sealed node does not tell its cluster. It may be a member under another name.
+    let is_named = |it: &NodeConnection| addresses.iter().any(|a| a.0 == it.node.api_address);
+    let unnamed: Vec<_> = members.iter().filter(|it| !is_named(it)).map(|it| it.role).collect();
+    addresses.retain(|(url, _)| !members.iter().any(|member| member.node.api_address == *url));
+    addresses.truncate(ADDRESSES_MAX);
+    let mut requests = Vec::new();
+    for (url, contact) in &addresses {
+        requests.push(seal_status(contact.as_ref(), url));
+    }
+    let answers = join_all(requests).await;
+    let own_id = facts.state.load().cluster().map(|cluster| cluster.id);
+    let mut outside = Vec::new();
+    for ((url, _), answer) in addresses.iter().zip(answers) {
+        let was_member = known.iter().any(|node| node.api_address == *url);
+        if answer.as_ref().map_or(was_member, |status| status.removed_from_cluster) {
+            notes.push(format!("retry_join names {url}, which is no longer a member"));
+            continue;
+        }
+        let node = HaNode { api_address: url.clone(), ..HaNode::default() }.into();
+        let mut tested =
+            NodeConnection { node, role: NodeRole::Outside, ..NodeConnection::default() };
+        check(&mut tested, answer, own_id.as_deref(), &unnamed);
+        if !tested.problems.is_empty() {
+            outside.push(tested);
+        }
+    }
+    (outside, notes)
+}
+
+/// Returns each address of the `retry_join` blocks once, and a note for each search that fails.
+async fn join_addresses(facts: &Facts) -> (Vec<(String, Arc<dyn ClusterContact>)>, Vec<String>) {
+    // A target with a ticket has the addresses of a peer credential, which nobody can change.
+    let targets = facts.settings.join.targets.iter();
+    let targets: Vec<_> = targets.filter(|target| target.contact.ticket().is_none()).collect();
+    let mut searches = Vec::new();
+    for target in &targets {
+        searches.push(timeout(TIMEOUT, target.contact.nodes()));
+    }
+    let results = join_all(searches).await;
+    let (mut addresses, mut notes) = (Vec::new(), Vec::new());
+    for (target, found) in targets.iter().zip(results) {
+        match found {
+            Ok(Ok(urls)) => {
+                addresses.extend(urls.into_iter().map(|url| (url, Arc::clone(&target.contact))));
+            }
+            Ok(Err(error)) => notes.push(format!("auto_join finds no nodes: {error}")),
+            Err(_) => notes.push("auto_join finds no nodes in time".to_owned()),
+        }
+    }
+    addresses.sort_by(|a, b| a.0.cmp(&b.0));
+    addresses.dedup_by(|a, b| a.0 == b.0);
+    (addresses, notes)
+}
+
+async fn seal_status(contact: &dyn ClusterContact, url: &str) -> Result<SealStatus, String> {
+    let answer = timeout(TIMEOUT, contact.send(url, "sys/seal-status", None)).await;
+    let answer = answer.map_err(|_| format!("no answer within {TIMEOUT:?}"))?;
+    serde_json::from_value(answer.map_err(|error| error.to_string())?)
+        .map_err(|_| "the answer is not a seal status".to_owned())
+}
+
+/// Adds the problem of an address that does not lead to a member. `unnamed` has the roles of the
+/// members whose API address is in no `retry_join` block.
+fn check(
+    tested: &mut NodeConnection,
+    answer: Result<SealStatus, String>,
+    own_id: Option<&str>,
+    unnamed: &[NodeRole],
+) {
+    let status = match answer {
+        Ok(status) => status,
+        Err(error) => {
+            tested.fail(&format!(
+                "retry_join names this node, but it has never joined and does not respond \
+                 ({error}); start it, or remove its block and restart the nodes"
+            ));
+            return tested.mark_disconnected();
+        }
+    };
+    tested.sealed = status.sealed;
+    let role = if status.witness { NodeRole::Witness } else { NodeRole::Sealed };
+    if !status.initialized || (status.sealed && !unnamed.contains(&role)) {
+        tested.wait(
+            "retry_join names this node, but it has not joined; unseal it, or read in its log why \
+             it cannot join",
+        );
+    } else if status.cluster_id.is_some_and(|id| Some(id.as_str()) != own_id) {
+        tested.fail(
+            "retry_join names this node, but it belongs to another cluster; correct the address, \
+             or let the node join with an empty folder",
+        );
+    }
+}

@@ -1,0 +1,93 @@
+//! Tests the nodes of a shared storage: those that send heartbeats, and those that once did.
+
+use std::{
+    net::SocketAddr,
+    time::{Duration, Instant},
+};
+
+use ::cluster::{ClusterSecret, ConnectError, connect};
+use activation::active::known_nodes::KnownNode;
+use futures_util::future::join_all;
+use jiff::SignedDuration;
+use logical::Result;
+use sys::{HaNode, NodeConnection, NodeRole};
+
+use super::findings::{self, Findings, SEALED};
+use crate::{
+    cluster::{connections, leader},
+    facts::Facts,
+};
+
+/// Time limit for testing the connection to a node.
+pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
+
+const ALONE: &str = "this server is alone, because its storage has no HA lock; set ha_enabled in \
+                     the storage stanza, or add an ha_storage stanza";
+const NO_ADDRESS: &str = "the node accepts no connections of other nodes; remove \
+                          disable_clustering from its configuration, or set cluster_addr";
+
+/// Tests this active node, its standbys, and the `known` nodes that send no heartbeats.
+pub(super) async fn test_shared(facts: &Facts, known: &[KnownNode]) -> Result<Vec<NodeConnection>> {
+    // Data that was migrated from a storage with an HA lock still has the secret.
+    let secret = connections::cluster_secret(facts).await?.filter(|_| facts.has_ha());
+    let mut nodes = leader::cluster_nodes(facts);
+    for KnownNode { hostname, api_address, cluster_address } in known.iter().cloned() {
+        if !nodes.iter().any(|node| node.cluster_address == cluster_address) {
+            nodes.push(HaNode { hostname, api_address, cluster_address, ..HaNode::default() });
+        }
+    }
+    let tests: Vec<_> = nodes.into_iter().map(|it| test_node(facts, it, secret.as_ref())).collect();
+    Ok(join_all(tests).await)
+}
+
+async fn test_node(facts: &Facts, node: HaNode, secret: Option<&ClusterSecret>) -> NodeConnection {
+    let role = if node.active { NodeRole::Active } else { NodeRole::Unknown };
+    let mut tested =
+        NodeConnection { node: node.clone().into(), role, ..NodeConnection::default() };
+    if node.active || facts.has_fresh_heartbeat(&node) {
+        tested.add_conditions(node.conditions.clone());
+    }
+    let (Some(secret), Some(address)) = (secret, node.cluster_address.strip_prefix("https://"))
+    else {
+        tested.fail(if secret.is_none() { ALONE } else { NO_ADDRESS });
+        tested.mark_disconnected();
+        return tested;
+    };
+    match connect(address, secret, TIMEOUT).await.map(|stream| stream.peer_address()) {
+        Ok(peer) => {
+            let times = node.sent_at.zip(node.last_echo);
+            let ahead = times.map(|(sent, received)| sent.duration_since(received));
+            let ahead = if node.active { Some(SignedDuration::ZERO) } else { ahead };
+            if let Ok(Some(round_trip)) = dial::timeout(TIMEOUT, round_trip(peer)).await {
+                tested.measure(round_trip, ahead);
+            }
+            if !node.active {
+                tested.role = NodeRole::Standby;
+                findings::check_heartbeat(facts, &mut tested, Some(&node));
+            }
+        }
+        // The node may be unsealing itself, and opens the port a moment after that.
+        Err(error @ ConnectError::Closed { .. }) => {
+            if node.active {
+                tested.wait(&error.to_string());
+            } else {
+                (tested.role, tested.sealed) = (NodeRole::Sealed, true);
+                tested
+                    .wait(&format!("{SEALED}; behind a proxy, a node that is down looks the same"));
+            }
+            tested.connection_error = Some(error.to_string());
+        }
+        Err(error) => {
+            tested.fail(&format!("the node does not respond: {error}"));
+            tested.mark_disconnected();
+        }
+    }
+    tested
+}
+
+/// Measures the time for opening a TCP connection.
+async fn round_trip(address: SocketAddr) -> Option<Duration> {
+    let start = Instant::now();
+    dial::connect_any(&[address]).await.ok()?;
+    Some(start.elapsed())
+}

@@ -1,0 +1,117 @@
+//! Keeps the stored list of all nodes that have been part of the cluster.
+//!
+//! Heartbeats end when a node fails, and a new active node has received none. On a shared storage,
+//! only this list tells that a node is missing. A clustered storage has its own list of members,
+//! but that list lacks the API addresses and the former members.
+
+use std::{
+    sync::{Arc, Weak},
+    time::{Duration, Instant},
+};
+
+use activation::{
+    active::{
+        Active,
+        known_nodes::{KnownNode, read, write},
+    },
+    background::workers::StepResult,
+    storage_calls::IDLE_READ_PERIOD,
+};
+use logical::{Error, Result};
+use tokio::time::sleep;
+
+use crate::{cluster::leader, facts::Facts};
+
+/// Maximum length of the list. The oldest entries make room for new ones.
+const NODES_MAX: usize = 64;
+/// Time between two comparisons of the list with the heartbeats.
+const PERIOD: Duration = Duration::from_secs(2);
+
+/// Stores the nodes that are new, for as long as this node is active.
+pub async fn run(active: Arc<Active>, facts: Weak<Facts>) -> Result<StepResult> {
+    if !facts.upgrade().is_some_and(|facts| facts.has_ha()) {
+        return Ok(StepResult::Done);
+    }
+
+    let mut compared = Vec::new();
+    let mut compared_at = Instant::now();
+    loop {
+        sleep(PERIOD).await;
+        let Some(facts) = facts.upgrade() else { return Ok(StepResult::Done) };
+        let present: Vec<_> = leader::cluster_nodes(&facts).iter().map(KnownNode::from).collect();
+        if present == compared && facts.store.is_idle_since(compared_at, IDLE_READ_PERIOD) {
+            continue;
+        }
+
+        compared_at = Instant::now();
+        match remember(&active, present.clone()).await {
+            Ok(nodes) => {
+                facts.checks.lock().succession.known_nodes = nodes.len();
+                compared = present;
+            }
+            Err(error) => {
+                // Other log lines report a storage that fails.
+                tracing::debug!(%error, "cannot read the list of known nodes, retrying");
+                let count = &mut facts.checks.lock().succession.known_nodes;
+                *count = present.len().max(*count);
+            }
+        }
+    }
+}
+
+/// Adds the present nodes to the stored list, and returns the list.
+pub async fn remember(active: &Active, present: Vec<KnownNode>) -> Result<Vec<KnownNode>> {
+    let transaction = active.begin();
+    let stored = read(&transaction).await?;
+    // A node that has always been alone needs no list.
+    if stored.is_empty() && present.len() < 2 {
+        return Ok(stored);
+    }
+    let mut nodes = stored.clone();
+    // A restore or a migration has brought the list of another cluster.
+    if !present
+        .iter()
+        .any(|node| stored.iter().any(|it| it.cluster_address == node.cluster_address))
+    {
+        nodes.clear();
+    }
+    for node in present.into_iter().filter(|node| !node.cluster_address.is_empty()) {
+        match nodes.iter_mut().find(|known| known.cluster_address == node.cluster_address) {
+            Some(known) => *known = node,
+            None => nodes.push(node),
+        }
+    }
+    nodes.drain(..nodes.len().saturating_sub(NODES_MAX));
+    if nodes != stored {
+        write(&transaction, &nodes)?;
+        // A test of the connections must also work while the storage is full.
+        if let Err(error) = active.commit(transaction).await {
+            tracing::debug!(%error, "cannot store the list of known nodes, retrying");
+        }
+    }
+    Ok(nodes)
+}
+
+/// Removes a node from the list. If the node still runs, its next heartbeat adds it again.
+pub async fn forget_node(facts: &Facts, address: &str) -> Result<()> {
+    if facts.cluster().is_some() {
+        return Err(Error::invalid(
+            "Raft has its own list of members; use \"strongroom operator raft \
+             remove-peer\"",
+        ));
+    }
+    let active = facts.active()?;
+    let transaction = active.begin();
+    let mut nodes = read(&transaction).await?;
+    let matches = |node: &KnownNode| node.api_address == address || node.cluster_address == address;
+    if !nodes.iter().any(matches) {
+        return Err(Error::invalid(format!(
+            "no known node has the address {address:?}; use an address that \"strongroom \
+             operator connectivity\" prints"
+        )));
+    }
+    nodes.retain(|node| !matches(node));
+    facts.peers.lock().retain(|_, peer| !matches(&KnownNode::from(&*peer)));
+    write(&transaction, &nodes)?;
+    active.commit(transaction).await
+}

@@ -1,0 +1,176 @@
+//! Watches the members of a clustered storage on every node, sealed or not. Logs their changes
+//! and detects a missing majority.
+
+use std::{sync::Arc, time::Duration};
+
+use activation::storage_calls::op;
+use health_checks::{Next, repeat};
+use plugin_api::Member;
+
+use crate::{
+    cluster::{lock_cluster, metrics, witness},
+    facts::Facts,
+    health,
+};
+
+#[cfg(test)]
+mod tests;
+
+/// Time between two checks of the members. A check sends nothing to other nodes.
+const PERIOD: Duration = Duration::from_millis(500);
+/// Time without contact after which a member counts as failed. It exceeds several heartbeats with
+/// any `performance_multiplier`.
+pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(5);
+/// Number of checks in a row without a majority after which the node warns. An election needs fewer.
+const CHECKS_WITHOUT_MAJORITY: u32 = 10;
+/// Time after the start in which a missing majority is no outage. A StatefulSet may start the next
+/// voter only after this one has passed a health check.
+const START_GRACE: Duration = Duration::from_secs(10);
+
+/// Whether this node could continue alone after the loss of a second voter.
+#[derive(Clone, Copy)]
+enum TakeOver {
+    Possible,
+    AsWitness,
+    Impossible,
+}
+
+/// Watches the members of a clustered storage until this node is removed from its cluster.
+pub async fn run(facts: Arc<Facts>) {
+    let start = tokio::time::Instant::now();
+    let mut failed_checks = 0;
+
+    repeat(Duration::ZERO, async move || {
+        if facts.is_removed() {
+            facts.members.store(Arc::default());
+            return Next::Stop(());
+        }
+        let Some(clustered) = facts.cluster() else { return Next::After(PERIOD) };
+        let Ok(members) = clustered.members(op()).await else { return Next::After(PERIOD) };
+
+        let members = Arc::new(members);
+        let before = facts.members.swap(Arc::clone(&members));
+        for change in changes(&before, &members) {
+            tracing::info!("{change}");
+        }
+        metrics::record_check(&before, &members, &clustered.this_node().id);
+
+        failed_checks = log_majority(majority_problem(&facts), failed_checks);
+        facts.checks.lock().lacks_majority =
+            failed_checks > CHECKS_WITHOUT_MAJORITY && start.elapsed() >= START_GRACE;
+        Next::After(PERIOD)
+    })
+    .await;
+}
+
+/// Explains that no node can be active because this node does not reach a majority of a
+/// clustered storage.
+pub fn majority_problem(facts: &Facts) -> Option<String> {
+    let this = facts.cluster()?.this_node().id;
+    let take_over = match facts.lock_storage() {
+        Some(_) => TakeOver::Impossible,
+        None if facts.is_witness() => TakeOver::AsWitness,
+        None => TakeOver::Possible,
+    };
+    missing_majority(&facts.members.load(), &this, take_over)
+}
+
+/// Returns all known reasons why no node is active, or `None` if there is none.
+pub fn outage_cause(facts: &Facts) -> Option<String> {
+    // Any client gets this text, so it must not contain the error of a storage service.
+    let failing = || {
+        let fails = health::own_conditions(facts).iter().any(|it| it.is(sys::Fault::STORAGE));
+        fails.then(|| "the storage is full or fails; the node's log names the cause".to_owned())
+    };
+    let causes = [
+        facts.storage_problem().map(|it| format!("on this node, {it}")).or_else(failing),
+        majority_problem(facts),
+        lock_cluster::is_outside(facts).then(|| lock_cluster::NOT_JOINED.to_owned()),
+    ];
+    causes.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"))
+}
+
+/// Reports whether the leader has recently heard from a member.
+pub(crate) fn responds(member: &Member) -> bool {
+    member.last_contact.is_some_and(|time| time < SILENCE_MAX)
+}
+
+fn missing_majority(members: &[Member], this: &str, take_over: TakeOver) -> Option<String> {
+    let voters = || members.iter().filter(|member| member.voter);
+    let (all, reached) = (voters().count(), voters().filter(|member| responds(member)).count());
+    let majority = all / 2 + 1;
+    let finding = match members.iter().find(|member| member.leader) {
+        _ if all == 0 => return None,
+        Some(leader) if leader.node.id == this && reached >= majority => return None,
+        Some(leader) if leader.node.id == this => format!("this node reaches only {reached}"),
+        // A storage need not tell a follower when it has heard from the leader.
+        Some(leader) if leader.last_contact.is_none() || responds(leader) => return None,
+        Some(_) | None => "this node has no contact with a leader".to_owned(),
+    };
+    let on_witness =
+        format!("start the other node or repair its connection; {}", witness::TAKE_OVER);
+    let is_one_of_two = all == 2 && voters().any(|member| member.node.id == this);
+    let remedy = match take_over {
+        TakeOver::AsWitness if is_one_of_two => on_witness.as_str(),
+        TakeOver::Possible if is_one_of_two => {
+            "start the other node or repair its connection, or run \"strongroom operator raft \
+             take-over\" on this node if the other one is lost"
+        }
+        _ => {
+            "start the other nodes or repair their connections, or recover the cluster with \
+             peers.json if they are lost"
+        }
+    };
+    Some(format!(
+        "the storage cluster needs a majority of {majority} of its {all} voters, and {finding}; \
+         {remedy}"
+    ))
+}
+
+/// Logs when the majority has been missing for a while, and when it is back. Takes and returns the
+/// number of checks in a row without a majority.
+fn log_majority(missing: Option<String>, failed_checks: u32) -> u32 {
+    let Some(problem) = missing else {
+        if failed_checks > CHECKS_WITHOUT_MAJORITY {
+            tracing::info!("the storage cluster has a majority again");
+        }
+        return 0;
+    };
+    if failed_checks == CHECKS_WITHOUT_MAJORITY {
+        tracing::warn!("this node cannot serve requests: {problem}");
+    }
+    failed_checks.saturating_add(1)
+}
+
+/// Returns a log line for each difference between two lists of members.
+fn changes(before: &[Member], after: &[Member]) -> Vec<String> {
+    let role = |member: &Member| if member.voter { "voter" } else { "non-voter" };
+    let mut lines = Vec::new();
+    for member in after {
+        let (id, address, role) = (&member.node.id, &member.node.address, role(member));
+        let old = before.iter().find(|old| old.node.id == *id);
+        match old {
+            None if before.is_empty() => {
+                lines.push(format!("the storage cluster has the {role} {id:?} at {address}"));
+            }
+            None => {
+                lines.push(format!("the cluster member {id:?} has joined as a {role} at {address}"))
+            }
+            Some(old) => {
+                if old.voter != member.voter {
+                    lines.push(format!("the cluster member {id:?} is a {role} now"));
+                }
+                if old.node.address != *address {
+                    lines.push(format!("the cluster member {id:?} has the address {address} now"));
+                }
+            }
+        }
+        if member.leader && !old.is_some_and(|old| old.leader) {
+            lines.push(format!("the cluster member {id:?} is the leader now"));
+        }
+    }
+    let has_left = |old: &&Member| !after.iter().any(|member| member.node.id == old.node.id);
+    let left = before.iter().filter(has_left);
+    lines.extend(left.map(|old| format!("the cluster member {:?} was removed", old.node.id)));
+    lines
+}

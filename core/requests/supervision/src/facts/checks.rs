@@ -1,0 +1,54 @@
+//! The last results of the checks of the storage, the active node and the audit devices.
+
+use std::time::Duration;
+
+use sys::Fault;
+use tokio::time::Instant;
+
+/// Time for which a failed attempt to become active counts. The next one begins after a second.
+pub(crate) const FAILED_ACTIVATION: Duration = Duration::from_secs(3);
+
+/// What the tasks of a server have last found out about the storage and the other nodes.
+#[derive(Default)]
+pub struct Checks {
+    /// The number of failed checks of the storage in a row, and the last error.
+    pub storage: Option<(u32, plugin_api::Error)>,
+    /// The time until which a standby expects an active node, and the outages of that node.
+    pub active_node: Option<(Instant, Vec<Fault>)>,
+    /// Whether a majority has been missing for longer than an election takes.
+    pub(crate) lacks_majority: bool,
+    /// The end of the last failed attempt to become active, and whether the one before has failed too.
+    pub(crate) failed_activation: Option<(Instant, bool)>,
+    /// Whether the last reload of the state has failed, and no storage outage has ended since.
+    pub has_failed_reload: bool,
+    pub succession: Succession,
+}
+
+/// What a node knows about its fitness to replace the active node.
+#[derive(Default)]
+pub struct Succession {
+    /// Whether the audit devices of this standby work. `None` unless those of the active node fail.
+    pub(crate) would_log: Option<bool>,
+    pub(crate) is_testing: bool,
+    /// Whether the active node has last said that another standby is a better successor.
+    pub is_outranked: bool,
+    /// The outage for which this node has stepped down, if a standby cannot test it, and the time
+    /// of the step-down.
+    pub(crate) last_outage: Option<(Fault, Instant)>,
+    /// Number of nodes that are in the stored list or have sent heartbeats, including this node.
+    pub(crate) known_nodes: usize,
+}
+
+impl Checks {
+    /// Reports whether this node gets the HA lock, but cannot become active. Then no node is active.
+    pub fn cannot_activate(&self) -> bool {
+        self.failed_activation.is_some_and(|(at, again)| again && at.elapsed() < FAILED_ACTIVATION)
+    }
+
+    /// Records the result of an attempt to become active with the HA lock.
+    pub fn note_activation(&mut self, has_failed: bool) {
+        self.has_failed_reload = false;
+        let again = self.failed_activation.is_some();
+        self.failed_activation = has_failed.then(|| (Instant::now(), again));
+    }
+}

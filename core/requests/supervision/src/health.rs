@@ -1,0 +1,137 @@
+//! The list of the conditions of a node, from which all reports of its health derive.
+//!
+//! The list comes from memory, so it is available while the storage hangs. What needs a call is
+//! observed by a task. `active` has the conditions that only the active node knows, and
+//! `successor` reacts to its outages. `seals` and `rollback` check the stored data.
+
+pub mod active;
+pub mod issuers;
+pub mod plugins;
+pub mod rollback;
+pub mod seals;
+pub mod successor;
+
+use activation::metrics::number;
+use metrics::gauge;
+use plugin_api::ErrorKind;
+use sys::{Condition, Fault};
+use tokio::time::Instant;
+
+use crate::{
+    facts::{Facts, state::State},
+    readiness::standbys,
+};
+
+/// Number of failed checks of the storage in a row that count as a condition.
+const STORAGE_FAILURES_MIN: u32 = 3;
+
+pub(crate) const SPLIT_BRAIN: &str = "the node knows a second cluster with a copy of the data, \
+     which its log names; choose one cluster, repeat the writes of the other there, then stop the \
+     other and delete its data";
+/// The cause that a node names when its certificate is not renewed.
+pub const NO_RENEWAL: &str = "the cluster does not renew the certificate of the node, for \
+     example after a restore; create a credential with \"strongroom operator peer create \
+     -node-id=ID\", and run \"strongroom operator setup -join=JOIN_TOKEN\" on the node";
+
+/// Returns the reasons why this node refuses nearly all clients, although it is unsealed.
+pub fn outages(facts: &Facts) -> Vec<Fault> {
+    match &**facts.state.load() {
+        State::Active(activation) => {
+            let mut outages = active::outages(&activation.active);
+            let is_unreachable = storage_error(facts).is_some_and(|it| it.kind != ErrorKind::Full);
+            outages.extend(is_unreachable.then_some(Fault::STORAGE_UNREACHABLE));
+            outages
+        }
+        State::Standby(_) => {
+            let checks = facts.checks.lock();
+            match &checks.active_node {
+                _ if checks.lacks_majority => vec![Fault::NO_MAJORITY],
+                _ if checks.cannot_activate() => vec![Fault::NO_ACTIVE_NODE],
+                Some((end, _)) if *end < Instant::now() => vec![Fault::NO_ACTIVE_NODE],
+                Some((_, outages)) => outages.clone(),
+                None => Vec::new(),
+            }
+        }
+        State::Uninitialized | State::Joining | State::Sealed(_) => Vec::new(),
+    }
+}
+
+/// Returns the faults that need no token: those that any client can notice, and those that
+/// nobody may miss.
+pub fn public_faults(facts: &Facts) -> Vec<Fault> {
+    let mut faults = outages(facts);
+    let is_active = facts.state.load().active().is_some();
+    if is_active && faults.is_empty() && storage_condition(facts).is_some() {
+        faults.push(Fault::STORAGE);
+    }
+    if facts.state.load().unsealed().is_some() {
+        faults.extend((!facts.protection.failures().is_empty()).then_some(Fault::SEAL));
+        let observed = [Fault::STORAGE_ROLLBACK, Fault::SECOND_CLUSTER];
+        faults.extend(observed.into_iter().filter(|it| facts.observed.has(*it)));
+    }
+    faults
+}
+
+/// Returns the conditions of this node that do not depend on other nodes. The node sends them
+/// to the active node.
+pub(crate) fn own_conditions(facts: &Facts) -> Vec<Condition> {
+    let mut all = Vec::from_iter(storage_condition(facts));
+    all.extend(facts.has_split_brain().then(|| Fault::SPLIT_BRAIN.because(SPLIT_BRAIN)));
+    let failures = facts.protection.failures().into_iter();
+    all.extend(
+        failures.map(|it| Fault::SEAL.about(format!("Seal {}", it.seal), Fault::SEAL.public)),
+    );
+    all.extend(seals::key_conditions(facts));
+    all.extend(facts.standby_read_problem().map(|why| Fault::STANDBY_READS.because(why)));
+    all.extend(successor::standby_audit_condition(facts));
+    all.extend(successor::last_outage_condition(facts));
+    all.extend(facts.observed.all());
+    all
+}
+
+/// Returns the outages, and on the active node the conditions of the whole cluster.
+pub(crate) fn cluster_conditions(facts: &Facts) -> Vec<Condition> {
+    let outages = outages(facts).into_iter().map(|fault| fault.because(fault.public));
+    let mut all: Vec<Condition> = outages.collect();
+    all.extend(facts.state.load().active().into_iter().flat_map(|it| active::conditions(it)));
+    all
+}
+
+/// Returns all conditions that this node knows without asking another one.
+pub fn conditions(facts: &Facts) -> Vec<Condition> {
+    let standbys = facts.state.load().active().map(|_| standbys::conditions(facts));
+    [cluster_conditions(facts), own_conditions(facts), standbys.unwrap_or_default()].concat()
+}
+
+/// Sets a gauge for each kind of condition, also if there is none of this kind.
+pub(crate) fn set_condition_gauges(facts: &Facts) {
+    let all = conditions(facts);
+    for fault in Fault::ALL {
+        let count = all.iter().filter(|condition| condition.is(*fault)).count();
+        let labels = [("code", fault.code), ("severity", fault.severity.as_str())];
+        gauge!("vault.health.conditions", &labels).set(number(count as u64));
+    }
+}
+
+/// Returns the lasting error of the health checks. A clustered storage reports its own problem.
+fn storage_error(facts: &Facts) -> Option<plugin_api::Error> {
+    let checks = facts.checks.lock();
+    let (failures, error) = checks.storage.as_ref()?;
+    let counts = *failures >= STORAGE_FAILURES_MIN && facts.storage.clustered().is_none();
+    counts.then(|| error.clone())
+}
+
+/// Returns why the storage of this node cannot store writes.
+fn storage_condition(facts: &Facts) -> Option<Condition> {
+    let checked = || {
+        let error = storage_error(facts)?;
+        let remedy = match error.kind {
+            ErrorKind::Full => "free or add space",
+            _ => "check the service of the storage, and the connection to it",
+        };
+        Some(format!("the storage fails: {error}; {remedy}"))
+    };
+    let written = || facts.state.load().active()?.health.write_failure.lock().clone();
+    let found = facts.storage_problem().or_else(checked).or_else(written);
+    found.map(|why| Fault::STORAGE.because(why))
+}

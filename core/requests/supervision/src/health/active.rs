@@ -1,0 +1,98 @@
+//! The conditions that only the active node knows, and the check that keeps them current.
+
+use std::{
+    sync::{Arc, atomic::Ordering::Relaxed},
+    time::Duration,
+};
+
+use activation::active::Active;
+use backup::schedules::Schedules;
+use health_checks::{Next, repeat};
+use quota::Kind;
+use sys::{Condition, Fault};
+
+use crate::{cluster::autopilot::MemberHealth, replication_metrics::ReplicationMetrics};
+
+/// Time between two tests of what has failed.
+const PERIOD: Duration = Duration::from_secs(2);
+/// Time after which requests that wait for a reload of the state count as refused.
+const RELOAD_MAX: Duration = Duration::from_secs(5);
+/// Maximum number of namespaces that a report names for one kind of condition.
+const NAMESPACES_MAX: usize = 16;
+
+/// Returns the reasons why an activation refuses nearly all clients. Load balancers ask often, so
+/// this must be quick.
+pub(super) fn outages(active: &Active) -> Vec<Fault> {
+    let (health, quotas) = (&active.health, &active.namespaces.shared.quotas);
+    let is_incomplete = !active.performance.has_data() || health.is_applying.load(Relaxed);
+    let all = [
+        (Fault::STATE_NOT_LOADED, active.gate.invalid_for() > RELOAD_MAX),
+        (Fault::AUDIT, active.audit.health().refuses_requests),
+        (Fault::DAMAGED_RATE_LIMIT, quotas.check_undamaged(Kind::RateLimit).is_err()),
+        (Fault::SECONDARY_INCOMPLETE, is_incomplete),
+        (Fault::RELAY, health.cannot_relay.load(Relaxed)),
+        (Fault::NEW_CLUSTER, health.primary_has_outage.load(Relaxed)),
+    ];
+    all.into_iter().filter_map(|(fault, applies)| applies.then_some(fault)).collect()
+}
+
+/// Returns the conditions of the cluster that are not outages.
+pub(super) fn conditions(active: &Active) -> Vec<Condition> {
+    let mut all = Vec::new();
+    for (device, error) in active.audit.health().failures {
+        let message = format!("it accepts no entries: {error}; repair it, and send SIGHUP");
+        all.push(Fault::AUDIT_DEVICE.about(format!("Audit device {device}"), message));
+    }
+    all.extend(damage(active));
+    for state in MemberHealth::of(active).lock().states.iter().filter(|state| !state.healthy) {
+        let message = "the member does not respond, store writes or serve; run \"strongroom \
+                       operator connectivity\"";
+        all.push(Fault::MEMBER.about(format!("Member {}", state.member.node.id), message));
+    }
+    if !active.hold().0.borrow().holds_work() {
+        all.extend(Schedules::of(active).conditions(active.clock.now()));
+    }
+    all.extend(active.hold_reasons().iter().map(|sentence| Fault::HOLD.because(sentence)));
+    all.extend(super::plugins::conditions(active));
+    all.extend(irrevocable_leases(active));
+    all.extend(super::issuers::conditions(active));
+    all.extend(ReplicationMetrics::of(active).conditions());
+    all
+}
+
+fn irrevocable_leases(active: &Active) -> Vec<Condition> {
+    let all = active.namespaces.loaded().into_iter().filter_map(|state| {
+        let count = state.access.leases.irrevocable_count();
+        let flag = state.namespace.flag();
+        (count > 0).then(|| {
+            Fault::IRREVOCABLE_LEASES.because(format!(
+                "the revocation of {count} lease(s) keeps failing, so their credentials may still \
+                 work; \"strongroom read{flag} sys/leases type=irrevocable\" shows the errors"
+            ))
+        })
+    });
+    all.take(NAMESPACES_MAX).collect()
+}
+
+fn damage(active: &Active) -> Vec<Condition> {
+    let quota = active.namespaces.shared.quotas.check_undamaged(Kind::LeaseCount).err();
+    let mut all = Vec::from_iter(quota.map(|error| Fault::DAMAGE.because(&error.public)));
+    let mounts = active.namespaces.loaded().into_iter().filter_map(|state| {
+        let error = state.mounts.check_undamaged().err()?;
+        let path = &state.namespace.path;
+        let subject = if path.is_empty() { String::new() } else { format!("Namespace {path}") };
+        Some(Fault::DAMAGE.about(subject, &error.public))
+    });
+    all.extend(mounts.take(NAMESPACES_MAX));
+    all
+}
+
+/// Tests what has failed, because no request may come that would notice a repair.
+pub async fn watch(active: Arc<Active>) {
+    repeat::<()>(Duration::ZERO, async move || {
+        active.audit.test_failed_devices().await;
+        active.health.is_applying.store(active.performance.enter().await.is_err(), Relaxed);
+        Next::After(PERIOD)
+    })
+    .await;
+}

@@ -1,0 +1,241 @@
+//! Lets a standby take over from an active node with an outage, and ranks the standbys.
+//!
+//! An outage may hit all nodes, and failovers would then only interrupt what still works. So the
+//! heartbeats of a standby say whether it shares the outage. A standby tests its storage and its
+//! audit devices. It learns of other outages by taking over, and then remembers them.
+
+use std::{
+    sync::{Arc, Weak, atomic::Ordering::Relaxed},
+    time::Duration,
+};
+
+use activation::{active::served_view, background::presence::HEARTBEAT_KEY};
+use audit::DeviceTrial;
+use health_checks::{Next, repeat};
+use logical::{Result, View};
+use plugin_api::Op;
+use sys::{Condition, Fault, HaNode, ReadinessState};
+use tokio::time::Instant;
+
+use crate::{
+    facts::{Facts, state::State},
+    readiness::standbys::{missing_format, readiness_of},
+};
+
+/// Time between two looks for an outage. A look uses only the memory.
+const PERIOD: Duration = Duration::from_secs(1);
+/// Time for which an outage must spare a standby. Nodes notice the start and the end of a shared
+/// outage at different times.
+const OUTAGE_MAX: Duration = Duration::from_secs(10);
+/// Replaces [`OUTAGE_MAX`] for the storage, whose checks can be 11 s apart.
+const STORAGE_OUTAGE_MAX: Duration = Duration::from_secs(15);
+/// Time limit of the read that confirms the loss of the storage.
+const READ_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time for which a node remembers an outage that it cannot test. It may be repaired by then.
+const MEMORY: Duration = Duration::from_mins(10);
+/// The faults for which a standby has a test.
+const TESTED: [Fault; 3] = [Fault::STORAGE_UNREACHABLE, Fault::STORAGE, Fault::AUDIT];
+/// Minimum time between two step-downs of a node, in case a standby shares an outage unknowingly.
+const PAUSE: Duration = Duration::from_mins(1);
+
+/// How well a standby would replace the active node, from worst to best.
+#[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+enum Fitness {
+    Unable,
+    /// Some requests would fail.
+    NotReady,
+    Ready,
+}
+
+/// What an active node knows about the extent of its outage.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Extent {
+    /// A standby does not report the outage.
+    Own,
+    /// Only a node that sends no heartbeats could take over.
+    Unknown,
+    Shared,
+}
+
+/// Makes an active node step down for a lasting outage that a standby does not share.
+pub async fn watch(facts: Weak<Facts>) {
+    let mut known = None;
+    let mut since = Instant::now();
+    let mut stepped_down = None;
+    let mut warned = None;
+
+    repeat(PERIOD, async move || {
+        let Some(facts) = facts.upgrade() else { return Next::Stop(()) };
+        let found = outage(&facts).map(|fault| (fault, extent(&facts)));
+        if found != known {
+            known = found;
+            since = Instant::now();
+        }
+        let lasting = known.filter(|(fault, _)| since.elapsed() >= patience(*fault));
+        let Some((fault, extent)) = lasting else { return Next::After(PERIOD) };
+
+        let should_yield = match extent {
+            Extent::Own => true,
+            // No node that cannot read becomes active, so the role does not go back and forth.
+            Extent::Unknown => fault == Fault::STORAGE_UNREACHABLE && !can_read(&facts).await,
+            Extent::Shared => false,
+        };
+        if should_yield && is_due(&mut stepped_down) {
+            let untested = (!TESTED.contains(&fault)).then(|| (fault, Instant::now()));
+            facts.checks.lock().succession.last_outage = untested;
+            facts.step_down(&format!("it {}", describe(fault)));
+        } else if !should_yield && is_due(&mut warned) {
+            tracing::warn!("this node {}, and no standby can take over", describe(fault));
+        }
+        Next::After(PERIOD)
+    })
+    .await;
+}
+
+/// Returns the outage of an active node, unless its cause lies in the data or in another cluster.
+fn outage(facts: &Facts) -> Option<Fault> {
+    let state = facts.state.load();
+    let active = state.active()?;
+    let mut faults = super::outages(facts);
+    faults.extend(active.health.only_standby_writes.load(Relaxed).then_some(Fault::STORAGE));
+
+    faults.retain(|fault| match *fault {
+        Fault::DAMAGED_RATE_LIMIT | Fault::SECONDARY_INCOMPLETE | Fault::NEW_CLUSTER => false,
+        Fault::STATE_NOT_LOADED => facts.checks.lock().has_failed_reload,
+        // A promotion is replacing the state, and may end the outage.
+        Fault::RELAY => active.gate.invalidation().is_none(),
+        _ => true,
+    });
+    // A failing storage also causes other outages.
+    TESTED.into_iter().find(|it| faults.contains(it)).or(faults.first().copied())
+}
+
+fn extent(facts: &Facts) -> Extent {
+    let known_nodes = facts.checks.lock().succession.known_nodes;
+    match best_standby(facts) {
+        Some(Fitness::NotReady | Fitness::Ready) => Extent::Own,
+        Some(Fitness::Unable) if facts.current_standbys().len() + 1 >= known_nodes => {
+            Extent::Shared
+        }
+        _ => Extent::Unknown,
+    }
+}
+
+fn patience(fault: Fault) -> Duration {
+    match fault {
+        Fault::STORAGE_UNREACHABLE | Fault::STORAGE => STORAGE_OUTAGE_MAX,
+        _ => OUTAGE_MAX,
+    }
+}
+
+fn describe(fault: Fault) -> String {
+    match fault {
+        Fault::STORAGE_UNREACHABLE => "cannot reach the storage".to_owned(),
+        Fault::STORAGE => "cannot write to the storage".to_owned(),
+        Fault::AUDIT => "cannot write the audit log".to_owned(),
+        _ => format!("has the outage {}", fault.code),
+    }
+}
+
+async fn can_read(facts: &Facts) -> bool {
+    facts.storage.get(Op::within(READ_TIMEOUT), HEARTBEAT_KEY).await.is_ok()
+}
+
+/// Returns the warning of a standby that has stepped down for an outage which it cannot test. The
+/// subject is the code of the outage.
+pub(super) fn last_outage_condition(facts: &Facts) -> Option<Condition> {
+    facts.as_standby()?;
+    let last_outage = facts.checks.lock().succession.last_outage;
+    let (fault, _) = last_outage.filter(|(_, since)| since.elapsed() < MEMORY)?;
+    let message = "this standby had that outage while it was active; its log names the cause";
+    Some(Fault::STANDBY_DIFFERS.about(fault.code, message))
+}
+
+/// Reports whether another standby would replace this active node better than `standby`.
+pub fn is_outranked(facts: &Facts, standby: &HaNode) -> bool {
+    let own = fitness(facts, standby);
+    // The answer for a non-voter would outlast its promotion.
+    own < Fitness::Ready && facts.may_become_active(standby) && best_standby(facts) > Some(own)
+}
+
+fn best_standby(facts: &Facts) -> Option<Fitness> {
+    facts.current_standbys().iter().map(|standby| fitness(facts, standby)).max()
+}
+
+fn fitness(facts: &Facts, standby: &HaNode) -> Fitness {
+    let outage = outage(facts);
+    let disables = |it: &Condition| {
+        let had_outage =
+            it.is(Fault::STANDBY_DIFFERS) && outage.is_some_and(|own| own.code == it.subject);
+        had_outage || it.disables_node() || it.is(Fault::AUDIT_DEVICE)
+    };
+    if !facts.may_become_active(standby)
+        || missing_format(facts, standby).is_some()
+        || standby.conditions.iter().any(disables)
+    {
+        return Fitness::Unable;
+    }
+
+    match readiness_of(facts, standby).state {
+        ReadinessState::NotReady => Fitness::NotReady,
+        _ => Fitness::Ready,
+    }
+}
+
+/// Starts a test of this standby's audit devices, if those of the active node fail.
+pub fn follow_audit_outage(facts: &Arc<Facts>, has_outage: bool) {
+    let succession = &mut facts.checks.lock().succession;
+    succession.would_log = has_outage.then(|| succession.would_log.unwrap_or(false));
+    if !has_outage || succession.is_testing {
+        return;
+    }
+    let facts = Arc::clone(facts);
+    succession.is_testing = true;
+    tokio::spawn(async move {
+        let would_log = would_log(&facts).await;
+        let succession = &mut facts.checks.lock().succession;
+        succession.is_testing = false;
+        succession.would_log = succession.would_log.map(|_| would_log);
+    });
+}
+
+async fn would_log(facts: &Facts) -> bool {
+    let state = facts.state.load_full();
+    let State::Standby(unsealed) = &*state else { return false };
+    let transaction = unsealed.barrier.begin();
+    let view = served_view(&transaction, *unsealed.roles.lock());
+    let tested = test_audit_devices(facts, &view).await;
+    tested.is_ok_and(|results| results.is_empty() || results.iter().any(Result::is_ok))
+}
+
+/// Writes a test entry to each audit device that this node would use with a view, and returns the
+/// results. The devices in use do not change.
+pub async fn test_audit_devices(facts: &Facts, view: &dyn View) -> Result<Vec<Result<()>>> {
+    let declared = facts.declared_audit.load_full();
+    let mut results = Vec::new();
+    for device in DeviceTrial::all(view, &declared, &facts.settings.audit_restrictions).await? {
+        results.push(device.write_entry(facts.clock.now()).await);
+    }
+    Ok(results)
+}
+
+/// Returns the condition of a standby that has not passed the test.
+pub(super) fn standby_audit_condition(facts: &Facts) -> Option<Condition> {
+    let has_failed = facts.checks.lock().succession.would_log == Some(false);
+    let message = "no audit device of this standby has accepted a test entry; repair one";
+    has_failed.then(|| Fault::AUDIT_DEVICE.because(message))
+}
+
+/// Reports whether the last active node had an outage of the audit log, and forgets that.
+pub fn take_audit_outage(facts: &Facts) -> bool {
+    facts.checks.lock().succession.would_log.take().is_some()
+}
+
+/// Reports whether [`PAUSE`] has passed since the `last` time, and then starts it again.
+fn is_due(last: &mut Option<Instant>) -> bool {
+    let is_due = last.is_none_or(|time| time.elapsed() > PAUSE);
+    if is_due {
+        *last = Some(Instant::now());
+    }
+    is_due
+}

@@ -1,0 +1,331 @@
+//! Finds the probes that the stored data of all namespaces asks for. No namespace is loaded.
+
+use std::{
+    collections::BTreeMap,
+    future::ready,
+    hash::{DefaultHasher, Hash, Hasher},
+    sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    },
+};
+
+use activation::{
+    active::hold::Restored,
+    builtin::{detached_catalog, is_in_every_build},
+};
+use audit::DeviceTrial;
+use backup::Archives;
+use barrier::Barrier;
+use futures_util::{
+    FutureExt,
+    future::{BoxFuture, join_all},
+};
+use logical::{
+    Code, Dependency, DependencyCheck, Error, MountInfo, Namespace, Parse, PluginId, PrefixView,
+    ProbeKind, Program, Programs, Result, View, read_each,
+};
+use mount::{BackendCatalog, MountClass, MountRecord, TransactionView};
+use parking_lot::Mutex;
+use sys::{NAMESPACE_RECORDS, NamespaceRecord};
+
+use super::{
+    Key, Probe, Verdict,
+    view::{EarlierReads, ScanView},
+};
+use crate::facts::{Facts, state::State};
+
+const PROBES_MAX: usize = 511;
+/// Number of probes from which no resource is added, so that databases cannot displace plugins.
+const RESOURCES_MAX: usize = 384;
+/// Number of concurrent reads. It is small, because each node repeats the scan, and would keep a
+/// connection to the storage backend open for each read.
+const READS_MAX: usize = 8;
+
+/// Periods after which an unchanged probe runs again.
+const FILE_SECONDS: i64 = 10;
+const NETWORK_SECONDS: i64 = 10 * 60;
+const PLUGIN_SECONDS: i64 = 60 * 60;
+
+type Mounts = Vec<(MountClass, MountRecord)>;
+
+struct Scan<'a> {
+    facts: &'a Facts,
+    root: &'a dyn View,
+    catalog: Arc<BackendCatalog>,
+    is_held: bool,
+    found: BTreeMap<Key, Probe>,
+}
+
+/// Returns the probes, and the number of storage calls. All nodes read in the same order, so they choose
+/// the same subjects.
+pub(super) async fn scan(
+    facts: &Facts,
+    archives: &Archives,
+    barrier: &Barrier,
+    earlier: &Mutex<EarlierReads>,
+) -> Result<(BTreeMap<Key, Probe>, u32)> {
+    let is_standby = matches!(**facts.state.load(), State::Standby(_));
+    let (transaction, outdated_cache) =
+        (barrier.begin(), facts.cache.as_deref().filter(|_| is_standby));
+    let view = ScanView {
+        barrier,
+        inner: TransactionView(&transaction),
+        outdated_cache,
+        earlier,
+        reads: AtomicU32::new(0),
+    };
+
+    let known = earlier.lock().is_test_copy;
+    let is_test_copy = match known {
+        Some(known) => known,
+        None => archives.restored().await? == Some(Restored::TestCopy),
+    };
+    earlier.lock().is_test_copy = Some(is_test_copy);
+    let is_held = is_test_copy || facts.hold_flag.lock().is_some();
+
+    let catalog = detached_catalog((facts.settings.backend_types)());
+    let mut scan = Scan { facts, root: &view, catalog, is_held, found: BTreeMap::new() };
+    scan.add_audit_devices().await?;
+    scan.add_mounts(&Namespace::root(), read_mounts(&view, READS_MAX).await?).await?;
+    let uuids = view.list(NAMESPACE_RECORDS, "", 0).await?.keys;
+    for part in uuids.chunks(READS_MAX) {
+        let reads: Vec<_> = part.iter().map(|uuid| read_namespace(&view, uuid).boxed()).collect();
+        for read in join_all(reads).await {
+            if let Some((namespace, mounts)) = read? {
+                scan.add_mounts(&namespace, mounts).await?;
+            }
+        }
+    }
+    Ok((scan.found, view.reads.load(Ordering::Relaxed)))
+}
+
+async fn read_namespace(root: &dyn View, uuid: &str) -> Result<Option<(Namespace, Mounts)>> {
+    let record = Error::unless_damaged(NamespaceRecord::by_uuid(root, uuid).await)?.flatten();
+    let Some(record) = record.filter(|it| it.deleted.is_none()) else { return Ok(None) };
+    let namespace = record.namespace();
+    let mounts = read_mounts(&PrefixView::new(root, namespace.storage_prefix()), 1).await?;
+    Ok(Some((namespace, mounts)))
+}
+
+async fn read_mounts(view: &dyn View, at_once: usize) -> Result<Mounts> {
+    let mut mounts = Vec::new();
+    for class in [MountClass::Secret, MountClass::Auth] {
+        let uuids = view.list(class.records(), "", 0).await?.keys;
+        for part in uuids.chunks(at_once) {
+            let records = read_each(part, |uuid| async move {
+                let key = format!("{}{uuid}", class.records());
+                let value = Error::unless_damaged(view.get(&key).await)?.flatten();
+                value.map(|value| MountRecord::parse(&key, value)).transpose()
+            });
+            mounts.extend(records.await?.into_iter().map(|record| (class, record)));
+        }
+    }
+    mounts.retain(|it| !it.1.is_staging());
+    mounts.sort_by(|a, b| a.1.path.cmp(&b.1.path));
+    Ok(mounts)
+}
+
+impl Scan<'_> {
+    async fn add_audit_devices(&mut self) -> Result<()> {
+        let (declared, limits) =
+            (self.facts.declared_audit.load_full(), &self.facts.settings.audit_restrictions);
+        for trial in DeviceTrial::all(self.root, &declared, limits).await? {
+            let record = &trial.record;
+            let probe = Probe {
+                subject: record.path.clone(),
+                revision: if trial.limits.is_some() { digest(&record.uuid) } else { String::new() },
+                fingerprint: hash((&record.uuid, &record.kind, &record.options)),
+                period_seconds: if record.kind == "file" { FILE_SECONDS } else { NETWORK_SECONDS },
+                check: trial.reach().map(Verdict::of).boxed(),
+            };
+            self.found.insert((ProbeKind::Audit, probe.subject.clone()), probe);
+        }
+        Ok(())
+    }
+
+    async fn add_mounts(&mut self, namespace: &Namespace, mounts: Mounts) -> Result<()> {
+        let ttls = self.facts.settings.ttls;
+        let is_denied = self.facts.settings.disable_server_identity_in_namespaces;
+        for (class, record) in mounts {
+            let info = MountInfo {
+                path: format!("{}{}{}", namespace.path, class.prefix(), record.path),
+                kind: record.kind.clone(),
+                options: record.options.clone().unwrap_or_default(),
+                default_ttl: ttls.default,
+                max_ttl: ttls.max,
+                denies_server_identity: is_denied && !namespace.is_root(),
+                ..MountInfo::default()
+            };
+            let prefix =
+                namespace.storage_prefix() + &mount::mount::data_prefix(class, &record.uuid);
+            for dependency in self.dependencies(class, record, prefix, &info).await? {
+                match dependency {
+                    Dependency::Plugin(plugin) => {
+                        self.add_plugin(plugin, &info, namespace.is_root()).await?
+                    }
+                    Dependency::Resource { kind, path, settings, check } => {
+                        let subject = format!("{}{path}", info.path);
+                        self.add_resource((kind, digest(&settings)), subject, check);
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns what a mount needs, and notes whether this build has its type.
+    async fn dependencies(
+        &mut self,
+        class: MountClass,
+        record: MountRecord,
+        prefix: String,
+        info: &MountInfo,
+    ) -> Result<Vec<Dependency>> {
+        if record.is_external {
+            let (name, version) = (record.kind, record.config.plugin_version);
+            return Ok(vec![Dependency::Plugin(PluginId { kind: class.into(), name, version })]);
+        }
+        let opened = match self.catalog.find(class, &record.kind) {
+            Some(kind) if is_in_every_build(kind) => return Ok(Vec::new()),
+            Some(kind) => (kind.open)(&record),
+            None => Err(Error::invalid(format!(
+                "this binary lacks the type {:?}; install one that has it",
+                record.kind
+            ))),
+        };
+        let (backend, result) = match opened {
+            Ok(backend) => (Some(backend), Ok(())),
+            Err(error) => (None, Err(error)),
+        };
+        let key = (ProbeKind::Mount, digest(&format!("{} {}", class.name(), record.kind)));
+        if self.takes(&key, PROBES_MAX) {
+            self.add_verdict(key, info.path.clone(), Verdict::of(result));
+        }
+        let Some(backend) = backend else { return Ok(Vec::new()) };
+        let found = backend.dependencies(&PrefixView::new(self.root, prefix), info).await;
+        Ok(Error::unless_damaged(found)?.unwrap_or_default())
+    }
+
+    /// Adds one probe for each version of a plugin. Child namespaces share a second one, because they may
+    /// not be allowed to run a plugin with certain grants.
+    async fn add_plugin(
+        &mut self,
+        plugin: PluginId,
+        mount: &MountInfo,
+        is_in_root: bool,
+    ) -> Result<()> {
+        let name = format!("{} {}", plugin.name, plugin.version);
+        let key = (ProbeKind::Plugin, plugin_revision(&plugin, is_in_root));
+        if !self.takes(&key, PROBES_MAX) {
+            return Ok(());
+        }
+        let subject = format!("{} of the mount {}", name.trim_end(), mount.path);
+        match find_program(self.facts, self.root, &plugin).await {
+            Ok((programs, program, file)) => {
+                let fingerprint = hash((file, &mount.options, self.is_held));
+                let check = try_plugin(programs, program, mount.clone(), self.is_held).boxed();
+                self.add(key, subject, (fingerprint, PLUGIN_SECONDS), check);
+            }
+            Err(error) if error.code == Code::InvalidRequest || error.damaged_key().is_some() => {
+                self.add_verdict(key, subject, Verdict::of(Err(error)));
+            }
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
+    fn add_resource(&mut self, key: Key, subject: String, check: DependencyCheck) {
+        if !self.takes(&key, RESOURCES_MAX) {
+            return;
+        }
+        let check = check.map(Verdict::of).boxed();
+        match key.0 {
+            ProbeKind::File => self.add(key, subject, (0, FILE_SECONDS), check),
+            _ if self.is_held => self.add_verdict(key, subject, Verdict::held()),
+            _ => self.add(key, subject, (0, NETWORK_SECONDS), check),
+        }
+    }
+
+    /// Reports whether a probe is new, and within a limit. Notes an exceeded limit.
+    fn takes(&mut self, key: &Key, limit: usize) -> bool {
+        if self.found.contains_key(key) {
+            return false;
+        }
+        if self.found.len() < limit {
+            return true;
+        }
+        let reason =
+            format!("the mounts use more than {RESOURCES_MAX} different plugins and servers");
+        self.add_verdict(
+            (ProbeKind::Mount, "limit".to_owned()),
+            "table".to_owned(),
+            Verdict::NotChecked(reason),
+        );
+        false
+    }
+
+    /// Adds a probe whose result the scan knows already.
+    fn add_verdict(&mut self, key: Key, subject: String, verdict: Verdict) {
+        let fingerprint = hash(&verdict);
+        self.add(key, subject, (fingerprint, PLUGIN_SECONDS), ready(verdict).boxed());
+    }
+
+    fn add(
+        &mut self,
+        key: Key,
+        subject: String,
+        (fingerprint, period_seconds): (u64, i64),
+        check: BoxFuture<'static, Verdict>,
+    ) {
+        let revision = key.1.clone();
+        self.found.insert(key, Probe { subject, revision, fingerprint, period_seconds, check });
+    }
+}
+
+/// Returns the revision of the probe that covers a plugin in the root namespace, or in the others.
+pub(super) fn plugin_revision(plugin: &PluginId, is_in_root: bool) -> String {
+    digest(&format!("{} {} {} {is_in_root}", plugin.kind.name(), plugin.name, plugin.version))
+}
+
+/// Looks a plugin up as its mount would. Also returns the fingerprint of its program.
+async fn find_program(
+    facts: &Facts,
+    root: &dyn View,
+    plugin: &PluginId,
+) -> Result<(Arc<dyn Programs>, Program, u64)> {
+    let PluginId { kind, name, version } = plugin;
+    let programs = facts.settings.programs.clone();
+    let programs = programs.ok_or_else(|| Program::not_found(*kind, name, version))?;
+    let program = mount::programs::find(root, &*programs, *kind, name, version).await?;
+    let fingerprint = programs.fingerprint(&program).await?;
+    Ok((programs, program, fingerprint))
+}
+
+/// Starts a plugin on an empty storage in memory, so that it knows no other system.
+async fn try_plugin(
+    programs: Arc<dyn Programs>,
+    program: Program,
+    mount: MountInfo,
+    is_held: bool,
+) -> Verdict {
+    if !is_held {
+        return Verdict::of(programs.try_out(&program, mount).await.map(drop));
+    }
+    match programs.check_file(&program).await {
+        Ok(()) => Verdict::held(),
+        failed => Verdict::of(failed),
+    }
+}
+
+/// Returns a short digest that is the same in all builds.
+fn digest(text: &str) -> String {
+    let digest = crypto::sha256(text.as_bytes());
+    format!("{:016x}", digest.first_chunk::<8>().map_or(0, |head| u64::from_be_bytes(*head)))
+}
+
+fn hash(value: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}

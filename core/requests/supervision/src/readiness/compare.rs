@@ -1,0 +1,210 @@
+//! Compares the profile of a candidate with that of the active node.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use audit::DeclaredDevice;
+use replication::link::{DifferenceKind as Kind, Profile};
+use sys::{Difference, Readiness, ReadinessState};
+
+/// Value of a stanza that a node does not have.
+pub(super) const MISSING: &str = "missing";
+
+/// The kind of node that may replace the active node.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub enum Candidate {
+    /// A node of the same cluster, which shares its storage, seals and schedules.
+    Standby,
+    /// A DR secondary, such as the target of a move.
+    Dr,
+    /// A performance secondary, which has its own issuer and may have other mounts.
+    Performance,
+    /// A cluster that has replaced its primary. Its settings are the valid ones now.
+    Promoted,
+}
+
+struct Comparison<'a> {
+    active: &'a Profile,
+    own: &'a Profile,
+    /// The names of the candidate and of the active node in sentences.
+    names: (&'a str, &'a str),
+    found: Vec<Difference>,
+}
+
+/// Returns what would change if the node with the profile `own` replaced the `active` one. `who`
+/// names the candidate in sentences.
+pub fn compare(active: &Profile, own: &Profile, kind: Candidate, who: &str) -> Readiness {
+    let other = match kind {
+        Candidate::Standby => "the active node",
+        Candidate::Dr | Candidate::Performance => "the primary",
+        Candidate::Promoted => "the former primary",
+    };
+    let mut comparison = Comparison { active, own, names: (who, other), found: Vec::new() };
+    let mut would_fail = false;
+    if kind != Candidate::Promoted {
+        would_fail = comparison.failures();
+        comparison.settings();
+    }
+    match kind {
+        Candidate::Standby => {
+            comparison.stanzas(Kind::AuditStanza, audit_stanzas);
+            comparison.stanzas(Kind::Seal, seal_stanzas);
+        }
+        _ => comparison.missing_protections(),
+    }
+    let is_complete = !active.is_partial && !own.is_partial;
+    if is_complete && matches!(kind, Candidate::Dr | Candidate::Performance) {
+        comparison.weaker_protections();
+    }
+    let has_same_data = matches!(kind, Candidate::Standby | Candidate::Dr);
+    if is_complete && has_same_data {
+        comparison.issuer();
+    }
+    let reason = if !is_complete {
+        Some(format!("{} runs an older release", if own.is_partial { who } else { other }))
+    } else if own.tried.is_none() || (has_same_data && own.tried != active.tried) {
+        let waiting = || "the probes have no result for the current mounts yet".to_owned();
+        Some(own.untried.clone().unwrap_or_else(waiting))
+    } else {
+        own.untried.clone()
+    };
+    let state = match (would_fail, comparison.found.is_empty(), &reason) {
+        (true, ..) => ReadinessState::NotReady,
+        (false, false, _) => ReadinessState::Differs,
+        (false, true, Some(_)) => ReadinessState::NotChecked,
+        (false, true, None) => ReadinessState::Ready,
+    };
+    Readiness { state, reason, differences: comparison.found }
+}
+
+/// Returns the `audit` and `seal` stanzas by their headings. Older releases exchange this form.
+pub(super) fn stanzas(profile: &Profile) -> BTreeMap<String, String> {
+    audit_stanzas(profile).into_iter().chain(seal_stanzas(profile)).collect()
+}
+
+fn audit_stanzas(profile: &Profile) -> BTreeMap<String, String> {
+    let devices = profile.audit_devices.iter();
+    devices.map(|(name, it)| (format!("audit \"{name:.100}\""), format!("set ({it})"))).collect()
+}
+
+fn seal_stanzas(profile: &Profile) -> BTreeMap<String, String> {
+    let seals = profile.auto_seals.iter();
+    seals.map(|name| (format!("seal \"{name:.100}\""), "set".to_owned())).collect()
+}
+
+impl Comparison<'_> {
+    fn add(&mut self, kind: Kind, subject: &str, message: String) {
+        self.found.push(Difference { kind, subject: subject.to_owned(), message });
+    }
+
+    /// Adds what fails only on the candidate. Reports whether requests would fail.
+    fn failures(&mut self) -> bool {
+        let Self { active, own, names: (who, _), .. } = *self;
+        for failure in own.failures_beyond(active) {
+            self.add(failure.kind.clone(), &failure.subject, failure.sentence(who));
+        }
+        if own.omitted > active.omitted {
+            let text =
+                format!("{} more checks fail on {who}; repair the others first", own.omitted);
+            self.add(Kind::Omitted, "", text);
+        }
+        self.found.iter().any(|it| !matches!(it.kind, Kind::Seal | Kind::Standby))
+    }
+
+    fn values(&mut self, kind: Kind, name: &str, expected: &str, value: &str) {
+        let (who, other) = self.names;
+        if value != expected {
+            let text = format!(
+                "{name} is {value} on {who}, but {expected} on {other}; give both nodes the same setting"
+            );
+            self.add(kind, name, text);
+        }
+    }
+
+    /// A setting that one node does not report is unknown to its release, or does not apply to it.
+    fn settings(&mut self) {
+        let Self { active, own, .. } = *self;
+        for (name, expected) in &active.settings {
+            self.values(Kind::Setting, name, expected, own.settings.get(name).unwrap_or(expected));
+        }
+    }
+
+    fn stanzas(&mut self, kind: Kind, of: fn(&Profile) -> BTreeMap<String, String>) {
+        let active = of(self.active);
+        let own = of(self.own);
+        for name in active.keys().chain(own.keys()).collect::<BTreeSet<_>>() {
+            let [expected, value] =
+                [&active, &own].map(|it| it.get(name).map_or(MISSING, String::as_str));
+            self.values(kind.clone(), name, expected, value);
+        }
+    }
+
+    /// Names do not count here, because each cluster has its own destinations and keys.
+    fn missing_protections(&mut self) {
+        let Self { active, own, names: (who, other), .. } = *self;
+        let mut lacks = |kind: Kind, is_missing: bool, names: &[String], text: &str| {
+            if is_missing && !names.is_empty() {
+                let names = names.join(", ");
+                let note = format!("Replication does not copy those of {other} ({names})");
+                self.add(kind, &names, format!("{who} has no {text}. {note}"));
+            }
+        };
+        let text = "snapshot schedule, so it makes no backups; create one at \
+                    sys/storage/raft/snapshot-auto/config/";
+        lacks(Kind::NoSnapshots, own.schedules.is_empty(), &active.schedules, text);
+        let text = "audit device in its configuration; add an audit stanza, and send SIGHUP";
+        let devices: Vec<String> = active.audit_devices.keys().cloned().collect();
+        lacks(Kind::NoAudit, own.audit_devices.is_empty(), &devices, text);
+        let text = "emergency seal, so no emergency keys can unseal it; run \"strongroom operator \
+                    seals create emergency\" on it";
+        let both_are_auto = !active.auto_seals.is_empty() && !own.auto_seals.is_empty();
+        lacks(
+            Kind::EmergencySeal,
+            both_are_auto && own.shamir_seals.is_empty(),
+            &active.shamir_seals,
+            text,
+        );
+    }
+
+    fn weaker_protections(&mut self) {
+        let Self { active, own, names: (who, other), .. } = *self;
+        if own.is_volatile && !active.is_volatile {
+            let text = format!(
+                "{who} has an in-memory storage backend, and loses all data when it stops; give it \
+                 a durable storage backend"
+            );
+            self.add(Kind::Storage, "inmem", text);
+        }
+        let (count, expected) = (own.auto_seals.len(), active.auto_seals.len());
+        if count < expected {
+            let text = format!(
+                "{who} has {count} seal(s) for auto-unseal, but {other} has {expected}; add a seal \
+                 stanza, or it may stay sealed after a restart"
+            );
+            self.add(Kind::Seal, "", text);
+        }
+
+        let accepted = DeclaredDevice::weak_options(active.audit_devices.values());
+        for option in DeclaredDevice::weak_options(own.audit_devices.values()) {
+            if !accepted.contains(&option) && !active.audit_devices.is_empty() {
+                let text = format!(
+                    "an audit stanza of {who} has {option}, unlike those of {other}; change the \
+                     option, and send SIGHUP"
+                );
+                self.add(Kind::AuditStanza, option, text);
+            }
+        }
+    }
+
+    fn issuer(&mut self) {
+        let Self { active, own, names: (who, other), .. } = *self;
+        let [expected, value] = [active, own].map(|it| it.api_address.trim_end_matches('/'));
+        if let Some(path) = active.default_issuer.as_ref().filter(|_| value != expected) {
+            let text = format!(
+                "the OIDC issuer is {value} on {who}, but {expected} on {other}, so applications \
+                 would reject new tokens; run \"strongroom write {path} issuer=https://HOST:PORT\" \
+                 with an address that does not change"
+            );
+            self.add(Kind::Issuer, path, text);
+        }
+    }
+}
