@@ -30,13 +30,17 @@ pub fn message_seeds() -> Vec<Vec<u8>> {
         previous: last,
         entries: entries(),
         committed: last,
-        is_heartbeat: false,
+        ..Append::default()
     };
 
     let messages = [
         Request::encode(RequestBody::Append(append)),
         Request::encode(RequestBody::Vote(Candidacy { vote, last, is_transfer: true })),
-        Reply::encode(ReplyBody::Members(MemberList { log_id: last, members: members() })),
+        Reply::encode(ReplyBody::Members(MemberList {
+            log_id: last,
+            members: members(),
+            leader_last: last,
+        })),
     ];
     messages.map(Into::into).into()
 }
