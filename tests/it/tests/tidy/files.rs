@@ -9,13 +9,8 @@ const UNSAFE_ALLOWED: [&str; 2] =
     ["core/plugin-api/src/native", "core/store/plugin-host/src/native"];
 
 /// Words that are forbidden in source files, and what to do instead.
-const WORDS: [(&str, &str); 5] = [
-    ("todo!", "finish it"),
-    ("unimplemented!", "finish it"),
-    ("FIXME", "fix it"),
-    ("XXX", "write a complete comment"),
-    ("master key", "write root key"),
-];
+const WORDS: [(&str, &str); 3] =
+    [("FIXME", "fix it"), ("XXX", "write a complete comment"), ("master key", "write root key")];
 
 /// Returns all source files except this one, which contains the forbidden words.
 fn sources() -> Vec<File> {
@@ -81,57 +76,8 @@ fn no_forbidden_words() {
     assert_none(complaints);
 }
 
-/// Checks that each lint exception gives a reason. Clippy misses the examples, which do not inherit
-/// the lints.
-#[test]
-fn exceptions_give_their_reason() {
-    let mut complaints = Vec::new();
-    for file in sources() {
-        let attributes = file.text.match_indices("#[").chain(file.text.match_indices("#!["));
-        for (at, mark) in attributes {
-            let rest = &file.text[at + mark.len()..];
-            let attribute = &rest[..rest.find(")]").unwrap_or(0)];
-            let excepts = ["allow(", "expect("].iter().any(|form| attribute.starts_with(form))
-                || attribute.starts_with("cfg_attr(")
-                    && [" allow(", " expect("].iter().any(|form| attribute.contains(form));
-            if excepts && !attribute.contains("reason = ") {
-                let line = file.text[..at].lines().count() + 1;
-                complaints.push(format!("{}:{line}: an exception needs a reason", file.path));
-            }
-        }
-    }
-    assert_none(complaints);
-}
-
-#[test]
-fn unsafe_is_in_two_files() {
-    let is_unsafe = |line: &str| {
-        let code = line.split("//").next().unwrap_or_default();
-        // The type of a function pointer of the C ABI is not unsafe code.
-        let code = code.replace("unsafe extern \"C\" fn(", "fn(");
-        ["unsafe {", "unsafe fn", "unsafe impl", "unsafe extern", "allow(unsafe_code"]
-            .iter()
-            .any(|form| code.contains(form))
-    };
-    let complaint = |file: File| {
-        let allowed = UNSAFE_ALLOWED.iter().any(|module| file.path.starts_with(module));
-        // The macro `export!` creates code in plugins.
-        let expands_elsewhere = file.path == "core/plugin-api/src/export.rs";
-        let found = !allowed && !expands_elsewhere && file.text.lines().any(is_unsafe);
-        found.then(|| format!("{}: unsafe code belongs to {UNSAFE_ALLOWED:?}", file.path))
-    };
-    assert_none(sources().into_iter().filter_map(complaint).collect());
-}
-
-#[test]
-fn modules_are_named_by_their_noun() {
-    let complaint = |file: File| {
-        let old = file.path.ends_with("/mod.rs");
-        old.then(|| format!("{}: write foo.rs beside foo/, not foo/mod.rs", file.path))
-    };
-    assert_none(sources().into_iter().filter_map(complaint).collect());
-}
-
+/// With these lints, the compiler and clippy reject unsafe code, unfinished code, `mod.rs` and
+/// exceptions without a reason.
 #[test]
 fn crates_inherit_the_lints() {
     let complaint = |file: File| {
