@@ -53,7 +53,8 @@ impl Node {
             let gap_start =
                 previous_at.replace(received_at).filter(|_| heartbeat.wants_longer_promise);
 
-            // The promise comes first, so that this node cannot vote after openraft has accepted.
+            // The promise comes first, so that this node cannot vote after openraft has accepted
+            // the heartbeat.
             let promised = self.promise.renew(heartbeat.vote.term).await;
             let reply = self.deliver_heartbeat(heartbeat).await?;
             let is_accepted = matches!(reply, ReplyBody::Matches(_));

@@ -34,7 +34,7 @@ struct Holders {
     by_key: BTreeMap<String, Holder>,
     /// The last Raft term in which this node has given up its leadership. From then on, another
     /// node can become the leader at any time, so this node grants no lock in this term. The field
-    /// shares a mutex with `by_key`, so no grant comes between the check and the giving up.
+    /// shares a mutex with `by_key`, so `take` cannot grant a lock while `give_up_term` runs.
     given_up: u64,
     /// Time until which a single voter grants only short leases, because a second one is coming.
     expects_voter_until: Option<Instant>,

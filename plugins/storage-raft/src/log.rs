@@ -190,7 +190,8 @@ impl LogStore {
         self.0.shared.failure()
     }
 
-    /// Sets the observer that runs while each later vote is synced.
+    /// Sets the observer that runs while each later vote is synced. A vote that only confirms the
+    /// winner skips the observer.
     pub(crate) fn observe_votes(&self, observer: impl VoteObserver) {
         self.0.vote_observer.get_or_init(|| Box::new(observer));
     }

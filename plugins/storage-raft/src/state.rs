@@ -197,7 +197,7 @@ impl State {
             listing.add_saved(&saved, &unsaved)?;
             listing.add_unsaved(&unsaved)?;
 
-            // A checkpoint that is running already removes deleted keys.
+            // A running checkpoint removes the deleted keys, so no new one is requested.
             if listing.skipped > SKIPPED_KEYS_MAX && unsaved.saving.is_empty() {
                 self.0.wants_checkpoint.store(true, Ordering::Relaxed);
             }

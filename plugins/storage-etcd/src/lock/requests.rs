@@ -96,7 +96,8 @@ impl EtcdLock {
         let request =
             |client: Arc<Client>| async move { client.lease_client().grant(seconds, None).await };
 
-        // Both values must be from before the creation of the lease; see the fields of `Lease`.
+        // etcd starts the lease after `start`, so `needed_until` is never too late. For `term`, see
+        // `Lease::term`.
         let start = Instant::now();
         let term = self.term.load(Ordering::Relaxed);
         let granted = self.cluster.call(op, Repeat::Allowed, request).await?;

@@ -42,11 +42,11 @@ pub(super) enum Lookup {
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(super) struct ShardVersion(u64);
 
-/// WriteOutcome of a storage write, which decides what the cache keeps for its key.
+/// Outcome of a storage write, which decides what the cache keeps for its key.
 pub(super) enum WriteOutcome {
     /// The storage write succeeded, so the storage has this value.
     Written(Entry),
-    /// WriteOutcome of a storage write after which the key's value must not be cached.
+    /// Outcome of a storage write after which the key's value must not be cached.
     Uncacheable,
     /// The outcome of the storage write is unknown. It may still take effect.
     Unknown,
