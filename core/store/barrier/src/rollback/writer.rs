@@ -314,7 +314,7 @@ async fn read_deleted_version(store: &Store, checks: &[Check], writes: &[Write])
     Some(Check::VersionIs(key.to_owned(), entry.version))
 }
 
-/// Returns the first deleted key of a batch that checks the version of none of its written keys.
+/// Returns the first deleted key, unless the batch checks the version of a key that it writes.
 /// Writes of the commit log do not count.
 fn unchecked_deletion<'w>(checks: &[Check], writes: &'w [Write]) -> Option<&'w str> {
     let mut changes = writes.iter().filter(|write| !write.key().starts_with(LOG));

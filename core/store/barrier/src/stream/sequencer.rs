@@ -125,7 +125,8 @@ impl CommitLog {
 
         let idle = {
             let mut queue = self.0.queue.lock();
-            // Under the lock, so that no commit joins after an interruption has emptied the queue.
+            // This check runs under the lock, so no commit joins after an interruption has emptied the
+            // queue.
             self.check()?;
             queue.waiting.push(waiting);
             queue.idle.take()

@@ -49,7 +49,7 @@ impl Transaction {
 
         let Self { barrier, claim, claim_only, is_replicated, state, .. } = self;
         let state = state.into_inner();
-        // The callbacks are part of the detached work, so that the caches always follow the storage.
+        // The callbacks are part of the detached work, so they also run if the caller is cancelled.
         detached(async move {
             let State { reads, writes, plain_checks, plain_writes, callbacks, .. } = state;
             let stream = claim.as_ref().and_then(Claim::stream);
@@ -66,7 +66,8 @@ impl Transaction {
             batch.checks.extend(plain_checks);
             batch.writes.extend(plain_writes);
 
-            // Standbys must learn the keys before the storage can show the new values.
+            // The keys are registered before the write, so a standby that asks during the commit sees
+            // them as running.
             let tracked = stream.map(|stream| stream.track(&batch.writes, state.keys.is_some()));
 
             let may_use_reserve = state.may_use_reserve || only_deletes(&batch.writes);
