@@ -10,6 +10,7 @@
 mod access;
 mod batch_cipher;
 mod batch_keys;
+mod compat;
 mod error;
 pub mod import;
 mod intent;

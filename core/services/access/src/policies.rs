@@ -8,7 +8,7 @@ use logical::{Error, Namespace, PeekView, Reason, Result, View, budget, keys_bel
 use policy::{Acl, Policy, TEMPLATE_BYTES_MAX, TemplateOptions};
 
 use crate::{
-    Identity, PolicyRecord, PolicyWrite, json,
+    Identity, PolicyRecord, PolicyWrite, compat, json,
     policies::compiled::{CompiledAcl, KeptAcl, ParsedPolicy, PolicyCache},
     time::earlier,
     token::entity::Holder,
@@ -16,7 +16,6 @@ use crate::{
 
 pub(crate) mod compiled;
 mod foreign;
-mod legacy;
 pub(crate) mod record;
 mod sample;
 
@@ -280,7 +279,7 @@ impl Policies {
         let compiled = CompiledAcl { generation, expires, acl, bytes, sources: sources.into() };
         if cacheable == Cacheable::Yes {
             self.cache.insert_acl(names, None, &compiled);
-            if let Some(warning) = legacy::widening_warning(&policies) {
+            if let Some(warning) = compat::widening_warning(&policies) {
                 tracing::warn!(namespace = %self.namespace.path, "{warning}");
             }
         }

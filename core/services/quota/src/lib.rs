@@ -6,6 +6,7 @@
 //!
 //! Start with `record.rs` and `quotas.rs`. The counting is in `rate.rs` and `leases.rs`.
 
+mod compat;
 mod config;
 mod index;
 mod leases;
@@ -16,7 +17,8 @@ mod record;
 mod tests;
 
 pub use crate::{
-    config::{Config, Meaning},
+    compat::Meaning,
+    config::Config,
     index::{Place, Quota},
     leases::{Admission, Uncounted},
     quotas::{QUOTAS_MAX, Quotas},

@@ -17,9 +17,7 @@ use logical::{
 };
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::{
-    Config, Kind, Limit, Meaning, Place, Quota, RateDecision, Record, index::Index, rate::Clients,
-};
+use crate::{Config, Kind, Limit, Place, Quota, RateDecision, Record, index::Index, rate::Clients};
 
 /// Maximum number of quotas of each kind.
 pub const QUOTAS_MAX: usize = 4096;
@@ -209,10 +207,9 @@ impl Quotas {
     /// Call this only before the node serves requests.
     pub fn assume_exact_exemptions(&self) -> bool {
         let mut state = State::clone(&self.state.load_full());
-        let entries = state.config.entries_with(None);
-        Arc::make_mut(&mut state.config).define(&entries, Meaning::Exact);
+        let has_changed = Arc::make_mut(&mut state.config).assume_exact();
         self.state.store(Arc::new(state));
-        !entries.is_empty()
+        has_changed
     }
 
     /// Returns the state for a change, or a conflict if another change was just committed.

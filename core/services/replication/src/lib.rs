@@ -11,6 +11,7 @@ pub mod fuzz;
 pub mod link;
 
 mod change;
+mod compat;
 mod connection;
 mod error;
 mod message;

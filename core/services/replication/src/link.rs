@@ -7,7 +7,7 @@
 //! A cluster that has moved opens a second connection, for the requests of its clients (`relay`).
 
 mod accept;
-mod addresses;
+pub(crate) mod addresses;
 mod announce;
 mod ask;
 mod channel;
@@ -43,7 +43,7 @@ pub use self::{
     accept::{answer_as_standby, answer_when_sealed},
     addresses::{ADDRESSES_MAX, parse_address},
     ask::Answer,
-    formats::{DATA_FORMAT, Reader, supported_format},
+    formats::{DATA_FORMAT, Reader},
     manage::{IssuedToken, TokenRequest},
     profile::{ClusterSize, DifferenceKind, Failure, ProbeRequest, Profile},
     register::Registration,
@@ -51,6 +51,7 @@ pub use self::{
     state::LinkState,
     status::{ConnectionState, LinkStatus, PrimaryStatus, SecondaryStatus},
 };
+pub use crate::compat::supported_format;
 use crate::{Link, Roles};
 
 /// Returns the ID that all clusters of a replication share, and its epoch. `view` is the view of the

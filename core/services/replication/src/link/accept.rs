@@ -11,14 +11,16 @@ use logical::Result;
 use mount::TransactionView;
 use tokio::{task::JoinSet, time::sleep};
 
-use crate::link::{
-    Kind, Links,
-    addresses::{is_id, printable},
-    messages::{self, Greeting, PROTOCOL, Primary, Reply, Version},
-    readiness::Duties,
-    records::{LinkSecret, Member, Records, Side},
-    session::Session,
-    state::Connection,
+use crate::{
+    compat::Duties,
+    link::{
+        Kind, Links,
+        addresses::{is_id, printable},
+        messages::{self, Greeting, PROTOCOL, Primary, Reply, Version},
+        records::{LinkSecret, Member, Records, Side},
+        session::Session,
+        state::Connection,
+    },
 };
 
 /// Pause before the next attempt to open the cluster port.

@@ -47,7 +47,7 @@ pub(super) fn usable(addresses: &[String]) -> Vec<String> {
 }
 
 /// Shortens a foreign text, and removes what could disturb a log or a terminal.
-pub(super) fn printable(text: &str) -> String {
+pub(crate) fn printable(text: &str) -> String {
     text.chars().filter(|c| c.is_ascii_graphic() || *c == ' ').take(TEXT_BYTES_MAX).collect()
 }
 

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use crate::link::{Kind, LinkState, addresses::printable, messages::Greeting};
+use crate::link::{Kind, LinkState, addresses::printable, messages::Greeting, supported_format};
 
 /// The newest format of stored data that this release reads. The crate `node` lists the features of
 /// each format.
@@ -37,12 +37,6 @@ struct Announcement {
     format: u32,
     /// The oldest standby or secondary of this secondary.
     oldest_reader: Option<Reader>,
-}
-
-/// Returns the newest data format that a peer supports. The first builds of version 0.2 support
-/// format 2, but announce nothing or 1, as version 0.1 does.
-pub fn supported_format(announced: u32, version: &str) -> u32 {
-    announced.max(if version.contains("+strongroom.0.2.") { 2 } else { 1 })
 }
 
 impl LinkState {

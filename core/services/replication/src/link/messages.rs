@@ -4,11 +4,14 @@ use barrier::EntryLimits;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use crate::link::{
-    Identity, Kind, Profile, Reader,
-    addresses::{printable, usable},
-    readiness::{Duties, Report},
-    records::LinkSecret,
+use crate::{
+    compat::Duties,
+    link::{
+        Identity, Kind, Profile, Reader,
+        addresses::{printable, usable},
+        readiness::Report,
+        records::LinkSecret,
+    },
 };
 
 /// Version of these messages. A new optional field needs no new version.

@@ -8,22 +8,13 @@ use std::{convert::Infallible, sync::atomic::Ordering::SeqCst, time::Duration};
 use serde::{Deserialize, Serialize};
 use tokio::{sync::watch, time::timeout};
 
-use crate::link::{DifferenceKind, Failure, Kind, Links, Profile, addresses::printable};
+use crate::{
+    compat::Duties,
+    link::{Kind, Links, Profile, addresses::printable},
+};
 
 /// Time for which a primary waits for the proof of its successor.
 const PROOF_MAX: Duration = Duration::from_secs(40);
-/// Maximum number of names of one kind of duty that a cluster sends and stores.
-const NAMES_MAX: usize = 8;
-
-/// The part of a profile that older releases exchange and store.
-#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
-#[serde(default)]
-pub(super) struct Duties {
-    /// Schedules of automatic snapshots.
-    schedules: Vec<String>,
-    /// Audit devices of the configuration file.
-    audit_devices: Vec<String>,
-}
 
 /// What a secondary says about its ability to take over.
 #[derive(Clone, Default, Deserialize, Eq, PartialEq, Serialize)]
@@ -42,42 +33,11 @@ pub(super) struct Report {
     pub(super) supports_move: bool,
 }
 
-impl Duties {
-    pub(super) fn of(profile: &Profile) -> Self {
-        let audit_devices = profile.audit_devices.keys().cloned().collect();
-        Self { schedules: profile.schedules.clone(), audit_devices }.cleaned()
-    }
-
-    pub(super) fn to_profile(&self) -> Profile {
-        Profile {
-            is_partial: true,
-            schedules: self.schedules.clone(),
-            audit_devices: self
-                .audit_devices
-                .iter()
-                .map(|it| (it.clone(), String::new()))
-                .collect(),
-            ..Profile::default()
-        }
-    }
-
-    /// Limits the names, which are stored and shown.
-    pub(super) fn cleaned(&self) -> Self {
-        let clean = |all: &[String]| all.iter().take(NAMES_MAX).map(|it| printable(it)).collect();
-        Self { schedules: clean(&self.schedules), audit_devices: clean(&self.audit_devices) }
-    }
-}
-
 impl Report {
     pub(super) fn to_profile(&self) -> Profile {
-        self.profile.clone().unwrap_or_else(|| Profile {
-            failures: self
-                .obstacle
-                .iter()
-                .map(|cause| Failure::new(DifferenceKind::Outage, "", cause))
-                .collect(),
-            ..self.duties.to_profile()
-        })
+        self.profile
+            .clone()
+            .unwrap_or_else(|| self.duties.to_profile_with(self.obstacle.as_deref()))
     }
 
     /// Limits the texts, which are shown.
@@ -125,7 +85,9 @@ impl Links {
         if let Some(cause) = report.obstacle.as_ref().filter(|it| state.is_news("/ready", it)) {
             tracing::warn!(%kind, "this secondary could not serve as a primary: {cause}");
         }
-        (report.duties, report.supports_move) = (Duties::of(&profile), true);
+
+        report.duties = Duties::of(&profile);
+        report.supports_move = true;
         report.profile = Some(profile);
     }
 

@@ -16,7 +16,10 @@ use logical::{
 };
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::DeserializeOwned};
 
-use crate::link::{Kind, Profile, readiness::Duties};
+use crate::{
+    compat::Duties,
+    link::{Kind, Profile},
+};
 
 /// Version of all records in this file.
 const VERSION: u32 = 1;

@@ -1,4 +1,5 @@
-//! Finds the policy rules that allow more parameters than they did before release 0.3.0.
+//! Support for the policies that releases up to 0.2.0 have stored: finds the rules that now allow
+//! more parameters.
 //!
 //! In 0.2.0, denying the legacy name of a parameter always denied its current name. Now an explicit
 //! permission for the current name wins. A stored policy does not tell which meaning its author knew.
@@ -28,7 +29,7 @@ const RENAMED: [(&str, &str); 15] = [
 
 /// Returns a warning about the first such rule in the policies of a token. The permission may be in
 /// another policy, because rules with the same pattern merge.
-pub(super) fn widening_warning(policies: &[Arc<Policy>]) -> Option<String> {
+pub(crate) fn widening_warning(policies: &[Arc<Policy>]) -> Option<String> {
     let mut patterns = BTreeMap::<&str, Vec<_>>::new();
     for policy in policies {
         for rule in policy.rules.iter().filter(|it| it.restrictions != Restrictions::default()) {
