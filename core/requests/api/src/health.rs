@@ -42,44 +42,60 @@ impl NodeHealth<'_> {
         Ok(HttpResponse { is_health_report: true, ..HttpResponse::json(status, body) })
     }
 
-    /// Returns the HTTP status of `sys/health` for the state of the node. Clients can choose one
-    /// for each state. All their parameters are checked, so that an error does not appear only
-    /// after a failover.
+    /// Returns the HTTP status of `sys/health` for the state of the node.
     fn status(&self, query: &Query) -> Result<StatusCode, Error> {
-        let active = code(query, "activecode", 200)?;
-        let standby = code(query, "standbycode", 429)?;
-        let sealed = code(query, "sealedcode", 503)?;
-        let witness = code(query, "witnesscode", sealed.as_u16())?;
-        let uninitialized = code(query, "uninitcode", 501)?;
-        // Older clients know only the parameter for standbys.
-        let default = if query.first("standbycode").is_empty() { 474 } else { standby.as_u16() };
-        let disconnected = code(query, "haunhealthycode", default)?;
-        let removed = code(query, "removedcode", 530)?;
-        let dr_secondary = code(query, "drsecondarycode", 472)?;
-        // A probe that accepts a sealed node must not restart one that cannot serve, and so seal it.
-        let unhealthy = code(query, "unhealthycode", sealed.as_u16())?;
+        let codes = Codes::parse(query)?;
         let has_outage = self.node.faults.iter().any(|fault| fault.severity == Severity::Outage);
-        // `standbycode=200` must not keep such a standby in a load balancer.
-        let is_hidden = disconnected.is_success() && query.first("haunhealthycode").is_empty();
-        let is_disconnected = self.is_disconnected && !(has_outage && is_hidden);
-        // Load balancers must keep the nodes of a cluster that has moved, because they serve clients.
-        let is_dr_secondary = self.node.roles.is_some_and(|it| it.is_dr_secondary() && !it.relays);
-        let standby_is_active = query.flag("standbyok")?.unwrap_or(false);
-        let as_standby = if standby_is_active { active } else { standby };
-        let reading = code(query, "performancestandbycode", as_standby.as_u16())?;
-        let reading = if query.flag("perfstandbyok")?.unwrap_or(false) { active } else { reading };
+
         Ok(match self.node.state {
-            HealthState::Uninitialized => uninitialized,
-            HealthState::Sealed if self.node.witness == Some(WitnessState::Member) => witness,
-            HealthState::Sealed => sealed,
-            HealthState::Standby if is_disconnected => disconnected,
-            HealthState::Standby | HealthState::Active if has_outage => unhealthy,
-            HealthState::Standby | HealthState::Active if is_dr_secondary => dr_secondary,
-            HealthState::Standby if self.answers_reads => reading,
-            HealthState::Standby => as_standby,
-            HealthState::Active => active,
-            HealthState::Removed => removed,
+            HealthState::Uninitialized => codes.uninitialized,
+            HealthState::Sealed if self.node.witness == Some(WitnessState::Member) => codes.witness,
+            HealthState::Sealed => codes.sealed,
+            HealthState::Standby if has_outage => self.standby_in_outage(&codes),
+            HealthState::Standby if self.is_disconnected => codes.disconnected,
+            HealthState::Standby => self.healthy_standby(&codes, self.answers_reads),
+            HealthState::Active if has_outage => codes.unhealthy,
+            HealthState::Active if self.is_dr_secondary() => codes.dr_secondary,
+            HealthState::Active => codes.active,
+            HealthState::Removed => codes.removed,
         })
+    }
+
+    fn healthy_standby(&self, codes: &Codes, answers_reads: bool) -> StatusCode {
+        if self.is_dr_secondary() {
+            codes.dr_secondary
+        } else if answers_reads {
+            codes.reading_standby
+        } else {
+            codes.standby
+        }
+    }
+
+    /// Returns the status of a standby in an outage. It passes no probe that the standby would fail
+    /// without the outage, unless the probe has an `unhealthycode`.
+    fn standby_in_outage(&self, codes: &Codes) -> StatusCode {
+        // `standbycode=200` must not keep a disconnected standby in a load balancer.
+        let inherits_success = codes.disconnected.is_success() && !codes.has_disconnected;
+        let status = if self.is_disconnected && !inherits_success {
+            codes.disconnected
+        } else {
+            codes.unhealthy
+        };
+        if codes.has_unhealthy || status >= StatusCode::BAD_REQUEST {
+            return status;
+        }
+
+        // Probes accept 200 alone, or a range that begins there, so the highest status is the
+        // strictest. The outage may be the reason why the standby answers no reads.
+        let present = self.healthy_standby(codes, self.answers_reads);
+        let reading = self.healthy_standby(codes, true);
+        status.max(present).max(reading)
+    }
+
+    /// Reports whether the node rejects clients as a DR secondary. The nodes of a cluster that has
+    /// moved relay requests, so load balancers must keep them.
+    fn is_dr_secondary(&self) -> bool {
+        self.node.roles.is_some_and(|roles| roles.is_dr_secondary() && !roles.relays)
     }
 
     fn body(&self) -> HealthBody<'_> {
@@ -117,6 +133,59 @@ impl NodeHealth<'_> {
             problems: self.node.faults.iter().map(|fault| fault.code).collect(),
             warnings: self.node.faults.iter().filter_map(|fault| fault.warning()).collect(),
         }
+    }
+}
+
+/// The status that a probe has chosen for each state of a node.
+struct Codes {
+    uninitialized: StatusCode,
+    sealed: StatusCode,
+    witness: StatusCode,
+    removed: StatusCode,
+    active: StatusCode,
+    standby: StatusCode,
+    reading_standby: StatusCode,
+    dr_secondary: StatusCode,
+    disconnected: StatusCode,
+    unhealthy: StatusCode,
+    /// Whether the probe has the parameter `haunhealthycode`.
+    has_disconnected: bool,
+    /// Whether the probe has the parameter `unhealthycode`.
+    has_unhealthy: bool,
+}
+
+impl Codes {
+    /// Reads all parameters, so that an error does not appear only after a failover.
+    fn parse(query: &Query) -> Result<Self, Error> {
+        let has = |name| !query.first(name).is_empty();
+        let active = code(query, "activecode", 200)?;
+        let sealed = code(query, "sealedcode", 503)?;
+        let standby = code(query, "standbycode", 429)?;
+
+        // Older clients know only the parameter for standbys.
+        let default = if has("standbycode") { standby.as_u16() } else { 474 };
+        let disconnected = code(query, "haunhealthycode", default)?;
+
+        let standby = if query.flag("standbyok")?.unwrap_or(false) { active } else { standby };
+        let reading = code(query, "performancestandbycode", standby.as_u16())?;
+        let reading = if query.flag("perfstandbyok")?.unwrap_or(false) { active } else { reading };
+
+        Ok(Self {
+            uninitialized: code(query, "uninitcode", 501)?,
+            sealed,
+            witness: code(query, "witnesscode", sealed.as_u16())?,
+            removed: code(query, "removedcode", 530)?,
+            active,
+            standby,
+            reading_standby: reading,
+            dr_secondary: code(query, "drsecondarycode", 472)?,
+            disconnected,
+            // A probe that accepts a sealed node must not restart one that cannot serve, and so
+            // seal it.
+            unhealthy: code(query, "unhealthycode", sealed.as_u16())?,
+            has_disconnected: has("haunhealthycode"),
+            has_unhealthy: has("unhealthycode"),
+        })
     }
 }
 

@@ -27,6 +27,7 @@ mod exchanges;
 mod fixtures;
 mod limits;
 mod overload;
+mod probes;
 mod secure;
 mod standby;
 #[cfg(feature = "ui")]

@@ -217,7 +217,7 @@ async fn health_status_codes() {
     fixture.check("HEAD /v1/sys/health?activecode=204", 204, "").await;
 }
 
-fn node_in(state: HealthState) -> Health {
+pub(super) fn node_in(state: HealthState) -> Health {
     Health {
         state,
         cluster: None,
@@ -230,7 +230,7 @@ fn node_in(state: HealthState) -> Health {
     }
 }
 
-fn health_of<'a>(node: &'a Health, build: &'a BuildInfo) -> NodeHealth<'a> {
+pub(super) fn health_of<'a>(node: &'a Health, build: &'a BuildInfo) -> NodeHealth<'a> {
     NodeHealth {
         node,
         is_disconnected: false,
