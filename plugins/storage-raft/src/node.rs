@@ -9,7 +9,7 @@ use std::{
 use openraft::{
     ServerState,
     async_runtime::WatchReceiver as _,
-    errors::{ClientWriteError, RaftError},
+    errors::{ClientWriteError, Fatal, RaftError},
 };
 use parking_lot::Mutex;
 use plugin_api::{Describe, Error, ErrorKind, NodeIdentity, Op, Result, Transport};
@@ -131,6 +131,9 @@ impl Node {
                 Error::new(ErrorKind::Unavailable, error.to_string()).maybe_applied()
             }
             RaftError::APIError(error) => Error::new(ErrorKind::Conflict, error.to_string()),
+            RaftError::Fatal(Fatal::Stopped) if self.log.failure().is_none() => {
+                Error::new(ErrorKind::Cancelled, "the storage is closed").maybe_applied()
+            }
             RaftError::Fatal(error) => self.failure(error).maybe_applied(),
         }
     }

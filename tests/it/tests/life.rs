@@ -2,6 +2,7 @@
 
 mod auto_seal;
 pub(crate) mod certificate;
+mod expected_states;
 mod expiry;
 mod key_vault;
 mod plugins;

@@ -212,8 +212,12 @@ async fn run_until_stop(
     };
     let outcome = systemd::while_ready(node, serving).await;
     tracing::info!("stopping: finishing open requests, then sealing");
-    auto_unseal.abort();
-    monitor.abort();
+
+    // A cancelled task runs until its next pause, and must not find the storage closed.
+    for task in [auto_unseal, monitor] {
+        task.abort();
+        drop(task.await);
+    }
     outcome
 }
 

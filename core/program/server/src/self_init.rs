@@ -98,7 +98,8 @@ pub(crate) async fn run(node: &Node, config: &Config) -> Error {
 async fn initialize(node: &Node, config: &Config, stanzas: &[InitStanza]) -> Result<(), Error> {
     let (script, mut logged) = (Script::new(stanzas), String::new());
     let mut started = Instant::now();
-    let mut warning_time = Some(started + PATIENCE);
+    let patience_end = started + PATIENCE;
+    let mut warning_time = Some(patience_end);
     while !node.is_initialized() {
         let rule = match founder_rule(config, node).await {
             Ok(FounderRule::Named) if started.elapsed() < SEARCH_TIME => FounderRule::Search,
@@ -136,7 +137,7 @@ async fn initialize(node: &Node, config: &Config, stanzas: &[InitStanza]) -> Res
                 if error.code == Code::PreconditionFailed {
                     started = Instant::now();
                 }
-                report_wait(node, &error, &mut logged);
+                report_wait(node, &error, patience_end, &mut logged);
             }
         }
         let [random] = crypto::random::bytes();
@@ -167,14 +168,26 @@ fn report_success(config: &Config) {
 
 /// Reports why an attempt must be repeated. Only the log has the cause, because the status needs no
 /// token. One line is enough as long as the reason is the same.
-fn report_wait(node: &Node, error: &logical::Error, logged: &mut String) {
+///
+/// Until `patience_end`, it is normal that other nodes are still starting or initializing.
+fn report_wait(node: &Node, error: &logical::Error, patience_end: Instant, logged: &mut String) {
     const WAITING: &str = "self-initialization is waiting, and retries";
     node.set_self_init_status(format!("{WAITING}: {}", error.public));
-    let reason = error.with_cause();
-    if reason != *logged {
-        tracing::warn!("{WAITING}: {reason}");
-        *logged = reason;
+
+    let awaits_node = matches!(error.code, Code::Upstream | Code::NotFound | Code::Sealed);
+    let is_expected = awaits_node && Instant::now() < patience_end;
+    let waiting = if is_expected { "self-initialization waits for other nodes" } else { WAITING };
+    let line = format!("{waiting}: {}", error.with_cause());
+    if line == *logged {
+        return;
     }
+
+    if is_expected {
+        tracing::info!("{line}");
+    } else {
+        tracing::warn!("{line}");
+    }
+    *logged = line;
 }
 
 fn first_join_address(config: &Config) -> Option<&JoinAddress> {

@@ -26,7 +26,10 @@ mod write_pause;
 
 use std::{
     any::Any,
-    sync::{Arc, atomic::Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use audit::{Broker, DeclaredDevice};
@@ -106,6 +109,7 @@ pub struct Active {
     /// The metrics of requests.
     pub metrics: Metrics,
     attached: attached::Attached,
+    is_stopped: AtomicBool,
     /// Address of this node for clients (`api_addr`), or empty.
     pub address: String,
 }
@@ -166,6 +170,7 @@ impl Active {
             health: ActiveHealth::default(),
             metrics: Metrics::new(),
             attached: attached::Attached::default(),
+            is_stopped: AtomicBool::new(false),
             address: settings.identity.api_addr.clone(),
         })
     }
@@ -210,6 +215,21 @@ impl Active {
             self.admit_writes(&transaction, None).await?;
         }
         self.commit_awaiting(transaction, None).await
+    }
+
+    /// Stops the stream of commits, and starts to close the backends of all mounts. Never blocks.
+    pub fn stop(&self) {
+        self.is_stopped.store(true, Ordering::SeqCst);
+        self.gate.stop_stream();
+        self.namespaces.close();
+    }
+
+    /// Reports whether this activation is over: the node has replaced it, has given up the HA lock,
+    /// or is sealed.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.is_stopped.load(Ordering::SeqCst)
+            || self.leader_lease.state() == LeaderLeaseState::Ended
+            || self.barrier.key_info().is_err()
     }
 
     /// Commits a transaction. `awaited` is the key of an intent that the caller carries out itself.

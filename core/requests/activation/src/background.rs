@@ -5,12 +5,13 @@
 //! and intents concurrently, with a limit for each mount. `awaited` runs an intent for a request.
 //! `presence` shows other processes that a shared storage is in use. `namespaces` runs the workers of
 //! each namespace, and `deletion` deletes one. `stream` deletes old records of the commit log.
-//! `usage` counts tokens and secrets for the metrics.
+//! `usage` counts tokens and secrets for the metrics. `interruption` keeps cancelled work out of the log.
 
 pub mod awaited;
 mod deletion;
 pub mod dr_wait;
 pub mod intents;
+pub mod interruption;
 pub mod keyring;
 mod last_rollback;
 pub mod leases;

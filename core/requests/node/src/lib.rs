@@ -23,7 +23,10 @@ mod tests;
 pub use activation::status;
 pub use activation::waits::Waits;
 pub use activation::{
-    background::presence::{HEARTBEAT_KEY, HEARTBEAT_PERIOD},
+    background::{
+        interruption::is_interrupted,
+        presence::{HEARTBEAT_KEY, HEARTBEAT_PERIOD},
+    },
     settings::{
         ClusterContact, JoinSettings, JoinTarget, NodeAddresses, NodeSettings, RenderMetrics,
         ShowPlugins,

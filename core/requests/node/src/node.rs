@@ -111,6 +111,8 @@ pub struct Node {
     pub(crate) rounds: Arc<Rounds>,
     /// The last result of [`Node::local_connectivity`].
     local_connectivity: Mutex<Option<Arc<LocalConnectivity>>>,
+    /// The sealed state for which the log says that the node waits for keys.
+    pub(crate) logged_wait: parking_lot::Mutex<Weak<State>>,
     in_flight: InFlight,
     ui_headers: ui_headers::UiHeaderCache,
     /// The state with which this node answers reads while it is a standby.
@@ -175,6 +177,7 @@ impl Node {
             transition,
             archives,
             local_connectivity: Mutex::default(),
+            logged_wait: parking_lot::Mutex::default(),
             in_flight: InFlight::default(),
             ui_headers: ui_headers::UiHeaderCache::default(),
             standby_reads: ArcSwapOption::empty(),
@@ -229,7 +232,10 @@ impl Node {
             }
             match response.then.clone() {
                 None => {}
-                Some(NodeAction::Seal) => self.seal().await?,
+                Some(NodeAction::Seal) => {
+                    self.seal().await?;
+                    self.log_wait_for_keys();
+                }
                 Some(NodeAction::StepDown) => self.facts.step_down("a client has requested it"),
                 Some(NodeAction::Restore { archive, rejects_losses, is_forced }) => {
                     let restore = crate::lifecycle::restore::Restore {

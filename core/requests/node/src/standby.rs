@@ -117,9 +117,11 @@ async fn run(weak: Weak<Node>, link: Arc<dyn ActiveLink>, catch_up_max: Duration
 /// Shows a lasting problem in the health of the node, and logs it once.
 fn report(node: &Weak<Node>, problem: &Problem, repeats: u32) {
     let advice = problem.advice().filter(|_| repeats >= problem.repeats_min());
-    if let Some(node) = node.upgrade() {
-        *node.facts.standby_problem.lock() = advice;
-    }
+    let Some(node) = node.upgrade() else { return };
+
+    // The end of the time as a standby also ends the session, but is no problem.
+    let advice = advice.filter(|_| node.facts.as_standby().is_some());
+    *node.facts.standby_problem.lock() = advice;
     match advice.filter(|_| repeats == problem.repeats_min()) {
         Some(advice) if problem.is_expected() => tracing::info!("{advice}"),
         Some(advice) => tracing::warn!(detail = problem.detail(), "{advice}"),

@@ -162,7 +162,10 @@ impl Lab {
 
     /// Restarts the server, which must try to unseal and keep running.
     pub(super) async fn restart_sealed(&mut self) {
-        let failures = |server: &TestServer| server.log().matches("auto unseal failed").count();
+        let lines = ["auto unseal failed", "waits for the keys of the previous seal"];
+        let failures = |server: &TestServer| -> usize {
+            lines.iter().map(|line| server.log().matches(line).count()).sum()
+        };
         let before = failures(&self.server);
         self.restart().await;
         self.server.until("try to unseal", async |_| failures(&self.server) > before).await;

@@ -87,6 +87,10 @@ impl Layer<Registry> for Outputs {
             return;
         }
 
+        if *event.metadata().level() <= Level::WARN && node::is_interrupted() {
+            return;
+        }
+
         let [by_log, by_text_streams, by_json_streams] = wanted(event.metadata());
         let by_file = by_log && state::file().is_some();
         for (is_wanted, output) in [

@@ -7,7 +7,7 @@ use futures_util::{FutureExt, future::BoxFuture};
 use logical::{Error, Result};
 use tokio::{task::JoinHandle, time::sleep};
 
-use crate::active::Active;
+use crate::{active::Active, background::interruption};
 
 /// Pause after the first failure of a background worker. The pause doubles with each further
 /// failure in a row.
@@ -51,8 +51,17 @@ pub fn start<F>(
 where
     F: Future<Output = Result<StepResult>> + Send + 'static,
 {
+    let owner = Arc::clone(active);
+    spawn(active, repeat(what, Box::new(move || Box::pin(step(Arc::clone(&owner))))))
+}
+
+/// Starts a task of an activation. Its failures after the end of the activation are not logged.
+pub fn spawn(
+    active: &Arc<Active>,
+    work: impl Future<Output = ()> + Send + 'static,
+) -> JoinHandle<()> {
     let active = Arc::clone(active);
-    tokio::spawn(repeat(what, Box::new(move || Box::pin(step(Arc::clone(&active))))))
+    tokio::spawn(interruption::scope(move || active.has_ended(), work))
 }
 
 /// Repeats a background worker's step until it returns [`StepResult::Done`]. Failures and panics

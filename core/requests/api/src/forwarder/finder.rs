@@ -187,7 +187,10 @@ impl Forwarder {
 
 async fn link_to(node: &Node, active: ActiveNode) -> Option<Arc<Link>> {
     let link = Link::new(node, active).await.inspect_err(|error| {
-        tracing::warn!(%error, "cannot prepare the connection to the active node, retrying");
+        // A node that has just been sealed has no keys for the connection, and needs none.
+        if is_standby(node) {
+            tracing::warn!(%error, "cannot prepare the connection to the active node, retrying");
+        }
     });
     link.ok()?.map(Arc::new)
 }

@@ -4,7 +4,10 @@
 
 use std::sync::Arc;
 
-use activation::{active::Active, background::usage};
+use activation::{
+    active::Active,
+    background::{usage, workers::spawn},
+};
 use supervision::{
     facts::state::Unsealed,
     health::{self, issuers, rollback, seals, successor},
@@ -24,10 +27,11 @@ pub(super) fn start_while_unsealed(node: &Node, unsealed: Arc<Unsealed>) {
     let has_ha = node.has_ha();
 
     let node = node.weak_self.clone();
-    tokio::spawn(async move {
+    let keys = Arc::clone(&unsealed);
+    let checks = async move {
         tokio::select! {
             biased;
-            () = unsealed.wait_for_seal() => {}
+            () = keys.wait_for_seal() => {}
             () = probes => {}
             () = proofs => {}
             () = rollbacks, if watches_for_rollback => {}
@@ -37,7 +41,8 @@ pub(super) fn start_while_unsealed(node: &Node, unsealed: Arc<Unsealed>) {
             node.facts.protection.end_proofs();
             node.rounds.forget().await;
         }
-    });
+    };
+    tokio::spawn(unsealed.scope(checks));
 }
 
 /// Starts the checks of an activation. They run until the returned tasks are aborted.
@@ -47,13 +52,13 @@ pub(super) fn start_while_active(node: &Node, active: &Arc<Active>) -> Vec<JoinH
         active.audit.suspect_devices();
     }
 
-    let mut tasks = vec![tokio::spawn(health::active::watch(Arc::clone(active)))];
+    let mut tasks = vec![spawn(active, health::active::watch(Arc::clone(active)))];
     if !active.roles.is_dr_secondary() && active.performance.has_data() {
-        tasks.push(tokio::spawn(issuers::watch(Arc::clone(active))));
-        tasks.push(tokio::spawn(usage::watch(Arc::clone(active))));
+        tasks.push(spawn(active, issuers::watch(Arc::clone(active))));
+        tasks.push(spawn(active, usage::watch(Arc::clone(active))));
     }
     if active.roles.relays {
-        tasks.push(tokio::spawn(relay::watch(node.weak_self.clone(), Arc::clone(active))));
+        tasks.push(spawn(active, relay::watch(node.weak_self.clone(), Arc::clone(active))));
     }
     tasks
 }

@@ -83,6 +83,7 @@ impl Node {
             };
             self.enter_first_state(&transition, &unsealed, active, lock).await;
             tracing::info!("the storage is initialized");
+            self.log_wait_for_keys();
             Ok(InitResult {
                 unseal_keys: prepared.unseal_keys,
                 recovery_keys: Some(prepared.recovery_keys).filter(|keys| !keys.is_empty()),

@@ -203,27 +203,25 @@ async fn run(node: Weak<Node>, unsealed: Arc<Unsealed>) {
             };
         }
         let Some(node) = node.upgrade() else { return };
-        let attempt = async {
-            node.pause_competing(pause).await;
-            node.try_to_lead(&unsealed).await
-        };
-        let attempt = tokio::select! {
+        pause = tokio::select! {
             biased;
             () = unsealed.wait_for_seal() => return,
-            attempt = attempt => attempt,
-        };
-        pause = match attempt {
-            Ok(()) => Duration::ZERO,
-            Err(error) => {
-                // One line is enough while the storage cannot be reached.
-                if pause != RETRY {
-                    let error = error.with_cause();
-                    tracing::warn!(error, "this node cannot become active, retrying every second");
-                }
-                RETRY
-            }
+            next = unsealed.scope(compete(&node, &unsealed, pause)) => next,
         };
     }
+}
+
+/// Makes one attempt to become active after a pause. Returns the pause before the next attempt.
+async fn compete(node: &Node, unsealed: &Arc<Unsealed>, pause: Duration) -> Duration {
+    node.pause_competing(pause).await;
+    let Err(error) = node.try_to_lead(unsealed).await else { return Duration::ZERO };
+
+    // One line is enough while the storage cannot be reached.
+    if pause != RETRY {
+        let error = error.with_cause();
+        tracing::warn!(error, "this node cannot become active, retrying every second");
+    }
+    RETRY
 }
 
 /// Logs why an active node has lost the HA lock. The lock of a clustered storage is its leadership.

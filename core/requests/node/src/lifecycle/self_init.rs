@@ -16,7 +16,8 @@ use std::{
 
 use activation::{
     active::Active,
-    errors::{barrier_error, seal_error},
+    errors::{barrier_error, lock_error, seal_error},
+    storage_calls::STORAGE_TIMEOUT,
 };
 use async_trait::async_trait;
 use futures_util::future::BoxFuture;
@@ -191,7 +192,10 @@ impl Node {
             }
         };
         tokio::select! {
-            lock = self.acquire_free_lock() => lock.map(Some),
+            lock = self.lock.acquire(STORAGE_TIMEOUT) => {
+                let why = "another node holds the HA lock, and may be initializing the storage";
+                lock.map_err(lock_error)?.map(Some).ok_or_else(|| Error::new(Code::Upstream, why))
+            }
             () = initialized => Ok(None),
         }
     }

@@ -17,7 +17,10 @@ use futures_util::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
 use logical::{Error, Result};
 use seal::{SealName, UnsealOutcome};
 use supervision::{
-    cluster::{join::JoinOutcome, witness},
+    cluster::{
+        join::{JoinFailure, JoinLog, JoinOutcome},
+        witness,
+    },
     facts::{
         state::{LeadershipCommand, SealedBy, State, Unsealed},
         transition::Transition,
@@ -36,6 +39,14 @@ const RETRY: Duration = Duration::from_secs(5);
 /// Maximum time that an unseal waits for the storage to apply its log, and the time between two checks.
 const APPLYING_MAX: Duration = Duration::from_secs(10);
 const APPLYING_PAUSE: Duration = Duration::from_millis(10);
+
+/// Result of an attempt to unseal without an operator.
+enum AutoUnseal {
+    /// The node is unsealed, or no further attempt can unseal it.
+    Ended,
+    /// The auto seals have no record yet. They get one when operators enter keys on any node.
+    AwaitsKeys,
+}
 
 impl Node {
     /// Adds an unseal key to the current attempt, or resets the attempt. The last required key
@@ -172,17 +183,11 @@ impl Node {
             }
             self.wait_for_data().await;
             let mut logged = String::new();
-            while let Err(error) = self.try_auto_unseal().await {
-                // The text about a damaged entry has the remedy.
-                let cause = error.source.as_ref().filter(|_| error.damaged_key().is_none());
-                let cause = cause.map_or(error.to_string(), ToString::to_string);
-                // One line is enough as long as the reason is the same.
-                if cause != logged {
-                    // Rejected credentials may get no further attempt.
-                    let outlook =
-                        if is_rejection(&error) { "" } else { ", retrying until it succeeds" };
-                    tracing::warn!("auto unseal failed{outlook}: {cause}");
-                    logged = cause;
+            loop {
+                match self.try_auto_unseal().await {
+                    Ok(AutoUnseal::Ended) => break,
+                    Ok(AutoUnseal::AwaitsKeys) => self.log_wait_for_keys(),
+                    Err(error) => log_failed_unseal(&error, &mut logged),
                 }
                 self.wait_for_seals().await;
             }
@@ -193,7 +198,7 @@ impl Node {
     /// Waits until the storage is initialized and this node can read it. Meanwhile, the node tries
     /// to join a cluster. A single server does not wait, and neither does a removed node.
     async fn wait_for_data(&self) {
-        let mut logged = String::new();
+        let mut log = JoinLog::default();
         loop {
             if let Err(error) = self.find_initialization().await {
                 tracing::warn!(%error, "cannot read whether the storage is initialized, retrying");
@@ -201,13 +206,13 @@ impl Node {
             if !self.has_ha() || self.facts.has_data() || self.facts.is_removed() {
                 return;
             }
-            self.joining.pause_after(self.try_to_join().await, &mut logged).await;
+            self.joining.pause_after(self.try_to_join().await, &mut log).await;
         }
     }
 
     /// Tries to join each known cluster once, unless this node is being initialized. Only an unsealed
     /// node joins the cluster of an HA lock.
-    pub(crate) async fn try_to_join(&self) -> Result<Option<JoinOutcome>> {
+    pub(crate) async fn try_to_join(&self) -> Result<Option<JoinOutcome>, JoinFailure> {
         if self.initialization.is_running() || self.facts.lock_storage().is_some() {
             return Ok(None);
         }
@@ -223,23 +228,29 @@ impl Node {
         }
     }
 
-    async fn try_auto_unseal(&self) -> Result<()> {
+    async fn try_auto_unseal(&self) -> Result<AutoUnseal> {
         let is_sealed = || matches!(&**self.facts.state.load(), State::Sealed(SealedBy::Start));
         if !is_sealed() || self.is_witness() {
-            return Ok(());
+            return Ok(AutoUnseal::Ended);
         }
         if self.facts.is_removed() {
             tracing::error!("{}", removed());
-            return Ok(());
+            return Ok(AutoUnseal::Ended);
         }
         let storage = self.facts.storage.as_ref();
         // Another node may have migrated to the seal of this node.
         self.load_seals().await?;
         let unsealed = match self.joining.combined_key() {
             Some(kek) => self.facts.protection.unseal_with(storage, kek).await,
-            None if self.facts.protection.providers().is_empty() => return Ok(()),
+            None if self.facts.protection.providers().is_empty() => {
+                self.log_wait_for_keys();
+                return Ok(AutoUnseal::Ended);
+            }
             None => self.facts.protection.auto_unseal(storage).await,
         };
+        if matches!(unsealed, Err(seal::Error::Migration(_) | seal::Error::NotAuto)) {
+            return Ok(AutoUnseal::AwaitsKeys);
+        }
         let unsealed = unsealed.map_err(|error| match &error {
             seal::Error::Seal(cause) if cause.kind == plugin_api::ErrorKind::Unauthenticated => {
                 Error { source: Some(Box::new(error.clone())), ..seal_error(error) }
@@ -249,9 +260,35 @@ impl Node {
         // Operators can enter unseal keys while a KMS does not answer.
         let transition = self.transition.lock().await;
         if is_sealed() {
-            self.activate_unsealed(&transition, unsealed, false).await
+            self.activate_unsealed(&transition, unsealed, false).await?;
+        }
+        Ok(AutoUnseal::Ended)
+    }
+
+    /// Logs that the node is sealed until operators enter keys, once for each time that it is sealed.
+    pub(crate) fn log_wait_for_keys(&self) {
+        let state = self.facts.state.load_full();
+        let current = Arc::downgrade(&state);
+        let previous = std::mem::replace(&mut *self.logged_wait.lock(), current.clone());
+        if !matches!(*state, State::Sealed(_)) || previous.ptr_eq(&current) {
+            return;
+        }
+
+        let protection = &self.facts.protection;
+        if protection.is_migrating() {
+            tracing::info!(
+                "the node waits for the keys of the previous seal, because the configuration has a \
+                 new seal; enter them with \"strongroom operator unseal -migrate\""
+            );
+        } else if protection.is_auto() {
+            tracing::info!(
+                "the node waits for recovery keys; enter them with \"strongroom operator unseal\", \
+                 or restart the server"
+            );
         } else {
-            Ok(())
+            tracing::info!(
+                "the node waits for unseal keys; enter them with \"strongroom operator unseal\""
+            );
         }
     }
 
@@ -271,8 +308,9 @@ impl Node {
                 transaction.write_plain(check, write);
                 let stored =
                     tokio::time::timeout(COUNTER_TIMEOUT, active.commit(transaction)).await;
+                // This is normal if all nodes of a clustered storage stop at the same time.
                 if !matches!(stored, Ok(Ok(()))) {
-                    tracing::warn!(
+                    tracing::info!(
                         "cannot store how often the encryption key was used; automatic key \
                          rotation uses an estimate after the next unseal"
                     );
@@ -339,6 +377,21 @@ impl Node {
             tokio::spawn(async move { node.auto_unseal().await });
         }
     }
+}
+
+/// Logs why an auto seal has not unsealed the node, unless this cause is `logged` already.
+fn log_failed_unseal(error: &Error, logged: &mut String) {
+    // The text about a damaged entry has the remedy.
+    let cause = error.source.as_ref().filter(|_| error.damaged_key().is_none());
+    let cause = cause.map_or(error.to_string(), ToString::to_string);
+    if cause == *logged {
+        return;
+    }
+
+    // Rejected credentials may get no further attempt.
+    let outlook = if is_rejection(error) { "" } else { ", retrying until it succeeds" };
+    tracing::warn!("auto unseal failed{outlook}: {cause}");
+    *logged = cause;
 }
 
 /// Reports whether the service of a seal has rejected its credentials.

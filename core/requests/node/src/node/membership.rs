@@ -10,6 +10,7 @@ use plugin_api::Progress;
 use supervision::cluster::{
     connections::{self, UnsealedPeriod},
     connectivity::{self, LocalConnectivity, join_targets},
+    join::JoinLog,
     leader, lock_cluster, metrics, monitor,
 };
 use sys::HaNode;
@@ -81,9 +82,9 @@ impl Node {
             tracing::warn!("{}", lock_cluster::NOT_JOINED);
         }
 
-        let mut logged = String::new();
+        let mut log = JoinLog::default();
         while lock_cluster::is_outside(&self.facts) {
-            self.joining.pause_after(self.joining.try_to_join().await, &mut logged).await;
+            self.joining.pause_after(self.joining.try_to_join().await, &mut log).await;
         }
     }
 

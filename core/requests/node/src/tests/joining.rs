@@ -225,7 +225,7 @@ async fn nodes_without_a_valid_proof_are_refused() {
     assert_eq!(refused.public, "invalid answer given");
     setup.contact.has_relay.store(true, SeqCst);
     let node = setup.node("b").await;
-    let refused = node.try_to_join().await.unwrap_err();
+    let refused = node.try_to_join().await.unwrap_err().error;
     assert!(refused.public.contains("invalid answer given"), "{refused}");
     assert_eq!(setup.cluster.member_ids(), ["a"]);
     setup.contact.has_relay.store(false, SeqCst);
@@ -287,7 +287,7 @@ async fn the_checksums_of_a_snapshot_are_no_challenge() {
     let wrapped = first.facts.protection.wrap(None, &Secret::new(checksums.clone())).await.unwrap();
     *setup.contact.forged.lock() = Some((wrapped, checksums));
     let node = setup.node("b").await;
-    let refused = node.try_to_join().await.unwrap_err();
+    let refused = node.try_to_join().await.unwrap_err().error;
     assert!(refused.public.contains("does not prove"), "{refused}");
     assert_eq!(node.health_state(), HealthState::Uninitialized);
 }
@@ -297,7 +297,7 @@ async fn a_node_with_an_auto_seal_refuses_a_shamir_cluster() {
     let attacker = Setup::default();
     attacker.first_node().await;
     let node = Setup { has_auto_seal: true, ..attacker }.node("b").await;
-    let refused = node.try_to_join().await.unwrap_err();
+    let refused = node.try_to_join().await.unwrap_err().error;
     assert!(refused.public.contains("the seal \"shamir\""), "{refused}");
     assert_eq!(node.health_state(), HealthState::Uninitialized);
 }

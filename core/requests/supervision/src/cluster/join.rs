@@ -14,6 +14,8 @@
 //! After a failure, the node starts again from the beginning. `admission` contains the side of the
 //! active node, and `proof` the proofs of both sides.
 
+mod failure;
+
 use std::{
     sync::Arc,
     time::{Duration, Instant},
@@ -33,6 +35,7 @@ use plugin_api::{Candidate, Membership, NodeIdentity, Secret};
 use serde_json::{Value, json};
 use tokio::{sync::Notify, time::timeout};
 
+pub use self::failure::{JoinFailure, JoinLog};
 use crate::{
     cluster::witness,
     facts::{
@@ -108,18 +111,17 @@ impl Joining {
         matches!(&*self.facts.join_key.lock(), Some(JoinKey::Missing(_)))
     }
 
-    /// Logs the failure of an attempt unless it is `logged` already, and waits until the next one is due.
-    pub async fn pause_after(&self, attempt: Result<Option<JoinOutcome>>, logged: &mut String) {
+    /// Logs the failure of an attempt, and waits until the next one is due.
+    pub async fn pause_after(
+        &self,
+        attempt: Result<Option<JoinOutcome>, JoinFailure>,
+        log: &mut JoinLog,
+    ) {
         let pause = match attempt {
             Ok(Some(JoinOutcome::Accepted)) => DATA_PERIOD,
             Ok(Some(JoinOutcome::NeedsKeys) | None) => RETRY,
-            Err(error) => {
-                // One line is enough as long as the reason is the same.
-                if error.public != *logged {
-                    let pause = RETRY.as_secs();
-                    tracing::warn!("cannot join a cluster, retrying every {pause} s: {error}");
-                    *logged = error.public.into_owned();
-                }
+            Err(failure) => {
+                log.add(failure);
                 RETRY
             }
         };
@@ -129,7 +131,7 @@ impl Joining {
 
     /// Tries to join each known cluster once, until one accepts this node. Returns `None` if there
     /// is nothing to try.
-    pub async fn try_to_join(&self) -> Result<Option<JoinOutcome>> {
+    pub async fn try_to_join(&self) -> Result<Option<JoinOutcome>, JoinFailure> {
         let mut failures = match self.join_configured().await {
             Ok(joined) => return Ok(Some(joined)),
             Err(failures) => failures,
@@ -139,13 +141,10 @@ impl Joining {
         if let Some(target) = requested {
             match self.join_cluster(&target).await {
                 Ok(joined) => return Ok(Some(joined)),
-                Err(error) => failures.push(error.to_string()),
+                Err(failure) => failures.push(failure),
             }
         }
-        match failures.is_empty() {
-            true => Ok(None),
-            false => Err(Error::new(Code::Upstream, failures.join("; "))),
-        }
+        JoinFailure::combine(&failures).map_or(Ok(None), Err)
     }
 
     /// Joins the cluster that a client describes, unless a configured cluster accepts this node.
@@ -163,7 +162,7 @@ impl Joining {
             self.wake.notify_one();
             return Ok(JoinResult::Joined);
         }
-        let result = match self.join_cluster(&target).await {
+        let result = match self.join_cluster(&target).await.map_err(|failure| failure.error) {
             Ok(_) => JoinResult::Joined,
             Err(error) if request.retry => JoinResult::Retrying(error.to_string()),
             Err(error) if error.code == REFUSED => {
@@ -199,27 +198,28 @@ impl Joining {
     }
 
     /// Tries the targets of the configuration until a leader accepts or refuses this node.
-    async fn join_configured(&self) -> std::result::Result<JoinOutcome, Vec<String>> {
+    async fn join_configured(&self) -> Result<JoinOutcome, Vec<JoinFailure>> {
         let mut failures = Vec::new();
         for target in &self.facts.settings.join.targets {
             match self.join_cluster(target).await {
                 Ok(joined) => return Ok(joined),
-                Err(error) if error.code == REFUSED => return Err(vec![error.to_string()]),
-                Err(error) => failures.push(error.to_string()),
+                Err(failure) if failure.error.code == REFUSED => return Err(vec![failure]),
+                Err(failure) => failures.push(failure),
             }
         }
         Err(failures)
     }
 
     /// Asks the nodes of a cluster to accept this node, until one of them responds as expected.
-    async fn join_cluster(&self, target: &JoinTarget) -> Result<JoinOutcome> {
+    async fn join_cluster(&self, target: &JoinTarget) -> Result<JoinOutcome, JoinFailure> {
         let mut accepted = self.accepted.lock().await;
         let is_member = self.facts.clustered()?.membership() != Membership::None;
         if is_member && !self.facts.is_initialized() {
-            return Err(Error::invalid(
+            let error = Error::invalid(
                 "an interrupted initialization has created a cluster on this node; initialize it \
                  again, or stop it and delete the folder of its storage to join another cluster",
-            ));
+            );
+            return Err(error.into());
         }
         if is_member || accepted.is_some_and(|at| at.elapsed() < DATA_TIMEOUT) {
             return Ok(JoinOutcome::Accepted);
@@ -231,14 +231,14 @@ impl Joining {
                     *accepted = (joined == JoinOutcome::Accepted).then(Instant::now);
                     return Ok(joined);
                 }
-                Err(error) if error.code == REFUSED => return Err(error),
-                Err(error) => failures.push(error.to_string()),
+                Err(error) if error.code == REFUSED => return Err(error.into()),
+                Err(error) => failures.push(JoinFailure::of_node(error)),
             }
         }
-        if failures.is_empty() {
-            failures.push("found no node to join; check the address of the cluster".to_owned());
-        }
-        Err(Error::new(Code::Upstream, failures.join("; ")))
+        Err(JoinFailure::combine(&failures).unwrap_or_else(|| {
+            Error::new(Code::Upstream, "found no node to join; check the address of the cluster")
+                .into()
+        }))
     }
 
     async fn join_through(&self, target: &JoinTarget, address: &str) -> Result<JoinOutcome> {
@@ -257,7 +257,8 @@ impl Joining {
             if !is_known {
                 tracing::info!(
                     node = address,
-                    "found the cluster; enter the unseal keys to join it"
+                    "found the cluster, and the node waits for unseal keys to join it; enter them \
+                     with \"strongroom operator unseal\""
                 );
             }
             return Ok(JoinOutcome::NeedsKeys);

@@ -2,7 +2,11 @@
 
 use std::sync::{Arc, OnceLock};
 
-use activation::{active::Active, background::workers::Workers, status::Cluster};
+use activation::{
+    active::Active,
+    background::{interruption, workers::Workers},
+    status::Cluster,
+};
 use barrier::Barrier;
 use crypto::Secret;
 use ha::HeldLock;
@@ -89,8 +93,7 @@ impl Activation {
     /// Stops the background workers, and starts to close the backends of all mounts. Never blocks.
     pub fn stop(&self) {
         self.workers.stop();
-        self.active.gate.stop_stream();
-        self.active.namespaces.close();
+        self.active.stop();
     }
 }
 
@@ -184,6 +187,12 @@ impl Unsealed {
     /// the command.
     pub async fn wait_for_end(&self) -> LeadershipCommand {
         self.wait_for(|command| command != LeadershipCommand::Lead).await
+    }
+
+    /// Runs work that needs the keys. Its failures after the node is sealed are not logged.
+    pub fn scope<F: Future>(&self, work: F) -> impl Future<Output = F::Output> + use<F> {
+        let barrier = self.barrier.clone();
+        interruption::scope(move || barrier.key_info().is_err(), work)
     }
 
     /// Waits until the node is sealed.

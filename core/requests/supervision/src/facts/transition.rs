@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use activation::background::interruption;
 use arc_swap::{ArcSwap, Guard};
 use tokio::sync::{Mutex, MutexGuard};
 
@@ -57,6 +58,8 @@ impl Transitions {
         next: &Arc<State>,
         is_expected: impl Fn(&State) -> bool,
     ) -> Option<Arc<State>> {
+        interruption::exempt();
+
         loop {
             let state = self.facts.state.load_full();
             if !is_expected(&state) {

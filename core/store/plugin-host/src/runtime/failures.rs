@@ -6,7 +6,7 @@
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use plugin_api::Error;
+use plugin_api::{Error, ErrorKind};
 
 use crate::{ProviderKind, runtime::seal::logins::is_stop};
 
@@ -19,6 +19,8 @@ const MESSAGE_CHARS_MAX: usize = 500;
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Access {
     Reads,
+    /// Decrypts a blob, which may belong to another seal. This changes no data.
+    Unwraps,
     Writes,
 }
 
@@ -45,8 +47,7 @@ impl FailureLog {
     /// The line contains neither keys nor values. Providers must not put secrets into the message
     /// of a [`plugin_api::Error`].
     pub(super) fn add(&self, kind: ProviderKind, provider: &str, operation: &str, error: &Error) {
-        // `Rejections::stop` has already logged that the server makes no further calls.
-        if is_stop(error) {
+        if self.is_expected(error) {
             return;
         }
 
@@ -63,10 +64,23 @@ impl FailureLog {
         );
     }
 
+    /// Reports whether an error is no sign of a fault, or has its own line in the log.
+    fn is_expected(&self, error: &Error) -> bool {
+        match error.kind {
+            // `Rejections::stop` has already logged that the server makes no further calls.
+            _ if is_stop(error) => true,
+            // The server has closed the provider, or has cancelled the call.
+            ErrorKind::Cancelled => true,
+            ErrorKind::Unauthenticated => false,
+            // Seals try the blobs of other seals. Only the caller knows whether a refusal is a fault.
+            _ => self.access == Access::Unwraps && !error.retryable,
+        }
+    }
+
     /// Marks the error of an abandoned write as possibly applied.
     pub(super) fn mark_abandoned(&self, error: Error) -> Error {
         match self.access {
-            Access::Reads => error,
+            Access::Reads | Access::Unwraps => error,
             Access::Writes => error.maybe_applied(),
         }
     }
@@ -77,7 +91,7 @@ impl FailureLog {
                 "it is unknown whether the write took effect; the server reads its state again"
             }
             Access::Writes => "nothing was written",
-            Access::Reads => "the request fails unless a retry succeeds",
+            Access::Reads | Access::Unwraps => "the request fails unless a retry succeeds",
         }
     }
 }

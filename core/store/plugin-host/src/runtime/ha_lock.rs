@@ -57,7 +57,7 @@ impl HaLock for ReloadableHaLock {
         ttl: Duration,
     ) -> Result<Option<Duration>> {
         let current = self.current()?;
-        let timer = self.acquire.start_waiting();
+        let timer = self.acquire.start_waiting(op);
         timer.end(current.acquire(op, key, owner, ttl).await)
     }
 
@@ -69,13 +69,13 @@ impl HaLock for ReloadableHaLock {
         ttl: Duration,
     ) -> Result<Option<Duration>> {
         let current = self.current()?;
-        let timer = self.renew.start();
+        let timer = self.renew.start(op);
         timer.end(current.renew(op, key, owner, ttl).await)
     }
 
     async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()> {
         let current = self.current()?;
-        let timer = self.release.start();
+        let timer = self.release.start(op);
         timer.end(current.release(op, key, owner).await)
     }
 

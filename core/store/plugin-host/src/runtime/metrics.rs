@@ -11,7 +11,7 @@ use std::{
 use hdrhistogram::Histogram;
 use jiff::Timestamp;
 use parking_lot::Mutex;
-use plugin_api::{Error, ErrorKind, Result};
+use plugin_api::{Error, ErrorKind, Op, Result};
 
 use crate::{
     ProviderKind,
@@ -46,10 +46,11 @@ pub(super) struct OperationMetrics {
 }
 
 /// Timer for one call to a provider. If the timer is dropped before `end`, the call counts as a
-/// timeout.
+/// timeout, but is logged only if its deadline has passed.
 pub(super) struct CallTimer<'o> {
     operation: &'o OperationMetrics,
     start: Instant,
+    op: Op,
     /// Whether dropping the timer records the provider call as failed.
     expects_result: bool,
 }
@@ -149,13 +150,13 @@ impl ProviderMetrics {
 
 impl OperationMetrics {
     /// Starts to measure a provider call.
-    pub(super) fn start(&self) -> CallTimer<'_> {
-        CallTimer { operation: self, start: Instant::now(), expects_result: true }
+    pub(super) fn start(&self, op: Op) -> CallTimer<'_> {
+        CallTimer { operation: self, start: Instant::now(), op, expects_result: true }
     }
 
     /// Starts to measure a call that waits for an event. It is no failure if the caller cancels it.
-    pub(super) fn start_waiting(&self) -> CallTimer<'_> {
-        CallTimer { operation: self, start: Instant::now(), expects_result: false }
+    pub(super) fn start_waiting(&self, op: Op) -> CallTimer<'_> {
+        CallTimer { operation: self, start: Instant::now(), op, expects_result: false }
     }
 
     fn record(&self, latency: Duration, error: Option<&Error>) {
@@ -169,6 +170,11 @@ impl OperationMetrics {
         {
             self.errors.fetch_add(1, Ordering::Relaxed);
             self.provider.record_error(self.name, error);
+        }
+    }
+
+    fn log(&self, error: &Error) {
+        if is_failure(error.kind) {
             self.failures.add(self.provider.kind, &self.provider.provider, self.name, error);
         }
     }
@@ -193,7 +199,7 @@ impl CallTimer<'_> {
     pub(super) fn end<T>(mut self, result: Result<T>) -> Result<T> {
         self.expects_result = false;
         self.operation.record(self.start.elapsed(), result.as_ref().err());
-        result
+        result.inspect_err(|error| self.operation.log(error))
     }
 }
 
@@ -211,6 +217,11 @@ impl Drop for CallTimer<'_> {
         if error.maybe_applied || self.start.elapsed() > CANCELLED_READ_MAX {
             self.operation.record(self.start.elapsed(), Some(&error));
         }
+
+        // Before the deadline, the caller has cancelled the call for a reason of its own.
+        if self.op.remaining().is_zero() {
+            self.operation.log(&error);
+        }
     }
 }
 
@@ -226,15 +237,19 @@ mod tests {
 
     use super::*;
 
+    fn op() -> Op {
+        Op::within(Duration::from_secs(10))
+    }
+
     #[test]
     fn a_call_appears_once_in_the_metrics() {
         let recorder = PrometheusBuilder::new().build_recorder();
         metrics::with_local_recorder(&recorder, || {
             let get =
                 ProviderMetrics::new(ProviderKind::Storage, "file").operation("get", Access::Reads);
-            get.start().end(Ok(())).unwrap();
+            get.start(op()).end(Ok(())).unwrap();
             let lost = Error::new(ErrorKind::Unavailable, "no connection");
-            get.start().end::<()>(Err(lost)).unwrap_err();
+            get.start(op()).end::<()>(Err(lost)).unwrap_err();
         });
         let text = recorder.handle().render();
         let counts: Vec<_> = text.lines().filter(|line| line.contains("_count")).collect();
@@ -246,9 +261,9 @@ mod tests {
     fn a_cancelled_wait_is_no_failure() {
         let provider = ProviderMetrics::new(ProviderKind::Storage, "tested");
         let operation = provider.operation("lock-acquire", Access::Writes);
-        drop(operation.start_waiting());
+        drop(operation.start_waiting(op()));
         assert!(provider.last_error().is_none());
-        drop(operation.start());
+        drop(operation.start(op()));
         assert!(provider.last_error().is_some());
     }
 

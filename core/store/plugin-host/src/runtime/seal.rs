@@ -32,7 +32,7 @@ impl MeasuredSeal {
             seal,
             status: metrics.operation("status", Access::Reads),
             wrap: metrics.operation("wrap", Access::Reads),
-            unwrap: metrics.operation("unwrap", Access::Reads),
+            unwrap: metrics.operation("unwrap", Access::Unwraps),
             random: metrics.operation("random", Access::Reads),
         }
     }
@@ -41,22 +41,22 @@ impl MeasuredSeal {
 #[async_trait]
 impl Seal for MeasuredSeal {
     async fn status(&self, op: Op) -> Result<SealStatus> {
-        let timer = self.status.start();
+        let timer = self.status.start(op);
         timer.end(self.seal.status(op).await)
     }
 
     async fn wrap(&self, op: Op, plaintext: &Secret<Vec<u8>>, aad: &[u8]) -> Result<Blob> {
-        let timer = self.wrap.start();
+        let timer = self.wrap.start(op);
         timer.end(self.seal.wrap(op, plaintext, aad).await)
     }
 
     async fn unwrap(&self, op: Op, blob: &Blob, aad: &[u8]) -> Result<Secret<Vec<u8>>> {
-        let timer = self.unwrap.start();
+        let timer = self.unwrap.start(op);
         timer.end(self.seal.unwrap(op, blob, aad).await)
     }
 
     async fn random(&self, op: Op, length: usize) -> Result<Secret<Vec<u8>>> {
-        let timer = self.random.start();
+        let timer = self.random.start(op);
         timer.end(self.seal.random(op, length).await)
     }
 }

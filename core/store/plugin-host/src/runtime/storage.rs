@@ -77,7 +77,7 @@ impl Storage for ReloadableStorage {
 
     async fn get(&self, op: Op, key: &str) -> Result<Option<Entry>> {
         let current = self.slot.current(op).await?;
-        let timer = self.get.start();
+        let timer = self.get.start(op);
         let found = timer.end(current.plugin.get(op, key).await)?;
 
         if self.permanent.is_none()
@@ -91,16 +91,16 @@ impl Storage for ReloadableStorage {
     async fn list(&self, op: Op, prefix: &str, after: &str, limit: usize) -> Result<Page> {
         let current = self.slot.current(op).await?;
         let is_whole = after.is_empty() && limit == 0;
-        let timer = if is_whole { self.list.start() } else { self.list_page.start() };
+        let timer = if is_whole { self.list.start(op) } else { self.list_page.start(op) };
         timer.end(current.plugin.list(op, prefix, after, limit).await)
     }
 
     async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {
         let current = self.slot.current(op).await?;
         let timer = match writes {
-            [Write::Put(..)] => self.put.start(),
-            [Write::Delete(_)] => self.delete.start(),
-            _ => self.apply.start(),
+            [Write::Put(..)] => self.put.start(op),
+            [Write::Delete(_)] => self.delete.start(op),
+            _ => self.apply.start(op),
         };
         let applied = timer.end(current.plugin.apply(op, checks, writes).await);
 
@@ -112,13 +112,13 @@ impl Storage for ReloadableStorage {
 
     async fn changes(&self, op: Op, cursor: Option<&str>, wait: Duration) -> Result<Changes> {
         let current = self.slot.current(op).await?;
-        let timer = self.changes.start();
+        let timer = self.changes.start(op);
         timer.end(current.plugin.changes(op, cursor, wait).await)
     }
 
     async fn health(&self, op: Op) -> Result<()> {
         let current = self.slot.current(op).await?;
-        let timer = self.health.start();
+        let timer = self.health.start(op);
         timer.end(current.plugin.health(op).await)
     }
 

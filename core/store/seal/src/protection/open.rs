@@ -9,7 +9,7 @@ use tokio::time::timeout;
 
 use super::Protection;
 use crate::{
-    AutoSeal, Error, Result, UnsealedKeys,
+    AutoSeal, Error, Result, SealName, UnsealedKeys,
     auto::WithDataKey,
     records::{ROOT_KEY, Record, Records},
     stored,
@@ -18,6 +18,15 @@ use crate::{
 /// Time after which a slow seal no longer delays the others. An unseal then tries the next seal,
 /// and [`Protection::wrap`] returns the copies that it has.
 pub(super) const SLOW_SEAL_WAIT: Duration = Duration::from_secs(2);
+
+/// A seal, and the record that it tries to unwrap.
+struct Attempt<'a> {
+    name: &'a SealName,
+    provider: &'a AutoSeal,
+    record: &'a Record,
+    /// Whether the record is known to belong to the seal.
+    is_own: bool,
+}
 
 impl Protection {
     /// Decrypts the root key with the first auto-unseal provider that works.
@@ -54,17 +63,25 @@ impl Protection {
             // The main record may belong to any seal of its type if the stanzas have new names.
             let main = Some(&records.main).filter(|main| main.config.kind == seal.kind());
             let provider = seal.provider.as_ref()?;
-            let record = seals.record(records, seal).or(main)?;
-            Some((&seal.name, provider, record))
+            let own = seals.record(records, seal);
+            Some(Attempt {
+                name: &seal.name,
+                provider,
+                record: own.or(main)?,
+                is_own: own.is_some(),
+            })
         });
 
         let mut running = FuturesUnordered::new();
         let mut first_error = None;
         loop {
             match waiting.next() {
-                Some((name, provider, record)) => running.push(async move {
+                Some(Attempt { name, provider, record, is_own }) => running.push(async move {
                     let opened = open_record(records, provider, record).await;
-                    report(provider, opened.as_ref().err());
+                    // A seal that refuses the record of another seal still works.
+                    if is_own || opened.is_ok() {
+                        report(provider, opened.as_ref().err());
+                    }
                     (name, opened)
                 }),
                 None if running.is_empty() => break,

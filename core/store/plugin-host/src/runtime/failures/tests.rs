@@ -11,7 +11,7 @@ use plugin_api::{
     Capabilities, Check, Entry, Error, ErrorKind, Op, Page, Result, Storage, Version,
 };
 
-use super::{INTERVAL, State};
+use super::{Access, FailureLog, INTERVAL, State};
 use crate::{
     ProviderKind,
     runtime::{metrics::ProviderMetrics, storage::ReloadableStorage},
@@ -58,24 +58,56 @@ impl Write for LogWriter {
     }
 }
 
-/// Makes 100 storage writes that fail with `error` and 100 successful reads, and returns the log
-/// output.
-async fn logged(error: Error) -> String {
+/// Runs work, and returns its log output.
+async fn log_of(work: impl Future<Output = ()>) -> String {
     let (sender, lines) = mpsc::channel();
     let subscriber = tracing_subscriber::fmt()
         .with_ansi(false)
         .with_writer(move || LogWriter(sender.clone()))
         .finish();
     let guard = tracing::subscriber::set_default(subscriber);
-    let metrics = ProviderMetrics::new(ProviderKind::Storage, "mystore");
-    let storage = ReloadableStorage::new(Arc::new(FullDisk(error)), None, true, &metrics);
-    let op = || Op::within(Duration::from_secs(10));
-    for _ in 0..100 {
-        storage.put(op(), "a/key", "the-value".into()).await.unwrap_err();
-        storage.get(op(), "a/key").await.unwrap();
-    }
+    work.await;
     drop(guard);
     lines.try_iter().map(|line| String::from_utf8(line).unwrap()).collect()
+}
+
+/// Makes 100 storage writes that fail with `error` and 100 successful reads, and returns the log
+/// output.
+async fn logged(error: Error) -> String {
+    log_of(async {
+        let metrics = ProviderMetrics::new(ProviderKind::Storage, "mystore");
+        let storage = ReloadableStorage::new(Arc::new(FullDisk(error)), None, true, &metrics);
+        let op = || Op::within(Duration::from_secs(10));
+        for _ in 0..100 {
+            storage.put(op(), "a/key", "the-value".into()).await.unwrap_err();
+            storage.get(op(), "a/key").await.unwrap();
+        }
+    })
+    .await
+}
+
+#[tokio::test]
+async fn a_cancelled_call_is_logged_only_after_its_deadline() {
+    let put =
+        ProviderMetrics::new(ProviderKind::Storage, "mystore").operation("put", Access::Writes);
+    let cancel = async |limit| drop(put.start(Op::within(limit)));
+
+    assert_eq!(log_of(cancel(Duration::from_secs(60))).await, "");
+    assert_eq!(logged(Error::new(ErrorKind::Cancelled, "the storage is closed")).await, "");
+    assert!(log_of(cancel(Duration::ZERO)).await.contains("error=Timeout"));
+}
+
+#[tokio::test]
+async fn a_refused_blob_is_not_logged_but_an_outage_of_the_seal_is() {
+    let fail = async |kind| {
+        let error = Error::new(kind, "cannot decrypt");
+        FailureLog::new(Access::Unwraps).add(ProviderKind::Seal, "myseal", "unwrap", &error);
+    };
+
+    assert_eq!(log_of(fail(ErrorKind::PermissionDenied)).await, "");
+    for kind in [ErrorKind::Unavailable, ErrorKind::Unauthenticated] {
+        assert!(log_of(fail(kind)).await.contains("a call of the seal failed"), "{kind:?}");
+    }
 }
 
 #[tokio::test]

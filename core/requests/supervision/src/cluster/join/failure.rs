@@ -1,0 +1,89 @@
+//! Failed attempts to join a cluster, and their lines in the log.
+
+use std::time::{Duration, Instant};
+
+use logical::{Code, Error};
+
+use super::RETRY;
+
+/// Time for which a node that does not listen may still be starting.
+const START_TIME: Duration = Duration::from_secs(60);
+
+/// A failed attempt to join a cluster.
+#[derive(Debug)]
+pub struct JoinFailure {
+    /// The error for the log, or for the client that has requested the attempt.
+    pub error: Error,
+    obstacle: Obstacle,
+}
+
+/// The reason for a failed attempt, from the most to the least expected.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+enum Obstacle {
+    /// The nodes respond, but are uninitialized or sealed, or have no active node yet.
+    NoCluster,
+    /// No node listens at an address.
+    Absent,
+    Other,
+}
+
+/// The log of the attempts of one node. One line is enough as long as the reason is the same.
+pub struct JoinLog {
+    started: Instant,
+    has_logged_wait: bool,
+    last_warning: String,
+}
+
+impl JoinFailure {
+    /// Classifies the error of an attempt through one node.
+    pub(super) fn of_node(error: Error) -> Self {
+        let obstacle = match error.code {
+            Code::Sealed => Obstacle::NoCluster,
+            Code::NotFound => Obstacle::Absent,
+            _ => Obstacle::Other,
+        };
+        Self { error, obstacle }
+    }
+
+    /// Combines the failures of several attempts. Returns `None` if there is none.
+    pub(super) fn combine(failures: &[Self]) -> Option<Self> {
+        let obstacle = failures.iter().map(|failure| failure.obstacle).max()?;
+        let texts: Vec<String> = failures.iter().map(|failure| failure.error.to_string()).collect();
+        Some(Self { error: Error::new(Code::Upstream, texts.join("; ")), obstacle })
+    }
+}
+
+impl From<Error> for JoinFailure {
+    fn from(error: Error) -> Self {
+        Self { error, obstacle: Obstacle::Other }
+    }
+}
+
+impl Default for JoinLog {
+    fn default() -> Self {
+        Self { started: Instant::now(), has_logged_wait: false, last_warning: String::new() }
+    }
+}
+
+impl JoinLog {
+    pub(super) fn add(&mut self, JoinFailure { error, obstacle }: JoinFailure) {
+        let is_expected = match obstacle {
+            Obstacle::NoCluster => true,
+            Obstacle::Absent => self.started.elapsed() < START_TIME,
+            Obstacle::Other => false,
+        };
+
+        if is_expected && !self.has_logged_wait {
+            tracing::info!(
+                answers = %error,
+                "this node waits for a cluster to join; initialize one node, or unseal the nodes of \
+                 the existing cluster"
+            );
+            self.has_logged_wait = true;
+        } else if !is_expected && error.public != self.last_warning {
+            let pause = RETRY.as_secs();
+            tracing::warn!("cannot join a cluster, retrying every {pause} s: {error}");
+            self.last_warning = error.public.into_owned();
+        }
+    }
+}
