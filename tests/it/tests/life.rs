@@ -10,6 +10,7 @@ mod record_locks;
 mod reload;
 mod restart;
 mod seals;
+mod stanza_comparison;
 mod storage_reload;
 
 use client::{Client, InitResult, Reply};

@@ -100,6 +100,9 @@ impl Reload<'_> {
             tracing::warn!("{warning}");
         }
         changes_that_need_a_restart(self.started_with, config).into_iter().for_each(needs_restart);
+        if self.started_with.ha_storage.is_some() && config.ha_storage.is_none() {
+            keeps_backend("ha_storage", "the stanza is missing");
+        }
 
         let devices = config.audit.iter().map(setup::declared_device).collect();
         let audit = self.node.configure_audit(devices).await;
@@ -125,6 +128,15 @@ impl Reload<'_> {
 
 fn needs_restart(key: &str) {
     tracing::warn!("reload cannot change {key}; restart the server to apply the change");
+}
+
+/// Logs a change that may lead to other data or another HA lock. A restart of one node would then
+/// split the cluster.
+fn keeps_backend(key: &str, why: &str) {
+    tracing::warn!(
+        "reload keeps the previous {key} settings: {why}; correct the stanza, or stop all nodes \
+         before any of them uses it"
+    );
 }
 
 /// Returns the keys whose values differ between two configurations, and which a reload ignores.
@@ -157,12 +169,11 @@ fn changes_that_need_a_restart(old: &Config, new: &Config) -> Vec<&'static str> 
         user_lockout,
         witness
     );
-    let lock = (old.ha_storage.is_some() && new.ha_storage.is_none()).then_some("ha_storage");
     let registration_of = |config: &Config| {
         (config.pod_registration.clone(), config.consul_registration.as_ref().map(Stanza::flat))
     };
     let pod = (registration_of(old) != registration_of(new)).then_some("service_registration");
-    keys.into_iter().chain([lock, pod]).flatten().collect()
+    keys.into_iter().chain([pod]).flatten().collect()
 }
 
 /// Loads the configuration from the files that the options name.

@@ -65,6 +65,8 @@ pub use crate::{
     quiet::{is_quiet, quietly},
     redaction::Redaction,
     report::ReportSummary,
-    runtime::{Change, OpenedStorage, ProviderInUse, Runtime, StagedProviders, StagedSeal},
+    runtime::{
+        Change, OpenedStorage, ProviderInUse, Refusal, Runtime, StagedProviders, StagedSeal,
+    },
     spec::{GrantTls, LoadedPlugin, Loader, PluginLimits, PluginSpec, SandboxGrant, TcpTls},
 };

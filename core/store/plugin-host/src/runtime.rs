@@ -2,7 +2,7 @@
 //!
 //! Each stanza has its own instance, and the rules are the same for bundled providers and plugins.
 //!
-//! - `source.rs`: the code and settings of a stanza. `reload.rs`: applies their changes.
+//! - `source.rs`: the code and settings of a stanza. `reload.rs`: checks and applies their changes.
 //! - `storage.rs`, `ha_lock.rs`, `seal.rs`: implement the contracts by calls of the open instance.
 //! - `slot.rs`: replaces a storage while calls are running. `seen.rs`: identifies a broken one's data.
 //! - `metrics.rs`: statistics about calls. `failures.rs`: log lines about failed calls.
@@ -36,7 +36,7 @@ mod source;
 mod status;
 mod storage;
 
-pub use crate::runtime::reload::{Change, StagedProviders, StagedSeal};
+pub use crate::runtime::reload::{Change, Refusal, StagedProviders, StagedSeal};
 
 /// Time after which a seal continues to open in the background.
 const SEAL_OPEN_WAIT: Duration = Duration::from_secs(10);
@@ -99,6 +99,14 @@ struct ProviderState {
     opened_at: Timestamp,
     /// Why the last reload has not replaced the instance.
     reload_error: Option<String>,
+    refused: Option<RefusedSource>,
+}
+
+/// The source of a storage or HA lock that the last reload has tried and refused.
+#[derive(Clone)]
+struct RefusedSource {
+    source: Source,
+    why: Refusal,
 }
 
 impl OpenProvider {
@@ -110,7 +118,8 @@ impl OpenProvider {
     ) -> Arc<Self> {
         let kind = source.kind;
         let opened_at = Timestamp::now();
-        let state = ProviderState { source, generation: 1, opened_at, reload_error: None };
+        let state =
+            ProviderState { source, generation: 1, opened_at, reload_error: None, refused: None };
         Arc::new(Self { kind, name: name.to_owned(), contract, metrics, state: Mutex::new(state) })
     }
 

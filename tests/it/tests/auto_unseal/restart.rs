@@ -102,7 +102,7 @@ async fn a_changed_stanza_is_reported_without_a_reload() {
             replace(server.config(), original);
             reports(&server, &root, None).await;
             let log = server.log();
-            let lines: Vec<_> = log.lines().filter(|it| it.contains("would fail")).collect();
+            let lines: Vec<_> = log.lines().filter(|it| it.contains("a restart of")).collect();
             assert!(lines.len() == 1 && lines[0].contains(cause), "{cause}: {lines:?}");
             assert!(!server.folder().join("other").exists());
         };
@@ -261,15 +261,17 @@ async fn a_kms_plugin_does_not_try_a_new_pin() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_changed_lock_is_untested_and_diagnose_unwraps_the_stored_key() {
+async fn a_changed_lock_is_compared_and_diagnose_unwraps_the_stored_key() {
     let store = Store::start(StoreKind::Etcd).await;
     let seal = static_seal(&"07".repeat(32));
     let lock = store.stanza("ha_storage");
     let text = format!("{}{lock}{seal}", store.stanza("storage"));
     let (server, root) = start(&text, Vec::new()).await;
 
-    edit(&server, &lock, &lock.replace('}', "request_timeout = \"9s\"\n}"));
-    reports(&server, &root, Some("restart-untested")).await;
+    edit(&server, &lock, &lock.replace('}', "path = \"other/\"\n}"));
+    reports(&server, &root, Some("restart")).await;
+    edit(&server, "path = \"other/\"", "request_timeout = \"9s\"");
+    reports(&server, &root, None).await;
     server.reload().await;
     reports(&server, &root, None).await;
 

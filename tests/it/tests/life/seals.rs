@@ -185,7 +185,7 @@ async fn a_staged_storage_change_does_not_hinder_a_new_seal() {
     server.configure(&[first, stanza("second", '2', "")]);
 
     server.server.reload().await;
-    server.server.logged("reload cannot change storage; restart the server").await;
+    server.server.logged("reload keeps the previous storage settings").await;
     server.has_seals(&["first", "second"]).await;
     assert!(!server.server.folder().join("staged").exists());
 }

@@ -81,7 +81,8 @@ async fn a_reload_applies_a_new_password_and_never_switches_to_other_data() {
 
     let log = reload(&server, "\"empty\"", "\"staged\"").await;
     assert!(log.contains("does not see the data"), "{log}");
-    assert!(log.contains("reload cannot change storage; restart the server"), "{log}");
+    assert!(log.contains("reload keeps the previous storage settings"), "{log}");
+    assert!(!log.contains("restart the server"), "{log}");
 
     let replicate = "CREATE FUNCTION copy() RETURNS trigger LANGUAGE plpgsql AS \
         'BEGIN INSERT INTO staged SELECT NEW.* ON CONFLICT DO NOTHING; RETURN NEW; END'; \

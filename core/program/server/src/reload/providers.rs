@@ -16,7 +16,7 @@ use config::{Config, ProgramStanza};
 use plugin_api::Settings;
 use plugin_host::{Catalog, Change, ProviderKind, StagedProviders};
 
-use super::{Outcome, Reload, needs_restart};
+use super::{Outcome, Reload, keeps_backend, needs_restart};
 use crate::{
     error::{Error, Result},
     plugins,
@@ -103,7 +103,7 @@ impl Reload<'_> {
 
 /// Stages the HA lock, and replaces the storage backend. Fails if a new plugin file does not work.
 /// New settings that do not work may be meant for a migration, so they do not keep the seals from
-/// changing. They give `Refused` for a plugin, and a request for a restart for a bundled provider.
+/// changing. The restart check reports those that lead to other data.
 async fn replace_backends(staged: &mut StagedProviders<'_>, config: &Config) -> Result<Outcome> {
     let mut outcome = Outcome::Accepted;
     let storage = storage_stanza(staged.catalog(), config);
@@ -117,6 +117,7 @@ async fn replace_backends(staged: &mut StagedProviders<'_>, config: &Config) -> 
         match change.map_err(|error| open_error(stanza, &error))? {
             Change::None | Change::Replaced => (),
             Change::NeedsRestart => needs_restart(key),
+            Change::Kept(why) => keeps_backend(key, &why),
             Change::Refused(error) => {
                 tracing::error!(%error, stanza = key, "{PLUGIN_KEPT}");
                 outcome = Outcome::Refused;

@@ -145,10 +145,14 @@ fn request_seal_proofs(rehearsal: &Rehearsal, applied: &Config) {
 
 /// Reports the most serious finding, as a start reports only its first error.
 fn report<'f>(node: &Node, found: impl Iterator<Item = &'f Finding>) {
-    let first = found.min_by_key(|it| !matches!(it, Finding::Failure(_)));
+    let first = found.min_by_key(|it| !matches!(it, Finding::Failure(_) | Finding::Elsewhere(_)));
     let condition = first.map(|finding| match finding {
         Finding::Failure(cause) => Fault::RESTART.because(format!(
             "a restart of this node would fail: {cause}; correct this before you restart it"
+        )),
+        Finding::Elsewhere(cause) => Fault::RESTART.because(format!(
+            "a restart of this node is unsafe: {cause}; correct the stanza, or stop all nodes \
+             before any of them uses it"
         )),
         Finding::Migration => Fault::SEAL_MIGRATION.because(
             "after a restart, this node stays sealed until the key holders run \"strongroom operator \

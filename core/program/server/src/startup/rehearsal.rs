@@ -35,6 +35,8 @@ pub(super) struct Rehearsal {
 /// The reason why a step has not passed.
 pub(super) enum Finding {
     Failure(String),
+    /// A start would succeed, but with other data or another HA lock.
+    Elsewhere(String),
     /// A start would wait for the key holders to migrate the seal.
     Migration,
     /// The step would have an effect, such as running new code.
@@ -52,8 +54,8 @@ impl From<Error> for Finding {
 impl Finding {
     pub(super) fn not_applied(Stanza { location, label, .. }: &Stanza) -> Self {
         Self::Untested(format!(
-            "{location}: only a reload or a start can try the changes of \"{label}\"; send SIGHUP, \
-             or run \"strongroom operator diagnose\""
+            "{location}: this check cannot try the changes of \"{label}\"; send SIGHUP, and read \
+             the result in the log"
         ))
     }
 }

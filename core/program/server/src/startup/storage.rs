@@ -1,10 +1,12 @@
-//! Checks that a start would open the storage and the HA lock, and find the data of this node.
+//! Checks that a start would open the storage and the HA lock, and find those that this node uses.
+//!
+//! Only a stanza that is not in use is compared, because the comparison writes.
 
 use std::{os::unix::fs::MetadataExt, path::PathBuf, time::Duration};
 
 use config::{Config, Stanza};
 use plugin_api::{ErrorKind, Existing, Op, Opened, Placement, Settings, Storage};
-use plugin_host::{ProviderKind, Runtime};
+use plugin_host::{ProviderKind, Refusal, Runtime};
 
 use super::{
     files,
@@ -13,6 +15,7 @@ use super::{
 use crate::{
     Error,
     criteria::local_folder,
+    plugins,
     providers::{open_error, provider_name, storage_stanza},
     setup,
 };
@@ -44,7 +47,7 @@ impl Directories {
 impl Rehearsal {
     pub(super) async fn try_storage(&self, config: &Config, applied: &Config) -> Step {
         let stanza = &storage_stanza(&self.plugins.catalog(), config);
-        self.check_loaded(config, applied, ProviderKind::Storage, stanza)?;
+        self.check_plugin(config, applied, ProviderKind::Storage, stanza)?;
 
         // A plugin would create a directory that is gone.
         let is_gone = |it: &&PathBuf| self.directories.named.contains(it) && !it.exists();
@@ -62,10 +65,17 @@ impl Rehearsal {
 
         let Opened { storage, ha_lock, .. } =
             self.open_again(ProviderKind::Storage, stanza).await?;
+        let is_open = storage.is_some();
         if let Some(storage) = storage {
-            let compared = self.compare_data(stanza, storage.as_ref()).await;
+            let read = self.try_read(stanza, storage.as_ref()).await;
             drop(storage.close().await);
-            compared?;
+            read?;
+        }
+
+        let is_changed = !self.is_in_use(ProviderKind::Storage, stanza);
+        if is_open && is_changed {
+            let compared = self.plugins.compare_data(name(stanza), settings(stanza)).await;
+            compared.map_err(|why| refused(stanza, &why))?;
         }
 
         let has_lock = ha_lock.is_some_and(|lock| setup::uses_own_lock(config, lock.as_ref()));
@@ -74,31 +84,75 @@ impl Rehearsal {
         {
             return Err(Error::at(&stanza.location, problem).into());
         }
+
         if let Some(stanza) = &config.ha_storage {
-            self.check_loaded(config, applied, ProviderKind::HaLock, stanza)?;
-            if let Some(storage) = self.open_again(ProviderKind::HaLock, stanza).await?.storage {
-                drop(storage.close().await);
-            }
-            // A lock may open without its service, and every test of it is a write.
-            if !self.is_in_use(stanza) {
-                return Err(Finding::not_applied(stanza));
-            }
+            return self.try_ha_storage(config, applied, stanza).await;
         }
-        Ok(())
+
+        // The lock of the storage stanza must be the lock in use, also if that is from `ha_storage`.
+        let may_have_other_lock = self.started.ha_storage.is_some() || (is_open && is_changed);
+        match (self.node.has_ha() && may_have_other_lock, has_lock) {
+            (false, _) => Ok(()),
+            (true, true) => self.compare_lock(ProviderKind::Storage, stanza).await,
+            (true, false) => Err(other_lock(stanza)),
+        }
     }
 
-    fn is_in_use(&self, stanza: &Stanza) -> bool {
-        let settings = Settings::new(stanza.flat());
-        let name = provider_name(&stanza.label);
-        self.plugins.in_use().iter().any(|used| used.label == name && used.settings == settings)
+    async fn try_ha_storage(&self, config: &Config, applied: &Config, stanza: &Stanza) -> Step {
+        let kind = ProviderKind::HaLock;
+        self.check_plugin(config, applied, kind, stanza)?;
+
+        let Opened { storage, ha_lock, .. } = self.open_again(kind, stanza).await?;
+        if let Some(storage) = storage {
+            drop(storage.close().await);
+        }
+        if self.is_in_use(kind, stanza) {
+            return Ok(());
+        }
+
+        if !self.node.has_ha() {
+            return Err(Finding::not_applied(stanza));
+        }
+        // A clustered lock lives in the nodes, so no other service has it.
+        if config.raft.is_some() != self.started.raft.is_some() {
+            return Err(other_lock(stanza));
+        }
+        match ha_lock {
+            Some(_) => self.compare_lock(kind, stanza).await,
+            None => Err(Finding::not_applied(stanza)),
+        }
+    }
+
+    async fn compare_lock(&self, kind: ProviderKind, stanza: &Stanza) -> Step {
+        let compared = self.plugins.compare_lock(kind, name(stanza), settings(stanza)).await;
+        compared.map_err(|why| refused(stanza, &why))
+    }
+
+    /// Fails if a reload has found that a plugin file leads elsewhere, or if the file is not loaded.
+    fn check_plugin(
+        &self,
+        config: &Config,
+        applied: &Config,
+        kind: ProviderKind,
+        stanza: &Stanza,
+    ) -> Step {
+        let specs = plugins::specs(config)?;
+        match self.plugins.refusal_of_plugin(kind, name(stanza), &settings(stanza), &specs) {
+            Some(why @ (Refusal::OtherData(_) | Refusal::OtherLock)) => Err(refused(stanza, &why)),
+            _ => self.check_loaded(config, applied, kind, stanza),
+        }
+    }
+
+    fn is_in_use(&self, kind: ProviderKind, stanza: &Stanza) -> bool {
+        self.plugins.is_in_use(kind, name(stanza), &settings(stanza))
     }
 
     /// Opens a second instance. The result is empty if there can be only the running one.
     async fn open_again(&self, kind: ProviderKind, stanza: &Stanza) -> Result<Opened, Finding> {
         let catalog = self.plugins.catalog();
-        let name = provider_name(&stanza.label);
+        let name = name(stanza);
         let provider = catalog.find(kind, name).map_err(|error| open_error(stanza, &error))?;
-        let is_in_use = self.is_in_use(stanza);
+        let is_in_use = self.is_in_use(kind, stanza);
         let failure = |error| Error::at(&stanza.location, format!("{kind} \"{name}\": {error}"));
 
         // A plugin file cannot open without creating what is missing.
@@ -111,56 +165,91 @@ impl Rehearsal {
         // A file without a declaration counts as shared, but may repair the data when it opens.
         let may_be_exclusive =
             is_plugin && provider.declaration().settings.is_empty() && !self.node.has_ha();
-        if !can_open
-            || may_be_exclusive
-            || provider.inspect(Settings::new(stanza.flat())).map_err(failure)?.is_some()
-            || (is_in_use && provider.properties().placement != Placement::Shared)
-        {
+        if !can_open || may_be_exclusive {
             return Ok(Opened::default());
         }
 
-        match provider.open_existing(Settings::new(stanza.flat())).await {
+        // An inspection suffices, unless changed settings may select other data in a service.
+        let is_inspected = provider.inspect(settings(stanza)).map_err(failure)?.is_some();
+        let is_shared = provider.properties().placement == Placement::Shared;
+        let must_open =
+            if is_in_use { is_shared && !is_inspected } else { is_shared || !is_inspected };
+        if !must_open {
+            return Ok(Opened::default());
+        }
+
+        match provider.open_existing(settings(stanza)).await {
             Ok(Existing::Open(opened)) => Ok(opened),
-            Ok(Existing::NoTables(_)) if kind == ProviderKind::Storage && !is_in_use => {
-                Err(other_data(stanza))
-            }
+            Ok(Existing::NoTables(_)) if is_in_use => Ok(Opened::default()),
+            Ok(Existing::NoTables(_)) if kind == ProviderKind::Storage => Err(other_data(stanza)),
+            Ok(Existing::NoTables(_)) if self.node.has_ha() => Err(other_lock(stanza)),
             Ok(Existing::NoTables(_)) => Ok(Opened::default()),
             Err(error) if matches!(error.kind, ErrorKind::Conflict | ErrorKind::Unsupported) => {
                 is_in_use.then(Opened::default).ok_or_else(|| Finding::not_applied(stanza))
             }
             // A start waits for the end of an outage.
-            Err(error) if error.retryable && is_in_use => {
+            Err(error) if error.retryable && (is_in_use || self.has_outage().await) => {
                 Err(Finding::Untested(failure(error).to_string()))
             }
             Err(error) => Err(failure(error).into()),
         }
     }
 
-    /// Fails if a new instance cannot read, or if changed settings lead to another keyring.
-    async fn compare_data(&self, stanza: &Stanza, opened: &dyn Storage) -> Step {
-        let keyring = async |storage: &dyn Storage| {
-            let entry = storage.get(Op::within(READ_TIMEOUT), "core/keyring").await;
-            entry.map(|entry| entry.map(|it| it.value))
-        };
-        let Ok(own) = keyring(self.storage.as_ref()).await else { return Ok(()) };
+    /// Fails if a new instance cannot read while the running one can.
+    async fn try_read(&self, stanza: &Stanza, opened: &dyn Storage) -> Step {
+        let Err(error) = read(opened).await else { return Ok(()) };
+        let is_in_use = self.is_in_use(ProviderKind::Storage, stanza);
+        let untested = Finding::Untested(format!("{}: {error}", stanza.location));
 
-        match keyring(opened).await {
-            Err(error) if error.retryable && self.is_in_use(stanza) => {
-                Err(Finding::Untested(format!("{}: {error}", stanza.location)))
-            }
-            Err(error) => Err(Error::at(&stanza.location, error).into()),
-            Ok(found) if found == own || self.is_in_use(stanza) => Ok(()),
-            // A rotation may have come between the two reads.
-            Ok(found) if keyring(self.storage.as_ref()).await.is_ok_and(|it| it == found) => Ok(()),
-            Ok(_) => Err(other_data(stanza)),
+        if self.has_outage().await {
+            // Other conditions report a storage that fails.
+            return if is_in_use { Ok(()) } else { Err(untested) };
         }
+        if error.retryable {
+            return Err(untested);
+        }
+        Err(Error::at(&stanza.location, error).into())
+    }
+
+    async fn has_outage(&self) -> bool {
+        read(self.storage.as_ref()).await.is_err()
+    }
+}
+
+async fn read(storage: &dyn Storage) -> plugin_api::Result<()> {
+    storage.get(Op::within(READ_TIMEOUT), "core/keyring").await.map(drop)
+}
+
+fn name(stanza: &Stanza) -> &str {
+    provider_name(&stanza.label)
+}
+
+fn settings(stanza: &Stanza) -> Settings {
+    Settings::new(stanza.flat())
+}
+
+fn refused(stanza: &Stanza, why: &Refusal) -> Finding {
+    match why {
+        Refusal::OtherData(_) => other_data(stanza),
+        Refusal::OtherLock => other_lock(stanza),
+        Refusal::NeedsRestart(_) | Refusal::Failed(_) => Finding::Untested(format!(
+            "{}: it is unknown whether the stanza leads to this node's data and HA lock: {why}",
+            stanza.location
+        )),
     }
 }
 
 fn other_data(stanza: &Stanza) -> Finding {
-    Error::at(
-        &stanza.location,
-        "the storage stanza does not lead to the data that this node serves",
-    )
-    .into()
+    Finding::Elsewhere(format!(
+        "{}: the storage stanza does not lead to the data that this node serves, but to a copy or \
+         to other data",
+        stanza.location
+    ))
+}
+
+fn other_lock(stanza: &Stanza) -> Finding {
+    Finding::Elsewhere(format!(
+        "{}: the stanza does not lead to the HA lock that this node uses",
+        stanza.location
+    ))
 }

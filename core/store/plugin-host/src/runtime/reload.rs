@@ -4,7 +4,10 @@
 //! lock is opened beside the old one, and goes into service with the commit. A storage that can be
 //! opened only once cannot be checked in advance, so its replacement is the last step that may fail.
 
+mod comparison;
 mod ha_lock;
+mod probe;
+mod refusal;
 mod service;
 mod storage;
 
@@ -14,9 +17,10 @@ use jiff::Timestamp;
 use plugin_api::{ErrorKind, Existing, HaLock, Op, Opened, Placement, Seal, Settings};
 use tokio::time::timeout;
 
+pub use self::refusal::Refusal;
 use self::{service::Service, storage::StorageReload};
 use super::{
-    Contract, OpenProvider, RunningSeal,
+    Contract, OpenProvider, RefusedSource, RunningSeal,
     metrics::ProviderMetrics,
     seal::{
         MeasuredSeal,
@@ -30,6 +34,8 @@ use crate::{Catalog, Error, LoadedPlugin, PluginSpec, ProviderKind, Runtime};
 const RUNNING_CALLS_MAX: Duration = Duration::from_secs(30);
 /// Time limit of each call that checks the old or new instance during a reload.
 const CHECK_TIME_MAX: Duration = Duration::from_secs(10);
+
+const NEW_TABLES: Refusal = Refusal::OtherData("the new settings select new tables");
 
 /// The providers of a new configuration, before they are in use. Only one may exist at a time.
 /// Dropping it without a commit keeps the old seals and HA lock.
@@ -74,8 +80,12 @@ pub enum Change {
     None,
     /// The stanza gets a new instance.
     Replaced,
-    /// The stanza keeps its instance, because only a restart can apply the change.
+    /// The stanza keeps its instance, because only a restart can apply the change. The new
+    /// settings lead to the same data.
     NeedsRestart,
+    /// The stanza keeps its instance for this reason. The new settings may lead to other data or to
+    /// another HA lock, so a restart of one node can split its cluster.
+    Kept(String),
     /// The plugin keeps its instance, because its new settings have failed this check. They may be
     /// meant for a migration, so the reload continues.
     Refused(String),
@@ -85,7 +95,9 @@ impl<'r> StagedProviders<'r> {
     /// Begins a reload that takes its providers from `catalog`.
     pub fn new(runtime: &'r Runtime, catalog: Catalog) -> Self {
         for open in runtime.all() {
-            open.state.lock().reload_error = None;
+            let mut state = open.state.lock();
+            state.reload_error = None;
+            state.refused = None;
         }
 
         Self {
@@ -187,7 +199,7 @@ impl<'r> StagedProviders<'r> {
         settings: Settings,
     ) -> Result<Change, Error> {
         let Some(open) = self.runtime.running(kind, label) else {
-            return Ok(Change::NeedsRestart);
+            return Ok(Change::Kept(format!("no {kind} of this type is running")));
         };
 
         let old = open.source();
@@ -195,23 +207,28 @@ impl<'r> StagedProviders<'r> {
         if new == old && open.has_instance() {
             return Ok(Change::None);
         }
-        if old.is_irreplaceable() || has_other_directory(&old, &new) {
+        if has_other_directory(&old, &new) {
+            return Ok(Change::Kept("the new settings name another directory".to_owned()));
+        }
+        if old.is_irreplaceable() {
             return Ok(Change::NeedsRestart);
         }
 
         self.outdated.push(Arc::clone(&open));
-        let Err(why) = self.replace(&open, &new).await else { return Ok(Change::Replaced) };
-        open.state.lock().reload_error = Some(why.clone());
+        let Err(refusal) = self.replace(&open, &new).await else { return Ok(Change::Replaced) };
+        let why = refusal.to_string();
+        open.record_refusal(&new, &refusal);
 
         // Only a new plugin file that does not pass fails the whole reload.
-        if new.plugin.is_none() {
-            tracing::warn!(%kind, name = label, error = why, "the provider keeps its old settings");
-            return Ok(Change::NeedsRestart);
-        }
-        if !new.has_code_of(&old) {
+        let is_plugin = new.plugin.is_some();
+        if is_plugin && !new.has_code_of(&old) {
             return Err(Error::Reload { kind, name: new.label, why });
         }
-        Ok(Change::Refused(why))
+        Ok(match refusal {
+            Refusal::NeedsRestart(_) | Refusal::Failed(_) if is_plugin => Change::Refused(why),
+            Refusal::NeedsRestart(_) => Change::NeedsRestart,
+            Refusal::OtherData(_) | Refusal::OtherLock | Refusal::Failed(_) => Change::Kept(why),
+        })
     }
 
     /// Puts the new providers into service. An old seal closes when its last user drops it.
@@ -244,7 +261,7 @@ impl<'r> StagedProviders<'r> {
     }
 
     /// Replaces a storage, or stages an HA lock. An error says why the old instance stays.
-    async fn replace(&mut self, open: &Arc<OpenProvider>, new: &Source) -> Result<(), String> {
+    async fn replace(&mut self, open: &Arc<OpenProvider>, new: &Source) -> Result<(), Refusal> {
         let old = open.source();
         let service = Service::between(&old, new);
         if new.settings != old.settings {
@@ -266,7 +283,7 @@ impl<'r> StagedProviders<'r> {
                 let running = Arc::clone(open);
                 self.ha_lock = Some(StagedLock { running, source: new.clone(), new: lock });
             }
-            Contract::Seal(_) => return Err("a seal is no backend".to_owned()),
+            Contract::Seal(_) => return Err("a seal is no backend".into()),
         }
         Ok(())
     }
@@ -283,7 +300,7 @@ fn has_other_directory(old: &Source, new: &Source) -> bool {
 }
 
 /// Fails if `open` would create tables, which a reload must not do in another database.
-async fn check_tables_exist(new: &Source, service: Service) -> Result<(), String> {
+async fn check_tables_exist(new: &Source, service: Service) -> Result<(), Refusal> {
     if new.provider.properties().placement != Placement::Shared {
         return Ok(());
     }
@@ -292,12 +309,12 @@ async fn check_tables_exist(new: &Source, service: Service) -> Result<(), String
     let opening = timeout(CHECK_TIME_MAX, new.provider.open_existing(new.settings.clone()));
     let late = |_| Err(plugin_api::Error::new(ErrorKind::Timeout, "its service does not respond"));
     match opening.await.unwrap_or_else(late) {
-        Ok(Existing::NoTables(_)) => return Err("the new settings select new tables".to_owned()),
+        Ok(Existing::NoTables(_)) => return Err(NEW_TABLES),
         Ok(Existing::Open(Opened { storage: Some(opened), .. })) => {
             storage::close(opened.as_ref()).await
         }
         // A conflict means that another server uses the data, so closing the old instance is useless.
-        Err(error) if service == Service::MayDiffer => return Err(cannot_open(&error)),
+        Err(error) if service == Service::MayDiffer => return Err(cannot_open(&error).into()),
         _ => (),
     }
     Ok(())
@@ -341,6 +358,12 @@ impl Runtime {
 }
 
 impl OpenProvider {
+    fn record_refusal(&self, source: &Source, why: &Refusal) {
+        let mut state = self.state.lock();
+        state.reload_error = Some(why.to_string());
+        state.refused = Some(RefusedSource { source: source.clone(), why: why.clone() });
+    }
+
     fn record_replacement(&self, source: Source) {
         let mut state = self.state.lock();
         state.generation += 1;

@@ -9,7 +9,7 @@ use std::{
 };
 
 use plugin_api::{Bytes, Entry, Settings, Storage};
-use plugin_host::{Catalog, Change, PluginSpec, ProviderKind, Runtime, StagedProviders};
+use plugin_host::{Catalog, Change, PluginSpec, ProviderKind, Refusal, Runtime, StagedProviders};
 use testkit::native::storage_file;
 
 use crate::fixtures::{everything, op, settings, spec};
@@ -44,7 +44,7 @@ pub(crate) async fn reload(
     let change = change.map_err(|it| it.to_string()).inspect_err(|why| reload.note_refusal(why))?;
     reload.commit();
     match change {
-        Change::Refused(why) => Err(why),
+        Change::Kept(why) | Change::Refused(why) => Err(why),
         change => Ok(change),
     }
 }
@@ -101,7 +101,8 @@ async fn storages_that_lock_their_folder_are_replaced() {
     assert_eq!(reload(&runtime, present.clone(), settings(&path)).await, Ok(Change::None));
     let elsewhere = folder.path().join("elsewhere");
     let staged = settings(&[("path", elsewhere.to_str().unwrap())]);
-    assert_eq!(reload(&runtime, present, staged).await, Ok(Change::NeedsRestart));
+    let why = reload(&runtime, present, staged).await.unwrap_err();
+    assert!(why.contains("another directory"), "{why}");
     assert!(!elsewhere.exists());
     stop.store(true, Ordering::Relaxed);
     for call in calls {
@@ -236,9 +237,16 @@ async fn the_lock_of_a_storage_plugin_serves_ha_storage_and_keeps_its_service() 
 
     let mut reload = StagedProviders::new(&runtime, runtime.catalog());
     let change = reload.backend(ProviderKind::HaLock, "tested", with("other locks")).await;
-    assert!(
-        matches!(change, Ok(Change::Refused(why)) if why.contains("does not see the HA locks"))
-    );
+    assert!(matches!(change, Ok(Change::Kept(why)) if why.contains("does not see the HA locks")));
+
+    // The restart check takes this result, but only for the same settings and plugin file.
+    let plugins = [spec(ProviderKind::Storage, &everything())];
+    let refusal = |service, plugins| {
+        runtime.refusal_of_plugin(ProviderKind::HaLock, "tested", &with(service), plugins)
+    };
+    assert_eq!(refusal("other locks", &plugins), Some(Refusal::OtherLock));
+    assert_eq!(refusal("third locks", &plugins), None);
+    assert_eq!(refusal("other locks", &[]), None);
 
     reload.backend(ProviderKind::HaLock, "tested", with("locks")).await.unwrap();
     assert_eq!(runtime.status()[0]["generation"], 1);

@@ -1,10 +1,10 @@
 //! Checks that a new version of an HA lock works, and can stand in for the old one.
 
-use std::time::Duration;
+use std::{fmt::Display, time::Duration};
 
 use plugin_api::{HaLock, Op};
 
-use super::{Service, check_op};
+use super::{Refusal, Service, check_op};
 
 /// Lifetime of a test lock. It covers the calls of one check.
 const LOCK_TTL: Duration = Duration::from_secs(15);
@@ -17,20 +17,17 @@ pub(super) async fn check(
     old: Option<&dyn HaLock>,
     new: &dyn HaLock,
     service: Service,
-) -> Result<(), String> {
-    let owner = crypto::random::uuid();
-    let rival = crypto::random::uuid();
-
-    check_grants_free_lock(new, &owner).await?;
+) -> Result<(), Refusal> {
+    check_grants_free_lock(new).await?;
     match old {
-        Some(old) => check_respects_held_lock(old, new, service, &owner, &rival).await,
+        Some(old) => check_is_shared(old, new, service).await,
         None => Ok(()),
     }
 }
 
-async fn check_grants_free_lock(new: &dyn HaLock, owner: &str) -> Result<(), String> {
+async fn check_grants_free_lock(new: &dyn HaLock) -> Result<(), String> {
+    let owner = &crypto::random::uuid();
     let key = format!("core/check-{owner}");
-    let failed = |error| format!("a test of the new version's HA lock failed: {error}");
 
     let granted = new.acquire(check_op(), &key, owner, LOCK_TTL).await.map_err(failed)?;
     if granted.is_none() {
@@ -39,33 +36,53 @@ async fn check_grants_free_lock(new: &dyn HaLock, owner: &str) -> Result<(), Str
     new.release(check_op(), &key, owner).await.map_err(failed)
 }
 
-/// Checks that the new version denies `rival` a lock that `owner` holds through the old version.
-async fn check_respects_held_lock(
+/// Checks that the new version respects a lock that is held through the old version.
+pub(super) async fn check_is_shared(
     old: &dyn HaLock,
     new: &dyn HaLock,
     service: Service,
-    owner: &str,
-    rival: &str,
-) -> Result<(), String> {
-    let key = format!("core/check-{rival}");
-    if let Err(error) = old.acquire(check_op(), &key, owner, LOCK_TTL).await {
-        return service.check_repair(&error);
+) -> Result<(), Refusal> {
+    let owner = &crypto::random::uuid();
+    let key = &format!("core/check-{owner}");
+    if let Err(error) = old.acquire(check_op(), key, owner, LOCK_TTL).await {
+        return Ok(service.check_repair(&error)?);
     }
 
-    // A slow service also denies the lock, so only a renewal proves that it is the same one.
-    let is_unknown = service == Service::MayDiffer
-        && !matches!(new.renew(check_op(), &key, owner, LOCK_TTL).await, Ok(Some(_)));
-    let taken = new.acquire(Op::within(CONTENTION_TIME), &key, rival, LOCK_TTL).await;
+    let mut checked = check_sees_holder(new, key, owner, service).await;
+
+    // A slow service or its failover can end the lock for both versions.
+    if checked == Err(Refusal::OtherLock)
+        && !matches!(old.renew(check_op(), key, owner, LOCK_TTL).await, Ok(Some(_)))
+    {
+        checked = Err("the old version has lost a test lock, as in a failover".into());
+    }
 
     // A test lock that is not released expires.
-    drop(old.release(check_op(), &key, owner).await);
-    if is_unknown || matches!(taken, Ok(Some(_))) {
-        drop(new.release(check_op(), &key, rival).await);
-        return Err(
-            "the new version does not see the HA locks of the old one; check its settings, \
-             or stop all nodes to change the lock service"
-                .to_owned(),
-        );
+    drop(old.release(check_op(), key, owner).await);
+    checked
+}
+
+/// Checks that the new version knows `owner` as the holder of a lock, and denies it to a rival.
+async fn check_sees_holder(
+    new: &dyn HaLock,
+    key: &str,
+    owner: &str,
+    service: Service,
+) -> Result<(), Refusal> {
+    // A slow service also denies the lock, so only a renewal proves that it is the same one.
+    if service == Service::MayDiffer {
+        let renewed = new.renew(check_op(), key, owner, LOCK_TTL).await.map_err(failed)?;
+        renewed.ok_or(Refusal::OtherLock)?;
+    }
+
+    let rival = &crypto::random::uuid();
+    if let Ok(Some(_)) = new.acquire(Op::within(CONTENTION_TIME), key, rival, LOCK_TTL).await {
+        drop(new.release(check_op(), key, rival).await);
+        return Err(Refusal::OtherLock);
     }
     Ok(())
+}
+
+fn failed(error: impl Display) -> String {
+    format!("a test of the new version's HA lock failed: {error}")
 }

@@ -6,24 +6,24 @@
 
 use std::{sync::Arc, time::Duration};
 
-use plugin_api::{Bytes, Entry, ErrorKind, HaLock, Opened, Storage};
+use plugin_api::{Entry, ErrorKind, HaLock, Opened, Storage};
 
-use super::{RUNNING_CALLS_MAX, Service, cannot_open, check_op, ha_lock};
+use super::{
+    RUNNING_CALLS_MAX, Refusal, Service, cannot_open, check_op, ha_lock,
+    probe::{self, Probe},
+};
 use crate::{
     ha_enabled,
     runtime::{OpenProvider, OpenedStorage, source::Source, storage::ReloadableStorage},
 };
 
-/// Prefix of the storage key for testing a plugin reload. The old version writes the entry, and the
-/// new version must read it. The entry is then deleted.
-const PROBE_PREFIX: &str = "core/plugin-reload-probe-";
 /// Number of attempts to open the old plugin again after a failed reload. Its lock may be released
 /// late.
 const REOPEN_TRIES: u32 = 50;
 /// Pause between two attempts to reopen the old plugin version after a failed reload.
 const REOPEN_PAUSE: Duration = Duration::from_millis(200);
 
-/// The reload of an open storage. Errors are texts that say why the old version stays.
+/// The reload of an open storage. Errors say why the old version stays.
 pub(super) struct StorageReload<'r> {
     pub(super) provider: &'r OpenProvider,
     pub(super) storage: &'r ReloadableStorage,
@@ -34,13 +34,13 @@ pub(super) struct StorageReload<'r> {
 
 impl StorageReload<'_> {
     /// Opens and checks the new version, and sends the calls to it.
-    pub(super) async fn run(&self, new: &Source) -> Result<(), String> {
+    pub(super) async fn run(&self, new: &Source) -> Result<(), Refusal> {
         if self.is_shared {
             new.check_serves_cluster().map_err(|error| error.to_string())?;
         } else if ha_enabled::is_set(&new.settings)
             && !ha_enabled::is_set(&self.provider.source().settings)
         {
-            return Err("a running server cannot enable its HA lock".to_owned());
+            return Err("a running server cannot enable its HA lock".into());
         }
 
         match new.open().await {
@@ -50,13 +50,13 @@ impl StorageReload<'_> {
             }
             // A conflict means that only one instance may be open.
             Err(error) if error.kind == ErrorKind::Conflict => self.close_and_open(new).await?,
-            Err(error) => return Err(cannot_open(&error)),
+            Err(error) => return Err(cannot_open(&error).into()),
         }
         Ok(())
     }
 
     /// Checks a new version while the old one serves the calls.
-    async fn check_beside_old(&self, opened: Opened) -> Result<OpenedStorage, String> {
+    async fn check_beside_old(&self, opened: Opened) -> Result<OpenedStorage, Refusal> {
         let Some(old) = self.storage.slot.plugin() else {
             // An earlier reload closed the old version. Its probe entry is still there.
             let probe = self.storage.probe.lock().clone().map(Probe);
@@ -99,11 +99,11 @@ impl StorageReload<'_> {
     }
 
     /// Closes the old version, and then opens and checks the new one. Reopens the old one if that fails.
-    async fn close_and_open(&self, new: &Source) -> Result<(), String> {
+    async fn close_and_open(&self, new: &Source) -> Result<(), Refusal> {
         let probe = self.close_old().await?;
         let opened = match new.open().await {
             Ok(opened) => self.check_or_close(opened, probe.as_ref(), None).await,
-            Err(error) => Err(cannot_open(&error)),
+            Err(error) => Err(cannot_open(&error).into()),
         };
 
         // If neither version opens, the next reload needs the entry to recognize the data.
@@ -125,7 +125,8 @@ impl StorageReload<'_> {
             Err(reopen) => Err(format!(
                 "{why}; the old version cannot be opened again either ({reopen}), so all calls \
                  wait: correct the configuration and reload"
-            )),
+            )
+            .into()),
         }
     }
 
@@ -184,7 +185,7 @@ impl StorageReload<'_> {
         opened: Opened,
         probe: Option<&Probe>,
         old_lock: Option<&dyn HaLock>,
-    ) -> Result<OpenedStorage, String> {
+    ) -> Result<OpenedStorage, Refusal> {
         let new = opened.storage.ok_or("the new version provides no storage")?;
         let checked = self.check(new.as_ref(), opened.ha_lock.as_deref(), probe, old_lock).await;
         if checked.is_err() {
@@ -200,57 +201,45 @@ impl StorageReload<'_> {
         new_lock: Option<&dyn HaLock>,
         probe: Option<&Probe>,
         old_lock: Option<&dyn HaLock>,
-    ) -> Result<(), String> {
-        const RESTART: &str = "restart the server to use it";
-
-        if new.capabilities() != self.storage.capabilities() {
-            return Err(format!("the new version has other capabilities; {RESTART}"));
-        }
+    ) -> Result<(), Refusal> {
         new.health(check_op())
             .await
             .map_err(|error| format!("the new version is unhealthy: {error}"))?;
         let needs_lock = self.storage.ha_lock.is_some();
         if needs_lock && new_lock.is_none() {
-            return Err(format!("the new version provides no HA lock; {RESTART}"));
+            return Err("the new version provides no HA lock".into());
         }
 
+        // An old version that has written no test entry is broken.
+        let old = probe.and_then(|_| self.storage.slot.plugin());
+        let mut has_same_versions = true;
         match probe {
-            Some(Probe(entry)) => expect_entry(new, &Probe::key(&entry.value), entry).await?,
+            Some(probe) => {
+                let version = probe.check_reaches(new, old.as_deref()).await?;
+                has_same_versions = version == probe.0.version;
+            }
             None => self.check_seen_entries(new).await?,
         }
-        self.check_writes(new).await?;
+        probe::check_writes_back(new, old.as_deref()).await?;
 
-        match new_lock.filter(|_| needs_lock) {
-            Some(new_lock) => ha_lock::check(old_lock, new_lock, self.service).await,
-            None => Ok(()),
+        if let Some(new_lock) = new_lock.filter(|_| needs_lock) {
+            ha_lock::check(old_lock, new_lock, self.service).await?;
         }
-    }
 
-    /// Checks that the new version can write, and that it writes to the data of the old one.
-    async fn check_writes(&self, new: &dyn Storage) -> Result<(), String> {
-        let failed = |error| format!("a test write of the new version failed: {error}");
-        let probe = Probe::write(new).await.map_err(failed)?;
-
-        let checked = self.check_is_no_replica(&probe).await;
-        remove(Some(&probe), new).await;
-        checked
-    }
-
-    /// Checks that the old version sees a test entry of the new one. A replica that is prepared for
-    /// a migration receives the writes of the old version, but sends none back.
-    async fn check_is_no_replica(&self, Probe(entry): &Probe) -> Result<(), String> {
-        if self.service != Service::MayDiffer {
-            return Ok(());
+        // These refusals come last, because a restart is safe only with the same data and lock.
+        if new.capabilities() != self.storage.capabilities() {
+            return Err(Refusal::NeedsRestart("has other capabilities"));
         }
-        let Some(old) = self.storage.slot.plugin() else { return Ok(()) };
-
-        let found = expect_entry(old.as_ref(), &Probe::key(&entry.value), entry).await;
-        found.map_err(|_| "the old version does not see the writes of the new one".to_owned())
+        // Commits check versions that were read with the old plugin.
+        if !has_same_versions {
+            return Err(Refusal::NeedsRestart("reports other versions of the stored values"));
+        }
+        Ok(())
     }
 
     /// Checks that the new version has the last write of this node. Other nodes may have replaced any
     /// entry of a shared storage, so there one of the recent entries is enough.
-    async fn check_seen_entries(&self, new: &dyn Storage) -> Result<(), String> {
+    async fn check_seen_entries(&self, new: &dyn Storage) -> Result<(), Refusal> {
         let seen = self.storage.seen.lock().clone();
         if !self.is_shared
             && let Some((key, entry)) = &seen.last_write
@@ -269,52 +258,22 @@ impl StorageReload<'_> {
     }
 }
 
-/// A test entry with a random value. It shows whether a reloaded plugin sees the same data. A copy
-/// or an older state of the data lacks the entry.
-struct Probe(Entry);
-
-impl Probe {
-    /// Returns the storage key of a test entry. It contains the random value, because several nodes
-    /// may reload the plugin of a shared storage at the same time.
-    fn key(value: &[u8]) -> String {
-        format!("{PROBE_PREFIX}{}", hex::encode(value))
-    }
-
-    async fn write(storage: &dyn Storage) -> plugin_api::Result<Self> {
-        let value: [u8; 16] = crypto::random::bytes();
-        let value = Bytes::copy_from_slice(&value);
-        let version = storage.put(check_op(), &Self::key(&value), value.clone()).await?;
-        Ok(Self(Entry { value, version }))
-    }
-}
-
 /// Checks that the new version returns an entry of the old one.
-async fn expect_entry(new: &dyn Storage, key: &str, expected: &Entry) -> Result<(), String> {
+async fn expect_entry(new: &dyn Storage, key: &str, expected: &Entry) -> Result<(), Refusal> {
     let read = new.get(check_op(), key).await;
     match read.map_err(|error| format!("a test read of the new version failed: {error}"))? {
         Some(entry) if entry == *expected => Ok(()),
-        // Commits check versions that were read with the old plugin.
-        Some(entry) if entry.value == expected.value => Err(
-            "the new version of the plugin reports other versions of the stored values; restart \
-             the server to use it"
-                .to_owned(),
-        ),
-        _ => Err("the new version does not see the data of the old one; check its settings and \
-                  grants"
-            .to_owned()),
+        Some(entry) if entry.value == expected.value => {
+            Err("the new version reports other versions of the stored values".into())
+        }
+        _ => Err(probe::LACKS_DATA),
     }
 }
 
 /// Deletes a test entry, if there is one.
 async fn remove(probe: Option<&Probe>, storage: &dyn Storage) {
-    let Some(Probe(entry)) = probe else { return };
-    let key = Probe::key(&entry.value);
-    if let Err(error) = storage.delete(check_op(), &key).await {
-        tracing::warn!(
-            %error,
-            key,
-            "cannot delete the storage entry that tested a reloaded plugin; no action is needed"
-        );
+    if let Some(probe) = probe {
+        probe.remove(storage).await;
     }
 }
 
