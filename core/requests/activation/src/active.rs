@@ -38,7 +38,7 @@ use ha::{LeaderLease, LeaderLeaseState};
 use logical::{Clock, Code, Error, Result};
 use mount::{NamespaceView, TransactionView, view::translate};
 use replication::{DR_SECONDARY_FOLDER, Roles};
-use sys::Control;
+use sys::{Control, Endpoints};
 
 use crate::{
     active::health::ActiveHealth,
@@ -139,6 +139,7 @@ impl Active {
             audit: Arc::clone(&audit),
             quotas: Arc::new(load_quotas(&view, &history, roles, claim.as_ref()).await?),
             batch_keys: Arc::new(access::BatchKeys::new(&cluster.id)),
+            endpoints: control.endpoints(),
             control,
             hold: Arc::default(),
             usage: Arc::new(usage::Usage::new(settings.maximum_gauge_cardinality)),
@@ -186,6 +187,12 @@ impl Active {
         &self.namespaces.shared.settings.waits
     }
 
+    /// Returns the endpoints below `sys/`, with their flags.
+    #[inline]
+    pub fn endpoints(&self) -> &'static Endpoints {
+        self.namespaces.shared.endpoints
+    }
+
     /// Returns the hold on work and links.
     pub fn hold(&self) -> &hold::Hold {
         &self.namespaces.shared.hold
@@ -195,7 +202,7 @@ impl Active {
     /// operators get the snapshots and the metrics of this cluster.
     pub fn relays_request(&self, is_in_root: bool, path: &str, is_read: bool) -> bool {
         let has_primary = || !self.health.cannot_relay.load(Ordering::Relaxed);
-        self.roles.relays && sys::is_relayed(is_in_root, path, is_read && has_primary())
+        self.roles.relays && self.endpoints().is_relayed(is_in_root, path, is_read && has_primary())
     }
 
     /// Returns the stream of the commits of this activation. There is none without a claim.

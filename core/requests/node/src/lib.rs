@@ -9,6 +9,7 @@
 //! answers reads on a standby, and `recovery` has the recovery mode. `links` connects to other
 //! clusters, and `roles` changes the roles in replication. `trial` loads imported data without a node.
 
+mod endpoints;
 mod lifecycle;
 mod links;
 mod node;
@@ -63,10 +64,11 @@ pub use supervision::{
 pub use sys::{
     CloudSettings, Condition, DamagedEntry, Fault, HaNode, LogControl, LogQuery, LogStream,
     MetricsFormat, PublicEndpoint, PublicHandler, Severity, SnapshotSchedule, StorageType,
-    SysSettings, TOKEN_REQUIRED, VerifyReport, check_path_in_namespace, decode_key, has_flag,
+    SysSettings, TOKEN_REQUIRED, VerifyReport, decode_key,
 };
 
 pub use crate::{
+    endpoints::{check_path_in_namespace, has_flag},
     lifecycle::self_init::{FounderRule, InitScript, InitSession, SelfInitOutcome},
     links::{LinkPort, Replication},
     node::{

@@ -212,7 +212,7 @@ impl Node {
                 return Box::pin(self.recover(token, request)).await;
             }
             let may_change_role =
-                request.operation.writes() && sys::has_flag(&request.path, Flag::ChangesRole);
+                request.operation.writes() && crate::has_flag(&request.path, Flag::ChangesRole);
             let running =
                 if may_change_role { None } else { Some(self.replication.requests.enter().await) };
             let state = self.valid_state().await?;

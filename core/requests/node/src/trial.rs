@@ -22,7 +22,7 @@ use logical::{Clock, Error, Namespace, Result, View};
 use mount::{NamespaceView, TransactionView, view::translate};
 use sys::{NAMESPACE_RECORDS, NamespaceRecord};
 
-use crate::node::control::NodeControl;
+use crate::{endpoints::ENDPOINTS, node::control::NodeControl};
 
 /// Fails unless a node can load each namespace with its mounts, policies and leases. Stores the
 /// data format and the missing default records, as the first activation would.
@@ -36,6 +36,7 @@ pub async fn load_on_trial(barrier: &Barrier, settings: &NodeSettings) -> Result
         quotas: Arc::new(quota::Quotas::load(&root).await?),
         batch_keys: Arc::new(access::BatchKeys::new(&cluster.id)),
         control: Arc::new(NodeControl::new(Weak::new())),
+        endpoints: &ENDPOINTS,
         hold: Arc::default(),
         usage: Arc::default(),
         active: Arc::default(),

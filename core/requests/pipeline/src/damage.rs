@@ -2,7 +2,7 @@
 //!
 //! Nothing tells which paths such an entry had. So it counts for all that it may have had.
 
-use activation::active::namespaces::NamespaceState;
+use activation::active::{Active, namespaces::NamespaceState};
 use logical::{Error, Flag};
 use quota::Kind;
 
@@ -15,7 +15,7 @@ pub(super) fn may_concern(namespace: &NamespaceState, path: &str) -> bool {
 }
 
 /// Returns the error for a request that damage may concern.
-pub(super) fn refusal(identified: &Identified<'_>) -> Option<Error> {
+pub(super) fn refusal(active: &Active, identified: &Identified<'_>) -> Option<Error> {
     let (namespace, path) = (identified.namespace(), identified.routed.request.path.as_str());
     // Clients would take the status 404 for a secret that does not exist.
     if identified.routed.target.is_none()
@@ -27,7 +27,8 @@ pub(super) fn refusal(identified: &Identified<'_>) -> Option<Error> {
     let error = quotas.check_undamaged(Kind::RateLimit).err()?;
     // A root token can delete any quota.
     let is_root = identified.caller().is_some_and(|it| it.is_root() && it.namespace.is_root());
-    let is_repair = namespace.namespace.is_root() && sys::has_flag(path, Flag::RepairsQuotas);
+    let is_repair =
+        namespace.namespace.is_root() && active.endpoints().has_flag(path, Flag::RepairsQuotas);
     let is_exempt = quotas.config().exempts(&namespace.namespace.path, path);
     (!(is_root || is_repair || is_exempt)).then_some(error)
 }

@@ -42,7 +42,7 @@ pub(super) fn admit(active: &Active, request: &mut Request) -> Result<()> {
         return Err(no_longer_active());
     }
     let path = if request.namespace.is_root() { &request.path } else { "" };
-    sys::check_path_on_dr_secondary(path)?;
+    active.endpoints().check_path_on_dr_secondary(path)?;
     if request.wrap.is_some_and(|wrap| !wrap.ttl.is_zero()) {
         return Err(Error::invalid("a DR secondary cannot wrap responses; leave out the wrap TTL"));
     }

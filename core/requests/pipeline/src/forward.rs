@@ -41,14 +41,14 @@ pub(super) struct Deferred {
 struct Unrecorded;
 
 /// Reports whether a request needs no replicated data, so that an operator can always send it.
-pub(super) fn is_administration(request: &Request) -> bool {
-    let has = |flag| sys::has_flag(&request.path, flag);
+pub(super) fn is_administration(active: &Active, request: &Request) -> bool {
+    let has = |flag| active.endpoints().has_flag(&request.path, flag);
     request.namespace.is_root() && (has(Flag::BeforeFirstCopy) || has(Flag::OnDrSecondaries))
 }
 
 /// Waits until a performance secondary has the data that a request needs.
 pub(super) async fn admit(active: &Active, request: &Request) -> Result<()> {
-    if is_administration(request) {
+    if is_administration(active, request) {
         return Ok(());
     }
     if !active.performance.has_data() {

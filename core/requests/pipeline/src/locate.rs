@@ -10,7 +10,7 @@ use access::namespace_of_token;
 use activation::active::{Active, namespaces::NamespaceState};
 use logical::{Code, Error, Flag, ROOT_NAMESPACE, Request, Result, View};
 use mount::TransactionView;
-use sys::{NamespaceRecord, UNLOCK_PATH, check_path_in_namespace, has_flag, namespace_not_found};
+use sys::{NamespaceRecord, UNLOCK_PATH, namespace_not_found};
 
 /// The token that a request is about, by the ID of its namespace.
 enum Subject<'r> {
@@ -25,7 +25,7 @@ enum Subject<'r> {
 pub(crate) async fn locate(active: &Active, request: &mut Request) -> Result<Arc<NamespaceState>> {
     super::replica::Replica(active).admit(request).await?;
     let (namespace, rest) = active.locate(&request.namespace, &request.path).await?;
-    let is_about_root = subject(request, rest)
+    let is_about_root = subject(active, request, rest)
         .is_none_or(|(Subject::Own(id) | Subject::Named(id))| id == ROOT_NAMESPACE);
     if namespace.namespace.is_root() && is_about_root {
         return Ok(namespace);
@@ -42,14 +42,14 @@ async fn enter(
     let transaction = active.begin();
     let root = &TransactionView(&transaction);
     check_unlocked(root, &namespace, &request.path).await?;
-    if let Some(subject) = subject(request, &request.path)
+    if let Some(subject) = subject(active, request, &request.path)
         && let Some(home) = home(active, root, &namespace, subject).await?
     {
         check_unlocked(root, &home, &request.path).await?;
         namespace = home;
     }
     if !namespace.namespace.is_root() {
-        check_path_in_namespace(&request.path)?;
+        active.endpoints().check_path_in_namespace(&request.path)?;
     }
     request.namespace = namespace.namespace.clone();
     Ok(namespace)
@@ -63,10 +63,10 @@ pub async fn foresee(
     path: &str,
     decode: impl FnOnce(bool) -> Result<Option<Request>>,
 ) -> Result<Arc<NamespaceState>> {
-    let names_token = has_flag(path, Flag::FollowsNamedToken);
-    if (names_token || has_flag(path, Flag::FollowsOwnToken))
+    let names_token = active.endpoints().has_flag(path, Flag::FollowsNamedToken);
+    if (names_token || active.endpoints().has_flag(path, Flag::FollowsOwnToken))
         && let Some(request) = decode(names_token)?
-        && let Some(subject) = subject(&request, path)
+        && let Some(subject) = subject(active, &request, path)
     {
         let transaction = active.begin();
         let found = home(active, &TransactionView(&transaction), &requested, subject).await?;
@@ -75,13 +75,13 @@ pub async fn foresee(
     Ok(requested)
 }
 
-fn subject<'r>(request: &'r Request, path: &str) -> Option<Subject<'r>> {
-    if has_flag(path, Flag::FollowsNamedToken) {
+fn subject<'r>(active: &Active, request: &'r Request, path: &str) -> Option<Subject<'r>> {
+    if active.endpoints().has_flag(path, Flag::FollowsNamedToken) {
         let named = request.data.get("token").and_then(|token| token.as_str());
         if let Some(token) = named.filter(|token| !token.is_empty()) {
             return namespace_of_token(token.trim_end_matches(['\r', '\n'])).map(Subject::Named);
         }
-    } else if !has_flag(path, Flag::FollowsOwnToken) {
+    } else if !active.endpoints().has_flag(path, Flag::FollowsOwnToken) {
         return None;
     }
     namespace_of_token(request.token.as_ref()?.expose()).map(Subject::Own)

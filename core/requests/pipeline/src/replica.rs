@@ -41,7 +41,7 @@ impl Replica<'_> {
 
     /// Waits until no change set is being applied, and returns the mark that the attempt must check.
     pub(super) async fn enter(self, request: &Request) -> Result<Option<Mark>> {
-        match self.forwards() && !forward::is_administration(request) {
+        match self.forwards() && !forward::is_administration(self.0, request) {
             true => self.0.performance.enter().await.map(Some),
             false => Ok(None),
         }

@@ -203,7 +203,7 @@ fn early_refusal(
 ) -> Option<Error> {
     let invalid = invalid.map(|error| external::conceal(identified, error));
     let invalid = invalid.or_else(|| Replica(active).refusal(identified));
-    let invalid = invalid.or_else(|| super::damage::refusal(identified));
+    let invalid = invalid.or_else(|| super::damage::refusal(active, identified));
     invalid.or_else(|| headers::preview_refusal(identified))
 }
 

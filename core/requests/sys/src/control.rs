@@ -1,6 +1,10 @@
 //! Interface between the `sys/` endpoints and the node.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    any::{Any, TypeId},
+    collections::BTreeMap,
+    sync::Arc,
+};
 
 use async_trait::async_trait;
 use jiff::Timestamp;
@@ -11,12 +15,22 @@ use seal::Protection;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Connectivity, InstalledVersion, LogControl, PeerAccess, Replication, Snapshots, StorageCluster,
+    Connectivity, Endpoints, InstalledVersion, LogControl, PeerAccess, Replication, Snapshots,
+    StorageCluster,
 };
+
+/// A part of the node whose type this crate cannot name.
+pub type Part = Arc<dyn Any + Send + Sync>;
 
 /// Operations of the node that `sys/` endpoints call.
 #[async_trait]
-pub trait Control: Send + Sync {
+pub trait Control: Any + Send + Sync {
+    /// Returns all endpoints of the program.
+    fn endpoints(&self) -> &'static Endpoints;
+
+    /// Returns the part of the node that has this type, if there is one. See [`Services::part`](crate::Services::part).
+    fn part(&self, kind: TypeId) -> Result<Option<Part>>;
+
     /// Returns the known nodes of the cluster.
     fn nodes(&self) -> Vec<HaNode>;
 

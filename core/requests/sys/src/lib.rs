@@ -17,10 +17,10 @@ mod conditions;
 mod connectivity;
 mod control;
 mod cors;
+mod endpoints;
 mod errors;
 mod events;
 mod explain;
-mod flags;
 mod help;
 mod hold;
 mod host_info;
@@ -88,10 +88,10 @@ pub use crate::{
     autopilot::AutopilotConfig,
     conditions::{Condition, Fault, Severity},
     connectivity::{Connectivity, NodeConnection, NodeRole},
-    control::{Control, HaNode, MetricsFormat, SealAccess},
+    control::{Control, HaNode, MetricsFormat, Part, SealAccess},
     cors::Cors,
+    endpoints::Endpoints,
     errors::seal_error,
-    flags::has_flag,
     help::help,
     in_flight::{InFlight, InFlightGuard},
     key_text::decode_key,
@@ -100,7 +100,6 @@ pub use crate::{
         lock::UNLOCK_PATH,
         not_found as namespace_not_found,
         record::{NAMESPACE_DELETIONS, NAMESPACE_IDS, NAMESPACE_RECORDS, NamespaceRecord},
-        root_only::check_path_in_namespace,
     },
     path_filters::filter::{PathFilter, PathFilters, SHARED_FILTERS, is_built_in},
     peers::{ClusterState, PeerAccess},
@@ -115,7 +114,6 @@ pub use crate::{
             ComparisonStatus, CopyStatus, Following, RemoteCluster, ReplicationDetails,
             ReplicationLag, ReplicationProblem, ReplicationStatus, SecondaryStatus,
         },
-        surface::{check_path_on_dr_secondary, is_relayed},
     },
     schedule::{
         SnapshotKind, SnapshotSchedule,

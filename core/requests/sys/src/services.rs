@@ -1,6 +1,9 @@
 //! The services of an active node that the `sys/` endpoints administer.
 
-use std::sync::{Arc, Weak};
+use std::{
+    any::{Any, TypeId, type_name},
+    sync::{Arc, Weak},
+};
 
 use access::{Access, Leases, Policies, Tokens, Wrapping};
 use audit::Broker;
@@ -65,6 +68,13 @@ impl Services {
             attempts: Attempts::default(),
             settings: SysSettings::default(),
         }
+    }
+
+    /// Returns a part of the node, for a handler in a crate above this one. `NodeControl` in the crate
+    /// `node` lists the parts. Fails if the node is stopping. For `Active`, also fails unless it is active.
+    pub fn part<T: Any + Send + Sync>(&self) -> Result<Arc<T>> {
+        let part = self.control.part(TypeId::of::<T>())?.and_then(|part| part.downcast().ok());
+        part.ok_or_else(|| Error::internal(format!("the node has no part {}", type_name::<T>())))
     }
 
     /// Returns the mount table, or an error if the node is being sealed.

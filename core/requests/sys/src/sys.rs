@@ -24,6 +24,7 @@ pub struct SysSettings {
 
 /// Returns the backend of the `sys/` mount for these services.
 pub fn backend(services: Services, settings: SysSettings) -> Arc<dyn Backend> {
+    services.control.endpoints().build();
     sdk::backend(Services { settings, ..services })
 }
 
@@ -82,6 +83,7 @@ impl Engine for Services {
         replication::routes(routes);
         crate::verify::routes(routes);
         raw::routes(routes);
+        crate::endpoints::routes(routes);
     }
 
     fn needs_sudo(path: &str, operation: Operation) -> bool {

@@ -83,7 +83,7 @@ impl InitSession<'_> {
         Box::pin(async move {
             let too_early =
                 || Error::invalid("this request needs a running cluster; send it after the start");
-            if request.operation.writes() && sys::has_flag(&request.path, Flag::ChangesRole) {
+            if request.operation.writes() && crate::has_flag(&request.path, Flag::ChangesRole) {
                 return Err(too_early());
             }
             let response = serve::serve(self.active, request).await?;

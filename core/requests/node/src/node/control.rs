@@ -4,7 +4,10 @@ mod peers;
 mod snapshots;
 mod storage_cluster;
 
-use std::sync::{Arc, Weak};
+use std::{
+    any::TypeId,
+    sync::{Arc, Weak},
+};
 
 use activation::active::{Active, namespaces::NamespaceState};
 use async_trait::async_trait;
@@ -20,11 +23,11 @@ use supervision::{
     verify,
 };
 use sys::{
-    Connectivity, Control, Fault, HaNode, InstalledVersion, LogControl, MetricsFormat, PeerAccess,
-    SealAccess, Snapshots, StorageCluster,
+    Connectivity, Control, Endpoints, Fault, HaNode, InstalledVersion, LogControl, MetricsFormat,
+    Part, PeerAccess, SealAccess, Snapshots, StorageCluster,
 };
 
-use crate::{Node, lifecycle::hold};
+use crate::{Node, endpoints::ENDPOINTS, lifecycle::hold};
 
 /// Implements [`Control`] with a weak reference, because the node owns the `sys/` backend.
 pub(crate) struct NodeControl {
@@ -59,6 +62,26 @@ impl NodeControl {
 #[async_trait]
 #[outlined]
 impl Control for NodeControl {
+    fn endpoints(&self) -> &'static Endpoints {
+        &ENDPOINTS
+    }
+
+    fn part(&self, kind: TypeId) -> Result<Option<Part>> {
+        if kind == TypeId::of::<Active>() {
+            return Ok(Some(self.active()?.1));
+        }
+
+        let node = self.node()?;
+        let parts: [Part; 5] = [
+            node.facts.clone(),
+            node.archives.clone(),
+            node.seal_proofs.clone(),
+            node.rollback.clone(),
+            node.rounds.clone(),
+        ];
+        Ok(parts.into_iter().find(|part| (**part).type_id() == kind))
+    }
+
     fn nodes(&self) -> Vec<HaNode> {
         self.node.upgrade().map(|node| leader::cluster_nodes(&node.facts)).unwrap_or_default()
     }

@@ -41,7 +41,7 @@ impl Node {
     /// handle the request, because the cluster has a majority or the storage is not clustered.
     pub fn handle_take_over(&self, request: Request) -> BoxFuture<'_, Result<Option<Response>>> {
         Box::pin(async move {
-            if self.facts.cluster().is_none() || !sys::has_flag(&request.path, Flag::TakeOver) {
+            if self.facts.cluster().is_none() || !crate::has_flag(&request.path, Flag::TakeOver) {
                 return Ok(None);
             }
             if self.facts.lock_storage().is_some() {

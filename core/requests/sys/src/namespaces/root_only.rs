@@ -2,6 +2,8 @@
 
 use logical::{Error, Flag, Result};
 
+use crate::Endpoints;
+
 /// First segments of the paths that control the server itself. They only select the text of
 /// the error, as in OpenBao.
 const OF_SERVER: &[&str] = &[
@@ -20,15 +22,17 @@ const OF_SERVER: &[&str] = &[
     "unseal",
 ];
 
-/// Checks that a path exists in the namespaces other than the root.
-pub fn check_path_in_namespace(path: &str) -> Result<()> {
-    let Some(path) = path.strip_prefix("sys/") else { return Ok(()) };
-    // An unknown path gets the same error as in the root namespace.
-    if crate::flags::of_sys(path).is_none_or(|flags| flags.contains(&Flag::InNamespaces)) {
-        return Ok(());
+impl Endpoints {
+    /// Checks that a path exists in the namespaces other than the root.
+    pub fn check_path_in_namespace(&self, path: &str) -> Result<()> {
+        let Some(path) = path.strip_prefix("sys/") else { return Ok(()) };
+        // An unknown path gets the same error as in the root namespace.
+        if self.flags(path).is_none_or(|flags| flags.contains(&Flag::InNamespaces)) {
+            return Ok(());
+        }
+        Err(Error::invalid(match OF_SERVER.contains(&path.split('/').next().unwrap_or_default()) {
+            true => "operation unavailable in namespaces",
+            false => "operation only available in root namespace",
+        }))
     }
-    Err(Error::invalid(match OF_SERVER.contains(&path.split('/').next().unwrap_or_default()) {
-        true => "operation unavailable in namespaces",
-        false => "operation only available in root namespace",
-    }))
 }

@@ -13,10 +13,7 @@ use policy::{Acl, Policy, Rule};
 use sdk::{Context, Result};
 
 use super::{TIME_MAX, compile, example, kv, overlap};
-use crate::{
-    NamespaceRecord, Services, explain::policy_path,
-    namespaces::root_only::check_path_in_namespace, permissions::Permissions,
-};
+use crate::{NamespaceRecord, Services, explain::policy_path, permissions::Permissions};
 
 /// Maximum number of rules about which one response warns. The warnings must fit into a header.
 const WARNINGS_MAX: usize = 3;
@@ -220,7 +217,7 @@ impl EscapeSearch {
             }
             let escape = outranked(&escapes, denial, &grants, &sys.namespace.path).or_else(|| {
                 let mut namespaces = self.namespaces.iter().flatten();
-                let found = namespaces.find_map(|it| missed(&escapes, denial, &grants, it))?;
+                let found = namespaces.find_map(|it| missed(sys, &escapes, denial, &grants, it))?;
                 self.report_once(policy, denial).then_some(found)
             });
             let (line, pattern) = (denial.line, &denial.path);
@@ -297,6 +294,7 @@ fn outranked(
 
 /// Returns a path and the remedy if rules allow a denied path in a namespace that they do not name.
 fn missed(
+    sys: &Services,
     escapes: &impl Fn(&str) -> bool,
     denial: &Rule,
     grants: &[&Rule],
@@ -305,7 +303,7 @@ fn missed(
     let own = example(&denial.path);
     let path = format!("{namespace}{own}");
     let is_missed = is_built_in(denial)
-        && check_path_in_namespace(&own).is_ok()
+        && sys.control.endpoints().check_path_in_namespace(&own).is_ok()
         && escapes(&path)
         && grants.iter().all(|it| is_unanchored(it) || overlap(&it.path, &path).is_none());
     let pattern = &denial.path;

@@ -4,31 +4,33 @@
 
 use logical::{Error, Flag, Reason, Result};
 
-use crate::{Services, has_flag};
+use crate::{Endpoints, Services};
 
-/// Reports whether a cluster that has moved relays a request to its primary. It keeps only the
-/// administration of its own nodes. Backups and monitoring continue with their tokens.
-pub fn is_relayed(is_in_root: bool, path: &str, is_read: bool) -> bool {
-    let continues = is_read && has_flag(path, Flag::RelaysReads);
-    !is_in_root || continues || !has_flag(path, Flag::OnDrSecondaries)
-}
-
-/// Checks that a DR secondary serves a path. The error starts as Vault's does.
-pub fn check_path_on_dr_secondary(path: &str) -> Result<()> {
-    if has_flag(path, Flag::OnDrSecondaries) {
-        return Ok(());
+impl Endpoints {
+    /// Reports whether a cluster that has moved relays a request to its primary. It keeps only the
+    /// administration of its own nodes. Backups and monitoring continue with their tokens.
+    pub fn is_relayed(&self, is_in_root: bool, path: &str, is_read: bool) -> bool {
+        let continues = is_read && self.has_flag(path, Flag::RelaysReads);
+        !is_in_root || continues || !self.has_flag(path, Flag::OnDrSecondaries)
     }
-    let text = match path.starts_with("sys/generate-root") {
-        true => {
-            "path disabled in replication DR secondary mode; add -dr-token to the command to \
+
+    /// Checks that a DR secondary serves a path. The error starts as Vault's does.
+    pub fn check_path_on_dr_secondary(&self, path: &str) -> Result<()> {
+        if self.has_flag(path, Flag::OnDrSecondaries) {
+            return Ok(());
+        }
+        let text = match path.starts_with("sys/generate-root") {
+            true => {
+                "path disabled in replication DR secondary mode; add -dr-token to the command to \
              generate an operation token"
-        }
-        false => {
-            "path disabled in replication DR secondary mode; send the request to the primary, or \
+            }
+            false => {
+                "path disabled in replication DR secondary mode; send the request to the primary, or \
              promote this cluster"
-        }
-    };
-    Err(Error::invalid(text).with_reason(Reason::DrSecondary))
+            }
+        };
+        Err(Error::invalid(text).with_reason(Reason::DrSecondary))
+    }
 }
 
 /// Checks that the cluster is a DR secondary, because only such a cluster has operation tokens.

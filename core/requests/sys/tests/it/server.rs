@@ -361,6 +361,15 @@ pub(crate) struct TestNode {
 
 #[async_trait]
 impl Control for TestNode {
+    fn endpoints(&self) -> &'static sys::Endpoints {
+        static ENDPOINTS: sys::Endpoints = sys::Endpoints::new(&[]);
+        &ENDPOINTS
+    }
+
+    fn part(&self, _: std::any::TypeId) -> Result<Option<sys::Part>> {
+        Ok(None)
+    }
+
     fn has_unready_standby(&self) -> bool {
         false
     }

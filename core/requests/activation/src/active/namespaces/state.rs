@@ -8,7 +8,7 @@ use barrier::{Barrier, Transaction};
 use jiff::Timestamp;
 use logical::{Namespace, Result, View};
 use mount::{MountTable, NamespaceView, TransactionView};
-use sys::{Control, NamespaceRecord, Services};
+use sys::{Control, Endpoints, NamespaceRecord, Services};
 
 use crate::{
     active::{lease_counts::NamespaceQuotas, mounts::NodeMounts, plugin_host, usage::Usage},
@@ -44,6 +44,8 @@ pub struct SharedServices {
     pub batch_keys: Arc<BatchKeys>,
     /// The operations of the node that `sys/` endpoints call.
     pub control: Arc<dyn Control>,
+    /// The endpoints of `control`. Requests read their flags without a dynamic call.
+    pub endpoints: &'static Endpoints,
     /// The hold on work and links.
     pub hold: Arc<crate::active::hold::Hold>,
     /// The counts of tokens and secrets for the metrics.
