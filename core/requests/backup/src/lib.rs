@@ -15,6 +15,7 @@ pub mod archive;
 pub mod bucket;
 pub mod checksums;
 pub mod copy;
+pub mod endpoints;
 pub mod folder;
 mod foreign;
 pub mod kept;

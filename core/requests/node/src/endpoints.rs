@@ -1,10 +1,18 @@
-//! The list of the crates that declare endpoints below `sys/`.
+//! The list of all endpoints below `sys/`, and those that need the [`Node`](crate::Node) itself.
+
+mod replication;
+mod take_over;
 
 use logical::{Flag, Result};
 use sys::Endpoints;
 
 /// All endpoints below `sys/`.
-pub(crate) static ENDPOINTS: Endpoints = Endpoints::new(&[]);
+pub(crate) static ENDPOINTS: Endpoints = Endpoints::new(&[
+    backup::endpoints::routes,
+    supervision::endpoints::routes,
+    take_over::routes,
+    replication::routes,
+]);
 
 /// Reports whether a full path leads to an endpoint of `sys/` or `auth/token/` that has a flag.
 #[inline]

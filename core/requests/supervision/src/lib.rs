@@ -12,6 +12,7 @@
 //! | `cluster`, `proof` | other nodes: joining, autopilot, connectivity |
 
 pub mod cluster;
+pub mod endpoints;
 pub mod facts;
 pub mod health;
 pub mod probes;

@@ -1,10 +1,9 @@
-//! `sys/ha-status/connectivity` and `sys/ha-status/forget`: test the nodes of the cluster, and
-//! remove a node from the list of those that must respond.
+//! The results of `sys/ha-status/connectivity`, which tests the nodes of the cluster.
 
-use sdk::{Context, Error, Flag, JsonSchema, Reply, Result, Routes, Writes};
+use sdk::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{Condition, NodeStatus, Readiness, Services, events::log_now};
+use crate::{Condition, NodeStatus, Readiness};
 
 /// Result of testing all nodes of a cluster.
 #[derive(Clone, Debug, Default, JsonSchema, Serialize)]
@@ -83,49 +82,4 @@ pub enum NodeRole {
     #[default]
     #[serde(other)]
     Unknown,
-}
-
-#[derive(Deserialize, JsonSchema)]
-struct NodeAddress {
-    /// API address or cluster address of the node.
-    #[serde(default)]
-    address: String,
-}
-
-#[derive(Deserialize, JsonSchema)]
-struct Test {
-    /// Whether all nodes first recheck their plugins, databases and audit devices.
-    #[serde(default)]
-    fresh: bool,
-}
-
-pub(crate) fn routes(routes: &mut Routes<Services>) {
-    routes
-        .at("ha-status/connectivity", "Tests the connections to the nodes of the cluster.")
-        .reaches(&["ha-status"])
-        .flags(&[Flag::OnDrSecondaries])
-        .read(test);
-    routes
-        .at(
-            "ha-status/forget",
-            "Removes a decommissioned node from a cluster with a shared storage backend.",
-        )
-        .reaches(&["ha-status"])
-        .flags(&[Flag::OnDrSecondaries])
-        .write(forget)
-        .writes(Writes::Local);
-}
-
-async fn test(sys: &Services, _: Context<'_>, input: Test) -> Result<Reply<Connectivity>> {
-    Ok(Reply::new(&sys.control.test_connections(input.fresh).await?)?.audited(&["last_echo"], &[]))
-}
-
-async fn forget(sys: &Services, cx: Context<'_>, input: NodeAddress) -> Result<Reply> {
-    let address = input.address.trim().trim_end_matches('/');
-    if address.is_empty() {
-        return Err(Error::invalid("the address is missing; send the API address of the node"));
-    }
-    sys.control.forget_node(address).await?;
-    log_now(&cx, &format!("a client has removed {address:?} from the known nodes"));
-    Ok(Reply::none())
 }

@@ -4,19 +4,19 @@
 use logical::Call;
 
 /// Logs an event when the request has committed. A handler may run several times before that.
-pub(crate) fn log_on_commit(call: &Call<'_>, event: impl Into<String>) {
+pub fn log_on_commit(call: &Call<'_>, event: impl Into<String>) {
     let (event, client) = (event.into(), call.request.peer.address.ip());
     call.view.on_commit(Box::new(move || tracing::info!(%client, "{event}")));
 }
 
 /// Logs an event that has taken effect outside the transaction of the request.
-pub(crate) fn log_now(call: &Call<'_>, event: &str) {
+pub fn log_now(call: &Call<'_>, event: &str) {
     let client = call.request.peer.address.ip();
     tracing::info!(%client, "{event}");
 }
 
 /// Logs that an operation of the key holders has refused a key.
-pub(crate) fn log_refused_key(call: &Call<'_>, operation: &str, error: &seal::Error) {
+pub fn log_refused_key(call: &Call<'_>, operation: &str, error: &seal::Error) {
     let client = call.request.peer.address.ip();
     tracing::warn!(%client, %error, "{operation}: a key was refused");
 }

@@ -11,7 +11,6 @@
 
 mod attempts;
 mod audit_devices;
-mod autopilot;
 mod capabilities;
 mod conditions;
 mod connectivity;
@@ -19,7 +18,7 @@ mod control;
 mod cors;
 mod endpoints;
 mod errors;
-mod events;
+pub mod events;
 mod explain;
 mod help;
 mod hold;
@@ -28,13 +27,11 @@ pub mod import;
 mod in_flight;
 mod internal;
 mod introspection;
-mod join;
 mod key_text;
 mod kv;
 mod leases;
 mod locked_users;
 mod log;
-mod members;
 mod metrics;
 mod mfa;
 mod mount_info;
@@ -67,8 +64,6 @@ mod seal;
 mod seals;
 mod services;
 mod snapshot_control;
-mod snapshot_schedules;
-mod snapshots;
 mod storage_cluster;
 mod survivors;
 mod sys;
@@ -85,7 +80,6 @@ mod wrapping;
 
 pub use crate::{
     attempts::TOKEN_REQUIRED,
-    autopilot::AutopilotConfig,
     conditions::{Condition, Fault, Severity},
     connectivity::{Connectivity, NodeConnection, NodeRole},
     control::{Control, HaNode, MetricsFormat, Part, SealAccess},
@@ -114,13 +108,16 @@ pub use crate::{
             ComparisonStatus, CopyStatus, Following, RemoteCluster, ReplicationDetails,
             ReplicationLag, ReplicationProblem, ReplicationStatus, SecondaryStatus,
         },
+        surface::check_dr_secondary,
     },
+    rotate::transaction,
     schedule::{
-        SnapshotKind, SnapshotSchedule,
+        ScheduleChanges, SnapshotKind, SnapshotSchedule,
         cloud::{CloudSettings, StorageType},
         history::{SavedSnapshot, ScheduleHistory},
     },
     seal::NodeStatus,
+    seals::REKEYS,
     services::Services,
     snapshot_control::{RecoveryHost, ScheduleStatus, Snapshots},
     storage_cluster::{MemberChange, MemberState, StorageCluster, failure_tolerance},
@@ -128,6 +125,7 @@ pub use crate::{
     sys::{SysSettings, backend},
     take_over::TakeOver,
     ui_headers::UiHeaders,
+    values::Time,
     verify::{DamagedEntry, VerifyReport},
     versions::InstalledVersion,
 };

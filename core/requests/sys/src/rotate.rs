@@ -119,7 +119,7 @@ async fn configure(_: &Services, cx: Context<'_>, input: ConfigChanges) -> Resul
 }
 
 /// Returns the barrier transaction of the request, whose commit also changes the keyring.
-pub(crate) fn transaction<'c>(call: &Call<'c>) -> Result<&'c Transaction> {
+pub fn transaction<'c>(call: &Call<'c>) -> Result<&'c Transaction> {
     let transaction = call.view.transaction().and_then(|transaction| transaction.downcast_ref());
     transaction.ok_or_else(|| Error::internal("cannot change the keyring without a transaction"))
 }

@@ -70,7 +70,7 @@ impl SnapshotKind {
 
 /// The settings of a schedule that a request changes.
 #[derive(Deserialize, JsonSchema)]
-pub(crate) struct ScheduleChanges {
+pub struct ScheduleChanges {
     /// Time between snapshots, at least 1m.
     interval: Option<SignedSeconds>,
     /// Number of snapshots to keep. The default is 1.
@@ -121,7 +121,7 @@ impl SnapshotSchedule {
 
     /// Stores the snapshot schedule. Fails if another schedule has the same file names, because
     /// each would delete the snapshots of the other.
-    pub(crate) async fn store(&self, view: &dyn View, name: &str) -> Result<()> {
+    pub async fn store(&self, view: &dyn View, name: &str) -> Result<()> {
         view.get(LAST_CHANGED).await?;
         for (other_name, other) in Self::read_all(view).await? {
             if other_name != name && self.has_same_files(&other) {
@@ -136,13 +136,13 @@ impl SnapshotSchedule {
     }
 
     /// Deletes a schedule and its history.
-    pub(crate) fn delete(view: &dyn View, name: &str) -> Result<()> {
+    pub fn delete(view: &dyn View, name: &str) -> Result<()> {
         view.delete(&format!("{FOLDER}{name}"))?;
         ScheduleHistory::delete(view, name)
     }
 
     /// Changes the given settings of a snapshot schedule, and checks all of them.
-    pub(crate) fn update(&mut self, changes: ScheduleChanges) -> Result<()> {
+    pub fn update(&mut self, changes: ScheduleChanges) -> Result<()> {
         let number = |given: Option<i64>, current: u64| {
             given.map_or(current, |given| u64::try_from(given).unwrap_or(0))
         };
@@ -195,7 +195,7 @@ impl SnapshotSchedule {
     }
 
     /// Reports whether two schedules give their snapshots the same names in the same place.
-    pub(crate) fn has_same_files(&self, other: &Self) -> bool {
+    pub fn has_same_files(&self, other: &Self) -> bool {
         let [own, others] = [self, other].map(|it| Path::new(it.path_prefix.trim_matches('/')));
         own == others
             && self.file_prefix == other.file_prefix

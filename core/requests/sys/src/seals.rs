@@ -92,14 +92,8 @@ struct SealDetails {
     recovery_key_id: Option<String>,
 }
 
-#[derive(JsonSchema, Serialize)]
-struct Rewrapped {
-    /// Names of the seals that have wrapped the root key again.
-    rewrapped: Vec<String>,
-}
-
 /// Paths that create new unseal keys or recovery keys.
-const REKEYS: &[&str] =
+pub const REKEYS: &[&str] =
     &["rekey/init", "rekey-recovery-key/init", "rotate/root/init", "rotate/recovery/init"];
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
@@ -120,18 +114,6 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .writes(Writes::Local)
         .delete(remove)
         .writes(Writes::Local);
-    routes
-        .at("seals/root-key/rewrap", "Rewraps the root key under each seal's current key.")
-        .reaches(REKEYS)
-        .flags(&[Flag::OnDrSecondaries, Flag::CarriesKeys])
-        .auth(PathAuth::Sudo)
-        .write(rewrap)
-        .writes(Writes::Local);
-}
-
-async fn rewrap(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<Rewrapped>> {
-    let (rewrapped, warnings) = sys.control.rewrap_seals().await?;
-    Ok(Reply::new(&Rewrapped { rewrapped })?.with_warnings(warnings))
 }
 
 async fn list(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<SealList>> {

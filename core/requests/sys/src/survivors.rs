@@ -31,10 +31,6 @@ pub(crate) const OF_NAMESPACE: &str = "The leases of the namespace are revoked i
 pub(crate) const OF_NODE: &str =
     "A certificate that the node has received stays valid until it expires.";
 
-pub(crate) const OF_RESTORE: &str = "A restore undoes the revocations of tokens and certificates \
-    since the snapshot, so repeat them. Secrets that were issued since then, such as database \
-    users, have no lease and stay valid. Remove them in the other system.";
-
 const OF_LOGINS: &str = "Logins that wait for MFA and batch tokens have no lease, and stay valid \
     until they expire. To block them, disable their entity.";
 

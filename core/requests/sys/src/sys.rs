@@ -6,11 +6,9 @@ use logical::{Backend, BackgroundCall, Call, Error, Operation, Result};
 use sdk::{Engine, Reply, Routes};
 
 use crate::{
-    Services, audit_devices, autopilot, capabilities, connectivity, explain, host_info, in_flight,
-    internal, introspection, join, kv, leases, locked_users, log, members, metrics, mounts,
-    namespaces, openapi, password_policies, peers, plugins, policies, raw, rekey, replication,
-    root_token, rotate, seal, seals, snapshot_schedules, snapshots, take_over, tools, versions,
-    wrapping,
+    Services, audit_devices, capabilities, explain, host_info, in_flight, internal, introspection,
+    kv, leases, locked_users, log, metrics, mounts, namespaces, openapi, password_policies, peers,
+    plugins, policies, raw, rekey, root_token, rotate, seal, seals, tools, versions, wrapping,
 };
 
 /// Settings of the `sys/` backend from the configuration file.
@@ -60,9 +58,7 @@ impl Engine for Services {
         rekey::routes(routes);
         root_token::routes(routes);
         seal::routes(routes);
-        connectivity::routes(routes);
         seals::routes(routes);
-        join::routes(routes);
         peers::routes(routes);
         internal::routes(routes);
         openapi::routes(routes);
@@ -73,15 +69,9 @@ impl Engine for Services {
         versions::routes(routes);
         plugins::routes(routes);
         crate::plugin_catalog::routes(routes);
-        members::routes(routes);
-        take_over::routes(routes);
-        autopilot::routes(routes);
-        snapshots::routes(routes);
+        crate::recover::routes(routes);
         crate::hold::routes(routes);
-        snapshot_schedules::routes(routes);
         crate::path_filters::routes(routes);
-        replication::routes(routes);
-        crate::verify::routes(routes);
         raw::routes(routes);
         crate::endpoints::routes(routes);
     }

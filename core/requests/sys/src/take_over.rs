@@ -1,37 +1,7 @@
-//! `sys/storage/raft/take-over`: the survivor of two voters continues as the only voter.
-//!
-//! Without a majority, no node is active. So the node that gets the request runs these handlers on
-//! a preview of its data (`node/take_over.rs` in the crate `node`).
+//! The result of `sys/storage/raft/take-over`.
 
-use crypto::Secret;
-use sdk::{Context, Error, Flag, JsonSchema, PathAuth, Reply, Result, Routes, Writes};
-use serde::{Deserialize, Serialize};
-
-use crate::{
-    SealAccess, Services, decode_key,
-    errors::seal_error,
-    events::{log_now, log_refused_key},
-    rotate::transaction,
-};
-
-/// Maximum number of keys in a request. No secret has more shares.
-const KEYS_MAX: usize = 255;
-
-#[derive(Default, Deserialize, JsonSchema)]
-#[serde(default)]
-struct WithToken {
-    /// Whether to validate the request without changing anything.
-    dry_run: bool,
-}
-
-#[derive(Default, Deserialize, JsonSchema)]
-#[serde(default)]
-struct WithKeys {
-    /// Unseal keys, or recovery keys with auto-unseal. At least the threshold is needed.
-    keys: Vec<String>,
-    /// Whether to validate the request without changing anything.
-    dry_run: bool,
-}
+use sdk::JsonSchema;
+use serde::Serialize;
 
 /// The result of a take-over.
 #[derive(Clone, Debug, JsonSchema, Serialize)]
@@ -42,77 +12,4 @@ pub struct TakeOver {
     pub removed_node_id: Option<String>,
     /// Whether the surviving voter is now the active node.
     pub active: bool,
-}
-
-pub(crate) fn routes(routes: &mut Routes<Services>) {
-    routes
-        .at("storage/raft/take-over", "Lets the surviving node of a two-voter cluster take over.")
-        .reaches(crate::members::MEMBER_PATHS)
-        .flags(&[Flag::OnDrSecondaries, Flag::TakeOver])
-        .auth(PathAuth::Sudo)
-        .write(with_token)
-        .writes(Writes::Local);
-    let help =
-        "Lets the surviving node of a two-voter cluster take over, authorized by key shares.";
-    routes
-        .at("storage/raft/take-over/keys", help)
-        .flags(&[Flag::OnDrSecondaries, Flag::TakeOver, Flag::CarriesKeys])
-        .auth(PathAuth::None)
-        .write(with_keys)
-        .writes(Writes::Local);
-}
-
-async fn with_token(sys: &Services, cx: Context<'_>, input: WithToken) -> Result<Reply<TakeOver>> {
-    if cx.caller.is_some_and(|caller| caller.num_uses != 0) {
-        return Err(Error::invalid(
-            "a token with a limited number of uses cannot authorize a take-over, because a use \
-             cannot be counted without a majority; use another token, or the keys",
-        ));
-    }
-    take_over(sys, &cx, input.dry_run, "a token").await
-}
-
-async fn with_keys(sys: &Services, cx: Context<'_>, input: WithKeys) -> Result<Reply<TakeOver>> {
-    let texts: Vec<Secret<String>> = input.keys.into_iter().map(Secret::new).collect();
-    if texts.is_empty() || texts.len() > KEYS_MAX {
-        return Err(Error::invalid(format!(
-            "'keys' must have 1 to {KEYS_MAX} unseal or recovery keys"
-        )));
-    }
-    let mut keys = Vec::new();
-    for text in &texts {
-        let key = decode_key(text.expose())?;
-        if !keys.contains(&key) {
-            keys.push(key);
-        }
-    }
-    let SealAccess { protection, storage } = sys.control.seal()?;
-    let verified = protection.verify_quorum(storage.as_ref(), transaction(&cx)?, &keys).await;
-    if let Err(error) = verified {
-        log_refused_key(&cx, "take-over", &error);
-        let Some(config) = protection.authority().filter(|_| error.is_wrong_key()) else {
-            return Err(seal_error(error));
-        };
-        let kind = if protection.is_auto() { "recovery" } else { "unseal" };
-        return Err(Error::invalid(format!(
-            "the keys are wrong or too few; give {} of the {kind} keys of this cluster, and no other",
-            config.threshold
-        )));
-    }
-    take_over(sys, &cx, input.dry_run, "the key holders").await
-}
-
-async fn take_over(
-    sys: &Services,
-    cx: &Context<'_>,
-    dry_run: bool,
-    consent: &str,
-) -> Result<Reply<TakeOver>> {
-    let result = sys.control.storage_cluster()?.take_over(dry_run).await?;
-    if let Some(id) = result.removed_node_id.as_ref().filter(|_| !dry_run) {
-        let event =
-            format!("a take-over has removed the voter {id:?} with the consent of {consent}");
-        log_now(cx, &event);
-    }
-    Ok(Reply::new(&result)?.audited(&["node_id", "removed_node_id"], &[]))
 }

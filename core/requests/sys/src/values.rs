@@ -11,7 +11,7 @@ use serde_json::Value;
 /// A time in a response, in the format of RFC 3339.
 #[derive(Clone, Debug, Serialize)]
 #[serde(transparent)]
-pub(crate) struct Time(pub(crate) Timestamp);
+pub struct Time(pub Timestamp);
 
 impl JsonSchema for Time {
     fn schema_name() -> Cow<'static, str> {

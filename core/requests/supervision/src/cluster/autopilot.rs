@@ -30,10 +30,13 @@ use logical::{Code, Result};
 use mount::TransactionView;
 use parking_lot::Mutex;
 use plugin_api::{Candidate, Member};
-use sys::{AutopilotConfig, Condition, MemberChange, MemberState, ReadinessState};
+use sys::{Condition, MemberChange, MemberState, ReadinessState};
 use tokio::time::sleep;
 
-use crate::{cluster::leader, facts::Facts, health, proof::Admissions, readiness::standbys};
+use crate::{
+    cluster::leader, endpoints::AutopilotConfig, facts::Facts, health, proof::Admissions,
+    readiness::standbys,
+};
 
 #[cfg(test)]
 mod tests;

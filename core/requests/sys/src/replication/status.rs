@@ -1,14 +1,11 @@
-//! `sys/replication/status`, `dr/status` and `performance/status`.
-//!
-//! They need no token, as in Vault. The sentences about problems can name storage keys, so only a
-//! client with a token gets them. `vault debug` ends its whole recording if the first path fails.
+//! The status of replication, as `sys/replication/status` and the metrics report it.
 
 use jiff::Timestamp;
-use replication::{Kind, Mode};
-use sdk::{Context, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes};
+use replication::Mode;
+use sdk::JsonSchema;
 use serde::Serialize;
 
-use crate::{Readiness, Services, replication::kind, values::Time};
+use crate::{Readiness, values::Time};
 
 /// The status of one kind of replication.
 #[derive(Clone, Debug, JsonSchema, Serialize)]
@@ -176,57 +173,4 @@ pub struct ReplicationProblem {
     /// The problem and how to fix it. Omitted if the request has no valid token.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
-}
-
-#[derive(JsonSchema, Serialize)]
-struct Both {
-    /// "disabled" if both kinds of replication are disabled, and otherwise "enabled".
-    mode: &'static str,
-    /// Status of disaster recovery (DR) replication.
-    dr: ReplicationStatus,
-    /// Status of performance replication.
-    performance: ReplicationStatus,
-}
-
-pub(super) fn routes(routes: &mut Routes<Services>) {
-    routes
-        .at("replication/status", "Shows the status of DR and performance replication.")
-        .flags(&[Flag::OnDrSecondaries, Flag::ReplicationStatus])
-        .auth(PathAuth::None)
-        .read(both);
-    for path in ["replication/dr/status", "replication/performance/status"] {
-        routes
-            .at(path, "Shows the replication mode, connections and lag.")
-            .flags(&[Flag::OnDrSecondaries, Flag::ReplicationStatus])
-            .auth(PathAuth::None)
-            .read(one);
-    }
-}
-
-async fn both(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<Both>> {
-    let dr = status(sys, &cx, Kind::Dr).await?;
-    let performance = status(sys, &cx, Kind::Performance).await?;
-    let is_disabled = dr.mode == Mode::Disabled && performance.mode == Mode::Disabled;
-    Reply::new(&Both { mode: if is_disabled { "disabled" } else { "enabled" }, dr, performance })
-}
-
-async fn one(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<ReplicationStatus>> {
-    Reply::new(&status(sys, &cx, kind(&cx)).await?)
-}
-
-async fn status(sys: &Services, cx: &Context<'_>, kind: Kind) -> Result<ReplicationStatus> {
-    let Some(replication) = sys.control.replication() else {
-        return Ok(ReplicationStatus { mode: Mode::Disabled, details: None });
-    };
-    let mut status = replication.status(kind).await?;
-    if let Some(details) = status.details.as_mut().filter(|_| cx.caller.is_none()) {
-        let all = details.problems.iter_mut().chain(&mut details.warnings);
-        all.for_each(|problem| problem.message = None);
-        details.secondaries.iter_mut().flatten().for_each(|it| it.move_warning = None);
-        let secondaries = details.secondaries.iter_mut().flatten().map(|it| &mut it.readiness);
-        for readiness in secondaries.chain(&mut details.readiness) {
-            (readiness.reason, readiness.differences) = (None, Vec::new());
-        }
-    }
-    Ok(status)
 }

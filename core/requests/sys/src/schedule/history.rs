@@ -45,7 +45,7 @@ impl ScheduleHistory {
         view.put_record(&format!("{FOLDER}{name}"), self)
     }
 
-    pub(crate) fn delete(view: &dyn View, name: &str) -> Result<()> {
+    pub fn delete(view: &dyn View, name: &str) -> Result<()> {
         view.delete(&format!("{FOLDER}{name}"))
     }
 }

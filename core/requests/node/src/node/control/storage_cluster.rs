@@ -5,8 +5,8 @@ use logical::Result;
 use mount::TransactionView;
 use outlined::outlined;
 use plugin_api::Progress;
-use supervision::cluster::autopilot;
-use sys::{AutopilotConfig, MemberChange, MemberState, StorageCluster};
+use supervision::{cluster::autopilot, endpoints::AutopilotConfig};
+use sys::{MemberChange, MemberState, StorageCluster};
 
 use crate::node::control::NodeControl;
 

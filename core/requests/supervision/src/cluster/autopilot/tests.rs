@@ -4,9 +4,10 @@ use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 use plugin_api::{Candidate, Member, NodeIdentity};
-use sys::{AutopilotConfig, MemberChange, MemberState};
+use sys::{MemberChange, MemberState};
 
 use super::{Stalls, is_healthy, next_change};
+use crate::endpoints::AutopilotConfig;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 

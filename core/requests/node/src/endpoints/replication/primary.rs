@@ -6,11 +6,9 @@ use logical::WrapInfo;
 use replication::link::TokenRequest;
 use sdk::{Context, Error, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Seconds, Writes};
 use serde::{Deserialize, Serialize};
+use sys::{ReplicationCommand, Services, events::log_on_commit, transaction};
 
-use super::{
-    DR_COMMAND, ReplicationCommand, command_routes, control, given, kind, run, with_differences,
-};
-use crate::{Services, events::log_on_commit, rotate::transaction};
+use super::{DR_COMMAND, command_routes, control, given, kind, run, with_differences};
 
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]

@@ -7,8 +7,7 @@ use sdk::{
     Context, Flag, JsonSchema, Keys, Nothing, PathAuth, Reply, Result, Routes, View, Writes,
 };
 use serde::{Deserialize, Serialize};
-
-use crate::{ScheduleHistory, Services, SnapshotSchedule, schedule::ScheduleChanges, values::Time};
+use sys::{ScheduleChanges, ScheduleHistory, Services, SnapshotSchedule, Time};
 
 #[derive(Deserialize, JsonSchema)]
 struct Named {
@@ -54,7 +53,7 @@ struct ScheduleOverview {
     status: Status,
 }
 
-pub(crate) fn routes(routes: &mut Routes<Services>) {
+pub(super) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("storage/raft/snapshot-auto/config", "Lists the schedules for automatic snapshots.")
         .flags(&[Flag::OnDrSecondaries])

@@ -6,10 +6,13 @@ use std::sync::Arc;
 use logical::NodeAction;
 use sdk::{Context, Error, Flag, JsonSchema, Nothing, Reply, Result, Routes, Writes};
 use serde::Deserialize;
+use sys::Services;
 
-use crate::Services;
+const SURVIVORS: &str = "A restore undoes the revocations of tokens and certificates \
+    since the snapshot, so repeat them. Secrets that were issued since then, such as database \
+    users, have no lease and stay valid. Remove them in the other system.";
 
-pub(crate) fn routes(routes: &mut Routes<Services>) {
+pub(super) fn routes(routes: &mut Routes<Services>) {
     let help = "Takes a snapshot, or restores one from the same cluster.";
     routes
         .at("storage/raft/snapshot", help)
@@ -28,7 +31,6 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .flags(&[Flag::OnDrSecondaries, Flag::Archive])
         .write(restore_copy)
         .writes(Writes::Local);
-    crate::recover::routes(routes);
 }
 
 #[derive(Default, Deserialize, JsonSchema)]
@@ -82,7 +84,7 @@ async fn restore(sys: &Services, cx: Context<'_>, input: Restore, mode: Mode) ->
     }
 
     // The original of a test copy still has the later leases.
-    let warning = (mode != Mode::TestCopy).then_some(crate::survivors::OF_RESTORE);
+    let warning = (mode != Mode::TestCopy).then_some(SURVIVORS);
     let reply = Reply::none().with_warnings(warning);
     let action = NodeAction::Restore {
         archive,

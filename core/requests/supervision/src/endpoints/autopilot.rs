@@ -10,8 +10,7 @@ use sdk::{
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-
-use crate::Services;
+use sys::Services;
 
 mod state;
 
@@ -193,7 +192,7 @@ impl AutopilotConfig {
     }
 }
 
-pub(crate) fn routes(routes: &mut Routes<Services>) {
+pub(super) fn routes(routes: &mut Routes<Services>) {
     let help = "Reads or updates the autopilot configuration.";
     routes
         .at("storage/raft/autopilot/configuration", help)

@@ -6,8 +6,7 @@
 use plugin_api::{Candidate, NodeIdentity};
 use sdk::{Context, Data, Error, Flag, JsonSchema, PathAuth, Reply, Result, Routes, Writes};
 use serde::Deserialize;
-
-use crate::Services;
+use sys::Services;
 
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
@@ -33,7 +32,7 @@ struct Solution {
     answer: String,
 }
 
-pub(crate) fn routes(routes: &mut Routes<Services>) {
+pub(super) fn routes(routes: &mut Routes<Services>) {
     let help = "Returns a challenge for a node that wants to join the cluster.";
     routes
         .at("storage/raft/bootstrap/challenge", help)

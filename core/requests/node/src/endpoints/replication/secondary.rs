@@ -1,17 +1,14 @@
 //! `sys/replication/dr/secondary/` and `sys/replication/performance/secondary/`, `reindex` and
-//! `recover`. The generation of operation tokens is in `root_token.rs`.
+//! `recover`. The generation of operation tokens is in `sys/src/root_token.rs`.
 
 use replication::{DR_SECONDARY_FOLDER, Kind};
 use sdk::{
     Context, Error, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Sensitive, Writes,
 };
 use serde::{Deserialize, Serialize};
+use sys::{FollowCommand, ReplicationCommand, Services, events::log_on_commit, transaction};
 
-use super::{
-    DR_COMMAND, FollowCommand, ReplicationCommand, command_routes, control, given, kind, run,
-    with_differences,
-};
-use crate::{Services, events::log_on_commit, rotate::transaction};
+use super::{DR_COMMAND, command_routes, control, given, kind, run, with_differences};
 
 /// The node takes this parameter out of the request, and uses it as the request's token.
 #[derive(Default, Deserialize, JsonSchema)]
@@ -207,7 +204,7 @@ async fn recover(sys: &Services, cx: Context<'_>, _: Authorization) -> Result<Re
 }
 
 async fn delete_token(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply> {
-    super::surface::check_dr_secondary(sys)?;
+    sys::check_dr_secondary(sys)?;
     let Some(caller) = cx.caller.filter(|caller| !caller.token_id.is_empty()) else {
         return Err(Error::invalid("a batch token cannot be deleted; it ends with its TTL"));
     };

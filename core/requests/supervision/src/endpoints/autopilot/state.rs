@@ -6,8 +6,7 @@ use logical::duration;
 use plugin_api::{Candidate, Member};
 use sdk::{Context, JsonSchema, Nothing, Reply, Result};
 use serde::Serialize;
-
-use crate::{MemberState, Services, failure_tolerance, values::Time};
+use sys::{MemberState, Services, Time, failure_tolerance};
 
 #[derive(JsonSchema, Serialize)]
 pub(super) struct State {

@@ -3,8 +3,7 @@
 
 use sdk::{Context, Error, Flag, JsonSchema, Nothing, Reply, Result, Routes, Writes};
 use serde::{Deserialize, Serialize};
-
-use crate::{MemberChange, MemberState, Services, events::log_now};
+use sys::{MemberChange, MemberState, Services, events::log_now};
 
 #[derive(Deserialize, JsonSchema)]
 struct MemberId {
@@ -45,10 +44,9 @@ struct Server {
 }
 
 /// Paths with which Vault's policies protect the list of a cluster's members.
-pub(crate) const MEMBER_PATHS: &[&str] =
-    &["storage/raft/configuration", "storage/raft/remove-peer"];
+pub const MEMBER_PATHS: &[&str] = &["storage/raft/configuration", "storage/raft/remove-peer"];
 
-pub(crate) fn routes(routes: &mut Routes<Services>) {
+pub(super) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("storage/raft/configuration", "Lists the Raft peers.")
         .flags(&[Flag::OnDrSecondaries])

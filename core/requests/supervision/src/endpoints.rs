@@ -1,0 +1,25 @@
+//! The endpoints below `sys/` for the nodes of the cluster, and for the checks of its stored data.
+
+mod autopilot;
+mod connectivity;
+mod ha_status;
+mod join;
+mod members;
+mod rewrap;
+mod verify;
+
+use sdk::Routes;
+use sys::Services;
+
+pub use self::{autopilot::AutopilotConfig, members::MEMBER_PATHS};
+
+/// Declares the endpoints of this crate.
+pub fn routes(routes: &mut Routes<Services>) {
+    ha_status::routes(routes);
+    connectivity::routes(routes);
+    rewrap::routes(routes);
+    join::routes(routes);
+    members::routes(routes);
+    autopilot::routes(routes);
+    verify::routes(routes);
+}

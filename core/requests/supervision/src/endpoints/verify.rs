@@ -1,0 +1,77 @@
+//! `sys/verify`: decrypts the stored entries, and reports the damaged ones.
+//! `sys/storage/limits` returns limits against which another cluster can verify its entries.
+//! `sys/storage/rollback/acknowledge` ends the report that the storage has lost entries.
+
+use barrier::EntryLimits;
+use sdk::{Context, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Writes};
+use serde::{Deserialize, Serialize};
+use sys::{Services, VerifyReport};
+
+#[derive(Deserialize, JsonSchema)]
+struct Start {
+    /// Storage key after which the check begins.
+    #[serde(default)]
+    after: String,
+    /// Also report longer keys. With a limit, only the entries that replication sends are checked.
+    max_key_bytes: Option<usize>,
+    /// Also report longer values.
+    max_value_bytes: Option<usize>,
+    /// Also report entries whose key and value together are longer.
+    max_entry_bytes: Option<usize>,
+}
+
+#[derive(JsonSchema, Serialize)]
+#[expect(clippy::struct_field_names, reason = "the names are those of the API")]
+struct Limits {
+    /// Maximum length of a key.
+    max_key_bytes: usize,
+    /// Maximum length of a value before its encryption.
+    max_value_bytes: usize,
+    /// Maximum length of a key and its value together.
+    max_entry_bytes: usize,
+}
+
+pub(super) fn routes(routes: &mut Routes<Services>) {
+    routes
+        .at("verify", "Verifies the next batch of storage entries and reports corrupt ones.")
+        .distinct()
+        .flags(&[Flag::OnDrSecondaries, Flag::RepairsQuotas])
+        .auth(PathAuth::Sudo)
+        .read(verify);
+    routes
+        .at("storage/limits", "Returns the storage backend's entry size limits.")
+        .reaches(&["config/state/sanitized"])
+        .flags(&[Flag::OnDrSecondaries])
+        .read(limits);
+    routes
+        .at("storage/rollback/acknowledge", "Clears the storage rollback alert on all nodes.")
+        .distinct()
+        .flags(&[Flag::OnDrSecondaries])
+        .auth(PathAuth::Sudo)
+        .write(acknowledge_rollback)
+        .writes(Writes::Local);
+}
+
+async fn acknowledge_rollback(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> {
+    Ok(match sys.control.acknowledge_rollback().await? {
+        true => Reply::none(),
+        false => Reply::warning("this cluster reports no storage rollback, so nothing has changed"),
+    })
+}
+
+async fn verify(sys: &Services, _: Context<'_>, input: Start) -> Result<Reply<VerifyReport>> {
+    let given = [input.max_key_bytes, input.max_value_bytes, input.max_entry_bytes];
+    let [key_bytes, value_bytes, entry_bytes] = given.map(|limit| limit.unwrap_or(usize::MAX));
+    let limits = EntryLimits { key_bytes, value_bytes, entry_bytes };
+    let limits = given.iter().any(Option::is_some).then_some(limits);
+    Reply::new(&sys.control.verify(&input.after, limits).await?)
+}
+
+async fn limits(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<Limits>> {
+    let limits = sys.barrier.entry_limits();
+    Reply::new(&Limits {
+        max_key_bytes: limits.key_bytes,
+        max_value_bytes: limits.value_bytes,
+        max_entry_bytes: limits.entry_bytes,
+    })
+}
