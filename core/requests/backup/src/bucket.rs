@@ -6,9 +6,9 @@ use activation::active::Active;
 use async_trait::async_trait;
 use jiff::Timestamp;
 use logical::{Error, Result};
-use sys::{SavedSnapshot, SnapshotKind, SnapshotSchedule};
 
 use super::Archives;
+use crate::schedule::{SavedSnapshot, SnapshotKind, SnapshotSchedule};
 
 const IN_STORAGE: &str = "the storage backend keeps its data at this place in the bucket, so a \
     restore would delete the snapshots; choose another bucket, or a path_prefix outside the path of \

@@ -1,5 +1,6 @@
-//! The endpoints below `sys/` for snapshots and their schedules.
+//! The endpoints below `sys/` for snapshots, their schedules, and the recovery of single objects.
 
+mod recover;
 mod schedules;
 mod snapshots;
 
@@ -9,5 +10,6 @@ use sys::Services;
 /// Declares the endpoints of this crate.
 pub fn routes(routes: &mut Routes<Services>) {
     snapshots::routes(routes);
+    recover::routes(routes);
     schedules::routes(routes);
 }

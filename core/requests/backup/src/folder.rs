@@ -12,13 +12,13 @@ use std::{
 use activation::active::Active;
 use jiff::Timestamp;
 use logical::{Code, Error, Result, is_ahead};
-use sys::{SavedSnapshot, SnapshotKind, SnapshotSchedule};
 use tokio::{
     fs::{self, File, OpenOptions},
     task::spawn_blocking,
 };
 
 use super::Archives;
+use crate::schedule::{SavedSnapshot, SnapshotKind, SnapshotSchedule};
 
 pub(super) struct SavedFile {
     pub(super) time: Timestamp,

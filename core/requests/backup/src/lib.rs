@@ -8,8 +8,11 @@
 //!
 //! `schedules` saves automatic snapshots, in a `folder` or in a `bucket`. `key_change` tells when
 //! an extra one is due.
-//! The crate `node` stops the requests for a restore, and loads the new state.
-//! `recover` supports the recovery of single objects, and `stopped` the offline restore.
+//! `schedule` has their stored settings.
+//!
+//! `endpoints` declares the routes below `sys/`. The crate `node` stops the requests for a restore,
+//! and loads the new state. `recover` supports the recovery of single objects, and `stopped` the
+//! offline restore.
 
 pub mod archive;
 pub mod bucket;
@@ -21,9 +24,10 @@ mod foreign;
 pub mod kept;
 mod key_change;
 mod losses;
-pub mod recover;
+mod recover;
 pub mod replace;
 mod save;
+pub mod schedule;
 pub mod schedules;
 pub mod stage;
 pub mod stopped;

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use logical::{Error, Memo, Result};
 use outlined::outlined;
 use plugin_api::EntryStream;
-use sys::{Overwrite, RecoveryHost};
+use sys::{Overwrite, RecoveryHost, Services};
 
 use super::{
     archive::ArchiveEntries,
@@ -23,16 +23,21 @@ use super::{
 use crate::Archives;
 
 /// The activation and the namespace in which a recovery runs.
-pub struct Host {
-    /// The archives that save the safety snapshot.
-    pub archives: Arc<Archives>,
-    /// The activation that serves the request.
-    pub active: Arc<Active>,
-    /// The namespace of the request.
-    pub namespace: Arc<NamespaceState>,
+pub(crate) struct Host {
+    archives: Arc<Archives>,
+    active: Arc<Active>,
+    namespace: Arc<NamespaceState>,
 }
 
 impl Host {
+    /// Returns the host for the namespace of a request.
+    pub(crate) fn find(sys: &Services) -> Result<Arc<dyn RecoveryHost>> {
+        let active = sys.part::<Active>()?;
+        let namespace = active.namespaces.if_loaded(&sys.namespace.uuid);
+        let namespace = namespace.ok_or_else(sys::namespace_not_found)?;
+        Ok(Arc::new(Self { archives: sys.part()?, active, namespace }))
+    }
+
     /// Returns the command that recovers the same object again, without the program and the file.
     fn undo_command(&self, flag: &str, name: &str) -> Result<String> {
         let argument = |flag: &str, value: &str| match shlex::try_quote(value) {

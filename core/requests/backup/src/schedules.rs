@@ -18,10 +18,7 @@ use logical::{Error, Result, duration, is_ahead};
 use metrics::gauge;
 use mount::TransactionView;
 use parking_lot::Mutex;
-use sys::{
-    Condition, Fault, SavedSnapshot, ScheduleHistory, ScheduleStatus, SnapshotKind,
-    SnapshotSchedule,
-};
+use sys::{Condition, Fault};
 use tokio::{
     sync::{Notify, watch},
     task::{AbortHandle, JoinSet},
@@ -29,7 +26,10 @@ use tokio::{
 };
 
 use super::{bucket, folder, key_change::LastKeyChange};
-use crate::Archives;
+use crate::{
+    Archives,
+    schedule::{SavedSnapshot, ScheduleHistory, ScheduleStatus, SnapshotKind, SnapshotSchedule},
+};
 
 /// Time between two checks whether a snapshot is due.
 const PERIOD: Duration = Duration::from_secs(5);
@@ -177,7 +177,7 @@ async fn load(active: &Active, name: &str, schedule: &SnapshotSchedule) -> Resul
 }
 
 /// Returns the status of a snapshot schedule: its last snapshot and the time of the next one.
-pub async fn status(
+pub(crate) async fn status(
     active: &Active,
     name: &str,
     schedule: &SnapshotSchedule,

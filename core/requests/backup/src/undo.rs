@@ -12,10 +12,10 @@ use logical::{Error, Result, View, keys_below};
 use mount::{TransactionView, keys::known_rule};
 use serde_json::Value;
 use storage::EntryScan;
-use sys::SnapshotSchedule;
 
 use self::folders::SafetyFile;
 use super::{Archives, PARALLEL, blocking, folder, stopped::save_scan};
+use crate::schedule::SnapshotSchedule;
 
 const DEFAULT_POLICY: &str = "sys/policy/default";
 /// What an initialization stores besides private keys: prefixes with their numbers of entries.

@@ -1,7 +1,8 @@
 //! The list of all endpoints below `sys/`, and those that need the [`Node`](crate::Node) itself.
 
+pub(crate) mod in_flight;
 mod replication;
-mod take_over;
+pub(crate) mod take_over;
 
 use logical::{Flag, Result};
 use sys::Endpoints;
@@ -10,6 +11,7 @@ use sys::Endpoints;
 pub(crate) static ENDPOINTS: Endpoints = Endpoints::new(&[
     backup::endpoints::routes,
     supervision::endpoints::routes,
+    in_flight::routes,
     take_over::routes,
     replication::routes,
 ]);

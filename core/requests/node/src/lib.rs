@@ -8,6 +8,7 @@
 //! `node` has the entry points. `lifecycle` initializes, unseals and activates the node. `standby`
 //! answers reads on a standby, and `recovery` has the recovery mode. `links` connects to other
 //! clusters, and `roles` changes the roles in replication. `trial` loads imported data without a node.
+//! `endpoints` lists the routes below `sys/`, and declares those of replication and the take-over.
 
 mod endpoints;
 mod lifecycle;
@@ -43,6 +44,7 @@ pub use backup::{
     bucket::{SnapshotBucket, SnapshotBuckets},
     checksums::match_keyring as snapshot_matches_keyring,
     copy::{HOLD_MARKER, TEST_COPY},
+    schedule::{CloudSettings, SnapshotSchedule, StorageType},
     stage::RESTORE_MARKER,
     stopped::StoppedStorage,
     undo::folders::{SafetyFile, SafetyFolders},
@@ -59,12 +61,11 @@ pub use supervision::{
         lock_cluster::LOCK_CLUSTER_MARKER,
     },
     proof::enrollment_key,
-    verify::verify,
+    verify::{DamagedEntry, VerifyReport, verify},
 };
 pub use sys::{
-    CloudSettings, Condition, DamagedEntry, Fault, HaNode, LogControl, LogQuery, LogStream,
-    MetricsFormat, PublicEndpoint, PublicHandler, Severity, SnapshotSchedule, StorageType,
-    SysSettings, TOKEN_REQUIRED, VerifyReport, decode_key,
+    Condition, Fault, HaNode, LogControl, LogQuery, LogStream, MetricsFormat, PublicEndpoint,
+    PublicHandler, Severity, SysSettings, TOKEN_REQUIRED, decode_key,
 };
 
 pub use crate::{

@@ -45,10 +45,12 @@ use supervision::{
     health::{self, rollback::RollbackDetector, seals::SealProofs},
     readiness::rounds::Rounds,
 };
-use sys::{InFlight, LogControl, MetricsFormat, UiHeaders};
+use sys::{LogControl, MetricsFormat, UiHeaders};
 use tokio::sync::Mutex;
 
-use crate::{links::Replication, node::initialization::Initialization};
+use crate::{
+    endpoints::in_flight::InFlight, links::Replication, node::initialization::Initialization,
+};
 
 /// The components from which [`Node::start`] builds a node.
 pub struct NodeComponents {

@@ -7,9 +7,10 @@
 //! `proof` that it can load the data. A cluster that has moved can `relay` requests.
 
 pub(crate) mod begin;
-mod commands;
+pub(crate) mod commands;
+mod handover;
 pub(crate) mod proof;
 pub(crate) mod relay;
-mod status;
+pub(crate) mod status;
 pub(crate) mod status_worker;
 pub(crate) mod workers;

@@ -24,6 +24,7 @@ mod consequences;
 mod damage;
 mod data_format;
 pub(crate) mod database;
+mod endpoints;
 mod engines;
 mod flaky;
 pub(crate) mod identity;

@@ -20,6 +20,7 @@ pub mod join;
 pub mod known_nodes;
 pub mod leader;
 pub mod lock_cluster;
+pub mod members;
 pub mod metrics;
 pub mod monitor;
 pub mod witness;

@@ -5,13 +5,15 @@ mod connectivity;
 mod ha_status;
 mod join;
 mod members;
+mod peers;
 mod rewrap;
 mod verify;
 
 use sdk::Routes;
 use sys::Services;
 
-pub use self::{autopilot::AutopilotConfig, members::MEMBER_PATHS};
+pub(crate) use self::autopilot::AutopilotConfig;
+pub use self::members::MEMBER_PATHS;
 
 /// Declares the endpoints of this crate.
 pub fn routes(routes: &mut Routes<Services>) {
@@ -19,6 +21,7 @@ pub fn routes(routes: &mut Routes<Services>) {
     connectivity::routes(routes);
     rewrap::routes(routes);
     join::routes(routes);
+    peers::routes(routes);
     members::routes(routes);
     autopilot::routes(routes);
     verify::routes(routes);

@@ -10,6 +10,7 @@
 //! | `health`, `replication_metrics` | the conditions from which all reports of health derive |
 //! | `verify` | finding damaged entries |
 //! | `cluster`, `proof` | other nodes: joining, autopilot, connectivity |
+//! | `endpoints` | the routes below `sys/` for all of these |
 
 pub mod cluster;
 pub mod endpoints;

@@ -1,5 +1,7 @@
 //! Decrypts the entries of a storage, and names the damaged ones by namespace, mount and path.
 
+mod report;
+
 use std::{
     sync::Arc,
     time::{Duration, Instant},
@@ -18,8 +20,9 @@ use mount::{MountClass, MountRecord, TransactionView, damaged::placeholder_path,
 use plugin_api::Storage;
 use seal::{RESCUE, SealFailure};
 use storage::KeyScan;
-use sys::{DamagedEntry, NamespaceRecord, VerifyReport};
+use sys::NamespaceRecord;
 
+pub use self::report::{DamagedEntry, VerifyReport};
 use crate::{facts::Facts, health::seals::SealProofs};
 
 /// Number of entries that are read at the same time.

@@ -10,19 +10,16 @@ use async_trait::async_trait;
 use jiff::Timestamp;
 use logical::{Data, Namespace, Raw, Result, View};
 use mount::MountTable;
-use plugin_api::{Candidate, NodeIdentity, Storage};
+use plugin_api::Storage;
 use seal::Protection;
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    Connectivity, Endpoints, InstalledVersion, LogControl, PeerAccess, Replication, Snapshots,
-    StorageCluster,
-};
+use crate::{Endpoints, InstalledVersion, LogControl};
 
 /// A part of the node whose type this crate cannot name.
 pub type Part = Arc<dyn Any + Send + Sync>;
 
-/// Operations of the node that `sys/` endpoints call.
+/// Operations of the node that the endpoints of this crate call.
 #[async_trait]
 pub trait Control: Any + Send + Sync {
     /// Returns all endpoints of the program.
@@ -34,28 +31,14 @@ pub trait Control: Any + Send + Sync {
     /// Returns the known nodes of the cluster.
     fn nodes(&self) -> Vec<HaNode>;
 
-    /// Reports whether the readiness check has failed for a standby other than a non-voter.
-    fn has_unready_standby(&self) -> bool;
-
     /// Reports whether the cluster is a performance primary or secondary.
     fn has_performance_replication(&self) -> bool;
 
-    /// Tests each known node of the cluster.
-    /// With `is_fresh`, all nodes first repeat the probes of the readiness check.
-    async fn test_connections(&self, is_fresh: bool) -> Result<Connectivity>;
+    /// Adds a shared key for batch tokens, if this cluster has such keys and is no secondary.
+    async fn rotate_batch_key(&self, root: &dyn View) -> Result<()>;
 
-    /// Removes the node with this API or cluster address from the known nodes of a shared storage.
-    async fn forget_node(&self, address: &str) -> Result<()>;
-
-    /// Returns a challenge for a node that wants to join the cluster of a clustered storage.
-    /// `nonce` is a random text of this node, which proves that the response is new.
-    async fn challenge(&self, server_id: &str, nonce: &str) -> Result<Data>;
-
-    /// Adds a node to the cluster of a clustered storage, if it has solved the challenge.
-    async fn admit(&self, node: NodeIdentity, candidate: Candidate, answer: &str) -> Result<()>;
-
-    /// Returns the operations with which new nodes are enrolled.
-    fn peers(&self) -> Result<&dyn PeerAccess>;
+    /// Reports whether the cluster is a DR secondary.
+    fn is_dr_secondary(&self) -> Result<bool>;
 
     /// Writes the default mounts, policies and keys of a new namespace into its view.
     async fn initialize_namespace(&self, namespace: Namespace, view: &dyn View) -> Result<()>;
@@ -71,22 +54,6 @@ pub trait Control: Any + Send + Sync {
 
     /// Ends the hold on work and links.
     async fn release_hold(&self) -> Result<()>;
-
-    /// Returns the operations on the replication between clusters.
-    fn replication(&self) -> Option<&dyn Replication>;
-
-    /// Checks as many stored entries after a key as one request may, also against any limits.
-    async fn verify(
-        &self,
-        after: &str,
-        limits: Option<barrier::EntryLimits>,
-    ) -> Result<crate::VerifyReport>;
-
-    /// Wraps the root key under the seals' current keys. Returns these seals' names, and warnings.
-    async fn rewrap_seals(&self) -> Result<(Vec<String>, Vec<String>)>;
-
-    /// Ends the report of a storage rollback. Returns whether there was one.
-    async fn acknowledge_rollback(&self) -> Result<bool>;
 
     /// Returns the seal of the node.
     fn seal(&self) -> Result<SealAccess>;
@@ -106,18 +73,8 @@ pub trait Control: Any + Send + Sync {
     /// Returns the log of this process.
     fn log(&self) -> Result<Arc<dyn LogControl>>;
 
-    /// Describes the requests that this node is handling, by their ID.
-    fn requests_in_flight(&self) -> Data;
-
     /// Returns the versions of the server that have been active, the oldest first.
     fn versions(&self) -> Vec<InstalledVersion>;
-
-    /// Returns the operations on snapshots.
-    fn snapshots(&self) -> &dyn Snapshots;
-
-    /// Returns the interface that manages the storage's cluster. Fails if the server's nodes do not
-    /// keep the data themselves.
-    fn storage_cluster(&self) -> Result<&dyn StorageCluster>;
 }
 
 /// The seal of a node, with the storage that contains its records.

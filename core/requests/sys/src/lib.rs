@@ -1,10 +1,9 @@
-//! The endpoints below `sys/` that need an active node: mounts, policies, leases, audit devices,
-//! response wrapping, key rotation, plugins, metrics, snapshots, and the members of a clustered
-//! storage.
+//! The backend of `sys/`, with the endpoints that administer the services of an active node: mounts,
+//! policies, leases, audit devices, response wrapping, key rotation, plugins and metrics.
 //!
-//! [`Services`] contains the services that the endpoints administer. It is an [`sdk::Engine`], as
-//! every secrets engine is, and [`backend`] mounts it. The endpoints reach the node only through
-//! the trait [`Control`].
+//! [`Services`] contains these services. It is an [`sdk::Engine`], as every secrets engine is, and
+//! [`backend`] mounts it. The endpoints of this crate reach the node only through the trait [`Control`].
+//! The crates `backup`, `supervision` and `node` add their own endpoints through [`Endpoints`].
 //!
 //! Start with `sys.rs`. Most other files define the routes, parameters and handlers of one family
 //! of endpoints; `seal.rs` is a short one.
@@ -24,7 +23,6 @@ mod help;
 mod hold;
 mod host_info;
 pub mod import;
-mod in_flight;
 mod internal;
 mod introspection;
 mod key_text;
@@ -41,7 +39,6 @@ mod namespaces;
 mod openapi;
 mod password_policies;
 mod path_filters;
-mod peers;
 mod permissions;
 mod plugin_catalog;
 mod plugin_mounts;
@@ -52,29 +49,24 @@ mod public;
 mod quotas;
 mod raw;
 mod readiness;
-mod recover;
+pub mod recover;
 mod recovery_mode;
 mod rekey;
 mod remount;
 mod replication;
 mod root_token;
 mod rotate;
-mod schedule;
 mod seal;
 mod seals;
 mod services;
-mod snapshot_control;
-mod storage_cluster;
 mod survivors;
 mod sys;
-mod take_over;
 mod token_cipher;
 mod tools;
 mod ui_headers;
 mod unwrapped;
 mod user_names;
 mod values;
-mod verify;
 mod versions;
 mod wrapping;
 
@@ -87,7 +79,6 @@ pub use crate::{
     endpoints::Endpoints,
     errors::seal_error,
     help::help,
-    in_flight::{InFlight, InFlightGuard},
     key_text::decode_key,
     log::{LogControl, LogQuery, LogStream},
     namespaces::{
@@ -96,14 +87,11 @@ pub use crate::{
         record::{NAMESPACE_DELETIONS, NAMESPACE_IDS, NAMESPACE_RECORDS, NamespaceRecord},
     },
     path_filters::filter::{PathFilter, PathFilters, SHARED_FILTERS, is_built_in},
-    peers::{ClusterState, PeerAccess},
     public::{PublicEndpoint, PublicHandler, is_public_path},
     readiness::{Difference, Readiness, ReadinessState},
-    recover::{Overwrite, Replaced, resume_recovery},
+    recover::{Overwrite, RecoveryHost, Replaced, resume_recovery},
     recovery_mode::{RecoveryToken, recovery_backend},
     replication::{
-        FollowCommand, Replication, ReplicationCommand,
-        handover::Handover,
         status::{
             ComparisonStatus, CopyStatus, Following, RemoteCluster, ReplicationDetails,
             ReplicationLag, ReplicationProblem, ReplicationStatus, SecondaryStatus,
@@ -111,21 +99,12 @@ pub use crate::{
         surface::check_dr_secondary,
     },
     rotate::transaction,
-    schedule::{
-        ScheduleChanges, SnapshotKind, SnapshotSchedule,
-        cloud::{CloudSettings, StorageType},
-        history::{SavedSnapshot, ScheduleHistory},
-    },
     seal::NodeStatus,
     seals::REKEYS,
     services::Services,
-    snapshot_control::{RecoveryHost, ScheduleStatus, Snapshots},
-    storage_cluster::{MemberChange, MemberState, StorageCluster, failure_tolerance},
     survivors::REVOKED_ONLY_HERE,
     sys::{SysSettings, backend},
-    take_over::TakeOver,
     ui_headers::UiHeaders,
     values::Time,
-    verify::{DamagedEntry, VerifyReport},
     versions::InstalledVersion,
 };

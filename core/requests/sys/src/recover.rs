@@ -1,4 +1,4 @@
-//! `sys/storage/raft/snapshot-recover`: recovers one mount, KV path or policy from a snapshot.
+//! Recovers one mount, KV path or policy from a snapshot. The crate `backup` declares the endpoint.
 //!
 //! The keyring of the running cluster decrypts the snapshot (`source`). The data goes into a staging
 //! mount in many commits (`stage`), and the commit of the request decides that the recovery takes
@@ -12,16 +12,18 @@ use std::sync::Arc;
 
 use audit::ImpliedOperation;
 use logical::{Memo, Operation, Reauthorization};
-use sdk::{Code, Context, Error, Flag, JsonSchema, PathAuth, Reply, Result, Routes, Writes};
+use sdk::{Code, Context, Error, JsonSchema, Reply, Result};
 use serde::{Deserialize, Serialize};
 
 use self::source::Source;
 pub use self::{
+    host::RecoveryHost,
     secrets::resume_recovery,
     undo::{Overwrite, Replaced},
 };
-use crate::{RecoveryHost, Services, permissions::Permissions};
+use crate::{Services, permissions::Permissions};
 
+mod host;
 mod mounts;
 mod policies;
 mod secrets;
@@ -35,9 +37,10 @@ const PARAMETERS: [&str; 7] =
 /// Maximum number of recovered secrets that get audit entries of their own.
 const AUDITED_MAX: usize = 10_000;
 
+/// The parameters of a recovery.
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
-struct Input {
+pub struct Input {
     /// Path of a secrets mount, such as "pki".
     #[schemars(extend("format" = "path"))]
     mount: String,
@@ -56,8 +59,9 @@ struct Input {
     reject_losses: bool,
 }
 
+/// The result of a recovery.
 #[derive(Clone, Default, JsonSchema, Serialize)]
-struct Output {
+pub struct Output {
     /// Number of mounts, secrets or policies that were recovered, or that a dry run would recover.
     recovered: u64,
     /// How many of these replace an existing one.
@@ -70,28 +74,25 @@ struct Output {
     warnings: Vec<String>,
 }
 
+/// Returns the node's side of a recovery in the namespace of the services.
+pub type FindHost = fn(&Services) -> Result<Arc<dyn RecoveryHost>>;
+
 /// One attempt of a request.
 struct Recovery<'a> {
     sys: &'a Services,
     cx: Context<'a>,
     input: &'a Input,
     permissions: Permissions,
+    find_host: FindHost,
 }
 
-pub(crate) fn routes(routes: &mut Routes<Services>) {
-    let help = "Recovers a secrets mount, a KV path or a policy from the snapshot in the body. The \
-                parameters are in the query.";
-    // A performance secondary cannot forward an upload, so it always runs the handler itself.
-    routes
-        .at("storage/raft/snapshot-recover", help)
-        .reaches(&["storage/raft/snapshot"])
-        .flags(&[Flag::InNamespaces, Flag::OnDrSecondaries, Flag::Archive])
-        .auth(PathAuth::Sudo)
-        .write(recover)
-        .writes(Writes::Local);
-}
-
-async fn recover(sys: &Services, cx: Context<'_>, input: Input) -> Result<Reply<Output>> {
+/// Handles one attempt of a request for a recovery.
+pub async fn run(
+    sys: &Services,
+    cx: Context<'_>,
+    input: Input,
+    find_host: FindHost,
+) -> Result<Reply<Output>> {
     if cx.memo.is_detached() {
         return secrets::finish(cx.memo).await;
     }
@@ -105,9 +106,9 @@ async fn recover(sys: &Services, cx: Context<'_>, input: Input) -> Result<Reply<
         let text = "permission denied: a recovery needs a token of the root namespace";
         return Err(Error::new(Code::PermissionDenied, text));
     }
-    sys.control.snapshots().recovery_host(&sys.namespace)?.check_owns(true)?;
+    find_host(sys)?.check_owns(true)?;
     let permissions = Permissions::of_caller(sys, &cx).await?;
-    let recovery = Recovery { sys, cx, input: &input, permissions };
+    let recovery = Recovery { sys, cx, input: &input, permissions, find_host };
     match [&input.mount, &input.kv, &input.policy].map(|given| !given.is_empty()) {
         [true, false, false] => mounts::recover(&recovery).await,
         [false, true, false] => secrets::recover(&recovery).await,
@@ -119,7 +120,7 @@ async fn recover(sys: &Services, cx: Context<'_>, input: Input) -> Result<Reply<
 impl Recovery<'_> {
     /// Returns the node's side of the recovery, if this cluster may write the local or shared data.
     fn host(&self, is_local: bool) -> Result<Arc<dyn RecoveryHost>> {
-        let host = self.sys.control.snapshots().recovery_host(&self.sys.namespace)?;
+        let host = (self.find_host)(self.sys)?;
         host.check_owns(is_local).map(|()| host)
     }
 

@@ -86,9 +86,7 @@ async fn status(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<KeyS
 
 async fn rotate(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply> {
     transaction(&cx)?.rotate(cx.now);
-    if let Some(replication) = sys.control.replication() {
-        replication.rotate_batch_key(cx.view).await?;
-    }
+    sys.control.rotate_batch_key(cx.view).await?;
     log_on_commit(&cx, "the encryption key was rotated");
     Ok(Reply::none())
 }

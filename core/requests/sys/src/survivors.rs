@@ -28,9 +28,6 @@ pub(crate) const OF_NAMESPACE: &str = "The leases of the namespace are revoked i
     Its certificates, STS credentials, OIDC tokens and the credentials of static roles stay valid \
     in other systems.";
 
-pub(crate) const OF_NODE: &str =
-    "A certificate that the node has received stays valid until it expires.";
-
 const OF_LOGINS: &str = "Logins that wait for MFA and batch tokens have no lease, and stay valid \
     until they expire. To block them, disable their entity.";
 

@@ -6,9 +6,9 @@ use logical::{Backend, BackgroundCall, Call, Error, Operation, Result};
 use sdk::{Engine, Reply, Routes};
 
 use crate::{
-    Services, audit_devices, capabilities, explain, host_info, in_flight, internal, introspection,
-    kv, leases, locked_users, log, metrics, mounts, namespaces, openapi, password_policies, peers,
-    plugins, policies, raw, rekey, root_token, rotate, seal, seals, tools, versions, wrapping,
+    Services, audit_devices, capabilities, explain, host_info, internal, introspection, kv, leases,
+    locked_users, log, metrics, mounts, namespaces, openapi, password_policies, plugins, policies,
+    raw, rekey, root_token, rotate, seal, seals, tools, versions, wrapping,
 };
 
 /// Settings of the `sys/` backend from the configuration file.
@@ -59,17 +59,14 @@ impl Engine for Services {
         root_token::routes(routes);
         seal::routes(routes);
         seals::routes(routes);
-        peers::routes(routes);
         internal::routes(routes);
         openapi::routes(routes);
         metrics::routes(routes);
         log::routes(routes);
         host_info::routes(routes);
-        in_flight::routes(routes);
         versions::routes(routes);
         plugins::routes(routes);
         crate::plugin_catalog::routes(routes);
-        crate::recover::routes(routes);
         crate::hold::routes(routes);
         crate::path_filters::routes(routes);
         raw::routes(routes);

@@ -3,11 +3,18 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use activation::active::Active;
 use sdk::{
     Context, Flag, JsonSchema, Keys, Nothing, PathAuth, Reply, Result, Routes, View, Writes,
 };
 use serde::{Deserialize, Serialize};
-use sys::{ScheduleChanges, ScheduleHistory, Services, SnapshotSchedule, Time};
+use sys::{Services, Time};
+
+use crate::{
+    Archives, folder,
+    schedule::{ScheduleChanges, ScheduleHistory, SnapshotSchedule},
+    schedules::{self, Schedules},
+};
 
 #[derive(Deserialize, JsonSchema)]
 struct Named {
@@ -99,8 +106,8 @@ async fn write(sys: &Services, cx: Context<'_>, input: ScheduleWrite) -> Result<
     schedule.update(input.changes)?;
     let mut reply = Reply::none();
     if !schedule.is_local() {
-        reply = reply.with_warnings(sys.control.snapshots().check_bucket(&schedule).await?);
-    } else if let Err(error) = sys.control.snapshots().check_folder(&schedule).await {
+        reply = reply.with_warnings(sys.part::<Archives>()?.check_bucket(&schedule).await?);
+    } else if let Err(error) = folder::check(&schedule).await {
         // A script may create the folder next, so this is no error.
         reply = reply.with_warning(format!("the schedule saves no snapshots: {}", error.public));
     }
@@ -122,8 +129,14 @@ async fn delete(sys: &Services, cx: Context<'_>, input: Named) -> Result<Reply> 
 }
 
 fn notify_node(sys: &Services, view: &dyn View) {
-    let control = Arc::clone(&sys.control);
-    view.on_commit(Box::new(move || control.snapshots().schedules_changed()));
+    // The next activation reads the schedules itself.
+    let Ok(active) = sys.part::<Active>() else { return };
+    let active = Arc::downgrade(&active);
+    view.on_commit(Box::new(move || {
+        if let Some(active) = active.upgrade() {
+            Schedules::of(&active).changed.notify_one();
+        }
+    }));
 }
 
 async fn status(sys: &Services, cx: Context<'_>, input: Named) -> Result<Reply<Status>> {
@@ -139,12 +152,13 @@ async fn overview(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<O
         let status = status_of(sys, &name, schedule).await?;
         schedules.insert(name, ScheduleOverview { interval, status });
     }
-    let last_download = sys.control.snapshots().last_download().map(Time);
-    Reply::new(&Overview { last_download, schedules })
+    let last_download =
+        sys.part().ok().and_then(|active| *Schedules::of(&active).last_download.lock());
+    Reply::new(&Overview { last_download: last_download.map(Time), schedules })
 }
 
 async fn status_of(sys: &Services, name: &str, schedule: SnapshotSchedule) -> Result<Status> {
-    let status = sys.control.snapshots().schedule_status(name, schedule).await?;
+    let status = schedules::status(&*sys.part()?, name, &schedule).await?;
     let (url, start) = status.last.map(|last| (last.url, last.time)).unzip();
     Ok(Status {
         consecutive_errors: status.errors,

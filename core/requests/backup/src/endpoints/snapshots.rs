@@ -3,10 +3,13 @@
 
 use std::sync::Arc;
 
+use activation::active::Active;
 use logical::NodeAction;
 use sdk::{Context, Error, Flag, JsonSchema, Nothing, Reply, Result, Routes, Writes};
 use serde::Deserialize;
 use sys::Services;
+
+use crate::{Archives, archive_error, schedules::Schedules};
 
 const SURVIVORS: &str = "A restore undoes the revocations of tokens and certificates \
     since the snapshot, so repeat them. Secrets that were issued since then, such as database \
@@ -49,11 +52,18 @@ enum Mode {
 }
 
 async fn save(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> {
-    let archive = sys.control.snapshots().create().await?;
+    let archives = sys.part::<Archives>()?;
+    let active = sys.part::<Active>()?;
+
+    let file = snapshot::temporary_file().map_err(archive_error)?;
+    let start = active.clock.now();
+    let archive = Arc::new(archives.create_snapshot(&active, file).await?);
+    // The time is not stored, so that a backup never depends on a write.
+    *Schedules::of(&active).last_download.lock() = Some(start);
 
     let reply = Reply::none().with_header("content-disposition", "attachment");
     // The warnings go into the header, because the reply has no body yet.
-    let reply = reply.with_warnings(sys.control.snapshots().foreign_entries().await);
+    let reply = reply.with_warnings(archives.foreign_entries().await);
     Ok(reply.edit(|response| response.archive = Some(archive)))
 }
 
@@ -75,12 +85,22 @@ async fn restore(sys: &Services, cx: Context<'_>, input: Restore, mode: Mode) ->
     let upload = cx.request.upload.as_ref();
     let upload = upload.ok_or_else(|| Error::invalid("the request contains no snapshot"))?;
     let archive = upload.file().await?;
-    let snapshots = sys.control.snapshots();
-    snapshots.check(Arc::clone(&archive), mode != Mode::Own).await?;
-    let archive = snapshots.prepare(archive, mode == Mode::TestCopy).await?;
+
+    let archives = sys.part::<Archives>()?;
+    archives.check_snapshot(&*sys.part()?, Arc::clone(&archive), mode != Mode::Own).await?;
+
+    // The check takes long, so the activation may have ended meanwhile.
+    let active = sys.part::<Active>()?;
+    // The old data would serve again, beside the cluster that has taken over.
+    if active.roles.relays {
+        return Err(Error::invalid(
+            "this cluster has moved; restore the snapshot on the new cluster, or promote this one first",
+        ));
+    }
+    let archive = archives.mark_copy(&active, archive, mode == Mode::TestCopy).await?;
     // The node checks again after it has stopped all writes. A refusal here disturbs no client.
     if input.reject_losses {
-        snapshots.reject_losses(Arc::clone(&archive)).await?;
+        archives.losses(&*sys.part()?, Arc::clone(&archive), true).await?;
     }
 
     // The original of a test copy still has the later leases.

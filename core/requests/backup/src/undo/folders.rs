@@ -11,7 +11,6 @@ use std::{
 
 use jiff::Timestamp;
 use logical::{Code, Error, Result};
-use sys::SnapshotSchedule;
 use tokio::{
     fs,
     task::spawn_blocking,
@@ -19,7 +18,7 @@ use tokio::{
 };
 
 use super::retention;
-use crate::{blocking, folder};
+use crate::{blocking, folder, schedule::SnapshotSchedule};
 
 /// Free space that a safety snapshot leaves on the disk of the storage, besides the requested room.
 /// Raft rejects writes below 128 MiB, and needs more for its next log segments.

@@ -7,8 +7,13 @@ mod status;
 
 use logical::Call;
 use replication::Kind;
-use sdk::{Endpoint, Error, Flag, Reply, Result, Routes, Warning, Writes};
-use sys::{Replication, ReplicationCommand, Services, events::log_on_commit, transaction};
+use sdk::{Endpoint, Flag, Reply, Result, Routes, Warning, Writes};
+use sys::{Services, events::log_on_commit, transaction};
+
+use crate::{
+    node::control::NodeControl,
+    roles::commands::{Command, ReplicationCommand},
+};
 
 /// Flags of an endpoint that changes DR replication.
 const DR_COMMAND: &[Flag] = &[Flag::OnDrSecondaries, Flag::ChangesRole];
@@ -26,8 +31,11 @@ fn kind(call: &Call<'_>) -> Kind {
     if call.path.starts_with("replication/dr/") { Kind::Dr } else { Kind::Performance }
 }
 
-fn control(sys: &Services) -> Result<&dyn Replication> {
-    sys.control.replication().ok_or_else(Error::unsupported_path)
+/// Begins a command in the transaction of a request.
+async fn begin<'c>(sys: &Services, call: &Call<'c>, kind: Kind) -> Result<Command<'c>> {
+    let transaction = transaction(call)?;
+    let (node, active) = NodeControl::of(sys)?.active()?;
+    Command::begin(&node, &active, transaction, kind).await
 }
 
 /// Carries out a command for the kind that the path names. `event` describes it in the log.
@@ -37,7 +45,7 @@ async fn run(
     command: ReplicationCommand<'_>,
     event: &str,
 ) -> Result<Reply> {
-    control(sys)?.run(transaction(call)?, kind(call), command).await?;
+    begin(sys, call, kind(call)).await?.run(command).await?;
     log_on_commit(call, format!("{} replication: {event}", kind(call).as_str()));
     Ok(Reply::none())
 }
@@ -50,7 +58,7 @@ async fn with_differences(
     id: Option<&str>,
     reply: Reply,
 ) -> Reply {
-    let details = match async { control(sys)?.status(kind(call)).await }.await {
+    let details = match status::describe(sys, kind(call)).await {
         Ok(status) => status.details.unwrap_or_default(),
         Err(error) => {
             return reply.with_warning(Warning::in_body(format!(

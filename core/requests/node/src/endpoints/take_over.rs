@@ -5,13 +5,15 @@
 
 use crypto::Secret;
 use sdk::{Context, Error, Flag, JsonSchema, PathAuth, Reply, Result, Routes, Writes};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use supervision::endpoints::MEMBER_PATHS;
 use sys::{
-    SealAccess, Services, TakeOver, decode_key,
+    SealAccess, Services, decode_key,
     events::{log_now, log_refused_key},
     seal_error, transaction,
 };
+
+use crate::node::control::NodeControl;
 
 /// Maximum number of keys in a request. No secret has more shares.
 const KEYS_MAX: usize = 255;
@@ -30,6 +32,17 @@ struct WithKeys {
     keys: Vec<String>,
     /// Whether to validate the request without changing anything.
     dry_run: bool,
+}
+
+/// The result of a take-over.
+#[derive(Clone, Debug, JsonSchema, Serialize)]
+pub(crate) struct TakeOver {
+    /// Node ID of the surviving voter.
+    pub(crate) node_id: String,
+    /// Node ID of the removed voter. Null if the cluster had only one voter already.
+    pub(crate) removed_node_id: Option<String>,
+    /// Whether the surviving voter is now the active node.
+    pub(crate) active: bool,
 }
 
 pub(super) fn routes(routes: &mut Routes<Services>) {
@@ -96,7 +109,13 @@ async fn take_over(
     dry_run: bool,
     consent: &str,
 ) -> Result<Reply<TakeOver>> {
-    let result = sys.control.storage_cluster()?.take_over(dry_run).await?;
+    let control = NodeControl::of(sys)?;
+    let node = control.node()?;
+    let result = match control.preview {
+        Some(_) => node.take_over(dry_run).await?,
+        None => node.take_over_with_majority().await?,
+    };
+
     if let Some(id) = result.removed_node_id.as_ref().filter(|_| !dry_run) {
         let event =
             format!("a take-over has removed the voter {id:?} with the consent of {consent}");

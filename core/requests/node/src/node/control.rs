@@ -1,11 +1,7 @@
 //! Access of the `sys/` endpoints to the node.
 
-mod peers;
-mod snapshots;
-mod storage_cluster;
-
 use std::{
-    any::TypeId,
+    any::{Any, TypeId},
     sync::{Arc, Weak},
 };
 
@@ -14,17 +10,12 @@ use async_trait::async_trait;
 use logical::{Code, Data, Error, Namespace, Raw, Result, View};
 use mount::MountTable;
 use outlined::outlined;
-use plugin_api::{Candidate, NodeIdentity, Storage};
+use plugin_api::Storage;
 use replication::Mode;
-use serde_json::Value;
-use supervision::{
-    cluster::{admission, connectivity, known_nodes, leader},
-    readiness::standbys,
-    verify,
-};
+use supervision::cluster::leader;
 use sys::{
-    Connectivity, Control, Endpoints, Fault, HaNode, InstalledVersion, LogControl, MetricsFormat,
-    Part, PeerAccess, SealAccess, Snapshots, StorageCluster,
+    Control, Endpoints, HaNode, InstalledVersion, LogControl, MetricsFormat, Part, SealAccess,
+    Services,
 };
 
 use crate::{Node, endpoints::ENDPOINTS, lifecycle::hold};
@@ -43,6 +34,12 @@ impl NodeControl {
 
     pub(crate) const fn on_preview(node: Weak<Node>, preview: Arc<dyn Storage>) -> Self {
         Self { node, preview: Some(preview) }
+    }
+
+    /// Returns the control of the node on which a handler runs.
+    pub(crate) fn of(sys: &Services) -> Result<&Self> {
+        let control: &dyn Any = &*sys.control;
+        control.downcast_ref().ok_or_else(|| Error::internal("the endpoint needs a node"))
     }
 
     pub(crate) fn node(&self) -> Result<Arc<Node>> {
@@ -86,34 +83,8 @@ impl Control for NodeControl {
         self.node.upgrade().map(|node| leader::cluster_nodes(&node.facts)).unwrap_or_default()
     }
 
-    fn has_unready_standby(&self) -> bool {
-        let conditions = self.node.upgrade().map(|node| standbys::conditions(&node.facts));
-        conditions.iter().flatten().any(|it| it.is(Fault::STANDBY_NOT_READY))
-    }
-
     fn has_performance_replication(&self) -> bool {
         self.active().is_ok_and(|(_, active)| active.roles.performance != Mode::Disabled)
-    }
-
-    async fn test_connections(&self, is_fresh: bool) -> Result<Connectivity> {
-        let node = self.node()?;
-        connectivity::test_connections(&node.facts, &node.rounds, is_fresh).await
-    }
-
-    async fn forget_node(&self, address: &str) -> Result<()> {
-        known_nodes::forget_node(&self.node()?.facts, address).await
-    }
-
-    async fn challenge(&self, server_id: &str, nonce: &str) -> Result<Data> {
-        let challenge = admission::challenge(&self.node()?.facts, server_id, nonce).await?;
-        match serde_json::to_value(challenge).map_err(Error::internal)? {
-            Value::Object(data) => Ok(data),
-            _ => Ok(Data::new()),
-        }
-    }
-
-    async fn admit(&self, node: NodeIdentity, candidate: Candidate, answer: &str) -> Result<()> {
-        admission::admit(&self.node()?.facts, node, candidate, answer).await
     }
 
     fn hold_reasons(&self) -> Result<Vec<String>> {
@@ -126,30 +97,17 @@ impl Control for NodeControl {
         hold::release(&node.facts, &active).await
     }
 
-    async fn rewrap_seals(&self) -> Result<(Vec<String>, Vec<String>)> {
-        let (node, active) = self.active()?;
-        node.seal_proofs.rewrap_seals(&active).await
+    async fn rotate_batch_key(&self, root: &dyn View) -> Result<()> {
+        let (_, active) = self.active()?;
+        let keys = &active.namespaces.shared.batch_keys;
+        if active.roles.owns_shared_data() && !keys.is_empty() {
+            keys.rotate(root).await?;
+        }
+        Ok(())
     }
 
-    async fn acknowledge_rollback(&self) -> Result<bool> {
-        self.active()?.0.rollback.acknowledge_rollback().await
-    }
-
-    async fn verify(
-        &self,
-        after: &str,
-        limits: Option<barrier::EntryLimits>,
-    ) -> Result<sys::VerifyReport> {
-        let (node, active) = self.active()?;
-        verify::verify_batch(&node.facts, &node.seal_proofs, &active.barrier, after, limits).await
-    }
-
-    fn peers(&self) -> Result<&dyn PeerAccess> {
-        Ok(self)
-    }
-
-    fn replication(&self) -> Option<&dyn sys::Replication> {
-        Some(self)
+    fn is_dr_secondary(&self) -> Result<bool> {
+        Ok(self.active()?.1.roles.is_dr_secondary())
     }
 
     async fn initialize_namespace(&self, namespace: Namespace, view: &dyn View) -> Result<()> {
@@ -199,20 +157,7 @@ impl Control for NodeControl {
         self.node()?.log()
     }
 
-    fn requests_in_flight(&self) -> Data {
-        self.node.upgrade().map(|node| node.in_flight().describe()).unwrap_or_default()
-    }
-
     fn versions(&self) -> Vec<InstalledVersion> {
         self.node().and_then(|it| Ok(it.facts.active()?.versions.clone())).unwrap_or_default()
-    }
-
-    fn snapshots(&self) -> &dyn Snapshots {
-        self
-    }
-
-    fn storage_cluster(&self) -> Result<&dyn StorageCluster> {
-        self.node()?.facts.clustered()?;
-        Ok(self)
     }
 }

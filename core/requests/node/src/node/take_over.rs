@@ -22,13 +22,12 @@ use logical::{Code, Error, Flag, Request, Response, Result};
 use pipeline::serve;
 use plugin_api::{Op, Storage};
 use supervision::facts::state::Unsealed;
-use sys::TakeOver;
 use tokio::{
     sync::MutexGuard,
     time::{sleep, timeout},
 };
 
-use crate::{HealthState, Node, node::control::NodeControl};
+use crate::{HealthState, Node, endpoints::take_over::TakeOver, node::control::NodeControl};
 
 /// Deadline of each step in the storage. A step may wait for two of the longest leases.
 const STEP_MAX: Duration = Duration::from_secs(30);

@@ -8,13 +8,15 @@ use std::sync::Arc;
 use activation::{
     active::Active, data_format::EngineFeature, settings::NodeSettings, transfers::new_receiver,
 };
-use backup::schedules::Schedules;
+use backup::{schedule::SnapshotSchedule, schedules::Schedules};
 use barrier::{Barrier, Claim, Class, CommitLog, LogOptions, Stream, StreamOptions};
 use logical::{Error, Result, View, Walk};
 use mount::{TransactionView, keys::KeyClasses, translate};
 use replication::{DR_SECONDARY_FOLDER, Kind, Mode, Role, TookOver, Unfinished, link::Links};
 use supervision::readiness::compare::{Candidate, compare};
-use sys::{Handover, PathFilters, SnapshotSchedule};
+use sys::PathFilters;
+
+use crate::roles::handover::Handover;
 
 /// What the roles demand of the log of commits.
 #[derive(Clone, Copy, Eq, PartialEq)]

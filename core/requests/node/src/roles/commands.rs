@@ -1,6 +1,7 @@
 //! The commands of `sys/replication/`: which role permits them, and what they write.
 
 mod follow;
+mod kinds;
 
 use std::{
     sync::{Arc, Weak},
@@ -13,24 +14,21 @@ use activation::{
     performance,
     transfers::log_of,
 };
-use async_trait::async_trait;
 use barrier::Transaction;
 use jiff::Timestamp;
-use logical::{Error, Memo, Result, View};
+use logical::{Error, Result};
 use mount::{MountClass, TransactionView};
-use outlined::outlined;
 use pipeline::pause::{Pause, RequestLock};
 use replication::{
     Kind, Mode, Phase, Role, Unfinished,
     link::{IssuedToken, Links, TokenRequest, parse_address},
 };
-use sys::{
-    FollowCommand, Handover, PathFilters, Replication, ReplicationCommand, ReplicationStatus,
-};
+use sys::PathFilters;
 use tokio::time::timeout;
 
-use super::{begin::failed, status};
-use crate::{Node, node::control::NodeControl};
+pub(crate) use self::kinds::{FollowCommand, ReplicationCommand};
+use super::{begin::failed, handover::Handover};
+use crate::Node;
 
 /// Time for which a planned switch waits until the successor has the commits so far.
 const CATCH_UP_MAX: Duration = Duration::from_secs(10);
@@ -44,7 +42,7 @@ const FORMER_KEYS_TIME: Duration = Duration::from_hours(768);
 const NO_LINK: &str = "does not replicate at present; see the status, and try again later";
 
 /// One command in the transaction of its request.
-pub(super) struct Command<'a> {
+pub(crate) struct Command<'a> {
     node: Weak<Node>,
     active: Arc<Active>,
     links: Links,
@@ -54,78 +52,9 @@ pub(super) struct Command<'a> {
     role: Role,
 }
 
-// === impl NodeControl ===
-
-impl NodeControl {
-    async fn command<'a>(&self, transaction: &'a Transaction, kind: Kind) -> Result<Command<'a>> {
-        let (node, active) = self.active()?;
-        Command::begin(&node, &active, transaction, kind).await
-    }
-}
-
-#[async_trait]
-#[outlined]
-impl Replication for NodeControl {
-    async fn status(&self, kind: Kind) -> Result<ReplicationStatus> {
-        let (node, active) = self.active()?;
-        status::describe(&active, &node.replication.links(&active), kind).await
-    }
-
-    async fn run(
-        &self,
-        transaction: &Transaction,
-        kind: Kind,
-        command: ReplicationCommand<'_>,
-    ) -> Result<()> {
-        self.command(transaction, kind).await?.run(command).await
-    }
-
-    async fn follow(
-        &self,
-        transaction: &Transaction,
-        kind: Kind,
-        command: FollowCommand<'_>,
-        rejects_losses: bool,
-        memo: &Memo,
-    ) -> Result<Option<String>> {
-        self.command(transaction, kind).await?.follow(command, rejects_losses, memo).await
-    }
-
-    async fn issue_token(
-        &self,
-        transaction: &Transaction,
-        kind: Kind,
-        request: TokenRequest<'_>,
-    ) -> Result<IssuedToken> {
-        let command = self.command(transaction, kind).await?;
-        command.require(Mode::Primary)?;
-        command.links.issue_token(&TransactionView(transaction), kind, request).await
-    }
-
-    async fn generate_public_key(&self, transaction: &Transaction, kind: Kind) -> Result<String> {
-        let command = self.command(transaction, kind).await?;
-        command.links.generate_public_key(&TransactionView(transaction), kind).await
-    }
-
-    async fn rotate_batch_key(&self, root: &dyn View) -> Result<()> {
-        let (_, active) = self.active()?;
-        let keys = &active.namespaces.shared.batch_keys;
-        if active.roles.owns_shared_data() && !keys.is_empty() {
-            keys.rotate(root).await?;
-        }
-        Ok(())
-    }
-
-    fn is_dr_secondary(&self) -> Result<bool> {
-        Ok(self.active()?.1.roles.is_dr_secondary())
-    }
-}
-
-// === impl Command ===
-
 impl<'a> Command<'a> {
     /// Reads the role. So the commit fails if another request changes it.
-    pub(super) async fn begin(
+    pub(crate) async fn begin(
         node: &Node,
         active: &Arc<Active>,
         transaction: &'a Transaction,
@@ -138,7 +67,18 @@ impl<'a> Command<'a> {
         Ok(Self { node, active: Arc::clone(active), links, requests, transaction, kind, role })
     }
 
-    pub(super) async fn run(&self, command: ReplicationCommand<'_>) -> Result<()> {
+    /// Creates the activation token of a new secondary.
+    pub(crate) async fn issue_token(&self, request: TokenRequest<'_>) -> Result<IssuedToken> {
+        self.require(Mode::Primary)?;
+        self.links.issue_token(&TransactionView(self.transaction), self.kind, request).await
+    }
+
+    /// Creates a key pair for the encryption of an activation token, and returns the public key.
+    pub(crate) async fn generate_public_key(&self) -> Result<String> {
+        self.links.generate_public_key(&TransactionView(self.transaction), self.kind).await
+    }
+
+    pub(crate) async fn run(&self, command: ReplicationCommand<'_>) -> Result<()> {
         let (view, kind) = (&TransactionView(self.transaction), self.kind);
         match command {
             ReplicationCommand::EnablePrimary(address) => {

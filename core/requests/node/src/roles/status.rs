@@ -35,7 +35,7 @@ impl Replication {
 }
 
 /// Returns the status of one kind of replication.
-pub(super) async fn describe(
+pub(crate) async fn describe(
     active: &Active,
     links: &Links,
     kind: Kind,

@@ -12,10 +12,12 @@ use activation::{
 };
 use logical::Result;
 use replication::{Kind, Receiver};
-use sys::ReplicationCommand;
 use tokio::{task::JoinHandle, time::sleep};
 
-use super::{begin::take_schedules, commands::Command};
+use super::{
+    begin::take_schedules,
+    commands::{Command, ReplicationCommand},
+};
 use crate::{Node, links};
 
 /// Time between two decisions which log records the secondaries still need.

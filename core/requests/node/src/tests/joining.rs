@@ -148,7 +148,7 @@ async fn enter(node: &Node, key: &Secret<Vec<u8>>) -> Result<NodeSealStatus> {
     node.unseal(UnsealRequest::Key { key: key.clone(), migrate: false, seal: None }).await
 }
 
-async fn until(node: &Node, state: HealthState) {
+pub(super) async fn until(node: &Node, state: HealthState) {
     let failure = || format!("{:?} instead of {state:?}", node.health_state());
     testkit::poll::until_or(failure, async || node.health_state() == state).await;
 }

@@ -27,6 +27,14 @@ pub(super) struct TestCluster {
     removed: Mutex<String>,
     /// Number of batches that the cluster has applied.
     applied: Mutex<u64>,
+    report: Mutex<Option<FixedReport>>,
+}
+
+/// The state that a test cluster reports in place of its own.
+#[derive(Clone)]
+pub(super) struct FixedReport {
+    pub(super) members: Vec<Member>,
+    pub(super) progress: Progress,
 }
 
 impl TestCluster {
@@ -41,6 +49,15 @@ impl TestCluster {
     /// Marks a member of the test cluster as not having received the cluster's data yet.
     pub(super) fn set_late(&self, id: &str) {
         *self.late.lock() = id.to_owned();
+    }
+
+    /// Makes the cluster report a fixed state. It then accepts changes of members, without an effect.
+    pub(super) fn report(&self, report: FixedReport) {
+        *self.report.lock() = Some(report);
+    }
+
+    fn change_member(&self, change: &'static str) -> Result<()> {
+        self.report.lock().as_ref().map(|_| ()).ok_or_else(|| Error::unsupported(change))
     }
 
     pub(super) fn remove(&self, id: &str) {
@@ -186,6 +203,10 @@ impl ClusteredStorage for Replica {
     }
 
     async fn members(&self, _: Op) -> Result<Vec<Member>> {
+        if let Some(report) = self.cluster.report.lock().clone() {
+            return Ok(report.members);
+        }
+
         let member = |node: &NodeIdentity| Member {
             node: node.clone(),
             leader: false,
@@ -198,15 +219,15 @@ impl ClusteredStorage for Replica {
     }
 
     async fn remove(&self, _: Op, _: &str) -> Result<()> {
-        Err(Error::unsupported("remove"))
+        self.cluster.change_member("remove")
     }
 
     async fn promote(&self, _: Op, _: &str) -> Result<()> {
-        Err(Error::unsupported("promote"))
+        self.cluster.change_member("promote")
     }
 
     async fn demote(&self, _: Op, _: &str) -> Result<()> {
-        Err(Error::unsupported("demote"))
+        self.cluster.change_member("demote")
     }
 
     async fn transfer_leadership(&self, _: Op) -> Result<()> {
@@ -214,6 +235,10 @@ impl ClusteredStorage for Replica {
     }
 
     fn progress(&self) -> Progress {
+        if let Some(report) = self.cluster.report.lock().clone() {
+            return report.progress;
+        }
+
         let is_late = *self.cluster.late.lock() == self.id;
         let applied = *if is_late { self.copied.lock() } else { self.cluster.applied.lock() };
         Progress { applied, committed: applied, term: 0 }

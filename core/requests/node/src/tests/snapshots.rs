@@ -6,17 +6,17 @@ mod recover;
 use std::{fs::File, io::Write, sync::Arc};
 
 use async_trait::async_trait;
+use backup::schedule::{
+    SavedSnapshot,
+    SnapshotKind::{Extra, Regular},
+    SnapshotSchedule,
+};
 use backup::schedules;
 use crypto::Secret;
 use logical::{Code, Namespace, Operation, Peer, Request, Response, Result, Upload};
 use plugin_api::Storage;
 use seal::Protection;
 use serde_json::{Value, json};
-use sys::{
-    SavedSnapshot,
-    SnapshotKind::{Extra, Regular},
-    SnapshotSchedule,
-};
 use testkit::poll::until_true as until;
 
 use crate::{

@@ -33,7 +33,7 @@ const LIFETIME: Duration = Duration::from_secs(120);
 const FAILURE_PAUSE: Duration = Duration::from_secs(2);
 
 /// Returns a challenge for a node that wants to join the cluster.
-pub async fn challenge(facts: &Facts, server_id: &str, nonce: &str) -> Result<Challenge> {
+pub(crate) async fn challenge(facts: &Facts, server_id: &str, nonce: &str) -> Result<Challenge> {
     let clustered = facts.clustered()?;
     let active = &facts.active()?;
     let mut cache = lock_secret(active).await?;
@@ -48,7 +48,7 @@ pub async fn challenge(facts: &Facts, server_id: &str, nonce: &str) -> Result<Ch
 }
 
 /// Returns the wrapped secret for a node that enrolls without a peer credential, in base64.
-pub async fn enrollment_challenge(facts: &Facts) -> Result<String> {
+pub(crate) async fn enrollment_challenge(facts: &Facts) -> Result<String> {
     let active = &facts.active()?;
     let mut cache = lock_secret(active).await?;
     let members = storage_members(facts).await?.unwrap_or_default();
@@ -56,7 +56,7 @@ pub async fn enrollment_challenge(facts: &Facts) -> Result<String> {
 }
 
 /// Returns the key that a node derives from the wrapped secret, as long as this is valid.
-pub async fn enrollment_key(facts: &Facts) -> Result<Option<SharedKey>> {
+pub(crate) async fn enrollment_key(facts: &Facts) -> Result<Option<SharedKey>> {
     let active = &facts.active()?;
     let cache = lock_secret(active).await?;
     let members = storage_members(facts).await?.unwrap_or_default();
@@ -104,7 +104,7 @@ async fn current_secret<'c>(
 }
 
 /// Adds a new node to the cluster, if its answer to the join challenge is correct.
-pub async fn admit(
+pub(crate) async fn admit(
     facts: &Facts,
     node: NodeIdentity,
     candidate: Candidate,

@@ -30,11 +30,16 @@ use logical::{Code, Result};
 use mount::TransactionView;
 use parking_lot::Mutex;
 use plugin_api::{Candidate, Member};
-use sys::{Condition, MemberChange, MemberState, ReadinessState};
+use sys::{Condition, ReadinessState};
 use tokio::time::sleep;
 
 use crate::{
-    cluster::leader, endpoints::AutopilotConfig, facts::Facts, health, proof::Admissions,
+    cluster::leader,
+    cluster::members::{MemberChange, MemberState},
+    endpoints::AutopilotConfig,
+    facts::Facts,
+    health,
+    proof::Admissions,
     readiness::standbys,
 };
 
@@ -93,7 +98,7 @@ async fn make_changes(
 }
 
 /// Returns the cluster members with their health.
-pub async fn member_states(
+pub(crate) async fn member_states(
     facts: &Facts,
     active: &Active,
     config: &AutopilotConfig,
@@ -136,7 +141,7 @@ pub async fn member_states(
 }
 
 /// Promotes, demotes or removes a member of a clustered storage.
-pub async fn change_member(
+pub(crate) async fn change_member(
     facts: &Facts,
     active: &Active,
     id: &str,

@@ -5,10 +5,13 @@ use backup::schedules::Schedules;
 use metrics::{Label, counter, gauge, histogram};
 use mount::MountClass;
 use plugin_api::Member;
-use sys::{MemberState, failure_tolerance};
 
 use crate::{
-    cluster::autopilot::MemberHealth, facts::Facts, health, replication_metrics::ReplicationMetrics,
+    cluster::autopilot::MemberHealth,
+    cluster::members::{MemberState, failure_tolerance},
+    facts::Facts,
+    health,
+    replication_metrics::ReplicationMetrics,
 };
 
 /// Sets the gauges that describe the cluster at present.

@@ -12,6 +12,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sys::Services;
 
+use crate::facts::Facts;
+
 mod state;
 
 /// Storage key of the autopilot settings. Key and format are OpenBao's.
@@ -74,19 +76,19 @@ struct StoredConfig {
 
 /// Settings for the automatic promotion and removal of cluster members.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct AutopilotConfig {
+pub(crate) struct AutopilotConfig {
     /// Whether to remove cluster members that have failed.
-    pub cleanup_dead_servers: bool,
+    pub(crate) cleanup_dead_servers: bool,
     /// Time without contact after which a cluster member is unhealthy.
-    pub last_contact_threshold: Duration,
+    pub(crate) last_contact_threshold: Duration,
     /// Time without contact after which a cluster member is removed.
-    pub dead_server_last_contact_threshold: Duration,
+    pub(crate) dead_server_last_contact_threshold: Duration,
     /// Number of writes by which a healthy cluster member may lag behind the leader.
-    pub max_trailing_logs: u64,
+    pub(crate) max_trailing_logs: u64,
     /// Minimum number of voters that autopilot keeps when it removes failed members.
-    pub min_quorum: u64,
+    pub(crate) min_quorum: u64,
     /// Time for which a new member must be healthy before it gets a vote.
-    pub server_stabilization_time: Duration,
+    pub(crate) server_stabilization_time: Duration,
 }
 
 impl Default for AutopilotConfig {
@@ -104,7 +106,7 @@ impl Default for AutopilotConfig {
 
 impl AutopilotConfig {
     /// Reads the autopilot settings from the storage.
-    pub async fn read(view: &dyn View) -> Result<Self> {
+    pub(crate) async fn read(view: &dyn View) -> Result<Self> {
         let mut config = Self::default();
         let Some(stored) = view.get(KEY).await? else { return Ok(config) };
         let mut stored: Data = serde_json::from_slice(&stored).map_err(Error::internal)?;
@@ -207,13 +209,13 @@ pub(super) fn routes(routes: &mut Routes<Services>) {
 }
 
 async fn configuration(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<ShownConfig>> {
-    sys.control.storage_cluster()?;
+    sys.part::<Facts>()?.clustered()?;
     let config = AutopilotConfig::read(cx.view).await?.text();
     Reply::new(&ShownConfig { config, disable_upgrade_migration: false })
 }
 
 async fn configure(sys: &Services, cx: Context<'_>, input: ConfigChanges) -> Result<Reply> {
-    sys.control.storage_cluster()?;
+    sys.part::<Facts>()?.clustered()?;
     let mut config = AutopilotConfig::read(cx.view).await?;
     config.update(&input);
     config.check(&input)?;

@@ -5,6 +5,8 @@ use sdk::{Context, Error, Flag, JsonSchema, Reply, Result, Routes, Writes};
 use serde::Deserialize;
 use sys::{Connectivity, Services, events::log_now};
 
+use crate::cluster::{connectivity::test_connections, known_nodes::forget_node};
+
 #[derive(Deserialize, JsonSchema)]
 struct NodeAddress {
     /// API address or cluster address of the node.
@@ -37,7 +39,8 @@ pub(super) fn routes(routes: &mut Routes<Services>) {
 }
 
 async fn test(sys: &Services, _: Context<'_>, input: Test) -> Result<Reply<Connectivity>> {
-    Ok(Reply::new(&sys.control.test_connections(input.fresh).await?)?.audited(&["last_echo"], &[]))
+    let connectivity = test_connections(&*sys.part()?, &*sys.part()?, input.fresh).await?;
+    Ok(Reply::new(&connectivity)?.audited(&["last_echo"], &[]))
 }
 
 async fn forget(sys: &Services, cx: Context<'_>, input: NodeAddress) -> Result<Reply> {
@@ -45,7 +48,7 @@ async fn forget(sys: &Services, cx: Context<'_>, input: NodeAddress) -> Result<R
     if address.is_empty() {
         return Err(Error::invalid("the address is missing; send the API address of the node"));
     }
-    sys.control.forget_node(address).await?;
+    forget_node(&*sys.part()?, address).await?;
     log_now(&cx, &format!("a client has removed {address:?} from the known nodes"));
     Ok(Reply::none())
 }

@@ -4,7 +4,9 @@
 use logical::NodeAction;
 use sdk::{Context, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Writes};
 use serde::Serialize;
-use sys::{HaNode, NodeStatus, Services};
+use sys::{Fault, HaNode, NodeStatus, Services};
+
+use crate::{cluster::leader::cluster_nodes, readiness::standbys};
 
 #[derive(JsonSchema, Serialize)]
 struct Nodes<T> {
@@ -40,7 +42,8 @@ pub(super) fn routes(routes: &mut Routes<Services>) {
 async fn step_down(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> {
     // The node acts after the commit, because a standby could not commit.
     let reply = Reply::none().edit(|response| response.then = Some(NodeAction::StepDown));
-    if !sys.control.has_unready_standby() {
+    let conditions = standbys::conditions(&*sys.part()?);
+    if !conditions.iter().any(|it| it.is(Fault::STANDBY_NOT_READY)) {
         return Ok(reply);
     }
     Ok(reply.with_warning(
@@ -50,7 +53,7 @@ async fn step_down(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> 
 }
 
 async fn nodes(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<Nodes<ListedNode>>> {
-    let nodes = sys.control.nodes().into_iter().map(ListedNode::from).collect();
+    let nodes = cluster_nodes(&*sys.part()?).into_iter().map(ListedNode::from).collect();
     Ok(Reply::new(&Nodes { nodes })?.with_top_level_data().audited(&["last_echo"], &[]))
 }
 

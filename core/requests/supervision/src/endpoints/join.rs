@@ -6,7 +6,10 @@
 use plugin_api::{Candidate, NodeIdentity};
 use sdk::{Context, Data, Error, Flag, JsonSchema, PathAuth, Reply, Result, Routes, Writes};
 use serde::Deserialize;
+use serde_json::Value;
 use sys::Services;
+
+use crate::cluster::admission;
 
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
@@ -53,7 +56,11 @@ async fn challenge(sys: &Services, _: Context<'_>, input: ChallengeRequest) -> R
     if input.server_id.is_empty() {
         return Err(Error::invalid("no server id provided"));
     }
-    Ok(Reply::data(sys.control.challenge(&input.server_id, &input.nonce).await?))
+    let challenge = admission::challenge(&*sys.part()?, &input.server_id, &input.nonce).await?;
+    match serde_json::to_value(challenge).map_err(Error::internal)? {
+        Value::Object(data) => Ok(Reply::data(data)),
+        _ => Ok(Reply::data(Data::new())),
+    }
 }
 
 async fn answer(sys: &Services, _: Context<'_>, input: Solution) -> Result<Reply> {
@@ -66,6 +73,6 @@ async fn answer(sys: &Services, _: Context<'_>, input: Solution) -> Result<Reply
         return Err(Error::invalid("no server_id provided"));
     }
     let candidate = if input.non_voter { Candidate::NonVoter } else { Candidate::Voter };
-    sys.control.admit(node, candidate, &input.answer).await?;
+    admission::admit(&*sys.part()?, node, candidate, &input.answer).await?;
     Ok(Reply::none())
 }

@@ -1,9 +1,20 @@
 //! `sys/storage/raft/configuration`, `promote`, `demote` and `remove-peer`: the members of a
 //! clustered storage.
 
+use activation::active::Active;
+use mount::TransactionView;
 use sdk::{Context, Error, Flag, JsonSchema, Nothing, Reply, Result, Routes, Writes};
 use serde::{Deserialize, Serialize};
-use sys::{MemberChange, MemberState, Services, events::log_now};
+use sys::{Services, events::log_now};
+
+use super::AutopilotConfig;
+use crate::{
+    cluster::{
+        autopilot,
+        members::{MemberChange, MemberState},
+    },
+    facts::Facts,
+};
 
 #[derive(Deserialize, JsonSchema)]
 struct MemberId {
@@ -70,6 +81,16 @@ pub(super) fn routes(routes: &mut Routes<Services>) {
         .writes(Writes::Local);
 }
 
+/// Returns the members with their health. Fails if the storage is not clustered.
+pub(super) async fn read_members(sys: &Services) -> Result<Vec<MemberState>> {
+    let facts = sys.part::<Facts>()?;
+    facts.clustered()?;
+
+    let active = sys.part::<Active>()?;
+    let config = AutopilotConfig::read(&TransactionView(&active.begin())).await?;
+    autopilot::member_states(&facts, &active, &config).await
+}
+
 async fn list(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<Configuration>> {
     let show = |MemberState { member, is_witness, .. }: MemberState| Server {
         address: member.node.address,
@@ -79,7 +100,7 @@ async fn list(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<Config
         voter: member.voter,
         witness: is_witness,
     };
-    let members = sys.control.storage_cluster()?.members().await?;
+    let members = read_members(sys).await?;
     let servers = members.into_iter().map(show).collect();
     Reply::new(&Configuration { config: Membership { index: 0, servers } })
 }
@@ -102,8 +123,7 @@ async fn change(sys: &Services, cx: Context<'_>, id: &str, change: MemberChange)
     if id.is_empty() {
         return Err(Error::invalid("no server id provided"));
     }
-    let cluster = sys.control.storage_cluster()?;
-    let members = cluster.members().await?;
+    let members = read_members(sys).await?;
     let found = members.iter().map(|state| &state.member).find(|member| member.node.id == id);
     let is_done = match (found, change) {
         (None, MemberChange::Remove) => {
@@ -122,7 +142,7 @@ async fn change(sys: &Services, cx: Context<'_>, id: &str, change: MemberChange)
         (Some(_), _) => false,
     };
     if !is_done {
-        cluster.change_member(id, change).await?;
+        autopilot::change_member(&*sys.part()?, &*sys.part()?, id, change).await?;
         log_now(&cx, &format!("a client has {} the cluster member {id:?}", change.verb()));
     }
     Ok(Reply::none())

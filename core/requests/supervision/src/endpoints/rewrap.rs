@@ -4,6 +4,8 @@ use sdk::{Context, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, W
 use serde::Serialize;
 use sys::{REKEYS, Services};
 
+use crate::health::seals::SealProofs;
+
 #[derive(JsonSchema, Serialize)]
 struct Rewrapped {
     /// Names of the seals that have wrapped the root key again.
@@ -21,6 +23,6 @@ pub(super) fn routes(routes: &mut Routes<Services>) {
 }
 
 async fn rewrap(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<Rewrapped>> {
-    let (rewrapped, warnings) = sys.control.rewrap_seals().await?;
+    let (rewrapped, warnings) = sys.part::<SealProofs>()?.rewrap_seals(&*sys.part()?).await?;
     Ok(Reply::new(&Rewrapped { rewrapped })?.with_warnings(warnings))
 }

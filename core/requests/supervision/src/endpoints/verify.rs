@@ -2,10 +2,17 @@
 //! `sys/storage/limits` returns limits against which another cluster can verify its entries.
 //! `sys/storage/rollback/acknowledge` ends the report that the storage has lost entries.
 
+use activation::active::Active;
 use barrier::EntryLimits;
 use sdk::{Context, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Writes};
 use serde::{Deserialize, Serialize};
-use sys::{Services, VerifyReport};
+use sys::Services;
+
+use crate::{
+    facts::Facts,
+    health::{rollback::RollbackDetector, seals::SealProofs},
+    verify::{VerifyReport, verify_batch},
+};
 
 #[derive(Deserialize, JsonSchema)]
 struct Start {
@@ -53,7 +60,9 @@ pub(super) fn routes(routes: &mut Routes<Services>) {
 }
 
 async fn acknowledge_rollback(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> {
-    Ok(match sys.control.acknowledge_rollback().await? {
+    // Only the active node may change the record of the rollback.
+    sys.part::<Active>()?;
+    Ok(match sys.part::<RollbackDetector>()?.acknowledge_rollback().await? {
         true => Reply::none(),
         false => Reply::warning("this cluster reports no storage rollback, so nothing has changed"),
     })
@@ -64,7 +73,11 @@ async fn verify(sys: &Services, _: Context<'_>, input: Start) -> Result<Reply<Ve
     let [key_bytes, value_bytes, entry_bytes] = given.map(|limit| limit.unwrap_or(usize::MAX));
     let limits = EntryLimits { key_bytes, value_bytes, entry_bytes };
     let limits = given.iter().any(Option::is_some).then_some(limits);
-    Reply::new(&sys.control.verify(&input.after, limits).await?)
+
+    let facts = sys.part::<Facts>()?;
+    let seals = sys.part::<SealProofs>()?;
+    let active = sys.part::<Active>()?;
+    Reply::new(&verify_batch(&facts, &seals, &active.barrier, &input.after, limits).await?)
 }
 
 async fn limits(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<Limits>> {

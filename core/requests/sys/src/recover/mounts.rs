@@ -27,7 +27,7 @@ struct Staged {
 }
 
 pub(super) async fn recover(recovery: &Recovery<'_>) -> Result<Reply<Output>> {
-    let Recovery { sys, cx, input, permissions } = recovery;
+    let Recovery { sys, cx, input, permissions, .. } = recovery;
     let path = format!("{}/", input.mount.trim_matches('/'));
     logical::path::check("mount", &path)?;
     require_no_denial(recovery, &path)?;

@@ -9,7 +9,7 @@ use super::{Output, Recovery, Replaced, source::not_found};
 use crate::permissions::parameter;
 
 pub(super) async fn recover(recovery: &Recovery<'_>) -> Result<Reply<Output>> {
-    let Recovery { sys, cx, input, permissions } = recovery;
+    let Recovery { sys, cx, input, permissions, .. } = recovery;
     let (name, host) = (input.policy.to_lowercase(), recovery.host(false)?);
     // Another spelling would evade a rule for the parameter.
     if name != input.policy {

@@ -35,7 +35,7 @@ impl Endpoints {
 
 /// Checks that the cluster is a DR secondary, because only such a cluster has operation tokens.
 pub fn check_dr_secondary(sys: &Services) -> Result<()> {
-    match sys.control.replication().ok_or_else(Error::unsupported_path)?.is_dr_secondary()? {
+    match sys.control.is_dr_secondary()? {
         true => Ok(()),
         false => Err(Error::invalid(
             "this cluster is not a DR secondary, so it has no operation tokens; use a normal token",

@@ -27,7 +27,7 @@ const SKIPPED: &[(&str, &[u64], &str)] = &[
 ];
 
 /// Fields of Vault that the recorded responses of OpenBao lack.
-const ADDED: &[&str] = &["chroot_namespace", "disable_upgrade_migration"];
+const ADDED: &[&str] = &["chroot_namespace"];
 
 /// API paths in the recorded requests that this replay leaves to other tests.
 const IMPLEMENTED_ELSEWHERE: &[&str] =
@@ -367,68 +367,6 @@ async fn the_detailed_list_is_sorted_by_folder_depth() {
 }
 
 #[tokio::test]
-async fn recorded_requests_to_a_clustered_storage_get_the_same_responses() {
-    let mut server = Server::start(&[]).await;
-    assert_eq!(replay(&mut server, "raft").await, 13);
-}
-
-#[tokio::test]
-async fn members_are_checked_before_they_are_changed() {
-    let server = Server::start(&[]).await;
-    let refused = || (400, json!(["$TEXT"]));
-    let done = || (204, Value::Null);
-    for (action, id, want) in [
-        ("promote", "n2", done()),
-        ("promote", "n1", done()),
-        ("promote", "n9", refused()),
-        ("demote", "n2", done()),
-        ("demote", "n1", refused()),
-        ("demote", "n9", refused()),
-        ("remove-peer", "n2", done()),
-        ("remove-peer", "n1", refused()),
-    ] {
-        let path = format!("sys/storage/raft/{action}");
-        check(&server, Operation::Update, &path, json!({ "server_id": id }), want).await;
-    }
-}
-
-#[tokio::test]
-async fn snapshots_can_be_scheduled() {
-    use Operation::{Delete, List, Read, Update};
-    let server = Server::start(&[]).await;
-    let path = "sys/storage/raft/snapshot-auto/config/daily";
-    let refused = || (400, json!(["$TEXT"]));
-    check(&server, Update, path, json!({"interval": "24h"}), refused()).await;
-    let daily = json!({"interval": "24h", "path_prefix": "/backup", "storage_type": "local"});
-    check(&server, Update, path, daily, (204, Value::Null)).await;
-    check(&server, Update, path, json!({"storage_type": "aws-s3"}), refused()).await;
-    check(&server, Update, path, json!({"interval": "59s"}), refused()).await;
-    check(&server, Update, path, json!({"file_prefix": "../a"}), refused()).await;
-    check(&server, Update, path, json!({"retain": 3}), (204, Value::Null)).await;
-    let shown = json!({
-        "interval": 86400, "retain": 3, "path_prefix": "/backup", "storage_type": "local",
-        "file_prefix": "vault-snapshot", "local_max_space": 0,
-    });
-    check(&server, Read, path, json!({}), (200, shown)).await;
-    let list = "sys/storage/raft/snapshot-auto/config/";
-    check(&server, List, list, json!({}), (200, json!({"keys": ["daily"]}))).await;
-    let status = json!({
-        "last_snapshot_start": null, "last_snapshot_url": null, "last_snapshot_error": "",
-        "next_snapshot_start": null, "consecutive_errors": 0,
-    });
-    let other = "sys/storage/raft/snapshot-auto/config/hourly";
-    let mut hourly = json!({"interval": "1h", "path_prefix": "/backup/"});
-    check(&server, Update, other, hourly.clone(), refused()).await;
-    hourly["file_prefix"] = json!("hourly");
-    check(&server, Update, other, hourly, (204, Value::Null)).await;
-    check(&server, Update, path, json!({"file_prefix": "hourly"}), refused()).await;
-    let path_of_status = "sys/storage/raft/snapshot-auto/status/daily";
-    check(&server, Read, path_of_status, json!({}), (200, status)).await;
-    check(&server, Delete, path, json!({}), (204, Value::Null)).await;
-    check(&server, Read, path, json!({}), (404, json!([]))).await;
-}
-
-#[tokio::test]
 async fn node_endpoints_reach_the_node() {
     use Operation::{Read, Update};
     let server = Server::start(&[]).await;
@@ -438,8 +376,6 @@ async fn node_endpoints_reach_the_node() {
     let unknown = (400, json!("metric response format \"xml\" unknown"));
     check(&server, Read, "sys/metrics", json!({"format": "xml"}), unknown).await;
     check(&server, Update, "sys/seal", json!({}), (204, Value::Null)).await;
-    check(&server, Update, "sys/step-down", json!({}), (204, Value::Null)).await;
-    check(&server, Read, "sys/ha-status", json!({}), (200, json!({"nodes": []}))).await;
     let unsupported = (404, json!(["1 error occurred:\n\t* unsupported path\n\n"]));
     check(&server, Update, "sys/unknown", json!({}), unsupported).await;
 }

@@ -1,8 +1,6 @@
 //! Tests of the `sys/` endpoints on a server without HTTP.
 
 #[cfg(test)]
-mod cluster;
-#[cfg(test)]
 mod declarations;
 #[cfg(test)]
 mod endpoints;

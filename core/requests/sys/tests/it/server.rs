@@ -15,13 +15,11 @@ use mount::{
     BackendCatalog, BackendType, MountClass, MountTable, Scope, SystemTtls, TransactionView,
     UnsupportedBackend,
 };
-use plugin_api::{Candidate, NodeIdentity, Storage};
+use plugin_api::Storage;
 use policy::{AccessRequest, Capability, Grant};
 use seal::{InitParams, Protection, SplitRequest, store_seal_key};
 use serde_json::{Value, json};
-use sys::{
-    Connectivity, Control, HaNode, MetricsFormat, SealAccess, Services, StorageCluster, SysSettings,
-};
+use sys::{Control, HaNode, MetricsFormat, SealAccess, Services, SysSettings};
 
 /// Version of built-in backends in the recorded responses.
 const VERSION: &str = "v2.0.0+builtin.bao";
@@ -370,16 +368,8 @@ impl Control for TestNode {
         Ok(None)
     }
 
-    fn has_unready_standby(&self) -> bool {
-        false
-    }
-
     fn has_performance_replication(&self) -> bool {
         false
-    }
-
-    fn peers(&self) -> Result<&dyn sys::PeerAccess> {
-        Err(Error::unsupported_path())
     }
 
     async fn initialize_namespace(&self, namespace: Namespace, view: &dyn View) -> Result<()> {
@@ -404,23 +394,11 @@ impl Control for TestNode {
         Ok(())
     }
 
-    fn replication(&self) -> Option<&dyn sys::Replication> {
-        None
+    async fn rotate_batch_key(&self, _: &dyn View) -> Result<()> {
+        Ok(())
     }
 
-    async fn verify(
-        &self,
-        _after: &str,
-        _limits: Option<barrier::EntryLimits>,
-    ) -> Result<sys::VerifyReport> {
-        Err(Error::unsupported_path())
-    }
-
-    async fn rewrap_seals(&self) -> Result<(Vec<String>, Vec<String>)> {
-        Err(Error::unsupported_path())
-    }
-
-    async fn acknowledge_rollback(&self) -> Result<bool> {
+    fn is_dr_secondary(&self) -> Result<bool> {
         Ok(false)
     }
 
@@ -430,22 +408,6 @@ impl Control for TestNode {
 
     fn nodes(&self) -> Vec<HaNode> {
         Vec::new()
-    }
-
-    async fn test_connections(&self, _: bool) -> Result<Connectivity> {
-        Ok(Connectivity::default())
-    }
-
-    async fn forget_node(&self, _: &str) -> Result<()> {
-        Ok(())
-    }
-
-    async fn challenge(&self, _: &str, _: &str) -> Result<Data> {
-        Ok(Data::new())
-    }
-
-    async fn admit(&self, _: NodeIdentity, _: Candidate, _: &str) -> Result<()> {
-        Ok(())
     }
 
     fn seal(&self) -> Result<SealAccess> {
@@ -469,20 +431,8 @@ impl Control for TestNode {
         Err(logical::Error::unsupported_path())
     }
 
-    fn requests_in_flight(&self) -> Data {
-        Data::new()
-    }
-
     fn versions(&self) -> Vec<sys::InstalledVersion> {
         let installed = jiff::Timestamp::UNIX_EPOCH;
         ["1.9", "1.10"].map(|it| sys::InstalledVersion { version: it.into(), installed }).to_vec()
-    }
-
-    fn snapshots(&self) -> &dyn sys::Snapshots {
-        self
-    }
-
-    fn storage_cluster(&self) -> Result<&dyn StorageCluster> {
-        Ok(self)
     }
 }

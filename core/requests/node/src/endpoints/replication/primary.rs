@@ -6,9 +6,10 @@ use logical::WrapInfo;
 use replication::link::TokenRequest;
 use sdk::{Context, Error, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Seconds, Writes};
 use serde::{Deserialize, Serialize};
-use sys::{ReplicationCommand, Services, events::log_on_commit, transaction};
+use sys::{Services, events::log_on_commit};
 
-use super::{DR_COMMAND, command_routes, control, given, kind, run, with_differences};
+use super::{DR_COMMAND, begin, command_routes, given, kind, run, with_differences};
+use crate::roles::commands::ReplicationCommand;
 
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
@@ -152,7 +153,7 @@ async fn issue_token(
     let (id, public_key) = (input.secondary.id()?, given(&input.secondary_public_key));
     let ttl = Some(Duration::from(input.ttl)).filter(|ttl| !ttl.is_zero());
     let request = TokenRequest { id, ttl, public_key, relays: input.relay };
-    let issued = control(sys)?.issue_token(transaction(&cx)?, kind(&cx), request).await?;
+    let issued = begin(sys, &cx, kind(&cx)).await?.issue_token(request).await?;
     let kind = kind(&cx).as_str();
     log_on_commit(&cx, format!("{kind} replication: the secondary {id:?} got an activation token"));
     if public_key.is_some() {

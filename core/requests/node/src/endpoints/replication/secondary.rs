@@ -6,9 +6,10 @@ use sdk::{
     Context, Error, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Sensitive, Writes,
 };
 use serde::{Deserialize, Serialize};
-use sys::{FollowCommand, ReplicationCommand, Services, events::log_on_commit, transaction};
+use sys::{Services, events::log_on_commit};
 
-use super::{DR_COMMAND, command_routes, control, given, kind, run, with_differences};
+use super::{DR_COMMAND, begin, command_routes, given, kind, run, with_differences};
+use crate::roles::commands::{FollowCommand, ReplicationCommand};
 
 /// The node takes this parameter out of the request, and uses it as the request's token.
 #[derive(Default, Deserialize, JsonSchema)]
@@ -137,9 +138,7 @@ async fn follow(
     event: &str,
 ) -> Result<Reply> {
     let kind = kind(&cx);
-    let undo = control(sys)?
-        .follow(transaction(&cx)?, kind, command, input.reject_losses, cx.memo)
-        .await?;
+    let undo = begin(sys, &cx, kind).await?.follow(command, input.reject_losses, cx.memo).await?;
     log_on_commit(&cx, format!("{} replication: {event}", kind.as_str()));
 
     // With these parameters, Vault reaches the API of the primary.
@@ -154,7 +153,7 @@ async fn generate_public_key(
     cx: Context<'_>,
     _: Authorization,
 ) -> Result<Reply<PublicKey>> {
-    let key = control(sys)?.generate_public_key(transaction(&cx)?, kind(&cx)).await?;
+    let key = begin(sys, &cx, kind(&cx)).await?.generate_public_key().await?;
     Reply::new(&PublicKey { secondary_public_key: key })
 }
 
@@ -185,19 +184,17 @@ async fn disable(sys: &Services, cx: Context<'_>, _: Authorization) -> Result<Re
 }
 
 async fn reindex(sys: &Services, cx: Context<'_>, input: Reindex) -> Result<Reply> {
-    let control = control(sys)?;
-    let kind = if control.is_dr_secondary()? { Kind::Dr } else { kind(&cx) };
+    let kind = if sys.control.is_dr_secondary()? { Kind::Dr } else { kind(&cx) };
 
     let command = FollowCommand::Reindex;
-    let undo =
-        control.follow(transaction(&cx)?, kind, command, input.reject_losses, cx.memo).await?;
+    let undo = begin(sys, &cx, kind).await?.follow(command, input.reject_losses, cx.memo).await?;
     log_on_commit(&cx, format!("{} replication: a full copy was requested", kind.as_str()));
     Ok(Reply::none().with_warnings(undo))
 }
 
 async fn recover(sys: &Services, cx: Context<'_>, _: Authorization) -> Result<Reply> {
     for kind in [Kind::Dr, Kind::Performance] {
-        control(sys)?.run(transaction(&cx)?, kind, ReplicationCommand::Recover).await?;
+        begin(sys, &cx, kind).await?.run(ReplicationCommand::Recover).await?;
     }
     log_on_commit(&cx, "replication: a new connection to the primary was requested");
     Ok(Reply::none())

@@ -9,6 +9,7 @@ use serde::Serialize;
 use sys::{ReplicationStatus, Services};
 
 use super::kind;
+use crate::{node::control::NodeControl, roles};
 
 #[derive(JsonSchema, Serialize)]
 struct Both {
@@ -47,10 +48,7 @@ async fn one(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<Replic
 }
 
 async fn status(sys: &Services, cx: &Context<'_>, kind: Kind) -> Result<ReplicationStatus> {
-    let Some(replication) = sys.control.replication() else {
-        return Ok(ReplicationStatus { mode: Mode::Disabled, details: None });
-    };
-    let mut status = replication.status(kind).await?;
+    let mut status = describe(sys, kind).await?;
     if let Some(details) = status.details.as_mut().filter(|_| cx.caller.is_none()) {
         let all = details.problems.iter_mut().chain(&mut details.warnings);
         all.for_each(|problem| problem.message = None);
@@ -61,4 +59,10 @@ async fn status(sys: &Services, cx: &Context<'_>, kind: Kind) -> Result<Replicat
         }
     }
     Ok(status)
+}
+
+/// Returns the complete status of one kind of replication.
+pub(super) async fn describe(sys: &Services, kind: Kind) -> Result<ReplicationStatus> {
+    let (node, active) = NodeControl::of(sys)?.active()?;
+    roles::status::describe(&active, &node.replication.links(&active), kind).await
 }

@@ -8,9 +8,9 @@ use backup::undo::{Purpose, not_saved};
 use logical::{Error, Memo, Result};
 use mount::TransactionView;
 use replication::{Consent, Kind, Mode, Role};
-use sys::{FollowCommand, Replaced};
+use sys::Replaced;
 
-use super::{Command, check_activation};
+use super::{Command, FollowCommand, check_activation};
 use crate::roles::begin::failed;
 
 /// Key in the memo of a request that has saved the data. Its value is the warning for the response.
@@ -19,7 +19,7 @@ struct Saved;
 
 impl Command<'_> {
     /// Carries out a command. Returns the warning for the response.
-    pub(super) async fn follow(
+    pub(crate) async fn follow(
         &self,
         command: FollowCommand<'_>,
         rejects_losses: bool,

@@ -4,10 +4,12 @@ use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 use plugin_api::{Candidate, Member, NodeIdentity};
-use sys::{MemberChange, MemberState};
 
 use super::{Stalls, is_healthy, next_change};
-use crate::endpoints::AutopilotConfig;
+use crate::{
+    cluster::members::{MemberChange, MemberState},
+    endpoints::AutopilotConfig,
+};
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 

@@ -6,7 +6,13 @@ use logical::duration;
 use plugin_api::{Candidate, Member};
 use sdk::{Context, JsonSchema, Nothing, Reply, Result};
 use serde::Serialize;
-use sys::{MemberState, Services, Time, failure_tolerance};
+use sys::{Services, Time};
+
+use crate::{
+    cluster::members::{MemberState, failure_tolerance},
+    endpoints::members::read_members,
+    facts::Facts,
+};
 
 #[derive(JsonSchema, Serialize)]
 pub(super) struct State {
@@ -57,10 +63,9 @@ struct Server {
 }
 
 pub(super) async fn read(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<State>> {
-    let cluster = sys.control.storage_cluster()?;
-    let mut members = cluster.members().await?;
+    let mut members = read_members(sys).await?;
     members.sort_by_key(|state| !state.member.leader);
-    let term = cluster.progress().term;
+    let term = sys.part::<Facts>()?.clustered()?.progress().term;
     let servers = members.iter().map(|state| (state.member.node.id.clone(), show(state, term)));
     let ids = |is_listed: fn(&Member) -> bool| -> Vec<String> {
         let listed = members.iter().filter(|state| is_listed(&state.member));

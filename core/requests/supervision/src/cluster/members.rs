@@ -1,29 +1,7 @@
-//! Interface between the `sys/storage/raft` endpoints and a storage whose nodes keep the data
-//! themselves.
+//! The members of a storage whose nodes keep the data themselves.
 
-use async_trait::async_trait;
 use jiff::Timestamp;
-use logical::Result;
-use plugin_api::{Member, Progress};
-
-use crate::TakeOver;
-
-/// Operations of a clustered storage.
-#[async_trait]
-pub trait StorageCluster: Send + Sync {
-    /// Returns the term of the leader, and the indexes of the last committed and applied writes.
-    fn progress(&self) -> Progress;
-
-    /// Returns the members of the cluster with their health.
-    async fn members(&self) -> Result<Vec<MemberState>>;
-
-    /// Changes or ends the membership of a node.
-    async fn change_member(&self, id: &str, change: MemberChange) -> Result<()>;
-
-    /// Makes this node the only voter, if the other of two voters is lost. The caller has checked the
-    /// consent. With `dry_run`, nothing changes.
-    async fn take_over(&self, dry_run: bool) -> Result<TakeOver>;
-}
+use plugin_api::Member;
 
 /// A member of a clustered storage, as the leader sees it.
 #[derive(Clone, Debug)]

@@ -1,7 +1,7 @@
 //! A schedule for automatic snapshots, and its validation.
 
-pub(crate) mod cloud;
-pub(crate) mod history;
+mod cloud;
+mod history;
 
 use std::{collections::BTreeMap, path::Path};
 
@@ -9,7 +9,11 @@ use jiff::Timestamp;
 use sdk::{Error, JsonSchema, Result, SignedSeconds, View};
 use serde::{Deserialize, Serialize};
 
-use crate::{CloudSettings, ScheduleHistory, StorageType};
+pub(crate) use self::history::ScheduleStatus;
+pub use self::{
+    cloud::{CloudSettings, StorageType},
+    history::{SavedSnapshot, ScheduleHistory},
+};
 
 /// Storage folder of the snapshot schedules.
 pub(crate) const FOLDER: &str = "core/raft/snapshot-auto/";
@@ -70,7 +74,7 @@ impl SnapshotKind {
 
 /// The settings of a schedule that a request changes.
 #[derive(Deserialize, JsonSchema)]
-pub struct ScheduleChanges {
+pub(crate) struct ScheduleChanges {
     /// Time between snapshots, at least 1m.
     interval: Option<SignedSeconds>,
     /// Number of snapshots to keep. The default is 1.
@@ -142,7 +146,7 @@ impl SnapshotSchedule {
     }
 
     /// Changes the given settings of a snapshot schedule, and checks all of them.
-    pub fn update(&mut self, changes: ScheduleChanges) -> Result<()> {
+    pub(crate) fn update(&mut self, changes: ScheduleChanges) -> Result<()> {
         let number = |given: Option<i64>, current: u64| {
             given.map_or(current, |given| u64::try_from(given).unwrap_or(0))
         };
@@ -195,7 +199,7 @@ impl SnapshotSchedule {
     }
 
     /// Reports whether two schedules give their snapshots the same names in the same place.
-    pub fn has_same_files(&self, other: &Self) -> bool {
+    pub(crate) fn has_same_files(&self, other: &Self) -> bool {
         let [own, others] = [self, other].map(|it| Path::new(it.path_prefix.trim_matches('/')));
         own == others
             && self.file_prefix == other.file_prefix

@@ -12,49 +12,56 @@ mod nodes;
 
 use std::collections::BTreeSet;
 
-use async_trait::async_trait;
+use activation::errors::no_longer_active;
 use logical::Reason;
 use peering::{ADDRESSES_MAX, Envelope, SharedKey, StorageMember};
 use sdk::{Error, JsonSchema, Reply, Result, Routes, View};
 use serde::Serialize;
+use sys::{HaNode, Services};
 
-use crate::{HaNode, Services};
+use crate::{
+    cluster::{admission, enrolled::member, leader},
+    facts::Facts,
+};
 
-/// Operations of the active node that the enrollment of new nodes needs.
-#[async_trait]
-pub trait PeerAccess: Send + Sync {
-    /// Describes the cluster as it is now.
-    async fn cluster(&self) -> Result<ClusterState>;
-
-    /// Adds a node to the cluster of a clustered storage, as a future voter.
-    async fn add_member(&self, member: StorageMember) -> Result<()>;
-
-    /// Returns a secret that the seals have wrapped, in base64.
-    async fn seal_challenge(&self) -> Result<String>;
-
-    /// Returns the key that follows from the present challenge, or `None` if no challenge is valid.
-    async fn challenge_key(&self) -> Result<Option<SharedKey>>;
-}
+const CERTIFICATE_SURVIVES: &str =
+    "A certificate that the node has received stays valid until it expires.";
 
 /// The facts about a cluster that decide whether a node can join it.
-pub struct ClusterState {
+struct ClusterState {
     /// ID of the cluster.
-    pub id: String,
+    id: String,
     /// Whether the cluster has an HA lock, so that it can have several nodes.
-    pub has_ha: bool,
+    has_ha: bool,
     /// Type of the storage.
-    pub storage_kind: String,
+    storage_kind: String,
     /// Type of the HA lock, if the storage does not provide it.
-    pub ha_storage_kind: Option<String>,
+    ha_storage_kind: Option<String>,
     /// Type of the main seal.
-    pub seal_kind: String,
+    seal_kind: String,
     /// Members of a clustered storage or HA lock. `None` if the cluster has neither.
-    pub members: Option<Vec<StorageMember>>,
+    members: Option<Vec<StorageMember>>,
     /// The active node, and the standbys with a recent heartbeat.
-    pub nodes: Vec<HaNode>,
+    nodes: Vec<HaNode>,
 }
 
 impl ClusterState {
+    /// Describes the cluster as it is now.
+    async fn read(sys: &Services) -> Result<Self> {
+        let facts = sys.part::<Facts>()?;
+        let id = facts.state.load().cluster().ok_or_else(no_longer_active)?.id;
+        let members = admission::storage_members(&facts).await?;
+        Ok(Self {
+            id,
+            has_ha: facts.has_ha(),
+            storage_kind: facts.settings.storage_kind.clone(),
+            ha_storage_kind: facts.settings.join.ha_storage_kind.clone(),
+            seal_kind: facts.protection.config().map(|config| config.kind).unwrap_or_default(),
+            members: members.map(|all| all.into_iter().map(|it| member(it.node)).collect()),
+            nodes: leader::cluster_nodes(&facts),
+        })
+    }
+
     /// Reports whether each member has its own copy of the data.
     const fn has_clustered_storage(&self) -> bool {
         self.members.is_some() && self.ha_storage_kind.is_none()
@@ -86,7 +93,7 @@ struct Encrypted {
     message: String,
 }
 
-pub(crate) fn routes(routes: &mut Routes<Services>) {
+pub(super) fn routes(routes: &mut Routes<Services>) {
     config::routes(routes);
     credentials::routes(routes);
     nodes::routes(routes);
@@ -96,7 +103,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
 
 /// Describes the cluster, and checks that a node's request is meant for it.
 async fn addressed_cluster(sys: &Services, request: &Envelope) -> Result<ClusterState> {
-    let cluster = sys.control.peers()?.cluster().await?;
+    let cluster = ClusterState::read(sys).await?;
     if request.cluster_id != cluster.id {
         let text = "this address belongs to another cluster";
         return Err(Error::invalid(text).with_reason(Reason::OtherCluster));

@@ -45,7 +45,20 @@ impl ScheduleHistory {
         view.put_record(&format!("{FOLDER}{name}"), self)
     }
 
-    pub fn delete(view: &dyn View, name: &str) -> Result<()> {
+    pub(crate) fn delete(view: &dyn View, name: &str) -> Result<()> {
         view.delete(&format!("{FOLDER}{name}"))
     }
+}
+
+/// The state of a schedule on the active node.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ScheduleStatus {
+    /// The newest automatic snapshot.
+    pub(crate) last: Option<SavedSnapshot>,
+    /// Time of the next automatic snapshot. `None` if it is due.
+    pub(crate) next: Option<Timestamp>,
+    /// Number of failed attempts since the last one that succeeded.
+    pub(crate) errors: u32,
+    /// Error of the last attempt to take an automatic snapshot. Empty if it has succeeded.
+    pub(crate) last_error: String,
 }

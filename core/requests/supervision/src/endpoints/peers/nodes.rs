@@ -9,9 +9,9 @@ use sdk::{
     Writes,
 };
 use serde::{Deserialize, Serialize};
+use sys::{Services, Time};
 
 use super::{ClusterState, config::PeerConfig};
-use crate::{Services, values::Time};
 
 pub(super) const NODES: Collection<NodeRecord> = Collection::new("core/peers/nodes/");
 
@@ -181,5 +181,5 @@ async fn delete(_: &Services, cx: Context<'_>, input: NodeId) -> Result<Reply> {
         ));
     }
     NODES.delete(cx.view, &input.node_id)?;
-    Ok(Reply::none().with_warning(crate::survivors::OF_NODE))
+    Ok(Reply::none().with_warning(super::CERTIFICATE_SURVIVES))
 }

@@ -11,8 +11,9 @@ use std::{
 use jiff::Timestamp;
 use sdk::{Context, Data, Flag, Nothing, Reply, Result, Routes};
 use serde_json::{Value, json};
+use sys::Services;
 
-use crate::Services;
+use crate::node::control::NodeControl;
 
 /// Number of separately locked tables. Each thread adds its requests to one of them.
 const SHARDS: usize = 32;
@@ -122,7 +123,7 @@ impl Entry {
     }
 }
 
-pub(crate) fn routes(routes: &mut Routes<Services>) {
+pub(super) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("in-flight-req", "Returns this node's in-flight requests.")
         .flags(&[Flag::OnDrSecondaries, Flag::Redirected])
@@ -130,6 +131,6 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
 }
 
 async fn read(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> {
-    let requests = Value::Object(sys.control.requests_in_flight());
+    let requests = Value::Object(NodeControl::of(sys)?.node()?.in_flight().describe());
     Ok(Reply::raw(200, "application/json", requests.to_string()))
 }

@@ -8,9 +8,9 @@ use sdk::{
     Sensitive, View, Writes,
 };
 use serde::{Deserialize, Serialize};
+use sys::Services;
 
 use super::{ClusterState, invalid};
-use crate::Services;
 
 const CONFIG: Item<PeerConfig> = Item::new("core/peers/config");
 /// Private key of the cluster's certificate authority, in PEM. No endpoint of `sys/peers` returns it.

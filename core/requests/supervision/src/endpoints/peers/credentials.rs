@@ -9,9 +9,9 @@ use sdk::{
     Seconds, View, Writes,
 };
 use serde::{Deserialize, Serialize};
+use sys::{Services, Time};
 
 use super::{ClusterState, invalid, nodes::NODES};
-use crate::{Services, values::Time};
 
 pub(super) const CREDENTIALS: Collection<CredentialRecord> =
     Collection::new("core/peers/credentials/");
@@ -126,7 +126,7 @@ pub(super) fn routes(routes: &mut Routes<Services>) {
 }
 
 async fn create(sys: &Services, cx: Context<'_>, input: CreateRequest) -> Result<Reply<Created>> {
-    let cluster = sys.control.peers()?.cluster().await?;
+    let cluster = ClusterState::read(sys).await?;
     if !input.node_id.is_empty() {
         peering::check_node_id(&input.node_id).map_err(invalid)?;
     } else if !cluster.has_ha {
@@ -223,7 +223,7 @@ async fn revoke(sys: &Services, cx: Context<'_>, input: CredentialId) -> Result<
     if let Some(Spending { node_id, key, .. }) = &record.spent
         && let Some(node) = NODES.get(cx.view, node_id).await?.filter(|node| node.key == *key)
     {
-        if node.is_in_use(&sys.control.peers()?.cluster().await?) {
+        if node.is_in_use(&ClusterState::read(sys).await?) {
             return Err(Error::invalid(format!(
                 "the node \"{node_id}\" has already joined with this credential; to exclude the \
                  node, remove it from the cluster"
@@ -233,5 +233,5 @@ async fn revoke(sys: &Services, cx: Context<'_>, input: CredentialId) -> Result<
     }
     record.is_revoked = true;
     CREDENTIALS.put(cx.view, &input.id, &record)?;
-    Ok(Reply::none().with_warnings(record.spent.map(|_| crate::survivors::OF_NODE)))
+    Ok(Reply::none().with_warnings(record.spent.map(|_| super::CERTIFICATE_SURVIVES)))
 }

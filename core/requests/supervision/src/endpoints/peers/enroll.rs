@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use logical::Reason;
 use peering::{ENROLL, EnrollRequest, EnrollResponse, Envelope, NewNode, SealChallenge, SharedKey};
 use sdk::{Context, Error, Flag, Nothing, PathAuth, Reply, Result, Routes, View, Writes};
+use sys::Services;
 
 use super::{
     ClusterState, Encrypted, addressed_cluster,
@@ -16,7 +17,7 @@ use super::{
     nodes::{self, JOIN_TIME_MAX, NODES, NodeRecord},
     respond,
 };
-use crate::Services;
+use crate::cluster::admission;
 
 const NEW_CREDENTIAL: &str = "create a new one with \"strongroom operator peer create\"";
 
@@ -38,15 +39,15 @@ pub(super) fn routes(routes: &mut Routes<Services>) {
 }
 
 async fn challenge(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<SealChallenge>> {
-    let peers = sys.control.peers()?;
-    let cluster = peers.cluster().await?;
+    let cluster = ClusterState::read(sys).await?;
     if !cluster.has_ha || cluster.seal_kind == seal::SHAMIR {
         return Err(Error::invalid(
             "a node can join without a credential only if the cluster has an HA lock and a seal \
              with a KMS; create a credential with \"strongroom operator peer create\"",
         ));
     }
-    Reply::new(&SealChallenge { cluster_id: cluster.id, challenge: peers.seal_challenge().await? })
+    let challenge = admission::enrollment_challenge(&*sys.part()?).await?;
+    Reply::new(&SealChallenge { cluster_id: cluster.id, challenge })
 }
 
 async fn enroll(sys: &Services, cx: Context<'_>, request: Envelope) -> Result<Reply<Encrypted>> {
@@ -106,7 +107,7 @@ async fn authenticate(
 ) -> Result<(SharedKey, EnrollRequest, Option<CredentialRecord>)> {
     let open = |key: SharedKey| request.open::<EnrollRequest>(&key, ENROLL).map(|it| (key, it));
     if request.id.is_empty() {
-        let opened = sys.control.peers()?.challenge_key().await?.and_then(open);
+        let opened = admission::enrollment_key(&*sys.part()?).await?.and_then(open);
         let (key, content) = opened.ok_or_else(|| {
             Error::invalid("the challenge is no longer valid; request a new one")
                 .with_reason(Reason::StaleChallenge)

@@ -6,18 +6,17 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use backup::schedule::{ScheduleHistory, SnapshotSchedule};
 use barrier::{Barrier, RotationChange, Transaction};
 use logical::{Code, Error, PeekView, Result, View};
 use mount::{TransactionView, translate};
 use serde::{Deserialize, Serialize};
 
-use crate::{ScheduleHistory, SnapshotSchedule};
-
 const KEY: &str = "core/replication/local/dr/handover";
 
 /// The schedules of a cluster that has moved.
 #[derive(Deserialize, Serialize)]
-pub struct Handover {
+pub(super) struct Handover {
     rotation: Rotation,
     snapshots: BTreeMap<String, Snapshots>,
 }
@@ -38,7 +37,7 @@ struct Snapshots {
 impl Handover {
     /// Moves the schedules into the record. Two clusters with the same schedule would delete each
     /// other's snapshots, so this cluster keeps none.
-    pub async fn store(root: &dyn View, barrier: &Barrier) -> Result<()> {
+    pub(super) async fn store(root: &dyn View, barrier: &Barrier) -> Result<()> {
         let (unchecked, untaken) = (PeekView(root), Self::read(root).await?);
         let (rotation, snapshots) = untaken.map(|it| (it.rotation, it.snapshots)).unzip();
         let mut snapshots = snapshots.unwrap_or_default();
@@ -61,7 +60,7 @@ impl Handover {
     }
 
     /// Reads the record, which exists only until a primary has taken the schedules.
-    pub async fn read(root: &dyn View) -> Result<Option<Self>> {
+    pub(super) async fn read(root: &dyn View) -> Result<Option<Self>> {
         // The message of the parser could quote the credentials of a bucket.
         let corrupt = |_| Error::internal(format!("the storage entry {KEY} is corrupt"));
         root.get(KEY).await?.map(|it| serde_json::from_slice(&it).map_err(corrupt)).transpose()
@@ -69,7 +68,7 @@ impl Handover {
 
     /// Stores one of the remaining snapshot schedules, or else completes the handover. Returns
     /// `false` in the last case.
-    pub async fn take_next(&mut self, transaction: &Transaction) -> Result<bool> {
+    pub(super) async fn take_next(&mut self, transaction: &Transaction) -> Result<bool> {
         let root = &TransactionView(transaction);
         let Some((name, Snapshots { schedule, history })) = self.snapshots.pop_first() else {
             let Rotation { enabled, max_operations, interval_seconds } = self.rotation;

@@ -3,9 +3,12 @@
 
 use std::time::Duration;
 
+use activation::storage_calls::{member_error, member_op};
 use peering::{ADMIT, CHECK_IN, CheckIn, Envelope, StorageMember};
+use plugin_api::Candidate;
 use sdk::{Context, Error, Flag, PathAuth, Reply, Result, Routes, Writes};
 use serde::de::DeserializeOwned;
+use sys::Services;
 
 use super::{
     ClusterState, Encrypted, addressed_cluster,
@@ -14,7 +17,7 @@ use super::{
     nodes::{NODES, NodeRecord},
     respond,
 };
-use crate::Services;
+use crate::{cluster::enrolled::identity, facts::Facts};
 
 /// Longest time between two requests of a node. A new shared name reaches all nodes in this time.
 const INTERVAL_MAX: Duration = Duration::from_secs(3600);
@@ -81,7 +84,9 @@ async fn admit(sys: &Services, cx: Context<'_>, request: Envelope) -> Result<Rep
     }
     record.fingerprint = Some(member.fingerprint.clone());
     // Adding a member again changes nothing, so the handler may run again after a conflict.
-    sys.control.peers()?.add_member(member).await?;
+    let facts = sys.part::<Facts>()?;
+    let added = facts.clustered()?.add(member_op(), identity(member), Candidate::Voter).await;
+    added.map_err(member_error)?;
     NODES.put(cx.view, id, &record)?;
     respond(&request, &record.key, id, &())
 }
