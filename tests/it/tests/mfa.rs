@@ -16,7 +16,7 @@ use crate::{import::harness::Api, support::TestServer};
 pub(crate) const LOGIN: &str = "POST auth/staff/login/ada";
 const TOTP: &str = "identity/mfa/method/totp";
 /// A period so long that codes stay valid during a test.
-const PERIOD: u64 = 30_000_000;
+pub(crate) const PERIOD: u64 = 30_000_000;
 
 /// The user `ada` of the auth method `staff`, with a key that all its logins need.
 pub(crate) struct User {

@@ -1,5 +1,6 @@
 //! Tests of `operator setup`, with real servers on loopback ports.
 
+mod administrator;
 mod answers;
 mod edited;
 mod existing_data;

@@ -58,8 +58,7 @@ impl Session {
 
     /// Creates a session for a login, which must work even if the stored token cannot be read.
     pub(crate) fn without_stored_token(args: &Args) -> Outcome<Self> {
-        let local = |error: client::Error| Failure::Local(error.to_string());
-        let mut settings = ClientSettings::from_lookup(&pasted::variable).map_err(local)?;
+        let mut settings = ClientSettings::from_lookup(&pasted::variable).map_err(Failure::of)?;
         apply(&mut settings, args);
         if !has_address(args)
             && let Some(node) = NodeFile::read()?
@@ -68,11 +67,6 @@ impl Session {
         }
         warn_of_path(&settings.address);
         HIDDEN_VARIABLES.call_once(|| warn_of_hidden_variables(args));
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build()
-            .map_err(|error| Failure::Local(format!("cannot start the runtime: {error}")))?;
-        let client = Client::from_settings(settings).map_err(local)?;
         let mode = if args.flags.is("output-curl-string") {
             Mode::PrintCurl
         } else if args.flags.is("output-policy") {
@@ -80,6 +74,23 @@ impl Session {
         } else {
             Mode::Send
         };
+        Self::new(settings, mode)
+    }
+
+    /// Creates a session for a login at a known server. Of the user's variables, only `MFA` applies,
+    /// because the others may belong to another server.
+    pub(crate) fn for_login_at(mut settings: ClientSettings) -> Outcome<Self> {
+        add_mfa_headers(&mut settings, Vec::new());
+        Self::new(settings, Mode::Send)
+    }
+
+    fn new(settings: ClientSettings, mode: Mode) -> Outcome<Self> {
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()
+            .map_err(|error| Failure::Local(format!("cannot start the runtime: {error}")))?;
+        let client = Client::from_settings(settings).map_err(Failure::of)?;
+
         Ok(Self {
             client,
             runtime,
@@ -405,16 +416,22 @@ fn apply(settings: &mut ClientSettings, args: &Args) {
     for (name, value) in flags.pairs("header") {
         settings.headers.push((name.to_owned(), value.to_owned()));
     }
+    add_mfa_headers(settings, flags.list("mfa"));
+    if flags.is("policy-override") {
+        settings.headers.push(("X-Vault-Policy-Override".to_owned(), "true".to_owned()));
+    }
+}
+
+/// Adds a header for each value of `-mfa`. Without any, the variable `MFA` provides them.
+fn add_mfa_headers(settings: &mut ClientSettings, from_flags: Vec<&str>) {
     let variable = pasted::variable("MFA").unwrap_or_default();
-    let credentials = match flags.list("mfa") {
+    let credentials = match from_flags {
         none if none.is_empty() => variable.split(',').map(str::trim).collect(),
         credentials => credentials,
     };
+
     for credential in credentials.into_iter().filter(|credential| !credential.is_empty()) {
         settings.headers.push(("X-Vault-MFA".to_owned(), credential.to_owned()));
-    }
-    if flags.is("policy-override") {
-        settings.headers.push(("X-Vault-Policy-Override".to_owned(), "true".to_owned()));
     }
 }
 

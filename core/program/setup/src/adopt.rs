@@ -10,19 +10,17 @@ use std::{
 
 use client::{ApiRequest, Client, Method, NodeSealStatus, Reply, Token, Transfer};
 use serde_json::{Value, json};
-use terminal::{Failure, Outcome, pairs, pasted};
+use terminal::{Failure, Outcome};
 
 use super::{
-    Wizard,
-    answers::Answers,
-    configuration,
+    Wizard, access, configuration,
     files::{self, Readers},
     first::{self, again},
     keys::{self, Pending},
-    layout::{self, Layout},
+    layout::Layout,
     local_node::LocalNode,
     plan::{Origin, Plan},
-    questions::{IMPORTED, TOKEN_FILE, UNSEAL_KEYS_FILE},
+    questions::{IMPORTED, UNSEAL_KEYS_FILE},
     record::Record,
     report, unseal,
 };
@@ -45,22 +43,6 @@ pub(super) fn begin(wizard: &Wizard, record: Record) -> Outcome {
 /// Finishes a node that an earlier run has begun.
 pub(super) fn resume(wizard: &Wizard, record: Record) -> Outcome {
     finish(wizard, &record, &with_data(wizard, &record.plan)?)
-}
-
-/// Returns the token of `-token-file`: its only line, or the field `root_token` of its JSON.
-pub(super) fn given_token(answers: &Answers) -> Outcome<Option<Token>> {
-    let read = |path| {
-        let text = pairs::read_file(&layout::absolute(path)?.to_string_lossy())?;
-        let token = match serde_json::from_str(&text) {
-            Ok(Value::Object(fields)) => {
-                fields.get("root_token").and_then(Value::as_str).and_then(Token::parse)
-            }
-            _ => Token::parse(pasted::clean(&text)),
-        };
-        let token = token.filter(|token| !token.expose().contains(char::is_whitespace));
-        token.ok_or_else(|| "it has no token; give a file with nothing but the token".to_owned())
-    };
-    answers.text(TOKEN_FILE).map(read).transpose().map_err(|it| answers.refuse(TOKEN_FILE, it))
 }
 
 /// Returns the file whose existence shows that the snapshot is restored.
@@ -134,9 +116,8 @@ fn finish(wizard: &Wizard, record: &Record, node: &LocalNode<'_>) -> Outcome {
     }
     node.wait_until_active()?;
 
-    let root = node.client.with_token(Some(accepted_token(wizard, node)?));
-    first::store_settings(wizard, plan, &root)?;
-    warn_of_hold(wizard, &root);
+    enroll(wizard, plan, node)?;
+
     // The node may now have a certificate of the authority in the data.
     configuration::install(layout, plan)?;
     node.service.reload()?;
@@ -150,6 +131,15 @@ fn finish(wizard: &Wizard, record: &Record, node: &LocalNode<'_>) -> Outcome {
         ));
     }
     report::node(wizard, plan, &node, false)
+}
+
+/// Enrolls the active node with a token or a login of the existing data.
+fn enroll(wizard: &Wizard, plan: &Plan, node: &LocalNode<'_>) -> Outcome {
+    let access = access::obtain(wizard, node)?;
+    first::store_settings(wizard, plan, &access.client, access::unfinished)?;
+
+    warn_of_hold(wizard, &access.client);
+    Ok(())
 }
 
 /// Creates the cluster of the HA lock, unless an earlier run has. Imported data has no initialization
@@ -168,44 +158,5 @@ fn warn_of_hold(wizard: &Wizard, root: &Client) {
     let reasons = reply.data().and_then(|data| data.get("reasons")?.as_array());
     for reason in reasons.into_iter().flatten().filter_map(Value::as_str) {
         wizard.dialog.warn(&super::interview::sentence(reason));
-    }
-}
-
-/// Returns the error for a node that answers no request, as when it cannot open an audit device.
-fn unusable(wizard: &Wizard, node: &LocalNode<'_>, error: &client::Error) -> Failure {
-    let warning = node.service.last_warning().map(|it| format!(" Its last warning is: {it}"));
-    Failure::Remote(format!(
-        "The node refuses requests: {}; add the settings of the old servers, such as those of audit \
-         devices, to {}, restart the server, and run the same command again.{}",
-        error.summary(),
-        wizard.layout.config_file().display(),
-        warning.unwrap_or_default()
-    ))
-}
-
-/// Returns the given or typed token, if the node lets it read the settings of the cluster.
-fn accepted_token(wizard: &Wizard, node: &LocalNode<'_>) -> Outcome<Token> {
-    let problem = "the existing data has no such token with sudo for sys/peers; give a root \
-                   token, which \"strongroom operator generate-root\" can create, with \
-                   -dr-token for a DR secondary";
-    let is_accepted = |token: &Token| {
-        let client = node.client.with_token(Some(token.clone()));
-        match wizard.runtime.block_on(client.read("sys/peers/config")) {
-            Ok(_) => Ok(true),
-            Err(error) if error.status().is_some_and(|status| status.as_u16() == 403) => Ok(false),
-            Err(error) => Err(unusable(wizard, node, &error)),
-        }
-    };
-    match given_token(&wizard.answers)? {
-        Some(token) if is_accepted(&token)? => return Ok(token),
-        None if wizard.dialog.asks() => {}
-        _ => return Err(wizard.answers.refuse(TOKEN_FILE, problem)),
-    }
-    loop {
-        let typed = wizard.dialog.secret(TOKEN_FILE.prompt, TOKEN_FILE.help)?;
-        match Token::parse(pasted::clean(&typed)) {
-            Some(token) if is_accepted(&token)? => return Ok(token),
-            _ => wizard.dialog.reject(&super::interview::sentence(problem)),
-        }
     }
 }

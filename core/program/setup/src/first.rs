@@ -221,7 +221,7 @@ fn found(
     node.wait_until_active()?;
     wizard.dialog.step("The node is unsealed and active.");
     let root = node.client.with_token(Token::parse(&keys.root_token));
-    store_settings(wizard, plan, &root)?;
+    store_settings(wizard, plan, &root, |problem| again(problem))?;
     // Whoever encrypts the root token wants no secret in plain text.
     if !plan.has_lock() || key_plan(plan)?.root_token_pgp_key.is_some() {
         return Ok(None);
@@ -230,17 +230,24 @@ fn found(
 }
 
 /// Stores the shared settings, enrolls the active node, and stores the schedule of the snapshots.
-pub(super) fn store_settings(wizard: &Wizard, plan: &Plan, root: &Client) -> Outcome {
+/// `unfinished` adds the remedy to the problem of a failed request.
+pub(super) fn store_settings(
+    wizard: &Wizard,
+    plan: &Plan,
+    root: &Client,
+    unfinished: fn(&str) -> Failure,
+) -> Outcome {
     let layout = &wizard.layout;
     if layout.enrollment()?.is_none() {
         let (folder, shared) = (layout.peer_folder(), plan.shared_settings(layout));
         let new_node = plan.new_node();
-        wizard.runtime.block_on(peer::found(&folder, root, &new_node, &shared)).map_err(again)?;
+        let enrolled = wizard.runtime.block_on(peer::found(&folder, root, &new_node, &shared));
+        enrolled.map_err(|error| unfinished(&error.to_string()))?;
     }
     layout.hand_over()?;
     // The first snapshot is saved at once, and must contain the authority.
     if plan.duties.daily_snapshots {
-        schedule_snapshots(wizard, root).map_err(|it| again(it.summary()))?;
+        schedule_snapshots(wizard, root).map_err(|error| unfinished(&error.summary()))?;
     }
     Ok(())
 }

@@ -22,8 +22,9 @@ use super::{
     plan::{Origin, Plan, Role, Selection, Topology},
     questions::{
         AUDIT_LOG, DAILY_SNAPSHOTS, FIRST, JOIN, JOIN_ADDRESS, JOIN_TIMEOUT, KEY_SHARES,
-        KEY_THRESHOLD, KEYS_FILE, NODES, PAIR, PGP_KEYS, PLUGIN_DIRECTORY, Question,
-        ROOT_TOKEN_PGP_KEY, SEAL, SEAL_SETTING, TOKEN_FILE, UNSEAL_KEYS_FILE, WITNESS,
+        KEY_THRESHOLD, KEYS_FILE, LOGIN_PASSWORD_FILE, LOGIN_PATH, LOGIN_USER, NODES, PAIR,
+        PGP_KEYS, PLUGIN_DIRECTORY, Question, ROOT_TOKEN_PGP_KEY, SEAL, SEAL_SETTING, TOKEN_FILE,
+        UNSEAL_KEYS_FILE, WITNESS,
     },
     unseal,
 };
@@ -142,6 +143,9 @@ impl Interview<'_> {
             ROOT_TOKEN_PGP_KEY,
             KEYS_FILE,
             TOKEN_FILE,
+            LOGIN_USER,
+            LOGIN_PATH,
+            LOGIN_PASSWORD_FILE,
             AUDIT_LOG,
             DAILY_SNAPSHOTS,
         ];

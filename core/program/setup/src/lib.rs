@@ -5,6 +5,7 @@
 //! plan out. They store it first (`record`), and each of their steps can be repeated, so the same
 //! command finishes an interrupted run. `rejoin` enrolls a finished node again.
 
+mod access;
 mod adopt;
 mod answer_file;
 mod answers;
@@ -32,6 +33,7 @@ mod unseal;
 use terminal::{Args, Arguments, Command, Failure, Flag, Format, Globals, Outcome, globals};
 use tokio::runtime::{self, Runtime};
 
+pub use self::access::{AskCode, LogIn, PasswordLogin};
 use self::{
     answers::Answers,
     dialog::Dialog,
@@ -48,42 +50,44 @@ const ANSWERS: &[Flag] = &[Flag::text(
      Flags override the file.",
 )];
 
-/// The command `operator setup`.
-pub const COMMAND: Command = Command {
-    name: "operator setup",
-    summary: "Set up this machine as a node of a cluster",
-    usage: "[options]",
-    about: "Asks a few questions, checks each answer, writes the configuration and starts the \
-            server. The first node is initialized, and its keys are shown once. Each additional \
-            node joins with a join token.\n\n\
-            Without -dir, the command uses the package's directories and systemd unit, and \
-            requires root. Each question is also a flag, and a key in an answer file.\n\n\
-            The command is safe to rerun. It finishes an interrupted setup, starts a stopped \
-            server, and changes nothing else.",
-    examples: &[
-        ("Answer the questions in the terminal:", "sudo strongroom operator setup"),
-        (
-            "Set up the first node non-interactively:",
-            "sudo strongroom operator setup -first -address=10.0.0.1:8200 -yes",
-        ),
-        (
-            "Add a node, which keeps all its files in one directory:",
-            "strongroom operator setup -join=JOIN_TOKEN -dir=node-2 -yes",
-        ),
-        (
-            "Rebuild a lost cluster from a snapshot:",
-            "sudo strongroom operator setup -first -restore=backup.snap",
-        ),
-        (
-            "Check an answer file and show the result:",
-            "sudo strongroom operator setup -answers=node.hcl -dry-run",
-        ),
-    ],
-    flags: &[questions::FLAGS, ANSWERS, globals::FORMAT],
-    globals: Globals::None,
-    arguments: Arguments::Exactly(0),
-    run: setup,
-};
+/// Returns the command `operator setup`. `run` calls [`setup`] with the login code of the CLI.
+pub const fn command(run: fn(&Args) -> Outcome) -> Command {
+    Command {
+        name: "operator setup",
+        summary: "Set up this machine as a node of a cluster",
+        usage: "[options]",
+        about: "Asks a few questions, checks each answer, writes the configuration and starts the \
+                server. The first node is initialized, and its keys are shown once. Each additional \
+                node joins with a join token.\n\n\
+                Without -dir, the command uses the package's directories and systemd unit, and \
+                requires root. Each question is also a flag, and a key in an answer file.\n\n\
+                The command is safe to rerun. It finishes an interrupted setup, starts a stopped \
+                server, and changes nothing else.",
+        examples: &[
+            ("Answer the questions in the terminal:", "sudo strongroom operator setup"),
+            (
+                "Set up the first node non-interactively:",
+                "sudo strongroom operator setup -first -address=10.0.0.1:8200 -yes",
+            ),
+            (
+                "Add a node, which keeps all its files in one directory:",
+                "strongroom operator setup -join=JOIN_TOKEN -dir=node-2 -yes",
+            ),
+            (
+                "Rebuild a lost cluster from a snapshot:",
+                "sudo strongroom operator setup -first -restore=backup.snap",
+            ),
+            (
+                "Check an answer file and show the result:",
+                "sudo strongroom operator setup -answers=node.hcl -dry-run",
+            ),
+        ],
+        flags: &[questions::FLAGS, ANSWERS, globals::FORMAT],
+        globals: Globals::None,
+        arguments: Arguments::Exactly(0),
+        run,
+    }
+}
 
 /// The input and the surroundings of one run of the command.
 struct Wizard {
@@ -93,15 +97,17 @@ struct Wizard {
     format: Format,
     runtime: Runtime,
     providers: server::Catalog,
+    log_in: LogIn,
 }
 
-fn setup(args: &Args) -> Outcome {
+/// Runs `operator setup`.
+pub fn setup(args: &Args, log_in: LogIn) -> Outcome {
     let answers = Answers::read(args)?;
     let dialog = Dialog::open(answers.is(YES), answers.is(DRY_RUN))?;
     interrupt::watch()?;
     let outcome = Layout::choose(&answers, dialog).and_then(|layout| {
         let (format, providers) = (args.format, args.providers.clone());
-        run(&Wizard { answers, dialog, layout, format, runtime: new_runtime()?, providers })
+        run(&Wizard { answers, dialog, layout, format, runtime: new_runtime()?, providers, log_in })
     });
     outcome.inspect_err(|failure| dialog.abort(failure))
 }

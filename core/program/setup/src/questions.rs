@@ -54,10 +54,19 @@ questions! {
         "The node acts as the original, so stop all nodes of the old cluster first.";
     IMPORTED: "imported", Bool, "",
         "The first node's storage backend already contains data from \"operator import\".";
-    TOKEN_FILE: "token-file", Text, "Enter a root token for the existing data",
-        "With -restore and -imported, the command needs a token to enroll the node.",
+    TOKEN_FILE: "token-file", Text, "Enter a token of the existing data",
+        "A token with sudo, such as a root token, enrolls the node in restored or imported data.",
         "The file contains the token, or the JSON output of the first setup or of \"operator \
          init\".";
+    LOGIN_USER: "login-user", Text, "What is your username?",
+        "An administrator of the restored or imported data, whose login enrolls the node.",
+        "This replaces -token-file. The command asks for MFA codes, or reads STRONGROOM_MFA.";
+    LOGIN_PATH: "login-path", Text, "What is the path of the auth method?",
+        "The path of the administrator's userpass, LDAP or RADIUS auth method.",
+        "The default is admins.";
+    LOGIN_PASSWORD_FILE: "login-password-file", Text, "",
+        "A file with the password of -login-user.",
+        "With -, the password comes from standard input. The default is to ask in the terminal.";
     DIR: "dir", Text, "Which directory should hold this node's files?",
         "The configuration, data and log are kept in this directory, and the server runs in the \
          background.",

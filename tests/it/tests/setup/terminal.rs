@@ -12,12 +12,12 @@ use serde_json::json;
 use super::machine::{Cluster, Machine, eventually, text};
 use crate::support::{KillOnDrop, binary};
 
-const ENTER: &str = "\r";
-const DOWN: &str = "\u{1b}[B\r";
-const CTRL_C: &str = "\u{3}";
+pub(super) const ENTER: &str = "\r";
+pub(super) const DOWN: &str = "\u{1b}[B\r";
+pub(super) const CTRL_C: &str = "\u{3}";
 
 /// The wizard in a terminal, which the program `script` provides.
-struct Terminal<'m> {
+pub(super) struct Terminal<'m> {
     machine: &'m Machine,
     script: KillOnDrop,
     /// Length of the output that earlier expectations have matched.
@@ -26,7 +26,7 @@ struct Terminal<'m> {
 
 impl<'m> Terminal<'m> {
     /// Runs the wizard with `-dir`. `shell` comes before it in the shell command.
-    fn open(machine: &'m Machine, shell: &str) -> Self {
+    pub(super) fn open(machine: &'m Machine, shell: &str) -> Self {
         let line =
             format!("stty cols 80 rows 40 -echo; {shell} \"$WIZARD\" operator setup -dir=node");
         let mut script = machine.command("script".as_ref());
@@ -42,7 +42,7 @@ impl<'m> Terminal<'m> {
     }
 
     /// Waits for a text, and then types.
-    fn answer(&mut self, expected: &str, keys: &str) {
+    pub(super) fn answer(&mut self, expected: &str, keys: &str) {
         let found = eventually(expected, || {
             let found = self.output().get(self.seen..)?.find(expected);
             let has_ended = self.script.0.try_wait().unwrap().is_some();
@@ -60,7 +60,7 @@ impl<'m> Terminal<'m> {
     }
 
     /// Waits for the end of the wizard. Returns its lines without the control sequences.
-    fn end(mut self, code: i32) -> Vec<String> {
+    pub(super) fn end(mut self, code: i32) -> Vec<String> {
         let status = eventually("the end", || self.script.0.try_wait().unwrap());
         let output = self.output();
         assert_eq!(status.code(), Some(code), "{output}");

@@ -12,6 +12,7 @@ mod ldap;
 mod mfa;
 mod oidc;
 mod radius;
+mod setup;
 mod token;
 mod userpass;
 
@@ -24,6 +25,7 @@ use terminal::{
 };
 
 use self::attempt::Attempt;
+pub(super) use self::setup::log_in_for_setup;
 use crate::token_file;
 
 const FLAGS: &[Flag] = &[
@@ -110,14 +112,13 @@ fn login(args: &Args) -> Outcome {
 
     let mut attempt = Attempt::new(args, name)?;
     let secret = (method.login)(&mut attempt)?;
-    let secret = mfa::complete(&attempt, secret)?;
     let session = attempt.session;
+    let secret = mfa::complete(&session, secret, args.is_interactive().then_some(&mfa::ask_code))?;
     if secret.wrap_info().is_some() {
         // The token is in the wrapped response.
         return show::secret(args, &secret);
     }
-    let token = secret.auth().and_then(|auth| auth.get("client_token")).and_then(Value::as_str);
-    let Some(token) = token.and_then(Token::parse) else {
+    let Some(token) = token_of(&secret) else {
         let text = "You are not logged in yet. Log in with -mfa=METHOD:CODE, or send the code to \
                     sys/mfa/validate.";
         if args.flags.is("token-only") || args.flags.is("no-print") {
@@ -142,6 +143,11 @@ fn login(args: &Args) -> Outcome {
         explain(stored);
     }
     show::secret(args, &secret)
+}
+
+/// Returns the token in the response of a login, unless the login is incomplete.
+fn token_of(secret: &Secret) -> Option<Token> {
+    secret.auth()?.get("client_token").and_then(Value::as_str).and_then(Token::parse)
 }
 
 fn explain(stored: bool) {

@@ -25,12 +25,13 @@ use terminal::{
     show::{self, Document, Format, table, text},
 };
 
+use super::login;
 use crate::session::Session;
 
 pub(super) const COMMANDS: &[Command] = &[
     init::COMMAND,
     unseal::COMMAND,
-    setup::COMMAND,
+    setup::command(|args| setup::setup(args, login::log_in_for_setup)),
     rekey::REKEY,
     rekey::ROTATE_KEYS,
     generate_root::COMMAND,

@@ -8,11 +8,12 @@ use terminal::{Outcome, pairs};
 
 use super::Interview;
 use crate::{
-    adopt, files, layout,
+    access, files, layout,
     plan::{Duties, Origin, Role, SHAMIR, Selection},
     questions::{
-        AUDIT_LOG, DAILY_SNAPSHOTS, IMPORTED, KEY_SHARES, KEY_THRESHOLD, KEYS_FILE, PGP_KEYS,
-        Question, RESTORE, ROOT_TOKEN_PGP_KEY, SEAL, TOKEN_FILE, UNSEAL_KEYS_FILE,
+        AUDIT_LOG, DAILY_SNAPSHOTS, IMPORTED, KEY_SHARES, KEY_THRESHOLD, KEYS_FILE,
+        LOGIN_PASSWORD_FILE, LOGIN_PATH, LOGIN_USER, PGP_KEYS, Question, RESTORE,
+        ROOT_TOKEN_PGP_KEY, SEAL, TOKEN_FILE, UNSEAL_KEYS_FILE,
     },
     unseal,
 };
@@ -35,7 +36,8 @@ impl Interview<'_> {
             Some(path) => Origin::Snapshot(path.map_err(|it| answers.refuse(RESTORE, it))?),
             None if answers.is(IMPORTED) => Origin::Import,
             None => {
-                answers.forbid(&[TOKEN_FILE], "needs -restore or -imported; remove this answer")?;
+                let credentials = [TOKEN_FILE, LOGIN_USER, LOGIN_PATH, LOGIN_PASSWORD_FILE];
+                answers.forbid(&credentials, "needs -restore or -imported; remove this answer")?;
                 return Ok(Origin::New);
             }
         };
@@ -52,11 +54,7 @@ impl Interview<'_> {
             return Err(answers.refuse(IMPORTED, problem));
         }
         unseal::check_file(answers)?;
-        let has_token = adopt::given_token(answers)?.is_some();
-        if !self.dialog.asks() && !has_token {
-            let problem = "the command needs a root token of the existing data; give its file";
-            return Err(answers.refuse(TOKEN_FILE, problem));
-        }
+        access::check_answers(answers, self.dialog)?;
         if !self.dialog.asks() && seal.kind == SHAMIR && !answers.has(UNSEAL_KEYS_FILE) {
             let problem = "the command needs the unseal keys of the existing data; give their file";
             return Err(answers.refuse(UNSEAL_KEYS_FILE, problem));

@@ -43,11 +43,7 @@ impl<'a> Attempt<'a> {
 
     /// Writes `fields` to `path` below the auth method, such as `login`, and returns the response.
     pub(super) fn send(&self, path: &str, fields: Map<String, Value>) -> Outcome<Secret> {
-        let path = format!("auth/{}/{path}", self.mount);
-        let request = ApiRequest::put(&path, Value::Object(fields));
-        let reply = self.session.request("Error authenticating", &request)?;
-        let text = "Error authenticating: the server answered without a token";
-        Secret::of(&reply).ok_or_else(|| Failure::remote(text))
+        send(&self.session, &self.mount, path, fields)
     }
 
     /// Reads the secret `name` from a pipe, or asks the user for it.
@@ -60,6 +56,20 @@ impl<'a> Attempt<'a> {
         }
         prompt::secret(question, name, "give it as an argument")
     }
+}
+
+/// Writes `fields` to `path` below the auth method at `mount`, and returns the response.
+pub(super) fn send(
+    session: &Session,
+    mount: &str,
+    path: &str,
+    fields: Map<String, Value>,
+) -> Outcome<Secret> {
+    let request = ApiRequest::put(&format!("auth/{mount}/{path}"), Value::Object(fields));
+    let reply = session.request("Error authenticating", &request)?;
+
+    let text = "Error authenticating: the server answered without a token";
+    Secret::of(&reply).ok_or_else(|| Failure::remote(text))
 }
 
 /// Logs in with the `K=V` arguments as the body of the request. The values are IDs and tokens,
