@@ -2,6 +2,7 @@
 
 mod machines;
 mod page;
+mod production;
 mod user;
 
 use std::{process::Command, thread};
@@ -17,6 +18,7 @@ use crate::support::{binary, repository};
 const INSTALL: &str = "Install the package";
 /// The only section that needs no package.
 const TRIAL: &str = "Try a three-node cluster on one machine";
+const THREE_NODES: &str = "Set up three nodes";
 const AUTO_UNSEAL: &str = "Set up three nodes with auto-unseal";
 const PAIR: &str = "Set up a pair";
 const BALANCE: &str = "Add HAProxy as the load balancer";
@@ -28,7 +30,7 @@ const RESTART: &str = "Reboot a machine";
 /// The sections of each walk-through, in the order in which a reader follows them.
 const WALK_THROUGHS: [&[&str]; 5] = [
     &[TRIAL],
-    &[INSTALL, "Set up three nodes", BALANCE, KILL, UNSEAL, CHECK],
+    &[INSTALL, THREE_NODES, BALANCE, KILL, UNSEAL, CHECK],
     &[INSTALL, AUTO_UNSEAL, BALANCE, KILL, CHECK, RESTART, CHECK],
     &[INSTALL, PAIR, "Add a witness as a tiebreaker", BALANCE, KILL, UNSEAL, CHECK],
     &[

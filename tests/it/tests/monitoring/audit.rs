@@ -106,12 +106,10 @@ fn has_fields(entry: &Value, sample: &Value) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_manual_shows_who_has_read_a_secret() {
+async fn an_entry_has_the_fields_of_the_sample_in_the_manual() {
     let (server, root, _) = TestServer::unsealed(&format!("{FILE}{STANZA}\n")).await;
     let policy = r#"path "secret/data/shop/*" { capabilities = ["read"] }"#;
     for (path, body) in [
-        // The shell of the examples has this token.
-        ("auth/token/create", json!({"id": "root"})),
         ("sys/mounts/secret", json!({"type": "kv", "options": {"version": "2"}})),
         ("secret/data/shop/db", json!({"data": {"password": "hunter2"}})),
         ("sys/policies/acl/shop", json!({"policy": policy})),
@@ -124,18 +122,13 @@ async fn the_manual_shows_who_has_read_a_secret() {
     let token = login.member("auth").unwrap()["client_token"].as_str().unwrap();
     assert!(server.client(Some(token)).read("secret/data/shop/db").await.unwrap().is_some());
 
-    let page = Page::read("docs/operate/audit.md")
-        .replace("/var/log/strongroom", server.folder().to_str().unwrap())
-        .replace("$token", token);
+    let page = Page::read("docs/operate/audit.md");
     let section = page.lines("Understand an audit entry").join("\n");
     let sample = section.split("```").find_map(|block| block.strip_prefix("json")).unwrap();
     let log = fs::read_to_string(server.folder().join("audit.log")).unwrap();
     let [entry, sample] = [log.lines().next_back().unwrap(), sample]
         .map(|text| serde_json::from_str::<Value>(text).unwrap());
     assert!(has_fields(&entry, &sample), "{entry}");
-    page.follow("Enable audit logging", &server);
-    page.follow("Find out who read a secret", &server);
-    page.follow("Search for a token or a secret value", &server);
 }
 
 /// Returns the names of the tokens that the manual's query finds for a path.

@@ -19,17 +19,16 @@ pub(super) fn steps(heading: &str, mode: Mode) -> Vec<Step> {
     let mut guides = Vec::from(GUIDES.map(Page::read));
     guides.retain(|guide| guide.headings().iter().any(|found| found == heading));
     assert!(!guides.is_empty(), "no guide has the section {heading:?}");
-    let reference = Page::read(REFERENCE);
     let adapt = |step: Step| match mode == Mode::Plain && heading != TRIAL {
-        true => Step { command: without_systemd(&reference, step.command), ..step },
+        true => Step { command: without_systemd(step.command), ..step },
         false => step,
     };
     guides.iter().flat_map(|guide| guide.steps(heading)).map(adapt).collect()
 }
 
-/// Applies the page's table of replacements to a command.
-fn without_systemd(page: &Page, mut command: String) -> String {
-    for row in page.lines(REPLACEMENTS) {
+/// Applies the reference's table of replacements to a command.
+pub(super) fn without_systemd(mut command: String) -> String {
+    for row in Page::read(REFERENCE).lines(REPLACEMENTS) {
         if let [_, old, _, new, _] = row.split('`').collect::<Vec<_>>()[..]
             && row.starts_with('|')
         {

@@ -21,7 +21,9 @@ pub(super) struct User<'m> {
     variables: BTreeMap<&'static str, String>,
     /// Unseal keys. The next one to enter is the first.
     keys: Vec<String>,
-    root_token: String,
+    pub(super) root_token: String,
+    /// The password of the first administrator.
+    pub(super) password: String,
     /// The peer credential that a command has printed last.
     credential: String,
     /// The node that the last command "on the active node" has stopped.
@@ -30,17 +32,32 @@ pub(super) struct User<'m> {
 
 impl<'m> User<'m> {
     pub(super) fn new(machines: &'m Machines) -> Self {
-        let (root_token, credential) = Default::default();
-        let (variables, keys) = Default::default();
-        Self { machines, variables, keys, root_token, credential, killed: None }
+        Self {
+            machines,
+            variables: BTreeMap::new(),
+            keys: Vec::new(),
+            root_token: String::new(),
+            password: String::new(),
+            credential: String::new(),
+            killed: None,
+        }
+    }
+
+    /// Runs a command that no page has, in the shell of a machine.
+    pub(super) fn run(&self, machine: &str, command: &str) -> Result<String, String> {
+        let variables = self.variables.get(machine).map_or("", String::as_str);
+        self.machines.run(machine, &format!("{variables}{command}"))
     }
 
     /// Runs a command on the machines that the page names, and checks its result.
     pub(super) fn follow(&mut self, step: &Step) {
         for machine in self.machines_at(&step.place) {
             let command = self.complete(machine, &step.command);
-            if command.starts_with("export ") || command.starts_with("SEAL=") {
+            if ["export ", "unset ", "SEAL="].iter().any(|start| command.starts_with(start)) {
                 self.variables.entry(machine).or_default().push_str(&format!("{command}\n"));
+            } else if let Some(name) = assigned(&command) {
+                let declaration = self.run(machine, &format!("{command}\ndeclare -p {name}"));
+                self.variables.entry(machine).or_default().push_str(&declaration.unwrap());
             } else if command == "systemctl reboot" {
                 self.reboot(machine, &command);
             } else if !command.starts_with("apt-get ") || self.machines.is_container(machine) {
@@ -68,8 +85,7 @@ impl<'m> User<'m> {
     /// Asks the nodes which of them is active. An election can have replaced the first node.
     fn active_node(&self) -> &'static str {
         let is_active = |name: &&str| {
-            let script = format!("{}strongroom status -format=json", self.variables[*name]);
-            let status = self.machines.run(name, &script).unwrap_or_default();
+            let status = self.run(name, "strongroom status -format=json").unwrap_or_default();
             serde_json::from_str::<Value>(&status).is_ok_and(|status| status["is_self"] == true)
         };
         wait_for("an active node", || NODES.map(|(name, _)| name).into_iter().find(is_active))
@@ -123,17 +139,21 @@ impl<'m> User<'m> {
     fn answer(&mut self, screen: &str, answered: &mut BTreeMap<&str, usize>) -> Option<String> {
         let (token, yes) = ("Token (will be hidden)", "Type \"yes\"");
         let keys = ["Key (will be hidden)", "of 3 (will be hidden)"];
+        let passwords = ["Password (will be hidden)", "Enter the password"];
         // The wizard draws its question again after each letter.
-        let redrawn = ["Unseal key 1 of", "Unseal key 2 of", "Unseal key 3 of"];
+        let redrawn = ["Unseal key 1 of", "Unseal key 2 of", "Unseal key 3 of", passwords[1]];
         let asked = |question: &str| {
             let count = screen.matches(question).count();
             if redrawn.contains(&question) { count.min(1) } else { count }
         };
-        let mut questions = [token, yes].into_iter().chain(keys).chain(redrawn);
+        let mut questions = [token, yes].into_iter().chain(keys).chain(redrawn).chain(passwords);
         let question = questions.find(|it| asked(it) > answered.get(it).copied().unwrap_or(0))?;
         *answered.entry(question).or_default() += 1;
         if question == token {
             return Some(self.root_token.clone());
+        }
+        if passwords.contains(&question) {
+            return Some(self.password.clone());
         }
         if question == yes {
             return Some("yes".to_owned());
@@ -158,6 +178,9 @@ impl<'m> User<'m> {
         if let Some(want) = step.comment.strip_prefix("ends with: ") {
             assert_eq!(screen.trim_end().lines().last(), Some(want), "{context}");
         }
+        if let Some(want) = step.comment.strip_prefix("prints: ") {
+            assert!(screen.contains(want), "{context}");
+        }
     }
 
     /// Notes the keys, the root token and the peer credential that a command has printed.
@@ -173,6 +196,12 @@ impl<'m> User<'m> {
             screen[start..].split_whitespace().next().unwrap().clone_into(&mut self.credential);
         }
     }
+}
+
+/// Returns the variable to which a command assigns the output of another one.
+fn assigned(command: &str) -> Option<&str> {
+    let (name, _) = command.split_once("=$(")?;
+    Some(name).filter(|name| !name.contains(' '))
 }
 
 /// Returns the address of a node, and an empty text for the client.
