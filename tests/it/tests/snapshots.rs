@@ -6,6 +6,7 @@ mod keys;
 mod offline;
 mod recover;
 mod undo;
+mod undo_window;
 
 use std::{path::Path, process::Command};
 

@@ -14,8 +14,8 @@ use std::{
 use barrier::Store;
 use config::{Config, LogLevel};
 use jiff::Timestamp;
-pub use node::SafetyFile;
 use node::StoppedStorage;
+pub use node::{SafetyFile, describe_undo_window};
 use plugin_api::{ClusteredStorage, ErrorKind, Membership, Storage, digest::sha256};
 use plugin_host::Catalog;
 use server::{

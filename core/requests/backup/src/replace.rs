@@ -23,6 +23,7 @@ use storage::{Cache, EntryScan, Foreign, folders_of};
 use super::{
     Archives, KEYRING, PARALLEL,
     archive::{ArchiveEntries, is_skipped},
+    copy::Edits,
     foreign::spared_folders,
     stage::{PARTS, RESTORE_MARKER, Stage},
 };
@@ -126,14 +127,16 @@ pub(crate) async fn finish(
     let fence = Check::VersionIs(RESTORE_MARKER.to_owned(), marker.version);
     let mut output = Output::new(storage.as_ref(), fence);
     let replaced = async {
+        let stage = Stage::parse(&marker.value)?;
         let archive = match known.filter(|(value, _)| *value == marker.value) {
             Some((_, archive)) => archive,
             None => {
                 tracing::warn!("finishing the restore of a snapshot, which may take some time");
-                Stage::download(storage.as_ref(), &marker.value).await?
+                stage.download(storage.as_ref()).await?
             }
         };
-        compare(storage, archive, &mut output).await?;
+        let edits = Edits::default().with_undo_window(stage.opens_undo_window);
+        compare(storage, archive, edits, &mut output).await?;
 
         // A copy of a crashed cluster can have an interrupted commit. Only a node that takes over
         // completes it, and only if no later claim has outdated its journal record.
@@ -151,17 +154,18 @@ pub(crate) async fn finish(
     Err(Error { message, ..error })
 }
 
-/// Passes the differences between the storage and the archive to `output`.
+/// Passes the differences between the storage and the edited archive to `output`.
 async fn compare(
     storage: &Arc<dyn Storage>,
     archive: Arc<File>,
+    edits: Edits,
     output: &mut Output<'_>,
 ) -> Result<()> {
     let foreign = Foreign::find(storage).await?;
     let spared = spared_folders(&foreign, Arc::clone(&archive)).await?;
     let is_spared = |key: &str| folders_of(key).any(|folder| spared.contains(folder));
 
-    let mut wanted = ArchiveEntries::read(archive);
+    let mut wanted = ArchiveEntries::edited(archive, edits);
     let mut scan = EntryScan::new(Arc::clone(storage), PARALLEL).listing_corrupt();
     let mut stored = next_stored(storage, &mut scan).await?;
     loop {

@@ -3,7 +3,7 @@
 //! | entry | content |
 //! |---|---|
 //! | `core/restore-parts/<id>/<number>` | a part of the archive; numbers have eight digits and begin at 0 |
-//! | `core/restore` | the marker: JSON with `id`, and the number of `parts` |
+//! | `core/restore` | the marker: JSON with `id`, the number of `parts`, and `opens_undo_window` |
 //!
 //! The barrier encrypts neither, because the snapshot may replace its keys. Parts without the marker
 //! have no effect. Once the marker is stored, the restore must be finished.
@@ -47,6 +47,9 @@ pub struct Stage {
     /// Random ID. It also gives each marker its own version, if versions are digests.
     id: String,
     parts: u64,
+    /// Whether the restore opens an undo window. This is known only after the upload.
+    #[serde(default)]
+    pub opens_undo_window: bool,
     /// Number of bytes that an upload has read.
     #[serde(skip)]
     offset: u64,
@@ -98,7 +101,7 @@ impl Stage {
     }
 
     fn new() -> Self {
-        Self { id: crypto::random::uuid(), parts: 0, offset: 0 }
+        Self { id: crypto::random::uuid(), parts: 0, opens_undo_window: false, offset: 0 }
     }
 
     /// Counts the next part of an archive, and returns its write.
@@ -167,15 +170,16 @@ impl Stage {
         transaction.commit().await
     }
 
-    /// Copies the archive that a marker describes to a temporary file, and checks it.
-    pub(crate) async fn download(
-        storage: &dyn Storage,
-        marker: &[u8],
-    ) -> plugin_api::Result<Arc<File>> {
-        let stage: Self = serde_json::from_slice(marker).map_err(damaged)?;
+    /// Parses the value of the marker.
+    pub(crate) fn parse(marker: &[u8]) -> plugin_api::Result<Self> {
+        serde_json::from_slice(marker).map_err(damaged)
+    }
+
+    /// Copies the archive to a temporary file, and checks it.
+    pub(crate) async fn download(&self, storage: &dyn Storage) -> plugin_api::Result<Arc<File>> {
         let file = Arc::new(snapshot::temporary_file().map_err(not_stored)?);
-        for number in 0..stage.parts {
-            let part = storage.get(op(), &stage.part(number)).await?;
+        for number in 0..self.parts {
+            let part = storage.get(op(), &self.part(number)).await?;
             let part = part.ok_or_else(|| damaged(format!("part {number} is missing")))?;
             let file = Arc::clone(&file);
             blocking(move || Ok(snapshot::NamedFile(&*file).write_all(&part.value)?))

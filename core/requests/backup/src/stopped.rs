@@ -15,7 +15,9 @@ use storage::EntryScan;
 use super::{
     PARALLEL,
     archive::{self, ArchiveEntries, is_skipped},
-    blocking, replace,
+    blocking,
+    copy::Edits,
+    replace,
     stage::Stage,
     transfer_op,
 };
@@ -60,15 +62,18 @@ impl StoppedStorage {
         save_scan(EntryScan::new(Arc::clone(&self.storage), PARALLEL).listing_corrupt(), file).await
     }
 
-    /// Replaces all data by that of a checked archive. After a crash, the data is unchanged or the
-    /// next server finishes the restore. A clustered storage must have no other voters.
+    /// Replaces all data by that of a checked archive, and opens an undo window. After a crash, the
+    /// data is unchanged or the next server finishes the restore. A clustered storage must have no
+    /// other voters.
     pub async fn restore(&self, archive: Arc<File>) -> Result<()> {
         if let Some(clustered) = self.storage.clustered() {
-            let entries = Box::new(ArchiveEntries::read(archive));
+            let edits = Edits::default().with_undo_window(true);
+            let entries = Box::new(ArchiveEntries::edited(archive, edits));
             return clustered.import(transfer_op(), entries).await.map_err(storage_error);
         }
 
-        let stage = Stage::upload_stopped(self.storage.as_ref(), &archive).await?;
+        let mut stage = Stage::upload_stopped(self.storage.as_ref(), &archive).await?;
+        stage.opens_undo_window = true;
         match stage.mark_stopped(self.storage.as_ref(), &self.unused).await {
             Err(error) if error.failed_check.is_some() => {
                 return Err(Error::invalid("a server has become active on the storage"));

@@ -3,6 +3,7 @@
 
 pub mod folders;
 mod retention;
+pub mod window;
 
 use std::{fs::File, path::Path, sync::Arc};
 

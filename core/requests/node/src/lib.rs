@@ -47,7 +47,10 @@ pub use backup::{
     schedule::{CloudSettings, SnapshotSchedule, StorageType},
     stage::RESTORE_MARKER,
     stopped::StoppedStorage,
-    undo::folders::{SafetyFile, SafetyFolders},
+    undo::{
+        folders::{SafetyFile, SafetyFolders},
+        window::describe_undo_window,
+    },
 };
 pub use ha::Lock;
 pub use mount::{LockoutDefaults, SystemTtls};

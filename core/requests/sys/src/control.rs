@@ -52,6 +52,12 @@ pub trait Control: Any + Send + Sync {
     /// Returns a sentence for each cause why the cluster holds work or links.
     fn hold_reasons(&self) -> Result<Vec<String>>;
 
+    /// Returns the end of the undo window, while it is open.
+    fn undo_window_end(&self) -> Result<Option<jiff::Timestamp>>;
+
+    /// Ends the undo window, but no other reason of the hold.
+    async fn end_undo_window(&self) -> Result<()>;
+
     /// Ends the hold on work and links.
     async fn release_hold(&self) -> Result<()>;
 

@@ -1,5 +1,6 @@
 //! `sys/hold`: shows and releases the hold on work that changes other systems.
 
+use jiff::Timestamp;
 use sdk::{Context, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Writes};
 use serde::Serialize;
 
@@ -11,6 +12,9 @@ struct Status {
     held: bool,
     /// The reasons for the hold.
     reasons: Vec<String>,
+    /// After a restore, the time until which lease expiry and scheduled rotation wait.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    undo_window_end: Option<String>,
 }
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
@@ -29,11 +33,40 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .auth(PathAuth::Sudo)
         .write(release)
         .writes(Writes::Local);
+    // This is no parameter of the release, because release 0.4.0 would ignore it and end all reasons.
+    routes
+        .at(
+            "hold/end-undo-window",
+            "Resumes lease expiry and scheduled rotation after a restore. Other holds remain.",
+        )
+        .distinct()
+        .flags(&[Flag::OnDrSecondaries])
+        .auth(PathAuth::Sudo)
+        .write(end_undo_window)
+        .writes(Writes::Local);
+}
+
+/// Returns the sentence about an undo window that lasts until `end`.
+pub fn undo_window_reason(end: Timestamp) -> String {
+    format!(
+        "a snapshot was restored, so lease expiry and scheduled rotation in other systems wait until \
+         {end:.0}, which keeps the undo safe; to resume them earlier, run \"strongroom operator hold \
+         end-undo-window\""
+    )
 }
 
 async fn status(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<Status>> {
-    let reasons = sys.control.hold_reasons()?;
-    Reply::new(&Status { held: !reasons.is_empty(), reasons })
+    let end = sys.control.undo_window_end()?;
+    let mut reasons = sys.control.hold_reasons()?;
+    reasons.extend(end.map(undo_window_reason));
+
+    let undo_window_end = end.map(|end| format!("{end:.0}"));
+    Reply::new(&Status { held: !reasons.is_empty(), reasons, undo_window_end })
+}
+
+async fn end_undo_window(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> {
+    sys.control.end_undo_window().await?;
+    Ok(Reply::none())
 }
 
 async fn release(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> {

@@ -79,6 +79,7 @@ pub use crate::{
     endpoints::Endpoints,
     errors::seal_error,
     help::help,
+    hold::undo_window_reason,
     key_text::decode_key,
     log::{LogControl, LogQuery, LogStream},
     namespaces::{

@@ -53,7 +53,7 @@ pub use crate::{
         identity::Identity,
         issue::{IssuedToken, LoginContext, SERVICE_TOKEN_LENGTH},
         paths::token_endpoint_flags,
-        remains::Cubbyholes,
+        remains::{Cubbyholes, has_dependents},
         remote::RemoteCaller,
         sample::TokenSample,
         uses::Use,

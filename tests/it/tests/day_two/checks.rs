@@ -56,6 +56,8 @@ impl Drill {
             primary.attempt(&["operator", "replication", "status"])
         });
         self.clients.verify(&primary.clients(&[]), &self.database);
+        // A restored static role has an outdated password until its next rotation.
+        until(|| primary.end_undo_window());
         until(|| self.static_password());
         self.check_answers();
     }
@@ -151,6 +153,15 @@ impl Drill {
 impl Site {
     pub(super) fn check_neighbor(&mut self) {
         self.neighbor.iter_mut().for_each(Neighbor::check);
+    }
+
+    /// Ends the undo window of a restore, as an operator does who has checked the data.
+    fn end_undo_window(&self) -> Result<(), String> {
+        let index = self.find_active()?;
+        if self.nodes[index].is_recent && self.get("sys/hold")?["undo_window_end"].is_string() {
+            self.attempt_on(index, &["operator", "hold", "end-undo-window"])?;
+        }
+        Ok(())
     }
 
     /// Reports whether the site must work without these nodes.

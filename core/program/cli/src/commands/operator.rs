@@ -44,6 +44,7 @@ pub(super) const COMMANDS: &[Command] = &[
     import::snapshot_verify::COMMAND,
     hold::STATUS,
     hold::RELEASE,
+    hold::END_UNDO_WINDOW,
     members::MEMBERS,
     connectivity::COMMAND,
     peer::CREATE,

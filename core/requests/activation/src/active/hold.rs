@@ -8,7 +8,10 @@ use logical::{Error, Result};
 use mount::Mount;
 use tokio::{sync::watch, time::timeout};
 
+use self::undo_window::UndoWindow;
+
 pub(crate) mod recovered;
+pub mod undo_window;
 
 const RELEASE: &str = "\"strongroom operator hold release\"";
 /// Time for which a rotation right after a promotion waits for the answer of the former primary.
@@ -46,6 +49,8 @@ pub struct Reasons {
     pub has_flag: bool,
     /// Clients still get new credentials, because the promotion may be a drill.
     pub succession: Option<Succession>,
+    /// Delays only expiry and scheduled rotation, after a restore.
+    pub undo_window: Option<UndoWindow>,
 }
 
 /// The hold of one activation.
@@ -68,7 +73,8 @@ impl Reasons {
         self.holds_requests() || !matches!(self.succession, None | Some(Succession::JustPromoted))
     }
 
-    /// Returns a sentence for each reason, with the remedy.
+    /// Returns a sentence for each reason, with the remedy. The undo window needs none: it rejects
+    /// no request, and ends by itself.
     pub fn sentences(&self) -> Vec<String> {
         let restored = self.restored.map(|restored| match restored {
             Restored::Secondary => format!(

@@ -1,6 +1,10 @@
 //! The queue of intents. An intent is background work that a request has stored with its commit.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use access::REVOKE_INTENTS;
 use backoff::Backoff;
@@ -36,14 +40,16 @@ pub struct OpenIntent {
     pub key: String,
     /// Number of failed attempts at this background work since the node last loaded its state.
     pub failures: u32,
+    /// Whether the task was found in the storage, rather than written by this activation.
+    pub is_inherited: bool,
 }
 
 /// Queue of unfinished background work, ordered by the time of the next attempt.
 pub struct IntentQueue {
     open: Mutex<BTreeSet<OpenIntent>>,
     changed: Notify,
-    /// Storage keys of the intents that wait for the end of the hold.
-    held: Mutex<BTreeSet<String>>,
+    /// The intents that wait for the end of the hold: whether each is inherited, by storage key.
+    held: Mutex<BTreeMap<String, bool>>,
     /// A task locks the storage key of an intent while it carries the intent out. Otherwise a slow
     /// creation could end after the deletion that has replaced it.
     pub(crate) running: KeyedLimiter,
@@ -78,7 +84,7 @@ impl IntentQueue {
         if !keys.is_empty() {
             let queue = Arc::clone(self);
             let awaited = awaited.unwrap_or_default().to_owned();
-            transaction.on_commit(Box::new(move || queue.add(keys, &awaited)));
+            transaction.on_commit(Box::new(move || queue.add_written(keys, &awaited)));
         }
     }
 
@@ -88,7 +94,14 @@ impl IntentQueue {
         let of_backends =
             keys.iter().filter(|key| Namespace::split_key(key).1.starts_with(INTENTS));
         self.open.lock().extend(of_backends.map(|key| self.in_second_round(key)));
-        self.add(keys, "");
+
+        let at = Instant::now();
+        self.add(keys.into_iter().map(|key| OpenIntent {
+            at,
+            key,
+            failures: 0,
+            is_inherited: true,
+        }));
     }
 
     /// Reports whether an intent must stay stored, because its background work runs a second time.
@@ -97,26 +110,30 @@ impl IntentQueue {
     }
 
     fn in_second_round(&self, key: &str) -> OpenIntent {
-        OpenIntent { at: self.second_round, key: key.to_owned(), failures: 0 }
+        OpenIntent { at: self.second_round, key: key.to_owned(), failures: 0, is_inherited: true }
     }
 
-    fn add(&self, keys: Vec<String>, awaited: &str) {
+    fn add_written(&self, keys: Vec<String>, awaited: &str) {
         let now = Instant::now();
-        let open = keys.into_iter().map(|key| {
+        self.add(keys.into_iter().map(|key| {
             let at = if key == awaited { now + ATTEMPT_TIME } else { now };
-            OpenIntent { at, key, failures: 0 }
-        });
+            OpenIntent { at, key, failures: 0, is_inherited: false }
+        }));
+    }
+
+    fn add(&self, open: impl Iterator<Item = OpenIntent>) {
         self.open.lock().extend(open);
         self.changed.notify_one();
     }
 
     /// Keeps an intent until [`release`](Self::release), if `is_held` returns true.
-    pub(crate) fn hold_if(&self, key: &str, is_held: impl FnOnce() -> bool) -> bool {
+    pub(crate) fn hold_if(&self, open: &OpenIntent, is_held: impl FnOnce() -> bool) -> bool {
         // The lock comes first, so that a release cannot miss this intent.
         let mut held = self.held.lock();
         let is_held = is_held();
         if is_held {
-            held.insert(key.to_owned());
+            // A task that this activation has written replaces an inherited one with its key.
+            *held.entry(open.key.clone()).or_insert(true) &= open.is_inherited;
         }
         is_held
     }
@@ -129,7 +146,9 @@ impl IntentQueue {
     /// Queues the intents that were held.
     pub fn release(&self) {
         let held = std::mem::take(&mut *self.held.lock());
-        self.add(held.into_iter().collect(), "");
+        let at = Instant::now();
+        let open = |(key, is_inherited)| OpenIntent { at, key, failures: 0, is_inherited };
+        self.add(held.into_iter().map(open));
     }
 
     /// Removes an intent that is due from the queue of background work, and returns it.

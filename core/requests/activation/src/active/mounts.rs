@@ -206,7 +206,11 @@ impl MountLookup for NodeMounts {
 }
 
 /// Returns the mount that has issued a lease, also after its removal.
-async fn issuer(mounts: &MountTable, view: &dyn View, lease: &Lease) -> Result<Option<Arc<Mount>>> {
+pub(super) async fn issuer(
+    mounts: &MountTable,
+    view: &dyn View,
+    lease: &Lease,
+) -> Result<Option<Arc<Mount>>> {
     match lease.mount.as_str() {
         "" => Ok(mounts.resolve(&lease.path).map(|(mount, _)| mount)),
         prefix => match mounts.by_data_prefix(prefix) {

@@ -68,7 +68,8 @@ impl Awaited {
             }
         }
 
-        let open = OpenIntent { at: Instant::now(), key: format!("{prefix}{key}"), failures: 0 };
+        let key = format!("{prefix}{key}");
+        let open = OpenIntent { at: Instant::now(), key, failures: 0, is_inherited: false };
         Ok(Box::new(Self { open, lease }))
     }
 

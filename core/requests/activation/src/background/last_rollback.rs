@@ -32,7 +32,7 @@ pub(super) async fn run(
         if !is_primary(active, mount) || !plugin.has_unfinished_work().await? {
             continue;
         }
-        if active.intents.hold_if(&open.key, || active.hold().holds(mount)) {
+        if active.intents.hold_if(open, || active.hold().holds(mount)) {
             return Ok(false);
         }
         if active.detached.running.contains(&mount.record.uuid) {

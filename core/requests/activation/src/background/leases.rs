@@ -4,7 +4,7 @@
 //! Expired leases wait in one queue for each destination of a mount, and tokens have a queue of their
 //! own. So a database that hangs delays only its own leases.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, mem, sync::Arc, time::Duration};
 
 use access::LeaseId;
 use backoff::Backoff;
@@ -14,7 +14,7 @@ use mount::view::is_store_failure;
 use tokio::time::sleep;
 
 use crate::{
-    active::{Active, namespaces::NamespaceState},
+    active::{Active, hold::undo_window::delays_expiry, namespaces::NamespaceState},
     background::{
         scheduler::Scheduler,
         work::Work,
@@ -36,6 +36,14 @@ const DAMAGED_PAUSE: Duration = Duration::from_secs(600);
 
 /// Maximum time that the lease expiry worker sleeps when no lease expires.
 const IDLE_MAX: Duration = Duration::from_secs(60);
+
+/// Result of the job that revokes a lease which is due.
+enum Expiry {
+    /// The lease has ended, has a new timer, or is left to the next activation.
+    Handled,
+    /// The lease waits for the end of the undo window, and has no timer.
+    Delayed(LeaseId),
+}
 
 /// Finds the leases that existed when the namespace was loaded, and sets their timers.
 pub async fn find_leases(
@@ -73,26 +81,44 @@ pub async fn expire_leases(
     let for_jobs = (Arc::clone(&active), Arc::clone(&namespace));
     let mut scheduler =
         Scheduler::new(move |id| expire(Arc::clone(&for_jobs.0), Arc::clone(&for_jobs.1), id));
+    let leases = &namespace.access.leases;
+    let mut delayed = BTreeSet::new();
+
     loop {
-        queue_expired(&active, &namespace, &mut scheduler).await;
-        namespace.access.leases.set_waiting(scheduler.waiting());
+        let due = leases.due(active.clock.now(), BATCH_MAX);
+        // A revocation gives a delayed lease a new timer.
+        for id in &due {
+            delayed.remove(id);
+        }
+        queue_expired(&active, &namespace, &mut scheduler, due).await;
+        leases.set_waiting(scheduler.waiting() + delayed.len());
+
         tokio::select! {
-            _ = scheduler.advance() => {}
+            ended = scheduler.advance() => {
+                if let Some(Expiry::Delayed(id)) = ended {
+                    delayed.insert(id);
+                }
+            }
+            () = active.hold().undo_window_closed(), if !delayed.is_empty() => {
+                for id in mem::take(&mut delayed) {
+                    leases.retry_at(&id, active.clock.now());
+                }
+            }
             () = wait(&active, &namespace) => {}
         }
-        if scheduler.is_idle() {
+        if scheduler.is_idle() && delayed.is_empty() {
             return Ok(StepResult::Repeat);
         }
     }
 }
 
-/// Moves a batch of expired leases from their timers to the queues of their destinations.
+/// Adds expired leases to the queues of their destinations.
 async fn queue_expired(
     active: &Active,
     namespace: &NamespaceState,
-    scheduler: &mut Scheduler<LeaseId>,
+    scheduler: &mut Scheduler<LeaseId, Expiry>,
+    due: Vec<LeaseId>,
 ) {
-    let due = namespace.access.leases.due(active.clock.now(), BATCH_MAX);
     let reads: Vec<_> = due.into_iter().map(|id| with_mount(active, namespace, id)).collect();
     let mut reads = stream::iter(reads).buffered(READS_MAX);
     while let Some((mount, id)) = reads.next().await {
@@ -112,18 +138,35 @@ async fn with_mount(active: &Active, namespace: &NamespaceState, id: LeaseId) ->
 
 /// Revokes a lease, unless the activation ends first. While the storage fails, the lease keeps its
 /// place among the running ones, so that the others wait.
-async fn expire(active: Arc<Active>, namespace: Arc<NamespaceState>, id: LeaseId) {
+async fn expire(active: Arc<Active>, namespace: Arc<NamespaceState>, id: LeaseId) -> Expiry {
     let attempts = async {
         let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
-        while let Err(error) = expire_lease(&active, &namespace, &id).await {
+        loop {
+            let error = match expire_unless_delayed(&active, &namespace, &id).await {
+                Ok(expiry) => return expiry,
+                Err(error) => error.with_cause(),
+            };
             // The storage layers already log storage failures.
-            let error = error.with_cause();
             tracing::debug!(lease = %id, error, "cannot revoke a lease, because the storage fails");
             sleep(backoff.next_pause()).await;
         }
     };
     // The next activation revokes the lease if this one ends.
-    active.while_leading(attempts).await.ok();
+    active.while_leading(attempts).await.unwrap_or(Expiry::Handled)
+}
+
+/// Revokes a lease, unless the undo window delays it. Only storage failures are returned as errors.
+async fn expire_unless_delayed(
+    active: &Active,
+    namespace: &NamespaceState,
+    id: &LeaseId,
+) -> Result<Expiry> {
+    match catch_panic(delays_expiry(active, namespace, id)).await {
+        Ok(false) => expire_lease(active, namespace, id).await.map(|()| Expiry::Handled),
+        Err(error) if is_store_failure(&error) => Err(error),
+        // After the window, the revocation reports a damaged record.
+        Ok(true) | Err(_) => Ok(Expiry::Delayed(LeaseId::clone(id))),
+    }
 }
 
 /// Revokes a lease. If the backend fails, this schedules another attempt and returns `Ok`. Only

@@ -118,7 +118,8 @@ impl Work<'_> {
             },
             Self::Periodic(mount) => {
                 let mount_view = mount.view(view);
-                let is_primary = is_primary(active, mount);
+                // A rotation changes shared data, so only the primary of a mount starts one.
+                let is_primary = is_primary(active, mount) && !active.hold().delays(mount);
                 let call =
                     BackgroundCall { mount: &mount.info, view: &mount_view, now, is_primary };
                 mount.backend.periodic(call).await
@@ -163,7 +164,7 @@ async fn resume(
         return Box::pin(purge(active, namespace, view, open, key)).await;
     }
     let prefix = data_prefix(key);
-    if active.intents.hold_if(&open.key, || active.detached.staging.lock().contains(prefix)) {
+    if active.intents.hold_if(open, || active.detached.staging.lock().contains(prefix)) {
         return Ok(());
     }
     let Some(work) = view.get(key).await? else { return Ok(()) };
@@ -179,9 +180,12 @@ async fn resume(
         awaits_release(&mount, key)
             && namespace.mounts.by_data_prefix(prefix).is_none_or(|it| it.record.is_held)
     };
+    // A rotation that a restored snapshot had pending would set an outdated password.
+    let is_delayed = || open.is_inherited && !is_local(key) && active.hold().delays(&mount);
+    let must_wait = || active.hold().holds(&mount) || is_held() || is_delayed();
     if is_awaited {
         active.hold().check(&mount)?;
-    } else if active.intents.hold_if(&open.key, || active.hold().holds(&mount) || is_held()) {
+    } else if active.intents.hold_if(open, must_wait) {
         return Ok(());
     }
     dr_wait::before_task(active, &mount, key).await;

@@ -151,6 +151,7 @@ impl Node {
             start(active, "watching the stream of commits", stream::watch),
             start(active, "deleting old records of the commit log", stream::trim),
             start(active, "the hold on work", with(node, hold::run)),
+            start(active, "ending the undo window", hold::await_undo_window),
             start(active, "finding the data format", activation::data_format::search::run),
             start(active, "keyring maintenance", keyring::run),
             start(active, "updating the seals", with(node, seals::run)),

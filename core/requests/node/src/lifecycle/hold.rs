@@ -1,4 +1,5 @@
-//! Begin and end of the hold, which keeps a copy of a cluster from acting as the original.
+//! Begin and end of the hold. It keeps a copy of a cluster from acting as the original, and a restore
+//! undoable.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,6 +17,7 @@ use activation::{
 use backup::{
     Archives,
     copy::{COPY_ID, HOLD_MARKER},
+    undo::window,
 };
 use barrier::Barrier;
 use futures_util::future::try_join_all;
@@ -27,7 +29,7 @@ use replication::{
     link::{Answer, Links},
 };
 use supervision::facts::{Facts, HoldFlag};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::Node;
 
@@ -65,7 +67,12 @@ pub(crate) async fn begin(facts: &Facts, archives: &Archives, active: &Active) -
         }
     }
     let has_flag = has_hold_flag(facts, active).await?;
-    let mut reasons = Reasons { restored, has_flag, succession: None };
+    let undo_window = archives.load_undo_window(active).await?;
+    if let Some(window) = undo_window {
+        tracing::info!("{}", sys::undo_window_reason(window.end));
+    }
+
+    let mut reasons = Reasons { restored, has_flag, succession: None, undo_window };
     for reason in reasons.sentences() {
         tracing::warn!("{reason}");
     }
@@ -109,12 +116,40 @@ pub(crate) async fn follow_release(facts: &Facts, barrier: &Barrier) {
 /// Ends the hold for all its reasons.
 pub(crate) async fn release(facts: &Facts, active: &Active) -> Result<()> {
     active.release_mounts().await?;
+    end_undo_window(active).await?;
     store_release(active, true).await?;
     *facts.hold_flag.lock() = None;
     if !active.hold().0.send_replace(Reasons::default()).sentences().is_empty() {
         tracing::info!("an operator has released the hold on work and links");
     }
     Ok(())
+}
+
+/// Ends the undo window for all nodes. The other reasons stay.
+pub(crate) async fn end_undo_window(active: &Active) -> Result<()> {
+    if active.hold().undo_window().is_some() {
+        window::store_end(active, None).await?;
+        resume_after_undo_window(active);
+    }
+    Ok(())
+}
+
+/// Ends the undo window when its time is over.
+pub(crate) async fn await_undo_window(active: Arc<Active>) -> Result<StepResult> {
+    let Some(open) = active.hold().undo_window() else { return Ok(StepResult::Done) };
+    if timeout_at(open.deadline, active.hold().undo_window_closed()).await.is_err() {
+        // The work resumes even if the deletion fails. The next activation then deletes the marker.
+        resume_after_undo_window(&active);
+        window::store_end(&active, None).await?;
+    }
+    Ok(StepResult::Done)
+}
+
+fn resume_after_undo_window(active: &Active) {
+    if active.hold().0.send_if_modified(|reasons| reasons.undo_window.take().is_some()) {
+        tracing::info!("the undo window has ended; it no longer delays expiry and rotation");
+        active.intents.release();
+    }
 }
 
 async fn store_release(active: &Active, ends_copy: bool) -> Result<()> {

@@ -39,6 +39,7 @@ const NAMES: &[&str] = &[
     "core/mounts/",
     "core/auth/",
     "core/hold",
+    backup::undo::window::UNDO_WINDOW_MARKER,
     "core/replication/local/filtered/",
     "core/replication/performance/departures/",
     "core/replication/local/dr/handover",

@@ -12,7 +12,8 @@ use backup::{
     archive::ArchiveEntries,
     kept::Kept,
     stage::{self, Stage, not_restored},
-    transfer_op, undo,
+    transfer_op,
+    undo::{self, window::describe_undo_window},
 };
 use logical::{Error, Response, Result};
 use mount::translate;
@@ -62,8 +63,8 @@ impl Node {
     }
 
     /// Saves the present data, and tells the operator what changes. The commit gate is retired, so
-    /// the snapshot holds every acknowledged write.
-    async fn save_before(&self, active: &Active, restore: &mut Restore) -> Result<()> {
+    /// the snapshot holds every acknowledged write. Reports whether the restore opens an undo window.
+    async fn save_before(&self, active: &Active, restore: &mut Restore) -> Result<bool> {
         let archives = &self.archives;
         let archive = &restore.archive;
         let losses = archives.losses(active, Arc::clone(archive), restore.rejects_losses).await?;
@@ -99,12 +100,15 @@ impl Node {
 
         let is_primary = Kind::ALL.into_iter().any(|kind| active.roles.is_primary(kind));
         let of_primary = is_primary.then(|| OF_PRIMARY.to_owned());
-        for warning in undo.into_iter().chain(losses.warnings).chain(of_primary) {
+        // After a failed save, the unverified copy or an earlier safety snapshot may still serve.
+        let opens_undo_window = undo.is_some();
+        let window = opens_undo_window.then(|| describe_undo_window(active.clock.now()));
+        for warning in undo.into_iter().chain(losses.warnings).chain(of_primary).chain(window) {
             // Other clients do not print the warnings of a response without a body.
             tracing::warn!("restoring a snapshot: {}", warning.replace('\n', " "));
             restore.warnings.extend(logical::warn_early(warning));
         }
-        Ok(())
+        Ok(opens_undo_window)
     }
 
     async fn replace_all(&self, restore: &mut Restore) -> Result<()> {
@@ -140,7 +144,9 @@ impl Node {
         // Writes would be lost from now on. They fail, and clients repeat them.
         active.gate.retire().await;
         let imported = match self.save_before(active, restore).await {
-            Ok(()) => import_into(clustered, active, &restore.archive).await,
+            Ok(opens_undo_window) => {
+                import_into(clustered, active, &restore.archive, opens_undo_window).await
+            }
             Err(error) => Err(error),
         };
         // Requests wait from now on until the new activation has loaded its state.
@@ -182,10 +188,13 @@ impl Node {
 
         let saved = self.save_before(active, restore).await;
         active.gate.refuse_reads();
-        if let Err(error) = saved {
-            drop(self.reload(&transition, activation, active.claim.as_ref()).await);
-            return Err(error);
-        }
+        let opens_undo_window = match saved {
+            Ok(opens_undo_window) => opens_undo_window,
+            Err(error) => {
+                drop(self.reload(&transition, activation, active.claim.as_ref()).await);
+                return Err(error);
+            }
+        };
 
         // A request may have revoked a peer during the upload.
         let again = async {
@@ -200,7 +209,8 @@ impl Node {
             return Err(not_restored(error));
         }
 
-        let (stage, archive) = staged;
+        let (mut stage, archive) = staged;
+        stage.opens_undo_window = opens_undo_window;
         self.facts.store.expect_restore();
         let marked = stage.mark(storage, active).await;
         if matches!(&marked, Err(barrier::Error::Storage(error)) if error.maybe_applied)
@@ -242,6 +252,7 @@ async fn import_into(
     clustered: &dyn ClusteredStorage,
     active: &Active,
     archive: &Arc<File>,
+    opens_undo_window: bool,
 ) -> Result<()> {
     // The roles of this activation are outdated.
     if matches!(active.gate.invalidation(), Some(Invalidation::NewRole)) {
@@ -249,7 +260,8 @@ async fn import_into(
     }
     let kept = Kept::find(active, archive).await.map_err(not_restored)?;
     let edits = kept.encrypt(&active.barrier).map_err(not_restored)?;
-    let entries = ArchiveEntries::edited(Arc::clone(archive), edits);
+    let entries =
+        ArchiveEntries::edited(Arc::clone(archive), edits.with_undo_window(opens_undo_window));
     match clustered.import(transfer_op(), Box::new(entries)).await {
         Ok(()) => Ok(()),
         Err(error) if error.maybe_applied => Err(unconfirmed(error)),

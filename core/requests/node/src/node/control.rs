@@ -92,6 +92,16 @@ impl Control for NodeControl {
         Ok(active.hold_reasons())
     }
 
+    fn undo_window_end(&self) -> Result<Option<jiff::Timestamp>> {
+        let (_node, active) = self.active()?;
+        Ok(active.hold().undo_window().map(|window| window.end))
+    }
+
+    async fn end_undo_window(&self) -> Result<()> {
+        let (_node, active) = self.active()?;
+        hold::end_undo_window(&active).await
+    }
+
     async fn release_hold(&self) -> Result<()> {
         let (node, active) = self.active()?;
         hold::release(&node.facts, &active).await

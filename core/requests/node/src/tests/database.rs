@@ -22,6 +22,7 @@ mod moves;
 mod namespaces;
 mod prefixes;
 mod space;
+mod undo_window;
 
 async fn wait_until(done: impl AsyncFn() -> bool) {
     testkit::poll::until("the work is done", done).await;

@@ -91,6 +91,7 @@ async fn failing_intents_do_not_block_other_intents() {
             at: Instant::now(),
             key: format!("{intents}{number}"),
             failures,
+            is_inherited: false,
         };
         assert!(
             Work::Resume(&open(1))

@@ -390,6 +390,14 @@ impl Control for TestNode {
         Ok(Vec::new())
     }
 
+    fn undo_window_end(&self) -> Result<Option<jiff::Timestamp>> {
+        Ok(None)
+    }
+
+    async fn end_undo_window(&self) -> Result<()> {
+        Ok(())
+    }
+
     async fn release_hold(&self) -> Result<()> {
         Ok(())
     }

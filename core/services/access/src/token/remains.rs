@@ -37,7 +37,7 @@ pub struct Cubbyholes {
 }
 
 /// Reports whether a token has had children or leases that no cleanup has released yet.
-pub(super) async fn has_dependents(view: &dyn View, id: &str) -> Result<bool> {
+pub async fn has_dependents(view: &dyn View, id: &str) -> Result<bool> {
     Ok(marker::exists(view, &children_marker(id)).await?
         || marker::exists(view, &lease_marker(id)).await?)
 }

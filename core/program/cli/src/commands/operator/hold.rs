@@ -36,6 +36,20 @@ pub(super) const RELEASE: Command = Command {
     run: release,
 };
 
+pub(super) const END_UNDO_WINDOW: Command = Command {
+    name: "operator hold end-undo-window",
+    summary: "Resume lease expiry and scheduled rotation after a restore",
+    usage: "[options]",
+    about: "After a restore, lease expiry and scheduled rotation in external systems wait for 15 \
+            minutes, so that an undo can repair a mistake. This command resumes them now. Other \
+            holds remain. On a DR secondary, the token must be a DR operation token.",
+    examples: &[("Accept the restored data:", "strongroom operator hold end-undo-window")],
+    flags: &[],
+    globals: Globals::Http,
+    arguments: Arguments::Exactly(0),
+    run: end_undo_window,
+};
+
 fn status(args: &Args) -> Outcome {
     let session = Session::open(args)?.without_wrapping();
     let data =
@@ -44,6 +58,13 @@ fn status(args: &Args) -> Outcome {
     let lines: Vec<_> = reasons.filter_map(|it| Some(format!("Held: {}.", it.as_str()?))).collect();
     let text = if lines.is_empty() { "Nothing is held.".to_owned() } else { lines.join("\n") };
     show::output(args, &text, &Document::Leaf(data.into()));
+    Ok(())
+}
+
+fn end_undo_window(args: &Args) -> Outcome {
+    let request = ApiRequest::post("sys/hold/end-undo-window", json!({}));
+    Session::open(args)?.request("Error ending the undo window", &request)?;
+    out::line("Success! The undo window has ended.");
     Ok(())
 }
 

@@ -9,7 +9,8 @@ use std::{
     process::Command,
 };
 
-use offline::restore::{Restore, RestoreOptions, SafetyFile};
+use jiff::Timestamp;
+use offline::restore::{Restore, RestoreOptions, SafetyFile, describe_undo_window};
 use server::{ServerOptions, error::Error};
 use terminal::{Args, Failure, Flag, Outcome, out, pairs};
 
@@ -58,6 +59,7 @@ pub(super) fn restore(args: &Args) -> Outcome {
     restored.map_err(|error| Failure::Remote(format!("Error installing the snapshot: {error}")))?;
 
     out::line(RESTORED);
+    out::warning(&describe_undo_window(Timestamp::now()));
     if restore.is_clustered() {
         out::warning(CLUSTER_STEPS);
     }

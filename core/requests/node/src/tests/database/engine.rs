@@ -48,6 +48,8 @@ pub(in crate::tests) struct Database {
     hanging: Arc<()>,
     /// Whether the renewal and the revocation of a session try to write shared data.
     pub(super) writes_shared: AtomicBool,
+    /// Number of periodic calls in which a real engine would start its scheduled rotations.
+    pub(super) rotations: AtomicUsize,
     /// The names of the engine's functions that were called, in order.
     events: Mutex<Vec<&'static str>>,
 }
@@ -207,7 +209,8 @@ impl Engine for DatabaseEngine {
         Ok(Some(user.is_empty().to_string()))
     }
 
-    async fn periodic(&self, _: BackgroundCall<'_>) -> Result<()> {
+    async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {
+        self.database.rotations.fetch_add(call.is_primary.into(), SeqCst);
         self.database.call("periodic").await
     }
 

@@ -128,7 +128,7 @@ async fn a_deletion_gives_up_failing_work_after_a_day() {
     wait_for_empty(&server, &format!("{NAMESPACES}{uuid}/sys/expire/id/")).await;
     let (active, root) = (server.active(), server.namespace());
     let key = format!("{NAMESPACE_DELETIONS}{uuid}");
-    let open = OpenIntent { at: Instant::now(), key, failures: 0 };
+    let open = OpenIntent { at: Instant::now(), key, failures: 0, is_inherited: false };
     for (hours, records) in [(23, 1), (25, 0)] {
         let now = active.clock.now() + SignedDuration::from_hours(hours);
         Work::Resume(&open).run(&active, &root, now).await.unwrap();
@@ -148,7 +148,7 @@ async fn a_deletion_repeats_a_failed_revocation_and_forces_it_after_a_day() {
     let (active, root) = (server.active(), server.namespace());
     let team = active.namespaces.if_loaded(&uuid).unwrap();
     let key = format!("{NAMESPACE_DELETIONS}{uuid}");
-    let open = OpenIntent { at: Instant::now(), key, failures: 0 };
+    let open = OpenIntent { at: Instant::now(), key, failures: 0, is_inherited: false };
     let error = Error::new(Code::Upstream, "the database does not answer");
     for (hours, state) in [(0, LeaseState::Live), (23, LeaseState::Live), (25, LeaseState::Forced)]
     {

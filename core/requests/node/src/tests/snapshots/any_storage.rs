@@ -12,6 +12,7 @@ use std::{
 };
 
 use activation::active::{ACTIVATION, Active};
+use backup::undo::window::UNDO_WINDOW_MARKER;
 use barrier::Barrier;
 use bytes::Bytes;
 use logical::Code;
@@ -32,9 +33,10 @@ type Entries = BTreeMap<String, Bytes>;
 
 const PARTS: &str = "core/restore-parts/";
 
-/// Removes the entries that a restore does not replace.
+/// Removes the entries that a restore does not take from the snapshot.
 fn comparable(mut entries: Entries) -> Entries {
-    entries.retain(|key, _| key != ACTIVATION && key != HEARTBEAT_KEY && !key.starts_with(PARTS));
+    let own = [ACTIVATION, HEARTBEAT_KEY, UNDO_WINDOW_MARKER];
+    entries.retain(|key, _| !own.contains(&key.as_str()) && !key.starts_with(PARTS));
     entries
 }
 
@@ -178,7 +180,9 @@ async fn cut_power_at_each_write(kind: Kind, has_other_keys: bool, power: fn(usi
         server.unseal(&keys.key).await;
         let secrets = [json!(["new", "new", null]), json!(["old", null, "old"])];
         assert_eq!(server.secrets().await, secrets[usize::from(is_new)], "{kind:?}, {writes}");
-        until(|| !copy.entries().keys().any(|key| key.starts_with(RESTORE_MARKER))).await;
+        assert_eq!(server.active().hold().undo_window().is_some(), is_new, "{kind:?}, {writes}");
+        let is_staged = |key: &String| key == RESTORE_MARKER || key.starts_with(PARTS);
+        until(|| !copy.entries().keys().any(is_staged)).await;
         outcomes.push((is_marked, is_new));
         if restored.is_ok() {
             break;

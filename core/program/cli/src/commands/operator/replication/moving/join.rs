@@ -36,7 +36,13 @@ pub(super) fn check_old_cluster(pair: &Pair) -> Outcome {
     pair.old.session.request(context, &ApiRequest::get("sys/storage/limits"))?;
     // Some holds end by themselves.
     let hold = pair.old.session.request(context, &ApiRequest::get("sys/hold"))?;
-    if let Some(reason) = hold.data().and_then(|data| data.get("reasons")?.get(0)?.as_str()) {
+    let hold = show::data(&hold);
+    let mut reasons = hold.get("reasons").and_then(Value::as_array).cloned().unwrap_or_default();
+    // The undo window is the last reason, and stops no move.
+    if hold.contains_key("undo_window_end") {
+        reasons.pop();
+    }
+    if let Some(reason) = reasons.first().and_then(Value::as_str) {
         let reason = printable(reason);
         out::warning(&format!("WARNING! A hold of the old cluster can stop the move: {reason}."));
     }

@@ -1,0 +1,214 @@
+//! Tests that a restore changes no database on its own while the undo window is open.
+
+use std::{
+    fs::File,
+    sync::{Arc, atomic::Ordering::SeqCst},
+    time::Duration,
+};
+
+use activation::{active::hold::undo_window::UndoWindow, background::periodic};
+use backup::undo::window::UNDO_WINDOW_MARKER;
+use logical::{Code, Operation, Request};
+use replication::Kind;
+use serde_json::{Value, json};
+use supervision::health;
+
+use super::{Database, create_user, disable, wait_for_empty};
+use crate::tests::{
+    server::TestRequest,
+    site::{Site, until},
+    snapshots::CompleteUpload,
+};
+
+/// Time after which all leases and tokens of these tests have expired.
+const LATER: Duration = Duration::from_hours(1000);
+
+/// Restores an archive, and returns the warnings of the response.
+async fn restore(site: &Site, archive: &Arc<File>) -> String {
+    let path = "sys/storage/raft/snapshot-force";
+    let request = site.request(&TestRequest::new(Operation::Update, path));
+    let upload = Arc::new(CompleteUpload(Arc::clone(archive)));
+    let response = site.node.handle(Request { upload: Some(upload), ..request }).await.unwrap();
+    format!("{:?}", response.warnings)
+}
+
+/// Restores a snapshot in which all leases have expired.
+async fn restore_outdated(site: &Site) -> String {
+    site.stop_workers();
+    let archive = site.save_snapshot().await;
+    site.clock.advance(LATER);
+    restore(site, &archive).await
+}
+
+async fn window_end(site: &Site) -> Value {
+    site.get("sys/hold", "").await.unwrap()["undo_window_end"].clone()
+}
+
+/// Returns the end of a window that begins now, as the API shows it.
+fn end_from_now(site: &Site) -> String {
+    format!("{:.0}", UndoWindow::end_after(site.clock.now()))
+}
+
+/// Waits until the expiry worker has handled a token that is due after all present leases.
+async fn let_expiry_run(site: &Site) {
+    site.call("auth/token/create-orphan", "", json!({"ttl": 1})).await.unwrap();
+    site.clock.advance(Duration::from_secs(1));
+    wait_for_empty(site, "sys/expire/id/auth/token/create-orphan/").await;
+}
+
+#[tokio::test]
+async fn only_expiry_and_scheduled_rotation_wait() {
+    let west = Site::start("west").await;
+    let database = Database::mount(&west).await;
+    west.write("sys/namespaces/team", json!({})).await;
+    let of_team = Database::mount_in(&west, "team/", "db").await;
+    west.get("team/db/creds/app", "").await.unwrap();
+    let expired = west.send(create_user()).await.unwrap().lease_id;
+    let revoked = west.send(create_user()).await.unwrap().lease_id;
+    let kept_token = west.token(json!({"ttl": "1h"})).await;
+    let revoked_token = west.token(json!({"ttl": "1h"})).await;
+    for token in [&kept_token, &revoked_token] {
+        west.send(TestRequest { token, ..create_user() }).await.unwrap();
+    }
+
+    let warnings = restore_outdated(&west).await;
+    assert!(warnings.contains(&end_from_now(&west)), "{warnings}");
+    assert!(!health::conditions(&west.node.facts).iter().any(|it| it.is(sys::Fault::HOLD)));
+    let rotations = database.rotations.load(SeqCst);
+    periodic::run_all(&west.active()).await;
+    let_expiry_run(&west).await;
+    assert_eq!(database.rotations.load(SeqCst), rotations);
+
+    let refused = west.get("auth/token/lookup-self", &kept_token).await.unwrap_err();
+    assert_eq!(refused.code, Code::PermissionDenied);
+    west.call("sys/leases/renew", "", json!({"lease_id": expired})).await.unwrap_err();
+
+    west.write("sys/leases/revoke", json!({"lease_id": revoked, "sync": false})).await;
+    database.wait_for_users(3).await;
+    west.write("auth/token/revoke", json!({"token": revoked_token})).await;
+    database.wait_for_users(2).await;
+    west.send(create_user()).await.unwrap();
+    assert_eq!((database.users.lock().len(), of_team.users.lock().len()), (3, 1));
+
+    west.write("sys/hold/end-undo-window", json!({})).await;
+    database.wait_for_users(1).await;
+    of_team.wait_for_users(0).await;
+    periodic::run_all(&west.active()).await;
+    assert!(database.rotations.load(SeqCst) > rotations);
+}
+
+#[tokio::test]
+async fn the_removal_of_a_mount_or_namespace_drops_its_users() {
+    let west = Site::start("west").await;
+    let database = Database::mount(&west).await;
+    west.write("sys/namespaces/team", json!({})).await;
+    let of_team = Database::mount_in(&west, "team/", "db").await;
+    west.get("team/db/creds/app", "").await.unwrap();
+    west.send(create_user()).await.unwrap();
+    restore_outdated(&west).await;
+    let_expiry_run(&west).await;
+
+    disable(&west).await;
+    database.wait_for_users(0).await;
+    west.send(TestRequest::new(Operation::Delete, "sys/namespaces/team")).await.unwrap();
+    of_team.wait_for_users(0).await;
+    assert!(window_end(&west).await.is_string());
+}
+
+#[tokio::test]
+async fn a_restored_task_waits_and_a_requested_one_runs() {
+    let mut west = Site::start("west").await;
+    let mut east = Site::start("east").await;
+    let restored = Database::mount(&west).await;
+    let requested = Database::mount_at(&west, "other").await;
+    // A DR primary also holds all tasks until its secondary has answered, and then queues them again.
+    east.join(Kind::Dr, &west).await;
+    west.stop_workers();
+    restored.is_away.store(true, SeqCst);
+    west.call("db/admin", "", json!({})).await.unwrap_err();
+    restored.is_away.store(false, SeqCst);
+    restore_outdated(&west).await;
+    west.restart().await;
+    west.active().hold().work_released().await;
+    until("the task is held", async || west.active().intents.has_held()).await;
+
+    // No request waits for this task, so the background worker runs it.
+    requested.users.lock().insert(String::new());
+    west.write("other/shared", json!({"write": "task"})).await;
+    requested.wait_for_users(0).await;
+    west.write("other/admin", json!({})).await;
+    assert_eq!((restored.users.lock().len(), requested.users.lock().len()), (0, 1));
+
+    west.write("sys/hold/release", json!({})).await;
+    restored.wait_for_users(1).await;
+    assert_eq!(west.storage.raw(UNDO_WINDOW_MARKER), None);
+}
+
+#[tokio::test]
+async fn the_window_outlasts_restarts_and_ends_on_time() {
+    let mut west = Site::start("west").await;
+    let database = Database::mount(&west).await;
+    west.send(create_user()).await.unwrap();
+    restore_outdated(&west).await;
+    let end = end_from_now(&west);
+    west.clock.advance(Duration::from_mins(1));
+    west.restart().await;
+    assert_eq!(window_end(&west).await, end);
+
+    // A clock that was ahead, and damage, give one new window.
+    for marker in ["2200-01-01T00:00:00Z", "\0"] {
+        west.kill().await;
+        west.storage.set(UNDO_WINDOW_MARKER, marker);
+        west.restart().await;
+        let end = end_from_now(&west);
+        west.clock.advance(Duration::from_mins(1));
+        west.restart().await;
+        assert_eq!(window_end(&west).await, end);
+    }
+    assert_eq!(west.get("sys/verify", "").await.unwrap()["damaged"], json!([]));
+    assert_eq!(database.users.lock().len(), 1);
+
+    // The clock of the test stands still during the last second.
+    west.clock.advance(UndoWindow::LENGTH - Duration::from_secs(61));
+    west.restart().await;
+    database.wait_for_users(0).await;
+    until("the marker is deleted", async || west.storage.raw(UNDO_WINDOW_MARKER).is_none()).await;
+}
+
+#[tokio::test]
+async fn the_window_begins_with_the_unseal_and_is_part_of_no_snapshot() {
+    let west = Site::start("west").await;
+    Database::mount(&west).await;
+    restore_outdated(&west).await;
+    let during_window = west.save_snapshot().await;
+
+    // A new cluster has nothing to undo.
+    let mut lab = Site::start("lab").await;
+    let of_lab = lab.save_snapshot().await;
+    let key_of_lab = std::mem::replace(&mut lab.server.key, west.key.clone());
+    let root_of_lab = lab.root.clone();
+    assert!(!restore(&lab, &during_window).await.contains("end-undo-window"));
+    lab.server.root.clone_from(&west.root);
+    lab.restart().await;
+    assert_eq!(window_end(&lab).await, Value::Null);
+
+    restore(&lab, &of_lab).await;
+    (lab.server.key, lab.server.root) = (key_of_lab, root_of_lab);
+    lab.clock.advance(LATER);
+    lab.restart().await;
+    assert_eq!(window_end(&lab).await, end_from_now(&lab));
+}
+
+#[tokio::test]
+async fn the_end_of_the_window_releases_nothing_else() {
+    let mut west = Site::start("west").await;
+    Database::mount(&west).await;
+    west.node.hold_work();
+    restore_outdated(&west).await;
+
+    west.write("sys/hold/end-undo-window", json!({})).await;
+    west.check(create_user(), Err(Code::InvalidRequest)).await;
+    assert_eq!(window_end(&west).await, Value::Null);
+    west.restart().await;
+    assert_eq!(window_end(&west).await, Value::Null);
+}
