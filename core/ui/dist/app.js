@@ -5302,9 +5302,8 @@ function Lookup2({ can }) {
 function hostOf(address) {
   return address.replace(/^https?:\/\//, "");
 }
-function nameOf3(node, all) {
-  const isUnique = all.every((other) => other === node || other.hostname !== node.hostname);
-  return node.node_id || isUnique && node.hostname || hostOf(node.api_address || node.cluster_address) || "This node";
+function nameOf3(node) {
+  return node.name || node.node_id || hostOf(node.cluster_address) || node.hostname || node.api_address || "this node";
 }
 function isSilent(node) {
   const mayBeSilent = node.role === "unknown" || node.role === "witness";
@@ -5503,7 +5502,7 @@ function NoSuccessor({ cluster: { report, leader } }) {
 function Differences({ cluster: { report } }) {
   const nodes = report.data?.nodes ?? [];
   const lines = nodes.flatMap(
-    (node) => (node.readiness?.differences ?? []).map(({ message }) => `${nameOf3(node, nodes)}: ${message}`)
+    (node) => (node.readiness?.differences ?? []).map(({ message }) => `${nameOf3(node)}: ${message}`)
   );
   return /* @__PURE__ */ a3($, { children: lines.map((line) => /* @__PURE__ */ a3(Notice, { tone: "warning", children: line }, line)) });
 }
@@ -5555,7 +5554,7 @@ function useChanges(report) {
   const known = _2(void 0);
   y2(() => {
     if (!report || report.isLocal && !report.nodes[0]?.node_id) return;
-    const roles = new Map(report.nodes.map((node) => [nameOf3(node, report.nodes), roleOf(node)]));
+    const roles = new Map(report.nodes.map((node) => [nameOf3(node), roleOf(node)]));
     const before = known.current ?? roles;
     known.current = roles;
     const names2 = [.../* @__PURE__ */ new Set([...before.keys(), ...roles.keys()])];
@@ -5614,85 +5613,70 @@ function linksOf(kind, status) {
 
 // web/cluster/findings.ts
 var OVERDUE_INTERVALS = 1.5;
-function merged(conditions, problems, tone, node) {
-  const isRepeated = (text2) => conditions.some(({ message }) => text2.endsWith(message));
+function toneOf({ severity }) {
+  if (severity === "note") return "info";
+  return severity === "warning" ? "warning" : "bad";
+}
+function ofOlderReport(report) {
+  const ofPart = ({ problems, conditions = [] }) => [
+    ...problems.map((message) => ({ severity: "problem", message })),
+    ...conditions.filter(({ severity }) => severity === "warning")
+  ];
   return [
-    ...problems.filter((text2) => !isRepeated(text2)).map((text2) => ({ tone, subject: node, text: text2 })),
-    ...conditions.map(
-      ({ severity, subject, message }) => ({
-        tone: severity === "warning" ? "warning" : "bad",
-        subject: [node, subject].filter(Boolean).join(", ") || void 0,
-        text: message
-      })
-    )
+    ...report.nodes.flatMap((node) => ofPart(node).map((finding) => ({ ...finding, nodes: [nameOf3(node)] }))),
+    ...ofPart(report),
+    ...report.notes.map((message) => ({ severity: "note", message }))
   ];
 }
 function ofReport({ report, leader }) {
   if (!report.data || !leader.data) return [];
-  const { nodes, conditions = [], problems, notes } = report.data;
-  const hasHa = leader.data.ha_enabled;
-  const ofNode = (node) => {
-    const name = hasHa ? nameOf3(node, nodes) : void 0;
-    return merged(node.conditions ?? [], hasHa ? node.problems : [], isSilent(node) ? "bad" : "warning", name);
-  };
-  return [
-    ...merged(conditions, problems, "bad"),
-    ...nodes.flatMap(ofNode),
-    ...notes.map((text2) => ({ tone: "info", text: text2 }))
-  ];
+  const all = report.data.findings ?? ofOlderReport(report.data);
+  if (leader.data.ha_enabled) return all;
+  return all.filter(({ code }) => code !== "no-ha-lock").map((finding) => ({ ...finding, nodes: [] }));
 }
 function ofStatus({ report, seal, sealHealth, replication }) {
   if (report.data?.conditions && !report.data.isLocal && !report.isOld) return [];
   const failing = (sealHealth.data?.backends ?? []).filter(({ healthy }) => !healthy && seal?.sealed);
-  const text2 = "the seal does not work; check the node's log for the cause";
+  const message = "the seal does not work; check the node's log for the cause";
   return [
-    ...(seal?.warnings ?? []).map((text3) => ({ tone: "bad", text: text3 })),
-    ...failing.map(({ name }) => ({ tone: "bad", subject: `Seal ${name}`, text: text2 })),
+    ...(seal?.warnings ?? []).map((message2) => ({ severity: "problem", message: message2 })),
+    ...failing.map(({ name }) => ({ severity: "problem", subject: `Seal ${name}`, message })),
     ...(replication.data ? rolesOf(replication.data) : []).flatMap(([kind, status]) => ofReplication(kind, status))
   ];
 }
 function ofSeals({ sealHealth, seal }) {
-  const text2 = "the seal has no copy of the root key yet; configure this seal on all nodes, and check the active node's log";
-  const found = (sealHealth.data?.backends ?? []).filter(({ healthy, configured }) => healthy && !configured).map(({ name }) => ({ tone: "warning", subject: `Seal ${name}`, text: text2 }));
+  const message = "the seal has no copy of the root key yet; configure this seal on all nodes, and check the active node's log";
+  const found = (sealHealth.data?.backends ?? []).filter(({ healthy, configured }) => healthy && !configured).map(({ name }) => ({ severity: "warning", subject: `Seal ${name}`, message }));
   const migration = 'a seal migration is not complete; run "strongroom operator unseal -migrate" on each node';
-  return seal?.migration ? [...found, { tone: "warning", text: migration }] : found;
+  return seal?.migration ? [...found, { severity: "warning", message: migration }] : found;
 }
 function ofPlugins({ plugins, seal }) {
   const failed = (plugins.data?.plugins ?? []).filter(({ reload_error }) => reload_error);
   const found = failed.map(({ name, reload_error }) => {
-    const text2 = `the reload failed, so the old version still runs; ${reload_error}. Correct this, and send SIGHUP`;
-    return { tone: "warning", subject: `Plugin ${name}`, text: text2 };
+    const message = `the reload failed, so the old version still runs; ${reload_error}. Correct this, and send SIGHUP`;
+    return { severity: "warning", subject: `Plugin ${name}`, message };
   });
   const inMemory = "the data is only in memory and is lost when the server stops; use the Raft storage backend in production";
-  return seal?.storage_placement === "memory" ? [...found, { tone: "info", text: inMemory }] : found;
+  return seal?.storage_placement === "memory" ? [...found, { severity: "note", message: inMemory }] : found;
 }
-function problemOf({
-  consecutive_errors,
-  last_snapshot_error,
-  last_snapshot_start,
-  interval
-}) {
-  const remedy = "Check the destination, its free space and its credentials";
-  if (consecutive_errors > 0) {
-    return `${count(consecutive_errors, "attempt has", "attempts have")} failed; ${last_snapshot_error}`;
-  }
+function hasProblem({ consecutive_errors, last_snapshot_start, interval }) {
   const age = (Date.now() - Date.parse(last_snapshot_start ?? "")) / 1e3;
-  return age > interval * OVERDUE_INTERVALS ? `the last snapshot is ${roughDuration(age)} old; ${remedy}` : "";
+  return consecutive_errors > 0 || age > interval * OVERDUE_INTERVALS;
 }
 function ofReplication(kind, status) {
   const problems = new Map((status.problems ?? []).map((it) => [`${it.code} ${it.secondary_id}`, it]));
   const warnings = new Map((status.warnings ?? []).map((it) => [`${it.secondary_id} ${it.message}`, it]));
   return [...problems.values(), ...warnings.values()].map(
     ({ code, secondary_id, message }) => ({
-      tone: code !== "link" && problems.has(`${code} ${secondary_id}`) ? "bad" : "warning",
+      severity: code !== "link" && problems.has(`${code} ${secondary_id}`) ? "problem" : "warning",
       subject: capitalized(secondary_id ? `${kind} secondary ${secondary_id}` : `${kind} replication`),
-      text: message ?? "there is a problem; log in with a root namespace token for details"
+      message: message ?? "there is a problem; log in with a root namespace token for details"
     })
   );
 }
 function findingsOf(cluster) {
   const all = [ofReport, ofStatus, ofSeals, ofPlugins].flatMap((find) => find(cluster));
-  return ["bad", "warning", "info"].flatMap((tone) => all.filter((finding) => finding.tone === tone));
+  return ["bad", "warning", "info"].flatMap((tone) => all.filter((finding) => toneOf(finding) === tone));
 }
 function withoutReport({ isReachable, isFailingOver, leader, report }) {
   const unknown = (text2) => ({ tone: "warning", title: "State unknown", text: text2 });
@@ -5723,12 +5707,12 @@ function verdictOf(cluster, findings) {
   const { leader, report, sealHealth, plugins } = cluster;
   const outage = withoutReport(cluster);
   if (outage) return outage;
-  const problems = findings.filter(({ tone }) => tone !== "info");
+  const problems = findings.filter(({ severity }) => severity !== "note");
   const isSingle = leader.data?.ha_enabled === false;
   const role = leader.data?.is_self ? "This node is active." : "This node is a standby, and another node is active.";
   const single = "This is a single server without an HA lock, so no other node can take over.";
   const text2 = isSingle ? single : !report.isOld && report.data?.survives || (leader.data && !leader.isOld ? role : "");
-  if (problems[0]) return { tone: problems[0].tone, title: count(problems.length, "problem"), text: text2 };
+  if (problems[0]) return { tone: toneOf(problems[0]), title: count(problems.length, "problem"), text: text2 };
   if (report.isDenied) return { tone: "info", title: "Unsealed", text: text2 };
   if (!report.data || !leader.data || report.isOld || leader.isOld)
     return { tone: "info", title: "Checking the nodes…", text: text2 };
@@ -5832,7 +5816,7 @@ function SnapshotsCard({ cluster: { snapshots } }) {
   return /* @__PURE__ */ a3(Section2, { title: "Snapshots", what: "the snapshots", sudo: true, reading: snapshots, children: ({ schedules, last_download }) => /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3("ul", { class: "cluster-items", "aria-label": "Snapshots", children: [
       Object.entries(schedules).map(([name, schedule]) => /* @__PURE__ */ a3(Item2, { name, detail: `Automatic, every ${duration(schedule.interval)}`, children: [
-        !snapshots.isOld && problemOf(schedule) && /* @__PURE__ */ a3(Badge, { tone: "warning", children: schedule.consecutive_errors > 0 ? "Failing" : "Overdue" }),
+        !snapshots.isOld && hasProblem(schedule) && /* @__PURE__ */ a3(Badge, { tone: "warning", children: schedule.consecutive_errors > 0 ? "Failing" : "Overdue" }),
         schedule.last_snapshot_start ? /* @__PURE__ */ a3(Time, { at: schedule.last_snapshot_start }) : "None yet"
       ] }, name)),
       /* @__PURE__ */ a3(Item2, { name: "Last download", detail: "Since the last failover or restart", children: last_download ? /* @__PURE__ */ a3(Time, { at: last_download }) : /* @__PURE__ */ a3("span", { class: "muted", children: "None" }) })
@@ -5893,7 +5877,7 @@ function Picture({ nodes, isOld, isSingle }) {
   const active = nodes.find(({ role }) => role === "active");
   const others = nodes.filter((node) => node !== active);
   const box = (node) => {
-    const name = nameOf3(node, nodes);
+    const name = nameOf3(node);
     return /* @__PURE__ */ a3(NodeBox, { node, name, isWell: isSingle || node.problems.length === 0 }, name);
   };
   if (!active || others.length === 0)
@@ -5903,7 +5887,7 @@ function Picture({ nodes, isOld, isSingle }) {
     /* @__PURE__ */ a3("ul", { children: others.map((node) => /* @__PURE__ */ a3("li", { class: node.connection_error ? "broken" : void 0, children: [
       /* @__PURE__ */ a3("span", { class: "cluster-wire", children: roundTrip(node) }),
       box(node)
-    ] }, nameOf3(node, nodes))) })
+    ] }, nameOf3(node))) })
   ] });
 }
 function roundTrip({ round_trip_ms }) {
@@ -5928,7 +5912,7 @@ function factsOf(node) {
 function NodeBox({ node, name, isWell }) {
   const tone = isWell ? "good" : isSilent(node) ? "bad" : "warning";
   const isActive = node.role === "active";
-  const address = hostOf(node.api_address || node.cluster_address);
+  const address = hostOf(node.cluster_address || node.api_address);
   return /* @__PURE__ */ a3("article", { class: `cluster-node ${tone} ${isActive ? "active" : ""}`, "aria-label": name, children: [
     /* @__PURE__ */ a3("header", { children: [
       /* @__PURE__ */ a3("span", { class: "cluster-dot", role: "img", "aria-label": isWell ? "healthy" : "unhealthy" }),
@@ -5964,15 +5948,17 @@ function Overview3({ cluster }) {
     report.isDenied && /* @__PURE__ */ a3(Failure, { what: "the nodes", reading: report }),
     report.data && leader.data && /* @__PURE__ */ a3(Picture, { nodes: report.data.nodes, isOld: report.isOld, isSingle }),
     report.data && /* @__PURE__ */ a3(Figures, { report: report.data, cluster }),
-    findings.length > 0 && /* @__PURE__ */ a3("ul", { class: "cluster-findings", "aria-label": "Problems and notes", children: findings.map((finding) => /* @__PURE__ */ a3(FindingItem, { ...finding }, `${finding.subject} ${finding.text}`)) })
+    findings.length > 0 && /* @__PURE__ */ a3("ul", { class: "cluster-findings", "aria-label": "Problems and notes", children: findings.map((finding) => /* @__PURE__ */ a3(FindingItem, { finding }, `${finding.nodes} ${finding.subject} ${finding.message}`)) })
   ] });
 }
-function FindingItem({ tone, subject, text: text2 }) {
-  const [problem = "", ...rest] = text2.split("; ");
+function FindingItem({ finding }) {
+  const tone = toneOf(finding);
+  const subject = [finding.nodes?.join(", "), finding.subject].filter(Boolean).join(": ");
+  const [cause = "", ...rest] = finding.message.split("; ");
   const remedy = capitalized(rest.join("; "));
   const title = /* @__PURE__ */ a3($, { children: [
     subject && [/* @__PURE__ */ a3(Name, { children: subject }, "subject"), ": "],
-    /* @__PURE__ */ a3(Sentence, { children: subject ? problem : capitalized(problem) })
+    /* @__PURE__ */ a3(Sentence, { children: subject ? cause : capitalized(cause) })
   ] });
   return /* @__PURE__ */ a3("li", { children: remedy ? /* @__PURE__ */ a3(Notice, { tone, title, children: /* @__PURE__ */ a3(Sentence, { children: remedy.replace(/\.?$/, ".") }) }) : /* @__PURE__ */ a3(Notice, { tone, children: title }) });
 }

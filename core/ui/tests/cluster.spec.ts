@@ -64,7 +64,7 @@ test("a node without a majority shows its own report @slow", async ({ page, serv
   await expect(verdict(page)).toHaveText("Healthy");
   await Promise.all([nodes[0].kill(), nodes[1].kill()]);
   await expect(verdict(page)).toHaveText("No node is active");
-  await expect(findings(page)).toContainText("Start the other nodes or repair the network");
+  await expect(findings(page)).toContainText("Start the other nodes or repair their connections");
   await expect(figure(page, "Reachable nodes")).toHaveText("1 of 3");
   await expect(page.locator(".card", { hasText: "Storage backend, HA lock and plugins" })).toContainText(
     /As of \d+ (s|min) ago/,
@@ -223,7 +223,7 @@ async function nodeOnEtcd(servers, etcd, kms) {
       tls_disable = true
     }`;
   writeFileSync(file, config, { mode: 0o600 });
-  return Object.assign(await servers.add(port, [`-config=${file}`]), { name: `127.0.0.1:${port}` });
+  return Object.assign(await servers.add(port, [`-config=${file}`]), { name: `127.0.0.1:${clusterPort}` });
 }
 
 test("two nodes on etcd: a step-down, and a seal that fails @slow", async ({ page, servers }) => {
@@ -247,5 +247,8 @@ test("two nodes on etcd: a step-down, and a seal that fails @slow", async ({ pag
   await kms.kill();
   await expect(page.getByRole("list", { name: "Seals" })).toContainText("Failed");
   await expect(findings(page)).toContainText(/Seal transit: the seal does not work.*not restart.*seals rewrap/);
+  const failing = findings(page).getByRole("listitem").filter({ hasText: "the seal does not work" });
+  await expect(failing).toHaveCount(1);
+  for (const node of [first, second]) await expect(failing).toContainText(node.name);
   await inspect(page, "cluster-seal-fails");
 });

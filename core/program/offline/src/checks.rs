@@ -14,72 +14,42 @@ mod system;
 
 use std::fmt::Display;
 
+pub use node::{Finding, Severity};
+use server::error::Error;
+
 pub use self::{
     address::{address, host},
     certificate::{CertificateSource, certificate},
-    diagnose::{Check, DiagnoseOptions, Finding, diagnose},
+    diagnose::{Check, CheckResult, DiagnoseOptions, diagnose},
     disk::disk,
     limit::TIMEOUT,
     provider::{offers_lock, provider, storage_beside_lock},
 };
-use server::criteria::one_line;
 
-use server::error::Error;
+/// Result of a check that can end early. `Err` is the finding that ended it.
+type Checked<T = Finding> = Result<T, Finding>;
 
-/// Verdict of a check, from the best to the worst.
-#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub enum Status {
-    /// The check did not run.
-    Skipped,
-    /// The check found no problem.
-    Ok,
-    /// The server would start, but the operator should act.
-    Warning,
-    /// The server would not start, or would not work.
-    Failure,
+fn passed(message: impl Display) -> Finding {
+    Finding::note(message)
 }
 
-/// Result of a check.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Outcome {
-    /// Verdict of the check.
-    pub status: Status,
-    /// What the check found, and the remedy for a problem. One line without secrets.
-    pub message: String,
+/// Returns a finding with which the server would start, but the operator should act.
+fn warning(message: impl Display) -> Finding {
+    Finding::new(Severity::Warning, Error::of(message))
 }
 
-/// Result of a check that can end early. `Err` is the outcome that ended it.
-type Checked<T = Outcome> = Result<T, Outcome>;
+/// Returns a finding with which the server would not start, or would not work.
+fn failure(message: impl Display) -> Finding {
+    Finding::new(Severity::Problem, Error::of(message))
+}
 
-impl Outcome {
-    /// Reports whether the server would not start, or would not work.
-    pub fn is_failure(&self) -> bool {
-        self.status == Status::Failure
-    }
-
-    fn new(status: Status, message: impl Display) -> Self {
-        Self { status, message: one_line(&Error::new(message.to_string()).to_string()) }
-    }
-
-    fn ok(message: impl Display) -> Self {
-        Self::new(Status::Ok, message)
-    }
-
-    fn warning(message: impl Display) -> Self {
-        Self::new(Status::Warning, message)
-    }
-
-    fn failure(message: impl Display) -> Self {
-        Self::new(Status::Failure, message)
-    }
-
-    /// Adds warnings. They replace the message of a success, and follow that of a problem.
-    fn with_warnings(self, warnings: &[String]) -> Self {
-        match (self.status, warnings.join("; ")) {
-            (_, text) if text.is_empty() => self,
-            (Status::Ok | Status::Skipped, text) => Self::warning(text),
-            (status, text) => Self::new(status, format!("{} ({text})", self.message)),
-        }
+/// Adds warnings. They replace the message of a success, and follow that of a problem.
+fn with_warnings(found: Finding, warnings: &[String]) -> Finding {
+    let text = warnings.join("; ");
+    match found.severity {
+        _ if text.is_empty() => found,
+        Severity::Note | Severity::Skipped => warning(text),
+        severity => Finding::new(severity, format!("{} ({})", found.message(), Error::new(text))),
     }
 }
 

@@ -11,7 +11,7 @@ use config::{Config, ListenerStanza};
 use enrollment::PeerFolder;
 use health_checks::{Next, repeat};
 use jiff::Timestamp;
-use node::{Condition, Fault, Node};
+use node::{Fault, Finding, Node};
 use plugin_api::Properties;
 use tls::Identity;
 use tokio::task::spawn_blocking;
@@ -74,11 +74,12 @@ pub(crate) async fn watch(
 }
 
 /// Judges the free space of a storage. A clustered storage reports itself when it is full.
-fn of_space(folder: &Path, free_bytes: u64, is_clustered: bool) -> Option<Condition> {
+fn of_space(folder: &Path, free_bytes: u64, is_clustered: bool) -> Option<Finding> {
     let is_full = free_bytes < FULL_BYTES && !is_clustered;
     let fault = if is_full { Fault::STORAGE } else { Fault::DISK_SPACE };
     let (folder, free) = (folder.display(), free_bytes >> 20);
-    let message = format!("the disk of {folder} has only {free} MiB free; free or add space");
+    let message =
+        format!("the disk of {folder} has only {free} MiB free; {}", Fault::DISK_SPACE.remedy);
     (free_bytes < FREE_BYTES_MIN).then(|| fault.because(message))
 }
 
@@ -94,7 +95,7 @@ impl Served {
         Some(Self { subject, identity, host, ca_file, is_own })
     }
 
-    fn conditions(&self, now: SystemTime) -> Vec<Condition> {
+    fn conditions(&self, now: SystemTime) -> Vec<Finding> {
         if let Err(rejection) = self.identity.verify_as_server(None, None) {
             return vec![Fault::CERTIFICATE.about(&self.subject, rejection.message)];
         }
@@ -132,8 +133,6 @@ impl Served {
             period.end < now + VALIDITY_MIN.min(life / LAST_PART)
         });
         let end = Timestamp::try_from(soon.map(|period| period.end).min()?).ok()?;
-        Some(format!(
-            "the certificate or its chain is valid only until {end}; renew it, and send SIGHUP"
-        ))
+        Some(format!("the certificate or its chain is valid only until {end}"))
     }
 }

@@ -12,9 +12,6 @@ pub const FREE_BYTES_MIN: u64 = 1 << 30;
 /// Remaining validity below which a certificate should be renewed.
 pub const VALIDITY_MIN: Duration = Duration::from_secs(14 * 24 * 3600);
 
-/// Maximum length of the message of a check. It may quote another system.
-const MESSAGE_CHARS_MAX: usize = 2000;
-
 /// Returns the host of `api_addr` if this URL leads to the listener: by its port, or because there
 /// is no other listener.
 pub fn advertised_host(config: &Config, stanza: &ListenerStanza) -> Option<String> {
@@ -34,10 +31,4 @@ pub fn authorities(path: &Path) -> Result<Trust, String> {
 /// Returns the folder of a storage that keeps its data on this machine.
 pub fn local_folder(stanza: &Stanza, properties: Properties) -> Option<&Path> {
     stanza.settings.get(properties.directory_setting?).map(Path::new)
-}
-
-/// Returns a text of limited length without line ends and other control characters.
-pub fn one_line(text: &str) -> String {
-    let words = text.split(|c: char| c.is_control()).filter(|part| !part.is_empty());
-    words.collect::<Vec<_>>().join(" ").chars().take(MESSAGE_CHARS_MAX).collect()
 }

@@ -25,9 +25,6 @@ use crate::{
     setup, web_ui,
 };
 
-const REFUSED: &str = "the node has refused a part of its new configuration, so a restart may fail; \
-                       correct what its log names, and send SIGHUP";
-
 /// Parts of a running server that a reload changes.
 pub(crate) struct Reload<'s> {
     pub(crate) options: &'s ServerOptions,
@@ -88,7 +85,7 @@ impl Reload<'_> {
         };
 
         compared::update(self.node, &self.in_effect.lock());
-        let refused = (outcome == Outcome::Refused).then(|| Fault::RELOAD.because(REFUSED));
+        let refused = (outcome == Outcome::Refused).then(|| Fault::RELOAD.finding());
         self.node.report("reload", Vec::from_iter(refused));
         tracing::info!("configuration reload finished");
     }

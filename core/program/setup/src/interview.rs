@@ -9,7 +9,7 @@ mod providers;
 
 use std::path::Path;
 
-use offline::checks::{self, Status};
+use offline::checks::{self, Severity};
 use server::{ProviderInfo, peer::SharedSettings};
 
 pub(super) use self::{cluster::given_credential, providers::with_absolute_path};
@@ -219,17 +219,17 @@ impl Interview<'_> {
     }
 
     /// Shows the result of a check that has passed, or returns its problem.
-    fn report(&self, outcome: checks::Outcome) -> Result<(), String> {
-        match outcome.status {
-            Status::Failure => return Err(outcome.message),
-            Status::Warning => self.dialog.warn(&sentence(&outcome.message)),
+    fn report(&self, outcome: checks::Finding) -> Result<(), String> {
+        match outcome.severity {
+            Severity::Problem | Severity::Outage => return Err(outcome.message()),
+            Severity::Warning => self.dialog.warn(&sentence(&outcome.message())),
             // The message of a provider begins with its stanza, such as `seal "static"`.
-            Status::Ok
-                if outcome.message.split(' ').nth(1).is_some_and(|it| it.starts_with('"')) =>
+            Severity::Note
+                if outcome.message().split(' ').nth(1).is_some_and(|it| it.starts_with('"')) =>
             {
-                self.dialog.step(&format!("The {}.", outcome.message));
+                self.dialog.step(&format!("The {}.", outcome.message()));
             }
-            Status::Ok | Status::Skipped => self.dialog.step(&sentence(&outcome.message)),
+            Severity::Note | Severity::Skipped => self.dialog.step(&sentence(&outcome.message())),
         }
         Ok(())
     }

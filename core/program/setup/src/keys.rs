@@ -112,5 +112,5 @@ pub(super) fn check_file(layout: &Layout, text: &str) -> Result<PathBuf, String>
         return Err(format!("the node uses {} itself; give another path", path.display()));
     }
     let outcome = checks::disk(path.parent().unwrap_or(&path));
-    if outcome.is_failure() { Err(outcome.message) } else { Ok(path) }
+    if outcome.is_failure() { Err(outcome.message()) } else { Ok(path) }
 }

@@ -173,7 +173,7 @@ impl Active {
     pub fn readers(&self) -> Vec<Reader> {
         let nodes = self.namespaces.shared.control.nodes();
         let standbys = nodes.iter().filter(|node| !node.active).map(|node| Reader {
-            name: format!("the standby {:.200}", node.api_address.escape_debug().to_string()),
+            name: format!("the standby {:.200}", node.name.escape_debug().to_string()),
             format: link::supported_format(node.data_format, &node.version),
         });
         standbys.chain(self.links.readers()).collect()

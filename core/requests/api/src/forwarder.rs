@@ -200,17 +200,17 @@ impl Forwarder {
 
     /// Publishes the result of a search for the active node. Logs when requests can no longer be
     /// forwarded, and when they can be forwarded again.
-    fn publish(&self, target: Target) {
+    fn publish(&self, node: &Node, target: Target) {
         let before = self.target.send_replace(target.clone());
         let was_unreachable = matches!(before, Target::Unreachable { .. });
         match target {
             Target::Unreachable { active, error } if !was_unreachable => tracing::warn!(
-                active_node = active.api_addr,
+                active_node = node.name_of(&active),
                 error,
                 "cannot forward requests to the active node, so clients are redirected to it"
             ),
             Target::Node(link) if was_unreachable => tracing::info!(
-                active_node = link.active.api_addr,
+                active_node = node.name_of(&link.active),
                 "requests are forwarded to the active node again"
             ),
             _ => {}

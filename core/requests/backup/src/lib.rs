@@ -72,7 +72,7 @@ pub struct Archives {
     protection: Arc<Protection>,
     buckets: Option<Arc<dyn SnapshotBuckets>>,
     safety_folders: SafetyFolders,
-    api_addr: String,
+    node_name: String,
     /// Time in the name of the last safety snapshot. The mutex serializes these snapshots.
     last_safety_snapshot: Mutex<jiff::Timestamp>,
     /// Serializes restores, and the deletion of their parts. It comes before `Node::transition`.
@@ -82,12 +82,12 @@ pub struct Archives {
 }
 
 impl Archives {
-    /// Creates the archives of the node with the address `api_addr`.
+    /// Creates the archives of the node with this name.
     pub fn new(
         store: &barrier::Store,
         cache: Option<Arc<Cache>>,
         protection: &Arc<Protection>,
-        api_addr: &str,
+        node_name: &str,
         settings: BackupSettings,
     ) -> Self {
         Self {
@@ -97,7 +97,7 @@ impl Archives {
             protection: Arc::clone(protection),
             buckets: settings.buckets,
             safety_folders: settings.safety_folders,
-            api_addr: api_addr.to_owned(),
+            node_name: node_name.to_owned(),
             last_safety_snapshot: Mutex::default(),
             staging: Mutex::default(),
             replacing: Mutex::default(),

@@ -18,7 +18,7 @@ use logical::{Error, Result, duration, is_ahead};
 use metrics::gauge;
 use mount::TransactionView;
 use parking_lot::Mutex;
-use sys::{Condition, Fault};
+use sys::{Fault, Finding};
 use tokio::{
     sync::{Notify, watch},
     task::{AbortHandle, JoinSet},
@@ -40,7 +40,6 @@ const SETTLE: Duration = Duration::from_secs(5);
 const RETRY: Duration = Duration::from_secs(60);
 /// Maximum time for which a new active node waits for the update of its seals before a snapshot.
 const SEALS_WAIT_MAX: Duration = Duration::from_secs(30);
-const REMEDY: &str = "Check the destination, its free space and its credentials";
 
 /// What an activation knows about the schedules.
 #[derive(Default)]
@@ -89,16 +88,16 @@ impl Schedules {
     }
 
     /// Returns a condition for each schedule that fails or is overdue.
-    pub fn conditions(&self, now: Timestamp) -> Vec<Condition> {
+    pub fn conditions(&self, now: Timestamp) -> Vec<Finding> {
         let condition = |(name, state): (&String, &ScheduleState)| {
             let (subject, age) = (format!("Schedule {name}"), state.age(now));
             if state.errors > 0 {
-                let message = format!("the last attempt has failed; {}", state.last_error);
+                let message = format!("the last attempt has failed: {}", state.last_error);
                 return Some(Fault::BACKUP.about(subject, message));
             }
             let interval = state.schedule.interval;
             let limit = interval.saturating_add((interval / 2).max(RETRY.as_secs()));
-            let message = format!("the last snapshot is {} old. {REMEDY}", duration::text(age));
+            let message = format!("the last snapshot is {} old", duration::text(age));
             (age.as_secs() > limit).then(|| Fault::BACKUP_OVERDUE.about(subject, message))
         };
         self.states.lock().iter().filter_map(condition).collect()
@@ -245,7 +244,7 @@ async fn follow(
 fn with_remedy(error: &Error) -> String {
     match error.chain::<seal::Error>().next() {
         Some(_) => error.to_string(),
-        None => format!("{}. {REMEDY}", error.with_cause()),
+        None => format!("{}; {}", error.with_cause(), Fault::BACKUP.remedy),
     }
 }
 

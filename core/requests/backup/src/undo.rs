@@ -58,7 +58,7 @@ pub struct SafetySnapshot {
     file: SafetyFile,
     /// The copy in a bucket, if the file is in a temporary folder.
     url: Option<String>,
-    /// API address of the node that has the file.
+    /// Name of the node that has the file.
     node: String,
 }
 
@@ -218,7 +218,7 @@ impl Archives {
                 Err(error) => tracing::warn!(%error, "cannot copy the safety snapshot to a bucket"),
             }
         }
-        Ok(SafetySnapshot { file, url, node: self.api_addr.clone() })
+        Ok(SafetySnapshot { file, url, node: self.node_name.clone() })
     }
 
     async fn copy_to_bucket(

@@ -64,11 +64,12 @@ pub use supervision::{
         lock_cluster::LOCK_CLUSTER_MARKER,
     },
     proof::enrollment_key,
+    runner,
     verify::{DamagedEntry, VerifyReport, verify},
 };
 pub use sys::{
-    Condition, Fault, HaNode, LogControl, LogQuery, LogStream, MetricsFormat, PublicEndpoint,
-    PublicHandler, Severity, SysSettings, TOKEN_REQUIRED, decode_key,
+    Fault, Finding, HaNode, LogControl, LogQuery, LogStream, MetricsFormat, PublicEndpoint,
+    PublicHandler, Severity, SysSettings, TOKEN_REQUIRED, decode_key, one_line,
 };
 
 pub use crate::{

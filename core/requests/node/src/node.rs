@@ -163,7 +163,7 @@ impl Node {
             &facts.store,
             facts.cache.clone(),
             &facts.protection,
-            &facts.settings.identity.api_addr,
+            &facts.own_name(),
             backup,
         );
         let archives = Arc::new(archives);

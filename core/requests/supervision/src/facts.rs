@@ -4,7 +4,6 @@
 //! HA lock beyond asking for a step-down, and only `transition` can replace the `state`.
 
 pub(crate) mod checks;
-pub(crate) mod observed;
 pub mod probes;
 pub mod state;
 pub mod transition;
@@ -29,12 +28,14 @@ use seal::Protection;
 use storage::Cache;
 use sys::HaNode;
 
-use crate::facts::{
-    checks::Checks,
-    observed::Observed,
-    probes::ProbeProgress,
-    state::{LeadershipCommand, State, Unsealed},
-    transition::CurrentState,
+use crate::{
+    facts::{
+        checks::Checks,
+        probes::ProbeProgress,
+        state::{LeadershipCommand, State, Unsealed},
+        transition::CurrentState,
+    },
+    runner::Observed,
 };
 
 /// Age up to which a heartbeat shows that a standby is unsealed and reaches the active node.
@@ -186,6 +187,26 @@ impl Facts {
     /// Works like [`cluster`](Self::cluster), but fails if there is none.
     pub fn clustered(&self) -> Result<&dyn ClusteredStorage> {
         self.cluster().ok_or_else(|| Error::invalid("raft storage is not in use"))
+    }
+
+    /// Returns the name of a node in all messages and tables: its ID in a clustered storage, or else
+    /// the host and port of its cluster address. The API address is no name, because it is often that
+    /// of a load balancer. A node without a cluster address has its `hostname`.
+    pub fn name_of(&self, cluster_address: &str, hostname: &str) -> String {
+        let address = cluster_address.trim_start_matches("https://");
+        if address.is_empty() {
+            return hostname.to_owned();
+        }
+
+        let this = self.cluster().map(|cluster| cluster.this_node());
+        let members = self.members.load();
+        let mut known = this.iter().chain(members.iter().map(|member| &member.node));
+        known.find(|node| node.address == address).map_or(address, |node| &node.id).to_owned()
+    }
+
+    /// Returns the name of this node.
+    pub fn own_name(&self) -> String {
+        self.name_of(&self.settings.identity.cluster_addr, &self.settings.identity.hostname)
     }
 
     /// Reports whether this node was removed from its cluster.

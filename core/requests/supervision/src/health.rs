@@ -14,24 +14,17 @@ pub mod successor;
 use activation::metrics::number;
 use metrics::gauge;
 use plugin_api::ErrorKind;
-use sys::{Condition, Fault};
+use sys::{Fault, Finding};
 use tokio::time::Instant;
 
 use crate::{
     facts::{Facts, state::State},
     readiness::standbys,
+    runner,
 };
 
 /// Number of failed checks of the storage in a row that count as a condition.
 const STORAGE_FAILURES_MIN: u32 = 3;
-
-pub(crate) const SPLIT_BRAIN: &str = "the node knows a second cluster with a copy of the data, \
-     which its log names; choose one cluster, repeat the writes of the other there, then stop the \
-     other and delete its data";
-/// The cause that a node names when its certificate is not renewed.
-pub const NO_RENEWAL: &str = "the cluster does not renew the certificate of the node, for \
-     example after a restore; create a credential with \"strongroom operator peer create \
-     -node-id=ID\", and run \"strongroom operator setup -join=JOIN_TOKEN\" on the node";
 
 /// Returns the reasons why this node refuses nearly all clients, although it is unsealed.
 pub fn outages(facts: &Facts) -> Vec<Fault> {
@@ -74,9 +67,9 @@ pub fn public_faults(facts: &Facts) -> Vec<Fault> {
 
 /// Returns the conditions of this node that do not depend on other nodes. The node sends them
 /// to the active node.
-pub(crate) fn own_conditions(facts: &Facts) -> Vec<Condition> {
+pub(crate) fn own_conditions(facts: &Facts) -> Vec<Finding> {
     let mut all = Vec::from_iter(storage_condition(facts));
-    all.extend(facts.has_split_brain().then(|| Fault::SPLIT_BRAIN.because(SPLIT_BRAIN)));
+    all.extend(facts.has_split_brain().then(|| Fault::SPLIT_BRAIN.finding()));
     let failures = facts.protection.failures().into_iter();
     all.extend(
         failures.map(|it| Fault::SEAL.about(format!("Seal {}", it.seal), Fault::SEAL.public)),
@@ -86,21 +79,21 @@ pub(crate) fn own_conditions(facts: &Facts) -> Vec<Condition> {
     all.extend(successor::standby_audit_condition(facts));
     all.extend(successor::last_outage_condition(facts));
     all.extend(facts.observed.all());
-    all
+    runner::merge(all)
 }
 
 /// Returns the outages, and on the active node the conditions of the whole cluster.
-pub(crate) fn cluster_conditions(facts: &Facts) -> Vec<Condition> {
-    let outages = outages(facts).into_iter().map(|fault| fault.because(fault.public));
-    let mut all: Vec<Condition> = outages.collect();
+pub(crate) fn cluster_conditions(facts: &Facts) -> Vec<Finding> {
+    let mut all: Vec<Finding> = outages(facts).into_iter().map(Fault::finding).collect();
     all.extend(facts.state.load().active().into_iter().flat_map(|it| active::conditions(it)));
-    all
+    runner::merge(all)
 }
 
 /// Returns all conditions that this node knows without asking another one.
-pub fn conditions(facts: &Facts) -> Vec<Condition> {
+pub fn conditions(facts: &Facts) -> Vec<Finding> {
     let standbys = facts.state.load().active().map(|_| standbys::conditions(facts));
-    [cluster_conditions(facts), own_conditions(facts), standbys.unwrap_or_default()].concat()
+    let all = [cluster_conditions(facts), own_conditions(facts), standbys.unwrap_or_default()];
+    runner::merge(all.concat())
 }
 
 /// Sets a gauge for each kind of condition, also if there is none of this kind.
@@ -122,12 +115,12 @@ fn storage_error(facts: &Facts) -> Option<plugin_api::Error> {
 }
 
 /// Returns why the storage of this node cannot store writes.
-fn storage_condition(facts: &Facts) -> Option<Condition> {
+fn storage_condition(facts: &Facts) -> Option<Finding> {
     let checked = || {
         let error = storage_error(facts)?;
         let remedy = match error.kind {
-            ErrorKind::Full => "free or add space",
-            _ => "check the service of the storage, and the connection to it",
+            ErrorKind::Full => Fault::DISK_SPACE.remedy,
+            _ => Fault::STORAGE.remedy,
         };
         Some(format!("the storage fails: {error}; {remedy}"))
     };

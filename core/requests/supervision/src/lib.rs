@@ -5,6 +5,7 @@
 //! | module | content |
 //! |---|---|
 //! | `facts` | the configuration of the node, its state, and what its tasks have found out |
+//! | `runner` | time limits for checks, and the merging of their findings |
 //! | `probes` | trials of the plugins, audit devices and databases that the stored data needs |
 //! | `readiness` | whether another node could replace the active one |
 //! | `health`, `replication_metrics` | the conditions from which all reports of health derive |
@@ -20,4 +21,5 @@ pub mod probes;
 pub mod proof;
 pub mod readiness;
 pub mod replication_metrics;
+pub mod runner;
 pub mod verify;

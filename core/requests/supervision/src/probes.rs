@@ -9,6 +9,7 @@ mod view;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    pin::pin,
     sync::Arc,
     time::Duration,
 };
@@ -19,13 +20,17 @@ use barrier::Barrier;
 use futures_util::future::BoxFuture;
 use logical::{Error, ProbeKind, Result};
 use replication::link::DifferenceKind;
+use sys::one_line;
 use tokio::{
     sync::Semaphore,
     task::JoinSet,
     time::{Instant, timeout, timeout_at},
 };
 
-use crate::facts::{Facts, probes::Depth};
+use crate::{
+    facts::{Facts, probes::Depth},
+    runner,
+};
 
 /// Time for which a call waits for its probes. Slower ones continue.
 const WAIT_MAX: Duration = Duration::from_secs(10);
@@ -44,7 +49,6 @@ const PAUSE_PER_READ: Duration = Duration::from_millis(100);
 const PLUGIN_REUSE_TIME: Duration = Duration::from_secs(5 * 60);
 /// Maximum number of rejected MySQL logins on demand in one period. More could get the node banned.
 const LOGINS_MAX: u32 = 3;
-const TEXT_CHARS_MAX: usize = 400;
 
 /// The result of one probe.
 #[derive(Clone, Debug)]
@@ -157,9 +161,9 @@ impl Probes {
             if let Some(deadline) = deadline
                 && (is_fresh
                     || matches!(entry.outcome.verdict, Verdict::Running | Verdict::NotChecked(_)))
-                && let Ok(Some(ended)) = timeout_at(deadline, entry.task.join_next()).await
+                && let Ok(Some(Ok(verdict))) = timeout_at(deadline, entry.task.join_next()).await
             {
-                entry.finish(ended.ok());
+                entry.finish(verdict);
             }
             entry.poll();
             outcomes.push(entry.outcome.clone());
@@ -181,7 +185,7 @@ impl Probes {
             if is_fresh {
                 entry.demand(kind);
             }
-            (entry.outcome.subject, entry.outcome.revision) = (printable(&subject), revision);
+            (entry.outcome.subject, entry.outcome.revision) = (one_line(&subject), revision);
             let retries = entry.retry.is_some_and(|it| it.0 <= Instant::now());
             if entry.task.is_empty() && (retries || entry.started_with != inputs) {
                 let (permits, counted) = match kind {
@@ -220,17 +224,21 @@ pub(crate) fn accept_running_plugins(active: &Active, outcomes: &mut [Outcome]) 
 
 /// Runs a probe, which holds a permit for at most the time `counted`.
 async fn run_limited(
-    mut check: BoxFuture<'static, Verdict>,
+    check: BoxFuture<'static, Verdict>,
     permits: Arc<Semaphore>,
     counted: Duration,
 ) -> Verdict {
     let permit = permits.acquire().await;
-    if let Ok(verdict) = timeout(counted, &mut check).await {
+    let mut running = pin!(async {
+        let result = runner::run("the probe", PROBE_TIME_MAX, check).await;
+        result.unwrap_or_else(|finding| Verdict::Fails(finding.message()))
+    });
+    if let Ok(verdict) = timeout(counted, &mut running).await {
         return verdict;
     }
+
     drop(permit);
-    let late = |_| Verdict::Fails(format!("no answer within {PROBE_TIME_MAX:?}"));
-    timeout(PROBE_TIME_MAX.saturating_sub(counted), check).await.unwrap_or_else(late)
+    running.await
 }
 
 // === impl Entry ===
@@ -283,15 +291,13 @@ impl Entry {
     }
 
     fn poll(&mut self) {
-        if let Some(ended) = self.task.try_join_next() {
-            self.finish(ended.ok());
+        if let Some(Ok(verdict)) = self.task.try_join_next() {
+            self.finish(verdict);
         }
     }
 
-    /// Stores the result of the task, which is `None` after a panic.
-    fn finish(&mut self, verdict: Option<Verdict>) {
-        let crashed = || Verdict::Fails("the check has crashed; see the server log".to_owned());
-        self.outcome.verdict = verdict.unwrap_or_else(crashed);
+    fn finish(&mut self, verdict: Verdict) {
+        self.outcome.verdict = verdict;
         self.finished = Instant::now();
         let pause = self.retry.map_or(PAUSE_MIN, |it| (it.1 * 2).min(PAUSE_MAX));
         let has_failed = matches!(self.outcome.verdict, Verdict::Fails(_));
@@ -303,7 +309,7 @@ impl Entry {
 
 impl Verdict {
     fn of(result: Result<()>) -> Self {
-        result.map_or_else(|it: Error| Self::Fails(printable(&it.to_string())), |()| Self::Works)
+        result.map_or_else(|it: Error| Self::Fails(it.to_string()), |()| Self::Works)
     }
 
     fn held() -> Self {
@@ -311,10 +317,6 @@ impl Verdict {
             "a cluster on hold starts no plugin and contacts no other system".to_owned(),
         )
     }
-}
-
-fn printable(text: &str) -> String {
-    text.chars().take(TEXT_CHARS_MAX).map(|it| if it.is_control() { ' ' } else { it }).collect()
 }
 
 #[cfg(test)]
@@ -338,7 +340,7 @@ mod tests {
     /// Reports whether a demand repeats a probe that has just succeeded.
     fn repeats(entry: &mut Entry, kind: ProbeKind) -> bool {
         entry.started_with = Some((1, 1));
-        entry.finish(Some(Verdict::Works));
+        entry.finish(Verdict::Works);
         entry.demand(kind);
         entry.started_with.is_none()
     }
@@ -363,7 +365,7 @@ mod tests {
         let failure = Verdict::Fails("no answer".to_owned());
         for (before, after) in [(Verdict::Works, Verdict::Running), (failure.clone(), failure)] {
             let mut entry = Entry { started_with: Some((1, 1)), ..Entry::new(ProbeKind::Ldap) };
-            entry.finish(Some(before));
+            entry.finish(before);
             entry.demand(ProbeKind::Ldap);
             assert_eq!((entry.outcome.verdict, entry.started_with), (after, None));
         }

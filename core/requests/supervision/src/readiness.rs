@@ -75,12 +75,13 @@ pub fn cluster_profile(facts: &Facts, outages: &[Fault]) -> Profile {
         ));
     }
     for standby in facts.current_standbys() {
-        let (address, found) = (&standby.api_address, standbys::readiness_of(facts, &standby));
-        let failures = found.differences.iter();
-        profile
-            .failures
-            .extend(failures.map(|it| Failure::new(DifferenceKind::Standby, address, &it.message)));
-        let reason = found.reason.map(|why| format!("the standby {address}: {why}"));
+        let found = standbys::readiness_of(facts, &standby);
+        for difference in &found.differences {
+            let message = difference.finding.message();
+            profile.failures.push(Failure::new(DifferenceKind::Standby, &standby.name, &message));
+        }
+
+        let reason = found.reason.map(|why| format!("the standby {}: {why}", standby.name));
         profile.untried = profile.untried.or(reason);
     }
     profile.bounded()

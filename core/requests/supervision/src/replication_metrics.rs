@@ -6,7 +6,7 @@ use activation::{active::Active, metrics::number};
 use metrics::gauge;
 use parking_lot::Mutex;
 use replication::{Kind, Mode, Roles};
-use sys::{Condition, Fault, ReplicationDetails, ReplicationLag, ReplicationStatus};
+use sys::{Fault, Finding, ReplicationDetails, ReplicationLag, ReplicationStatus};
 
 /// The codes of the problems and warnings in the status, each with its kind of condition. Each
 /// always has a gauge.
@@ -37,9 +37,9 @@ impl ReplicationMetrics {
         *self.0.lock() = all;
     }
 
-    /// Returns a condition for each problem and warning of the status, and for each other link that
+    /// Returns a condition for each problem and warning of the status, and for each link that
     /// is down or slow.
-    pub(crate) fn conditions(&self) -> Vec<Condition> {
+    pub(crate) fn conditions(&self) -> Vec<Finding> {
         let all = self.0.lock();
         let of_kind = all.iter().filter_map(|(kind, it)| Some((*kind, it.details.as_ref()?)));
         of_kind.flat_map(|(kind, details)| kind_conditions(kind, details)).collect()
@@ -61,35 +61,30 @@ impl ReplicationMetrics {
     }
 }
 
-fn kind_conditions(kind: Kind, details: &ReplicationDetails) -> Vec<Condition> {
+fn kind_conditions(kind: Kind, details: &ReplicationDetails) -> Vec<Finding> {
     let kind = if kind == Kind::Dr { "DR" } else { "Performance" };
     let subject = |id: Option<&String>| match id {
         Some(id) => format!("{kind} secondary {id}"),
         None => format!("{kind} replication"),
     };
-    let mut all: Vec<Condition> = Vec::new();
-    for problem in details.problems.iter().chain(&details.warnings) {
-        let known = PROBLEM_CODES.iter().find(|(code, _)| *code == problem.code);
-        let fault = known.map_or(Fault::REPLICATION, |(_, fault)| *fault);
-        let message = problem.message.as_deref().unwrap_or_default();
-        let new = fault.about(subject(problem.secondary_id.as_ref()), message);
-        // A broken link is reported twice: for the transfer, and then for the connection.
-        all.retain(|old| {
-            !(new.is(Fault::REPLICATION_LINK) && old.code == new.code && old.subject == new.subject)
-        });
-        all.push(new);
-    }
+
     let own = details.following.iter().filter(|own| !own.demoted);
     let own = own.map(|own| (None, false, own.connection_state == "ready", &own.lag));
     let others = details.secondaries.iter().flatten().map(|it| {
         (Some(&it.node_id), it.pending, it.remote.connection_status == "connected", &it.lag)
     });
+    let mut all = Vec::new();
     for (id, is_pending, is_connected, lag) in own.chain(others) {
-        if details.problems.iter().all(|problem| problem.secondary_id.as_ref() != id)
-            && let Some(why) = link_problem(is_pending, is_connected, lag)
-        {
-            all.push(Fault::REPLICATION_LINK.about(subject(id), why));
-        }
+        let why = link_problem(is_pending, is_connected, lag);
+        all.extend(why.map(|why| Fault::REPLICATION_LINK.about(subject(id), why)));
+    }
+
+    // The problems come last, so that they replace the state of their link in the merged list.
+    for problem in details.problems.iter().chain(&details.warnings) {
+        let known = PROBLEM_CODES.iter().find(|(code, _)| *code == problem.code);
+        let fault = known.map_or(Fault::REPLICATION, |(_, fault)| *fault);
+        let message = problem.message.as_deref().unwrap_or_default();
+        all.push(fault.about(subject(problem.secondary_id.as_ref()), message));
     }
     all
 }
@@ -97,10 +92,8 @@ fn kind_conditions(kind: Kind, details: &ReplicationDetails) -> Vec<Condition> {
 fn link_problem(is_pending: bool, is_connected: bool, lag: &ReplicationLag) -> Option<String> {
     const UNUSED: &str = "the activation token is unused; run \"strongroom operator replication \
                           join\" on the secondary";
-    const DOWN: &str = "the link is down; check that both clusters are unsealed, and that the \
-                        secondary reaches the primary's cluster port";
     if is_pending || !is_connected {
-        return Some(if is_pending { UNUSED } else { DOWN }.to_owned());
+        return Some(if is_pending { UNUSED } else { "the link is down" }.to_owned());
     }
     (lag.copy.is_none() && lag.lag_seconds > LAG_SECONDS_MAX).then(|| {
         format!(

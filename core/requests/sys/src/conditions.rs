@@ -1,158 +1,163 @@
-//! The conditions that keep a node or a cluster from being healthy. All reports derive from them.
+//! The kinds of findings of a running cluster, each with its code, its severity and its remedy.
 
-use sdk::JsonSchema;
-use serde::{Deserialize, Serialize};
+use std::fmt::Display;
 
-/// Maximum length of the message of a condition. It may quote another system.
-const MESSAGE_CHARS_MAX: usize = 1000;
+use crate::{Finding, Severity, one_line};
 
-/// How a condition affects clients, from the least to the most.
-#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
-#[serde(rename_all = "lowercase", from = "String")]
-pub enum Severity {
-    /// An operator should act, but the cluster works as intended.
-    #[default]
-    Warning,
-    /// A part of the work fails, or the cluster would not survive what it should.
-    Problem,
-    /// The node refuses nearly all clients.
-    Outage,
-}
-
-/// A kind of condition.
+/// A kind of finding.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Fault {
     /// Name of the kind in responses and metrics.
     pub code: &'static str,
     /// How the kind affects clients.
     pub severity: Severity,
-    /// Cause and remedy for clients without a token. Each outage has this text.
+    /// The remedy of each finding that has no more exact one.
+    pub remedy: &'static str,
+    /// Cause and remedy for clients without a token, if the cause is fixed. Each outage has this text.
     pub public: &'static str,
 }
 
-/// An active health condition. Nodes of different versions exchange it.
-#[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
-#[serde(default)]
-pub struct Condition {
-    /// Condition code, such as "disk-space".
-    pub code: String,
-    /// "warning", "problem" or "outage".
-    #[schemars(with = "String")]
-    pub severity: Severity,
-    /// What the condition is about, such as "Schedule daily". May be empty.
-    pub subject: String,
-    /// The problem and how to fix it, separated by a semicolon.
-    pub message: String,
-}
-
-impl Severity {
-    /// Returns the name of the severity in responses and metrics.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Warning => "warning",
-            Self::Problem => "problem",
-            Self::Outage => "outage",
-        }
-    }
-}
-
-/// A severity that only a newer version knows counts as a problem.
-impl From<String> for Severity {
-    fn from(name: String) -> Self {
-        let known = [Self::Warning, Self::Outage].into_iter().find(|it| it.as_str() == name);
-        known.unwrap_or(Self::Problem)
-    }
-}
-
-/// Declares the kinds of conditions, and the list of all of them.
-/// `docs/reference/operate/health.md` explains each one.
+/// Declares kinds of findings, and a list of them.
 macro_rules! faults {
-    ($($name:ident = $severity:ident $code:literal $($public:literal)?;)*) => {
+    (
+        $(#[$about:meta])* $list:ident;
+        $($name:ident = $severity:ident $code:literal $(($cause:literal))? => $remedy:literal;)*
+    ) => {
         impl Fault {
             $(
-                #[doc = concat!("The condition `", $code, "`.")]
+                #[doc = concat!("The code `", $code, "`.")]
                 pub const $name: Self = Self {
                     code: $code,
                     severity: Severity::$severity,
-                    public: concat!($($public)?),
+                    remedy: $remedy,
+                    public: concat!($($cause, "; ", $remedy)?),
                 };
             )*
-            /// All kinds of conditions.
-            pub const ALL: &[Self] = &[$(Self::$name),*];
+            $(#[$about])*
+            pub const $list: &[Self] = &[$(Self::$name),*];
         }
     };
 }
 
 faults! {
-    NO_ACTIVE_NODE = Outage "no-active-node"
-        "this standby reaches no active node; run \"strongroom operator connectivity\"";
-    NO_MAJORITY = Outage "no-majority"
-        "this node reaches no majority of its cluster; run \"strongroom operator connectivity\"";
-    ACTIVE_NODE = Outage "active-node"
-        "the active node refuses requests; run \"strongroom status\" on it";
-    STORAGE_UNREACHABLE = Outage "storage-unreachable"
-        "the storage does not answer the active node; its log names the cause";
+    /// The conditions that a node watches. Each has a gauge, and a row in
+    /// `docs/reference/operate/health.md`.
+    ALL;
+
+    NO_ACTIVE_NODE = Outage "no-active-node" ("this standby reaches no active node")
+        => "run \"strongroom operator connectivity\"";
+    NO_MAJORITY = Outage "no-majority" ("this node reaches no majority of its cluster")
+        => "run \"strongroom operator connectivity\"";
+    ACTIVE_NODE = Outage "active-node" ("the active node refuses requests")
+        => "run \"strongroom status\" on it";
+    STORAGE_UNREACHABLE = Outage "storage-unreachable" ("the storage does not answer the active node")
+        => "repair the storage or the connection to it, as the log of that node says";
     STATE_NOT_LOADED = Outage "state-not-loaded"
-        "the active node restores a snapshot or cannot load its state; if this lasts, read its log";
-    AUDIT = Outage "audit"
-        "the active node cannot write the audit log; repair the device that its log names, and \
-         send SIGHUP";
-    DAMAGED_RATE_LIMIT = Outage "damaged-rate-limit"
-        "a rate-limit quota is damaged; run \"strongroom operator verify\", and write the quota again";
+        ("the active node restores a snapshot or cannot load its state")
+        => "if this lasts, read its log";
+    AUDIT = Outage "audit" ("the active node cannot write the audit log")
+        => "repair the device that its log names, and send SIGHUP";
+    DAMAGED_RATE_LIMIT = Outage "damaged-rate-limit" ("a rate-limit quota is damaged")
+        => "run \"strongroom operator verify\", and write the quota again";
     SECONDARY_INCOMPLETE = Outage "secondary-incomplete"
-        "this performance secondary is copying the data of its primary; \"strongroom operator \
-         replication status\" shows the progress";
-    RELAY = Outage "relay"
-        "this cluster has moved, and cannot reach its new nodes; send the requests to them, or run \
-         \"strongroom operator replication status\" here";
-    NEW_CLUSTER = Outage "new-cluster"
-        "this cluster has moved, and its new nodes refuse requests; run \"strongroom status\" on them";
-    STORAGE = Problem "storage";
-    SPLIT_BRAIN = Problem "split-brain";
+        ("this performance secondary is copying the data of its primary")
+        => "\"strongroom operator replication status\" shows the progress";
+    RELAY = Outage "relay" ("this cluster has moved, and cannot reach its new nodes")
+        => "send the requests to them, or run \"strongroom operator replication status\" here";
+    NEW_CLUSTER = Outage "new-cluster" ("this cluster has moved, and its new nodes refuse requests")
+        => "run \"strongroom status\" on them";
+
+    STORAGE = Problem "storage" => "check the service of the storage, and the connection to it";
+    SPLIT_BRAIN = Problem "split-brain"
+        ("the node knows a second cluster with a copy of the data, which its log names")
+        => "choose one cluster, repeat the writes of the other there, then stop the other and \
+            delete its data";
     SECOND_CLUSTER = Problem "second-cluster"
-        "retry_join leads to a node of another cluster, so clients may see different data; if a \
-         node has initialized itself by mistake, stop it, delete its data, and let it join; \
-         otherwise correct retry_join";
+        ("retry_join leads to a node of another cluster, so clients may see different data")
+        => "if a node has initialized itself by mistake, stop it, delete its data, and let it join; \
+            otherwise correct retry_join";
     STORAGE_ROLLBACK = Problem "storage-rollback"
-        "the storage has returned to an earlier state, so writes are lost and revoked tokens may be \
-         valid again; repeat the lost changes, then run \"strongroom write -force \
-         sys/storage/rollback/acknowledge\"";
+        ("the storage has returned to an earlier state, so writes are lost and revoked tokens may \
+          be valid again")
+        => "repeat the lost changes, then run \"strongroom write -force \
+            sys/storage/rollback/acknowledge\"";
     SEAL = Problem "seal"
-        "the seal does not work, so it cannot unseal this node again, and the log names the cause; \
-         do not restart any node; repair the access to the key, or, if the key is lost or replaced, \
-         run \"strongroom operator seals rewrap\"";
-    RESTART = Problem "restart";
-    CERTIFICATE = Problem "certificate";
-    RENEWAL_REFUSED = Problem "renewal-refused";
-    AUDIT_DEVICE = Problem "audit-device";
-    DAMAGE = Problem "damage";
-    MEMBER = Problem "member";
-    BACKUP = Problem "backup";
-    REPLICATION = Problem "replication";
-    STANDBY_NOT_READY = Problem "standby-not-ready";
-    SECONDARY_NOT_READY = Problem "secondary-not-ready";
-    DISK_SPACE = Warning "disk-space";
-    CERTIFICATE_EXPIRY = Warning "certificate-expiry";
-    CERTIFICATE_MISMATCH = Warning "certificate-mismatch";
-    ISSUER_EXPIRY = Warning "issuer-expiry";
-    RENEWAL_LATE = Warning "renewal-late";
-    RELOAD = Warning "reload";
-    RESTART_UNTESTED = Warning "restart-untested";
-    SEAL_MIGRATION = Warning "seal-migration";
-    SEAL_KEY = Warning "seal-key";
-    PLUGIN = Warning "plugin";
-    STANDBY_READS = Warning "standby-reads";
-    BACKUP_OVERDUE = Warning "backup-overdue";
-    IRREVOCABLE_LEASES = Warning "irrevocable-leases";
-    HOLD = Warning "hold";
-    REPLICATION_LINK = Warning "replication-link";
-    STANDBY_DIFFERS = Warning "standby-differs";
-    SECONDARY_DIFFERS = Warning "secondary-differs";
-    SECONDARY_DUTIES = Warning "secondary-duties";
+        ("the seal does not work, so it cannot unseal this node again, and the log names the cause")
+        => "do not restart any node; repair the access to the key, or, if the key is lost or \
+            replaced, run \"strongroom operator seals rewrap\"";
+    RESTART = Problem "restart" => "correct this before you restart it";
+    CERTIFICATE = Problem "certificate" => "replace the certificate, and send SIGHUP";
+    RENEWAL_REFUSED = Problem "renewal-refused"
+        ("the cluster does not renew the certificate of the node, for example after a restore")
+        => "create a credential with \"strongroom operator peer create -node-id=ID\", and run \
+            \"strongroom operator setup -join=JOIN_TOKEN\" on the node";
+    AUDIT_DEVICE = Problem "audit-device" => "repair it, and send SIGHUP";
+    DAMAGE = Problem "damage" => "run \"strongroom operator verify\"";
+    MEMBER = Problem "member" ("the member does not respond, store writes or serve")
+        => "run \"strongroom operator connectivity\"";
+    BACKUP = Problem "backup" => "check the destination, its free space and its credentials";
+    REPLICATION = Problem "replication" => "run \"strongroom operator replication status\"";
+    STANDBY_NOT_READY = Problem "standby-not-ready" => "repair this on the standby, or stop it";
+    SECONDARY_NOT_READY = Problem "secondary-not-ready" => "repair this before a switchover";
+
+    DISK_SPACE = Warning "disk-space" => "free or add space";
+    CERTIFICATE_EXPIRY = Warning "certificate-expiry" => "renew it, and send SIGHUP";
+    CERTIFICATE_MISMATCH = Warning "certificate-mismatch"
+        => "replace the certificate, and send SIGHUP";
+    ISSUER_EXPIRY = Warning "issuer-expiry" => "rotate the issuer";
+    RENEWAL_LATE = Warning "renewal-late" ("the node cannot ask its cluster for a new certificate")
+        => "correct what its log names";
+    RELOAD = Warning "reload"
+        ("the node has refused a part of its new configuration, so a restart may fail")
+        => "correct what its log names, and send SIGHUP";
+    RESTART_UNTESTED = Warning "restart-untested" => "check its service before you restart the node";
+    SEAL_MIGRATION = Warning "seal-migration"
+        ("after a restart, this node stays sealed until the key holders run \"strongroom operator \
+          unseal -migrate\"")
+        => "if you plan no seal migration, undo the change of the seal stanzas";
+    SEAL_KEY = Warning "seal-key" => "give all nodes the current key";
+    PLUGIN = Warning "plugin" => "repair the plugin, and run \"strongroom plugin reload\"";
+    STANDBY_READS = Warning "standby-reads" => "correct what the log of the standby names";
+    BACKUP_OVERDUE = Warning "backup-overdue"
+        => "check the destination, its free space and its credentials";
+    IRREVOCABLE_LEASES = Warning "irrevocable-leases"
+        => "repair the system that has issued them, and revoke them again";
+    HOLD = Warning "hold" => "wait, or run \"strongroom operator hold release\"";
+    REPLICATION_LINK = Warning "replication-link"
+        => "check that both clusters are unsealed, and that the secondary reaches the primary's \
+            cluster port";
+    STANDBY_DIFFERS = Warning "standby-differs" => "correct this before a failover";
+    SECONDARY_DIFFERS = Warning "secondary-differs" => "correct this before a switchover";
+    SECONDARY_DUTIES = Warning "secondary-duties" => "configure the secondary like its primary";
+}
+
+faults! {
+    /// The problems that only the test of the connections finds. Each has a row in
+    /// `docs/reference/clusters/readiness.md`.
+    OF_CONNECTIVITY;
+
+    CONNECTION = Problem "connection"
+        => "check that it runs, and that no firewall blocks its cluster port";
+    NO_HEARTBEAT = Problem "no-heartbeat" ("the node sends no heartbeats to the active node")
+        => "send this command to it with -address to learn why";
+    LAG = Problem "lag" ("the node has not stored the latest writes")
+        => "check its log, and the space and speed of its disk";
+    CLOCK = Problem "clock"
+        => "synchronize the clocks of all nodes, because tokens, leases and certificates expire by \
+            them";
+    SEALED = Problem "sealed" ("the node cannot become active until it is unsealed")
+        => "run \"strongroom operator unseal\" on it, or restart it if it has auto-unseal";
+    NOT_JOINED = Problem "not-joined" => "read in its log why it cannot join";
+    NO_VOTE = Problem "no-vote" ("the node has no vote yet")
+        => "autopilot promotes it when it has all data and has been healthy for \
+            server_stabilization_time";
+    SETTINGS = Problem "settings" => "give all nodes the same settings";
+    NO_HA_LOCK = Problem "no-ha-lock" ("this server is alone, because its storage has no HA lock")
+        => "set ha_enabled in the storage stanza, or add an ha_storage stanza";
 }
 
 impl Fault {
-    /// Returns the kind with this code, unless only a newer version knows it.
+    /// Returns the condition with this code, unless only a newer version knows it.
     pub fn of(code: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|fault| fault.code == code)
     }
@@ -162,47 +167,31 @@ impl Fault {
         Some(self.public).filter(|text| !text.is_empty())
     }
 
-    /// Returns a condition of this kind.
-    pub fn because(self, message: impl AsRef<str>) -> Condition {
-        self.about("", message)
+    /// Returns the finding of a kind whose cause is fixed.
+    pub fn finding(self) -> Finding {
+        self.because(self.public)
     }
 
-    /// Returns a condition of this kind with a subject.
-    pub fn about(self, subject: impl Into<String>, message: impl AsRef<str>) -> Condition {
-        let message = message.as_ref().chars().take(MESSAGE_CHARS_MAX).collect();
-        let (code, severity, subject) = (self.code.to_owned(), self.severity, subject.into());
-        Condition { code, severity, subject, message }
-    }
-}
-
-impl Condition {
-    /// Reports whether the condition is of this kind.
-    pub fn is(&self, fault: Fault) -> bool {
-        self.code == fault.code
+    /// Returns a finding of this kind. A more exact remedy may follow the cause, after a semicolon.
+    pub fn because(self, cause: impl Display) -> Finding {
+        self.about("", cause)
     }
 
-    /// Reports whether the node cannot do the work of the active node.
-    pub fn disables_node(&self) -> bool {
-        self.severity == Severity::Outage || self.is(Fault::STORAGE)
-    }
-
-    /// Returns the subject and the message as one text.
-    pub fn sentence(&self) -> String {
-        match self.subject.as_str() {
-            "" => self.message.clone(),
-            subject => format!("{subject}: {}", self.message),
-        }
+    /// Works like [`because`](Self::because), and adds a subject.
+    pub fn about(self, subject: impl AsRef<str>, cause: impl Display) -> Finding {
+        let finding = Finding::new(self.severity, cause).or_remedy(self.remedy);
+        Finding { code: self.code.to_owned(), subject: one_line(subject.as_ref()), ..finding }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Condition, Fault, Severity};
+    use super::{Fault, Severity};
 
     #[test]
     fn the_manual_has_each_condition_with_its_severity() {
         let manual = include_str!("../../../../docs/reference/operate/health.md");
-        for Fault { code, severity, public } in Fault::ALL {
+        for Fault { code, severity, public, .. } in Fault::ALL {
             let section = manual.split("\n### ").find(|it| it.contains(&format!("| `{code}` |")));
             let title = section.unwrap_or_default().to_lowercase();
             assert!(title.starts_with(severity.as_str()), "{code}");
@@ -211,9 +200,10 @@ mod tests {
     }
 
     #[test]
-    fn a_condition_of_a_newer_version_is_kept() {
-        let text = r#"{"code": "new", "severity": "fatal", "message": "m", "more": 1}"#;
-        let condition: Condition = serde_json::from_str(text).unwrap();
-        assert_eq!((condition.severity, condition.sentence().as_str()), (Severity::Problem, "m"));
+    fn the_manual_has_each_problem_of_the_connections() {
+        let manual = include_str!("../../../../docs/reference/clusters/readiness.md");
+        for Fault { code, .. } in Fault::OF_CONNECTIVITY {
+            assert!(manual.contains(&format!("| `{code}` |")), "{code}");
+        }
     }
 }

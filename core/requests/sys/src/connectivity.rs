@@ -3,7 +3,7 @@
 use sdk::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{Condition, NodeStatus, Readiness};
+use crate::{Finding, NodeStatus, Readiness};
 
 /// Result of testing all nodes of a cluster.
 #[derive(Clone, Debug, Default, JsonSchema, Serialize)]
@@ -18,12 +18,14 @@ pub struct Connectivity {
     pub failure_tolerance: usize,
     /// Descriptions of the failures that the cluster can tolerate. Empty without an active node.
     pub survives: String,
+    /// All problems, warnings and notes of the cluster and its nodes. Each cause is listed once.
+    pub findings: Vec<Finding>,
     /// Cluster-wide problems, each with a suggested fix.
     pub problems: Vec<String>,
     /// Findings that are not problems.
     pub notes: Vec<String>,
     /// Cluster-wide conditions. Those that are not warnings are also in "problems".
-    pub conditions: Vec<Condition>,
+    pub conditions: Vec<Finding>,
 }
 
 /// Result of testing one node of a cluster.
@@ -56,7 +58,10 @@ pub struct NodeConnection {
     /// The node's problems, each with a suggested fix.
     pub problems: Vec<String>,
     /// The conditions that the node reports. Those that are not warnings are also in "problems".
-    pub conditions: Vec<Condition>,
+    pub conditions: Vec<Finding>,
+    /// What the test has found, before it is merged.
+    #[serde(skip)]
+    pub findings: Vec<Finding>,
     /// Whether one of the problems needs an operator.
     #[serde(skip)]
     pub needs_operator: bool,

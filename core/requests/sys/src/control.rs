@@ -96,6 +96,9 @@ pub struct SealAccess {
 /// standby, which other releases read and write.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub struct HaNode {
+    /// Name of the node in messages and tables. The node that lists it derives the name.
+    #[serde(skip)]
+    pub name: String,
     /// Host name of the cluster node.
     pub hostname: String,
     /// API address at which clients reach the node.
@@ -121,7 +124,7 @@ pub struct HaNode {
     pub settings: Option<BTreeMap<String, String>>,
     /// The conditions of the node itself. Older versions send none.
     #[serde(default)]
-    pub conditions: Vec<crate::Condition>,
+    pub conditions: Vec<crate::Finding>,
 }
 
 /// Output format of the metrics.

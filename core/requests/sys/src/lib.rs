@@ -19,6 +19,7 @@ mod endpoints;
 mod errors;
 pub mod events;
 mod explain;
+mod finding;
 mod help;
 mod hold;
 mod host_info;
@@ -72,12 +73,13 @@ mod wrapping;
 
 pub use crate::{
     attempts::TOKEN_REQUIRED,
-    conditions::{Condition, Fault, Severity},
+    conditions::Fault,
     connectivity::{Connectivity, NodeConnection, NodeRole},
     control::{Control, HaNode, MetricsFormat, Part, SealAccess},
     cors::Cors,
     endpoints::Endpoints,
     errors::seal_error,
+    finding::{Finding, Severity, one_line},
     help::help,
     hold::undo_window_reason,
     key_text::decode_key,

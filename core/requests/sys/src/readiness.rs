@@ -4,6 +4,8 @@ use replication::link::DifferenceKind;
 use sdk::JsonSchema;
 use serde::Serialize;
 
+use crate::Finding;
+
 /// Whether a node would serve what the active node serves, with the same protections.
 #[derive(Clone, Debug, JsonSchema, Serialize)]
 pub struct Readiness {
@@ -37,10 +39,9 @@ pub struct Difference {
     /// Type of difference, such as "setting" or "plugin".
     #[schemars(with = "String")]
     pub kind: DifferenceKind,
-    /// What differs, such as the name of the setting. May be empty.
-    pub subject: String,
-    /// The difference and how to fix it.
-    pub message: String,
+    /// The difference. Its subject is what differs, such as the name of the setting.
+    #[serde(flatten)]
+    pub finding: Finding,
 }
 
 impl Readiness {

@@ -19,6 +19,8 @@ pub struct NodeStatus {
     pub hostname: String,
     /// Time of the node's last heartbeat, or null for the active node.
     last_echo: Option<Time>,
+    /// Name of the node in messages: its Raft ID, or else its cluster address, or else its hostname.
+    pub name: String,
     /// Server version that the node runs.
     pub version: String,
 }
@@ -45,6 +47,7 @@ impl From<HaNode> for NodeStatus {
             cluster_address: node.cluster_address,
             hostname: node.hostname,
             last_echo: node.last_echo.map(Time),
+            name: node.name,
             version: node.version,
         }
     }

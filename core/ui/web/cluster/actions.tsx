@@ -86,7 +86,7 @@ function NoSuccessor({ cluster: { report, leader } }: { cluster: Cluster }): VNo
 function Differences({ cluster: { report } }: { cluster: Cluster }): VNode {
   const nodes = report.data?.nodes ?? [];
   const lines = nodes.flatMap((node) =>
-    (node.readiness?.differences ?? []).map(({ message }) => `${nameOf(node, nodes)}: ${message}`),
+    (node.readiness?.differences ?? []).map(({ message }) => `${nameOf(node)}: ${message}`),
   );
   return (
     <>

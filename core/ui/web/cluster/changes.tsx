@@ -29,7 +29,7 @@ function useChanges(report?: Report): Change[] {
   useEffect(() => {
     // Without an active node, a node of a shared storage knows only itself, and not its name.
     if (!report || (report.isLocal && !report.nodes[0]?.node_id)) return;
-    const roles = new Map(report.nodes.map((node) => [nameOf(node, report.nodes), roleOf(node)]));
+    const roles = new Map(report.nodes.map((node) => [nameOf(node), roleOf(node)]));
     const before = known.current ?? roles;
     known.current = roles;
     const names = [...new Set([...before.keys(), ...roles.keys()])];

@@ -7,7 +7,7 @@ import { Badge } from "../parts/notice";
 import { Command } from "../parts/page";
 import { type Column, Table } from "../parts/table";
 import { Name, Time } from "../parts/text";
-import { problemOf } from "./findings";
+import { hasProblem } from "./findings";
 import { linksOf, type ReplicationLink, rolesOf } from "./links";
 import { capitalized, type SealHealth } from "./model";
 import { ReadinessBadge } from "./readiness";
@@ -79,7 +79,7 @@ export function SnapshotsCard({ cluster: { snapshots } }: { cluster: Cluster }):
           <ul class="cluster-items" aria-label="Snapshots">
             {Object.entries(schedules).map(([name, schedule]) => (
               <Item key={name} name={name} detail={`Automatic, every ${duration(schedule.interval)}`}>
-                {!snapshots.isOld && problemOf(schedule) && (
+                {!snapshots.isOld && hasProblem(schedule) && (
                   <Badge tone="warning">{schedule.consecutive_errors > 0 ? "Failing" : "Overdue"}</Badge>
                 )}
                 {schedule.last_snapshot_start ? <Time at={schedule.last_snapshot_start} /> : "None yet"}

@@ -1,27 +1,11 @@
 // Turns the readings into problems with their remedies, and into one verdict.
 
-import { count, roughDuration } from "../lib/format";
+import { count } from "../lib/format";
 import { hasStatus, messageOf } from "../lib/http";
 import type { Tone } from "../parts/notice";
 import { rolesOf } from "./links";
-import {
-  type ClusterNode,
-  type Condition,
-  capitalized,
-  isSilent,
-  nameOf,
-  type ReplicationRole,
-  type Schedule,
-} from "./model";
+import { capitalized, type Finding, nameOf, type ReplicationRole, type Report, type Schedule } from "./model";
 import type { Cluster } from "./readings";
-
-export interface Finding {
-  /** `info` is a note, which does not change the verdict. */
-  tone: Tone;
-  subject?: string;
-  /** What is wrong, a semicolon, and the remedy. The server writes its sentences in this form. */
-  text: string;
-}
 
 export interface Verdict {
   tone: Tone;
@@ -32,35 +16,31 @@ export interface Verdict {
 /** The threshold of the alert `StrongroomSnapshotOverdue`. */
 const OVERDUE_INTERVALS = 1.5;
 
-/** Returns the conditions, and those problems that do not repeat one of them. */
-function merged(conditions: Condition[], problems: string[], tone: Tone, node?: string): Finding[] {
-  const isRepeated = (text: string): boolean => conditions.some(({ message }) => text.endsWith(message));
+export function toneOf({ severity }: Finding): Tone {
+  if (severity === "note") return "info";
+  return severity === "warning" ? "warning" : "bad";
+}
+
+/** Returns the findings in the report of a release that has no list of them. */
+function ofOlderReport(report: Report): Finding[] {
+  const ofPart = ({ problems, conditions = [] }: Pick<Report, "problems" | "conditions">): Finding[] => [
+    ...problems.map((message) => ({ severity: "problem", message })),
+    ...conditions.filter(({ severity }) => severity === "warning"),
+  ];
   return [
-    ...problems.filter((text) => !isRepeated(text)).map((text): Finding => ({ tone, subject: node, text })),
-    ...conditions.map(
-      ({ severity, subject, message }): Finding => ({
-        tone: severity === "warning" ? "warning" : "bad",
-        subject: [node, subject].filter(Boolean).join(", ") || undefined,
-        text: message,
-      }),
-    ),
+    ...report.nodes.flatMap((node) => ofPart(node).map((finding) => ({ ...finding, nodes: [nameOf(node)] }))),
+    ...ofPart(report),
+    ...report.notes.map((message) => ({ severity: "note", message })),
   ];
 }
 
 function ofReport({ report, leader }: Cluster): Finding[] {
   if (!report.data || !leader.data) return [];
-  const { nodes, conditions = [], problems, notes } = report.data;
-  // The report calls it a problem of the node that it has no HA lock. For a single server that is intended.
-  const hasHa = leader.data.ha_enabled;
-  const ofNode = (node: ClusterNode): Finding[] => {
-    const name = hasHa ? nameOf(node, nodes) : undefined;
-    return merged(node.conditions ?? [], hasHa ? node.problems : [], isSilent(node) ? "bad" : "warning", name);
-  };
-  return [
-    ...merged(conditions, problems, "bad"),
-    ...nodes.flatMap(ofNode),
-    ...notes.map((text): Finding => ({ tone: "info", text })),
-  ];
+  const all = report.data.findings ?? ofOlderReport(report.data);
+  if (leader.data.ha_enabled) return all;
+
+  // A single server needs no HA lock and no name.
+  return all.filter(({ code }) => code !== "no-ha-lock").map((finding) => ({ ...finding, nodes: [] }));
 }
 
 /** Returns what the endpoints without a token say, unless the report of the active node has it. */
@@ -68,48 +48,39 @@ function ofStatus({ report, seal, sealHealth, replication }: Cluster): Finding[]
   if (report.data?.conditions && !report.data.isLocal && !report.isOld) return [];
   // An unsealed node has a warning for its seals.
   const failing = (sealHealth.data?.backends ?? []).filter(({ healthy }) => !healthy && seal?.sealed);
-  const text = "the seal does not work; check the node's log for the cause";
+  const message = "the seal does not work; check the node's log for the cause";
   return [
-    ...(seal?.warnings ?? []).map((text): Finding => ({ tone: "bad", text })),
-    ...failing.map(({ name }): Finding => ({ tone: "bad", subject: `Seal ${name}`, text })),
+    ...(seal?.warnings ?? []).map((message): Finding => ({ severity: "problem", message })),
+    ...failing.map(({ name }): Finding => ({ severity: "problem", subject: `Seal ${name}`, message })),
     ...(replication.data ? rolesOf(replication.data) : []).flatMap(([kind, status]) => ofReplication(kind, status)),
   ];
 }
 
 function ofSeals({ sealHealth, seal }: Cluster): Finding[] {
-  const text =
+  const message =
     "the seal has no copy of the root key yet; configure this seal on all nodes, and check the active node's log";
   const found = (sealHealth.data?.backends ?? [])
     .filter(({ healthy, configured }) => healthy && !configured)
-    .map(({ name }): Finding => ({ tone: "warning", subject: `Seal ${name}`, text }));
+    .map(({ name }): Finding => ({ severity: "warning", subject: `Seal ${name}`, message }));
   const migration = 'a seal migration is not complete; run "strongroom operator unseal -migrate" on each node';
-  return seal?.migration ? [...found, { tone: "warning", text: migration }] : found;
+  return seal?.migration ? [...found, { severity: "warning", message: migration }] : found;
 }
 
 function ofPlugins({ plugins, seal }: Cluster): Finding[] {
   const failed = (plugins.data?.plugins ?? []).filter(({ reload_error }) => reload_error);
   const found = failed.map(({ name, reload_error }): Finding => {
-    const text = `the reload failed, so the old version still runs; ${reload_error}. Correct this, and send SIGHUP`;
-    return { tone: "warning", subject: `Plugin ${name}`, text };
+    const message = `the reload failed, so the old version still runs; ${reload_error}. Correct this, and send SIGHUP`;
+    return { severity: "warning", subject: `Plugin ${name}`, message };
   });
   const inMemory =
     "the data is only in memory and is lost when the server stops; use the Raft storage backend in production";
-  return seal?.storage_placement === "memory" ? [...found, { tone: "info", text: inMemory }] : found;
+  return seal?.storage_placement === "memory" ? [...found, { severity: "note", message: inMemory }] : found;
 }
 
-/** Returns what is wrong with a schedule, and the remedy. */
-export function problemOf({
-  consecutive_errors,
-  last_snapshot_error,
-  last_snapshot_start,
-  interval,
-}: Schedule): string {
-  const remedy = "Check the destination, its free space and its credentials";
-  if (consecutive_errors > 0) {
-    return `${count(consecutive_errors, "attempt has", "attempts have")} failed; ${last_snapshot_error}`;
-  }
+/** Reports whether the last snapshot of a schedule has failed, or the next one is late. */
+export function hasProblem({ consecutive_errors, last_snapshot_start, interval }: Schedule): boolean {
   const age = (Date.now() - Date.parse(last_snapshot_start ?? "")) / 1000;
-  return age > interval * OVERDUE_INTERVALS ? `the last snapshot is ${roughDuration(age)} old; ${remedy}` : "";
+  return consecutive_errors > 0 || age > interval * OVERDUE_INTERVALS;
 }
 
 function ofReplication(kind: string, status: ReplicationRole): Finding[] {
@@ -118,9 +89,9 @@ function ofReplication(kind: string, status: ReplicationRole): Finding[] {
   const warnings = new Map((status.warnings ?? []).map((it) => [`${it.secondary_id} ${it.message}`, it]));
   return [...problems.values(), ...warnings.values()].map(
     ({ code, secondary_id, message }): Finding => ({
-      tone: code !== "link" && problems.has(`${code} ${secondary_id}`) ? "bad" : "warning",
+      severity: code !== "link" && problems.has(`${code} ${secondary_id}`) ? "problem" : "warning",
       subject: capitalized(secondary_id ? `${kind} secondary ${secondary_id}` : `${kind} replication`),
-      text: message ?? "there is a problem; log in with a root namespace token for details",
+      message: message ?? "there is a problem; log in with a root namespace token for details",
     }),
   );
 }
@@ -128,7 +99,7 @@ function ofReplication(kind: string, status: ReplicationRole): Finding[] {
 /** Returns the problems, the worst first, and then the notes. */
 export function findingsOf(cluster: Cluster): Finding[] {
   const all = [ofReport, ofStatus, ofSeals, ofPlugins].flatMap((find) => find(cluster));
-  return ["bad", "warning", "info"].flatMap((tone) => all.filter((finding) => finding.tone === tone));
+  return ["bad", "warning", "info"].flatMap((tone) => all.filter((finding) => toneOf(finding) === tone));
 }
 
 /** Returns the verdict while there is no current report of an active node. */
@@ -163,14 +134,14 @@ export function verdictOf(cluster: Cluster, findings: Finding[]): Verdict {
   const { leader, report, sealHealth, plugins } = cluster;
   const outage = withoutReport(cluster);
   if (outage) return outage;
-  const problems = findings.filter(({ tone }) => tone !== "info");
+  const problems = findings.filter(({ severity }) => severity !== "note");
   const isSingle = leader.data?.ha_enabled === false;
   const role = leader.data?.is_self ? "This node is active." : "This node is a standby, and another node is active.";
   const single = "This is a single server without an HA lock, so no other node can take over.";
   const text = isSingle
     ? single
     : (!report.isOld && report.data?.survives) || (leader.data && !leader.isOld ? role : "");
-  if (problems[0]) return { tone: problems[0].tone, title: count(problems.length, "problem"), text };
+  if (problems[0]) return { tone: toneOf(problems[0]), title: count(problems.length, "problem"), text };
   if (report.isDenied) return { tone: "info", title: "Unsealed", text };
   if (!report.data || !leader.data || report.isOld || leader.isOld)
     return { tone: "info", title: "Checking the nodes…", text };

@@ -13,11 +13,14 @@ export interface Leader {
   leader_cluster_address?: string;
 }
 
-/** Something that is wrong at present, as the server lists it. */
-export interface Condition {
-  code: string;
+/** What a check of the server has found. */
+export interface Finding {
+  code?: string;
+  /** "note", "warning", "problem" or "outage". A note does not change the verdict. */
   severity: string;
-  subject: string;
+  nodes?: string[];
+  subject?: string;
+  /** The cause, a semicolon, and the remedy. Older releases send no separate fields for them. */
   message: string;
 }
 
@@ -29,6 +32,8 @@ export interface Readiness {
 }
 
 export interface ClusterNode {
+  /** Missing in the report of an older version. */
+  name?: string;
   node_id: string | null;
   hostname: string;
   api_address: string;
@@ -43,7 +48,7 @@ export interface ClusterNode {
   /** Sentences for the connections of the node, and for its conditions that are not warnings. */
   problems: string[];
   /** Missing in the report of an older version. */
-  conditions?: Condition[];
+  conditions?: Finding[];
   readiness?: Readiness | null;
 }
 
@@ -54,7 +59,9 @@ export interface Report {
   survives: string;
   problems: string[];
   notes: string[];
-  conditions?: Condition[];
+  /** Each cause once. Missing in the report of an older version. */
+  findings?: Finding[];
+  conditions?: Finding[];
   /** Whether the node that serves the page has made the report, because it reaches no active node. */
   isLocal?: boolean;
 }
@@ -135,10 +142,9 @@ export function hostOf(address: string): string {
   return address.replace(/^https?:\/\//, "");
 }
 
-/** Returns the Raft ID, or else a host name that no other node has, or else the address. */
-export function nameOf(node: ClusterNode, all: ClusterNode[]): string {
-  const isUnique = all.every((other) => other === node || other.hostname !== node.hostname);
-  return node.node_id || (isUnique && node.hostname) || hostOf(node.api_address || node.cluster_address) || "This node";
+/** Returns the name that the server gives a node. An older version sends only what it derives from. */
+export function nameOf(node: ClusterNode): string {
+  return node.name || node.node_id || hostOf(node.cluster_address) || node.hostname || node.api_address || "this node";
 }
 
 export function isSilent(node: ClusterNode): boolean {

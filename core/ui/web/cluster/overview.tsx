@@ -5,8 +5,8 @@ import { count } from "../lib/format";
 import { Icon } from "../parts/icon";
 import { Notice } from "../parts/notice";
 import { Name, Time } from "../parts/text";
-import { type Finding, findingsOf, verdictOf } from "./findings";
-import { capitalized, isSilent, type Report } from "./model";
+import { findingsOf, toneOf, verdictOf } from "./findings";
+import { capitalized, type Finding, isSilent, type Report } from "./model";
 import { Picture } from "./picture";
 import type { Cluster } from "./readings";
 import { Age, Failure, Sentence } from "./section";
@@ -41,7 +41,7 @@ export function Overview({ cluster }: { cluster: Cluster }): VNode {
       {findings.length > 0 && (
         <ul class="cluster-findings" aria-label="Problems and notes">
           {findings.map((finding) => (
-            <FindingItem key={`${finding.subject} ${finding.text}`} {...finding} />
+            <FindingItem key={`${finding.nodes} ${finding.subject} ${finding.message}`} finding={finding} />
           ))}
         </ul>
       )}
@@ -49,13 +49,15 @@ export function Overview({ cluster }: { cluster: Cluster }): VNode {
   );
 }
 
-function FindingItem({ tone, subject, text }: Finding): VNode {
-  const [problem = "", ...rest] = text.split("; ");
+function FindingItem({ finding }: { finding: Finding }): VNode {
+  const tone = toneOf(finding);
+  const subject = [finding.nodes?.join(", "), finding.subject].filter(Boolean).join(": ");
+  const [cause = "", ...rest] = finding.message.split("; ");
   const remedy = capitalized(rest.join("; "));
   const title = (
     <>
       {subject && [<Name key="subject">{subject}</Name>, ": "]}
-      <Sentence>{subject ? problem : capitalized(problem)}</Sentence>
+      <Sentence>{subject ? cause : capitalized(cause)}</Sentence>
     </>
   );
   return (

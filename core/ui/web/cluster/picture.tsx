@@ -19,7 +19,7 @@ export function Picture({ nodes, isOld, isSingle }: PictureProps): VNode {
   const active = nodes.find(({ role }) => role === "active");
   const others = nodes.filter((node) => node !== active);
   const box = (node: ClusterNode): VNode => {
-    const name = nameOf(node, nodes);
+    const name = nameOf(node);
     return <NodeBox key={name} node={node} name={name} isWell={isSingle || node.problems.length === 0} />;
   };
   if (!active || others.length === 0)
@@ -29,7 +29,7 @@ export function Picture({ nodes, isOld, isSingle }: PictureProps): VNode {
       {box(active)}
       <ul>
         {others.map((node) => (
-          <li key={nameOf(node, nodes)} class={node.connection_error ? "broken" : undefined}>
+          <li key={nameOf(node)} class={node.connection_error ? "broken" : undefined}>
             <span class="cluster-wire">{roundTrip(node)}</span>
             {box(node)}
           </li>
@@ -66,7 +66,8 @@ function factsOf(node: ClusterNode): string[] {
 function NodeBox({ node, name, isWell }: { node: ClusterNode; name: string; isWell: boolean }): VNode {
   const tone = isWell ? "good" : isSilent(node) ? "bad" : "warning";
   const isActive = node.role === "active";
-  const address = hostOf(node.api_address || node.cluster_address);
+  // The API address is often that of a load balancer.
+  const address = hostOf(node.cluster_address || node.api_address);
   return (
     <article class={`cluster-node ${tone} ${isActive ? "active" : ""}`} aria-label={name}>
       <header>

@@ -309,7 +309,7 @@ async fn a_schedule_names_a_key_that_does_not_encrypt() {
     allow("decrypt").await;
     lab.schedule().await;
     lab.until_scheduled("last_snapshot_error", "the key in its seal stanza").await;
-    assert!(!lab.server.log().contains("Check the destination"));
+    assert!(!lab.server.log().contains("check the destination"));
 }
 
 fn transit_seal(kms: &TestServer, token: &str) -> String {

@@ -24,7 +24,7 @@ const CHANGES_MAX: usize = 4;
 /// Time in which a node must report a change.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(30);
 /// The conditions that warn an operator against a restart.
-const CODES: [&str; 3] = ["restart", "restart-untested", "seal"];
+const CODES: [&str; 4] = ["reload", "restart", "restart-untested", "seal"];
 /// The settings whose change replaces the seal of the whole cluster. Other steps do that.
 const SEAL_IDENTITY: [&str; 3] = ["name", "key_id_prefix", "current_key_id"];
 
@@ -125,6 +125,11 @@ impl Drill {
         let number = self.any_node(index);
         let site = &self.sites[index];
         let node = &site.nodes[number];
+
+        // An earlier step may have left the warning `reload`, which includes an untested change.
+        for node in &site.nodes {
+            node.reload();
+        }
 
         for _ in 0..CHANGES_MAX {
             until(|| site.require_restart_warning(false));

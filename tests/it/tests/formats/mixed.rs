@@ -14,6 +14,7 @@ use super::{
     releases::SETTINGS,
 };
 use crate::{
+    cluster::raft::node_id,
     external::probes,
     import::harness::Api,
     replication::{
@@ -228,7 +229,7 @@ async fn a_cluster_with_mfa_and_a_plugin_is_upgraded() {
     }
     site.step_down().await;
     api(&site).await.mount("ssh", "ssh").await;
-    let peer = format!("the standby {}", site[old].server.url());
+    let peer = format!("the standby {}", node_id(old));
     assert_blocked(&site, ROLE, role(), &peer).await;
 
     // The older node can still take over.

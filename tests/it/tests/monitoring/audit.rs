@@ -7,7 +7,10 @@ use serde_json::{Value, json};
 
 use super::{has_line, reconfigure, strongroom};
 use crate::{
-    cluster::{nodes::Cluster, raft::RaftSettings},
+    cluster::{
+        nodes::Cluster,
+        raft::{RaftSettings, node_id},
+    },
     page::Page,
     support::{FILE, TestServer, create_token},
 };
@@ -89,7 +92,10 @@ async fn a_node_without_the_stanza_is_reported_before_and_after_a_failover() {
     reconfigure(&second.server, STANZA, NO_STANZA).await;
     first.server.logged(DIFFERENCE).await;
     let different = strongroom(&first.server, &token, "operator connectivity").await;
-    assert!(different.says(&[&second.server.url(), DIFFERENCE]), "{different:?}");
+    assert!(
+        different.says(&[&format!("{}: * {DIFFERENCE}", node_id(1 - number))]),
+        "{different:?}"
+    );
     assert_eq!(different.code, 2);
 
     cluster.step_down().await;

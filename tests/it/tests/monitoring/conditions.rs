@@ -163,10 +163,14 @@ async fn a_warning_is_shown_and_keeps_the_exit_code() {
     let warning = "Warnings: * DR secondary east: the activation token is unused";
     assert!(result.code == 0 && result.says(&[warning]), "{result:?}");
 
-    for (from, to, expected) in [("storage ", "storage { ", 1.0), ("storage { ", "storage ", 0.0)] {
-        reconfigure(&server, from, to).await;
-        assert_eq!(count(&root, "reload").await, expected);
-    }
+    let counts = async || [count(&root, "restart").await, count(&root, "reload").await];
+    let valid = fs::read(server.config()).unwrap();
+    reconfigure(&server, "storage ", "storage { ").await;
+    server.until("report only the cause", async |_| counts().await == [1.0, 0.0]).await;
+    fs::write(server.config(), valid).unwrap();
+    server.until("ask for another reload", async |_| counts().await == [0.0, 1.0]).await;
+    server.reload().await;
+    assert_eq!(counts().await, [0.0, 0.0]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

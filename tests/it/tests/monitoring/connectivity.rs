@@ -1,17 +1,17 @@
 //! Tests of `operator connectivity` on clusters that are incomplete, disturbed or down.
 
-use std::{net::Ipv4Addr, time::Instant};
+use std::{fs, net::Ipv4Addr, time::Instant};
 
 use serde_json::{Value, json};
 
-use super::{Finished, strongroom};
+use super::{Finished, has_line, metrics, reconfigure, strongroom, value};
 use crate::{
     cluster::{
-        nodes::{Cluster, NODES},
+        nodes::{Cluster, NODES, start_server_with},
         raft::{RaftSettings, node_id, preloaded_library},
-        store::StoreKind,
+        store::{Store, StoreKind},
     },
-    support::{RAFT, TestServer, cluster_listener, free_address},
+    support::{RAFT, TestServer, binary, cluster_listener, free_address},
 };
 
 /// Runs the command at a node, and checks that its output suits a plain terminal.
@@ -158,7 +158,9 @@ async fn a_shared_storage_remembers_its_nodes() {
     cluster.end("TERM", &[lost]);
     let active = cluster.active().await;
     let url = cluster[lost].server.url();
-    finds(&cluster, active, &[&format!("{url}: * the node"), "is down", "-forget="]).await;
+    let name = cluster[lost].link.address();
+    let texts = [&format!("{name}: * the node"), "is down", &format!("-forget={name}")];
+    finds(&cluster, active, &texts).await;
 
     let unknown = test(&cluster, active, "-forget=https://127.0.0.1:1").await;
     assert!(unknown.code == 2 && unknown.says(&["Code: 400", "no known node"]), "{unknown:?}");
@@ -166,6 +168,74 @@ async fn a_shared_storage_remembers_its_nodes() {
     let standby = NODES - lost - active;
     check_clock(&mut cluster, standby).await;
     cluster[standby].server.start_again().await;
-    let url = cluster[standby].server.url();
-    finds(&cluster, active, &[&format!("{url} sealed"), "until it is unsealed"]).await;
+    let name = cluster[standby].link.address();
+    finds(&cluster, active, &[&format!("{name} sealed"), "until it is unsealed"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_wrong_key_on_all_nodes_is_one_finding() {
+    let key = "07".repeat(32);
+    let seal =
+        format!("seal \"static\" {{\n current_key_id = \"a\"\n current_key = \"{key}\"\n}}\n");
+    let settings = RaftSettings { stanzas: &seal, ..RaftSettings::new(2) };
+    let cluster = Cluster::start_raft_with(&settings).await;
+    let active = cluster.active().await;
+    for node in cluster.nodes() {
+        reconfigure(&node.server, &key, &"08".repeat(32)).await;
+        node.server.logged("has refused a part of its new configuration").await;
+    }
+
+    let texts = ["node-0, node-1: * a restart of this node would fail", "Not connected: 1 problem"];
+    let result = finds(&cluster, active, &texts).await;
+    assert!(!result.says(&["has refused"]), "{}", result.text);
+
+    let json = test(&cluster, active, "-wait=0 -format=json").await;
+    let report: Value = serde_json::from_str(&json.text).unwrap();
+    let [finding] = report["Findings"].as_array().unwrap().as_slice() else { panic!("{report}") };
+    assert_eq!(finding["code"], "restart");
+    assert_eq!(finding["nodes"], json!(["node-0", "node-1"]));
+    let parts = ["cause", "remedy"].map(|field| finding[field].as_str().unwrap());
+    assert!(!parts.contains(&"") && finding["message"] == parts.join("; "), "{finding}");
+
+    for node in report["Nodes"].as_array().unwrap() {
+        assert_eq!(node["problems"], json!([finding["message"]]));
+        assert_eq!(node["conditions"].as_array().unwrap().len(), 1, "{node}");
+    }
+    let gauges = metrics(&cluster[active].root).await;
+    let count = |code| value(&gauges, &format!("vault_health_conditions{{code=\"{code}\""));
+    assert_eq!([count("restart"), count("reload")], [Some(1.0), Some(0.0)]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn nodes_behind_a_load_balancer_have_their_own_names() {
+    let store = Store::start(StoreKind::Etcd).await;
+    let balancer = format!("http://{}", free_address());
+    let mut servers = Vec::new();
+    for _ in 0..NODES {
+        let variables = vec![("VAULT_API_ADDR", balancer.clone())];
+        servers.push(start_server_with(&store.stanza("storage"), binary(), None, variables).await);
+    }
+    let mut cluster = Cluster::form(servers, vec![store]).await;
+    let active = cluster.active().await;
+    let [odd, lost] = [1, 2].map(|distance| (active + distance) % NODES);
+    let [odd_name, lost_name] = [odd, lost].map(|number| cluster[number].link.address());
+    assert_connected(&cluster, active, "", "any 2 nodes").await;
+
+    let config = cluster[odd].server.config();
+    fs::write(config, fs::read_to_string(config).unwrap() + "\nmax_lease_ttl = \"99h\"\n").unwrap();
+    cluster.end("TERM", &[odd, lost]);
+    cluster.restart(odd).await;
+    let texts = [format!("{odd_name}: * max_lease_ttl is"), format!("-forget={lost_name}")];
+    let result = finds(&cluster, active, &texts.each_ref().map(String::as_str)).await;
+    assert!(!result.says(&[&balancer]) && !result.says(&["forwards reads"]), "{}", result.text);
+
+    let server = &cluster[active].server;
+    assert!(has_line(server, &["a failover would change the service", &odd_name]));
+    let members = strongroom(server, &cluster.keys.root_token, "operator members").await;
+    assert!(members.text.lines().any(|line| line.ends_with(&odd_name)), "{}", members.text);
+
+    let shared = test(&cluster, active, &format!("-forget={balancer}")).await;
+    assert!(shared.code == 2 && shared.says(&["several nodes have the address"]), "{shared:?}");
+    let result = test(&cluster, active, &format!("-wait=0 -forget={lost_name}")).await;
+    assert!(result.says(&[&odd_name]) && !result.says(&[&lost_name]), "{}", result.text);
 }

@@ -11,41 +11,41 @@ use plugin_api::Op;
 use serde_json::Value;
 use tokio::task::spawn_blocking;
 
-use super::{Checked, Outcome, TIMEOUT, limit, system};
+use super::{Checked, Finding, TIMEOUT, failure, limit, passed, system, warning};
 
 const RESOLVER: &str = "the name server";
 
 /// Checks that a server can listen on `HOST:PORT`. The text may contain an address template.
-pub fn address(address: &str) -> Outcome {
+pub fn address(address: &str) -> Finding {
     let text = address.trim().to_owned();
     limit::run(RESOLVER, TIMEOUT, move |_| async move {
         let text = expand(&text)?;
-        let address = Address::parse(&text).map_err(Outcome::failure)?;
+        let address = Address::parse(&text).map_err(failure)?;
         bind(&address).await.map_err(|error| refusal(&address, &error))?;
-        Ok(Outcome::ok(format!("{address} belongs to this machine and is free")))
+        Ok(passed(format!("{address} belongs to this machine and is free")))
     })
 }
 
 /// Checks that a host name, an IP address or an address template belongs to this machine.
-pub fn host(host: &str) -> Outcome {
+pub fn host(host: &str) -> Finding {
     let text = host.trim().to_owned();
     limit::run(RESOLVER, TIMEOUT, move |_| async move {
         let host = expand(&text)?.trim_matches(['[', ']']).to_owned();
         let address = Address { host, port: 0 };
         bind(&address).await.map_err(|error| refusal(&address, &error))?;
-        Ok(Outcome::ok(format!("{} belongs to this machine", address.host)))
+        Ok(passed(format!("{} belongs to this machine", address.host)))
     })
 }
 
 fn expand(text: &str) -> Checked<String> {
     match text.contains("{{") {
-        true => address_template::expand(text).map_err(Outcome::failure),
+        true => address_template::expand(text).map_err(failure),
         false => Ok(text.to_owned()),
     }
 }
 
 /// Checks the addresses of a listener. `has_cluster_port` is whether the server opens this port.
-pub(super) fn listener(stanza: &ListenerStanza, has_cluster_port: bool, time: Duration) -> Outcome {
+pub(super) fn listener(stanza: &ListenerStanza, has_cluster_port: bool, time: Duration) -> Finding {
     let stanza = stanza.clone();
     limit::run(RESOLVER, time, move |op| async move {
         let own = match &stanza.bind {
@@ -54,7 +54,7 @@ pub(super) fn listener(stanza: &ListenerStanza, has_cluster_port: bool, time: Du
         };
         if let Err(error) = bind(own).await {
             if error.kind() == ErrorKind::AddrInUse && is_server(op, own, &stanza).await {
-                return Ok(Outcome::warning(format!(
+                return Ok(warning(format!(
                     "a Strongroom server already listens on {own}; if it is the server of this \
                      configuration, add -skip=listener"
                 )));
@@ -62,10 +62,10 @@ pub(super) fn listener(stanza: &ListenerStanza, has_cluster_port: bool, time: Du
             return Err(refusal(own, &error));
         }
         let Some(cluster) = stanza.cluster_address.as_ref().filter(|_| has_cluster_port) else {
-            return Ok(Outcome::ok(format!("{own} belongs to this machine and is free")));
+            return Ok(passed(format!("{own} belongs to this machine and is free")));
         };
         bind(cluster).await.map_err(|error| refusal(cluster, &error))?;
-        Ok(Outcome::ok(format!("{own} and {cluster} belong to this machine and are free")))
+        Ok(passed(format!("{own} and {cluster} belong to this machine and are free")))
     })
 }
 
@@ -90,25 +90,23 @@ async fn bind(address: &Address) -> io::Result<()> {
     spawn_blocking(move || server::startup::try_bind(&address)).await?
 }
 
-fn refusal(address: &Address, error: &io::Error) -> Outcome {
+fn refusal(address: &Address, error: &io::Error) -> Finding {
     let host = &address.host;
     match error.kind() {
-        ErrorKind::NotFound => Outcome::failure(format!(
+        ErrorKind::NotFound => failure(format!(
             "the host name {host} cannot be resolved; correct it, or use an IP address"
         )),
-        ErrorKind::AddrInUse => Outcome::failure(format!(
-            "another process uses {address}; stop it, or choose another port"
-        )),
-        ErrorKind::AddrNotAvailable => Outcome::failure(format!(
+        ErrorKind::AddrInUse => {
+            failure(format!("another process uses {address}; stop it, or choose another port"))
+        }
+        ErrorKind::AddrNotAvailable => failure(format!(
             "{host} is not an address of this machine; choose one that `ip address` lists"
         )),
-        ErrorKind::PermissionDenied => Outcome::failure(format!(
+        ErrorKind::PermissionDenied => failure(format!(
             "this user may not open {address}; use a port above 1023, or grant the capability \
              CAP_NET_BIND_SERVICE"
         )),
-        _ => {
-            Outcome::failure(format!("cannot listen on {address}: {error}; choose another address"))
-        }
+        _ => failure(format!("cannot listen on {address}: {error}; choose another address")),
     }
 }
 

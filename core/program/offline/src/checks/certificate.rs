@@ -14,7 +14,7 @@ use server::criteria::{VALIDITY_MIN, advertised_host};
 use server::key_vault;
 use tls::{Identity, Trust};
 
-use super::{Checked, Outcome, TIMEOUT, disk, limit};
+use super::{Checked, Finding, TIMEOUT, disk, failure, limit, passed, warning, with_warnings};
 
 const SUBJECT: &str = "the source of the certificate";
 /// The place of a certificate and its private key.
@@ -57,7 +57,7 @@ pub fn certificate(
     source: &CertificateSource,
     names: &[String],
     ca_file: Option<&Path>,
-) -> Outcome {
+) -> Finding {
     let source = source.clone();
     let expected =
         Expected { names: names.to_vec(), ca_file: ca_file.map(Path::to_owned), is_lenient: false };
@@ -71,7 +71,7 @@ pub fn certificate(
             }
             CertificateSource::AzureKeyVault { mut settings } => {
                 settings.retain(|key, _| key != "cache_file" && key != "refresh_interval");
-                download(op, settings).await.map_err(Outcome::failure)?
+                download(op, settings).await.map_err(failure)?
             }
         };
         verify(&identity, &expected)
@@ -84,11 +84,11 @@ pub(super) fn listener(
     stanza: &ListenerStanza,
     ca_file: Option<&Path>,
     time: Duration,
-) -> Outcome {
+) -> Finding {
     let Some(settings) = stanza.tls.clone() else {
         return match &stanza.bind {
-            Bind::Unix(_) => Outcome::ok("the Unix socket needs no TLS"),
-            Bind::Tcp(address) => Outcome::warning(format!(
+            Bind::Unix(_) => passed("the Unix socket needs no TLS"),
+            Bind::Tcp(address) => warning(format!(
                 "{address} has no TLS, so tokens and secrets travel unencrypted; remove \
                  tls_disable and add a certificate"
             )),
@@ -105,13 +105,13 @@ pub(super) fn listener(
             Some(source) => download_or_cached(op, source).await?,
             None => (read(&settings.certificate)?, Vec::new()),
         };
-        api::check_tls_settings(&settings, &identity).map_err(Outcome::failure)?;
-        Ok(verify(&identity, &expected)?.with_warnings(&warnings))
+        api::check_tls_settings(&settings, &identity).map_err(failure)?;
+        Ok(with_warnings(verify(&identity, &expected)?, &warnings))
     })
 }
 
 fn read(files: &CertificateFiles) -> Checked<Identity> {
-    api::load_certificate(files).map_err(Outcome::failure)
+    api::load_certificate(files).map_err(failure)
 }
 
 async fn download(op: Op, settings: BTreeMap<String, String>) -> plugin_api::Result<Identity> {
@@ -132,15 +132,15 @@ async fn download_or_cached(
     match (download(op, source.stanza.flat()).await, key_vault::cached(source)) {
         (Ok(identity), _) => Ok((identity, Vec::new())),
         (Err(error), Some(identity)) if error.kind != ErrorKind::ConfigInvalid => {
-            let warning = format!("the server would use the copy in {}: {error}", file.display());
-            Ok((identity, vec![warning]))
+            let text = format!("the server would use the copy in {}: {error}", file.display());
+            Ok((identity, vec![text]))
         }
-        (Err(error), _) => Err(Outcome::failure(format!("tls_azurekeyvault: {error}"))),
+        (Err(error), _) => Err(failure(format!("tls_azurekeyvault: {error}"))),
     }
 }
 
 fn verify(identity: &Identity, expected: &Expected) -> Checked {
-    identity.verify_as_server(None, None).map_err(|it| Outcome::failure(it.message))?;
+    identity.verify_as_server(None, None).map_err(|it| failure(it.message))?;
     let mut warnings = Vec::new();
     for name in &expected.names {
         let Err(rejection) = identity.verify_as_server(None, Some(name.trim_matches(['[', ']'])))
@@ -148,7 +148,7 @@ fn verify(identity: &Identity, expected: &Expected) -> Checked {
             continue;
         };
         if !expected.is_lenient {
-            return Err(Outcome::failure(rejection.message));
+            return Err(failure(rejection.message));
         }
         warnings.push(rejection.message);
     }
@@ -158,7 +158,7 @@ fn verify(identity: &Identity, expected: &Expected) -> Checked {
         false => {
             let problem = "the system does not know the authority of the certificate; give the \
                            file of its authority";
-            return Err(Outcome::failure(problem));
+            return Err(failure(problem));
         }
     };
     let end = identity.validity().map(|period| period.end);
@@ -172,7 +172,7 @@ fn verify(identity: &Identity, expected: &Expected) -> Checked {
     };
     let date = date.strftime("%Y-%m-%d");
     let message = format!("the certificate matches its key and is valid{names} until {date}{note}");
-    Ok(Outcome::ok(message).with_warnings(&warnings))
+    Ok(with_warnings(passed(message), &warnings))
 }
 
 /// Reports whether the chain leads to a trusted authority. Fails if it is invalid, or if it does
@@ -184,11 +184,9 @@ fn is_trusted(identity: &Identity, ca_file: Option<&Path>) -> Checked<bool> {
     };
     match (identity.verify_as_server(Some(&trust), None), ca_file) {
         (Ok(()), _) => Ok(true),
-        (Err(rejection), _) if !rejection.is_issuer_unknown => {
-            Err(Outcome::failure(rejection.message))
-        }
+        (Err(rejection), _) if !rejection.is_issuer_unknown => Err(failure(rejection.message)),
         (Err(_), None) => Ok(false),
-        (Err(_), Some(path)) => Err(Outcome::failure(format!(
+        (Err(_), Some(path)) => Err(failure(format!(
             "the certificate does not lead to an authority in {}; append the intermediate \
              certificates to it, or name the file of its authority",
             path.display()
@@ -197,5 +195,5 @@ fn is_trusted(identity: &Identity, ca_file: Option<&Path>) -> Checked<bool> {
 }
 
 pub(super) fn authorities(path: &Path) -> Checked<Trust> {
-    server::criteria::authorities(path).map_err(Outcome::failure)
+    server::criteria::authorities(path).map_err(failure)
 }

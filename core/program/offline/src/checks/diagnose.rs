@@ -9,7 +9,10 @@ use config::{Config, LoadedConfig, Pem};
 use plugin_host::Catalog;
 use server::{join, listeners, providers::properties, reload, seals, setup, startup::Requirement};
 
-use super::{Checked, Outcome, Status, address, certificate, disk, limit, provider, system};
+use super::{
+    Checked, Finding, Severity, address, certificate, disk, failure, limit, passed, provider,
+    system, warning,
+};
 
 /// A kind of check. A configuration can need it several times, such as once for each listener.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -39,18 +42,35 @@ pub enum Check {
 }
 
 impl Check {
-    /// The checks that can be skipped, each with its word for `-skip`.
-    pub const SKIPPABLE: [(&'static str, Self); 9] = [
-        ("system", Self::System),
-        ("storage", Self::Storage),
-        ("disk", Self::Disk),
-        ("lock", Self::Lock),
-        ("cluster", Self::Cluster),
-        ("autounseal", Self::Seal),
-        ("listener", Self::Listener),
-        ("tls", Self::Tls),
-        ("confinement", Self::Confinement),
+    /// The checks that can be skipped.
+    pub const SKIPPABLE: [Self; 9] = [
+        Self::System,
+        Self::Storage,
+        Self::Disk,
+        Self::Lock,
+        Self::Cluster,
+        Self::Seal,
+        Self::Listener,
+        Self::Tls,
+        Self::Confinement,
     ];
+
+    /// Returns the code of the check's findings, which is also its word for `-skip`.
+    pub fn code(self) -> &'static str {
+        match self {
+            Self::Configuration => "configuration",
+            Self::System => "system",
+            Self::Plugins => "plugins",
+            Self::Confinement => "confinement",
+            Self::Storage => "storage",
+            Self::Disk => "disk",
+            Self::Lock => "lock",
+            Self::Cluster => "cluster",
+            Self::Seal => "autounseal",
+            Self::Listener => "listener",
+            Self::Tls => "tls",
+        }
+    }
 
     /// Returns the name in reports. It is Vault's name if Vault has the check.
     pub fn name(self) -> &'static str {
@@ -66,6 +86,19 @@ impl Check {
             Self::Seal => "Check Autounseal Encryption",
             Self::Listener => "Start Listeners",
             Self::Tls => "Check Listener TLS",
+        }
+    }
+
+    /// Returns the remedy of each problem that has no more exact one.
+    fn remedy(self) -> &'static str {
+        match self {
+            Self::Configuration | Self::Cluster => "correct the configuration",
+            Self::System | Self::Disk => "correct the path or its permissions",
+            Self::Plugins | Self::Confinement => "correct the plugin's stanza, or replace its file",
+            Self::Storage | Self::Lock | Self::Seal => {
+                "check the stanza, and the service that it names"
+            }
+            Self::Listener | Self::Tls => "correct the listener stanza, or the files that it names",
         }
     }
 }
@@ -84,36 +117,35 @@ pub struct DiagnoseOptions {
     pub timeout: Duration,
 }
 
-/// The outcome of one check of a configuration.
+/// The result of one check of a configuration.
 #[derive(Clone, Debug)]
-pub struct Finding {
+pub struct CheckResult {
     /// Kind of the check.
     pub check: Check,
-    /// Verdict and message.
-    pub outcome: Outcome,
+    /// What the check has found.
+    pub finding: Finding,
     /// Time that the check took.
     pub duration: Duration,
 }
 
 /// Checks a configuration without starting a server. Calls `on_start` before each check. If the
-/// configuration cannot be loaded, this is the only finding.
-pub fn diagnose(options: &DiagnoseOptions, on_start: &dyn Fn(Check)) -> Vec<Finding> {
-    let mut run = Run { options, on_start, findings: Vec::new() };
+/// configuration cannot be loaded, this is the only result.
+pub fn diagnose(options: &DiagnoseOptions, on_start: &dyn Fn(Check)) -> Vec<CheckResult> {
+    let mut run = Run { options, on_start, results: Vec::new() };
     let (paths, providers) = (options.config.clone(), options.providers.clone());
     let loaded = run.prepare(Check::Configuration, "the configuration is valid", || {
         limit::within("the disk of the configuration", limit::TIMEOUT, move |_| async move {
-            reload::load_files(&providers, &paths, &plugin_api::variables::get)
-                .map_err(Outcome::failure)
+            reload::load_files(&providers, &paths, &plugin_api::variables::get).map_err(failure)
         })
     });
-    let Some(LoadedConfig { config, warnings }) = loaded else { return run.findings };
+    let Some(LoadedConfig { config, warnings }) = loaded else { return run.results };
 
     // A line break must not change the exit code. If it does harm, a later check fails.
-    for note in plugin_api::variables::warnings() {
-        run.check(Check::Configuration, || Outcome::ok(note));
+    for text in plugin_api::variables::warnings() {
+        run.check(Check::Configuration, || passed(text));
     }
-    for warning in warnings {
-        run.check(Check::Configuration, || Outcome::warning(warning));
+    for text in warnings {
+        run.check(Check::Configuration, || warning(text));
     }
     run.system(&config);
     let loaded = match run.programs(&config) {
@@ -130,27 +162,32 @@ pub fn diagnose(options: &DiagnoseOptions, on_start: &dyn Fn(Check)) -> Vec<Find
     }
     run.listeners(catalog.as_ref().unwrap_or(&options.providers), &config);
     Requirement::ALL.into_iter().for_each(|it| run.requirement(it, &config));
-    run.findings
+    run.results
 }
 
 struct Run<'r> {
     options: &'r DiagnoseOptions,
     on_start: &'r dyn Fn(Check),
-    findings: Vec<Finding>,
+    results: Vec<CheckResult>,
 }
 
 impl Run<'_> {
-    fn check(&mut self, check: Check, run: impl FnOnce() -> Outcome) {
+    fn check(&mut self, check: Check, run: impl FnOnce() -> Finding) {
         let start = Instant::now();
-        let outcome = if !self.options.skip.contains(&check) {
+        let mut finding = if !self.options.skip.contains(&check) {
             (self.on_start)(check);
             run()
-        } else if self.findings.iter().all(|finding| finding.check != check) {
-            Outcome::new(Status::Skipped, "skipped as requested")
+        } else if self.results.iter().all(|it| it.check != check) {
+            Finding::new(Severity::Skipped, "skipped as requested")
         } else {
             return;
         };
-        self.findings.push(Finding { check, outcome, duration: start.elapsed() });
+
+        finding.code = check.code().to_owned();
+        if finding.severity >= Severity::Warning {
+            finding = finding.or_remedy(check.remedy());
+        }
+        self.results.push(CheckResult { check, finding, duration: start.elapsed() });
     }
 
     /// Runs a check whose result later checks need.
@@ -164,7 +201,7 @@ impl Run<'_> {
         self.check(check, || match run() {
             Ok(result) => {
                 value = Some(result);
-                Outcome::ok(ok)
+                passed(ok)
             }
             Err(problem) => problem,
         });
@@ -179,17 +216,17 @@ impl Run<'_> {
             Requirement::Listeners => Check::Tls,
             Requirement::Outputs => Check::System,
         };
-        let covers = |it: &Finding| {
-            it.outcome.is_failure() || (it.check == check && it.outcome.status != Status::Ok)
+        let covers = |it: &CheckResult| {
+            it.finding.is_failure() || (it.check == check && it.finding.severity != Severity::Note)
         };
-        if self.findings.iter().any(covers) {
+        if self.results.iter().any(covers) {
             return;
         }
 
         let config = config.clone();
-        let step = move |_| async move { requirement.check(&config).map_err(Outcome::failure) };
-        if let Err(failure) = limit::within("a disk", limit::TIMEOUT, step) {
-            self.check(check, || failure);
+        let step = move |_| async move { requirement.check(&config).map_err(failure) };
+        if let Err(problem) = limit::within("a disk", limit::TIMEOUT, step) {
+            self.check(check, || problem);
         }
     }
 
@@ -210,20 +247,20 @@ impl Run<'_> {
         let (time, mut have_started, mut has_confined) = (self.options.timeout, true, false);
         for plugin in server::DeclaredPlugin::all(&plugins) {
             let (subject, is_confined) = (plugin.to_string(), plugin.is_confined());
-            let start = move |_| async move { plugin.try_out().await.map_err(Outcome::failure) };
+            let start = move |_| async move { plugin.try_out().await.map_err(failure) };
             self.check(Check::Plugins, || {
                 let started = limit::within(&subject, time, start);
                 have_started &= started.is_ok();
                 has_confined |= is_confined && started.is_ok();
-                started.map_or_else(|problem| problem, Outcome::ok)
+                started.map_or_else(|problem| problem, passed)
             });
         }
         if has_confined {
             self.check(Check::Confinement, || match server::confinement_gaps() {
                 // Most kernels have these documented limits, so they must not change the exit code.
                 // A plugin whose stanza the kernel cannot enforce has already failed to start.
-                Some(gaps) => Outcome::ok(gaps),
-                None => Outcome::ok("the kernel enforces all rules for confined plugins"),
+                Some(gaps) => passed(gaps),
+                None => passed("the kernel enforces all rules for confined plugins"),
             });
         }
         have_started
@@ -246,7 +283,7 @@ impl Run<'_> {
             self.check(Check::Cluster, || limit::run("the disk of a CA file", time, check));
         }
         if let Err(error) = seals::names(config) {
-            self.check(Check::Seal, || Outcome::failure(error));
+            self.check(Check::Seal, || failure(error));
         }
         for seal in &config.seals {
             self.check(Check::Seal, || provider::seal(catalog, &seal.stanza, time));
@@ -255,15 +292,15 @@ impl Run<'_> {
         // After a failure, a second instance could repeat a wrong PIN.
         let has_passed = |check| {
             !self.options.skip.contains(&check)
-                && self.findings.iter().all(|it| it.check != check || !it.outcome.is_failure())
+                && self.results.iter().all(|it| it.check != check || !it.finding.is_failure())
         };
         if has_passed(Check::Storage)
             && has_passed(Check::Seal)
-            && let Err(failure) = provider::stored_key(catalog, config, time)
+            && let Err(problem) = provider::stored_key(catalog, config, time)
         {
-            self.check(Check::Seal, || failure);
+            self.check(Check::Seal, || problem);
         } else if config.seals.is_empty() {
-            self.check(Check::Seal, || Outcome::new(Status::Skipped, "no seal is configured"));
+            self.check(Check::Seal, || Finding::new(Severity::Skipped, "no seal is configured"));
         }
     }
 
@@ -272,12 +309,12 @@ impl Run<'_> {
         let has_cluster_port = is_clustered(catalog, config) && !config.disable_clustering;
         if config.listeners.is_empty() {
             let problem = "there is no listener, so no client can connect; add a listener stanza";
-            self.check(Check::Listener, || Outcome::warning(problem));
+            self.check(Check::Listener, || warning(problem));
         }
         if let Some(repeated) = address::repeated(&config.listeners, has_cluster_port) {
             let problem =
                 format!("the configuration uses {repeated} twice; change one of the ports");
-            self.check(Check::Listener, || Outcome::failure(problem));
+            self.check(Check::Listener, || failure(problem));
         }
         for stanza in &config.listeners {
             self.check(Check::Listener, || address::listener(stanza, has_cluster_port, time));
@@ -296,11 +333,11 @@ fn is_clustered(catalog: &Catalog, config: &Config) -> bool {
 
 /// Checks the addresses of a node and its `retry_join` blocks. Contacts no other node.
 fn cluster(config: &Config) -> Checked {
-    listeners::peer_transport(config).map_err(Outcome::failure)?;
+    listeners::peer_transport(config).map_err(failure)?;
     if let Some(problem) = setup::address_problem(config) {
-        return Err(Outcome::failure(problem));
+        return Err(failure(problem));
     }
-    join::settings(config).map_err(Outcome::failure)?;
+    join::settings(config).map_err(failure)?;
     for block in config.raft.iter().flat_map(|raft| &raft.retry_join) {
         if let Some(Pem::File(path)) = &block.leader_ca_cert {
             certificate::authorities(path)?;
@@ -309,11 +346,11 @@ fn cluster(config: &Config) -> Checked {
     for (key, url) in [("api_addr", &config.api_addr), ("cluster_addr", &config.cluster_addr)] {
         let is_any = |url: &&str| url.contains("//0.0.0.0") || url.contains("//[::]");
         if let Some(url) = url.as_deref().filter(is_any) {
-            return Ok(Outcome::warning(format!(
+            return Ok(warning(format!(
                 "{key} is {url}, which other machines cannot reach; set it to an address of this node"
             )));
         }
     }
     let address = config.cluster_addr.as_ref().or(config.api_addr.as_ref());
-    Ok(Outcome::ok(format!("other nodes use {}", address.map_or("", String::as_str))))
+    Ok(passed(format!("other nodes use {}", address.map_or("", String::as_str))))
 }

@@ -8,7 +8,7 @@ use std::{
 
 use server::criteria::FREE_BYTES_MIN;
 
-use super::{Checked, Outcome, TIMEOUT, limit};
+use super::{Checked, Finding, TIMEOUT, failure, limit, passed, with_warnings};
 
 /// Median time of a sync above which a disk counts as slow. Each write waits for one sync.
 const SYNC_MAX: Duration = Duration::from_millis(50);
@@ -19,11 +19,11 @@ const SAMPLING_MAX: Duration = Duration::from_secs(1);
 const MEMORY_FILE_SYSTEMS: [u32; 2] = [0x0102_1994, 0x8584_58f6];
 
 /// Checks the disk of a folder, which need not exist. A slow or nearly full disk is a warning.
-pub fn disk(folder: &Path) -> Outcome {
+pub fn disk(folder: &Path) -> Finding {
     check(folder, TIMEOUT)
 }
 
-pub(super) fn check(folder: &Path, time: Duration) -> Outcome {
+pub(super) fn check(folder: &Path, time: Duration) -> Finding {
     let folder = folder.to_owned();
     limit::run(&format!("the disk of {}", folder.display()), time, move |_| async move {
         let existing = nearest_folder(&folder)?;
@@ -36,7 +36,7 @@ pub(super) fn check(folder: &Path, time: Duration) -> Outcome {
     })
 }
 
-fn judge(folder: &Path, sync: Duration, free_bytes: u64, is_memory: bool) -> Outcome {
+fn judge(folder: &Path, sync: Duration, free_bytes: u64, is_memory: bool) -> Finding {
     let (folder, free) = (folder.display(), free_bytes >> 20);
     let problems = [
         is_memory.then(|| {
@@ -54,29 +54,29 @@ fn judge(folder: &Path, sync: Duration, free_bytes: u64, is_memory: bool) -> Out
             )
         }),
     ];
-    Outcome::ok(format!("the disk of {folder} syncs in {sync:.1?} and has {} GiB free", free >> 10))
-        .with_warnings(&problems.into_iter().flatten().collect::<Vec<_>>())
+    let speed = format!("the disk of {folder} syncs in {sync:.1?} and has {} GiB free", free >> 10);
+    with_warnings(passed(speed), &problems.into_iter().flatten().collect::<Vec<_>>())
 }
 
 /// Returns the folder itself, or else the nearest existing folder above it.
 pub(super) fn nearest_folder(folder: &Path) -> Checked<PathBuf> {
     let absolute = std::path::absolute(folder)
-        .map_err(|_| Outcome::failure("the path is empty or invalid; name a folder"))?;
+        .map_err(|_| failure("the path is empty or invalid; name a folder"))?;
     let existing = absolute.ancestors().find(|path| path.symlink_metadata().is_ok());
     match existing.unwrap_or(&absolute) {
         path if path.is_dir() => Ok(path.to_owned()),
-        path => Err(Outcome::failure(format!("{} is not a folder; name one", path.display()))),
+        path => Err(failure(format!("{} is not a folder; name one", path.display()))),
     }
 }
 
 /// Returns the failure for a folder in which a write has failed.
-pub(super) fn unwritable(folder: &Path, error: &io::Error) -> Outcome {
+pub(super) fn unwritable(folder: &Path, error: &io::Error) -> Finding {
     let remedy = match error.kind() {
         ErrorKind::StorageFull | ErrorKind::QuotaExceeded => "free space, or use another disk",
         ErrorKind::PermissionDenied => "run this command as the server's user, or change the owner",
         _ => "choose another folder",
     };
-    Outcome::failure(format!("cannot write to {}: {error}; {remedy}", folder.display()))
+    failure(format!("cannot write to {}: {error}; {remedy}", folder.display()))
 }
 
 /// Appends blocks to a file and syncs each, as a write-ahead log does. The file has no name, so it
@@ -97,19 +97,19 @@ fn median_sync(folder: &Path) -> io::Result<Duration> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checks::Status;
+    use crate::checks::Severity;
 
     #[test]
     fn slow_small_and_volatile_disks_are_warnings() {
         let (fast, slow) = (Duration::from_millis(2), Duration::from_millis(80));
         for (sync, free, is_memory, status, text) in [
-            (fast, 5 << 30, false, Status::Ok, "syncs in 2.0ms and has 5 GiB free"),
-            (slow, 5 << 30, false, Status::Warning, "needs 80ms for a sync"),
-            (fast, 9 << 20, false, Status::Warning, "only 9 MiB free"),
-            (fast, 5 << 30, true, Status::Warning, "loses its data at a reboot"),
+            (fast, 5 << 30, false, Severity::Note, "syncs in 2.0ms and has 5 GiB free"),
+            (slow, 5 << 30, false, Severity::Warning, "needs 80ms for a sync"),
+            (fast, 9 << 20, false, Severity::Warning, "only 9 MiB free"),
+            (fast, 5 << 30, true, Severity::Warning, "loses its data at a reboot"),
         ] {
             let outcome = judge(Path::new("/data"), sync, free, is_memory);
-            assert!(outcome.status == status && outcome.message.contains(text), "{outcome:?}");
+            assert!(outcome.severity == status && outcome.message().contains(text), "{outcome:?}");
         }
     }
 }

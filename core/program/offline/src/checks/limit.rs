@@ -2,26 +2,21 @@
 
 use std::{
     fmt::{self, Write},
-    sync::{
-        Arc, LazyLock, Mutex,
-        mpsc::{self, RecvTimeoutError},
-    },
+    sync::{Arc, LazyLock, Mutex, mpsc},
     thread,
     time::Duration,
 };
 
+use node::runner;
 use plugin_api::{Op, settings};
-use tokio::{
-    runtime::{Builder, Runtime},
-    time::timeout,
-};
+use tokio::runtime::{Builder, Runtime};
 use tracing::{Event, Level, Subscriber, field::Field};
 use tracing_subscriber::{
     Layer,
     layer::{Context, SubscriberExt},
 };
 
-use super::{Checked, Outcome, Status};
+use super::{Checked, Finding, Severity, failure, warning, with_warnings};
 
 /// Default time limit of a check.
 pub const TIMEOUT: Duration = Duration::from_secs(30);
@@ -40,7 +35,7 @@ pub(super) fn run<F>(
     subject: &str,
     limit: Duration,
     check: impl FnOnce(Op) -> F + Send + 'static,
-) -> Outcome
+) -> Finding
 where
     F: Future<Output = Checked>,
 {
@@ -52,15 +47,15 @@ where
     });
     let mut logged = warnings.0.lock().map(|all| all.clone()).unwrap_or_default();
     match outcome.unwrap_or_else(|problem| problem) {
-        Outcome { status: Status::Ok, message } if !logged.is_empty() => {
-            Outcome::warning(format!("{message}, but {}", logged.join("; ")))
+        outcome if outcome.severity == Severity::Note && !logged.is_empty() => {
+            warning(format!("{}, but {}", outcome.message(), logged.join("; ")))
         }
         outcome if outcome.is_failure() => {
             // A misspelled setting may be the cause. Other warnings only repeat the failure.
-            logged.retain(|warning| settings::has_message(warning));
-            outcome.with_warnings(&logged)
+            logged.retain(|text| settings::has_message(text));
+            with_warnings(outcome, &logged)
         }
-        outcome => outcome.with_warnings(&logged),
+        outcome => with_warnings(outcome, &logged),
     }
 }
 
@@ -75,25 +70,20 @@ where
     F: Future<Output = Checked<T>>,
 {
     let no_thread = |error: &std::io::Error| {
-        Outcome::failure(format!("cannot start a thread: {error}; raise the limit of processes"))
+        failure(format!("cannot start a thread: {error}; raise the limit of processes"))
     };
     let runtime = RUNTIME.as_ref().map_err(no_thread)?;
+
     let (sender, receiver) = mpsc::channel();
+    let name = subject.to_owned();
     let work = move || {
-        let result =
-            runtime.block_on(async { timeout(limit + GRACE, step(Op::within(limit))).await });
-        drop(sender.send(result.ok()));
+        let check = async { step(Op::within(limit)).await };
+        drop(sender.send(runtime.block_on(runner::run(&name, limit + GRACE * 2, check))));
     };
     thread::Builder::new().spawn(work).map_err(|error| no_thread(&error))?;
-    match receiver.recv_timeout(limit + GRACE) {
-        Ok(Some(result)) => result,
-        Ok(None) | Err(RecvTimeoutError::Timeout) => Err(Outcome::failure(format!(
-            "{subject} did not answer within {limit:?}; check that it works and can be reached"
-        ))),
-        Err(RecvTimeoutError::Disconnected) => {
-            Err(Outcome::failure(format!("the check of {subject} crashed; report this as a bug")))
-        }
-    }
+
+    // A step may block its thread, so the caller stops waiting before the runner cancels the step.
+    receiver.recv_timeout(limit + GRACE).map_err(|_| runner::late(subject, limit))??
 }
 
 /// Collects the warnings of the log.

@@ -15,7 +15,7 @@ use server::{
     setup::{address_problem, uses_own_lock},
 };
 
-use super::{Checked, Outcome, TIMEOUT, disk, limit};
+use super::{Checked, Finding, TIMEOUT, disk, failure, limit, passed, warning, with_warnings};
 
 /// Time limit for loading plugins, which includes the compilation of WASM components.
 const LOAD_TIMEOUT: Duration = Duration::from_secs(300);
@@ -35,7 +35,7 @@ pub fn provider(
     providers: &Catalog,
     provider: &ProviderInfo,
     settings: &BTreeMap<String, String>,
-) -> Outcome {
+) -> Finding {
     let loaded = configuration(provider, settings, NO_STANZA);
     loaded.and_then(|it| check(providers, provider.kind, &it)).unwrap_or_else(|problem| problem)
 }
@@ -45,7 +45,7 @@ pub fn storage_beside_lock(
     providers: &Catalog,
     storage: &ProviderInfo,
     settings: &BTreeMap<String, String>,
-) -> Outcome {
+) -> Finding {
     let loaded = configuration(storage, settings, ANY_LOCK);
     loaded.and_then(|it| check(providers, storage.kind, &it)).unwrap_or_else(|problem| problem)
 }
@@ -81,7 +81,7 @@ fn check(providers: &Catalog, kind: ProviderKind, loaded: &LoadedConfig) -> Chec
         (ProviderKind::Seal, _, Some(stanza)) => seal(&catalog, &stanza.stanza, TIMEOUT),
         _ => storage(&catalog, config, TIMEOUT),
     };
-    Ok(outcome.with_warnings(warnings))
+    Ok(with_warnings(outcome, warnings))
 }
 
 /// Returns a configuration with only this provider and the `other` stanza, so that the server's rules
@@ -100,22 +100,22 @@ fn configuration(
         ProviderKind::Seal => json!({ "storage": inmem, "seal": stanza }),
     };
     let texts = [&text.to_string(), provider.plugin_stanza.as_deref().unwrap_or(NO_STANZA), other];
-    Config::from_texts(SOURCE, &texts, &plugin_api::variables::get).map_err(Outcome::failure)
+    Config::from_texts(SOURCE, &texts, &plugin_api::variables::get).map_err(failure)
 }
 
 /// Adds the plugins of a configuration to a catalog. Writes no compiled code to the cache.
 pub(super) fn load(mut catalog: Catalog, config: &Config) -> Checked<Catalog> {
-    let mut specs = plugins::specs(config).map_err(Outcome::failure)?;
+    let mut specs = plugins::specs(config).map_err(failure)?;
     specs.iter_mut().for_each(|spec| spec.code_cache = None);
-    catalog.add_programs(plugins::kms(config).map_err(Outcome::failure)?);
+    catalog.add_programs(plugins::kms(config).map_err(failure)?);
     limit::within("a plugin", LOAD_TIMEOUT, move |_| async move {
-        catalog.load(&specs).map_err(Outcome::failure)?;
+        catalog.load(&specs).map_err(failure)?;
         Ok(catalog)
     })
 }
 
 /// Checks the storage of a configuration, and the lock that it offers.
-pub(super) fn storage(catalog: &Catalog, config: &Config, time: Duration) -> Outcome {
+pub(super) fn storage(catalog: &Catalog, config: &Config, time: Duration) -> Finding {
     let (catalog, config) = (catalog.clone(), config.clone());
     let subject = format!("storage \"{}\"", config.storage.label);
     limit::run(&subject.clone(), time, move |op| async move {
@@ -128,10 +128,10 @@ pub(super) fn storage(catalog: &Catalog, config: &Config, time: Duration) -> Out
             disk::nearest_folder(folder)?;
         }
         let inspected = provider.inspect(Settings::new(stanza.flat()));
-        if inspected.map_err(|error| Outcome::failure(format!("{subject}: {error}")))?.is_some() {
+        if inspected.map_err(|error| failure(format!("{subject}: {error}")))?.is_some() {
             let uses =
                 folder.map(|it| format!(" and can use {}", it.display())).unwrap_or_default();
-            return Ok(Outcome::ok(format!("{subject} has valid settings{uses}")));
+            return Ok(passed(format!("{subject} has valid settings{uses}")));
         }
         let kind = ProviderKind::Storage;
         let Opened { storage, ha_lock, .. } = open(&catalog, kind, stanza, &subject).await?;
@@ -160,24 +160,24 @@ async fn use_storage(
     if (own_lock.is_some() || config.ha_storage.is_some())
         && let Some(problem) = address_problem(config)
     {
-        return Err(Outcome::failure(problem));
+        return Err(failure(problem));
     }
     if properties.placement == Placement::Memory {
-        return Ok(Outcome::warning(format!(
+        return Ok(warning(format!(
             "{subject} loses all data when the server stops; use it only for tests"
         )));
     }
     let state = if is_initialized { "is initialized" } else { "is not initialized yet" };
     let tests_lock = config.ha_storage.is_none() && can_test_lock(properties);
     let Some(lock) = own_lock.filter(|_| tests_lock) else {
-        return Ok(Outcome::ok(format!("{subject} answers and {state}")));
+        return Ok(passed(format!("{subject} answers and {state}")));
     };
     use_lock(op, subject, lock).await?;
-    Ok(Outcome::ok(format!("{subject} answers and {state}, and its HA lock works")))
+    Ok(passed(format!("{subject} answers and {state}, and its HA lock works")))
 }
 
 /// Checks the provider of an `ha_storage` stanza.
-pub(super) fn lock(catalog: &Catalog, stanza: &Stanza, time: Duration) -> Outcome {
+pub(super) fn lock(catalog: &Catalog, stanza: &Stanza, time: Duration) -> Finding {
     let (catalog, stanza) = (catalog.clone(), stanza.clone());
     let subject = format!("ha_storage \"{}\"", stanza.label);
     limit::run(&subject.clone(), time, move |op| async move {
@@ -185,18 +185,18 @@ pub(super) fn lock(catalog: &Catalog, stanza: &Stanza, time: Duration) -> Outcom
         let provider = catalog.find(kind, provider_name(&stanza.label)).map_err(not_opened)?;
         if provider.properties().placement == Placement::Clustered {
             let inspected = provider.inspect(Settings::new(stanza.flat()));
-            inspected.map_err(|error| Outcome::failure(format!("{subject}: {error}")))?;
-            return Ok(Outcome::ok(format!("{subject} has valid settings")));
+            inspected.map_err(|error| failure(format!("{subject}: {error}")))?;
+            return Ok(passed(format!("{subject} has valid settings")));
         }
 
         let lock = open(&catalog, kind, &stanza, &subject).await?.ha_lock;
         let lock = lock.ok_or_else(|| wrong_kind(kind, &stanza))?;
         if !can_test_lock(provider.properties()) {
-            return Ok(Outcome::ok(format!("{subject} opens and offers a lock")));
+            return Ok(passed(format!("{subject} opens and offers a lock")));
         }
 
         use_lock(op, &subject, lock.as_ref()).await?;
-        Ok(Outcome::ok(format!("{subject} grants and releases a lock")))
+        Ok(passed(format!("{subject} grants and releases a lock")))
     })
 }
 
@@ -213,15 +213,15 @@ async fn use_lock(op: Op, subject: &str, lock: &dyn HaLock) -> Checked<()> {
     let key = format!("core/check-{owner}");
     if lock.acquire(op, &key, &owner, LOCK_TTL).await.map_err(failed)?.is_none() {
         let problem = format!("{subject} did not grant a free lock; check the log of its service");
-        return Err(Outcome::failure(problem));
+        return Err(failure(problem));
     }
     lock.release(op, &key, &owner).await.map_err(failed)
 }
 
 /// Checks that a seal wraps and unwraps a random key.
-pub(super) fn seal(catalog: &Catalog, stanza: &Stanza, time: Duration) -> Outcome {
+pub(super) fn seal(catalog: &Catalog, stanza: &Stanza, time: Duration) -> Finding {
     if stanza.label == seal::SHAMIR {
-        return Outcome::ok("the Shamir seal needs no KMS");
+        return passed("the Shamir seal needs no KMS");
     }
     let (catalog, stanza) = (catalog.clone(), stanza.clone());
     let subject = format!("seal \"{}\"", stanza.label);
@@ -232,9 +232,9 @@ pub(super) fn seal(catalog: &Catalog, stanza: &Stanza, time: Duration) -> Outcom
         let blob = blob.map_err(|error| call_failed(&format!("{subject} cannot wrap"), &error))?;
         match seal::with_retries(op, || seal.unwrap(op, &blob, &[])).await {
             Ok(unwrapped) if unwrapped == key => {
-                Ok(Outcome::ok(format!("{subject} wraps and unwraps a key")))
+                Ok(passed(format!("{subject} wraps and unwraps a key")))
             }
-            Ok(_) => Err(Outcome::failure(format!(
+            Ok(_) => Err(failure(format!(
                 "{subject} unwraps another key than it has wrapped; use another seal"
             ))),
             Err(error) => Err(call_failed(&format!("{subject} cannot unwrap"), &error)),
@@ -258,11 +258,11 @@ pub(super) fn stored_key(catalog: &Catalog, config: &Config, time: Duration) -> 
         let Ok(Opened { storage: Some(storage), .. }) = opened else { return Ok(()) };
         let keys = seal::StoredKeys::read(storage.as_ref()).await;
         drop(storage.close().await);
-        let keys = keys.map_err(Outcome::failure)?;
+        let keys = keys.map_err(failure)?;
 
         let seals = server::seals::open(&Runtime::new(catalog), &config).await;
-        let seals = seals.map_err(Outcome::failure)?;
-        server::startup::try_unseal(seals, &keys).await.map_err(Outcome::failure)
+        let seals = seals.map_err(failure)?;
+        server::startup::try_unseal(seals, &keys).await.map_err(failure)
     })
 }
 
@@ -278,37 +278,37 @@ async fn open(
         Ok(Existing::Open(opened)) => return Ok(opened),
         Ok(Existing::NoTables(_)) => {
             let text = format!("{subject} answers; the server creates its tables at the start");
-            return Err(Outcome::ok(text));
+            return Err(passed(text));
         }
         Err(error) => error,
     };
     let plugin_host::Error::Open { source, .. } = &error else { return Err(not_opened(error)) };
     Err(match source.kind {
         ErrorKind::Conflict => {
-            Outcome::warning(format!("{error}; if this is the server, add -skip=storage"))
+            warning(format!("{error}; if this is the server, add -skip=storage"))
         }
         ErrorKind::Unsupported if catalog.properties(name).placement == Placement::Clustered => {
-            Outcome::warning(format!("{subject} is not checked: {source}"))
+            warning(format!("{subject} is not checked: {source}"))
         }
         _ => not_opened(error),
     })
 }
 
-fn wrong_kind(kind: ProviderKind, stanza: &Stanza) -> Outcome {
+fn wrong_kind(kind: ProviderKind, stanza: &Stanza) -> Finding {
     not_opened(plugin_host::Error::WrongKind { kind, label: stanza.label.clone() })
 }
 
-fn not_opened(error: plugin_host::Error) -> Outcome {
+fn not_opened(error: plugin_host::Error) -> Finding {
     match &error {
         plugin_host::Error::Open { kind, label, source } => {
             call_failed(&format!("{kind} \"{label}\""), source)
         }
-        _ => Outcome::failure(format!("{error}{}", remedy(&error))),
+        _ => failure(format!("{error}{}", remedy(&error))),
     }
 }
 
 /// Returns the failure for an error of a provider. Adds a remedy if the error has none.
-fn call_failed(subject: &str, error: &plugin_api::Error) -> Outcome {
+fn call_failed(subject: &str, error: &plugin_api::Error) -> Finding {
     let remedy = match error.kind {
         ErrorKind::Unavailable | ErrorKind::Timeout => {
             "check the address, and that the service runs and can be reached"
@@ -316,7 +316,7 @@ fn call_failed(subject: &str, error: &plugin_api::Error) -> Outcome {
         ErrorKind::Unauthenticated => "check the credentials",
         ErrorKind::PermissionDenied => "check the names, and the permissions of this identity",
         ErrorKind::RateLimited => "try again later",
-        _ => return Outcome::failure(format!("{subject}: {error}")),
+        _ => return failure(format!("{subject}: {error}")),
     };
-    Outcome::failure(format!("{subject}: {}", error.clone().or_remedy(remedy)))
+    failure(format!("{subject}: {}", error.clone().or_remedy(remedy)))
 }

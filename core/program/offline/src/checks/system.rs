@@ -8,20 +8,20 @@ use rustix::{
     process::{Resource, getrlimit},
 };
 
-use super::{Outcome, disk::unwritable};
+use super::{Finding, disk::unwritable, passed, warning};
 
 /// Limit of open files below which the server serves only few connections.
 const OPEN_FILES_MIN: u64 = 4096;
 
 /// Checks the hard limit of open files, to which the server raises its own limit.
-pub(super) fn open_files() -> Outcome {
+pub(super) fn open_files() -> Finding {
     match getrlimit(Resource::Nofile).maximum {
-        Some(limit) if limit < OPEN_FILES_MIN => Outcome::warning(format!(
+        Some(limit) if limit < OPEN_FILES_MIN => warning(format!(
             "a process may open only {limit} files, which limits the connections; raise the hard \
              limit to at least {OPEN_FILES_MIN} (LimitNOFILE in a systemd unit)"
         )),
-        Some(limit) => Outcome::ok(format!("a process may open {limit} files")),
-        None => Outcome::ok("a process may open any number of files"),
+        Some(limit) => passed(format!("a process may open {limit} files")),
+        None => passed("a process may open any number of files"),
     }
 }
 
@@ -44,12 +44,12 @@ pub(super) fn output_files(config: &Config) -> Vec<(&'static str, PathBuf)> {
 
 /// Checks the permission to write or create a file. A missing folder is only a warning, because
 /// systemd may create it when the server starts.
-pub(super) fn output_file(name: &str, path: &Path) -> Outcome {
+pub(super) fn output_file(name: &str, path: &Path) -> Finding {
     let absolute = std::path::absolute(path).unwrap_or_default();
     let target = if absolute.exists() { &absolute } else { absolute.parent().unwrap_or(path) };
     match access(target, Access::WRITE_OK) {
-        Ok(()) => Outcome::ok(format!("{name} {} can be written", path.display())),
-        Err(rustix::io::Errno::NOENT) => Outcome::warning(format!(
+        Ok(()) => passed(format!("{name} {} can be written", path.display())),
+        Err(rustix::io::Errno::NOENT) => warning(format!(
             "the folder of {name} {} does not exist; create it before the server starts",
             path.display()
         )),

@@ -12,21 +12,21 @@ fn catalog() -> Catalog {
 }
 
 #[track_caller]
-fn expect(outcome: Outcome, status: Status, text: &str) {
-    assert!(outcome.status == status && outcome.message.contains(text), "{outcome:?}");
+fn expect(outcome: Finding, status: Severity, text: &str) {
+    assert!(outcome.severity == status && outcome.message().contains(text), "{outcome:?}");
 }
 
 #[test]
 fn an_address_must_be_ours_and_free() {
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let text = taken.local_addr().unwrap().to_string();
-    expect(address(&text), Status::Failure, "another process uses");
-    expect(address(" 127.0.0.1:0 "), Status::Ok, "is free");
+    expect(address(&text), Severity::Problem, "another process uses");
+    expect(address(" 127.0.0.1:0 "), Severity::Note, "is free");
     // Binding an address sends no packet.
-    expect(address("192.0.2.1:8200"), Status::Failure, "not an address of this machine");
-    expect(address("127.0.0.1"), Status::Failure, "the port is missing");
-    expect(host("127.0.0.1"), Status::Ok, "belongs to this machine");
-    expect(host("192.0.2.1"), Status::Failure, "not an address of this machine");
+    expect(address("192.0.2.1:8200"), Severity::Problem, "not an address of this machine");
+    expect(address("127.0.0.1"), Severity::Problem, "the port is missing");
+    expect(host("127.0.0.1"), Severity::Note, "belongs to this machine");
+    expect(host("192.0.2.1"), Severity::Problem, "not an address of this machine");
 }
 
 #[test]
@@ -36,16 +36,16 @@ fn the_disk_check_creates_nothing() {
     assert!(!outcome.is_failure(), "{outcome:?}");
     assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0);
     fs::write(folder.path().join("file"), "").unwrap();
-    expect(disk(&folder.path().join("file/data")), Status::Failure, "is not a folder");
-    expect(disk(Path::new("")), Status::Failure, "name a folder");
+    expect(disk(&folder.path().join("file/data")), Severity::Problem, "is not a folder");
+    expect(disk(Path::new("")), Severity::Problem, "name a folder");
 }
 
 #[tokio::test]
 async fn a_blocked_check_ends_at_its_time_limit() {
     let (_sender, receiver) = std::sync::mpsc::channel::<()>();
-    let blocked = move |_| async move { Ok(Outcome::ok(format!("{:?}", receiver.recv()))) };
+    let blocked = move |_| async move { Ok(passed(format!("{:?}", receiver.recv()))) };
     let outcome = limit::run("the HSM", Duration::from_millis(1), blocked);
-    expect(outcome, Status::Failure, "the HSM did not answer within 1ms");
+    expect(outcome, Severity::Problem, "the HSM did not answer within 1ms");
 }
 
 #[test]
@@ -58,17 +58,17 @@ fn a_provider_is_checked_with_its_settings() {
     };
     let seal = |key| check(ProviderKind::Seal, "static", &[("current_key_id", "a"), key]);
     let key = "ab".repeat(32);
-    expect(seal(("current_key", &key)), Status::Ok, "wraps and unwraps");
+    expect(seal(("current_key", &key)), Severity::Note, "wraps and unwraps");
     let short = seal(("current_key", "canary"));
     assert!(short.is_failure() && !short.message.contains("canary"), "{short:?}");
-    expect(check(ProviderKind::Seal, "shamir", &[]), Status::Ok, "no KMS");
+    expect(check(ProviderKind::Seal, "shamir", &[]), Severity::Note, "no KMS");
 
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("da\"ta ${x");
     let path = ("path", path.to_str().unwrap());
-    expect(check(ProviderKind::Storage, "file", &[path]), Status::Ok, path.1);
+    expect(check(ProviderKind::Storage, "file", &[path]), Severity::Note, path.1);
     let misspelled = check(ProviderKind::Storage, "file", &[path, ("pth", "")]);
-    expect(misspelled, Status::Failure, "\"pth\" is not known");
+    expect(misspelled, Severity::Problem, "\"pth\" is not known");
     assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0);
 }
 
@@ -94,13 +94,17 @@ fn a_certificate_needs_its_key_its_names_its_authority_and_validity() {
     let (source, expired) = (issue(ours.path(), 2200), issue(other.path(), 2001));
     let (ca, other_ca) = (ours.path().join("ca.pem"), other.path().join("ca.pem"));
     let (name, wrong) = (["a.example".to_owned()], ["b.example".to_owned()]);
-    expect(certificate(&source, &name, Some(&ca)), Status::Ok, "for a.example until 2200-01-01");
-    expect(certificate(&source, &wrong, Some(&ca)), Status::Failure, "only for a.example");
-    expect(certificate(&source, &name, None), Status::Failure, "give the file of its authority");
-    expect(certificate(&source, &name, Some(&other_ca)), Status::Failure, "does not lead to");
-    expect(certificate(&expired, &name, Some(&other_ca)), Status::Failure, "expired at 2001");
+    expect(
+        certificate(&source, &name, Some(&ca)),
+        Severity::Note,
+        "for a.example until 2200-01-01",
+    );
+    expect(certificate(&source, &wrong, Some(&ca)), Severity::Problem, "only for a.example");
+    expect(certificate(&source, &name, None), Severity::Problem, "give the file of its authority");
+    expect(certificate(&source, &name, Some(&other_ca)), Severity::Problem, "does not lead to");
+    expect(certificate(&expired, &name, Some(&other_ca)), Severity::Problem, "expired at 2001");
     fs::copy(other.path().join("key.pem"), ours.path().join("key.pem")).unwrap();
-    expect(certificate(&source, &name, Some(&ca)), Status::Failure, "does not belong");
+    expect(certificate(&source, &name, Some(&ca)), Severity::Problem, "does not belong");
 }
 
 #[test]
@@ -111,5 +115,5 @@ fn a_plugin_in_the_folder_can_be_checked() {
     let offered = server::available_providers(&catalog(), Some(folder.path()));
     let plugin = offered.iter().find(|it| it.plugin_stanza.is_some()).unwrap();
     let outcome = super::provider(&catalog(), plugin, &Default::default());
-    assert_eq!(outcome.status, super::Status::Ok, "{}", outcome.message);
+    assert_eq!(outcome.severity, super::Severity::Note, "{}", outcome.message());
 }

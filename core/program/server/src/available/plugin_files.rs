@@ -9,7 +9,7 @@ use plugin_api::bounded;
 use plugin_host::{Loader, PluginDescription, PluginLimits, PluginSpec, ProviderKind, hcl_string};
 
 use super::ProviderInfo;
-use crate::criteria::one_line;
+use node::one_line;
 
 /// Maximum number of files of a plugin folder that are read.
 const FILES_MAX: usize = 256;

@@ -25,11 +25,6 @@ const IDLE: Duration = Duration::from_secs(3600);
 const CLUSTER_POLL_PERIOD: Duration = Duration::from_secs(1);
 /// Name of this task among the checks of the node.
 const SOURCE: &str = "renewal";
-const LATE: &str = "the node cannot ask its cluster for a new certificate; its log names the cause";
-/// Remedy for an enrollment that the cluster does not accept.
-const ENROLL_AGAIN: &str = "if a snapshot was restored, create a credential with \"strongroom \
-                            operator peer create -node-id=ID\", and run \"strongroom operator setup \
-                            -join=JOIN_TOKEN\" on this node";
 
 /// Asks for the node's certificate at the start, regularly, on SIGHUP, and when the node has unsealed
 /// the data of another cluster. Reloads the listeners when the certificate has changed.
@@ -56,14 +51,11 @@ pub(crate) async fn run(node: &Node, config: &Config, servers: &[Server]) -> Inf
                     node.set_renewal_refused(true);
                 }
                 let is_late = !is_refused && pause >= RETRY_MAX;
-                node.report(
-                    SOURCE,
-                    Vec::from_iter(is_late.then(|| Fault::RENEWAL_LATE.because(LATE))),
-                );
+                node.report(SOURCE, Vec::from_iter(is_late.then(|| Fault::RENEWAL_LATE.finding())));
                 // One line is enough as long as the reason is the same.
                 if (is_refused || pause >= RETRY_MAX) && failure.to_string() != logged {
                     tracing::warn!(
-                        remedy = is_refused.then_some(ENROLL_AGAIN),
+                        remedy = is_refused.then_some(Fault::RENEWAL_REFUSED.remedy),
                         "cannot renew the certificate of this node, retrying: {failure}"
                     );
                     logged = failure.to_string();

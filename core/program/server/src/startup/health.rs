@@ -4,7 +4,7 @@ use std::{convert::Infallible, future::pending, path::PathBuf, sync::Arc, time::
 
 use config::Config;
 use health_checks::{Next, repeat};
-use node::{Fault, Node};
+use node::{Finding, Node};
 use plugin_api::Storage;
 use plugin_host::{Runtime, on_own_thread, quietly};
 use tokio::{
@@ -14,7 +14,7 @@ use tokio::{
 
 use super::{
     files::{self, Stamps},
-    rehearsal::{Finding, Rehearsal},
+    rehearsal::{Rehearsal, untested},
     storage::Directories,
 };
 use crate::{ServerOptions, reload, seals};
@@ -108,7 +108,7 @@ async fn watch(rehearsal: Arc<Rehearsal>, after: After, applied: Config) -> Infa
     }
 
     repeat(Duration::ZERO, async move || {
-        report(&rehearsal.node, inputs.unreadable.iter().chain(&found));
+        rehearsal.node.report("restart", inputs.unreadable.iter().chain(&found).cloned().collect());
 
         // The check pauses by itself, because a changed input ends the pause.
         let due = if found.is_empty() { period_end } else { Instant::now() + RETRY };
@@ -141,28 +141,6 @@ fn request_seal_proofs(rehearsal: &Rehearsal, applied: &Config) {
     if applied.seals.iter().any(|seal| seals::has_checks(&rehearsal.plugins, seal)) {
         rehearsal.node.request_seal_proofs();
     }
-}
-
-/// Reports the most serious finding, as a start reports only its first error.
-fn report<'f>(node: &Node, found: impl Iterator<Item = &'f Finding>) {
-    let first = found.min_by_key(|it| !matches!(it, Finding::Failure(_) | Finding::Elsewhere(_)));
-    let condition = first.map(|finding| match finding {
-        Finding::Failure(cause) => Fault::RESTART.because(format!(
-            "a restart of this node would fail: {cause}; correct this before you restart it"
-        )),
-        Finding::Elsewhere(cause) => Fault::RESTART.because(format!(
-            "a restart of this node is unsafe: {cause}; correct the stanza, or stop all nodes \
-             before any of them uses it"
-        )),
-        Finding::Migration => Fault::SEAL_MIGRATION.because(
-            "after a restart, this node stays sealed until the key holders run \"strongroom operator \
-             unseal -migrate\"; if you plan no seal migration, undo the change of the seal stanzas",
-        ),
-        Finding::Untested(cause) => {
-            Fault::RESTART_UNTESTED.because(format!("a restart of this node is untested: {cause}"))
-        }
-    });
-    node.report("restart", Vec::from_iter(condition));
 }
 
 impl Inputs {
@@ -203,9 +181,7 @@ fn load(
     // Some entry points delete the configuration, because it has secrets, and write it for each start.
     if let Some(path) = paths.iter().find(|path| matches!(path.try_exists(), Ok(false))) {
         let path = path.display();
-        return Err(Finding::Untested(format!(
-            "{path} no longer exists; put it back before a start"
-        )));
+        return Err(untested(format!("{path} no longer exists; put it back before a start")));
     }
     Ok(reload::load_files(providers, paths, &plugin_api::variables::get)?.config)
 }

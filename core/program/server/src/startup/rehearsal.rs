@@ -1,13 +1,12 @@
 //! Takes the steps of a start beside the running server, without applying anything.
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{fmt::Display, path::PathBuf, sync::Arc, time::Duration};
 
 use config::{Config, ProgramStanza, SealStanza, Stanza};
-use node::Node;
+use node::{Fault, Finding, Node, runner};
 use plugin_api::Storage;
 use plugin_host::{Catalog, PluginSpec, ProviderKind, Runtime};
 use seal::Protection;
-use tokio::time::timeout;
 
 use super::{Requirement, check_addresses, storage::Directories, try_unseal};
 use crate::{
@@ -32,32 +31,24 @@ pub(super) struct Rehearsal {
     pub(super) storage: Arc<dyn Storage>,
 }
 
-/// The reason why a step has not passed.
-pub(super) enum Finding {
-    Failure(String),
-    /// A start would succeed, but with other data or another HA lock.
-    Elsewhere(String),
-    /// A start would wait for the key holders to migrate the seal.
-    Migration,
-    /// The step would have an effect, such as running new code.
-    Untested(String),
-}
-
 pub(super) type Step = Result<(), Finding>;
 
 impl From<Error> for Finding {
     fn from(error: Error) -> Self {
-        Self::Failure(error.to_string())
+        Fault::RESTART.because(format!("a restart of this node would fail: {error}"))
     }
 }
 
-impl Finding {
-    pub(super) fn not_applied(Stanza { location, label, .. }: &Stanza) -> Self {
-        Self::Untested(format!(
-            "{location}: this check cannot try the changes of \"{label}\"; send SIGHUP, and read \
-             the result in the log"
-        ))
-    }
+/// Returns the finding of a step that has no result, or would have an effect such as running new code.
+pub(super) fn untested(cause: impl Display) -> Finding {
+    Fault::RESTART_UNTESTED.because(format!("a restart of this node is untested: {cause}"))
+}
+
+pub(super) fn not_applied(Stanza { location, label, .. }: &Stanza) -> Finding {
+    untested(format!(
+        "{location}: this check cannot try the changes of \"{label}\"; send SIGHUP, and read the \
+         result in the log"
+    ))
 }
 
 impl Rehearsal {
@@ -71,16 +62,14 @@ impl Rehearsal {
         }
 
         let (storage, seals) = tokio::join!(
-            timeout(TIMEOUT, self.try_storage(config, applied)),
-            timeout(TIMEOUT, self.try_seals(config, applied)),
+            runner::run("the storage", TIMEOUT, self.try_storage(config, applied)),
+            runner::run("a seal", TIMEOUT, self.try_seals(config, applied)),
         );
-        let late =
-            |what| Err(Finding::Untested(format!("{what} does not answer; check its service")));
-        let steps = [
-            storage.unwrap_or_else(|_| late("the storage")),
-            seals.unwrap_or_else(|_| late("a seal")),
-        ];
-        steps.into_iter().filter_map(Result::err).collect()
+        let finding = |result: Result<Step, Finding>| match result {
+            Ok(step) => step.err(),
+            Err(unfinished) => Some(untested(unfinished.message())),
+        };
+        [storage, seals].into_iter().filter_map(finding).collect()
     }
 
     /// Fails unless a start would open a stanza with the code and the grants that are loaded now.
@@ -112,7 +101,7 @@ impl Rehearsal {
         }
 
         let is_loaded = wanted == loaded && program(config) == program(applied);
-        if is_loaded { Ok(()) } else { Err(Finding::not_applied(stanza)) }
+        if is_loaded { Ok(()) } else { Err(not_applied(stanza)) }
     }
 
     /// Opens the seals anew, and unwraps the stored root key.
@@ -130,7 +119,7 @@ impl Rehearsal {
         let has_proofs = is_applied && with_provider().any(|it| !it.disabled);
 
         let as_running = || match self.node.seal_status().migration {
-            true => Err(Finding::Migration),
+            true => Err(Fault::SEAL_MIGRATION.finding()),
             false => Ok(()),
         };
 
@@ -141,7 +130,7 @@ impl Rehearsal {
             if provider.is_none() && seal.stanza.label != seal::SHAMIR {
                 return match is_applied {
                     true => as_running(),
-                    false => Err(Finding::not_applied(&seal.stanza)),
+                    false => Err(not_applied(&seal.stanza)),
                 };
             }
             opened.push(seals::configured(&self.plugins.catalog(), seal, provider)?);
@@ -159,6 +148,6 @@ impl Rehearsal {
 
         let next = Protection::new(opened);
         let is_migrating = next.load(self.storage.as_ref()).await.is_ok() && next.is_migrating();
-        if is_migrating { Err(Finding::Migration) } else { Ok(()) }
+        if is_migrating { Err(Fault::SEAL_MIGRATION.finding()) } else { Ok(()) }
     }
 }

@@ -5,12 +5,13 @@
 use std::{os::unix::fs::MetadataExt, path::PathBuf, time::Duration};
 
 use config::{Config, Stanza};
+use node::{Fault, Finding};
 use plugin_api::{ErrorKind, Existing, Op, Opened, Placement, Settings, Storage};
 use plugin_host::{ProviderKind, Refusal, Runtime};
 
 use super::{
     files,
-    rehearsal::{Finding, Rehearsal, Step},
+    rehearsal::{Rehearsal, Step, not_applied, untested},
 };
 use crate::{
     Error,
@@ -111,7 +112,7 @@ impl Rehearsal {
         }
 
         if !self.node.has_ha() {
-            return Err(Finding::not_applied(stanza));
+            return Err(not_applied(stanza));
         }
         // A clustered lock lives in the nodes, so no other service has it.
         if config.raft.is_some() != self.started.raft.is_some() {
@@ -119,7 +120,7 @@ impl Rehearsal {
         }
         match ha_lock {
             Some(_) => self.compare_lock(kind, stanza).await,
-            None => Err(Finding::not_applied(stanza)),
+            None => Err(not_applied(stanza)),
         }
     }
 
@@ -159,7 +160,7 @@ impl Rehearsal {
         let is_plugin = catalog.loaded().iter().any(|(spec, _)| spec.name == name);
         let can_open = files::can_open_again(stanza);
         if !is_in_use && (is_plugin || !can_open) {
-            return Err(Finding::not_applied(stanza));
+            return Err(not_applied(stanza));
         }
 
         // A file without a declaration counts as shared, but may repair the data when it opens.
@@ -185,11 +186,11 @@ impl Rehearsal {
             Ok(Existing::NoTables(_)) if self.node.has_ha() => Err(other_lock(stanza)),
             Ok(Existing::NoTables(_)) => Ok(Opened::default()),
             Err(error) if matches!(error.kind, ErrorKind::Conflict | ErrorKind::Unsupported) => {
-                is_in_use.then(Opened::default).ok_or_else(|| Finding::not_applied(stanza))
+                is_in_use.then(Opened::default).ok_or_else(|| not_applied(stanza))
             }
             // A start waits for the end of an outage.
             Err(error) if error.retryable && (is_in_use || self.has_outage().await) => {
-                Err(Finding::Untested(failure(error).to_string()))
+                Err(untested(failure(error)))
             }
             Err(error) => Err(failure(error).into()),
         }
@@ -199,14 +200,14 @@ impl Rehearsal {
     async fn try_read(&self, stanza: &Stanza, opened: &dyn Storage) -> Step {
         let Err(error) = read(opened).await else { return Ok(()) };
         let is_in_use = self.is_in_use(ProviderKind::Storage, stanza);
-        let untested = Finding::Untested(format!("{}: {error}", stanza.location));
+        let unknown = untested(format!("{}: {error}", stanza.location));
 
         if self.has_outage().await {
             // Other conditions report a storage that fails.
-            return if is_in_use { Ok(()) } else { Err(untested) };
+            return if is_in_use { Ok(()) } else { Err(unknown) };
         }
         if error.retryable {
-            return Err(untested);
+            return Err(unknown);
         }
         Err(Error::at(&stanza.location, error).into())
     }
@@ -232,7 +233,7 @@ fn refused(stanza: &Stanza, why: &Refusal) -> Finding {
     match why {
         Refusal::OtherData(_) => other_data(stanza),
         Refusal::OtherLock => other_lock(stanza),
-        Refusal::NeedsRestart(_) | Refusal::Failed(_) => Finding::Untested(format!(
+        Refusal::NeedsRestart(_) | Refusal::Failed(_) => untested(format!(
             "{}: it is unknown whether the stanza leads to this node's data and HA lock: {why}",
             stanza.location
         )),
@@ -240,16 +241,22 @@ fn refused(stanza: &Stanza, why: &Refusal) -> Finding {
 }
 
 fn other_data(stanza: &Stanza) -> Finding {
-    Finding::Elsewhere(format!(
-        "{}: the storage stanza does not lead to the data that this node serves, but to a copy or \
-         to other data",
-        stanza.location
-    ))
+    elsewhere(
+        stanza,
+        "the storage stanza does not lead to the data that this node serves, but to a copy or to \
+         other data",
+    )
 }
 
 fn other_lock(stanza: &Stanza) -> Finding {
-    Finding::Elsewhere(format!(
-        "{}: the stanza does not lead to the HA lock that this node uses",
+    elsewhere(stanza, "the stanza does not lead to the HA lock that this node uses")
+}
+
+/// Returns the finding that a start would succeed, but would split the cluster.
+fn elsewhere(stanza: &Stanza, cause: &str) -> Finding {
+    Fault::RESTART.because(format!(
+        "a restart of this node is unsafe: {}: {cause}; correct the stanza, or stop all nodes \
+         before any of them uses it",
         stanza.location
     ))
 }

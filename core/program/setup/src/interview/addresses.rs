@@ -110,7 +110,7 @@ fn private_ip() -> Option<String> {
 /// Checks that the address belongs to this machine, and that its port is free.
 fn checked(endpoint: Endpoint) -> Result<Endpoint, String> {
     let outcome = checks::address(&endpoint.bind);
-    if outcome.is_failure() { Err(outcome.message) } else { Ok(endpoint) }
+    if outcome.is_failure() { Err(outcome.message()) } else { Ok(endpoint) }
 }
 
 fn with_port(endpoint: &Endpoint, port: u16) -> String {

@@ -170,7 +170,7 @@ impl Interview<'_> {
         let check = |_: &(dyn Fn(&str) + Sync)| checks::certificate(&source, &names, ca_file);
         let mut outcome = self.dialog.during("Checking the certificate", check);
         if let Some(path) = ca_file {
-            outcome.message = outcome.message.replace(&*path.to_string_lossy(), "the CA file");
+            outcome.cause = outcome.cause.replace(&*path.to_string_lossy(), "the CA file");
         }
         self.report(outcome)
     }

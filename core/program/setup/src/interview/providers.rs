@@ -318,7 +318,7 @@ impl Interview<'_> {
         slot: Slot<'_>,
         provider: &ProviderInfo,
         selection: &Selection,
-    ) -> checks::Outcome {
+    ) -> checks::Finding {
         let settings = match slot.kind {
             ProviderKind::Seal => selection.settings.clone(),
             _ => configuration::storage_settings(self.layout, selection, slot.node_id),

@@ -101,20 +101,20 @@ impl Forwarder {
             Some(active) if active.cluster_addr.is_empty() => {
                 found.send_replace(None);
                 self.note_contact(node, Vec::new());
-                self.publish(Target::ForwardingDisabled(active));
+                self.publish(node, Target::ForwardingDisabled(active));
             }
             Some(active) if known.as_ref() == Some(&active) => {}
             Some(active) => {
                 // A node that has only reloaded its state still serves the previous link.
                 if known.is_none_or(|known| known.cluster_addr != active.cluster_addr) {
                     found.send_replace(None);
-                    self.publish(Target::Unknown);
+                    self.publish(node, Target::Unknown);
                 }
                 found.send_replace(link_to(node, active).await);
             }
             None => {
                 found.send_replace(None);
-                self.publish(Target::Unknown);
+                self.publish(node, Target::Unknown);
             }
         }
     }
@@ -146,7 +146,7 @@ impl Forwarder {
             if matches!(target, Target::Unknown) {
                 self.wake.notify_one();
             }
-            self.publish(target);
+            self.publish(&node, target);
 
             let news = node.probe_news();
             drop(node);

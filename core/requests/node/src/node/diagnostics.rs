@@ -22,7 +22,7 @@ impl Node {
             lines.push(format!("leases: {}", active.namespaces.lease_count()));
             for standby in leader::cluster_nodes(&self.facts) {
                 let Some(time) = standby.last_echo else { continue };
-                lines.push(format!("standby {}: last heartbeat at {time}", standby.api_address));
+                lines.push(format!("standby {}: last heartbeat at {time}", standby.name));
             }
         }
         if let Some(progress) = self.storage_progress() {

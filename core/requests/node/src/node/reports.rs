@@ -7,16 +7,21 @@ use std::{
 
 use activation::background::presence;
 use plugin_api::ErrorKind;
-use supervision::health::{self, NO_RENEWAL};
-use sys::{Condition, Fault, HaNode};
+use supervision::health;
+use sys::{Fault, Finding, HaNode};
 use tokio::sync::Notify;
 
-use crate::{Health, Node};
+use crate::{ActiveNode, Health, Node};
 
 impl Node {
     /// Replaces the conditions of this node that the check `source` has found.
-    pub fn report(&self, source: &'static str, found: Vec<Condition>) {
+    pub fn report(&self, source: &'static str, found: Vec<Finding>) {
         self.facts.observed.replace(source, found);
+    }
+
+    /// Returns the name of the active node in messages.
+    pub fn name_of(&self, active: &ActiveNode) -> String {
+        self.facts.name_of(&active.cluster_addr, "")
     }
 
     /// Starts the proofs of the seals in use, because their files may have changed.
@@ -31,7 +36,7 @@ impl Node {
 
     /// Records whether the cluster refuses to renew this node's certificate.
     pub fn set_renewal_refused(&self, is_refused: bool) {
-        let found = is_refused.then(|| Fault::RENEWAL_REFUSED.because(NO_RENEWAL));
+        let found = is_refused.then(|| Fault::RENEWAL_REFUSED.finding());
         self.report("enrollment", Vec::from_iter(found));
     }
 

@@ -221,7 +221,7 @@ async fn warn_of_losses(active: &Active, links: &Links) -> Result<()> {
         }
         let found =
             compare(&status.primary_profile, &status.profile, Candidate::Promoted, "this cluster");
-        for message in found.differences.into_iter().map(|it| it.message) {
+        for message in found.differences.into_iter().map(|it| it.finding.message()) {
             tracing::warn!(%kind, "unlike its former primary, {message}");
         }
     }

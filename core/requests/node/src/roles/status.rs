@@ -244,7 +244,7 @@ fn add_differences(
             DifferenceKind::NoSnapshots => (&mut details.warnings, "no-snapshots"),
             _ => (&mut details.warnings, "differs"),
         };
-        list.extend(problem(code, secondary_id, Some(&difference.message)));
+        list.extend(problem(code, secondary_id, Some(&difference.finding.message())));
     }
 }
 

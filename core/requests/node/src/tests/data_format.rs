@@ -11,7 +11,7 @@ const ENFORCEMENT: &str = "identity/mfa/login-enforcement/all";
 
 fn heartbeat(site: &Site, version: &str) {
     site.node.record_heartbeat(HaNode {
-        api_address: "http://old:8200".to_owned(),
+        cluster_address: "https://old:8201".to_owned(),
         version: format!("1.21.4+strongroom.{version}"),
         ..HaNode::default()
     });
@@ -34,7 +34,7 @@ async fn an_older_standby_blocks_a_feature_until_it_is_upgraded_or_gone() {
         let mut site = Site::start("west").await;
         heartbeat(&site, "0.1.0");
         let body = enforcement(&site).await;
-        assert_blocked(&site, &body, "the standby http://old:8200").await;
+        assert_blocked(&site, &body, "the standby old:8201").await;
         match is_upgraded {
             true => heartbeat(&site, "0.2.0"),
             false => site.clock.advance(std::time::Duration::from_secs(31)),
@@ -52,7 +52,7 @@ async fn the_standby_of_a_secondary_blocks_a_feature() {
     heartbeat(&east, "0.1.0");
     let is_known = async || west.active().readers().iter().any(|it| it.format == 1);
     until("the primary knows the standby", is_known).await;
-    let peer = "the standby http://old:8200 of the dr secondary east";
+    let peer = "the standby old:8201 of the dr secondary east";
     assert_blocked(&west, &enforcement(&west).await, peer).await;
 }
 

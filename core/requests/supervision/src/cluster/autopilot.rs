@@ -30,7 +30,7 @@ use logical::{Code, Result};
 use mount::TransactionView;
 use parking_lot::Mutex;
 use plugin_api::{Candidate, Member};
-use sys::{Condition, ReadinessState};
+use sys::{Finding, ReadinessState};
 use tokio::time::sleep;
 
 use crate::{
@@ -119,7 +119,7 @@ pub(crate) async fn member_states(
         let node = find(&member.node.address);
         let current = node.filter(|node| member.leader || facts.has_fresh_heartbeat(node));
         let is_disabled = (member.leader && has_outage)
-            || current.is_some_and(|it| it.conditions.iter().any(Condition::disables_node));
+            || current.is_some_and(|it| it.conditions.iter().any(Finding::disables_node));
         let healthy = !is_disabled
             && is_healthy(&member, committed, config)
             && stalls.duration(&member, Instant::now()) < config.last_contact_threshold;

@@ -20,11 +20,11 @@ use std::{
 use activation::{active::known_nodes::KnownNode, status::ActiveNode};
 use logical::Result;
 use plugin_api::Membership;
-use sys::{Connectivity, NodeConnection, NodeRole, NodeStatus};
+use sys::{Connectivity, Finding, NodeConnection, NodeRole, NodeStatus};
 use tokio::sync::Mutex;
 
 use crate::{
-    cluster::{known_nodes, leader},
+    cluster::{known_nodes, leader, monitor::TakeOver},
     facts::Facts,
     health,
     readiness::rounds::Rounds,
@@ -51,7 +51,7 @@ pub async fn test_connections(
 ) -> Result<Connectivity> {
     let active = facts.active()?;
     let is_late = !Box::pin(rounds.await_readiness(&active, is_fresh)).await;
-    let report = |mut nodes: Vec<NodeConnection>, notes: Vec<String>| {
+    let report = |mut nodes: Vec<NodeConnection>, notes: Vec<Finding>| {
         if is_late && is_fresh {
             let all = nodes.iter_mut().filter_map(|it| it.readiness.as_mut());
             all.for_each(|it| it.mark_incomplete("some probes have not ended in time"));
@@ -109,9 +109,10 @@ pub async fn test_locally(
     });
     for tested in &mut nodes {
         tested.node = NodeStatus::default();
+        tested.node.name = tested.node_id.clone().unwrap_or_else(|| "this node".to_owned());
         tested.node.active_node = tested.role == NodeRole::Active;
     }
-    let report = verdict::of_other_node(nodes, facts.is_witness());
+    let report = verdict::of_other_node(nodes, TakeOver::of(facts));
     let local = Arc::new(LocalConnectivity { report, active, created: Instant::now() });
     *last = Some(Arc::clone(&local));
     Ok(local)

@@ -92,8 +92,9 @@ pub async fn remember(active: &Active, present: Vec<KnownNode>) -> Result<Vec<Kn
     Ok(nodes)
 }
 
-/// Removes a node from the list. If the node still runs, its next heartbeat adds it again.
-pub async fn forget_node(facts: &Facts, address: &str) -> Result<()> {
+/// Removes the node with this name or address from the list. If the node still runs, its next
+/// heartbeat adds it again.
+pub async fn forget_node(facts: &Facts, name: &str) -> Result<()> {
     if facts.cluster().is_some() {
         return Err(Error::invalid(
             "Raft has its own list of members; use \"strongroom operator raft \
@@ -103,13 +104,23 @@ pub async fn forget_node(facts: &Facts, address: &str) -> Result<()> {
     let active = facts.active()?;
     let transaction = active.begin();
     let mut nodes = read(&transaction).await?;
-    let matches = |node: &KnownNode| node.api_address == address || node.cluster_address == address;
-    if !nodes.iter().any(matches) {
+
+    let matches = |node: &KnownNode| {
+        facts.name_of(&node.cluster_address, &node.hostname) == name
+            || node.cluster_address == name
+            || node.api_address == name
+    };
+    let problem = match nodes.iter().filter(|node| matches(node)).count() {
+        0 => Some("no known node has the name or address"),
+        1 => None,
+        _ => Some("several nodes have the address"),
+    };
+    if let Some(problem) = problem {
         return Err(Error::invalid(format!(
-            "no known node has the address {address:?}; use an address that \"strongroom \
-             operator connectivity\" prints"
+            "{problem} {name:?}; use a name that \"strongroom operator connectivity\" prints"
         )));
     }
+
     nodes.retain(|node| !matches(node));
     facts.peers.lock().retain(|_, peer| !matches(&KnownNode::from(&*peer)));
     write(&transaction, &nodes)?;

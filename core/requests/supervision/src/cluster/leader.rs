@@ -76,7 +76,8 @@ pub fn record_heartbeat(facts: &Facts, peer: HaNode) {
         return;
     }
     let key = format!("{} {}", peer.hostname, peer.cluster_address);
-    let peer = HaNode { last_echo: Some(facts.clock.now()), ..peer };
+    let name = facts.name_of(&peer.cluster_address, &peer.hostname);
+    let peer = HaNode { name, last_echo: Some(facts.clock.now()), ..peer };
     let before = facts.peers.lock().insert(key, peer.clone());
     standbys::warn_of_differences(facts, &peer, before.as_ref());
 }
@@ -95,6 +96,7 @@ pub fn as_ha_node(facts: &Facts, active: bool) -> HaNode {
         facts.settings.identity.clone();
     let profile = (!active).then(|| Box::new(readiness::profile(facts)));
     HaNode {
+        name: facts.own_name(),
         hostname,
         api_address: api_addr,
         cluster_address: cluster_addr,

@@ -29,7 +29,7 @@ const START_GRACE: Duration = Duration::from_secs(10);
 
 /// Whether this node could continue alone after the loss of a second voter.
 #[derive(Clone, Copy)]
-enum TakeOver {
+pub(super) enum TakeOver {
     Possible,
     AsWitness,
     Impossible,
@@ -67,12 +67,32 @@ pub async fn run(facts: Arc<Facts>) {
 /// clustered storage.
 pub fn majority_problem(facts: &Facts) -> Option<String> {
     let this = facts.cluster()?.this_node().id;
-    let take_over = match facts.lock_storage() {
-        Some(_) => TakeOver::Impossible,
-        None if facts.is_witness() => TakeOver::AsWitness,
-        None => TakeOver::Possible,
-    };
-    missing_majority(&facts.members.load(), &this, take_over)
+    missing_majority(&facts.members.load(), &this, TakeOver::of(facts))
+}
+
+impl TakeOver {
+    pub(super) fn of(facts: &Facts) -> Self {
+        match facts.lock_storage() {
+            Some(_) => Self::Impossible,
+            None if facts.is_witness() => Self::AsWitness,
+            None => Self::Possible,
+        }
+    }
+
+    /// Returns the remedy for a missing majority on this node, which may be one of two voters.
+    pub(super) fn remedy(self, is_one_of_two: bool) -> String {
+        const START: &str = "start the other node or repair its connection";
+        match self {
+            Self::AsWitness if is_one_of_two => format!("{START}; {}", witness::TAKE_OVER),
+            Self::Possible if is_one_of_two => format!(
+                "{START}, or run \"strongroom operator raft take-over\" on this node if the other \
+                 one is lost"
+            ),
+            _ => "start the other nodes or repair their connections, or recover the cluster with \
+                  peers.json if they are lost"
+                .to_owned(),
+        }
+    }
 }
 
 /// Returns all known reasons why no node is active, or `None` if there is none.
@@ -107,20 +127,8 @@ fn missing_majority(members: &[Member], this: &str, take_over: TakeOver) -> Opti
         Some(leader) if leader.last_contact.is_none() || responds(leader) => return None,
         Some(_) | None => "this node has no contact with a leader".to_owned(),
     };
-    let on_witness =
-        format!("start the other node or repair its connection; {}", witness::TAKE_OVER);
     let is_one_of_two = all == 2 && voters().any(|member| member.node.id == this);
-    let remedy = match take_over {
-        TakeOver::AsWitness if is_one_of_two => on_witness.as_str(),
-        TakeOver::Possible if is_one_of_two => {
-            "start the other node or repair its connection, or run \"strongroom operator raft \
-             take-over\" on this node if the other one is lost"
-        }
-        _ => {
-            "start the other nodes or repair their connections, or recover the cluster with \
-             peers.json if they are lost"
-        }
-    };
+    let remedy = take_over.remedy(is_one_of_two);
     Some(format!(
         "the storage cluster needs a majority of {majority} of its {all} voters, and {finding}; \
          {remedy}"

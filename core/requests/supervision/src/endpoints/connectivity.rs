@@ -9,7 +9,7 @@ use crate::cluster::{connectivity::test_connections, known_nodes::forget_node};
 
 #[derive(Deserialize, JsonSchema)]
 struct NodeAddress {
-    /// API address or cluster address of the node.
+    /// Name or cluster address of the node, or an API address that no other node has.
     #[serde(default)]
     address: String,
 }
@@ -46,7 +46,7 @@ async fn test(sys: &Services, _: Context<'_>, input: Test) -> Result<Reply<Conne
 async fn forget(sys: &Services, cx: Context<'_>, input: NodeAddress) -> Result<Reply> {
     let address = input.address.trim().trim_end_matches('/');
     if address.is_empty() {
-        return Err(Error::invalid("the address is missing; send the API address of the node"));
+        return Err(Error::invalid("the address is missing; send the name of the node"));
     }
     forget_node(&*sys.part()?, address).await?;
     log_now(&cx, &format!("a client has removed {address:?} from the known nodes"));

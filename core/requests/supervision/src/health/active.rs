@@ -9,7 +9,7 @@ use activation::active::Active;
 use backup::schedules::Schedules;
 use health_checks::{Next, repeat};
 use quota::Kind;
-use sys::{Condition, Fault};
+use sys::{Fault, Finding};
 
 use crate::{cluster::autopilot::MemberHealth, replication_metrics::ReplicationMetrics};
 
@@ -17,8 +17,6 @@ use crate::{cluster::autopilot::MemberHealth, replication_metrics::ReplicationMe
 const PERIOD: Duration = Duration::from_secs(2);
 /// Time after which requests that wait for a reload of the state count as refused.
 const RELOAD_MAX: Duration = Duration::from_secs(5);
-/// Maximum number of namespaces that a report names for one kind of condition.
-const NAMESPACES_MAX: usize = 16;
 
 /// Returns the reasons why an activation refuses nearly all clients. Load balancers ask often, so
 /// this must be quick.
@@ -37,17 +35,15 @@ pub(super) fn outages(active: &Active) -> Vec<Fault> {
 }
 
 /// Returns the conditions of the cluster that are not outages.
-pub(super) fn conditions(active: &Active) -> Vec<Condition> {
+pub(super) fn conditions(active: &Active) -> Vec<Finding> {
     let mut all = Vec::new();
     for (device, error) in active.audit.health().failures {
-        let message = format!("it accepts no entries: {error}; repair it, and send SIGHUP");
+        let message = format!("it accepts no entries: {error}");
         all.push(Fault::AUDIT_DEVICE.about(format!("Audit device {device}"), message));
     }
     all.extend(damage(active));
     for state in MemberHealth::of(active).lock().states.iter().filter(|state| !state.healthy) {
-        let message = "the member does not respond, store writes or serve; run \"strongroom \
-                       operator connectivity\"";
-        all.push(Fault::MEMBER.about(format!("Member {}", state.member.node.id), message));
+        all.push(Fault::MEMBER.finding().on(&state.member.node.id));
     }
     if !active.hold().0.borrow().holds_work() {
         all.extend(Schedules::of(active).conditions(active.clock.now()));
@@ -60,7 +56,7 @@ pub(super) fn conditions(active: &Active) -> Vec<Condition> {
     all
 }
 
-fn irrevocable_leases(active: &Active) -> Vec<Condition> {
+fn irrevocable_leases(active: &Active) -> Vec<Finding> {
     let all = active.namespaces.loaded().into_iter().filter_map(|state| {
         let count = state.access.leases.irrevocable_count();
         let flag = state.namespace.flag();
@@ -71,10 +67,10 @@ fn irrevocable_leases(active: &Active) -> Vec<Condition> {
             ))
         })
     });
-    all.take(NAMESPACES_MAX).collect()
+    all.collect()
 }
 
-fn damage(active: &Active) -> Vec<Condition> {
+fn damage(active: &Active) -> Vec<Finding> {
     let quota = active.namespaces.shared.quotas.check_undamaged(Kind::LeaseCount).err();
     let mut all = Vec::from_iter(quota.map(|error| Fault::DAMAGE.because(&error.public)));
     let mounts = active.namespaces.loaded().into_iter().filter_map(|state| {
@@ -83,7 +79,7 @@ fn damage(active: &Active) -> Vec<Condition> {
         let subject = if path.is_empty() { String::new() } else { format!("Namespace {path}") };
         Some(Fault::DAMAGE.about(subject, &error.public))
     });
-    all.extend(mounts.take(NAMESPACES_MAX));
+    all.extend(mounts);
     all
 }
 

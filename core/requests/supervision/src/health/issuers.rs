@@ -6,18 +6,18 @@ use activation::active::Active;
 use health_checks::{Next, repeat};
 use logical::{BackgroundCall, PeekView, budget};
 use parking_lot::Mutex;
-use sys::{Condition, Fault};
+use sys::{Fault, Finding};
+
+use crate::runner;
 
 const PERIOD: Duration = Duration::from_secs(60);
-/// Maximum number of issuers that the conditions name.
-const CONDITIONS_MAX: usize = 16;
 
 /// Result of the last check.
 #[derive(Default)]
-struct Expiring(Mutex<Vec<Condition>>);
+struct Expiring(Mutex<Vec<Finding>>);
 
 /// Returns what the last check has found.
-pub(super) fn conditions(active: &Active) -> Vec<Condition> {
+pub(super) fn conditions(active: &Active) -> Vec<Finding> {
     active.attached::<Expiring>().0.lock().clone()
 }
 
@@ -31,7 +31,7 @@ pub async fn watch(active: Arc<Active>) {
     .await;
 }
 
-async fn find(active: &Active) -> Vec<Condition> {
+async fn find(active: &Active) -> Vec<Finding> {
     let mut found = Vec::new();
     for owner in active.namespaces.loaded() {
         let mounts = owner.mounts.routes().all().to_vec();
@@ -51,8 +51,7 @@ async fn find(active: &Active) -> Vec<Condition> {
                 let message = message.replace("strongroom patch ", &command);
                 found.push(Fault::ISSUER_EXPIRY.about(subject, message));
             }
-            found.truncate(CONDITIONS_MAX);
         }
     }
-    found
+    runner::merge(found)
 }

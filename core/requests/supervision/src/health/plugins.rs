@@ -6,10 +6,8 @@ use activation::active::Active;
 use jiff::Timestamp;
 use logical::{Data, PluginState};
 use serde_json::{Value, json};
-use sys::{Condition, Fault};
+use sys::{Fault, Finding};
 
-/// Maximum number of mounts that the conditions name.
-const CONDITIONS_MAX: usize = 16;
 /// Maximum number of mounts that the status of one plugin names.
 const MOUNTS_MAX: usize = 100;
 
@@ -17,11 +15,11 @@ const MOUNTS_MAX: usize = 100;
 type MountState = (String, PluginState);
 
 /// Returns a condition for each mount whose plugin is missing, does not start or keeps crashing.
-pub(super) fn conditions(active: &Active) -> Vec<Condition> {
+pub(super) fn conditions(active: &Active) -> Vec<Finding> {
     let failing = states(active).into_iter().filter_map(|(path, state)| {
         Some(Fault::PLUGIN.about(format!("Mount {path}"), state.problem?))
     });
-    failing.take(CONDITIONS_MAX).collect()
+    failing.collect()
 }
 
 /// Returns one object for each plugin that a mount uses.

@@ -18,7 +18,7 @@ use logical::{Error, Result};
 use mount::translate;
 use plugin_api::Storage;
 use seal::{Protection, RESCUE, SealFailure, SealName, StoredKeys};
-use sys::{Condition, Fault};
+use sys::{Fault, Finding};
 
 use crate::facts::Facts;
 
@@ -64,7 +64,7 @@ pub async fn watch(proofs: Weak<SealProofs>, barrier: Barrier) {
 }
 
 /// Returns a warning for each seal whose key is not the stored one.
-pub(super) fn key_conditions(facts: &Facts) -> Vec<Condition> {
+pub(super) fn key_conditions(facts: &Facts) -> Vec<Finding> {
     let mut keys = facts.protection.key_mismatches();
     // The active node stores its key, unless that is retired. A standby's readiness has a retired key.
     keys.retain(|key| key.is_retired == facts.as_standby().is_none());

@@ -14,7 +14,7 @@ use audit::DeviceTrial;
 use health_checks::{Next, repeat};
 use logical::{Result, View};
 use plugin_api::Op;
-use sys::{Condition, Fault, HaNode, ReadinessState};
+use sys::{Fault, Finding, HaNode, ReadinessState};
 use tokio::time::Instant;
 
 use crate::{
@@ -143,11 +143,11 @@ async fn can_read(facts: &Facts) -> bool {
 
 /// Returns the warning of a standby that has stepped down for an outage which it cannot test. The
 /// subject is the code of the outage.
-pub(super) fn last_outage_condition(facts: &Facts) -> Option<Condition> {
+pub(super) fn last_outage_condition(facts: &Facts) -> Option<Finding> {
     facts.as_standby()?;
     let last_outage = facts.checks.lock().succession.last_outage;
     let (fault, _) = last_outage.filter(|(_, since)| since.elapsed() < MEMORY)?;
-    let message = "this standby had that outage while it was active; its log names the cause";
+    let message = "this standby had that outage while it was active; correct what its log names";
     Some(Fault::STANDBY_DIFFERS.about(fault.code, message))
 }
 
@@ -164,7 +164,7 @@ fn best_standby(facts: &Facts) -> Option<Fitness> {
 
 fn fitness(facts: &Facts, standby: &HaNode) -> Fitness {
     let outage = outage(facts);
-    let disables = |it: &Condition| {
+    let disables = |it: &Finding| {
         let had_outage =
             it.is(Fault::STANDBY_DIFFERS) && outage.is_some_and(|own| own.code == it.subject);
         had_outage || it.disables_node() || it.is(Fault::AUDIT_DEVICE)
@@ -220,7 +220,7 @@ pub async fn test_audit_devices(facts: &Facts, view: &dyn View) -> Result<Vec<Re
 }
 
 /// Returns the condition of a standby that has not passed the test.
-pub(super) fn standby_audit_condition(facts: &Facts) -> Option<Condition> {
+pub(super) fn standby_audit_condition(facts: &Facts) -> Option<Finding> {
     let has_failed = facts.checks.lock().succession.would_log == Some(false);
     let message = "no audit device of this standby has accepted a test entry; repair one";
     has_failed.then(|| Fault::AUDIT_DEVICE.because(message))

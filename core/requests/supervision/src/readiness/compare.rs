@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use audit::DeclaredDevice;
 use replication::link::{DifferenceKind as Kind, Profile};
-use sys::{Difference, Readiness, ReadinessState};
+use sys::{Difference, Fault, Readiness, ReadinessState};
 
 /// Value of a stanza that a node does not have.
 pub(super) const MISSING: &str = "missing";
@@ -23,6 +23,7 @@ pub enum Candidate {
 }
 
 struct Comparison<'a> {
+    candidate: Candidate,
     active: &'a Profile,
     own: &'a Profile,
     /// The names of the candidate and of the active node in sentences.
@@ -38,7 +39,8 @@ pub fn compare(active: &Profile, own: &Profile, kind: Candidate, who: &str) -> R
         Candidate::Dr | Candidate::Performance => "the primary",
         Candidate::Promoted => "the former primary",
     };
-    let mut comparison = Comparison { active, own, names: (who, other), found: Vec::new() };
+    let mut comparison =
+        Comparison { candidate: kind, active, own, names: (who, other), found: Vec::new() };
     let mut would_fail = false;
     if kind != Candidate::Promoted {
         would_fail = comparison.failures();
@@ -93,7 +95,16 @@ fn seal_stanzas(profile: &Profile) -> BTreeMap<String, String> {
 
 impl Comparison<'_> {
     fn add(&mut self, kind: Kind, subject: &str, message: String) {
-        self.found.push(Difference { kind, subject: subject.to_owned(), message });
+        let fault = match (self.candidate, &kind) {
+            (Candidate::Standby, Kind::Setting | Kind::AuditStanza | Kind::Seal | Kind::Issuer) => {
+                Fault::STANDBY_DIFFERS
+            }
+            (Candidate::Standby, _) => Fault::STANDBY_NOT_READY,
+            (_, kind) if kind.prevents_switch() => Fault::SECONDARY_NOT_READY,
+            (_, Kind::NoAudit | Kind::NoSnapshots) => Fault::SECONDARY_DUTIES,
+            _ => Fault::SECONDARY_DIFFERS,
+        };
+        self.found.push(Difference { kind, finding: fault.about(subject, message) });
     }
 
     /// Adds what fails only on the candidate. Reports whether requests would fail.
@@ -199,10 +210,11 @@ impl Comparison<'_> {
         let Self { active, own, names: (who, other), .. } = *self;
         let [expected, value] = [active, own].map(|it| it.api_address.trim_end_matches('/'));
         if let Some(path) = active.default_issuer.as_ref().filter(|_| value != expected) {
+            // The text has no address of the candidate, so it is one finding for all standbys.
             let text = format!(
-                "the OIDC issuer is {value} on {who}, but {expected} on {other}, so applications \
-                 would reject new tokens; run \"strongroom write {path} issuer=https://HOST:PORT\" \
-                 with an address that does not change"
+                "the OIDC issuer is {expected} on {other}, but {who} has another api_addr, so \
+                 applications would reject new tokens; run \"strongroom write {path} \
+                 issuer=https://HOST:PORT\" with an address that does not change"
             );
             self.add(Kind::Issuer, path, text);
         }

@@ -4,13 +4,10 @@ use std::collections::BTreeMap;
 
 use logical::duration;
 use replication::link::{DifferenceKind, Profile, supported_format};
-use sys::{Condition, Difference, Fault, HaNode, Readiness, ReadinessState};
+use sys::{Difference, Fault, Finding, HaNode, Readiness, ReadinessState};
 
 use super::compare::{Candidate, MISSING, compare, stanzas};
 use crate::{facts::Facts, readiness};
-
-/// Maximum number of conditions about one standby.
-const CONDITIONS_MAX: usize = 8;
 
 /// Compares a standby with this active node.
 pub(crate) fn readiness_of(facts: &Facts, standby: &HaNode) -> Readiness {
@@ -30,9 +27,8 @@ pub(crate) fn readiness_of(facts: &Facts, standby: &HaNode) -> Readiness {
             "the standby cannot become active, because its release lacks data format {format}; \
              upgrade or stop it"
         );
-        let kind = DifferenceKind::Outage;
-        let subject = "data format".to_owned();
-        readiness.differences.insert(0, Difference { kind, subject, message });
+        let finding = Fault::STANDBY_NOT_READY.about("data format", message);
+        readiness.differences.insert(0, Difference { kind: DifferenceKind::Outage, finding });
     }
     readiness
 }
@@ -44,19 +40,15 @@ pub(crate) fn missing_format(facts: &Facts, standby: &HaNode) -> Option<u32> {
 }
 
 /// Returns a condition for each difference of a standby.
-pub fn conditions(facts: &Facts) -> Vec<Condition> {
+pub fn conditions(facts: &Facts) -> Vec<Finding> {
     let mut all = Vec::new();
     for standby in facts.current_standbys() {
-        let Readiness { state, differences, .. } = readiness_of(facts, &standby);
-        let fault = match state {
-            ReadinessState::NotReady if facts.may_become_active(&standby) => {
-                Fault::STANDBY_NOT_READY
-            }
-            _ => Fault::STANDBY_DIFFERS,
-        };
-        let subject = format!("Standby {}", standby.api_address);
-        let shown = differences.iter().take(CONDITIONS_MAX);
-        all.extend(shown.map(|it| fault.about(subject.as_str(), &it.message)));
+        for Difference { finding, .. } in readiness_of(facts, &standby).differences {
+            let is_unready =
+                finding.is(Fault::STANDBY_NOT_READY) && facts.may_become_active(&standby);
+            let fault = if is_unready { Fault::STANDBY_NOT_READY } else { Fault::STANDBY_DIFFERS };
+            all.push(fault.because(finding.message()).on(&standby.name));
+        }
     }
     all
 }
@@ -68,12 +60,10 @@ pub(crate) fn warn_of_differences(facts: &Facts, standby: &HaNode, before: Optio
     }
     let known = before.map(|it| readiness_of(facts, it).differences).unwrap_or_default();
     for new in readiness_of(facts, standby).differences {
-        if !known.iter().any(|it| it.kind == new.kind && it.subject == new.subject) {
-            let text = new.message;
-            tracing::warn!(
-                standby = standby.api_address,
-                "a failover would change the service: {text}"
-            );
+        if !known.iter().any(|it| it.kind == new.kind && it.finding.subject == new.finding.subject)
+        {
+            let text = new.finding.message();
+            tracing::warn!(standby = standby.name, "a failover would change the service: {text}");
         }
     }
 }

@@ -45,8 +45,8 @@ pub(super) const COMMAND: Command = Command {
         ),
         Flag::text(
             "forget",
-            "The address of a decommissioned node, in a cluster on a shared storage backend. The \
-             cluster no longer expects this node.",
+            "The name or address of a decommissioned node, in a cluster on a shared storage \
+             backend. The cluster no longer expects this node.",
         ),
     ]],
     globals: Globals::Format,

@@ -3,7 +3,7 @@
 use std::{path::PathBuf, time::Duration};
 
 use client::{Client, ClientSettings};
-use offline::checks::{self, Check, DiagnoseOptions, Finding, Status};
+use offline::checks::{self, Check, CheckResult, DiagnoseOptions, Severity};
 use serde_json::{Value, json};
 use terminal::{
     Args, Arguments, Command, Failure, Flag, Globals, Outcome, durations, globals,
@@ -73,22 +73,23 @@ pub(crate) fn wrong_usage(failure: Failure) -> Failure {
 fn run(args: &Args) -> Outcome {
     let options = options(args).map_err(wrong_usage)?;
     let progress = Progress::spinner(Check::Configuration.name());
-    let findings = checks::diagnose(&options, &|check| progress.say(check.name()));
+    let results = checks::diagnose(&options, &|check| progress.say(check.name()));
     drop(progress);
-    let worst = findings.iter().map(|it| it.outcome.status).max().unwrap_or(Status::Ok);
+    let worst = results.iter().map(|it| it.finding.severity).max().unwrap_or(Severity::Note);
     let debug = args.flags.is("debug");
-    let mut lines: Vec<_> = findings.iter().map(|finding| paragraph(finding, debug)).collect();
-    lines.push(summary(&findings));
-    let children: Vec<_> = findings.iter().map(|finding| as_json(finding, debug)).collect();
+    let mut lines: Vec<_> = results.iter().map(|result| paragraph(result, debug)).collect();
+    lines.push(summary(&results));
+    let children: Vec<_> = results.iter().map(|result| as_json(result, debug)).collect();
     let report =
         json!({ "name": "Strongroom Diagnose", "status": words(worst).1, "children": children });
     show::output(args, &lines.join("\n"), &Document::Leaf(report));
-    let is_unloaded = |it: &Finding| it.check == Check::Configuration && it.outcome.is_failure();
+    let is_unloaded =
+        |it: &CheckResult| it.check == Check::Configuration && it.finding.is_failure();
     match worst {
-        Status::Skipped | Status::Ok => Ok(()),
-        Status::Warning => Err(Failure::Exit(2)),
-        Status::Failure if findings.iter().any(is_unloaded) => Err(Failure::Exit(4)),
-        Status::Failure => Err(Failure::Exit(1)),
+        Severity::Skipped | Severity::Note => Ok(()),
+        Severity::Warning => Err(Failure::Exit(2)),
+        _ if results.iter().any(is_unloaded) => Err(Failure::Exit(4)),
+        _ => Err(Failure::Exit(1)),
     }
 }
 
@@ -127,33 +128,33 @@ fn responds(node: &NodeFile) -> bool {
 
 /// Returns the check for its short word or, as in Vault, for its name in the report.
 fn skipped(text: &str) -> Outcome<Check> {
-    let is_meant = |(word, check): &(&str, Check)| {
-        text.eq_ignore_ascii_case(word) || text.eq_ignore_ascii_case(check.name())
+    let is_meant = |check: &Check| {
+        text.eq_ignore_ascii_case(check.code()) || text.eq_ignore_ascii_case(check.name())
     };
-    Check::SKIPPABLE.into_iter().find(is_meant).map(|(_, check)| check).ok_or_else(|| {
-        let words = Check::SKIPPABLE.map(|(word, _)| word).join(", ");
+    Check::SKIPPABLE.into_iter().find(is_meant).ok_or_else(|| {
+        let words = Check::SKIPPABLE.map(Check::code).join(", ");
         Failure::Local(format!("-skip: {text:?} is none of {words}"))
     })
 }
 
 /// Returns Vault's words for a status: in the text, and in JSON.
-fn words(status: Status) -> (&'static str, &'static str) {
+fn words(status: Severity) -> (&'static str, &'static str) {
     match status {
-        Status::Skipped => ("skipped", "skipped"),
-        Status::Ok => ("success", "ok"),
-        Status::Warning => ("warning", "warn"),
-        Status::Failure => ("failure", "fail"),
+        Severity::Skipped => ("skipped", "skipped"),
+        Severity::Note => ("success", "ok"),
+        Severity::Warning => ("warning", "warn"),
+        Severity::Problem | Severity::Outage => ("failure", "fail"),
     }
 }
 
-/// Returns a finding as wrapped text. Further lines are indented to the name of the check.
-fn paragraph(finding: &Finding, debug: bool) -> String {
-    let Finding { check, outcome, duration } = finding;
-    let mut text = format!("[ {} ]", words(outcome.status).0);
+/// Returns a result as wrapped text. Further lines are indented to the name of the check.
+fn paragraph(result: &CheckResult, debug: bool) -> String {
+    let CheckResult { check, finding, duration } = result;
+    let mut text = format!("[ {} ]", words(finding.severity).0);
     let indent = text.len();
     let duration = if debug { format!(" ({duration:.1?})") } else { String::new() };
     let mut column = indent;
-    for word in format!("{}{duration}: {}", check.name(), outcome.message).split(' ') {
+    for word in format!("{}{duration}: {}", check.name(), finding.message()).split(' ') {
         let width = 1 + word.chars().count();
         if column + width > COLUMNS && column > indent {
             text.push_str(&format!("\n{:indent$}", ""));
@@ -165,16 +166,22 @@ fn paragraph(finding: &Finding, debug: bool) -> String {
     text
 }
 
-fn summary(findings: &[Finding]) -> String {
-    let count = |status| findings.iter().filter(|it| it.outcome.status == status).count();
-    let (failures, warnings) = (count(Status::Failure), count(Status::Warning));
+fn summary(results: &[CheckResult]) -> String {
+    let count = |status| results.iter().filter(|it| it.finding.severity == status).count();
+    let (failures, warnings) = (count(Severity::Problem), count(Severity::Warning));
     format!("\nFailures: {failures}, warnings: {warnings}")
 }
 
-fn as_json(finding: &Finding, debug: bool) -> Value {
-    let Finding { check, outcome, duration } = finding;
-    let (name, status) = (check.name(), words(outcome.status).1);
-    let mut value = json!({ "name": name, "status": status, "message": outcome.message });
+fn as_json(result: &CheckResult, debug: bool) -> Value {
+    let CheckResult { check, finding, duration } = result;
+    let mut value = json!({
+        "name": check.name(),
+        "status": words(finding.severity).1,
+        "message": finding.message(),
+        "code": finding.code,
+        "cause": finding.cause,
+        "remedy": finding.remedy,
+    });
     if let Some(members) = value.as_object_mut().filter(|_| debug) {
         members.insert("duration_seconds".to_owned(), duration.as_secs_f64().into());
     }

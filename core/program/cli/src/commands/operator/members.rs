@@ -34,7 +34,7 @@ pub(super) const ORDER: [&str; 7] = [
 ];
 
 /// Headings of the table, each with its field.
-const COLUMNS: [(&str, &str); 7] = [
+const COLUMNS: [(&str, &str); 8] = [
     ("Host Name", "hostname"),
     ("API Address", "api_address"),
     ("Cluster Address", "cluster_address"),
@@ -42,6 +42,7 @@ const COLUMNS: [(&str, &str); 7] = [
     ("Version", "version"),
     ("Upgrade Version", "upgrade_version"),
     ("Last Echo", "last_echo"),
+    ("Name", "name"),
 ];
 
 type Node = Map<String, Value>;

@@ -6,15 +6,15 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use sys::{Condition, Fault, NodeConnection, NodeRole};
+use sys::{Fault, Finding, NodeConnection, NodeRole};
 
-use super::findings::{Findings, SEALED};
+use super::findings::Findings;
 use crate::{
     facts::{
         Facts, JoinKey,
         state::{SealedBy, State},
     },
-    health::{self, NO_RENEWAL, SPLIT_BRAIN},
+    health,
 };
 
 /// The state of a node. Nodes of different versions exchange it, so all fields have defaults.
@@ -30,7 +30,7 @@ pub(super) struct Description {
     /// Why the storage of the node cannot store writes or lead.
     storage_problem: Option<String>,
     /// All conditions of the node. Older versions send and read only the three fields above.
-    conditions: Option<Vec<Condition>>,
+    conditions: Option<Vec<Finding>>,
     pub(super) time: Option<Timestamp>,
     /// Index of the last write that the node has applied.
     pub(super) applied: u64,
@@ -41,11 +41,11 @@ pub(super) struct Description {
 
 impl Description {
     /// Returns the conditions whose messages contain no paths, addresses or settings.
-    fn general_conditions(&self) -> Vec<Condition> {
+    fn general_conditions(&self) -> Vec<Finding> {
         let all = [
-            self.has_split_brain.then(|| Fault::SPLIT_BRAIN.because(SPLIT_BRAIN)),
+            self.has_split_brain.then(|| Fault::SPLIT_BRAIN.finding()),
             self.storage_problem.as_ref().map(|why| Fault::STORAGE.because(why)),
-            self.is_renewal_refused.then(|| Fault::RENEWAL_REFUSED.because(NO_RENEWAL)),
+            self.is_renewal_refused.then(|| Fault::RENEWAL_REFUSED.finding()),
         ];
         all.into_iter().flatten().collect()
     }
@@ -61,22 +61,22 @@ impl Description {
         tested.add_conditions(all);
         match self.role {
             NodeRole::Active | NodeRole::Standby | NodeRole::Witness | NodeRole::Unknown => {}
-            NodeRole::Sealed if self.is_unsealing => tested.wait(
-                "the node has not unsealed itself yet; its log says why its seal does not work",
-            ),
-            NodeRole::Sealed => tested.fail(SEALED),
-            NodeRole::Joining => tested.wait(
+            NodeRole::Sealed if self.is_unsealing => tested.wait(Fault::SEALED.because(
+                "the node has not unsealed itself yet; repair its seal, as its log says",
+            )),
+            NodeRole::Sealed => tested.fail(Fault::SEALED.finding()),
+            NodeRole::Joining => tested.wait(Fault::NOT_JOINED.because(
                 "the node has not received the data of its cluster yet; \"strongroom status\" on it \
                  shows whether it waits for unseal keys",
-            ),
-            NodeRole::Outside if self.is_removed => tested.fail(
+            )),
+            NodeRole::Outside if self.is_removed => tested.fail(Fault::NOT_JOINED.because(
                 "the node was removed from its cluster; to add it again, stop it, delete the \
                  folder of its storage, and let it join",
-            ),
-            NodeRole::Outside => tested.fail(
+            )),
+            NodeRole::Outside => tested.fail(Fault::NOT_JOINED.because(
                 "the node belongs to no cluster; initialize it, or read in its log why it cannot \
                  join",
-            ),
+            )),
         }
     }
 }

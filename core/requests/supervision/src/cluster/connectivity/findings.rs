@@ -5,28 +5,23 @@ use std::time::Duration;
 use jiff::SignedDuration;
 use logical::duration;
 use replication::link::{DifferenceKind, Profile};
-use sys::{Condition, Fault, HaNode, NodeConnection, Severity};
+use sys::{Fault, Finding, HaNode, NodeConnection};
 
 use crate::{facts::Facts, readiness::standbys};
 
 /// Largest difference of two clocks that is not a problem. The round trip is added to it.
 const CLOCK_DIFFERENCE_MAX: Duration = Duration::from_secs(5);
 
-/// Problem of a sealed node that is not a witness.
-pub(super) const SEALED: &str = "the node cannot become active until it is unsealed; run \
-                                 \"strongroom operator unseal\" on it, or restart it if it has \
-                                 auto-unseal";
-
 /// Methods that add findings to the result of a node.
 pub(super) trait Findings {
     /// Adds a problem that needs an operator.
-    fn fail(&mut self, problem: &str);
+    fn fail(&mut self, problem: Finding);
 
     /// Adds a problem that usually ends within seconds.
-    fn wait(&mut self, problem: &str);
+    fn wait(&mut self, problem: Finding);
 
     /// Adds the conditions that the node reports. Those that are not warnings are problems.
-    fn add_conditions(&mut self, conditions: Vec<Condition>);
+    fn add_conditions(&mut self, conditions: Vec<Finding>);
 
     /// Marks the last problem as a failed connection. A failover cannot rely on such a node.
     fn mark_disconnected(&mut self);
@@ -36,18 +31,19 @@ pub(super) trait Findings {
 }
 
 impl Findings for NodeConnection {
-    fn fail(&mut self, problem: &str) {
+    fn fail(&mut self, problem: Finding) {
         self.needs_operator = true;
         self.wait(problem);
     }
 
-    fn wait(&mut self, problem: &str) {
-        self.problems.push(problem.to_owned());
+    fn wait(&mut self, problem: Finding) {
+        self.findings.push(problem);
     }
 
-    fn add_conditions(&mut self, conditions: Vec<Condition>) {
-        for condition in conditions.iter().filter(|it| it.severity > Severity::Warning) {
-            self.fail(&condition.sentence());
+    fn add_conditions(&mut self, conditions: Vec<Finding>) {
+        for condition in &conditions {
+            self.needs_operator |= condition.is_failure();
+            self.findings.push(condition.clone());
             if condition.disables_node() {
                 self.mark_disconnected();
             }
@@ -57,7 +53,7 @@ impl Findings for NodeConnection {
 
     fn mark_disconnected(&mut self) {
         if self.connection_error.is_none() {
-            self.connection_error = self.problems.last().cloned();
+            self.connection_error = self.findings.last().map(Finding::sentence);
         }
     }
 
@@ -70,10 +66,7 @@ impl Findings for NodeConnection {
             let rounded = (difference + Duration::from_millis(500)).as_secs();
             let time = duration::text(Duration::from_secs(rounded));
             let direction = if ahead.is_negative() { "behind" } else { "ahead" };
-            self.fail(&format!(
-                "the clock of the node is {time} {direction}; synchronize the clocks of all nodes, \
-                 because tokens, leases and certificates expire by them"
-            ));
+            self.fail(Fault::CLOCK.because(format!("the clock of the node is {time} {direction}")));
         }
     }
 }
@@ -85,10 +78,7 @@ pub(super) fn check_heartbeat(
     heartbeat: Option<&HaNode>,
 ) {
     let Some(heartbeat) = heartbeat.filter(|it| facts.has_fresh_heartbeat(it)) else {
-        tested.wait(
-            "the node sends no heartbeats to the active node; send this command to it with \
-             -address to learn why",
-        );
+        tested.wait(Fault::NO_HEARTBEAT.finding());
         return tested.mark_disconnected();
     };
     let readiness = standbys::readiness_of(facts, heartbeat);
@@ -98,16 +88,20 @@ pub(super) fn check_heartbeat(
             // The addresses of the nodes must differ, so the node itself has no problem.
             DifferenceKind::Issuer => true,
             // Scripts change the other settings node by node, and run this test in between.
-            DifferenceKind::Setting => !essential.contains_key(&difference.subject),
+            DifferenceKind::Setting => !essential.contains_key(&difference.finding.subject),
             DifferenceKind::Seal | DifferenceKind::AuditStanza | DifferenceKind::Outage => false,
             // A non-voter cannot become active, so it needs no plugins and databases.
             _ => tested.voter == Some(false),
         };
+
+        let message = difference.finding.message();
         if is_warning {
-            tested.conditions.push(Fault::STANDBY_DIFFERS.because(&difference.message));
+            tested.add_conditions(vec![Fault::STANDBY_DIFFERS.because(message)]);
         } else {
-            tested.fail(&difference.message);
-            tested.differences.push(difference.message.clone());
+            let is_unready = difference.finding.is(Fault::STANDBY_NOT_READY);
+            let fault = if is_unready { Fault::STANDBY_NOT_READY } else { Fault::SETTINGS };
+            tested.fail(fault.because(&message));
+            tested.differences.push(message);
         }
     }
     tested.readiness = Some(readiness);

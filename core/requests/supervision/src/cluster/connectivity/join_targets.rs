@@ -8,11 +8,10 @@ use activation::{active::known_nodes::KnownNode, settings::ClusterContact};
 use futures_util::future::join_all;
 use health_checks::{Next, repeat};
 use serde::Deserialize;
-use sys::{Condition, Fault, HaNode, NodeConnection, NodeRole};
-use tokio::time::timeout;
+use sys::{Fault, Finding, HaNode, NodeConnection, NodeRole};
 
 use super::{findings::Findings, shared::TIMEOUT};
-use crate::facts::Facts;
+use crate::{facts::Facts, runner};
 
 /// Maximum number of addresses that are tested.
 const ADDRESSES_MAX: usize = 64;
@@ -57,7 +56,7 @@ pub async fn watch_for_second_cluster(facts: Arc<Facts>) {
 
 /// Returns a condition for each address that leads to an unsealed node of another cluster. The
 /// addresses of members count too, because a node that has lost its disk keeps its address.
-async fn find_other_clusters(facts: &Facts, own_id: &str) -> Vec<Condition> {
+async fn find_other_clusters(facts: &Facts, own_id: &str) -> Vec<Finding> {
     let (addresses, _) = join_addresses(facts).await;
     let count = facts.settings.join.tries().max(addresses.len()).min(ADDRESSES_MAX);
     let mut requests = Vec::new();
@@ -80,7 +79,7 @@ pub(super) async fn test_join_targets(
     facts: &Facts,
     members: &[NodeConnection],
     known: &[KnownNode],
-) -> (Vec<NodeConnection>, Vec<String>) {
+) -> (Vec<NodeConnection>, Vec<Finding>) {
     let (mut addresses, mut notes) = join_addresses(facts).await;
     // A sealed node does not tell its cluster. It may be a member under another name.
     let is_named = |it: &NodeConnection| addresses.iter().any(|a| a.0 == it.node.api_address);
@@ -97,14 +96,18 @@ pub(super) async fn test_join_targets(
     for ((url, _), answer) in addresses.iter().zip(answers) {
         let was_member = known.iter().any(|node| node.api_address == *url);
         if answer.as_ref().map_or(was_member, |status| status.removed_from_cluster) {
-            notes.push(format!("retry_join names {url}, which is no longer a member"));
+            notes.push(Finding::note(format!(
+                "retry_join names {url}, which is no longer a member"
+            )));
             continue;
         }
-        let node = HaNode { api_address: url.clone(), ..HaNode::default() }.into();
+        // Only this address of the node is known.
+        let node =
+            HaNode { name: url.clone(), api_address: url.clone(), ..HaNode::default() }.into();
         let mut tested =
             NodeConnection { node, role: NodeRole::Outside, ..NodeConnection::default() };
         check(&mut tested, answer, own_id.as_deref(), &unnamed);
-        if !tested.problems.is_empty() {
+        if !tested.findings.is_empty() {
             outside.push(tested);
         }
     }
@@ -112,13 +115,13 @@ pub(super) async fn test_join_targets(
 }
 
 /// Returns each address of the `retry_join` blocks once, and a note for each search that fails.
-async fn join_addresses(facts: &Facts) -> (Vec<(String, Arc<dyn ClusterContact>)>, Vec<String>) {
+async fn join_addresses(facts: &Facts) -> (Vec<(String, Arc<dyn ClusterContact>)>, Vec<Finding>) {
     // A target with a ticket has the addresses of a peer credential, which nobody can change.
     let targets = facts.settings.join.targets.iter();
     let targets: Vec<_> = targets.filter(|target| target.contact.ticket().is_none()).collect();
     let mut searches = Vec::new();
     for target in &targets {
-        searches.push(timeout(TIMEOUT, target.contact.nodes()));
+        searches.push(runner::run("auto_join", TIMEOUT, target.contact.nodes()));
     }
     let results = join_all(searches).await;
     let (mut addresses, mut notes) = (Vec::new(), Vec::new());
@@ -127,8 +130,10 @@ async fn join_addresses(facts: &Facts) -> (Vec<(String, Arc<dyn ClusterContact>)
             Ok(Ok(urls)) => {
                 addresses.extend(urls.into_iter().map(|url| (url, Arc::clone(&target.contact))));
             }
-            Ok(Err(error)) => notes.push(format!("auto_join finds no nodes: {error}")),
-            Err(_) => notes.push("auto_join finds no nodes in time".to_owned()),
+            Ok(Err(error)) => {
+                notes.push(Finding::note(format!("auto_join finds no nodes: {error}")))
+            }
+            Err(late) => notes.push(Finding::note(late.message())),
         }
     }
     addresses.sort_by(|a, b| a.0.cmp(&b.0));
@@ -137,8 +142,8 @@ async fn join_addresses(facts: &Facts) -> (Vec<(String, Arc<dyn ClusterContact>)
 }
 
 async fn seal_status(contact: &dyn ClusterContact, url: &str) -> Result<SealStatus, String> {
-    let answer = timeout(TIMEOUT, contact.send(url, "sys/seal-status", None)).await;
-    let answer = answer.map_err(|_| format!("no answer within {TIMEOUT:?}"))?;
+    let answer = runner::run("it", TIMEOUT, contact.send(url, "sys/seal-status", None)).await;
+    let answer = answer.map_err(|late| late.cause)?;
     serde_json::from_value(answer.map_err(|error| error.to_string())?)
         .map_err(|_| "the answer is not a seal status".to_owned())
 }
@@ -154,24 +159,24 @@ fn check(
     let status = match answer {
         Ok(status) => status,
         Err(error) => {
-            tested.fail(&format!(
-                "retry_join names this node, but it has never joined and does not respond \
-                 ({error}); start it, or remove its block and restart the nodes"
-            ));
+            tested.fail(Fault::NOT_JOINED.because(format!(
+                "retry_join names this node, but it has never joined and does not respond: \
+                 {error}; start it, or remove its block and restart the nodes"
+            )));
             return tested.mark_disconnected();
         }
     };
     tested.sealed = status.sealed;
     let role = if status.witness { NodeRole::Witness } else { NodeRole::Sealed };
     if !status.initialized || (status.sealed && !unnamed.contains(&role)) {
-        tested.wait(
+        tested.wait(Fault::NOT_JOINED.because(
             "retry_join names this node, but it has not joined; unseal it, or read in its log why \
              it cannot join",
-        );
+        ));
     } else if status.cluster_id.is_some_and(|id| Some(id.as_str()) != own_id) {
-        tested.fail(
+        tested.fail(Fault::NOT_JOINED.because(
             "retry_join names this node, but it belongs to another cluster; correct the address, \
              or let the node join with an empty folder",
-        );
+        ));
     }
 }

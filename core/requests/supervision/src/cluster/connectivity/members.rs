@@ -8,12 +8,12 @@ use futures_util::future::join_all;
 use jiff::SignedDuration;
 use logical::Result;
 use plugin_api::{Candidate, ClusteredStorage, ErrorKind, Member, Op, Probe};
-use sys::{HaNode, NodeConnection, NodeRole};
+use sys::{Fault, HaNode, NodeConnection, NodeRole};
 use tokio::time::{Instant, sleep};
 
 use super::{
     description::{self, Description},
-    findings::{self, Findings, SEALED},
+    findings::{self, Findings},
     shared::TIMEOUT,
 };
 use crate::{
@@ -28,8 +28,6 @@ use crate::{
 const PROBE_MAX: Duration = Duration::from_secs(40);
 /// Time between two checks whether the members have stored the writes of the leader.
 const LAG_PERIOD: Duration = Duration::from_millis(50);
-/// Replaces an error with addresses in a report that needs no token.
-const GENERAL_REMEDY: &str = "check that it runs, and that no firewall blocks its cluster port";
 
 /// A member, and what it has answered.
 struct Probed {
@@ -107,10 +105,12 @@ async fn find_role(facts: &Facts, tested: &mut NodeConnection, member: &Member) 
         Err(ConnectError::Closed { .. }) => {
             (tested.role, tested.sealed) = (NodeRole::Sealed, true);
             // The member may still be starting.
-            tested.wait(SEALED);
+            tested.wait(Fault::SEALED.finding());
         }
         Err(_) => {
-            tested.wait("the node accepts no forwarded requests; check its log");
+            tested.wait(
+                Fault::CONNECTION.because("the node accepts no forwarded requests; check its log"),
+            );
             tested.mark_disconnected();
         }
     }
@@ -119,6 +119,8 @@ async fn find_role(facts: &Facts, tested: &mut NodeConnection, member: &Member) 
 /// Returns the result of a member with its names and addresses, and without findings.
 fn identify(probed: &Probed, heartbeat: Option<&HaNode>, url: String) -> NodeConnection {
     let mut node = HaNode { cluster_address: url, ..heartbeat.cloned().unwrap_or_default() };
+    // `Facts::name_of` knows a new member only after the next check of the monitor.
+    node.name.clone_from(&probed.member.node.id);
     node.active = probed.description.as_ref().is_some_and(|it| it.role == NodeRole::Active);
     if let Some(Description { hostname, api_address, version, .. }) = probed.description.clone() {
         node = HaNode { hostname, api_address, version, ..node };
@@ -133,16 +135,18 @@ fn identify(probed: &Probed, heartbeat: Option<&HaNode>, url: String) -> NodeCon
 
 /// Checks the connection to a member, and its connections to the other members that respond.
 fn check_connections(tested: &mut NodeConnection, probed: &Probed, all: &[Probed], detailed: bool) {
-    let cause = |error: &str| if detailed { error.to_owned() } else { GENERAL_REMEDY.to_owned() };
+    // The error contains addresses, which a report without a token must not show.
+    let problem = |cause: &str, error: &str| match detailed {
+        true => Fault::CONNECTION.because(format!("{cause}: {error}")),
+        false => Fault::CONNECTION.because(cause),
+    };
     let probe = match &probed.probe {
         Ok(probe) => probe,
         Err(error) => {
             match error.kind == ErrorKind::Conflict {
                 // A member that has just joined learns the other members with its first entries.
-                true => tested.wait(&error.message),
-                false => {
-                    tested.fail(&format!("the node does not respond: {}", cause(&error.message)));
-                }
+                true => tested.wait(Fault::CONNECTION.because(&error.message)),
+                false => tested.fail(problem("the node does not respond", &error.message)),
             }
             return tested.mark_disconnected();
         }
@@ -150,7 +154,7 @@ fn check_connections(tested: &mut NodeConnection, probed: &Probed, all: &[Probed
     tested.measure(probe.round_trip, probed.ahead);
     for (id, error) in &probe.unreachable {
         if all.iter().any(|other| other.member.node.id == *id && other.probe.is_ok()) {
-            tested.fail(&format!("the node cannot connect to the member {id:?}: {}", cause(error)));
+            tested.fail(problem(&format!("the node cannot connect to the member {id:?}"), error));
             tested.mark_disconnected();
         }
     }
@@ -159,14 +163,12 @@ fn check_connections(tested: &mut NodeConnection, probed: &Probed, all: &[Probed
 fn check_vote(tested: &mut NodeConnection, member: &Member) {
     match member.candidate {
         _ if member.voter => {}
-        Candidate::Voter => tested.wait(
-            "the node has no vote yet; autopilot promotes it when it has all data and has been \
-             healthy for server_stabilization_time",
-        ),
-        Candidate::NonVoter if tested.role == NodeRole::Witness => tested.fail(
+        Candidate::Voter => tested.wait(Fault::NO_VOTE.finding()),
+        Candidate::NonVoter if tested.role == NodeRole::Witness => tested
+            .fail(Fault::NO_VOTE.because(
             "a witness without a vote has no effect; run \"strongroom operator raft promote\" with \
              its node ID",
-        ),
+        )),
         Candidate::NonVoter => {}
     }
 }
@@ -196,10 +198,7 @@ async fn check_replication(
         let now = members.iter().find(|member| member.node.id == probed.member.node.id);
         tested.lag = now.and_then(|now| now.last_index).map(|index| newest.saturating_sub(index));
         if is_behind(probed, &members) {
-            tested.wait(
-                "the node has not stored the latest writes; check its log, and the space and speed \
-                 of its disk",
-            );
+            tested.wait(Fault::LAG.finding());
             tested.mark_disconnected();
         }
     }

@@ -10,9 +10,9 @@ use activation::active::known_nodes::KnownNode;
 use futures_util::future::join_all;
 use jiff::SignedDuration;
 use logical::Result;
-use sys::{HaNode, NodeConnection, NodeRole};
+use sys::{Fault, HaNode, NodeConnection, NodeRole};
 
-use super::findings::{self, Findings, SEALED};
+use super::findings::{self, Findings};
 use crate::{
     cluster::{connections, leader},
     facts::Facts,
@@ -21,8 +21,6 @@ use crate::{
 /// Time limit for testing the connection to a node.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
 
-const ALONE: &str = "this server is alone, because its storage has no HA lock; set ha_enabled in \
-                     the storage stanza, or add an ha_storage stanza";
 const NO_ADDRESS: &str = "the node accepts no connections of other nodes; remove \
                           disable_clustering from its configuration, or set cluster_addr";
 
@@ -33,7 +31,14 @@ pub(super) async fn test_shared(facts: &Facts, known: &[KnownNode]) -> Result<Ve
     let mut nodes = leader::cluster_nodes(facts);
     for KnownNode { hostname, api_address, cluster_address } in known.iter().cloned() {
         if !nodes.iter().any(|node| node.cluster_address == cluster_address) {
-            nodes.push(HaNode { hostname, api_address, cluster_address, ..HaNode::default() });
+            let name = facts.name_of(&cluster_address, &hostname);
+            nodes.push(HaNode {
+                name,
+                hostname,
+                api_address,
+                cluster_address,
+                ..HaNode::default()
+            });
         }
     }
     let tests: Vec<_> = nodes.into_iter().map(|it| test_node(facts, it, secret.as_ref())).collect();
@@ -49,7 +54,10 @@ async fn test_node(facts: &Facts, node: HaNode, secret: Option<&ClusterSecret>) 
     }
     let (Some(secret), Some(address)) = (secret, node.cluster_address.strip_prefix("https://"))
     else {
-        tested.fail(if secret.is_none() { ALONE } else { NO_ADDRESS });
+        tested.fail(match secret {
+            None => Fault::NO_HA_LOCK.finding(),
+            Some(_) => Fault::CONNECTION.because(NO_ADDRESS),
+        });
         tested.mark_disconnected();
         return tested;
     };
@@ -69,16 +77,16 @@ async fn test_node(facts: &Facts, node: HaNode, secret: Option<&ClusterSecret>) 
         // The node may be unsealing itself, and opens the port a moment after that.
         Err(error @ ConnectError::Closed { .. }) => {
             if node.active {
-                tested.wait(&error.to_string());
+                tested.wait(Fault::CONNECTION.because(&error));
             } else {
                 (tested.role, tested.sealed) = (NodeRole::Sealed, true);
-                tested
-                    .wait(&format!("{SEALED}; behind a proxy, a node that is down looks the same"));
+                let caveat = "behind a proxy, a node that is down looks the same";
+                tested.wait(Fault::SEALED.because(format!("{}; {caveat}", Fault::SEALED.public)));
             }
             tested.connection_error = Some(error.to_string());
         }
         Err(error) => {
-            tested.fail(&format!("the node does not respond: {error}"));
+            tested.fail(Fault::CONNECTION.because(format!("the node does not respond: {error}")));
             tested.mark_disconnected();
         }
     }

@@ -1,37 +1,42 @@
 //! The result for the whole cluster: whether all is well, and which failures it survives.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, mem::take};
 
-use sys::{Condition, Connectivity, Fault, NodeConnection, NodeRole, ReadinessState, Severity};
+use sys::{Connectivity, Fault, Finding, NodeConnection, NodeRole, ReadinessState, Severity};
 
-use crate::cluster::witness;
+use crate::{cluster::monitor::TakeOver, runner};
 
 /// Returns the report of the active node.
 pub(super) fn of_active_node(
-    nodes: Vec<NodeConnection>,
-    mut conditions: Vec<Condition>,
-    mut notes: Vec<String>,
+    mut nodes: Vec<NodeConnection>,
+    mut conditions: Vec<Finding>,
+    mut notes: Vec<Finding>,
 ) -> Connectivity {
     let versions = nodes.iter().map(|it| it.node.version.as_str()).filter(|it| !it.is_empty());
     let versions = Vec::from_iter(versions.collect::<BTreeSet<_>>());
     if versions.len() > 1 {
-        notes.push(format!("the nodes run the versions {}", versions.join(" and ")));
+        notes.push(Finding::note(format!("the nodes run the versions {}", versions.join(" and "))));
     }
     for tested in nodes.iter().filter(|it| !responds(it) && it.connection_error.is_some()) {
-        notes.extend(removal(tested));
+        notes.extend(removal(tested).map(Finding::note));
     }
     notes.extend(nodes.iter().filter_map(|it| {
-        let (address, why) = (&it.node.api_address, it.readiness.as_ref()?.reason.as_ref()?);
-        Some(format!("the readiness of {address} is not fully checked: {why}"))
+        let reason = it.readiness.as_ref()?.reason.as_ref()?;
+        Some(
+            Finding::note(format!("the readiness is not fully checked: {reason}"))
+                .on(&it.node.name),
+        )
     }));
+
     // The test of each member is newer than autopilot's last check, and names the cause.
     conditions.retain(|condition| !condition.is(Fault::MEMBER));
-    let serious = || conditions.iter().filter(|it| it.severity > Severity::Warning);
-    let problems: Vec<String> = serious().map(Condition::sentence).collect();
-    let connected = problems.is_empty() && nodes.iter().all(|it| it.problems.is_empty());
+    let findings = merge_findings(&mut nodes, [conditions.clone(), notes].concat());
+
+    let connected = !findings.iter().any(Finding::is_failure);
     let pending = !connected
         && !nodes.iter().any(|it| it.needs_operator)
-        && serious().all(|condition| condition.is(Fault::SECONDARY_INCOMPLETE));
+        && conditions.iter().all(|it| !it.is_failure() || it.is(Fault::SECONDARY_INCOMPLETE));
+    let notes = findings.iter().filter(|it| it.severity == Severity::Note);
     let (failure_tolerance, survives) = survival(&nodes);
     Connectivity {
         nodes,
@@ -39,45 +44,65 @@ pub(super) fn of_active_node(
         pending,
         failure_tolerance,
         survives,
-        problems,
-        notes,
+        problems: problems(&conditions),
+        notes: notes.map(Finding::sentence).collect(),
+        findings,
         conditions,
     }
 }
 
 /// Returns the report of a node that cannot pass requests to an active node.
-pub(super) fn of_other_node(nodes: Vec<NodeConnection>, is_witness: bool) -> Connectivity {
+pub(super) fn of_other_node(mut nodes: Vec<NodeConnection>, take_over: TakeOver) -> Connectivity {
     let voters = nodes.iter().filter(|it| it.voter == Some(true)).count();
     let responding = || nodes.iter().filter(|it| it.voter == Some(true) && responds(it));
-    let (reached, majority) = (responding().count(), voters / 2 + 1);
+    let reached = responding().count();
+    let majority = voters / 2 + 1;
     let is_unsealed = |it: &NodeConnection| matches!(it.role, NodeRole::Active | NodeRole::Standby);
-    let (problem, may_end) = if voters == 0 {
-        let problem = "no node is active, or this node cannot reach it; check the storage, the HA \
-                       lock and the logs of the nodes";
-        (nodes.iter().any(is_unsealed).then(|| problem.to_owned()), false)
+
+    let problem = if voters == 0 {
+        let text = "no node is active, or this node cannot reach it; check the storage, the HA \
+                    lock and the logs of the nodes";
+        nodes.iter().any(is_unsealed).then(|| Fault::NO_ACTIVE_NODE.because(text))
     } else if reached < majority {
-        let recovery = match voters {
-            2 if is_witness => witness::TAKE_OVER,
-            2 => "if it is lost, run \"strongroom operator raft take-over\" on the unsealed node",
-            _ => "if they are lost, recover the cluster with peers.json",
-        };
-        let missing = if voters == 2 { "the other node" } else { "the other nodes" };
-        let problem = format!(
+        Some(Fault::NO_MAJORITY.because(format!(
             "the cluster needs {majority} of its {voters} voters, and this node reaches only \
-             {reached}; start {missing} or repair the network; {recovery}"
-        );
-        (Some(problem), false)
-    } else if nodes.iter().any(|it| it.role == NodeRole::Active) {
-        let problem = "this node cannot pass requests to the active node; send this command to the \
-                       active node with -address for the complete report";
-        (Some(problem.to_owned()), true)
-    } else if responding().any(|it| is_unsealed(it) || it.role == NodeRole::Unknown) {
-        (Some("no node is active yet; the logs of the unsealed nodes say why".to_owned()), true)
+             {reached}; {}",
+            take_over.remedy(voters == 2)
+        )))
     } else {
-        (Some("no node is active, because all voters that respond are sealed".to_owned()), true)
+        let text = if nodes.iter().any(|it| it.role == NodeRole::Active) {
+            "this node cannot pass requests to the active node; send this command to the active \
+             node with -address for the complete report"
+        } else if responding().any(|it| is_unsealed(it) || it.role == NodeRole::Unknown) {
+            "no node is active yet; read in the logs of the unsealed nodes why"
+        } else {
+            "no node is active, because all voters that respond are sealed; unseal them"
+        };
+        Some(Fault::NO_ACTIVE_NODE.because(text))
     };
-    let pending = (may_end || problem.is_none()) && !nodes.iter().any(|it| it.needs_operator);
-    Connectivity { nodes, pending, problems: Vec::from_iter(problem), ..Connectivity::default() }
+
+    let may_end = problem.is_none() || reached >= majority;
+    let pending = may_end && !nodes.iter().any(|it| it.needs_operator);
+    let problems = problems(problem.as_slice());
+    let findings = merge_findings(&mut nodes, Vec::from_iter(problem));
+    Connectivity { nodes, pending, problems, findings, ..Connectivity::default() }
+}
+
+/// Sets the problems of each node, and returns the findings of all nodes and of the cluster.
+fn merge_findings(nodes: &mut [NodeConnection], of_cluster: Vec<Finding>) -> Vec<Finding> {
+    let mut all = Vec::new();
+    for tested in nodes {
+        // A node of an older release has not merged its conditions.
+        tested.conditions = runner::merge(take(&mut tested.conditions));
+        let found = runner::merge(take(&mut tested.findings));
+        tested.problems = problems(&found);
+        all.extend(found.into_iter().map(|finding| finding.on(&tested.node.name)));
+    }
+    runner::merge(all.into_iter().chain(of_cluster))
+}
+
+fn problems(found: &[Finding]) -> Vec<String> {
+    found.iter().filter(|it| it.is_failure()).map(Finding::sentence).collect()
 }
 
 fn responds(tested: &NodeConnection) -> bool {
@@ -89,15 +114,14 @@ fn removal(tested: &NodeConnection) -> Option<String> {
     if matches!(tested.role, NodeRole::Active | NodeRole::Outside) {
         return None;
     }
-    let address = &tested.node.cluster_address;
+    let name = &tested.node.name;
     match &tested.node_id {
-        Some(id) => Some(format!(
-            "if {id:?} is gone for good, remove it with \"strongroom operator raft remove-peer\""
+        Some(_) => Some(format!(
+            "if {name:?} is gone for good, remove it with \"strongroom operator raft remove-peer\""
         )),
-        None if address.is_empty() => None,
+        None if tested.node.cluster_address.is_empty() => None,
         None => Some(format!(
-            "if {} is gone for good, run \"strongroom operator connectivity -forget={address}\"",
-            tested.node.api_address
+            "if {name} is gone for good, run \"strongroom operator connectivity -forget={name}\""
         )),
     }
 }

@@ -60,7 +60,10 @@ impl NodeRecord {
     pub(super) fn is_in_use(&self, cluster: &ClusterState) -> bool {
         match cluster.members {
             Some(_) => self.is_member(cluster),
-            None => cluster.nodes.iter().any(|node| node.api_address == self.node.api_addr),
+            // The API address may have changed to that of a load balancer.
+            None => cluster.nodes.iter().any(|node| {
+                node.api_address == self.node.api_addr || node.name == self.node.cluster_addr
+            }),
         }
     }
 

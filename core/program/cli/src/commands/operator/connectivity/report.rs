@@ -1,5 +1,6 @@
 //! The report of `operator connectivity`, as text for 80 columns and as a document.
 
+use offline::checks::{Finding, Severity};
 use serde_json::{Map, Value};
 use terminal::{
     durations,
@@ -48,36 +49,46 @@ impl Report {
             ("Problems", Document::Leaf(texts(self.data.get("problems")).into())),
             ("Conditions", field("conditions")),
             ("Notes", Document::Leaf(self.notes().into())),
+            ("Findings", field("findings")),
         ];
         Document::Members(members.map(|(name, value)| (name.to_owned(), value)).into())
     }
 
     pub(super) fn text(&self) -> String {
         let mut parts = vec![self.overview()];
-        let mut count = 0;
-        let of_nodes = self.nodes.iter().map(|node| (heading(node), problems(node)));
-        let of_cluster = ("The cluster".to_owned(), texts(self.data.get("problems")));
-        for (heading, problems) in of_nodes.chain([of_cluster]) {
-            count += problems.len();
-            parts.extend(section(&heading, &problems));
+        let findings = self.findings();
+        let failures: Vec<&Finding> = findings.iter().filter(|it| it.is_failure()).collect();
+        for group in failures.chunk_by(|first, second| first.nodes == second.nodes) {
+            parts.extend(problem_section(group));
         }
-        parts.extend(section("Warnings", &self.warnings()));
+
+        let warnings = findings.iter().filter(|it| it.severity == Severity::Warning);
+        let warnings: Vec<String> = warnings.map(|it| printable(&it.sentence())).collect();
+        parts.extend(section("Warnings", &warnings));
         parts.extend(section("Notes", &self.notes()));
         let survives = printable(&text::of_member(&self.data, "survives"));
         parts.extend((!survives.is_empty()).then(|| wrap(&survives, 0)));
-        parts.push(match count {
+        parts.push(match failures.len() {
             _ if self.is_connected() => "Connected".to_owned(),
             1 => "Not connected: 1 problem".to_owned(),
-            _ => format!("Not connected: {count} problems"),
+            count => format!("Not connected: {count} problems"),
         });
         parts.join("\n\n")
     }
 
-    /// Returns the warnings of the nodes, each with the name of its node, and those of the cluster.
-    fn warnings(&self) -> Vec<String> {
-        let named =
-            |node| warnings(node).into_iter().map(move |it| format!("{}: {it}", name(node)));
-        self.nodes.iter().flat_map(named).chain(warnings(&self.data)).collect()
+    /// Returns the findings of the nodes and of the cluster. Releases up to 0.4.0 send no such list.
+    fn findings(&self) -> Vec<Finding> {
+        if self.data.contains_key("findings") {
+            return findings(self.data.get("findings"));
+        }
+
+        let of_nodes = self.nodes.iter().map(|node| (node, name(node)));
+        let mut all = Vec::new();
+        for (part, name) in of_nodes.chain([(&self.data, String::new())]) {
+            let failures = problems(part).into_iter().map(|it| Finding::new(Severity::Problem, it));
+            all.extend(failures.chain(warnings(part)).map(|finding| finding.on(&name)));
+        }
+        all
     }
 
     fn notes(&self) -> Vec<String> {
@@ -137,15 +148,11 @@ fn clock_difference(millis: i64) -> String {
     }
 }
 
-/// Returns the ID of a node, or else its address.
+/// Returns the name of a node. Releases up to 0.4.0 send only what it derives from.
 fn name(node: &Object) -> String {
-    let names = ["node_id", "api_address"].map(|name| printable(&text::of_member(node, name)));
+    let fields = ["name", "node_id", "cluster_address", "api_address"];
+    let names = fields.map(|field| printable(&text::of_member(node, field)));
     names.into_iter().find(|name| !name.is_empty()).unwrap_or_else(|| "this node".to_owned())
-}
-
-fn heading(node: &Object) -> String {
-    let (name, address) = (name(node), printable(&text::of_member(node, "api_address")));
-    if address.is_empty() || address == name { name } else { format!("{name} ({address})") }
 }
 
 /// Returns the problems of a node. An older server sends them in separate fields.
@@ -162,16 +169,22 @@ fn problems(node: &Object) -> Vec<String> {
 }
 
 /// Returns the conditions of a node or of the cluster that are not among its problems.
-fn warnings(of: &Object) -> Vec<String> {
-    let all = of.get("conditions").and_then(Value::as_array).into_iter().flatten();
-    let all =
-        all.filter(|condition| condition["severity"] == "warning").filter_map(Value::as_object);
-    let sentence = |condition| match ["subject", "message"].map(|it| text::of_member(condition, it))
-    {
-        [subject, message] if subject.is_empty() => printable(&message),
-        parts => printable(&parts.join(": ")),
-    };
-    all.map(sentence).collect()
+fn warnings(of: &Object) -> Vec<Finding> {
+    let mut all = findings(of.get("conditions"));
+    all.retain(|condition| condition.severity == Severity::Warning);
+    all
+}
+
+fn findings(list: Option<&Value>) -> Vec<Finding> {
+    list.and_then(|list| serde_json::from_value(list.clone()).ok()).unwrap_or_default()
+}
+
+/// Returns problems that the same nodes have, below the names of these nodes.
+fn problem_section(group: &[&Finding]) -> Option<String> {
+    let names = printable(&group.first()?.nodes.join(", "));
+    let without_names = |it: &&Finding| printable(&Finding::clone(it).on("").sentence());
+    let items: Vec<String> = group.iter().map(without_names).collect();
+    section(if names.is_empty() { "The cluster" } else { &names }, &items)
 }
 
 /// Returns a heading with a list below it, or `None` if the list is empty.
