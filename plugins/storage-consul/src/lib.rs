@@ -6,6 +6,7 @@
 //! `service_registration "consul"`.
 
 mod agent;
+mod compat;
 mod config;
 mod connection;
 mod list;

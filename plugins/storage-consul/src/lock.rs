@@ -4,9 +4,9 @@
 //! end early if a health check fails.
 //!
 //! With `path = "vault/"`, the lock `core/lock` has the key `vault/.locks/core/lock` if the
-//! [`SWITCH`] exists. Otherwise it has the key `vault//core/lock`, which is the only one that
-//! older releases know, but which `consul kv` cannot write. Each change checks all three keys, so
-//! the switch can be created or deleted while a node holds the lock.
+//! [`SWITCH`] exists. Otherwise it has the key `vault//core/lock`, which [older
+//! releases](crate::compat) use. Each change checks all three keys, so the switch can be created or
+//! deleted while a node holds the lock.
 
 use std::time::Duration;
 
@@ -18,15 +18,13 @@ use serde_json::json;
 
 use crate::{
     agent::Agent,
+    compat::SWITCH,
     list::key_url,
     transaction::{self, Operation},
 };
 
 /// The folder of locks, below `path`.
 pub(crate) const LOCKS: &str = ".locks/";
-/// Key of the switch, below `path`. Listings hide it. Older releases take it for a damaged record
-/// of their journal and stay sealed, so they never take the lock at their own key.
-pub(crate) const SWITCH: &str = "core/journal/needs-newer-release";
 
 /// The keys of HA locks in Consul.
 ///

@@ -11,9 +11,10 @@ use tokio::sync::OnceCell;
 
 use crate::{
     agent::Agent,
+    compat,
     config::Config,
     list::list,
-    lock::{LOCKS, SWITCH, is_reserved},
+    lock::{LOCKS, is_reserved},
     transaction::{self, Operation},
 };
 
@@ -51,10 +52,7 @@ impl ConsulStorage {
     /// nodes of an older release.
     async fn choose_lock_keys(&self, op: Op) -> Result<()> {
         if self.list(op, CORE, "", 1).await?.keys.is_empty() {
-            let switch = [Operation::set(self.name(SWITCH), b"")];
-            let created = transaction::commit(&self.agent, op, &switch).await;
-            // The write of the caller has not begun.
-            created.map_err(|error| Error { maybe_applied: false, ..error })?;
+            compat::create_switch(&self.agent, op, &self.path).await?;
         }
         Ok(())
     }
@@ -62,14 +60,7 @@ impl ConsulStorage {
     /// Returns the children of a folder that exist only for the locks.
     async fn hidden(&self, op: Op, prefix: &str) -> Result<Vec<&'static str>> {
         let mut names = Vec::from_iter(prefix.is_empty().then_some(LOCKS));
-        if let Some(name) =
-            SWITCH.strip_prefix(prefix).and_then(|it| it.split_inclusive('/').next())
-        {
-            let key = format!("{prefix}{name}");
-            if key == SWITCH || self.list(op, &key, "", 1).await?.keys.is_empty() {
-                names.push(name);
-            }
-        }
+        names.extend(compat::hidden_child(self, op, prefix).await?);
         Ok(names)
     }
 

@@ -2,11 +2,8 @@
 //! from the logins under release 0.3.0. This chooses lockout counters and the paths of a revocation,
 //! and never gives a name to anybody. All names are in lower case.
 
-use logical::PeekView;
-use sdk::{Collection, Result, View};
+use sdk::Collection;
 use serde::{Deserialize, Serialize};
-
-use crate::names;
 
 /// Names that exist in the directory. Each of their accounts has its own lockout counter, while
 /// unknown names share a limited number. This is local data.
@@ -36,11 +33,4 @@ impl Known {
     pub(crate) fn counted_as(counter: String) -> Self {
         Self { names: vec![counter], is_unconfirmed: true, former: Vec::new() }
     }
-}
-
-/// Returns what the successful logins under release 0.3.0 have stored about a name.
-pub(crate) async fn confirmed(view: &dyn View, name: &str) -> Result<Option<Known>> {
-    let Ok(key) = names::key(&names::lower_case(name)) else { return Ok(None) };
-    let known = KNOWN.get(&PeekView(&view.local()), &key).await?;
-    Ok(known.filter(Known::is_confirmed))
 }

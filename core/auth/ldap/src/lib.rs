@@ -2,6 +2,7 @@
 
 mod account;
 mod bindings;
+mod compat;
 mod config;
 mod connection;
 mod dependencies;

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     LdapMethod, account,
     bindings::{Binding, Records},
+    compat,
     config::{CONFIG, Config},
     connection::isolated,
     directory::{Check, Directory, Member, NO_USERS, Question},
@@ -210,24 +211,6 @@ async fn note_counter(cx: &Context<'_>, binding: &Binding) -> Result<()> {
     Ok(())
 }
 
-/// Fails if a token of an earlier release would lose the groups of an unbound name, which may deny.
-async fn check_unbound_groups(
-    view: &dyn View,
-    config: &Config,
-    member: &Member,
-    binding: &Binding,
-    granted: &Rights,
-) -> Result<()> {
-    let groups = member.groups_with(|it| names::has(&binding.unbound, it));
-    let unbound = mappings::rights(view, config, groups, &binding.unbound).await?;
-    if unbound.groups.is_subset(&granted.groups) {
-        return Ok(());
-    }
-    Err(Error::invalid(
-        "an unbound name of the user has further groups, not renewing; log in again",
-    ))
-}
-
 fn aliases(groups: BTreeSet<String>) -> Vec<Alias> {
     groups.into_iter().map(|name| Alias { name, ..Alias::default() }).collect()
 }
@@ -253,7 +236,8 @@ impl AuthMethod for LdapMethod {
                 };
                 let rights = Grants { config, member, binding: &binding }.rights(cx.view).await?;
                 if session.entry.is_none() {
-                    check_unbound_groups(cx.view, config, member, &binding, &rights).await?;
+                    compat::check_unbound_groups(cx.view, config, member, &binding, &rights)
+                        .await?;
                 }
                 Some((member, rights))
             }

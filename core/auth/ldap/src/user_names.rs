@@ -6,9 +6,10 @@ use sdk::{Error, Result, View};
 
 use crate::{
     bindings::{Key, Records},
+    compat,
     connection::{failed, isolated},
     directory::Person,
-    known, login, names,
+    login, names,
 };
 
 /// Time for which a revocation or an unlock waits for the directory.
@@ -24,12 +25,7 @@ pub(crate) async fn of(view: &dyn View, name: &str) -> Result<Vec<String>> {
 
     let mut records = Records::new(view);
     let mut account = records.account(Key::Name(&name)).await?;
-    let mut further = Vec::new();
-    if let Some(known) = known::confirmed(view, &name).await?
-        && !records.was_released(&name).await?
-    {
-        further = [known.names, known.former].concat();
-    }
+    let mut further = compat::confirmed_names(view, &mut records, &name).await?;
     if let (None, Some(first)) = (&account, further.first()) {
         account = records.account(Key::Name(first)).await?;
     }

@@ -5,6 +5,7 @@
 //! as the crate `server` does.
 
 pub mod checks;
+mod compat;
 #[cfg(feature = "import")]
 pub mod import;
 pub mod migration;

@@ -47,7 +47,7 @@ const LOG_INTERVAL: Duration = Duration::from_secs(5);
 /// Maximum number of characters of a key in a message.
 const SHOWN_CHARACTERS_MAX: usize = 200;
 /// Key that every initialized storage has.
-const KEYRING: &str = "core/keyring";
+pub(crate) const KEYRING: &str = "core/keyring";
 
 /// A migration whose configuration is loaded. Nothing is open yet.
 pub struct Migration {

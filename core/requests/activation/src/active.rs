@@ -49,6 +49,7 @@ use crate::{
         namespaces::{Namespaces, SharedServices},
         performance::Performance,
     },
+    compat,
     data_format::DataFormat,
     errors::no_longer_active,
     metrics::Metrics,
@@ -134,10 +135,14 @@ impl Active {
         let history = versions::open(&view, settings, claim.is_some(), now).await?;
         let view = served_view(&transaction, roles);
         let audit = load_audit(settings, &clock, &view, declared_audit, claim.as_ref()).await?;
+
+        let quotas = quota::Quotas::load(&view).await?;
+        compat::exemptions::keep_exact(&quotas, &view, &history, roles, claim.is_some()).await?;
+
         let shared = SharedServices {
             barrier: barrier.clone(),
             audit: Arc::clone(&audit),
-            quotas: Arc::new(load_quotas(&view, &history, roles, claim.as_ref()).await?),
+            quotas: Arc::new(quotas),
             batch_keys: Arc::new(access::BatchKeys::new(&cluster.id)),
             endpoints: control.endpoints(),
             control,
@@ -331,29 +336,6 @@ async fn load_audit(
 /// secondary must not use the replicated data, so it has a folder of its own.
 pub fn served_view(transaction: &Transaction, roles: Roles) -> NamespaceView<'_> {
     NamespaceView::new(transaction, if roles.is_dr_secondary() { DR_SECONDARY_FOLDER } else { "" })
-}
-
-/// Loads the quotas. Exemptions from before 0.3.0 stay exact. Their meaning is stored in the commit
-/// that extends the version history, because only the history tells their age.
-async fn load_quotas(
-    view: &NamespaceView<'_>,
-    history: &versions::History,
-    roles: Roles,
-    claim: Option<&Claim>,
-) -> Result<quota::Quotas> {
-    let quotas = quota::Quotas::load(view).await?;
-    let has_changed = history.ends_before_0_3 && quotas.assume_exact_exemptions();
-    if claim.is_none() {
-        return Ok(quotas);
-    }
-
-    if has_changed && roles.owns_shared_data() {
-        quotas.configure(view, quota::Config::clone).await?;
-    }
-    if let Some(warning) = quotas.config().widening_warning() {
-        tracing::warn!("{warning}");
-    }
-    Ok(quotas)
 }
 
 /// Stores a claim again if the stored keyring cannot decrypt it, because a restore has undone a key

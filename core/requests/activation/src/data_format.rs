@@ -29,7 +29,8 @@ use tokio::time::{Instant, sleep};
 pub use self::features::{EngineFeature, EngineFeatures};
 use self::features::{Feature, Use};
 use crate::{
-    active::{Active, cluster_record, known_nodes, versions},
+    active::{Active, cluster_record, known_nodes},
+    compat::fence,
     settings::NodeSettings,
     storage_calls::op,
 };
@@ -87,9 +88,9 @@ impl Active {
         if self.claim.is_none() {
             return Ok(());
         }
-        let recorded = if format == versions::FENCED_FORMAT {
+        let recorded = if format == fence::FORMAT {
             let transaction = self.begin();
-            versions::fence(&transaction).await?;
+            fence::write(&transaction).await?;
             self.commit(transaction).await
         } else if format < search::UNRECORDED_MAX
             && let Some(feature) = search::in_root(self).await?

@@ -10,10 +10,12 @@
 //! | `active`, `data_format` | the loaded state, and the format of its commits |
 //! | `performance`, `transfers` | replication: senders and receivers, applying changes, path filters |
 //! | `background` | lease expiry, intents and maintenance |
+//! | `compat` | code for older releases |
 
 pub mod active;
 pub mod background;
 pub mod builtin;
+mod compat;
 pub mod data_format;
 pub mod errors;
 pub mod metrics;

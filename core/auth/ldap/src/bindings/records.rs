@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     account,
+    compat::FIRST_BINDING,
     directory::{Member, Person},
     names,
 };
@@ -19,8 +20,6 @@ const ACCOUNTS: &str = "account/";
 const OPEN_TIME: SignedDuration = SignedDuration::from_hours(30 * 24);
 /// Maximum number of the further IDs of an entry: two for each server in `url`.
 const OTHER_IDS_MAX: usize = 32;
-/// The start of 2027. Release 0.4.0 has not stored the time of a binding, but none is older.
-const FIRST_BINDING: Timestamp = Timestamp::constant(1_798_761_600, 0);
 
 /// A directory entry with its names. The index leads from each bound name to this account.
 #[derive(Clone, Default, Deserialize, Serialize)]

@@ -11,10 +11,8 @@ use plugin_api::{ErrorKind, Existing, Opened, Settings, Storage, bounded};
 use plugin_host::ProviderKind;
 use server::error::{Error, Result};
 
-use super::{
-    KEYRING, Migration, failed, op, open,
-    source::{CLAIM, Source},
-};
+use super::{KEYRING, Migration, failed, op, open, source::Source};
+use crate::compat;
 
 const FILE: &str = "migrated-from";
 /// Snapshots and replication skip keys that begin with `core/check-`.
@@ -107,13 +105,10 @@ async fn check_entries(source: &Source, destination: &dyn Storage) -> Result {
         return Ok(());
     }
 
-    // Older releases write no receipt. Their copy is recognizable until a server uses it.
-    for key in [CLAIM, KEYRING] {
-        if read(key).await? != source.get(key).await? {
-            return Err(not_verified(OTHER_DATA));
-        }
+    if compat::is_unused_copy(source, destination).await? {
+        return Ok(());
     }
-    Ok(())
+    Err(not_verified(OTHER_DATA))
 }
 
 fn not_verified(problem: &str) -> Error {

@@ -17,7 +17,7 @@ use tokio::{
 use super::{KEYRING, Reporter, failed, op};
 
 /// Entry that each activation replaces.
-pub(super) const CLAIM: &str = barrier::CLAIM_KEY;
+pub(crate) const CLAIM: &str = barrier::CLAIM_KEY;
 /// Entries that show the work of a server.
 const WATCHED: [&str; 3] = [CLAIM, HEARTBEAT_KEY, KEYRING];
 /// Entries about the nodes that have used the source. The nodes of the destination write their own.
@@ -38,7 +38,7 @@ const CHUNK_BYTES: usize = 2 << 20;
 pub(super) type Chunk = Vec<(String, Bytes)>;
 
 /// A storage that a migration reads.
-pub(super) struct Source {
+pub(crate) struct Source {
     storage: Arc<dyn Storage>,
     parallel: usize,
     /// Digest of the [`WATCHED`] entries. It identifies the data, as long as only servers write it.
@@ -112,7 +112,7 @@ impl Source {
         ))
     }
 
-    pub(super) async fn get(&self, key: &str) -> Result<Option<Bytes>> {
+    pub(crate) async fn get(&self, key: &str) -> Result<Option<Bytes>> {
         read(self.storage.as_ref(), key).await
     }
 

@@ -1,8 +1,6 @@
 //! The stored name, ID and [data format](crate::data_format) of the cluster.
 //!
-//! A release without replication would use the data of a secondary as its own, and revoke the leases
-//! of the primary. So a secondary stores this record in a form that such a release cannot read.
-//! From data format 3 on, a similar form stops the releases that do not check the format.
+//! The stored value has a prefix if older releases must not read it (`compat/record_prefix.rs`).
 
 use barrier::{Barrier, Transaction};
 use logical::{Error, Result, View};
@@ -10,14 +8,14 @@ use mount::{TransactionView, view::translate};
 use replication::link::DATA_FORMAT;
 use serde::{Deserialize, Serialize};
 
-use crate::{active::versions, settings::NodeSettings, status::Cluster};
+use crate::{
+    compat::{fence, record_prefix},
+    settings::NodeSettings,
+    status::Cluster,
+};
 
 /// Storage key of the cluster name and ID.
 pub const CLUSTER: &str = "core/cluster/local/info";
-/// A secondary stores a JSON string of this text and the record. An older release logs the string.
-const OF_SECONDARY: &str = "this cluster is a replication secondary; upgrade this node: ";
-/// Replaces [`OF_SECONDARY`] from data format 3 on, in all roles.
-const OF_NEWER_FORMAT: &str = "the data uses features of a newer release; upgrade this node: ";
 /// The format of data that uses no feature of a later format.
 const FIRST_FORMAT: u32 = 1;
 
@@ -99,8 +97,8 @@ pub async fn raise_format(transaction: &Transaction, format: u32) -> Result<()> 
     if record.format() >= format {
         return Ok(());
     }
-    if format == versions::FENCED_FORMAT {
-        versions::fence(transaction).await?;
+    if format == fence::FORMAT {
+        fence::write(transaction).await?;
     }
     record.data_format = Some(format);
     record.write(&view, is_secondary)
@@ -114,11 +112,8 @@ pub fn is_of(barrier: &Barrier, encrypted: &[u8], cluster: &Cluster) -> bool {
 
 /// Parses the record, and reports whether it is stored as a string.
 fn parse(value: &[u8]) -> Result<(ClusterRecord, bool)> {
-    let text = serde_json::from_slice::<String>(value).ok();
-    let inner = text.as_ref().and_then(|text| {
-        text.strip_prefix(OF_SECONDARY).or_else(|| text.strip_prefix(OF_NEWER_FORMAT))
-    });
-    let record = serde_json::from_slice(inner.map_or(value, str::as_bytes))
+    let inner = record_prefix::strip(value);
+    let record = serde_json::from_slice(inner.as_deref().map_or(value, str::as_bytes))
         .map_err(|cause| Error::internal(format!("storage entry {CLUSTER} is corrupt: {cause}")))?;
     Ok((record, inner.is_some()))
 }
@@ -130,18 +125,12 @@ impl ClusterRecord {
 
     /// Returns the text for older releases, if they must not read the record.
     fn prefix(&self, is_secondary: bool) -> Option<&'static str> {
-        match self.format() > versions::FENCED_FORMAT {
-            true => Some(OF_NEWER_FORMAT),
-            false => is_secondary.then_some(OF_SECONDARY),
-        }
+        record_prefix::needed(self.format(), is_secondary)
     }
 
     fn write(&self, view: &dyn View, is_secondary: bool) -> Result<()> {
-        let mut value = serde_json::to_string(self).map_err(Error::internal)?;
-        if let Some(prefix) = self.prefix(is_secondary) {
-            value = serde_json::Value::String(format!("{prefix}{value}")).to_string();
-        }
-        view.put(CLUSTER, value.into())
+        let json = serde_json::to_string(self).map_err(Error::internal)?;
+        view.put(CLUSTER, record_prefix::add(json, self.format(), is_secondary).into())
     }
 
     /// Returns the cluster with the name from the configuration, if that has one.

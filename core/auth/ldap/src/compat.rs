@@ -1,0 +1,57 @@
+//! Support for the tokens and records of older releases.
+//!
+//! - Releases up to 0.3.0 bind no names to directory entries. Their tokens need
+//!   [`check_unbound_groups`] at a renewal, and [`confirmed_names`] at a revocation by path.
+//! - Release 0.4.0 stores no time with a binding ([`FIRST_BINDING`]).
+
+use jiff::Timestamp;
+use logical::PeekView;
+use sdk::{Error, Result, View};
+
+use crate::{
+    bindings::{Binding, Records},
+    config::Config,
+    directory::Member,
+    known::{KNOWN, Known},
+    mappings::{self, Rights},
+    names,
+};
+
+/// The start of 2027. Release 0.4.0 has not stored the time of a binding, but none is older.
+pub(crate) const FIRST_BINDING: Timestamp = Timestamp::constant(1_798_761_600, 0);
+
+/// Returns the names that successful logins under release 0.3.0 have stored for the account of
+/// `name`. Returns none if an operator has released the name since.
+pub(crate) async fn confirmed_names(
+    view: &dyn View,
+    records: &mut Records<'_>,
+    name: &str,
+) -> Result<Vec<String>> {
+    let Ok(key) = names::key(&names::lower_case(name)) else { return Ok(Vec::new()) };
+    let stored = KNOWN.get(&PeekView(&view.local()), &key).await?;
+    let Some(known) = stored.filter(Known::is_confirmed) else { return Ok(Vec::new()) };
+
+    if records.was_released(name).await? {
+        return Ok(Vec::new());
+    }
+    Ok([known.names, known.former].concat())
+}
+
+/// Fails if a token of a release up to 0.3.0 would lose the groups of an unbound name, which may deny.
+pub(crate) async fn check_unbound_groups(
+    view: &dyn View,
+    config: &Config,
+    member: &Member,
+    binding: &Binding,
+    granted: &Rights,
+) -> Result<()> {
+    let groups = member.groups_with(|it| names::has(&binding.unbound, it));
+    let unbound = mappings::rights(view, config, groups, &binding.unbound).await?;
+    if unbound.groups.is_subset(&granted.groups) {
+        return Ok(());
+    }
+
+    Err(Error::invalid(
+        "an unbound name of the user has further groups, not renewing; log in again",
+    ))
+}

@@ -1,0 +1,23 @@
+//! Support for the copies of `operator migrate` in releases up to 0.3.0, which write no receipt.
+
+use plugin_api::Storage;
+use server::error::Result;
+
+use crate::migration::{
+    KEYRING, failed, op,
+    source::{CLAIM, Source},
+};
+
+/// Reports whether the destination has the claim and the keyring of the source. A copy without a
+/// receipt is recognizable in this way until a server uses it.
+pub(crate) async fn is_unused_copy(source: &Source, destination: &dyn Storage) -> Result<bool> {
+    for key in [CLAIM, KEYRING] {
+        let entry = destination.get(op(), key).await;
+        let entry = entry.map_err(|error| failed("read the destination", error))?;
+
+        if entry.map(|it| it.value) != source.get(key).await? {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
