@@ -3,7 +3,11 @@
 //! The code that creates a message also sets its [`Reason`]. Reasons travel in response headers, so
 //! the bodies stay compatible with Vault. Programs act on the reason, never on the text.
 
+mod compat;
+
 use std::sync::LazyLock;
+
+pub use crate::compat::legacy_text_calls_unused;
 
 /// Response header with the code of the error message.
 pub const ERROR_HEADER: &str = "x-strongroom-error-code";
@@ -161,12 +165,6 @@ impl Reason {
 /// Returns the names that a warning with [`Reason::IgnoredParameters`] lists, separated by spaces.
 pub fn listed_names(warning: &str) -> Option<&str> {
     warning.split_once('[')?.1.strip_suffix(']')
-}
-
-/// Reports whether the warnings of a release without [`UNUSED_HEADER`] call a parameter unused.
-/// The pattern contains the name of the parameter, so it cannot be a row of `legacy.json`.
-pub fn legacy_text_calls_unused(warnings: &str, name: &str) -> bool {
-    format!(" {warnings}").contains(&format!(" {name} has no effect"))
 }
 
 /// Reports whether the text contains the pattern. Only the anchors `^` and `$` are special.

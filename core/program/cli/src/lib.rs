@@ -10,6 +10,7 @@
 //! Start reading in `run.rs`, then take one file in `commands/`.
 
 mod commands;
+mod compat;
 mod completion;
 mod help;
 mod man_page;

@@ -1,6 +1,6 @@
 //! `operator …`: commands for operators of a server.
 
-mod connectivity;
+pub(crate) mod connectivity;
 pub(crate) mod diagnose;
 mod generate_root;
 mod hold;

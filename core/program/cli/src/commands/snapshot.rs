@@ -11,13 +11,16 @@ use std::{
 
 use ::offline::snapshot_keys::{KmsKey, SnapshotKeys};
 use client::{ApiRequest, Method, Transfer};
-use serde_json::{Value, json};
+use serde_json::json;
 use terminal::{
     Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pairs,
     show::{self, Document, table, text::printable},
 };
 
-use crate::{output_file::OutputFile, progress::Progress, session::Session};
+use crate::{
+    compat::snapshots::check_saves_first, output_file::OutputFile, progress::Progress,
+    session::Session,
+};
 
 mod offline;
 mod recover;
@@ -200,34 +203,6 @@ fn restore(args: &Args) -> Outcome {
         out::warning(&format!("WARNING! {warning}"));
     }
     Ok(())
-}
-
-/// Precedes a request that replaces data. With `-reject-losses`, fails unless the endpoint at `path`
-/// knows that parameter, because older releases ignore it and save nothing.
-pub(crate) fn check_saves_first(
-    args: &Args,
-    session: &Session,
-    request: &ApiRequest,
-    path: &str,
-) -> Outcome {
-    session.print_all(std::slice::from_ref(request))?;
-    if !args.flags.is("reject-losses") {
-        return Ok(());
-    }
-
-    let request = ApiRequest::get(path).query("help", "1");
-    let help = session.request("Error checking that the server saves its data first", &request)?;
-
-    let schemas = help.member("openapi").and_then(|it| it.pointer("/components/schemas"));
-    let mut schemas = schemas.and_then(Value::as_object).into_iter().flatten();
-    if schemas.any(|(_, schema)| schema.pointer("/properties/reject_losses").is_some()) {
-        return Ok(());
-    }
-
-    Err(Failure::remote(
-        "The server is too old to save its data first, so its data was not replaced. Upgrade it, \
-         or run \"strongroom operator snapshot save\" and leave out -reject-losses.",
-    ))
 }
 
 /// Warns that the restored cluster changes other systems.

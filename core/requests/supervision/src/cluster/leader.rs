@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use sys::HaNode;
 
 use crate::{
+    compat,
     facts::Facts,
     health,
     readiness::{self, standbys},
@@ -105,7 +106,7 @@ pub fn as_ha_node(facts: &Facts, active: bool) -> HaNode {
         sent_at: Some(facts.clock.now()),
         data_format: replication::link::DATA_FORMAT,
         version,
-        settings: profile.as_deref().map(|it| standbys::settings_for_older_releases(facts, it)),
+        settings: profile.as_deref().map(|it| compat::heartbeat_settings(facts, it)),
         profile,
         conditions: health::own_conditions(facts),
     }

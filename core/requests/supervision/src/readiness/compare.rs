@@ -7,7 +7,7 @@ use replication::link::{DifferenceKind as Kind, Profile};
 use sys::{Difference, Fault, Readiness, ReadinessState};
 
 /// Value of a stanza that a node does not have.
-pub(super) const MISSING: &str = "missing";
+pub(crate) const MISSING: &str = "missing";
 
 /// The kind of node that may replace the active node.
 #[derive(Clone, Copy, Eq, PartialEq)]
@@ -78,17 +78,12 @@ pub fn compare(active: &Profile, own: &Profile, kind: Candidate, who: &str) -> R
     Readiness { state, reason, differences: comparison.found }
 }
 
-/// Returns the `audit` and `seal` stanzas by their headings. Older releases exchange this form.
-pub(super) fn stanzas(profile: &Profile) -> BTreeMap<String, String> {
-    audit_stanzas(profile).into_iter().chain(seal_stanzas(profile)).collect()
-}
-
-fn audit_stanzas(profile: &Profile) -> BTreeMap<String, String> {
+pub(crate) fn audit_stanzas(profile: &Profile) -> BTreeMap<String, String> {
     let devices = profile.audit_devices.iter();
     devices.map(|(name, it)| (format!("audit \"{name:.100}\""), format!("set ({it})"))).collect()
 }
 
-fn seal_stanzas(profile: &Profile) -> BTreeMap<String, String> {
+pub(crate) fn seal_stanzas(profile: &Profile) -> BTreeMap<String, String> {
     let seals = profile.auto_seals.iter();
     seals.map(|name| (format!("seal \"{name:.100}\""), "set".to_owned())).collect()
 }

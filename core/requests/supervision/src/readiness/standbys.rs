@@ -1,24 +1,17 @@
 //! The readiness of the standbys, as the active node sees it.
 
-use std::collections::BTreeMap;
-
-use logical::duration;
-use replication::link::{DifferenceKind, Profile, supported_format};
+use replication::link::{DifferenceKind, supported_format};
 use sys::{Difference, Fault, Finding, HaNode, Readiness, ReadinessState};
 
-use super::compare::{Candidate, MISSING, compare, stanzas};
-use crate::{facts::Facts, readiness};
+use super::compare::{Candidate, compare};
+use crate::{compat, facts::Facts, readiness};
 
 /// Compares a standby with this active node.
 pub(crate) fn readiness_of(facts: &Facts, standby: &HaNode) -> Readiness {
     let own = readiness::profile(facts);
     let mut readiness = match &standby.profile {
         Some(profile) => compare(&own, profile, Candidate::Standby, "the standby"),
-        None => {
-            let own = settings_for_older_releases(facts, &own);
-            let theirs = partial(standby.settings.as_ref().unwrap_or(&own));
-            compare(&partial(&own), &theirs, Candidate::Standby, "the standby")
-        }
+        None => compat::compare_settings(facts, &own, standby),
     };
 
     if let Some(format) = missing_format(facts, standby) {
@@ -66,38 +59,4 @@ pub(crate) fn warn_of_differences(facts: &Facts, standby: &HaNode, before: Optio
             tracing::warn!(standby = standby.name, "a failover would change the service: {text}");
         }
     }
-}
-
-/// Returns the settings that releases without profiles compare, in their spelling.
-pub(crate) fn settings_for_older_releases(
-    facts: &Facts,
-    own: &Profile,
-) -> BTreeMap<String, String> {
-    let (settings, audit) = (&facts.settings, &facts.settings.audit_restrictions);
-    let keys = [
-        ("default_lease_ttl", duration::text(settings.ttls.default)),
-        ("max_lease_ttl", duration::text(settings.ttls.max)),
-        ("raw_storage_endpoint", settings.sys.raw.to_string()),
-        ("unsafe_allow_api_audit_creation", audit.allowed.to_string()),
-        ("unsafe_allow_api_audit_log_raw", audit.raw.to_string()),
-        ("audit_destinations", format!("{} entries", audit.destinations.len())),
-        ("audit_directory", if audit.folder.is_some() { "set" } else { MISSING }.to_owned()),
-    ];
-    keys.into_iter().map(|(key, value)| (key.to_owned(), value)).chain(stanzas(own)).collect()
-}
-
-/// Converts the settings in the heartbeat of an older release.
-pub(super) fn partial(settings: &BTreeMap<String, String>) -> Profile {
-    let mut profile = Profile { is_partial: true, ..Profile::default() };
-    for (key, value) in settings {
-        match key.trim_end_matches('"').split_once(" \"") {
-            Some(("seal", name)) => profile.auto_seals.push(name.to_owned()),
-            Some((_, name)) => {
-                let summary = value.trim_start_matches("set (").trim_end_matches(')');
-                profile.audit_devices.insert(name.to_owned(), summary.to_owned());
-            }
-            None => drop(profile.settings.insert(key.clone(), value.clone())),
-        }
-    }
-    profile.bounded()
 }

@@ -5,13 +5,11 @@ use std::collections::BTreeMap;
 use replication::link::{DifferenceKind, Failure, Profile};
 use sys::ReadinessState::{self, Differs, NotChecked, NotReady, Ready};
 
-use super::{
-    compare::{
-        Candidate::{self, Dr, Performance, Promoted, Standby},
-        compare, stanzas,
-    },
-    standbys::partial,
+use super::compare::{
+    Candidate::{self, Dr, Performance, Promoted, Standby},
+    compare,
 };
+use crate::compat::{partial, stanzas};
 
 fn active() -> Profile {
     Profile {

@@ -1,6 +1,6 @@
 //! `operator connectivity`: tests all nodes of a cluster, and says whether all is well.
 
-mod report;
+pub(crate) mod report;
 
 use std::{
     thread::sleep,

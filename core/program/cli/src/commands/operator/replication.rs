@@ -27,7 +27,7 @@ use terminal::{
 };
 
 use self::state::{Kind, Mode, Replication, State};
-use crate::{progress::Progress, session::Session};
+use crate::{compat::snapshots::check_saves_first, progress::Progress, session::Session};
 
 pub(crate) const COMMANDS: &[Command] = &[
     status::COMMAND,
@@ -171,7 +171,7 @@ fn follow_request(
 
     let path = format!("sys/replication/{}/secondary/{endpoint}", kind.name());
     let request = ApiRequest::put(path, body);
-    crate::commands::snapshot::check_saves_first(args, session, &request, &request.path)?;
+    check_saves_first(args, session, &request, &request.path)?;
     Ok(request)
 }
 

@@ -1,13 +1,17 @@
 //! `operator snapshot recover`: recovers one mount, KV path or policy from a snapshot.
 
-use client::{ApiRequest, Method, Reason, Transfer};
+use client::{ApiRequest, Method, Transfer};
 use serde_json::{Map, Value};
 use terminal::{
     Args, Arguments, Command, Failure, Flag, Globals, Outcome,
     show::{self, Document, text::printable},
 };
 
-use crate::{progress::Progress, session::Session};
+use crate::{
+    compat::snapshots::{check_saves_first, recover_remedy},
+    progress::Progress,
+    session::Session,
+};
 
 const FLAGS: &[Flag] = &[
     Flag::text("mount", "The path of a secrets mount, such as \"pki\"."),
@@ -68,10 +72,10 @@ fn run(args: &Args) -> Outcome {
     }
     let file = super::open(args, Failure::Remote)?;
     let session = Session::open(args)?.without_wrapping();
-    super::check_saves_first(args, &session, &request, &request.path)?;
+    check_saves_first(args, &session, &request, &request.path)?;
 
     let progress = Progress::reading("Recovering from the snapshot", &file);
-    let session = session.reporting(&progress).with_remedy(remedy);
+    let session = session.reporting(&progress).with_remedy(recover_remedy);
     let context = "Error recovering from the snapshot";
     let reply = session.transfer(context, &request, Transfer::Upload(&file))?;
     drop(progress);
@@ -79,12 +83,6 @@ fn run(args: &Args) -> Outcome {
     let text = summary(&data, kind, args.flags.is("dry-run"));
     show::output(args, &text, &Document::Leaf(data.into()));
     Ok(())
-}
-
-/// Explains the error of a server without the endpoint, which takes the snapshot for JSON.
-fn remedy(error: &client::Error) -> Option<&'static str> {
-    (error.reason() == Reason::InvalidJson)
-        .then_some("\nThe server is too old for this command. Upgrade all nodes first.")
 }
 
 fn summary(data: &Map<String, Value>, kind: &str, is_dry_run: bool) -> String {

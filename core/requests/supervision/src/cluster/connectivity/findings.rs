@@ -7,7 +7,7 @@ use logical::duration;
 use replication::link::{DifferenceKind, Profile};
 use sys::{Fault, Finding, HaNode, NodeConnection};
 
-use crate::{facts::Facts, readiness::standbys};
+use crate::{compat, facts::Facts, readiness::standbys};
 
 /// Largest difference of two clocks that is not a problem. The round trip is added to it.
 const CLOCK_DIFFERENCE_MAX: Duration = Duration::from_secs(5);
@@ -82,7 +82,7 @@ pub(super) fn check_heartbeat(
         return tested.mark_disconnected();
     };
     let readiness = standbys::readiness_of(facts, heartbeat);
-    let essential = standbys::settings_for_older_releases(facts, &Profile::default());
+    let essential = compat::heartbeat_settings(facts, &Profile::default());
     for difference in &readiness.differences {
         let is_warning = match difference.kind {
             // The addresses of the nodes must differ, so the node itself has no problem.

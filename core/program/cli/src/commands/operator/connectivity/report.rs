@@ -7,13 +7,13 @@ use terminal::{
     show::{Document, table, text},
 };
 
-use crate::{commands::operator::members::ORDER, help::wrap};
+use crate::{commands::operator::members::ORDER, compat, help::wrap};
 
 /// Number of columns that the text may use.
 const WIDTH: usize = 80;
 const HEADER: [&str; 6] = ["Node", "Role", "Round Trip", "Clock", "Lag", "Result"];
 
-type Object = Map<String, Value>;
+pub(crate) type Object = Map<String, Value>;
 
 /// A response of `sys/ha-status/connectivity`.
 pub(super) struct Report {
@@ -76,19 +76,13 @@ impl Report {
         parts.join("\n\n")
     }
 
-    /// Returns the findings of the nodes and of the cluster. Releases up to 0.4.0 send no such list.
+    /// Returns the findings of the nodes and of the cluster.
     fn findings(&self) -> Vec<Finding> {
         if self.data.contains_key("findings") {
             return findings(self.data.get("findings"));
         }
 
-        let of_nodes = self.nodes.iter().map(|node| (node, name(node)));
-        let mut all = Vec::new();
-        for (part, name) in of_nodes.chain([(&self.data, String::new())]) {
-            let failures = problems(part).into_iter().map(|it| Finding::new(Severity::Problem, it));
-            all.extend(failures.chain(warnings(part)).map(|finding| finding.on(&name)));
-        }
-        all
+        compat::connectivity::findings(&self.data, &self.nodes)
     }
 
     fn notes(&self) -> Vec<String> {
@@ -149,27 +143,23 @@ fn clock_difference(millis: i64) -> String {
 }
 
 /// Returns the name of a node. Releases up to 0.4.0 send only what it derives from.
-fn name(node: &Object) -> String {
+pub(crate) fn name(node: &Object) -> String {
     let fields = ["name", "node_id", "cluster_address", "api_address"];
     let names = fields.map(|field| printable(&text::of_member(node, field)));
     names.into_iter().find(|name| !name.is_empty()).unwrap_or_else(|| "this node".to_owned())
 }
 
-/// Returns the problems of a node. An older server sends them in separate fields.
-fn problems(node: &Object) -> Vec<String> {
+/// Returns the problems of a node.
+pub(crate) fn problems(node: &Object) -> Vec<String> {
     if node.contains_key("problems") {
         return texts(node.get("problems"));
     }
-    let mut problems = texts(node.get("differences"));
-    problems.extend(node.get("connection_error").and_then(Value::as_str).map(printable));
-    if node.get("sealed") == Some(&Value::Bool(true)) {
-        problems.push("the node cannot become active until it is unsealed".to_owned());
-    }
-    problems
+
+    compat::connectivity::problems(node)
 }
 
 /// Returns the conditions of a node or of the cluster that are not among its problems.
-fn warnings(of: &Object) -> Vec<Finding> {
+pub(crate) fn warnings(of: &Object) -> Vec<Finding> {
     let mut all = findings(of.get("conditions"));
     all.retain(|condition| condition.severity == Severity::Warning);
     all
@@ -194,12 +184,12 @@ fn section(heading: &str, items: &[String]) -> Option<String> {
     (!list.is_empty()).then(|| format!("{}:\n{}", wrap(heading, 0), list.join("\n")))
 }
 
-fn texts(list: Option<&Value>) -> Vec<String> {
+pub(crate) fn texts(list: Option<&Value>) -> Vec<String> {
     let items = list.and_then(Value::as_array).into_iter().flatten();
     items.filter_map(Value::as_str).map(printable).collect()
 }
 
 /// Replaces control characters, because other nodes choose their names and errors.
-fn printable(text: &str) -> String {
+pub(crate) fn printable(text: &str) -> String {
     text.replace(char::is_control, " ")
 }
