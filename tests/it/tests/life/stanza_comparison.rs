@@ -161,6 +161,21 @@ async fn a_removed_ha_storage_is_reported_and_a_reload_advises_no_restart() {
     assert!(!server.log().contains("restart the server"), "{}", server.log());
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_change_from_a_database_to_a_new_directory_is_reported() {
+    let database = postgresql::Server::start().unwrap();
+    let storage = stanza("storage", &database, "locks");
+    let server = start(&storage).await;
+
+    let directory = server.folder().join("new");
+    let local = format!("storage \"file\" {{ path = {directory:?} }}\n");
+    edit(&server, &storage, &local, OTHER_DATA).await;
+
+    server.reload().await;
+    assert!(!server.log().contains("restart the server"), "{}", server.log());
+    assert!(!directory.exists());
+}
+
 /// Checks that one setting selects other data, and that a harmless setting does not.
 async fn compare(label: &str, stanza: &str, elsewhere: &str) -> TestServer {
     let server = start(stanza).await;

@@ -26,19 +26,38 @@ const READ_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The directories of a storage stanza.
 pub(super) struct Directories {
-    /// Real path and inode of the directory with the data, if the backend declares one.
-    data: Option<(PathBuf, u64)>,
+    /// The directory with the data, if the backend declares one.
+    data: Option<DataDirectory>,
     /// The files and directories that the settings name.
     named: Vec<PathBuf>,
+}
+
+/// The identity of a directory with data.
+#[derive(PartialEq)]
+enum DataDirectory {
+    Existing {
+        real_path: PathBuf,
+        inode: u64,
+    },
+    /// A start would create this directory, without data.
+    Missing(PathBuf),
+}
+
+impl DataDirectory {
+    fn at(path: PathBuf) -> Self {
+        match (path.canonicalize(), path.metadata()) {
+            (Ok(real_path), Ok(metadata)) => Self::Existing { real_path, inode: metadata.ino() },
+            _ => Self::Missing(path),
+        }
+    }
 }
 
 impl Directories {
     pub(super) fn of(config: &Config, plugins: &Runtime) -> Self {
         let properties = setup::properties(plugins, config);
-        let data = local_folder(&config.storage, properties).and_then(|folder| {
-            let folder = folder.join(properties.subdirectory.unwrap_or_default());
-            Some((folder.canonicalize().ok()?, folder.metadata().ok()?.ino()))
-        });
+        let subdirectory = properties.subdirectory.unwrap_or_default();
+        let folder = local_folder(&config.storage, properties);
+        let data = folder.map(|folder| DataDirectory::at(folder.join(subdirectory)));
 
         let named = files::of_stanza(&config.storage).into_iter().filter(|it| it.exists());
         Self { data, named: named.collect() }
