@@ -74,15 +74,16 @@ impl Protection {
 
         let mut running = FuturesUnordered::new();
         let mut first_error = None;
+        let mut foreign_error = None;
         loop {
             match waiting.next() {
-                Some(Attempt { name, provider, record, is_own }) => running.push(async move {
-                    let opened = open_record(records, provider, record).await;
+                Some(attempt) => running.push(async move {
+                    let opened = open_record(records, attempt.provider, attempt.record).await;
                     // A seal that refuses the record of another seal still works.
-                    if is_own || opened.is_ok() {
-                        report(provider, opened.as_ref().err());
+                    if attempt.is_own || opened.is_ok() {
+                        report(attempt.provider, opened.as_ref().err());
                     }
-                    (name, opened)
+                    (attempt, opened)
                 }),
                 None if running.is_empty() => break,
                 None => {}
@@ -90,9 +91,10 @@ impl Protection {
 
             match timeout(SLOW_SEAL_WAIT, running.next()).await {
                 Ok(Some((_, Ok(unsealed)))) => return Ok(unsealed),
-                Ok(Some((seal, Err(error)))) => {
-                    tracing::debug!(%seal, %error, "this seal cannot unseal the server");
-                    first_error.get_or_insert(error);
+                Ok(Some((Attempt { name, is_own, .. }, Err(error)))) => {
+                    tracing::debug!(seal = %name, %error, "this seal cannot unseal the server");
+                    let kept = if is_own { &mut first_error } else { &mut foreign_error };
+                    kept.get_or_insert(error);
                 }
                 Ok(None) | Err(_) => {}
             }
@@ -101,7 +103,9 @@ impl Protection {
         if self.is_migrating() {
             return Err(Error::Migration(seals.preferred().name));
         }
-        Err(first_error.unwrap_or(Error::NotAuto))
+
+        // The refusal of another seal's record must not hide the fault of the seal that owns it.
+        Err(first_error.or(foreign_error).unwrap_or(Error::NotAuto))
     }
 
     /// Unseals with the provider of the main seal, even if it is disabled.
