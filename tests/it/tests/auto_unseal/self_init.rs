@@ -245,7 +245,7 @@ async fn only_the_first_node_of_retry_join_creates_a_raft_cluster() {
     let launch = |number: usize| setup.launch_at(addresses[number].clone(), &storage, STANZAS);
     let (first, second) = (launch(0), launch(1));
     // The missing node could have the data of a cluster.
-    first.logged(&format!("waiting, and retries: http://{}", addresses[2])).await;
+    first.logged(&format!("waits for other nodes: http://{}", addresses[2])).await;
     second.logged("leaves the self-initialization to another node").await;
     check_unfinished(&first).await;
     check_status(&first, "name one node in initialize_first_node").await;

@@ -30,8 +30,7 @@ enum Obstacle {
 /// The log of the attempts of one node. One line is enough as long as the reason is the same.
 pub struct JoinLog {
     started: Instant,
-    has_logged_wait: bool,
-    last_warning: String,
+    last_line: String,
 }
 
 impl JoinFailure {
@@ -61,7 +60,7 @@ impl From<Error> for JoinFailure {
 
 impl Default for JoinLog {
     fn default() -> Self {
-        Self { started: Instant::now(), has_logged_wait: false, last_warning: String::new() }
+        Self { started: Instant::now(), last_line: String::new() }
     }
 }
 
@@ -73,17 +72,25 @@ impl JoinLog {
             Obstacle::Other => false,
         };
 
-        if is_expected && !self.has_logged_wait {
-            tracing::info!(
-                answers = %error,
+        // An active node whose seal or storage fails also responds with status 503, so each new
+        // response is logged.
+        let line = if is_expected {
+            format!(
                 "this node waits for a cluster to join; initialize one node, or unseal the nodes of \
-                 the existing cluster"
-            );
-            self.has_logged_wait = true;
-        } else if !is_expected && error.public != self.last_warning {
-            let pause = RETRY.as_secs();
-            tracing::warn!("cannot join a cluster, retrying every {pause} s: {error}");
-            self.last_warning = error.public.into_owned();
+                 the existing cluster: {error}"
+            )
+        } else {
+            format!("cannot join a cluster, retrying every {} s: {error}", RETRY.as_secs())
+        };
+        if line == self.last_line {
+            return;
         }
+
+        if is_expected {
+            tracing::info!("{line}");
+        } else {
+            tracing::warn!("{line}");
+        }
+        self.last_line = line;
     }
 }
