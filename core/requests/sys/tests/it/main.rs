@@ -15,7 +15,8 @@ mod tuning;
 #[allow(dead_code, unreachable_pub, reason = "the rest of the library is absent")]
 #[path = "../../src"]
 mod unit {
-    mod conditions;
+    pub(crate) mod conditions;
+    pub(crate) mod finding;
     mod host_info;
     mod key_text;
     mod mount_params;
@@ -28,4 +29,8 @@ mod unit {
 
 // The modules in `unit` import these names from the root of the crate.
 use sys::Services;
-use unit::values;
+use unit::{
+    conditions::Fault,
+    finding::{Finding, Severity, one_line},
+    values,
+};
