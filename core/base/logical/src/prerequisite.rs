@@ -1,7 +1,7 @@
 //! Work that the node must do between two attempts of a request.
 //!
 //! A handler that needs such work returns [`Error::needs`]. The node discards the handler's writes,
-//! does the work, and runs the request again. `node/src/request/rerun.rs` lists all prerequisites.
+//! does the work, and runs the request again. `pipeline/src/rerun.rs` lists all prerequisites.
 
 use std::any::Any;
 

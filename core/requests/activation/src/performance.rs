@@ -4,7 +4,7 @@
 //! primary, and `departures` ends what belonged to a removed mount or namespace. `filter` decides
 //! what a secondary gets, and `filtered` keeps the local data of what it loses.
 //! `index` has the header `X-Vault-Index`. `messages` are the calls of a
-//! secondary, which `request/forward.rs` sends and `request/remote.rs` answers.
+//! secondary, which `pipeline/src/forward.rs` sends and `pipeline/src/remote.rs` answers.
 
 mod departures;
 mod filter;

@@ -1,7 +1,7 @@
 //! Reads on a standby.
 //!
 //! `session` loads a [`ReadState`] and keeps it current, with the calls in `validation`. `problem` has
-//! the reasons why a session ends. The requests take the path in `request::standby`.
+//! the reasons why a session ends. The requests take the path in `pipeline::standby`.
 
 use std::{
     sync::{Arc, Weak},

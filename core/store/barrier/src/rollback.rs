@@ -14,7 +14,7 @@
 //!
 //! A rollback has two effects. Commits fail with [`Error::Deposed`], so the activation ends and
 //! drops its caches. And [`Store::take_rollback`] returns `true`, so the node reports the rollback
-//! until an operator acknowledges it (`node/src/health/rollback.rs`). The next activation serves the
+//! until an operator acknowledges it (`supervision/src/health/rollback.rs`). The next activation serves the
 //! earlier state, and restores nothing.
 //!
 //! All evidence is in memory: a new process notices no earlier loss.

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use crate::link::{Kind, LinkState, addresses::printable, messages::Greeting, supported_format};
 
-/// The newest format of stored data that this release reads. The crate `node` lists the features of
+/// The newest format of stored data that this release reads. The crate `activation` lists the features of
 /// each format.
 pub const DATA_FORMAT: u32 = 3;
 

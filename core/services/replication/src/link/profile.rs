@@ -1,6 +1,6 @@
 //! The profile of a node: the facts that decide whether it could replace the active node.
 //!
-//! Heartbeats carry profiles, and all releases accept heartbeats of 64 KiB. The crate `node` creates
+//! Heartbeats carry profiles, and all releases accept heartbeats of 64 KiB. The crate `supervision` creates
 //! and compares profiles (`readiness.rs`).
 
 use std::{collections::BTreeMap, fmt};
