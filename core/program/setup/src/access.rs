@@ -15,7 +15,7 @@ use terminal::{Failure, Outcome, pairs, pasted};
 use super::{
     Wizard,
     answers::Answers,
-    dialog::{Choice, Dialog},
+    dialog::Dialog,
     interview::sentence,
     layout,
     local_node::LocalNode,
@@ -117,8 +117,6 @@ pub(super) fn obtain<'w>(wizard: &'w Wizard, node: &LocalNode<'_>) -> Outcome<Ac
     let answers = &wizard.answers;
     // A run that continues has had no interview.
     check_answers(answers, wizard.dialog)?;
-    // A node that serves no request must not look like one that rejects a password.
-    is_permitted(wizard, node, &node.client)?;
 
     if let Some(token) = given_token(answers)? {
         return with_token(wizard, node, token)?.map_err(|problem| {
@@ -154,26 +152,24 @@ pub(super) fn unfinished(problem: &str) -> Failure {
     ))
 }
 
+/// Asks for a token. Only an empty answer leads to the questions of a login.
 fn with_typed_credentials<'w>(
     wizard: &'w Wizard,
     node: &LocalNode<'_>,
     default_path: &str,
 ) -> Outcome<Verdict<'w>> {
     let dialog = wizard.dialog;
-    let choices = [
-        Choice { value: "login", label: "With an administrator's password", hint: "" },
-        Choice { value: "token", label: "With a token", hint: "such as a root token" },
-    ];
-    let help = "The command enrolls the node with an account of the existing data.";
+    let help = "To log in with an administrator's password instead, only press Enter.";
+    let typed = dialog.secret(TOKEN_FILE.prompt, help)?;
+    let typed = pasted::clean(&typed);
 
-    if dialog.choose("How do you log in?", help, &choices, "login")? == "login" {
+    if typed.is_empty() {
         let path = dialog.text(LOGIN_PATH.prompt, LOGIN_PATH.help, default_path)?;
         let username = dialog.text(LOGIN_USER.prompt, LOGIN_USER.help, "")?;
         return with_login(wizard, node, &path, &username);
     }
 
-    let typed = dialog.secret(TOKEN_FILE.prompt, TOKEN_FILE.help)?;
-    let Some(token) = Token::parse(pasted::clean(&typed)) else {
+    let Some(token) = Token::parse(typed) else {
         return Ok(Err("This is not a token.".to_owned()));
     };
     Ok(with_token(wizard, node, token)?.map_err(|problem| sentence(&problem)))
@@ -196,6 +192,9 @@ fn with_login<'w>(
     path: &str,
     username: &str,
 ) -> Outcome<Verdict<'w>> {
+    // A node that serves no request must not look like one that rejects a password.
+    is_permitted(wizard, node, &node.client)?;
+
     let path = path.trim_matches('/');
     let path = path.strip_prefix("auth/").unwrap_or(path);
     let ask_code = |method: &str| {

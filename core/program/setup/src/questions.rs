@@ -54,7 +54,7 @@ questions! {
         "The node acts as the original, so stop all nodes of the old cluster first.";
     IMPORTED: "imported", Bool, "",
         "The first node's storage backend already contains data from \"operator import\".";
-    TOKEN_FILE: "token-file", Text, "Enter a token of the existing data",
+    TOKEN_FILE: "token-file", Text, "Enter a root token for the existing data",
         "A token with sudo, such as a root token, enrolls the node in restored or imported data.",
         "The file contains the token, or the JSON output of the first setup or of \"operator \
          init\".";

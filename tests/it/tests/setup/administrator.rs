@@ -6,12 +6,14 @@ use serde_json::Value;
 
 use super::{
     machine::{Cluster, Machine, expect_error, text},
-    terminal::{CTRL_C, DOWN, ENTER, Terminal},
+    terminal::{CTRL_C, ENTER, Terminal},
 };
 use crate::{mfa, page::Page};
 
 /// The password of all users. Its first letter and its blank have a meaning in other commands.
 const PASSWORD: &str = "@tulip garden";
+/// The first question about the credentials. Scripts that drive a terminal wait for this text.
+const TOKEN_PROMPT: &str = "Enter a root token for the existing data";
 
 /// What is left of a cluster, and a new machine.
 struct Disaster {
@@ -158,20 +160,19 @@ fn a_person_continues_a_restore_with_a_password_and_a_code() {
     expect_error(&disaster.restore("-token-file=revoked"), "has no such token");
 
     let mut terminal = Terminal::open(&disaster.new, "exec");
-    terminal.answer("How do you log in?", DOWN);
-    terminal.answer("Enter a token", "s.wrong\r");
+    terminal.answer(TOKEN_PROMPT, "s.wrong\r");
     terminal.answer("has no such token", "");
-    terminal.answer("How do you log in?", ENTER);
+    terminal.answer(TOKEN_PROMPT, ENTER);
     terminal.answer("the path of the auth method?", ENTER);
     terminal.answer("your username?", "alice\r");
     terminal.answer("Enter the password", "wrong\r");
     terminal.answer("invalid username or password", "");
-    terminal.answer("How do you log in?", CTRL_C);
+    terminal.answer(TOKEN_PROMPT, CTRL_C);
     terminal.answer("run the same command again", "");
     terminal.end(130);
 
     let mut terminal = Terminal::open(&disaster.new, "exec");
-    terminal.answer("How do you log in?", ENTER);
+    terminal.answer(TOKEN_PROMPT, ENTER);
     terminal.answer("the path of the auth method?", "staff\r");
     terminal.answer("your username?", "ada\r");
     terminal.answer("Enter the password", &format!("{PASSWORD}\r"));

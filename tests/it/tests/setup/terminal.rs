@@ -13,7 +13,7 @@ use super::machine::{Cluster, Machine, eventually, text};
 use crate::support::{KillOnDrop, binary};
 
 pub(super) const ENTER: &str = "\r";
-pub(super) const DOWN: &str = "\u{1b}[B\r";
+const DOWN: &str = "\u{1b}[B\r";
 pub(super) const CTRL_C: &str = "\u{3}";
 
 /// The wizard in a terminal, which the program `script` provides.
