@@ -22,7 +22,9 @@ use super::{
     plan::{Origin, Plan},
     questions::{IMPORTED, UNSEAL_KEYS_FILE},
     record::Record,
-    report, unseal,
+    report,
+    service::Service,
+    unseal,
 };
 
 /// Sets up a new node. A failure before it has the data leaves the machine as it was.
@@ -42,6 +44,12 @@ pub(super) fn begin(wizard: &Wizard, record: Record) -> Outcome {
 
 /// Finishes a node that an earlier run has begun.
 pub(super) fn resume(wizard: &Wizard, record: Record) -> Outcome {
+    // The enrollment has replaced the authority that the wizard trusts, but a running server may
+    // still present its earlier certificate.
+    if wizard.layout.enrollment()?.is_some() {
+        Service::new(&wizard.layout).reload()?;
+    }
+
     finish(wizard, &record, &with_data(wizard, &record.plan)?)
 }
 
