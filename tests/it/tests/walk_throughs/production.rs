@@ -30,10 +30,14 @@ const REJOIN: &str = "Add the other nodes";
 
 #[test]
 fn the_production_guides_work_in_sequence_on_one_cluster() {
+    if testkit::system::lacks("haproxy") {
+        return;
+    }
     if !machines::are_permitted() {
         testkit::skip("needs the program ip, and the permission to create namespaces");
         return;
     }
+
     let package = unpacked_program();
     let machines = Machines::start(package.path(), Mode::Plain);
     let user = &mut User::new(&machines);
@@ -122,6 +126,9 @@ fn log_in_on_client(user: &mut User<'_>) {
 
 /// Finds the administrator's read of the secret, in place of the page's user and secret.
 fn search_audit_log(user: &mut User<'_>) {
+    // The log of a rebuilt cluster has no entry for the token of the first login.
+    let command = "token=$(strongroom print token)".to_owned();
+    follow(user, FIRST, vec![Step { command, ..Step::default() }]);
     user.run(FIRST, "strongroom kv get secret/app").unwrap();
 
     let page = Page::read("docs/operate/audit.md")
