@@ -16,7 +16,6 @@ use crate::{
 };
 
 const WAITS: &str = "waits for unseal keys; enter them with \"strongroom operator unseal\"";
-const FAILED: &str = "auto unseal failed";
 
 /// Warnings that are true: of the tests' privileges, of a stopped Raft member, and of the version
 /// of the tests' etcd.
@@ -120,33 +119,6 @@ async fn a_server_that_migrates_to_two_other_seals() {
 
     assert!(!server.log().contains(WAITS));
     assert_quiet(&server);
-}
-
-#[tokio::test]
-async fn a_new_seal_does_not_hide_the_fault_of_the_old_one() {
-    let old = seal("b", "priority = 2");
-    let mut server = TestServer::with_config(&format!("{FILE}{old}")).await;
-    server.client(None).init(&one_recovery_key()).await.unwrap();
-    server.active().await;
-    assert!(server.stop().success());
-
-    let config = fs::read_to_string(server.config()).unwrap();
-    let broken = config.replace(&"b".repeat(64), &"d".repeat(64));
-    let failure = |server: &TestServer| {
-        let log = server.log();
-        let mut lines = log.lines().rev();
-        lines.find_map(|line| Some(line.split_once(FAILED)?.1.to_owned())).unwrap()
-    };
-    fs::write(server.config(), &broken).unwrap();
-    server.start_again().await;
-    logged_times(&server, FAILED, 1).await;
-    let alone = failure(&server);
-    assert!(server.stop().success());
-
-    fs::write(server.config(), broken + &seal("a", "priority = 1")).unwrap();
-    server.start_again().await;
-    logged_times(&server, FAILED, 2).await;
-    assert_eq!(failure(&server), alone);
 }
 
 /// Restarts each node of a cluster, seals one, lets one step down, and checks the logs.

@@ -82,6 +82,17 @@ async fn either_seal_unseals() {
     }
 }
 
+#[tokio::test]
+async fn a_new_seal_does_not_hide_the_outage_of_the_old_one() {
+    let [old, new] = [Kms::new(), Kms::new()];
+    let seals = protection(&[("old", &old)]);
+    let (opened, _) = OpenStore::initialize(Kind::Checked, seals, &recovery(1, 1)).await;
+    old.set_down(true);
+
+    let failed = opened.restart(protection(&[("new", &new), ("old", &old)])).await.err().unwrap();
+    assert!(matches!(failed, Error::Seal(error) if error.kind == ErrorKind::Unavailable));
+}
+
 /// Checks that a seal still unseals if its KMS was down while the root key was replaced.
 #[tokio::test]
 async fn a_seal_that_was_away_has_the_new_root_key() {
