@@ -152,8 +152,9 @@ async fn overview(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<O
         let status = status_of(sys, &name, schedule).await?;
         schedules.insert(name, ScheduleOverview { interval, status });
     }
-    let last_download =
-        sys.part().ok().and_then(|active| *Schedules::of(&active).last_download.lock());
+
+    let active = sys.part::<Active>().ok();
+    let last_download = active.and_then(|active| *Schedules::of(&active).last_download.lock());
     Reply::new(&Overview { last_download: last_download.map(Time), schedules })
 }
 
