@@ -44,13 +44,20 @@ fn failure(message: impl Display) -> Finding {
 }
 
 /// Adds warnings. They replace the message of a success, and follow that of a problem.
-fn with_warnings(found: Finding, warnings: &[String]) -> Finding {
-    let text = warnings.join("; ");
-    match found.severity {
-        _ if text.is_empty() => found,
-        Severity::Note | Severity::Skipped => warning(text),
-        severity => Finding::new(severity, format!("{} ({})", found.message(), Error::new(text))),
+fn with_warnings(mut found: Finding, warnings: &[String]) -> Finding {
+    if warnings.is_empty() {
+        return found;
     }
+
+    let added = warning(warnings.join("; "));
+    if found.severity < Severity::Warning {
+        return added;
+    }
+
+    // A semicolon in the warnings must not become the border between the cause and the remedy.
+    let end = if found.remedy.is_empty() { &mut found.cause } else { &mut found.remedy };
+    *end = format!("{end} ({})", added.message());
+    found
 }
 
 #[cfg(test)]

@@ -17,6 +17,13 @@ fn expect(outcome: Finding, status: Severity, text: &str) {
 }
 
 #[test]
+fn a_warning_does_not_become_the_remedy_of_a_failure() {
+    let found = with_warnings(failure("it fails"), &["a typo; correct it".to_owned()]);
+    assert_eq!(found.cause, "it fails (a typo; correct it)");
+    assert_eq!(found.remedy, "");
+}
+
+#[test]
 fn an_address_must_be_ours_and_free() {
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let text = taken.local_addr().unwrap().to_string();
@@ -60,7 +67,7 @@ fn a_provider_is_checked_with_its_settings() {
     let key = "ab".repeat(32);
     expect(seal(("current_key", &key)), Severity::Note, "wraps and unwraps");
     let short = seal(("current_key", "canary"));
-    assert!(short.is_failure() && !short.message.contains("canary"), "{short:?}");
+    assert!(short.is_failure() && !short.message().contains("canary"), "{short:?}");
     expect(check(ProviderKind::Seal, "shamir", &[]), Severity::Note, "no KMS");
 
     let folder = tempfile::tempdir().unwrap();

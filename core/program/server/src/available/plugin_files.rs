@@ -5,11 +5,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use node::one_line;
 use plugin_api::bounded;
 use plugin_host::{Loader, PluginDescription, PluginLimits, PluginSpec, ProviderKind, hcl_string};
 
 use super::ProviderInfo;
-use node::one_line;
 
 /// Maximum number of files of a plugin folder that are read.
 const FILES_MAX: usize = 256;
