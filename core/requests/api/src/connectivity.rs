@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use http::StatusCode;
-use node::HealthState;
+use node::{Finding, HealthState};
 use serde_json::{Map, Value};
 
 use crate::{
@@ -49,7 +49,10 @@ impl Router {
         // The error of such a standby says why it cannot connect to the active node.
         if self.must_forward() && self.node.missing_majority().is_none() {
             let errors = body.get("errors").and_then(Value::as_array).into_iter().flatten();
-            report.notes.extend(errors.filter_map(Value::as_str).map(str::to_owned));
+            for error in errors.filter_map(Value::as_str) {
+                report.notes.push(error.to_owned());
+                report.findings.push(Finding::note(error));
+            }
         }
         body.insert("data".to_owned(), serde_json::to_value(report).unwrap_or_default());
         response.body = line(&body);

@@ -91,16 +91,23 @@ pub(crate) fn cluster_conditions(facts: &Facts) -> Vec<Finding> {
 
 /// Returns all conditions that this node knows without asking another one.
 pub fn conditions(facts: &Facts) -> Vec<Finding> {
-    let standbys = facts.state.load().active().map(|_| standbys::conditions(facts));
-    let all = [cluster_conditions(facts), own_conditions(facts), standbys.unwrap_or_default()];
-    runner::merge(all.concat())
+    let mut all = [cluster_conditions(facts), own_conditions(facts)].concat();
+    if facts.state.load().active().is_none() {
+        // A standby reports the outages of the active node, which do not explain its own faults.
+        return all;
+    }
+
+    all.extend(standbys::conditions(facts));
+    runner::merge(all)
 }
 
 /// Sets a gauge for each kind of condition, also if there is none of this kind.
 pub(crate) fn set_condition_gauges(facts: &Facts) {
     let all = conditions(facts);
     for fault in Fault::ALL {
-        let count = all.iter().filter(|condition| condition.is(*fault)).count();
+        let of_kind = all.iter().filter(|condition| condition.is(*fault));
+        // A finding of several nodes counts once for each of them.
+        let count: usize = of_kind.map(|condition| condition.nodes.len().max(1)).sum();
         let labels = [("code", fault.code), ("severity", fault.severity.as_str())];
         gauge!("vault.health.conditions", &labels).set(number(count as u64));
     }

@@ -102,8 +102,12 @@ fn explains(cause: &Finding, other: &Finding) -> bool {
     is_consequence && cause.nodes == other.nodes && (is_general || cause.subject == other.subject)
 }
 
+/// The remedy counts too, because it holds the rest of a quoted error that has a semicolon.
 fn has_same_cause(first: &Finding, second: &Finding) -> bool {
-    first.code == second.code && first.subject == second.subject && first.cause == second.cause
+    first.code == second.code
+        && first.subject == second.subject
+        && first.cause == second.cause
+        && first.remedy == second.remedy
 }
 
 fn add_nodes(finding: &mut Finding, nodes: &[String]) {
@@ -180,6 +184,13 @@ mod tests {
             restart("file", "d"),
         ];
         assert_eq!(sentences(found), ["a, b: key; fix", "c: refused; fix", "d: file; fix"]);
+    }
+
+    #[test]
+    fn nodes_with_different_remedies_stay_apart() {
+        let found = [("a", "it fails; free space"), ("b", "it fails; replace the disk")];
+        let found = found.map(|(node, message)| Fault::STORAGE.because(message).on(node));
+        assert_eq!(sentences(found), ["a: it fails; free space", "b: it fails; replace the disk"]);
     }
 
     #[test]

@@ -245,6 +245,7 @@ async fn a_standby_that_cannot_connect_redirects_clients() {
     standby.check_body("GET /v1/sys/health", "", 474, healthy).await;
     let reason = "check that the node runs, and that its `cluster_addr`";
     standby.check_body("GET /v1/sys/ha-status/connectivity", "", 503, reason).await;
+    standby.check_body("GET /v1/sys/ha-status/connectivity", "", 503, "\"code\":\"note\"").await;
 }
 
 #[tokio::test]

@@ -57,7 +57,9 @@ impl Report {
     pub(super) fn text(&self) -> String {
         let mut parts = vec![self.overview()];
         let findings = self.findings();
-        let failures: Vec<&Finding> = findings.iter().filter(|it| it.is_failure()).collect();
+        let mut failures: Vec<&Finding> = findings.iter().filter(|it| it.is_failure()).collect();
+        // Each set of nodes gets one heading, in the order of the report.
+        failures.sort_by_key(|it| findings.iter().position(|other| other.nodes == it.nodes));
         for group in failures.chunk_by(|first, second| first.nodes == second.nodes) {
             parts.extend(problem_section(group));
         }
