@@ -40,8 +40,9 @@ pub(crate) fn credential(
     config.identity.credential(&config.authority, &http.azure, &http.identity)
 }
 
-/// Returns the scope of the access token that the vault at `url` asks for in these headers. It must
-/// be the vault's own domain, so that a wrong URL gets no token for another service.
+/// Returns the scope of the access token that the vault at `url` asks for in these headers. With
+/// `checks_audience`, its host must be a parent domain of the vault, so that a wrong URL gets no token
+/// for another service.
 pub(crate) fn scope(config: &Config, url: &str, headers: &HeaderMap) -> Option<String> {
     let challenge = headers.get(WWW_AUTHENTICATE)?.to_str().ok()?;
     let parameter = |name: &str| challenge.split_once(name)?.1.split('"').next();

@@ -9,7 +9,7 @@
 //! Each request and response is encrypted with a secret that both sides know ([`Ticket`]). So the
 //! protocol does not depend on the TLS certificates, which a new node cannot verify yet.
 //!
-//! This crate does no I/O. The crate `sys` has the side of the cluster, and `enrollment` that of the
+//! This crate does no I/O. The crate `supervision` has the side of the cluster, and `enrollment` that of the
 //! new node.
 
 mod authority;

@@ -2,7 +2,7 @@
 //!
 //! An engine implements [`sdk::Engine`]. It handles requests within its own part of the store, and
 //! does not know mounts, tokens or the storage. The constructors are [`kv::open`] and
-//! [`cubbyhole::open`]; `core/requests/node` lists the engines that clients can mount. Start reading at
+//! [`cubbyhole::open`]; the crate `catalog` lists the engines that clients can mount. Start reading at
 //! [`kv::v1`], the simplest engine.
 
 pub mod cubbyhole;

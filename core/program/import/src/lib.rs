@@ -2,7 +2,7 @@
 //!
 //! An import has three steps. `source` copies the encrypted entries into a temporary file. `convert`
 //! decrypts and converts them into a second temporary file, which is a complete storage with the
-//! same keys. The crate `server` then copies this storage to the destination, as in a migration.
+//! same keys. The crate `offline` then copies this storage to the destination, as in a migration.
 //! So a dry run does all the work of a real one, and a problem is found before the first write.
 //!
 //! Start with `convert.rs`, then read `part.rs` and a converter such as `auth/userpass.rs`.

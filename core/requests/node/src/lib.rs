@@ -1,9 +1,9 @@
 //! The node: its life cycle, which assembles the crates `activation`, `pipeline`, `backup` and
 //! `supervision`.
 //!
-//! A [`Node`] is uninitialized, sealed, standby or active. While it is active, it authorizes each
-//! request, writes the audit entries, calls the backend of the mount and commits one transaction.
-//! Background workers revoke expired leases, carry out intents and rotate the encryption key.
+//! A [`Node`] is uninitialized, sealed, standby or active. This crate decides when that changes,
+//! which includes stepping down. While the node is active, it passes requests to `pipeline`, and runs
+//! the background work of `activation`, `backup` and `supervision`.
 //!
 //! `node` has the entry points. `lifecycle` initializes, unseals and activates the node. `standby`
 //! answers reads on a standby, and `recovery` has the recovery mode. `links` connects to other

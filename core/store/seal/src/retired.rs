@@ -10,8 +10,8 @@ use prost::Message;
 
 use crate::{AutoSeal, BlobInfo, Result};
 
-/// Barrier entry with the list. In the seal records, older releases would drop the list, and a
-/// retired key could decrypt its value.
+/// Barrier entry with the list. It is not part of the seal records, because older releases would drop
+/// it there, and a retired key could unwrap the listed values without the barrier.
 pub(crate) const RETIRED_KEYS: &str = "core/seals-retired";
 /// Maximum number of keys in the list. The oldest key is dropped first.
 const KEYS_MAX: usize = 32;
@@ -50,8 +50,8 @@ impl RetiredKeys {
         }
     }
 
-    /// Reports whether `new` in place of `stored` would be a return to a retired key. A seal may
-    /// keep such a key, which it can have after a restore.
+    /// Reports whether `new` in place of `stored` would be a return to a retired key. A seal that
+    /// already uses such a key, as after a restore, may keep it.
     pub(crate) async fn is_return_to_retired_key(
         &self,
         provider: &AutoSeal,

@@ -1,7 +1,7 @@
 //! Reads what is left of a damaged Raft log, and writes it to a new log.
 //!
-//! Only the last vote and the entries after the checkpoint are needed. So damage is harmless if
-//! an entry that the checkpoint contains, or the one after it, follows the damage.
+//! Only the last vote and the entries after the checkpoint are needed. So damage costs no entry
+//! if the readable records after it begin no later than with the first needed entry.
 
 use std::{io, ops::RangeInclusive, path::Path, sync::mpsc};
 
@@ -18,7 +18,7 @@ use crate::{
     },
 };
 
-/// Receiver of a vote that is lost. No key has this fingerprint.
+/// Candidate of a vote that is lost. Nodes are known by key fingerprints, so no node has this ID.
 const UNKNOWN_CANDIDATE: &str = "unknown";
 
 /// The usable content of a damaged log.
@@ -130,7 +130,7 @@ impl Salvaged {
             return;
         }
 
-        // An entry of an earlier term was replaced before the checkpoint.
+        // An entry of an earlier term than the checkpoint is stale: a later leader has replaced it.
         let follows = entry.index == first + self.entries.len() as u64
             && self.applied.is_none_or(|applied| applied.term <= entry.term);
         if follows {

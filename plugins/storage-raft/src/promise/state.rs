@@ -1,15 +1,15 @@
-//! The promises that bind a node. This state reads no clock, and writes no file.
+//! Tracks until when a follower has promised its leaders not to vote. This state reads no clock, and
+//! writes no file.
 
 use std::time::{Duration, Instant};
 
-/// The promises of a node. None is longer than `stored`, so a start with a pause of that time
-/// keeps them all.
+/// The promises of a node. None is longer than `stored`. So a node that does not vote for that long
+/// after a start breaks none of them.
 pub(super) struct Promises {
     given: Given,
     /// End of the promises from before the start. Their terms are unknown, so nothing releases them.
     inherited_until: Instant,
-    /// Limit of a new promise: at most the time in the node's folder, and at least the configured
-    /// timeout.
+    /// Longest duration of a new promise. It never exceeds the duration that is stored on disk.
     stored: Duration,
 }
 
@@ -56,8 +56,10 @@ impl Promises {
         }
     }
 
-    /// Reports whether the `wanted` time must be stored now. A shorter time waits until no promise is
-    /// longer, and limits new promises from then on. A longer one counts only when it is stored.
+    /// Begins to change the limit to `wanted`, and reports whether the caller must store it now.
+    ///
+    /// A lower limit waits until no promise is longer, and then applies at once. A higher limit
+    /// applies only after [`end_store`](Self::end_store).
     pub(super) fn begin_store(&mut self, now: Instant, wanted: Duration) -> bool {
         if wanted == self.stored || self.remaining(now) > wanted {
             return false;

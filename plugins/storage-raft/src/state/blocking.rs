@@ -27,7 +27,7 @@ pub(crate) async fn blocking<T: Send + 'static>(
 }
 
 /// Runs `work` on a thread for blocking calls. The channel returns everything that `work` sends,
-/// and its error. `work` stops when the channel is dropped.
+/// and its error. The argument of `work` sends one item, and fails once the receiver is dropped.
 pub(crate) fn blocking_stream<T: Send + 'static>(
     work: impl FnOnce(&dyn Fn(T) -> Result<(), StateError>) -> Result<(), StateError> + Send + 'static,
 ) -> Receiver<Result<T, StateError>> {

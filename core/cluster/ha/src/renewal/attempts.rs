@@ -6,9 +6,10 @@ use crate::{leader_lease::CallStart, lock::TTL_MAX};
 
 /// The renewals since the last successful one.
 pub(super) struct Attempts {
-    /// Starts of the running renewals that no success has overtaken. The others no longer matter.
+    /// Start time of each running renewal that began after the last successful one. Earlier ones no
+    /// longer matter.
     awaited: Vec<CallStart>,
-    /// Start of the last renewal that a request has asked for.
+    /// Start time of the last renewal that a client's request has asked for.
     requested: Option<CallStart>,
     /// The last error of an awaited renewal.
     failure: Option<Error>,
@@ -20,12 +21,12 @@ pub(super) struct Attempts {
 enum Phase {
     /// The lease holds. Renewals start at their interval, even while earlier ones run.
     Holding,
-    /// The lease has lapsed. Renewals that overlap would put off the decision without end, so only a
-    /// request adds one, and only one at a time.
+    /// The lease has lapsed. With overlapping renewals, one would always be running, and the node
+    /// would never give up. So only a client's request starts one beside a running one.
     Lapsed,
     /// The lease has lapsed, and a renewal has failed. Only the running ones can still save the lock.
     Failing(Error),
-    /// The lease has lapsed for a long time, although no renewal fails.
+    /// The lease has lapsed for a long time, although no renewal fails: they hang or are slow.
     Overdue,
 }
 
