@@ -255,11 +255,14 @@ impl Tokens {
         accessor: &str,
         now: Timestamp,
     ) -> Result<Option<(String, TokenEntry)>> {
+        let Some(id) = self.id_of_accessor(view, accessor).await? else { return Ok(None) };
+        Ok(self.entry(view, &id, now).await?.map(|entry| (id, entry)))
+    }
+
+    /// Returns the ID of the stored token with this accessor, even if the token has ended.
+    async fn id_of_accessor(&self, view: &dyn View, accessor: &str) -> Result<Option<String>> {
         let key = accessor_key(&self.salt, accessor);
-        let Some(record) = json::get::<AccessorRecord>(view, &key).await? else {
-            return Ok(None);
-        };
-        Ok(self.entry(view, &record.token, now).await?.map(|entry| (record.token, entry)))
+        Ok(json::get::<AccessorRecord>(view, &key).await?.map(|record| record.token))
     }
 
     /// Returns the number of stored service tokens, including expired ones that are not removed yet.

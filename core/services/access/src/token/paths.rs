@@ -325,6 +325,9 @@ impl TokenBackend {
     async fn revoke<T: NamesToken>(&self, cx: Context<'_>, input: T) -> Result<Reply> {
         let target = named(input.target())?;
         let Some(found) = self.find_revocable(&cx, target).await? else {
+            if self.revoke_ended(&cx, target).await? {
+                return Ok(Reply::none().with_warning(crate::LEASES_FOLLOW));
+            }
             return Ok(match target {
                 // Clients know the text in the body, so the remedy is in the header.
                 Target::Accessor(_) => Reply::unmatched("accessor")
@@ -335,6 +338,24 @@ impl TokenBackend {
         let warning = self.check_root(&cx, &found, Children::Revoke).await?;
         self.tokens.revoke(cx.view, &found.id, cx.now).await?;
         revoked(&cx, target, &found.id, warning).await
+    }
+
+    /// Revokes an invalid token that still has leases or children, and reports whether there was one.
+    /// A hold delays the expiry of such a token, but must not delay a requested revocation.
+    async fn revoke_ended(&self, call: &Call<'_>, target: Target<'_>) -> Result<bool> {
+        let id = match target {
+            Target::Accessor(accessor) => self.tokens.id_of_accessor(call.view, accessor).await?,
+            Target::Token(text) => {
+                Some(self.tokens.id_of_text(text.trim_end_matches(['\r', '\n'])))
+            }
+            Target::Own => None,
+        };
+        let Some(id) = id else { return Ok(false) };
+
+        if !has_dependents(&PeekView(call.view), &id).await? {
+            return Ok(false);
+        }
+        self.tokens.revoke(call.view, &id, call.now).await
     }
 
     async fn revoke_orphan(&self, cx: Context<'_>, input: ByToken) -> Result<Reply> {

@@ -98,6 +98,33 @@ async fn only_expiry_and_scheduled_rotation_wait() {
 }
 
 #[tokio::test]
+async fn an_expired_token_ends_its_descendants_and_is_revoked_by_its_accessor() {
+    let west = Site::start("west").await;
+    let database = Database::mount(&west).await;
+    let parent = west.token(json!({"ttl": "1h"})).await;
+    let accessor = west.get("auth/token/lookup-self", &parent).await.unwrap()["accessor"].clone();
+    let create =
+        TestRequest::new(Operation::Update, "auth/token/create").with(json!({"ttl": "9h"}));
+    let child = west.send(TestRequest { token: &parent, ..create }).await.unwrap().auth.unwrap();
+    let child = child.client_token.expose().as_str();
+    let lease = west.send(TestRequest { token: child, ..create_user() }).await.unwrap().lease_id;
+
+    west.stop_workers();
+    let archive = west.save_snapshot().await;
+    west.clock.advance(Duration::from_hours(2));
+    restore(&west, &archive).await;
+    let_expiry_run(&west).await;
+
+    let refused = west.get("auth/token/lookup-self", child).await.unwrap_err();
+    assert_eq!(refused.code, Code::PermissionDenied);
+    west.call("sys/leases/renew", "", json!({"lease_id": lease})).await.unwrap_err();
+    assert_eq!(database.users.lock().len(), 1);
+
+    west.call("auth/token/revoke-accessor", "", json!({"accessor": accessor})).await.unwrap();
+    database.wait_for_users(0).await;
+}
+
+#[tokio::test]
 async fn the_removal_of_a_mount_or_namespace_drops_its_users() {
     let west = Site::start("west").await;
     let database = Database::mount(&west).await;
