@@ -51,10 +51,10 @@ pub struct RestoreOptions<'a> {
     pub on_saved: &'a dyn Fn(Result<SafetyFile>) -> Result,
 }
 
-enum Prepared {
-    Ready(StoppedStorage),
-    /// The node accepts writes only after a restart, as the only member of its cluster.
-    NeedsRestart,
+struct Prepared {
+    /// `None` if the node accepts writes only after a restart, as the only member of its cluster.
+    target: Option<StoppedStorage>,
+    has_safety_snapshot: bool,
 }
 
 impl Restore {
@@ -88,7 +88,8 @@ impl Restore {
         self.config.has_clustered_storage()
     }
 
-    /// Saves the present data, and replaces it. `server` has the log settings.
+    /// Saves the present data, and replaces it. `server` has the log settings. Reports whether the
+    /// restore has opened an undo window.
     ///
     /// Blocks the calling thread, and must not be called from an async runtime.
     pub fn run(
@@ -96,16 +97,18 @@ impl Restore {
         archive: File,
         server: &ServerOptions,
         options: &RestoreOptions<'_>,
-    ) -> Result {
+    ) -> Result<bool> {
         let _log = Log::for_command(server, &self.config.log, LogLevel::Info)?;
 
         let archive = Arc::new(archive);
         let reporter = Reporter::new(&|_| ());
         block_on(async {
             let mut storage = self.open().await?;
-            let target = match self.prepare(&storage, &archive, options, &reporter).await {
-                Ok(Prepared::Ready(target)) => Ok(target),
-                Ok(Prepared::NeedsRestart) => {
+            let prepared = self.prepare(&storage, &archive, options, &reporter).await;
+            let opens_undo_window = prepared.as_ref().is_ok_and(|it| it.has_safety_snapshot);
+            let target = match prepared.map(|it| it.target) {
+                Ok(Some(target)) => Ok(target),
+                Ok(None) => {
                     storage = self.reopen(storage).await?;
                     stopped(&storage).await
                 }
@@ -115,12 +118,12 @@ impl Restore {
             let restored = async {
                 let target = target?;
                 reporter.step("replacing the data");
-                let restored = target.restore(archive).await;
+                let restored = target.restore(archive, opens_undo_window).await;
                 restored.map_err(|error| failed("replace the data", error.with_cause()))
             };
             let restored = restored.await;
             open::close(storage.as_ref(), "the storage").await;
-            restored
+            restored.map(|()| opens_undo_window)
         })
     }
 
@@ -152,12 +155,15 @@ impl Restore {
 
         reporter.step("saving the present data");
         let saved = self.save(&present, archive).await;
+        let has_safety_snapshot = saved.is_ok();
         logging::flush();
         (options.on_saved)(saved)?;
 
-        let Some(cluster) = left_cluster else { return Ok(Prepared::Ready(present)) };
+        let Some(cluster) = left_cluster else {
+            return Ok(Prepared { target: Some(present), has_safety_snapshot });
+        };
         cluster.restart_alone().map_err(|error| failed("leave the other nodes", error))?;
-        Ok(Prepared::NeedsRestart)
+        Ok(Prepared { target: None, has_safety_snapshot })
     }
 
     async fn save(&self, present: &StoppedStorage, archive: &File) -> Result<SafetyFile> {

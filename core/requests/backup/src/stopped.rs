@@ -62,18 +62,17 @@ impl StoppedStorage {
         save_scan(EntryScan::new(Arc::clone(&self.storage), PARALLEL).listing_corrupt(), file).await
     }
 
-    /// Replaces all data by that of a checked archive, and opens an undo window. After a crash, the
-    /// data is unchanged or the next server finishes the restore. A clustered storage must have no
-    /// other voters.
-    pub async fn restore(&self, archive: Arc<File>) -> Result<()> {
+    /// Replaces all data by that of a checked archive. After a crash, the data is unchanged or the
+    /// next server finishes the restore. A clustered storage must have no other voters.
+    pub async fn restore(&self, archive: Arc<File>, opens_undo_window: bool) -> Result<()> {
         if let Some(clustered) = self.storage.clustered() {
-            let edits = Edits::default().with_undo_window(true);
+            let edits = Edits::default().with_undo_window(opens_undo_window);
             let entries = Box::new(ArchiveEntries::edited(archive, edits));
             return clustered.import(transfer_op(), entries).await.map_err(storage_error);
         }
 
         let mut stage = Stage::upload_stopped(self.storage.as_ref(), &archive).await?;
-        stage.opens_undo_window = true;
+        stage.opens_undo_window = opens_undo_window;
         match stage.mark_stopped(self.storage.as_ref(), &self.unused).await {
             Err(error) if error.failed_check.is_some() => {
                 return Err(Error::invalid("a server has become active on the storage"));

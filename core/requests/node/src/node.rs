@@ -245,6 +245,7 @@ impl Node {
                         rejects_losses,
                         is_forced,
                         warnings: Vec::new(),
+                        window_notice: None,
                     };
                     Box::pin(self.restore(restore, &mut response)).await?;
                 }

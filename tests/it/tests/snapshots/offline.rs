@@ -184,8 +184,13 @@ async fn corrupt_data_is_replaced_unless_losses_are_rejected() {
     assert!(refusal.contains("could not be saved"), "{refusal}");
     assert_eq!(fs::read(&keyring).unwrap(), b"corrupt");
 
-    assert!(ends_with(0, offline(&own.server, &[], &own.file)).contains("could not be saved"));
+    let printed = ends_with(0, offline(&own.server, &[], &own.file));
+    assert!(
+        printed.contains("could not be saved") && !printed.contains("undo-window"),
+        "{printed}"
+    );
     own.starts_with("old").await;
+    assert_eq!(super::data(&own.root, "sys/hold").await["held"], false);
 }
 
 #[tokio::test(flavor = "multi_thread")]

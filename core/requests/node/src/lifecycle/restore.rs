@@ -38,6 +38,8 @@ pub(crate) struct Restore {
     pub(crate) is_forced: bool,
     /// The warnings that the client has not received yet, the undo first.
     pub(crate) warnings: Vec<String>,
+    /// The sentences about the undo window, if the client has not received them yet.
+    pub(crate) window_notice: Option<String>,
 }
 
 impl Node {
@@ -55,10 +57,11 @@ impl Node {
             return Err(Error { public: format!("{error}. {undo}").into(), ..error });
         }
 
-        // General advice comes last, because a long header is cut off.
+        // A long header is cut off, so general advice follows the losses, and the window comes last.
         let advice = response.warnings.take_header();
         response.warn_all(restore.warnings);
         response.warn_all(advice);
+        response.warn_all(restore.window_notice);
         Ok(())
     }
 
@@ -76,6 +79,7 @@ impl Node {
             return Err(interrupted());
         }
 
+        let opens_undo_window = matches!(saved, Ok(Some(_)));
         let undo = match saved {
             Ok(None) => None,
             Ok(Some(saved)) if archives.undo_leaves_hold(active, Arc::clone(archive)).await? => {
@@ -100,13 +104,14 @@ impl Node {
 
         let is_primary = Kind::ALL.into_iter().any(|kind| active.roles.is_primary(kind));
         let of_primary = is_primary.then(|| OF_PRIMARY.to_owned());
-        // After a failed save, the unverified copy or an earlier safety snapshot may still serve.
-        let opens_undo_window = undo.is_some();
-        let window = opens_undo_window.then(|| describe_undo_window(active.clock.now()));
-        for warning in undo.into_iter().chain(losses.warnings).chain(of_primary).chain(window) {
+        for warning in undo.into_iter().chain(losses.warnings).chain(of_primary) {
             // Other clients do not print the warnings of a response without a body.
             tracing::warn!("restoring a snapshot: {}", warning.replace('\n', " "));
             restore.warnings.extend(logical::warn_early(warning));
+        }
+
+        if opens_undo_window {
+            restore.window_notice = logical::warn_early(describe_undo_window(active.clock.now()));
         }
         Ok(opens_undo_window)
     }

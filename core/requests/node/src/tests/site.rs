@@ -11,6 +11,7 @@ use plugin_api::{Provider, Settings};
 use replication::Kind;
 use seal::{AutoSeal, Protection, StaticProvider, WrapMode};
 use serde_json::{Value, json};
+use tempfile::TempDir;
 pub(super) use testkit::poll::until;
 use tokio::{net::TcpListener, sync::watch, task::JoinHandle};
 
@@ -35,6 +36,7 @@ pub(super) struct Site {
     connection: Arc<StorageConnection>,
     links: watch::Sender<Option<Arc<dyn LinkAcceptor>>>,
     port: JoinHandle<()>,
+    safety_folder: Option<TempDir>,
 }
 
 async fn protection(has_auto_seal: bool) -> Protection {
@@ -52,6 +54,14 @@ impl Site {
     /// Starts and initializes a single server with a Shamir seal.
     pub(super) async fn start(name: &'static str) -> Self {
         Self::start_with(name, false, None).await
+    }
+
+    /// Works like [`start`](Self::start) for a server that can save safety snapshots.
+    pub(super) async fn with_safety_folder(name: &'static str) -> Self {
+        let mut site = Self::start(name).await;
+        site.safety_folder = Some(TempDir::new().unwrap());
+        site.restart().await;
+        site
     }
 
     pub(super) async fn start_with(
@@ -104,14 +114,24 @@ impl Site {
         let address = format!("https://{}", tcp.local_addr().unwrap());
         let clock = Clock::manual(jiff::Timestamp::now());
         let connection = StorageConnection::open(&storage);
-        let node = start_node(name, &address, &clock, has_auto_seal, &connection, lock).await;
+        let node = start_node(name, &address, &clock, has_auto_seal, &connection, lock, None).await;
         let (links, acceptor) =
             watch::channel(Some(node.replication.acceptor(tokio::sync::mpsc::channel(1).0)));
         let listener = ClusterListener::new(tcp, watch::channel(None).1, None).with_links(acceptor);
         let port = tokio::spawn(listener.run(|_| {}));
         let (root, key) = (String::new(), Vec::new().into());
         let server = Server { storage, node, root, key, standby: None };
-        Self { server, name, address, clock, has_auto_seal, connection, links, port }
+        Self {
+            server,
+            name,
+            address,
+            clock,
+            has_auto_seal,
+            connection,
+            links,
+            port,
+            safety_folder: None,
+        }
     }
 
     /// Ends the node and its links. Nothing reaches the storage any more.
@@ -132,8 +152,11 @@ impl Site {
         self.kill().await;
         self.storage.reconnect();
         self.connection = StorageConnection::open(&self.storage);
-        let Self { name, address, clock, has_auto_seal, connection, server, .. } = self;
-        server.node = start_node(name, address, clock, *has_auto_seal, connection, None).await;
+        let Self { name, address, clock, has_auto_seal, connection, server, safety_folder, .. } =
+            self;
+        let folder = safety_folder.as_ref();
+        server.node =
+            start_node(name, address, clock, *has_auto_seal, connection, None, folder).await;
         self.links
             .send_replace(Some(self.node.replication.acceptor(tokio::sync::mpsc::channel(1).0)));
         match self.has_auto_seal {
@@ -257,6 +280,7 @@ async fn start_node(
     has_auto_seal: bool,
     storage: &Arc<StorageConnection>,
     lock: Option<Lock>,
+    safety_folder: Option<&TempDir>,
 ) -> Arc<Node> {
     let mut components = Server::components(storage.clone(), protection(has_auto_seal).await);
     (components.lock, components.clock) = (lock, clock.clone());
@@ -264,6 +288,7 @@ async fn start_node(
     components.settings.identity.api_addr = format!("https://{name}.invalid");
     address.clone_into(&mut components.settings.identity.cluster_addr);
     components.settings.sys.raw = true;
+    components.backup.safety_folders.durable.extend(safety_folder.map(|it| it.path().to_owned()));
     Node::start(components).await.unwrap()
 }
 

@@ -56,10 +56,13 @@ pub(super) fn restore(args: &Args) -> Outcome {
     let on_saved = |saved| report_saved(args, saved);
     let options = RestoreOptions { force: args.flags.is("force"), on_saved: &on_saved };
     let restored = restore.run(archive, &server, &options);
-    restored.map_err(|error| Failure::Remote(format!("Error installing the snapshot: {error}")))?;
+    let has_undo_window = restored
+        .map_err(|error| Failure::Remote(format!("Error installing the snapshot: {error}")))?;
 
     out::line(RESTORED);
-    out::warning(&describe_undo_window(Timestamp::now()));
+    if has_undo_window {
+        out::warning(&describe_undo_window(Timestamp::now()));
+    }
     if restore.is_clustered() {
         out::warning(CLUSTER_STEPS);
     }

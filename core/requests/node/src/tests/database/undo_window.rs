@@ -58,7 +58,7 @@ async fn let_expiry_run(site: &Site) {
 
 #[tokio::test]
 async fn only_expiry_and_scheduled_rotation_wait() {
-    let west = Site::start("west").await;
+    let west = Site::with_safety_folder("west").await;
     let database = Database::mount(&west).await;
     west.write("sys/namespaces/team", json!({})).await;
     let of_team = Database::mount_in(&west, "team/", "db").await;
@@ -99,7 +99,7 @@ async fn only_expiry_and_scheduled_rotation_wait() {
 
 #[tokio::test]
 async fn an_expired_token_ends_its_descendants_and_is_revoked_by_its_accessor() {
-    let west = Site::start("west").await;
+    let west = Site::with_safety_folder("west").await;
     let database = Database::mount(&west).await;
     let parent = west.token(json!({"ttl": "1h"})).await;
     let accessor = west.get("auth/token/lookup-self", &parent).await.unwrap()["accessor"].clone();
@@ -126,7 +126,7 @@ async fn an_expired_token_ends_its_descendants_and_is_revoked_by_its_accessor() 
 
 #[tokio::test]
 async fn the_removal_of_a_mount_or_namespace_drops_its_users() {
-    let west = Site::start("west").await;
+    let west = Site::with_safety_folder("west").await;
     let database = Database::mount(&west).await;
     west.write("sys/namespaces/team", json!({})).await;
     let of_team = Database::mount_in(&west, "team/", "db").await;
@@ -144,7 +144,7 @@ async fn the_removal_of_a_mount_or_namespace_drops_its_users() {
 
 #[tokio::test]
 async fn a_restored_task_waits_and_a_requested_one_runs() {
-    let mut west = Site::start("west").await;
+    let mut west = Site::with_safety_folder("west").await;
     let mut east = Site::start("east").await;
     let restored = Database::mount(&west).await;
     let requested = Database::mount_at(&west, "other").await;
@@ -173,7 +173,7 @@ async fn a_restored_task_waits_and_a_requested_one_runs() {
 
 #[tokio::test]
 async fn the_window_outlasts_restarts_and_ends_on_time() {
-    let mut west = Site::start("west").await;
+    let mut west = Site::with_safety_folder("west").await;
     let database = Database::mount(&west).await;
     west.send(create_user()).await.unwrap();
     restore_outdated(&west).await;
@@ -204,13 +204,13 @@ async fn the_window_outlasts_restarts_and_ends_on_time() {
 
 #[tokio::test]
 async fn the_window_begins_with_the_unseal_and_is_part_of_no_snapshot() {
-    let west = Site::start("west").await;
+    let west = Site::with_safety_folder("west").await;
     Database::mount(&west).await;
     restore_outdated(&west).await;
     let during_window = west.save_snapshot().await;
 
     // A new cluster has nothing to undo.
-    let mut lab = Site::start("lab").await;
+    let mut lab = Site::with_safety_folder("lab").await;
     let of_lab = lab.save_snapshot().await;
     let key_of_lab = std::mem::replace(&mut lab.server.key, west.key.clone());
     let root_of_lab = lab.root.clone();
@@ -228,7 +228,7 @@ async fn the_window_begins_with_the_unseal_and_is_part_of_no_snapshot() {
 
 #[tokio::test]
 async fn the_end_of_the_window_releases_nothing_else() {
-    let mut west = Site::start("west").await;
+    let mut west = Site::with_safety_folder("west").await;
     Database::mount(&west).await;
     west.node.hold_work();
     restore_outdated(&west).await;
@@ -238,4 +238,37 @@ async fn the_end_of_the_window_releases_nothing_else() {
     assert_eq!(window_end(&west).await, Value::Null);
     west.restart().await;
     assert_eq!(window_end(&west).await, Value::Null);
+}
+
+#[tokio::test]
+async fn a_restore_without_a_safety_snapshot_opens_no_window() {
+    let west = Site::start("west").await;
+    let database = Database::mount(&west).await;
+    west.send(create_user()).await.unwrap();
+
+    let warnings = restore_outdated(&west).await;
+    assert!(warnings.contains("could not be saved"), "{warnings}");
+    assert!(!warnings.contains("end-undo-window"), "{warnings}");
+    database.wait_for_users(0).await;
+}
+
+/// Checks the stored format of the marker, which later releases must still read.
+#[tokio::test]
+async fn the_stored_marker_is_read() {
+    const KEY: &str = "core/restore-undo-window";
+    let mut west = Site::start("west").await;
+
+    west.kill().await;
+    west.storage.set(KEY, "restored");
+    west.restart().await;
+    assert_eq!(window_end(&west).await, end_from_now(&west));
+    let end = UndoWindow::end_after(west.clock.now()).to_string();
+    assert_eq!(west.storage.raw(KEY), Some(end.into()));
+
+    // A value that is not understood would open a new window.
+    west.kill().await;
+    west.storage.set(KEY, "2020-01-02T03:04:05.123456789Z");
+    west.restart().await;
+    assert_eq!(window_end(&west).await, Value::Null);
+    assert_eq!(west.storage.raw(KEY), None);
 }

@@ -12,7 +12,6 @@ use std::{
 };
 
 use activation::active::{ACTIVATION, Active};
-use backup::undo::window::UNDO_WINDOW_MARKER;
 use barrier::Barrier;
 use bytes::Bytes;
 use logical::Code;
@@ -33,10 +32,9 @@ type Entries = BTreeMap<String, Bytes>;
 
 const PARTS: &str = "core/restore-parts/";
 
-/// Removes the entries that a restore does not take from the snapshot.
+/// Removes the entries that a restore does not replace.
 fn comparable(mut entries: Entries) -> Entries {
-    let own = [ACTIVATION, HEARTBEAT_KEY, UNDO_WINDOW_MARKER];
-    entries.retain(|key, _| !own.contains(&key.as_str()) && !key.starts_with(PARTS));
+    entries.retain(|key, _| key != ACTIVATION && key != HEARTBEAT_KEY && !key.starts_with(PARTS));
     entries
 }
 
@@ -180,7 +178,6 @@ async fn cut_power_at_each_write(kind: Kind, has_other_keys: bool, power: fn(usi
         server.unseal(&keys.key).await;
         let secrets = [json!(["new", "new", null]), json!(["old", null, "old"])];
         assert_eq!(server.secrets().await, secrets[usize::from(is_new)], "{kind:?}, {writes}");
-        assert_eq!(server.active().hold().undo_window().is_some(), is_new, "{kind:?}, {writes}");
         let is_staged = |key: &String| key == RESTORE_MARKER || key.starts_with(PARTS);
         until(|| !copy.entries().keys().any(is_staged)).await;
         outcomes.push((is_marked, is_new));
@@ -293,6 +290,26 @@ async fn a_sealed_node_finishes_a_stored_stage_and_refuses_a_damaged_one() {
     storage.set("core/restore-parts/1f/00000001", bytes[100..].to_vec());
     server.unseal(&server.key).await;
     assert_eq!(server.secrets().await, json!(["old", null, "old"]));
+}
+
+/// Checks the stored format of a stage that opens an undo window.
+#[tokio::test]
+async fn a_stored_stage_opens_the_undo_window() {
+    let storage = FlakyStorage::new(Kind::Plain);
+    let server = SingleNode::on(storage.clone(), None).await;
+    let archive = server.snapshot_and_change().await;
+    server.node.seal().await.unwrap();
+
+    let mut bytes = Vec::new();
+    (&*archive).rewind().unwrap();
+    (&*archive).read_to_end(&mut bytes).unwrap();
+    storage.set("core/restore", r#"{"id":"1f","parts":1,"opens_undo_window":true}"#);
+    storage.set("core/restore-parts/1f/00000000", bytes);
+
+    let server = server.again(storage.clone(), None).await;
+    assert_eq!(storage.raw("core/restore-undo-window"), Some("restored".into()));
+    server.unseal(&server.key).await;
+    assert!(server.active().hold().undo_window().is_some());
 }
 
 #[tokio::test]
