@@ -119,10 +119,11 @@ pub(crate) const GROUPS: &[Group] = &[
     },
     Group {
         name: "operator hold",
-        summary: "Show or release the hold on a cluster copy",
+        summary: "Show or release the hold on changes to external systems",
         about: "A test copy, a restored secondary and a former primary must not act as the \
                 original. Their revocations, rotations, automatic snapshots or replication links \
-                are put on hold.",
+                are put on hold. After a restore, lease expiry and scheduled rotation wait for \
+                15 minutes.",
     },
     Group {
         name: "operator peer",
