@@ -6,9 +6,10 @@ use std::{
     time::Duration,
 };
 
-use activation::{active::hold::undo_window::UndoWindow, background::periodic};
-use backup::undo::window::UNDO_WINDOW_MARKER;
+use activation::{active::hold::undo_window::UndoWindow, background::periodic, storage_calls::op};
+use bytes::Bytes;
 use logical::{Code, Operation, Request};
+use plugin_api::Storage;
 use replication::Kind;
 use serde_json::{Value, json};
 use supervision::health;
@@ -22,6 +23,16 @@ use crate::tests::{
 
 /// Time after which all leases and tokens of these tests have expired.
 const LATER: Duration = Duration::from_hours(1000);
+/// The stored key, which must never change.
+const MARKER: &str = "core/restore-undo-window";
+
+async fn marker(site: &Site) -> Option<Bytes> {
+    site.storage.get(op(), MARKER).await.unwrap().map(|entry| entry.value)
+}
+
+async fn set_marker(site: &Site, value: &'static str) {
+    site.storage.put(op(), MARKER, value.into()).await.unwrap();
+}
 
 /// Restores an archive, and returns the warnings of the response.
 async fn restore(site: &Site, archive: &Arc<File>) -> String {
@@ -168,7 +179,7 @@ async fn a_restored_task_waits_and_a_requested_one_runs() {
 
     west.write("sys/hold/release", json!({})).await;
     restored.wait_for_users(1).await;
-    assert_eq!(west.storage.raw(UNDO_WINDOW_MARKER), None);
+    assert_eq!(marker(&west).await, None);
 }
 
 #[tokio::test]
@@ -183,9 +194,9 @@ async fn the_window_outlasts_restarts_and_ends_on_time() {
     assert_eq!(window_end(&west).await, end);
 
     // A clock that was ahead, and damage, give one new window.
-    for marker in ["2200-01-01T00:00:00Z", "\0"] {
+    for value in ["2200-01-01T00:00:00Z", "\0"] {
         west.kill().await;
-        west.storage.set(UNDO_WINDOW_MARKER, marker);
+        set_marker(&west, value).await;
         west.restart().await;
         let end = end_from_now(&west);
         west.clock.advance(Duration::from_mins(1));
@@ -199,7 +210,7 @@ async fn the_window_outlasts_restarts_and_ends_on_time() {
     west.clock.advance(UndoWindow::LENGTH - Duration::from_secs(61));
     west.restart().await;
     database.wait_for_users(0).await;
-    until("the marker is deleted", async || west.storage.raw(UNDO_WINDOW_MARKER).is_none()).await;
+    until("the marker is deleted", async || marker(&west).await.is_none()).await;
 }
 
 #[tokio::test]
@@ -255,20 +266,19 @@ async fn a_restore_without_a_safety_snapshot_opens_no_window() {
 /// Checks the stored format of the marker, which later releases must still read.
 #[tokio::test]
 async fn the_stored_marker_is_read() {
-    const KEY: &str = "core/restore-undo-window";
     let mut west = Site::start("west").await;
 
     west.kill().await;
-    west.storage.set(KEY, "restored");
+    set_marker(&west, "restored").await;
     west.restart().await;
     assert_eq!(window_end(&west).await, end_from_now(&west));
     let end = UndoWindow::end_after(west.clock.now()).to_string();
-    assert_eq!(west.storage.raw(KEY), Some(end.into()));
+    assert_eq!(marker(&west).await, Some(end.into()));
 
     // A value that is not understood would open a new window.
     west.kill().await;
-    west.storage.set(KEY, "2020-01-02T03:04:05.123456789Z");
+    set_marker(&west, "2020-01-02T03:04:05.123456789Z").await;
     west.restart().await;
     assert_eq!(window_end(&west).await, Value::Null);
-    assert_eq!(west.storage.raw(KEY), None);
+    assert_eq!(marker(&west).await, None);
 }
