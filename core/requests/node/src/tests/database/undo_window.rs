@@ -172,7 +172,8 @@ async fn a_restored_task_waits_and_a_requested_one_runs() {
 
     // No request waits for this task, so the background worker runs it.
     requested.users.lock().insert(String::new());
-    west.write("other/shared", json!({"write": "task"})).await;
+    let add_task = TestRequest::new(Operation::Read, "other/shared").with(json!({"write": "task"}));
+    west.send(add_task).await.unwrap();
     requested.wait_for_users(0).await;
     west.write("other/admin", json!({})).await;
     assert_eq!((restored.users.lock().len(), requested.users.lock().len()), (0, 1));
