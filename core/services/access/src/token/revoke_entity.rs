@@ -16,7 +16,9 @@ use serde::{Deserialize, Serialize};
 use crate::{
     TokenEntry, Tokens,
     intent::{Budget, Children},
-    token::{IDS, owner::Owner, paths::TokenBackend, revoke::TOKEN_WRITES},
+    token::{
+        IDS, owner::Owner, paths::TokenBackend, remains::has_dependents, revoke::TOKEN_WRITES,
+    },
 };
 
 /// Maximum number of token records that one request examines.
@@ -208,7 +210,7 @@ impl Tokens {
         Ok(page.keys.last().filter(|_| page.more).cloned())
     }
 
-    /// Returns a token with its ID and owner, if it is valid and may belong to the entity.
+    /// Returns a token with its ID and owner, if it needs a revocation and may belong to the entity.
     async fn held_by(
         &self,
         call: &Call<'_>,
@@ -221,6 +223,11 @@ impl Tokens {
         let owner = self.owner(call, entity, &stored).await?;
         if owner == Owner::Other {
             return Ok(None);
+        }
+
+        // A hold delays the expiry of such a token, but must not delay a requested revocation.
+        if !stored.is_live(call.now) && has_dependents(&PeekView(call.view), &id).await? {
+            return Ok(Some((id, stored, owner)));
         }
 
         let valid = Error::unless_damaged(self.entry(call.view, &id, call.now).await)?;
