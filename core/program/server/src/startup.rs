@@ -3,6 +3,11 @@
 //! A start gets what it only reads from [`Prepared`]. Each step with an effect, such as loading a
 //! plugin, has a [`Requirement`] that runs its code up to that effect.
 
+#![allow(
+    clippy::result_large_err,
+    reason = "checks are rare, so the size of a finding costs nothing"
+)]
+
 pub(crate) mod files;
 pub(crate) mod health;
 mod rehearsal;

@@ -107,7 +107,10 @@ async fn a_server_that_migrates_to_two_other_seals() {
     let key = json!({"key": keys.recovery_keys[0], "migrate": true});
     root.write("sys/unseal", &key).await.unwrap();
     server.active().await;
-    let has_migrated = async || !root.seal_status().await.unwrap().migration;
+    let has_migrated = async || {
+        let status = root.send(&ApiRequest::get("sys/seal-status")).await.unwrap();
+        status.member("migration") == Some(&json!(false))
+    };
     testkit::poll::until_or(|| server.log_tail(), has_migrated).await;
 
     // The new seal comes first, so it tries the record of the other one.

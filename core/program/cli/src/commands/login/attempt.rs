@@ -65,7 +65,7 @@ pub(super) fn send(
     path: &str,
     fields: Map<String, Value>,
 ) -> Outcome<Secret> {
-    let request = ApiRequest::put(&format!("auth/{mount}/{path}"), Value::Object(fields));
+    let request = ApiRequest::put(format!("auth/{mount}/{path}"), Value::Object(fields));
     let reply = session.request("Error authenticating", &request)?;
 
     let text = "Error authenticating: the server answered without a token";
