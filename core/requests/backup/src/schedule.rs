@@ -9,10 +9,9 @@ use jiff::Timestamp;
 use sdk::{Error, JsonSchema, Result, SignedSeconds, View};
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::history::ScheduleStatus;
 pub use self::{
     cloud::{CloudSettings, StorageType},
-    history::{SavedSnapshot, ScheduleHistory},
+    history::{SavedSnapshot, ScheduleHistory, ScheduleStatus},
 };
 
 /// Storage folder of the snapshot schedules.

@@ -176,7 +176,7 @@ async fn load(active: &Active, name: &str, schedule: &SnapshotSchedule) -> Resul
 }
 
 /// Returns the status of a snapshot schedule: its last snapshot and the time of the next one.
-pub(crate) async fn status(
+pub async fn status(
     active: &Active,
     name: &str,
     schedule: &SnapshotSchedule,

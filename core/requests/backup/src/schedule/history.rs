@@ -52,11 +52,11 @@ impl ScheduleHistory {
 
 /// The state of a schedule on the active node.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ScheduleStatus {
+pub struct ScheduleStatus {
     /// The newest automatic snapshot.
-    pub(crate) last: Option<SavedSnapshot>,
+    pub last: Option<SavedSnapshot>,
     /// Time of the next automatic snapshot. `None` if it is due.
-    pub(crate) next: Option<Timestamp>,
+    pub next: Option<Timestamp>,
     /// Number of failed attempts since the last one that succeeded.
     pub(crate) errors: u32,
     /// Error of the last attempt to take an automatic snapshot. Empty if it has succeeded.

@@ -33,7 +33,7 @@ const LIFETIME: Duration = Duration::from_secs(120);
 const FAILURE_PAUSE: Duration = Duration::from_secs(2);
 
 /// Returns a challenge for a node that wants to join the cluster.
-pub(crate) async fn challenge(facts: &Facts, server_id: &str, nonce: &str) -> Result<Challenge> {
+pub async fn challenge(facts: &Facts, server_id: &str, nonce: &str) -> Result<Challenge> {
     let clustered = facts.clustered()?;
     let active = &facts.active()?;
     let mut cache = lock_secret(active).await?;
