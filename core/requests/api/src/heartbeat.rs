@@ -48,10 +48,14 @@ mod tests {
 
     #[test]
     fn a_heartbeat_keeps_the_members_that_older_versions_read() {
+        // Further members of a condition would count against the size limit.
+        let condition = serde_json::json!({
+            "code": "plugin", "severity": "warning", "subject": "Mount a/", "message": "it fails; fix",
+        });
         let heartbeat = serde_json::json!({
             "hostname": "h", "api_address": "a", "cluster_address": "c", "version": "v",
             "settings": {"k": "v"}, "sent_at": "2026-01-01T00:00:00Z", "data_format": 2,
-            "conditions": [], "profile": null,
+            "conditions": [condition], "profile": null,
         });
 
         let node = super::decode(heartbeat.to_string().as_bytes()).unwrap();

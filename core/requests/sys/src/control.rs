@@ -123,7 +123,7 @@ pub struct HaNode {
     /// The settings of a standby that older versions compare, by name.
     pub settings: Option<BTreeMap<String, String>>,
     /// The conditions of the node itself. Older versions send none.
-    #[serde(default)]
+    #[serde(default, serialize_with = "crate::finding::serialize_for_heartbeat")]
     pub conditions: Vec<crate::Finding>,
 }
 

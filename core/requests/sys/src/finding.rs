@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use sdk::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 
 use crate::Fault;
 
@@ -68,6 +68,15 @@ struct Fields {
     cause: String,
     /// How to fix it.
     remedy: String,
+}
+
+/// The JSON form in a heartbeat. It has each text once, because heartbeats have a size limit.
+#[derive(Serialize)]
+struct HeartbeatFields<'a> {
+    code: &'a str,
+    severity: Severity,
+    subject: &'a str,
+    message: String,
 }
 
 // === impl Severity ===
@@ -177,6 +186,19 @@ impl From<Finding> for Fields {
         let Finding { code, severity, nodes, subject, cause, remedy } = finding;
         Self { code, severity, nodes, subject, message, cause, remedy }
     }
+}
+
+/// Writes the conditions of a node for its heartbeat. The receiver splits each message again.
+pub(crate) fn serialize_for_heartbeat<S: Serializer>(
+    conditions: &[Finding],
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    serializer.collect_seq(conditions.iter().map(|it| HeartbeatFields {
+        code: &it.code,
+        severity: it.severity,
+        subject: &it.subject,
+        message: it.message(),
+    }))
 }
 
 /// Returns a text of limited length without line ends and other control characters.
