@@ -88,8 +88,7 @@ fn add_secondaries(
             data = progress.status();
         }
         let id = Some(&secondary.id);
-        details.problems.extend(data_problem(id, &data));
-        details.problems.extend(problem("link", id, secondary.problem.as_ref()));
+        details.problems.extend(link_problems(id, &data, secondary.problem.as_ref()));
         let readiness = with_data(readiness_of(kind, &linked.profile, secondary), &data);
         add_differences(details, id, &readiness, secondary.relays);
 
@@ -129,9 +128,8 @@ async fn add_primary(
     }
     let stored = replication::stored_position(&active.barrier, kind).await.map_err(failed)?;
     let position = data.position.or(stored);
-    details.problems.extend(data_problem(None, &data));
+    details.problems.extend(link_problems(None, &data, linked.problem.as_ref()));
     details.readiness = details.readiness.take().map(|found| with_data(found, &data));
-    details.problems.extend(problem("link", None, linked.problem.as_ref()));
     (details.state, details.merkle_root) = (state(data.phase), hash(position));
     let address = linked.primary.as_ref().map(|primary| &primary.cluster_address);
     details.primary_cluster_addr =
@@ -248,8 +246,21 @@ fn add_differences(
     }
 }
 
-fn data_problem(secondary_id: Option<&String>, data: &Status) -> Option<ReplicationProblem> {
-    problem(if data.needs_operator { "data" } else { "link" }, secondary_id, data.problem.as_ref())
+/// Returns the problems of one link. A lost connection also ends the transfer, which is no second
+/// problem unless it needs an operator.
+fn link_problems(
+    secondary_id: Option<&String>,
+    data: &Status,
+    of_connection: Option<&String>,
+) -> Vec<ReplicationProblem> {
+    let lasting = data.problem.as_ref().filter(|_| data.needs_operator);
+    let passing = data.problem.as_ref().filter(|_| !data.needs_operator);
+
+    let all = [
+        problem("data", secondary_id, lasting),
+        problem("link", secondary_id, of_connection.or(passing)),
+    ];
+    all.into_iter().flatten().collect()
 }
 
 fn problem(
@@ -282,7 +293,23 @@ fn hash(position: Option<Position>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{Readiness, ReadinessState, Status, with_data};
+    use super::{Readiness, ReadinessState, Status, link_problems, with_data};
+
+    #[test]
+    fn a_lost_connection_is_one_problem() {
+        let absent = "not connected".to_owned();
+        let messages = |data: &Status, of_connection: Option<&String>| -> Vec<String> {
+            let all = link_problems(None, data, of_connection);
+            all.into_iter().filter_map(|it| it.message).collect()
+        };
+
+        let mut data = Status { problem: Some("stopped".to_owned()), ..Status::default() };
+        assert_eq!(messages(&data, None), ["stopped"]);
+        assert_eq!(messages(&data, Some(&absent)), ["not connected"]);
+
+        data.needs_operator = true;
+        assert_eq!(messages(&data, Some(&absent)), ["stopped", "not connected"]);
+    }
 
     #[test]
     fn a_secondary_that_receives_no_data_is_not_reported_as_ready() {

@@ -3,11 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use audit::DeclaredDevice;
+use logical::duration;
 use replication::link::{DifferenceKind as Kind, Profile};
 use sys::{Difference, Fault, Readiness, ReadinessState};
 
 /// Value of a stanza that a node does not have.
 pub(crate) const MISSING: &str = "missing";
+const DEFAULT_TTL: &str = "default_lease_ttl";
+const MAX_TTL: &str = "max_lease_ttl";
 
 /// The kind of node that may replace the active node.
 #[derive(Clone, Copy, Eq, PartialEq)]
@@ -88,6 +91,17 @@ pub(crate) fn seal_stanzas(profile: &Profile) -> BTreeMap<String, String> {
     seals.map(|name| (format!("seal \"{name:.100}\""), "set".to_owned())).collect()
 }
 
+/// Reports whether a lower `max_lease_ttl` of one node has also lowered its `default_lease_ttl`.
+fn max_ttl_explains_default(active: &Profile, own: &Profile) -> bool {
+    let values = |name: &str| {
+        [active, own].map(|it| it.settings.get(name).and_then(|text| duration::parse(text).ok()))
+    };
+    let [Some(active_max), Some(own_max)] = values(MAX_TTL) else { return false };
+    let [active_default, own_default] = values(DEFAULT_TTL);
+
+    active_max != own_max && active_default.min(own_default) == Some(active_max.min(own_max))
+}
+
 impl Comparison<'_> {
     fn add(&mut self, kind: Kind, subject: &str, message: String) {
         let fault = match (self.candidate, &kind) {
@@ -130,6 +144,10 @@ impl Comparison<'_> {
     fn settings(&mut self) {
         let Self { active, own, .. } = *self;
         for (name, expected) in &active.settings {
+            if name == DEFAULT_TTL && max_ttl_explains_default(active, own) {
+                continue;
+            }
+
             self.values(Kind::Setting, name, expected, own.settings.get(name).unwrap_or(expected));
         }
     }
@@ -182,8 +200,9 @@ impl Comparison<'_> {
         }
         let (count, expected) = (own.auto_seals.len(), active.auto_seals.len());
         if count < expected {
+            let seals = if count == 1 { "seal" } else { "seals" };
             let text = format!(
-                "{who} has {count} seal(s) for auto-unseal, but {other} has {expected}; add a seal \
+                "{who} has {count} {seals} for auto-unseal, but {other} has {expected}; add a seal \
                  stanza, or it may stay sealed after a restart"
             );
             self.add(Kind::Seal, "", text);

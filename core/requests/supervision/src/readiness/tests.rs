@@ -80,3 +80,31 @@ fn the_stanzas_of_an_older_release_keep_their_spelling() {
     assert_eq!(stanzas(&partial(&sent)), sent);
     assert_eq!(stanzas(&active()), sent);
 }
+
+#[test]
+fn a_default_ttl_that_follows_the_maximum_is_no_second_difference() {
+    let with_ttls = |[default, max]: [&str; 2]| {
+        let settings = [("default_lease_ttl", default), ("max_lease_ttl", max)];
+        let settings = settings.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        Profile { settings: settings.into(), ..active() }
+    };
+    let differing = |of_active: [&str; 2], own: [&str; 2]| -> Vec<String> {
+        let found = compare(&with_ttls(of_active), &with_ttls(own), Standby, "it");
+        found.differences.into_iter().map(|it| it.finding.subject).collect()
+    };
+
+    let unset = ["768h0m0s"; 2];
+    assert_eq!(differing(unset, ["100h0m0s"; 2]), ["max_lease_ttl"]);
+    assert_eq!(differing(["100h0m0s"; 2], ["768h0m0s", "999h0m0s"]), ["max_lease_ttl"]);
+    assert_eq!(differing(unset, ["1h0m0s", "768h0m0s"]), ["default_lease_ttl"]);
+    assert_eq!(differing(unset, ["1h0m0s", "100h0m0s"]), ["default_lease_ttl", "max_lease_ttl"]);
+}
+
+#[test]
+fn the_number_of_seals_has_its_plural() {
+    let with_seals = |count| Profile { auto_seals: vec!["kms".to_owned(); count], ..active() };
+    for (count, text) in [(0, "it has 0 seals for"), (1, "it has 1 seal for")] {
+        let found = compare(&with_seals(2), &with_seals(count), Dr, "it");
+        assert!(found.differences[0].finding.cause.starts_with(text), "{text}");
+    }
+}
