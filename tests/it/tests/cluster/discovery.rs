@@ -77,6 +77,7 @@ async fn nodes_find_each_other_by_the_labels_of_pods() {
         node.logged("found the cluster").await;
         node.client(None).unseal(&keys.keys[0]).await.unwrap();
         node.logged("the cluster has accepted this node").await;
+        assert!(node.log().contains(" join_address=\"http"), "{}", node.log());
     }
     let root = first.client(Some(&keys.root_token));
     let members = root.read("sys/storage/raft/configuration").await.unwrap().unwrap();

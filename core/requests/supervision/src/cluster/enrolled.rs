@@ -32,7 +32,8 @@ impl Joining {
         }
         exchange::<()>(contact, address, ticket, ADMIT, &member(clustered.this_node())).await?;
         tracing::info!(
-            node = address,
+            node = clustered.this_node().id,
+            join_address = address,
             "the cluster has accepted this node and replicates data to it"
         );
         Ok(())

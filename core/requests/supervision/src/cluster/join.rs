@@ -256,7 +256,8 @@ impl Joining {
         let Some(secret) = self.solve(address, challenge, [&this.id, &nonce]).await? else {
             if !is_known {
                 tracing::info!(
-                    node = address,
+                    node = this.id,
+                    join_address = address,
                     "found the cluster, and the node waits for unseal keys to join it; enter them \
                      with \"strongroom operator unseal\""
                 );
@@ -272,7 +273,8 @@ impl Joining {
         });
         self.send_to_member(contact.as_ref(), address, JOIN_ANSWER, answer).await?;
         tracing::info!(
-            node = address,
+            node = this.id,
+            join_address = address,
             "the cluster has accepted this node and replicates data to it"
         );
         Ok(JoinOutcome::Accepted)
