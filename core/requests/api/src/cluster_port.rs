@@ -250,6 +250,8 @@ async fn respond(
         HttpResponse::empty_error(StatusCode::MISDIRECTED_REQUEST)
     } else if is_standby && request.uri().path() == heartbeat::PATH {
         record_heartbeat(&router.node, request).await
+    } else if is_standby && request.uri().path() == node::IDENTITY_PATH {
+        identity(&router.node)
     } else if is_standby && request.uri().path() == validation::PATH {
         validation::answer(&router.node, request).await
     } else if let Some(client) = client_header::take(request.headers_mut()) {
@@ -258,6 +260,16 @@ async fn respond(
         HttpResponse::empty_error(StatusCode::BAD_REQUEST)
     };
     response.into_response(version, &router.default_headers)
+}
+
+/// Names this active node to another one that tests its connections.
+fn identity(node: &Node) -> HttpResponse {
+    let name = http::HeaderName::from_static(node::IDENTITY_HEADER);
+    let address = http::HeaderValue::from_str(&node.settings().identity.cluster_addr).ok();
+
+    let mut response = HttpResponse::no_content();
+    response.headers.extend(address.map(|address| (name, address)));
+    response
 }
 
 async fn record_heartbeat(node: &Node, request: Request<Incoming>) -> HttpResponse {

@@ -60,7 +60,12 @@ pub use replication::{Kind as ReplicationKind, Mode as ReplicationMode, Roles, l
 pub use snapshot::{file_error, temporary_file};
 pub use supervision::{
     cluster::{
-        connections::UnsealedPeriod, connectivity::LocalConnectivity, join::JOIN_ANSWER,
+        connections::UnsealedPeriod,
+        connectivity::{
+            LocalConnectivity,
+            second_active::{IDENTITY_HEADER, IDENTITY_PATH},
+        },
+        join::JOIN_ANSWER,
         lock_cluster::LOCK_CLUSTER_MARKER,
     },
     proof::enrollment_key,

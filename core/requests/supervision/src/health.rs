@@ -26,6 +26,10 @@ use crate::{
 /// Number of failed checks of the storage in a row that count as a condition.
 const STORAGE_FAILURES_MIN: u32 = 3;
 
+/// Text of a storage condition for clients without a token, who must not see the storage's error.
+pub(crate) const STORAGE_FAILS: &str =
+    "the storage is full or fails; the node's log names the cause";
+
 /// Returns the reasons why this node refuses nearly all clients, although it is unsealed.
 pub fn outages(facts: &Facts) -> Vec<Fault> {
     match &**facts.state.load() {

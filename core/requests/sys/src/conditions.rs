@@ -139,7 +139,8 @@ faults! {
     CONNECTION = Problem "connection"
         => "check that it runs, and that no firewall blocks its cluster port";
     NO_HEARTBEAT = Problem "no-heartbeat" ("the node sends no heartbeats to the active node")
-        => "send this command to it with -address to learn why";
+        => "send this command to it with -address; if that report has another active node, the two \
+            nodes use different copies of the storage, so compare their storage stanzas";
     LAG = Problem "lag" ("the node has not stored the latest writes")
         => "check its log, and the space and speed of its disk";
     CLOCK = Problem "clock"

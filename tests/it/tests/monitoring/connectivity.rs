@@ -1,6 +1,6 @@
 //! Tests of `operator connectivity` on clusters that are incomplete, disturbed or down.
 
-use std::{fs, net::Ipv4Addr, time::Instant};
+use std::{fs, net::Ipv4Addr, process::Command, time::Instant};
 
 use serde_json::{Value, json};
 
@@ -227,6 +227,7 @@ async fn nodes_behind_a_load_balancer_have_their_own_names() {
     cluster.restart(odd).await;
     let texts = [format!("{odd_name}: * max_lease_ttl is"), format!("-forget={lost_name}")];
     let result = finds(&cluster, active, &texts.each_ref().map(String::as_str)).await;
+    assert!(!result.says(&["default_lease_ttl"]), "{}", result.text);
     assert!(!result.says(&[&balancer]) && !result.says(&["forwards reads"]), "{}", result.text);
 
     let server = &cluster[active].server;
@@ -238,4 +239,43 @@ async fn nodes_behind_a_load_balancer_have_their_own_names() {
     assert!(shared.code == 2 && shared.says(&["several nodes have the address"]), "{shared:?}");
     let result = test(&cluster, active, &format!("-wait=0 -forget={lost_name}")).await;
     assert!(result.says(&[&odd_name]) && !result.says(&[&lost_name]), "{}", result.text);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_on_a_copy_of_the_storage_is_a_split_brain() {
+    let mut cluster = Cluster::start(StoreKind::Etcd).await;
+    let active = cluster.active().await;
+    let stray = (active + 1) % NODES;
+    assert_connected(&cluster, active, "", "any 2 nodes").await;
+    cluster.end("TERM", &[stray]);
+
+    let mut copy = Store::start(StoreKind::Etcd).await;
+    copy.crash();
+    let [from, to] = [&cluster.stores[0], &copy].map(|store| store.folder().join("data"));
+    fs::remove_dir_all(&to).unwrap();
+    assert!(Command::new("cp").arg("-a").args([from, to]).status().unwrap().success());
+    copy.start_again().await;
+
+    let config = cluster[stray].server.config();
+    let text = fs::read_to_string(config).unwrap();
+    fs::write(config, text.replace(&cluster.stores[0].address(), &copy.address())).unwrap();
+    cluster.restart(stray).await;
+
+    let name = cluster[stray].link.address();
+    let texts = [format!("{name} active"), format!("{name}: * the node is active too")];
+    let result = finds(&cluster, active, &texts.each_ref().map(String::as_str)).await;
+    assert!(!result.says(&["sends no heartbeats"]), "{}", result.text);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: tests/run full runs it"]
+async fn a_standby_names_an_outage_of_the_storage() {
+    let mut cluster = Cluster::start(StoreKind::Postgresql).await;
+    cluster.wait_until_serving().await;
+    let standby = (cluster.active().await + 1) % NODES;
+    cluster.stores[0].crash();
+
+    let texts = ["this node: * the storage is full or fails", "is no longer the active node"];
+    let result = finds(&cluster, standby, &texts).await;
+    assert!(!result.says(&["cluster_addr"]), "{}", result.text);
 }

@@ -89,10 +89,14 @@ impl Link {
                 }
                 Ok(heartbeat::outages(response.headers()))
             }
-            StatusCode::MISDIRECTED_REQUEST => Err(format!(
-                "{address} leads to a node that is not the active one; check that the cluster_addr \
-                 of each node is an address of this node alone"
-            )),
+            StatusCode::MISDIRECTED_REQUEST => Err(match node.outage_cause() {
+                // This node cannot learn which node is active, so the address is only outdated.
+                Some(cause) => format!("{address} is no longer the active node: {cause}"),
+                None => format!(
+                    "{address} leads to a node that is not the active one; check that the nodes \
+                     reach their storage, and that each cluster_addr leads to one node alone"
+                ),
+            }),
             status => Err(format!(
                 "{address} answered a heartbeat with status {status}; check that all nodes have the \
                  same version"

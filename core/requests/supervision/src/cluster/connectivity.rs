@@ -9,6 +9,7 @@ pub mod description;
 mod findings;
 pub mod join_targets;
 mod members;
+pub mod second_active;
 mod shared;
 mod verdict;
 

@@ -97,10 +97,9 @@ impl TakeOver {
 
 /// Returns all known reasons why no node is active, or `None` if there is none.
 pub fn outage_cause(facts: &Facts) -> Option<String> {
-    // Any client gets this text, so it must not contain the error of a storage service.
     let failing = || {
         let fails = health::own_conditions(facts).iter().any(|it| it.is(sys::Fault::STORAGE));
-        fails.then(|| "the storage is full or fails; the node's log names the cause".to_owned())
+        fails.then(|| health::STORAGE_FAILS.to_owned())
     };
     let causes = [
         facts.storage_problem().map(|it| format!("on this node, {it}")).or_else(failing),

@@ -42,9 +42,13 @@ pub(super) struct Description {
 impl Description {
     /// Returns the conditions whose messages contain no paths, addresses or settings.
     fn general_conditions(&self) -> Vec<Finding> {
+        let has_storage_fault = self.conditions.iter().flatten().any(|it| it.is(Fault::STORAGE));
+        let general_cause = has_storage_fault.then_some(health::STORAGE_FAILS);
+        let storage_cause = self.storage_problem.as_deref().or(general_cause);
+
         let all = [
             self.has_split_brain.then(|| Fault::SPLIT_BRAIN.finding()),
-            self.storage_problem.as_ref().map(|why| Fault::STORAGE.because(why)),
+            storage_cause.map(|why| Fault::STORAGE.because(why)),
             self.is_renewal_refused.then(|| Fault::RENEWAL_REFUSED.finding()),
         ];
         all.into_iter().flatten().collect()

@@ -12,7 +12,10 @@ use jiff::SignedDuration;
 use logical::Result;
 use sys::{Fault, HaNode, NodeConnection, NodeRole};
 
-use super::findings::{self, Findings};
+use super::{
+    findings::{self, Findings},
+    second_active::is_second_active_node,
+};
 use crate::{
     cluster::{connections, leader},
     facts::Facts,
@@ -23,6 +26,9 @@ pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
 
 const NO_ADDRESS: &str = "the node accepts no connections of other nodes; remove \
                           disable_clustering from its configuration, or set cluster_addr";
+const SECOND_ACTIVE_NODE: &str = "the node is active too, so it uses another copy of the storage; \
+                                  stop the nodes that use the wrong copy, correct their storage \
+                                  stanzas, and repeat their writes";
 
 /// Tests this active node, its standbys, and the `known` nodes that send no heartbeats.
 pub(super) async fn test_shared(facts: &Facts, known: &[KnownNode]) -> Result<Vec<NodeConnection>> {
@@ -61,15 +67,22 @@ async fn test_node(facts: &Facts, node: HaNode, secret: Option<&ClusterSecret>) 
         tested.mark_disconnected();
         return tested;
     };
-    match connect(address, secret, TIMEOUT).await.map(|stream| stream.peer_address()) {
-        Ok(peer) => {
+    match connect(address, secret, TIMEOUT).await {
+        Ok(stream) => {
+            let peer = stream.peer_address();
             let times = node.sent_at.zip(node.last_echo);
             let ahead = times.map(|(sent, received)| sent.duration_since(received));
             let ahead = if node.active { Some(SignedDuration::ZERO) } else { ahead };
             if let Ok(Some(round_trip)) = dial::timeout(TIMEOUT, round_trip(peer)).await {
                 tested.measure(round_trip, ahead);
             }
-            if !node.active {
+
+            let is_silent = !node.active && !facts.has_fresh_heartbeat(&node);
+            if is_silent && is_second_active_node(facts, stream).await {
+                tested.role = NodeRole::Active;
+                tested.fail(Fault::SPLIT_BRAIN.because(SECOND_ACTIVE_NODE));
+                tested.mark_disconnected();
+            } else if !node.active {
                 tested.role = NodeRole::Standby;
                 findings::check_heartbeat(facts, &mut tested, Some(&node));
             }
