@@ -131,15 +131,13 @@ impl Observed {
         let found = merge(found);
         let before = self.results.lock().insert(check, found.clone()).unwrap_or_default();
 
-        // A cause may contain a figure that changes.
-        let lacks = |list: &[Finding], it: &Finding| {
-            !list.iter().any(|other| other.code == it.code && other.subject == it.subject)
-        };
+        let lacks = |list: &[Finding], it: &Finding| !list.iter().any(|other| continues(other, it));
         for new in found.iter().filter(|it| lacks(&before, it)) {
             tracing::warn!(condition = new.code, "{}", new.sentence());
         }
         for old in before.iter().filter(|it| lacks(&found, it)) {
-            tracing::info!(condition = old.code, "the condition has ended");
+            let ended = Finding { remedy: String::new(), ..old.clone() };
+            tracing::info!(condition = old.code, "the condition has ended: {}", ended.sentence());
         }
     }
 
@@ -151,6 +149,17 @@ impl Observed {
     pub(crate) fn all(&self) -> Vec<Finding> {
         self.results.lock().values().flatten().cloned().collect()
     }
+}
+
+/// Reports whether two findings differ at most in their figures, such as a size or a request ID.
+fn continues(first: &Finding, second: &Finding) -> bool {
+    first.code == second.code
+        && first.subject == second.subject
+        && words_without_digits(&first.cause).eq(words_without_digits(&second.cause))
+}
+
+fn words_without_digits(text: &str) -> impl Iterator<Item = &str> {
+    text.split_whitespace().filter(|word| !word.contains(|c: char| c.is_ascii_digit()))
 }
 
 #[cfg(test)]
@@ -191,6 +200,13 @@ mod tests {
         let found = [("a", "it fails; free space"), ("b", "it fails; replace the disk")];
         let found = found.map(|(node, message)| Fault::STORAGE.because(message).on(node));
         assert_eq!(sentences(found), ["a: it fails; free space", "b: it fails; replace the disk"]);
+    }
+
+    #[test]
+    fn a_new_figure_continues_a_finding_and_a_new_cause_does_not() {
+        let first = Fault::RESTART.because("request 7f-a1 failed after 10 s");
+        assert!(continues(&first, &Fault::RESTART.because("request c2-0e failed after 9 s")));
+        assert!(!continues(&first, &Fault::RESTART.because("the key is wrong")));
     }
 
     #[test]
