@@ -12,6 +12,7 @@ pub(crate) mod files;
 pub(crate) mod health;
 mod rehearsal;
 mod storage;
+mod verdict;
 
 use std::{io, net::SocketAddr, path::Path, sync::Arc};
 
@@ -76,8 +77,12 @@ impl Requirement {
 
 /// Fails if a server that starts with these seals could not unseal the stored keys.
 pub async fn try_unseal(seals: Vec<ConfiguredSeal>, keys: &StoredKeys) -> Result {
-    let unsealed = Protection::new(seals).try_start(keys).await;
-    unsealed.map_err(|error| Error::new(format!("the configured seals cannot unseal: {error}")))
+    let cause = match Protection::new(seals).try_start(keys).await {
+        Ok(()) => return Ok(()),
+        Err(seal::Error::Seal(error)) => error.to_string(),
+        Err(error) => error.to_string(),
+    };
+    Err(Error::new(format!("the server would stay sealed: {cause}")))
 }
 
 fn check_plugins(config: &Config) -> Result {

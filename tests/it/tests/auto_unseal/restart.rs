@@ -84,7 +84,7 @@ async fn a_changed_stanza_is_reported_without_a_reload() {
     let taken = format!("cluster_address = \"{}\" #", taken.local_addr().unwrap());
     let mut cases = Vec::new();
     for (from, to, cause) in [
-        (seal.as_str(), "", "seals cannot unseal"),
+        (seal.as_str(), "", "would stay sealed"),
         ("\"0707", "\"0808", "no configured static key"),
         ("storage ", "storage { ", "server.hcl:"),
         ("/data\"", "/other\"", "does not lead to the data"),
@@ -102,7 +102,8 @@ async fn a_changed_stanza_is_reported_without_a_reload() {
             replace(server.config(), original);
             reports(&server, &root, None).await;
             let log = server.log();
-            let lines: Vec<_> = log.lines().filter(|it| it.contains("a restart of")).collect();
+            let is_begin = |it: &&str| it.contains("a restart of") && !it.contains("has ended");
+            let lines: Vec<_> = log.lines().filter(is_begin).collect();
             assert!(lines.len() == 1 && lines[0].contains(cause), "{cause}: {lines:?}");
             assert!(!server.folder().join("other").exists());
         };
@@ -279,7 +280,7 @@ async fn a_changed_lock_is_compared_and_diagnose_unwraps_the_stored_key() {
     report().exits_with(0);
     for wrong in [static_seal(&"08".repeat(32)), String::new()] {
         let original = edit(&server, &seal, &wrong);
-        report().expect("Check Autounseal Encryption", "fail", "seals cannot unseal");
+        report().expect("Check Autounseal Encryption", "fail", "would stay sealed");
         replace(server.config(), original);
     }
 }

@@ -18,6 +18,7 @@ use crate::{
 
 const OTHER_DATA: &str = "does not lead to the data that this node serves";
 const OTHER_LOCK: &str = "does not lead to the HA lock that this node uses";
+const ENDED: &str = "the condition has ended";
 const COPY: &str = "CREATE TABLE copied (LIKE live INCLUDING ALL); INSERT INTO copied TABLE live";
 
 /// Changes the configuration without SIGHUP. Returns the earlier length of the log.
@@ -43,11 +44,12 @@ async fn edit(server: &TestServer, old: &str, new: &str, expected: &str) {
 async fn correct(server: &TestServer, old: &str, new: &str) {
     let earlier = change(server, old, new);
     let log = || server.log().split_off(earlier);
-    let is_end = |line: &str| line.contains("the condition has ended") && line.contains("restart");
+    let is_end = |line: &str| line.contains(ENDED) && line.contains("restart");
     server.until("accept the change", async |_| log().lines().any(is_end)).await;
 
     // A finding that replaces another one is logged first.
-    assert!(!log().contains("a restart of this node"), "{}", log());
+    let is_begin = |line: &str| line.contains("a restart of this node") && !line.contains(ENDED);
+    assert!(!log().lines().any(is_begin), "{}", log());
 }
 
 fn stanza(name: &str, database: &postgresql::Server, lock_table: &str) -> String {
@@ -112,8 +114,52 @@ async fn a_sealed_node_reports_a_replica_and_a_reload_advises_no_restart() {
 
     server.reload().await;
     let log = server.log();
-    assert!(log.contains("does not see the writes of the new one"), "{log}");
+    assert!(log.contains("the old instance does not see the writes of the new one"), "{log}");
     assert!(!log.contains("restart the server"), "{log}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_proven_copy_stays_reported_during_an_outage_and_after_a_reload() {
+    let database = postgresql::Server::start().unwrap();
+    let server = start(&stanza("storage", &database, "locks")).await;
+    database.sql(COPY).unwrap();
+    edit(&server, "\"live\"", "\"copied\"", OTHER_DATA).await;
+
+    // No comparison reaches a result now. Each new fault of the seal shows that a check has run.
+    on_test_entry(&database, "RAISE 'down' USING ERRCODE = 'cannot_connect_now'");
+    let seal = "seal \"absent\" {}\ndisable_clustering";
+    edit(&server, "disable_clustering", seal, "absent").await;
+    server.reload().await;
+    edit(&server, "absent", "missing_seal", "missing_seal").await;
+
+    let has_ended =
+        |cause: &str| server.log().lines().any(|line| line.contains(ENDED) && line.contains(cause));
+    change(&server, "seal \"missing_seal\" {}\n", "");
+    server.until("accept the seals", async |_| has_ended("missing_seal")).await;
+    assert!(!has_ended(OTHER_DATA), "{}", server.log());
+
+    // The verdict does not apply to another stanza.
+    edit(&server, "ha_enabled", "max_parallel = 17\n ha_enabled", "is untested").await;
+    server.until("end the verdict", async |_| has_ended(OTHER_DATA)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_read_only_replica_is_a_problem() {
+    let database = postgresql::Server::start().unwrap();
+    let server = start(&stanza("storage", &database, "locks")).await;
+    database.sql(COPY).unwrap();
+    on_test_entry(&database, "INSERT INTO copied SELECT NEW.*");
+
+    let refuse = "CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS \
+        $$BEGIN RAISE 'read-only' USING ERRCODE = 'read_only_sql_transaction'; END$$; \
+        CREATE TRIGGER refuse BEFORE INSERT ON copied FOR EACH ROW \
+        WHEN (pg_trigger_depth() = 0) EXECUTE FUNCTION refuse()";
+    database.sql(refuse).unwrap();
+
+    edit(&server, "\"live\"", "\"copied\"", "can read the data but cannot write").await;
+    let log = server.log();
+    assert!(log.contains("a restart of this node would fail"), "{log}");
+    assert!(!log.contains("is untested"), "{log}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -16,6 +16,7 @@ use super::{
     files::{self, Stamps},
     rehearsal::{Rehearsal, untested},
     storage::Directories,
+    verdict::Verdict,
 };
 use crate::{ServerOptions, reload, seals};
 
@@ -75,6 +76,8 @@ impl StartCheck {
             node: Arc::clone(node),
             plugins: Arc::clone(plugins),
             storage: Arc::clone(storage),
+            storage_verdict: Verdict::default(),
+            seals_verdict: Verdict::default(),
         })))
     }
 

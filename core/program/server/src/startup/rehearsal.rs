@@ -8,7 +8,7 @@ use plugin_api::Storage;
 use plugin_host::{Catalog, PluginSpec, ProviderKind, Runtime};
 use seal::Protection;
 
-use super::{Requirement, check_addresses, storage::Directories, try_unseal};
+use super::{Requirement, check_addresses, storage::Directories, try_unseal, verdict::Verdict};
 use crate::{
     Error, plugins,
     providers::{open_error, provider_name},
@@ -29,6 +29,8 @@ pub(super) struct Rehearsal {
     pub(super) node: Arc<Node>,
     pub(super) plugins: Arc<Runtime>,
     pub(super) storage: Arc<dyn Storage>,
+    pub(super) storage_verdict: Verdict,
+    pub(super) seals_verdict: Verdict,
 }
 
 pub(super) type Step = Result<(), Finding>;
@@ -54,22 +56,25 @@ pub(super) fn not_applied(Stanza { location, label, .. }: &Stanza) -> Finding {
 impl Rehearsal {
     /// Returns what would keep a server with `config` from serving. Blocks the thread.
     pub(super) async fn run(&self, config: &Config, applied: &Config) -> Vec<Finding> {
+        self.storage_verdict.begin(config, [&config.storage].into_iter().chain(&config.ha_storage));
+        self.seals_verdict.begin(config, config.seals.iter().map(|it| &it.stanza));
+
         let checked = Requirement::ALL.into_iter().try_for_each(|it| it.check(config));
         if let Err(error) =
             checked.and_then(|()| check_addresses(config, &self.started, &self.node))
         {
-            return vec![error.into()];
+            let steps = [Err(error.into()), self.storage_verdict.last(), self.seals_verdict.last()];
+            return steps.into_iter().filter_map(Step::err).collect();
         }
 
         let (storage, seals) = tokio::join!(
             runner::run("the storage", TIMEOUT, self.try_storage(config, applied)),
             runner::run("a seal", TIMEOUT, self.try_seals(config, applied)),
         );
-        let finding = |result: Result<Step, Finding>| match result {
-            Ok(step) => step.err(),
-            Err(unfinished) => Some(untested(unfinished.message())),
-        };
-        [storage, seals].into_iter().filter_map(finding).collect()
+        let unfinished = |why: Finding| -> Step { Err(untested(why.message())) };
+        let storage = self.storage_verdict.settle(storage.unwrap_or_else(unfinished));
+        let seals = self.seals_verdict.settle(seals.unwrap_or_else(unfinished));
+        storage.into_iter().chain(seals).collect()
     }
 
     /// Fails unless a start would open a stanza with the code and the grants that are loaded now.
@@ -143,7 +148,7 @@ impl Rehearsal {
         }
 
         // Other conditions report a storage that fails.
-        let Ok(keys) = self.node.stored_keys().await else { return Ok(()) };
+        let Ok(keys) = self.node.stored_keys().await else { return self.seals_verdict.last() };
         try_unseal(opened.clone(), &keys).await?;
 
         let next = Protection::new(opened);

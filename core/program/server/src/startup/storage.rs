@@ -223,7 +223,7 @@ impl Rehearsal {
 
         if self.has_outage().await {
             // Other conditions report a storage that fails.
-            return if is_in_use { Ok(()) } else { Err(unknown) };
+            return if is_in_use { self.storage_verdict.last() } else { Err(unknown) };
         }
         if error.retryable {
             return Err(unknown);
@@ -252,6 +252,7 @@ fn refused(stanza: &Stanza, why: &Refusal) -> Finding {
     match why {
         Refusal::OtherData(_) => other_data(stanza),
         Refusal::OtherLock => other_lock(stanza),
+        Refusal::ReadOnly(_) => Error::at(&stanza.location, why).into(),
         Refusal::NeedsRestart(_) | Refusal::Failed(_) => untested(format!(
             "{}: it is unknown whether the stanza leads to this node's data and HA lock: {why}",
             stanza.location

@@ -227,7 +227,10 @@ impl<'r> StagedProviders<'r> {
         Ok(match refusal {
             Refusal::NeedsRestart(_) | Refusal::Failed(_) if is_plugin => Change::Refused(why),
             Refusal::NeedsRestart(_) => Change::NeedsRestart,
-            Refusal::OtherData(_) | Refusal::OtherLock | Refusal::Failed(_) => Change::Kept(why),
+            Refusal::OtherData(_)
+            | Refusal::OtherLock
+            | Refusal::ReadOnly(_)
+            | Refusal::Failed(_) => Change::Kept(why),
         })
     }
 
@@ -277,7 +280,7 @@ impl<'r> StagedProviders<'r> {
             }
             Contract::HaLock(old) => {
                 let opened = new.open().await.map_err(|error| cannot_open(&error))?;
-                let lock = opened.ha_lock.ok_or("the new version provides no HA lock")?;
+                let lock = opened.ha_lock.ok_or("the new instance provides no HA lock")?;
                 ha_lock::check(old.plugin().as_deref(), lock.as_ref(), service).await?;
 
                 let running = Arc::clone(open);
@@ -393,7 +396,7 @@ impl OpenProvider {
 }
 
 fn cannot_open(error: &plugin_api::Error) -> String {
-    format!("the new version cannot be opened: {error}")
+    format!("the new instance cannot be opened: {error}")
 }
 
 /// Returns the deadline for one call that checks an instance.

@@ -221,7 +221,7 @@ async fn a_reload_repairs_a_storage_whose_password_is_revoked() {
         let why = reload(&runtime, spec.clone(), with("other", "new")).await.unwrap_err();
         assert!(why.contains("does not see the data"), "{why}");
         let why = reload(&runtime, spec.clone(), with("own", "wrong")).await.unwrap_err();
-        assert!(why.contains("a test write of the new version failed"), "{why}");
+        assert!(why.contains("a test write of the new instance failed"), "{why}");
         let done = reload(&runtime, spec, with("own", "new")).await;
         assert_eq!(done, Ok(Change::Replaced));
         storage.put(op(), "b", Bytes::from_static(b"more")).await.unwrap();

@@ -95,17 +95,44 @@ async fn run_to_end(
 }
 
 async fn compare_data(old: &dyn Storage, new: &Source) -> Result<(), Refusal> {
-    // The first instance only reads, so that nothing is created or written beside other data.
+    check_reads(old, new).await?;
+    let checked = check_writes(old, new).await;
+
+    // A read-only service fails with the errors of an outage, so only a second round tells them apart.
+    if matches!(checked, Err(Refusal::Failed(_))) {
+        check_reads(old, new).await?;
+        try_write(new).await.map_err(|error| Refusal::ReadOnly(error.to_string()))?;
+    }
+    checked
+}
+
+/// Checks that the new settings read a write of the running storage. Creates and writes nothing with
+/// them, because they may lead to other data.
+async fn check_reads(old: &dyn Storage, new: &Source) -> Result<(), Refusal> {
     let reader = open_existing(new, NEW_TABLES).await?.storage.ok_or(probe::LACKS_DATA)?;
     let reached = check_reads_writes_of(old, reader.as_ref()).await;
     close(reader.as_ref()).await;
-    reached?;
+    reached
+}
 
+/// Checks that the running storage reads a write with the new settings.
+async fn check_writes(old: &dyn Storage, new: &Source) -> Result<(), Refusal> {
     let opened = new.open().await.map_err(|error| cannot_open(&error))?;
     let writer = opened.storage.ok_or(probe::LACKS_DATA)?;
     let checked = probe::check_writes_back(writer.as_ref(), Some(old)).await;
     close(writer.as_ref()).await;
     checked
+}
+
+async fn try_write(new: &Source) -> plugin_api::Result<()> {
+    let Some(writer) = new.open().await?.storage else { return Ok(()) };
+    let written = Probe::write(writer.as_ref()).await;
+    if let Ok(probe) = &written {
+        probe.remove(writer.as_ref()).await;
+    }
+
+    close(writer.as_ref()).await;
+    written.map(drop)
 }
 
 async fn check_reads_writes_of(old: &dyn Storage, new: &dyn Storage) -> Result<(), Refusal> {

@@ -1,4 +1,4 @@
-//! Checks that a new version of an HA lock works, and can stand in for the old one.
+//! Checks that a new instance of an HA lock works, and can stand in for the old one.
 
 use std::{fmt::Display, time::Duration};
 
@@ -8,10 +8,10 @@ use super::{Refusal, Service, check_op};
 
 /// Lifetime of a test lock. It covers the calls of one check.
 const LOCK_TTL: Duration = Duration::from_secs(15);
-/// Time for which the new version tries to acquire a lock that the old version holds.
+/// Time for which the new instance tries to acquire a lock that the old instance holds.
 const CONTENTION_TIME: Duration = Duration::from_secs(1);
 
-/// Checks that the new version grants a free lock, and respects a lock of the old version. With two
+/// Checks that the new instance grants a free lock, and respects a lock of the old instance. With two
 /// lock services, two nodes could be active.
 pub(super) async fn check(
     old: Option<&dyn HaLock>,
@@ -31,12 +31,12 @@ async fn check_grants_free_lock(new: &dyn HaLock) -> Result<(), String> {
 
     let granted = new.acquire(check_op(), &key, owner, LOCK_TTL).await.map_err(failed)?;
     if granted.is_none() {
-        return Err("the new version does not grant a free HA lock".to_owned());
+        return Err("the new instance does not grant a free HA lock".to_owned());
     }
     new.release(check_op(), &key, owner).await.map_err(failed)
 }
 
-/// Checks that the new version respects a lock that is held through the old version.
+/// Checks that the new instance respects a lock that is held through the old instance.
 pub(super) async fn check_is_shared(
     old: &dyn HaLock,
     new: &dyn HaLock,
@@ -54,7 +54,7 @@ pub(super) async fn check_is_shared(
     if checked == Err(Refusal::OtherLock)
         && !matches!(old.renew(check_op(), key, owner, LOCK_TTL).await, Ok(Some(_)))
     {
-        checked = Err("the old version has lost a test lock, as in a failover".into());
+        checked = Err("the old instance has lost a test lock, as in a failover".into());
     }
 
     // A test lock that is not released expires.
@@ -62,7 +62,7 @@ pub(super) async fn check_is_shared(
     checked
 }
 
-/// Checks that the new version knows `owner` as the holder of a lock, and denies it to a rival.
+/// Checks that the new instance knows `owner` as the holder of a lock, and denies it to a rival.
 async fn check_sees_holder(
     new: &dyn HaLock,
     key: &str,
@@ -84,5 +84,5 @@ async fn check_sees_holder(
 }
 
 fn failed(error: impl Display) -> String {
-    format!("a test of the new version's HA lock failed: {error}")
+    format!("a test of the new instance's HA lock failed: {error}")
 }

@@ -11,9 +11,9 @@ use super::{Refusal, check_op};
 const PREFIX: &str = "core/plugin-reload-probe-";
 
 pub(super) const LACKS_DATA: Refusal =
-    Refusal::OtherData("the new version does not see the data of the old one");
+    Refusal::OtherData("the new instance does not see the data of the old one");
 const IS_REPLICA: Refusal =
-    Refusal::OtherData("the old version does not see the writes of the new one");
+    Refusal::OtherData("the old instance does not see the writes of the new one");
 
 /// A test entry with a random value.
 pub(super) struct Probe(pub(super) Entry);
@@ -75,7 +75,7 @@ pub(super) async fn check_writes_back(
     new: &dyn Storage,
     old: Option<&dyn Storage>,
 ) -> Result<(), Refusal> {
-    let failed = |error| format!("a test write of the new version failed: {error}");
+    let failed = |error| format!("a test write of the new instance failed: {error}");
     let probe = Probe::write(new).await.map_err(failed)?;
 
     let checked = match old {

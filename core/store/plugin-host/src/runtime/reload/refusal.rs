@@ -7,10 +7,15 @@ pub enum Refusal {
     #[error("{0}")]
     OtherData(&'static str),
     /// The new instance does not share the locks of the running one.
-    #[error("the new version does not see the HA locks of the old one")]
+    #[error("the new instance does not see the HA locks of the old one")]
     OtherLock,
+    /// The new instance reads the data, but keeps failing to write while the running one can.
+    #[error(
+        "the new settings can read the data but cannot write, as with a read-only replica: {0}"
+    )]
+    ReadOnly(String),
     /// The new instance has passed the comparison, but differs in what a running node relies on.
-    #[error("the new version {0}; restart the server to use it")]
+    #[error("the new instance {0}; restart the server to use it")]
     NeedsRestart(&'static str),
     /// A step has failed, so it is unknown where the new settings lead.
     #[error("{0}")]

@@ -43,7 +43,7 @@ impl Service {
             return Ok(());
         }
         Err(format!(
-            "the old version does not work, so the two cannot be compared, and only rejected \
+            "the old instance does not work, so the two cannot be compared, and only rejected \
              credentials may change: {error}"
         ))
     }

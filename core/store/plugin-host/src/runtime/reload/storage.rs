@@ -1,8 +1,8 @@
 //! Checks and replaces the instance of a storage.
 //!
-//! The new version gets calls only if it is healthy and sees the same data. Some storages can be
-//! opened only once, for example because they lock a folder. Then the old version is closed first,
-//! calls wait, and the old version is opened again if the new one fails.
+//! The new instance gets calls only if it is healthy and sees the same data. Some storages can be
+//! opened only once, for example because they lock a folder. Then the old instance is closed first,
+//! calls wait, and the old instance is opened again if the new one fails.
 
 use std::{sync::Arc, time::Duration};
 
@@ -23,7 +23,7 @@ const REOPEN_TRIES: u32 = 50;
 /// Pause between two attempts to reopen the old plugin version after a failed reload.
 const REOPEN_PAUSE: Duration = Duration::from_millis(200);
 
-/// The reload of an open storage. Errors say why the old version stays.
+/// The reload of an open storage. Errors say why the old instance stays.
 pub(super) struct StorageReload<'r> {
     pub(super) provider: &'r OpenProvider,
     pub(super) storage: &'r ReloadableStorage,
@@ -33,7 +33,7 @@ pub(super) struct StorageReload<'r> {
 }
 
 impl StorageReload<'_> {
-    /// Opens and checks the new version, and sends the calls to it.
+    /// Opens and checks the new instance, and sends the calls to it.
     pub(super) async fn run(&self, new: &Source) -> Result<(), Refusal> {
         if self.is_shared {
             new.check_serves_cluster().map_err(|error| error.to_string())?;
@@ -55,10 +55,10 @@ impl StorageReload<'_> {
         Ok(())
     }
 
-    /// Checks a new version while the old one serves the calls.
+    /// Checks a new instance while the old one serves the calls.
     async fn check_beside_old(&self, opened: Opened) -> Result<OpenedStorage, Refusal> {
         let Some(old) = self.storage.slot.plugin() else {
-            // An earlier reload closed the old version. Its probe entry is still there.
+            // An earlier reload closed the old instance. Its probe entry is still there.
             let probe = self.storage.probe.lock().clone().map(Probe);
             return self.check_or_close(opened, probe.as_ref(), None).await;
         };
@@ -90,7 +90,7 @@ impl StorageReload<'_> {
                 let plugin = &self.provider.name;
                 tracing::warn!(
                     plugin,
-                    "closing the old version of a plugin, although calls are still running after \
+                    "closing the old instance of a plugin, although calls are still running after \
                      {RUNNING_CALLS_MAX:?}; the requests that wait for these calls may fail"
                 );
             }
@@ -98,7 +98,7 @@ impl StorageReload<'_> {
         }
     }
 
-    /// Closes the old version, and then opens and checks the new one. Reopens the old one if that fails.
+    /// Closes the old instance, and then opens and checks the new one. Reopens the old one if that fails.
     async fn close_and_open(&self, new: &Source) -> Result<(), Refusal> {
         let probe = self.close_old().await?;
         let opened = match new.open().await {
@@ -123,14 +123,14 @@ impl StorageReload<'_> {
                 Err(why)
             }
             Err(reopen) => Err(format!(
-                "{why}; the old version cannot be opened again either ({reopen}), so all calls \
+                "{why}; the old instance cannot be opened again either ({reopen}), so all calls \
                  wait: correct the configuration and reload"
             )
             .into()),
         }
     }
 
-    /// Takes the old version out of service. Returns the test entry that it has written.
+    /// Takes the old instance out of service. Returns the test entry that it has written.
     async fn close_old(&self) -> Result<Option<Probe>, String> {
         let slot = &self.storage.slot;
         let old = slot.plugin().ok_or("another process uses the data")?;
@@ -138,22 +138,22 @@ impl StorageReload<'_> {
 
         if slot.empty(RUNNING_CALLS_MAX).await.is_err() {
             remove(probe.as_ref(), old.as_ref()).await;
-            return Err("calls of the old version do not end, so it cannot be closed".to_owned());
+            return Err("calls of the old instance do not end, so it cannot be closed".to_owned());
         }
 
-        // An old version that still works stays. A broken one must not prevent its repair.
+        // An old instance that still works stays. A broken one must not prevent its repair.
         if let Err(error) = old.close().await
             && probe.is_some()
             && old.health(check_op()).await.is_ok()
         {
             remove(probe.as_ref(), old.as_ref()).await;
             slot.replace(old);
-            return Err(format!("the old version cannot be closed: {error}"));
+            return Err(format!("the old instance cannot be closed: {error}"));
         }
         Ok(probe)
     }
 
-    /// Opens the old version again after the new one has failed.
+    /// Opens the old instance again after the new one has failed.
     async fn reopen_old(&self) -> Result<OpenedStorage, String> {
         let old = self.provider.source();
         let mut tries = 0;
@@ -170,7 +170,7 @@ impl StorageReload<'_> {
         }
     }
 
-    /// Writes a test entry with the old version. Returns `None` if that version is broken and the
+    /// Writes a test entry with the old instance. Returns `None` if that version is broken and the
     /// reload may be the repair, for example after the old password was revoked.
     async fn probe_of_old(&self, old: &dyn Storage) -> Result<Option<Probe>, String> {
         match Probe::write(old).await {
@@ -179,14 +179,14 @@ impl StorageReload<'_> {
         }
     }
 
-    /// Returns the new version if it passes all checks, and closes it otherwise.
+    /// Returns the new instance if it passes all checks, and closes it otherwise.
     async fn check_or_close(
         &self,
         opened: Opened,
         probe: Option<&Probe>,
         old_lock: Option<&dyn HaLock>,
     ) -> Result<OpenedStorage, Refusal> {
-        let new = opened.storage.ok_or("the new version provides no storage")?;
+        let new = opened.storage.ok_or("the new instance provides no storage")?;
         let checked = self.check(new.as_ref(), opened.ha_lock.as_deref(), probe, old_lock).await;
         if checked.is_err() {
             close(new.as_ref()).await;
@@ -194,7 +194,7 @@ impl StorageReload<'_> {
         checked.map(|()| OpenedStorage { storage: new, ha_lock: opened.ha_lock })
     }
 
-    /// Checks that the new version is healthy, has the data and the HA lock of the old one, and writes.
+    /// Checks that the new instance is healthy, has the data and the HA lock of the old one, and writes.
     async fn check(
         &self,
         new: &dyn Storage,
@@ -204,13 +204,13 @@ impl StorageReload<'_> {
     ) -> Result<(), Refusal> {
         new.health(check_op())
             .await
-            .map_err(|error| format!("the new version is unhealthy: {error}"))?;
+            .map_err(|error| format!("the new instance is unhealthy: {error}"))?;
         let needs_lock = self.storage.ha_lock.is_some();
         if needs_lock && new_lock.is_none() {
-            return Err("the new version provides no HA lock".into());
+            return Err("the new instance provides no HA lock".into());
         }
 
-        // An old version that has written no test entry is broken.
+        // An old instance that has written no test entry is broken.
         let old = probe.and_then(|_| self.storage.slot.plugin());
         let mut has_same_versions = true;
         match probe {
@@ -237,7 +237,7 @@ impl StorageReload<'_> {
         Ok(())
     }
 
-    /// Checks that the new version has the last write of this node. Other nodes may have replaced any
+    /// Checks that the new instance has the last write of this node. Other nodes may have replaced any
     /// entry of a shared storage, so there one of the recent entries is enough.
     async fn check_seen_entries(&self, new: &dyn Storage) -> Result<(), Refusal> {
         let seen = self.storage.seen.lock().clone();
@@ -258,13 +258,13 @@ impl StorageReload<'_> {
     }
 }
 
-/// Checks that the new version returns an entry of the old one.
+/// Checks that the new instance returns an entry of the old one.
 async fn expect_entry(new: &dyn Storage, key: &str, expected: &Entry) -> Result<(), Refusal> {
     let read = new.get(check_op(), key).await;
-    match read.map_err(|error| format!("a test read of the new version failed: {error}"))? {
+    match read.map_err(|error| format!("a test read of the new instance failed: {error}"))? {
         Some(entry) if entry == *expected => Ok(()),
         Some(entry) if entry.value == expected.value => {
-            Err("the new version reports other versions of the stored values".into())
+            Err("the new instance reports other versions of the stored values".into())
         }
         _ => Err(probe::LACKS_DATA),
     }
