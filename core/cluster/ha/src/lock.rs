@@ -35,15 +35,24 @@ pub struct Lock {
     pub(crate) provider: Arc<dyn HaLock>,
     pub(crate) ttl: Arc<Mutex<AdaptiveTimeout>>,
     pub(crate) call_timeout: Arc<Mutex<AdaptiveTimeout>>,
-    /// Owner IDs of this node that may still hold the HA lock, because it is not released yet.
-    unreleased: Arc<Mutex<Vec<String>>>,
+    /// Owners of this node that may still hold the HA lock, because it is not released yet.
+    unreleased: Arc<Mutex<Vec<Owner>>>,
+}
+
+/// The identity under which this node makes one attempt to acquire the HA lock.
+#[derive(Clone)]
+struct Owner {
+    id: String,
+    /// Whether the lock service has confirmed the lock. An attempt that has failed is released
+    /// too, because only its answer may be lost.
+    is_confirmed: bool,
 }
 
 /// An HA lock that this node holds. A task renews it until it is released, dropped or lost. Each
 /// acquisition has a new random owner ID.
 pub struct HeldLock {
     lock: Lock,
-    owner: String,
+    owner: Owner,
     lease: Arc<LeaderLease>,
     loss: Arc<SetOnce<LockLoss>>,
     is_released: AtomicBool,
@@ -108,25 +117,26 @@ impl Lock {
         let ttl = self.ttl();
         // If this call fails or is cancelled, the service may still have granted the lock. Dropping
         // this value then releases it.
-        let held = HeldLock {
+        let mut held = HeldLock {
             lock: self.clone(),
-            owner: crypto::random::uuid(),
+            owner: Owner { id: crypto::random::uuid(), is_confirmed: false },
             lease: Arc::new(LeaderLease::new()),
             loss: Arc::default(),
             is_released: AtomicBool::new(false),
         };
 
         let Some(Acquisition { start, granted }) =
-            self.ask_until_granted(&held.owner, ttl, wait, limit).await?
+            self.ask_until_granted(&held.owner.id, ttl, wait, limit).await?
         else {
             // Each call was answered with a refusal, so there is nothing to release.
             held.is_released.store(true, Ordering::SeqCst);
             return Ok(None);
         };
 
+        held.owner.is_confirmed = true;
         held.lease.extend(start, granted);
         if !held.lease.is_unlimited() {
-            let renewer = Renewer::new(self, &held.owner, &held.lease, start, ttl, granted);
+            let renewer = Renewer::new(self, &held.owner.id, &held.lease, start, ttl, granted);
             let loss = Arc::clone(&held.loss);
             tokio::spawn(async move { loss.set(renewer.run().await) });
         }
@@ -186,23 +196,26 @@ impl Lock {
             let Some(owner) = owner else { return Ok(()) };
 
             let start = CallStart::now();
-            let released = self.provider.release(Op::within(limit), KEY, &owner).await;
+            let released = self.provider.release(Op::within(limit), KEY, &owner.id).await;
             self.call_timeout.lock().require(2 * start.elapsed());
 
             match released {
                 Err(error) if error.retryable => return Err(error),
-                Err(error) => {
+                Err(error) if owner.is_confirmed => {
                     tracing::warn!(
                         %error,
                         "cannot release the HA lock; no other node can become active until it \
                          expires"
                     );
                 }
+                Err(error) => {
+                    tracing::debug!(%error, "cannot withdraw a failed request for the HA lock");
+                }
                 Ok(()) => {}
             }
 
             // The owner stays in the list until here, so that a cancelled release is repeated.
-            self.unreleased.lock().retain(|other| *other != owner);
+            self.unreleased.lock().retain(|other| other.id != owner.id);
         }
     }
 }
@@ -245,7 +258,7 @@ impl Drop for HeldLock {
         }
 
         let lock = self.lock.clone();
-        lock.unreleased.lock().push(std::mem::take(&mut self.owner));
+        lock.unreleased.lock().push(self.owner.clone());
         if let Ok(runtime) = tokio::runtime::Handle::try_current() {
             runtime.spawn(async move { lock.release_previous(CALL_TIMEOUT_MIN).await });
         }
