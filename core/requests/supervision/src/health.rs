@@ -53,6 +53,19 @@ pub fn outages(facts: &Facts) -> Vec<Fault> {
     }
 }
 
+/// Makes an active node that is about to step down keep its outages. Like the other standbys, it
+/// then reports them until it reaches the next active node.
+pub fn keep_outages(facts: &Facts) {
+    if facts.state.load().active().is_none() {
+        return;
+    }
+
+    let present = outages(facts);
+    if let Some((_, kept)) = &mut facts.checks.lock().active_node {
+        *kept = present;
+    }
+}
+
 /// Returns the faults that need no token: those that any client can notice, and those that
 /// nobody may miss.
 pub fn public_faults(facts: &Facts) -> Vec<Fault> {

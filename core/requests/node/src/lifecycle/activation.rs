@@ -26,6 +26,7 @@ use supervision::{
         HoldFlag,
         state::{Activation, LeadershipCommand, SealedBy, State, Unsealed},
     },
+    health,
 };
 
 use crate::{
@@ -172,6 +173,8 @@ impl Node {
 
     /// Makes an active node a standby. From then on, the node answers no requests from memory.
     pub(crate) fn become_standby(&self, unsealed: &Arc<Unsealed>) {
+        health::keep_outages(&self.facts);
+
         let standby = Arc::new(State::Standby(Arc::clone(unsealed)));
         let before = self.transition.replace_state(&standby, |state| {
             matches!(state, State::Active(current) if Arc::ptr_eq(&current.unsealed, unsealed))

@@ -167,6 +167,29 @@ async fn a_standby_knows_the_active_node_and_takes_over_after_a_step_down() {
 }
 
 #[tokio::test]
+async fn a_step_down_neither_ends_nor_starts_an_outage() {
+    let patience = Duration::from_hours(1);
+    let down = Err(Error::new(ErrorKind::Unavailable, "the storage is down"));
+    for (checked, outages) in [(Ok(()), vec![]), (down, vec![Fault::STORAGE_UNREACHABLE])] {
+        let Cluster { first, second, .. } = &Cluster::start(false).await;
+        first.node.note_active_node(patience, Vec::new());
+        for _ in 0..3 {
+            first.node.note_storage_health(&checked);
+        }
+        assert_eq!(first.node.outages(), outages);
+
+        first.write("sys/step-down", json!({})).await;
+        until_active(second).await;
+        assert_eq!(first.node.health().state, HealthState::Standby);
+        assert_eq!(first.node.outages(), outages);
+
+        // A heartbeat reaches the next active node.
+        first.node.note_active_node(patience, Vec::new());
+        assert_eq!(first.node.outages(), []);
+    }
+}
+
+#[tokio::test]
 async fn a_node_that_cannot_become_active_names_no_former_active_node() {
     let Cluster { first, second, .. } = &Cluster::start(false).await;
     first.storage.put(op(), "core/cluster/local/info", "damaged".into()).await.unwrap();
