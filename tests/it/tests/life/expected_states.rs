@@ -165,5 +165,8 @@ async fn a_raft_cluster_with_two_seals() {
 async fn an_etcd_cluster_with_an_auto_seal() {
     let store = Store::start(StoreKind::Etcd).await;
     let stanzas = store.stanza("storage") + &seal("a", "");
-    maintain(Cluster::start_with(&stanzas, vec![store], [None; 3]).await).await;
+    let cluster = Cluster::start_with(&stanzas, vec![store], [None; 3]).await;
+    logged_times(&cluster[0].server, "the node is unsealed", 1).await;
+    cluster[0].server.logged("this node is active now").await;
+    maintain(cluster).await;
 }

@@ -125,9 +125,11 @@ impl Node {
             (State::Active(current), Some(before)) => Arc::ptr_eq(&current.active, before),
             _ => false,
         });
-        // Running requests may keep the replaced activation for a while.
-        if let Some(State::Active(replaced)) = replaced.as_deref() {
-            replaced.stop();
+        match replaced.as_deref() {
+            // Running requests may keep the replaced activation for a while.
+            Some(State::Active(replaced)) => replaced.stop(),
+            Some(_) if self.has_ha() => tracing::info!("this node is active now"),
+            Some(_) | None => {}
         }
         replaced.is_some()
     }

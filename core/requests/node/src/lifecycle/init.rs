@@ -81,8 +81,8 @@ impl Node {
                     return Err(error);
                 }
             };
-            self.enter_first_state(&transition, &unsealed, active, lock).await;
             tracing::info!("the storage is initialized");
+            self.enter_first_state(&transition, &unsealed, active, lock).await;
             self.log_wait_for_keys();
             Ok(InitResult {
                 unseal_keys: prepared.unseal_keys,
@@ -103,6 +103,7 @@ impl Node {
     ) {
         if self.facts.protection.is_auto() {
             transition.enter(Arc::new(State::Standby(Arc::clone(unsealed))));
+            tracing::info!("the node is unsealed");
             unsealed.set_held_lock(Arc::new(lock));
             self.install(unsealed, active, None);
             self.start_leadership(unsealed);

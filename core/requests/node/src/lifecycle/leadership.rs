@@ -165,8 +165,6 @@ impl Node {
         unsealed.set_held_lock(Arc::clone(held_lock));
         if !self.install(unsealed, active, None) {
             unsealed.release_lock().await;
-        } else if self.has_ha() {
-            tracing::info!("this node is active now");
         }
         Ok(())
     }
