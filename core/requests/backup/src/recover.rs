@@ -130,7 +130,12 @@ impl RecoveryHost for Host {
         }
 
         match self.archives.save_first(&self.active, Purpose::Recovery).await {
-            Ok(saved) => texts.extend(saved.map(|saved| saved.undo_by(&command))),
+            Ok(None) => {}
+            Ok(Some(saved)) => {
+                let undo = saved.undo_by(&command);
+                tracing::warn!("recovering from a snapshot: {}", undo.replace('\n', " "));
+                texts.push(undo);
+            }
             Err(error) => texts.push(not_saved(&error, rejects_losses)?),
         }
         Ok(texts)

@@ -121,7 +121,7 @@ pub fn not_saved(error: &Error, rejects_losses: bool) -> Result<String> {
 
 impl Archives {
     /// Saves and verifies a snapshot of all data, unless the cluster has no user data. The caller has
-    /// stopped the writes to what it replaces.
+    /// stopped the writes to what it replaces, and logs the undo instructions as a warning.
     pub async fn save_first(
         &self,
         active: &Active,
@@ -134,7 +134,7 @@ impl Archives {
         report("Saving the present data first.".to_owned());
         let error = match Box::pin(self.save_anywhere(active, purpose, Content::Verified)).await {
             Ok(saved) => {
-                tracing::warn!("{}", saved.place());
+                tracing::info!("{}", saved.place());
                 return Ok(Some(saved));
             }
             Err(error) => error,

@@ -13,8 +13,11 @@ pub enum Error {
     /// The connection has failed or was closed.
     #[error("{0}; replication continues when the secondary has connected again")]
     Link(String),
-    /// The activation of this node has ended.
-    #[error("the node has stopped being active; replication continues with the next active node")]
+    /// The activation of this node has ended. After a restore, the same node stays active.
+    #[error(
+        "the node reloads its data or is no longer active; replication continues as soon as a \
+         node serves again"
+    )]
     Inactive,
     /// The position of the secondary is not in the history of the primary.
     #[error(

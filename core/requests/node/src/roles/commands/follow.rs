@@ -112,6 +112,8 @@ impl Command<'_> {
             Ok(Some(saved)) => saved.undo_by_restore(),
             Err(error) => return not_saved(&error, rejects_losses).map(Some),
         };
+        tracing::warn!("following a primary: {}", undo.replace('\n', " "));
+
         let advice = match (self.role.mode, self.kind) {
             (Mode::Secondary, _) => "After an undo, the cluster is still a secondary.",
             _ if relays => "Your token ends with the join.",

@@ -72,6 +72,10 @@ impl JoinLog {
             Obstacle::Other => false,
         };
 
+        // An uninitialized node responds like a sealed one, and the address may be this node's own.
+        let sealed = Error::sealed().to_string();
+        let error = error.to_string().replace(&sealed, "not initialized yet, or sealed");
+
         // An active node whose seal or storage fails also responds with status 503, so each new
         // response is logged.
         let line = if is_expected {
@@ -92,5 +96,20 @@ impl JoinLog {
             tracing::warn!("{line}");
         }
         self.last_line = line;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_log_does_not_call_an_uninitialized_node_sealed() {
+        let response = Error::new(Code::Sealed, "http://a:8200: Vault is sealed");
+        let mut log = JoinLog::default();
+        log.add(JoinFailure::of_node(response));
+
+        let line = log.last_line;
+        assert!(line.ends_with("http://a:8200: not initialized yet, or sealed"), "{line}");
     }
 }
