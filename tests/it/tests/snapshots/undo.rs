@@ -70,7 +70,12 @@ async fn the_undo_brings_back_every_acknowledged_write() {
         assert!(printed.starts_with("Saving the present data first."), "{printed}");
 
         let saved = undo(&server, &token, &printed);
-        assert_eq!(fs::metadata(saved).unwrap().permissions().mode() & 0o777, 0o600);
+        assert_eq!(fs::metadata(&saved).unwrap().permissions().mode() & 0o777, 0o600);
+
+        let log = server.log();
+        let warns = |line: &&str| line.contains(" WARN ") && line.contains(saved.to_str().unwrap());
+        assert_eq!(log.lines().filter(warns).count(), 1, "{log}");
+
         for number in 0..written.load(SeqCst) {
             assert_eq!(get(&root, &number.to_string()).await, "new", "{number} in {storage}");
         }
