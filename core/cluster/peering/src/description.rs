@@ -116,6 +116,12 @@ impl NewNode {
         check_names(self.names.iter().map(String::as_str))
     }
 
+    /// Returns the name that the cluster gives the node in messages and tables. Only a clustered
+    /// storage or HA lock tells the nodes each other's IDs, so other clusters use the cluster address.
+    pub fn name(&self, is_clustered: bool) -> &str {
+        if is_clustered { &self.node_id } else { &self.cluster_addr }
+    }
+
     /// Returns the names for the node's certificate, sorted. A witness does not get the shared names,
     /// because it must not pass for the cluster behind a load balancer.
     pub fn certificate_names(&self, shared: &[String]) -> Vec<String> {

@@ -112,7 +112,7 @@ pub(super) fn refuse_missing_files(layout: &Layout, plan: &Plan, rejoins: bool) 
     };
     Err(Failure::Local(format!(
         "The node {} has lost the content of {}; {remedy}, or, {}.",
-        plan.node.id,
+        plan.node_name(),
         lost.display(),
         layout.how_to_start_anew()
     )))

@@ -187,7 +187,7 @@ fn resume(wizard: &Wizard, mut record: Record) -> Outcome {
 
 /// Starts the server of a finished node, unless it runs.
 fn start_again(wizard: &Wizard, plan: &Plan) -> Outcome {
-    wizard.dialog.step(&format!("The node {} is already set up.", plan.node.id));
+    wizard.dialog.step(&format!("The node {} is already set up.", plan.node_name()));
     keys::forget(&wizard.layout)?;
     configuration::install_node_file(&wizard.layout, plan)?;
     let node = local_node::LocalNode::new(wizard, plan)?;

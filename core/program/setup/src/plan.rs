@@ -165,6 +165,11 @@ impl Plan {
         self.clustered_lock().unwrap_or(&self.storage)
     }
 
+    /// Returns the name that the cluster gives the node in messages and tables.
+    pub(super) fn node_name(&self) -> String {
+        self.new_node().name(self.node_storage().is_clustered()).to_owned()
+    }
+
     pub(super) fn new_node(&self) -> NewNode {
         // The cluster adds the names of the first node to all certificates by itself.
         let has_own_names = self.role != Role::First && self.tls.is_own();

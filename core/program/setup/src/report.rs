@@ -65,6 +65,7 @@ pub(super) fn summary(layout: &Layout, plan: &Plan) -> String {
     };
     let rows = [
         ("Node", Some(format!("{}, {role}", plan.node.id))),
+        ("Node name", Some(plan.node_name()).filter(|name| *name != plan.node.id)),
         ("Clients", Some(plan.url())),
         ("Other nodes", Some(plan.node.cluster.advertised.clone())),
         ("Storage", Some(kind(&plan.storage))),
@@ -281,7 +282,8 @@ pub(super) fn node(wizard: &Wizard, plan: &Plan, node: &LocalNode<'_>, is_second
         (Some(false), _) => "standby",
         _ => "sealed",
     };
-    let (id, exports) = (&plan.node.id, exports(&wizard.layout, plan));
+    let name = plan.node_name();
+    let exports = exports(&wizard.layout, plan);
     let check = "Check the cluster, after \"strongroom login\":";
     let awaits_vote = plan.clustered_lock().is_some() && !node.is_voter();
     let (closing, heading, command) = match state {
@@ -291,7 +293,7 @@ pub(super) fn node(wizard: &Wizard, plan: &Plan, node: &LocalNode<'_>, is_second
         _ if awaits_vote => ("is a standby, and does not vote yet", check, "connectivity"),
         _ => ("is a member of the cluster", check, "connectivity"),
     };
-    wizard.dialog.close(&format!("The node {id} {closing}."));
+    wizard.dialog.close(&format!("The node {name} {closing}."));
     let mut text = format!("{heading}\n\n{exports}\n  strongroom operator {command}");
     if awaits_vote && state == "sealed" {
         text.push_str(&format!("\n\n{JOINS_LOCK_LATER}"));
@@ -326,6 +328,7 @@ fn exports(layout: &Layout, plan: &Plan) -> String {
 fn fields(layout: &Layout, plan: &Plan) -> Map<String, Value> {
     let fields = [
         ("node_id", json!(plan.node.id)),
+        ("node_name", json!(plan.node_name())),
         ("address", json!(plan.url())),
         ("ca_file", json!(plan.tls.has_ca_file().then(|| layout.ca_file()))),
         ("config_file", json!(layout.config_file())),

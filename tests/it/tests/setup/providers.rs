@@ -73,6 +73,18 @@ async fn a_pair_shares_postgresql_and_a_lock_in_etcd() {
     second.leaves_nothing(&[&cluster.join_flag(), "-witness"], "witness");
     let joined = second.json(&[&cluster.join_flag(), &url[0], &cluster.unseal_flag()]);
     assert_eq!(joined["state"], "standby");
+
+    let first_name = cluster.keys["node_name"].as_str().unwrap();
+    let second_name = joined["node_name"].as_str().unwrap();
+    for (command, name) in [
+        (&["operator", "members"][..], first_name),
+        (&["operator", "peer", "list", "-nodes"], first_name),
+        (&["operator", "peer", "list"], second_name),
+    ] {
+        let table = cluster.run(&cluster.first, command);
+        assert!(table.lines().any(|row| row.ends_with(&format!(" {name}"))), "{name}\n{table}");
+    }
+
     cluster.run(&cluster.first, &["operator", "step-down"]);
     cluster.expect_secret(&second);
     for node in [&cluster.first, &second] {

@@ -99,12 +99,14 @@ fn list(args: &Args) -> Outcome {
     let (path, header, fields) = match args.flags.is("nodes") {
         true => (
             NODES,
-            ["Node", "API Address", "Witness", "Certificate Expires"],
-            ["api_addr", "witness", "certificate_expire_time"],
+            ["Node", "API Address", "Witness", "Certificate Expires", "Node Name"],
+            ["api_addr", "witness", "certificate_expire_time", "node_name"],
         ),
-        false => {
-            (CREDENTIALS, ["ID", "State", "Expires", "Node"], ["state", "expire_time", "node_id"])
-        }
+        false => (
+            CREDENTIALS,
+            ["ID", "State", "Expires", "Node", "Node Name"],
+            ["state", "expire_time", "node_id", "node_name"],
+        ),
     };
     let session = Session::open(args)?.without_wrapping();
     let reply = session.request("Error listing the peers", &ApiRequest::list(path))?;

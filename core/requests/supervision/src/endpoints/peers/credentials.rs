@@ -11,7 +11,11 @@ use sdk::{
 use serde::{Deserialize, Serialize};
 use sys::{Services, Time};
 
-use super::{ClusterState, invalid, nodes::NODES};
+use super::{
+    ClusterState, invalid,
+    nodes::{self, NODES},
+};
+use crate::facts::Facts;
 
 pub(super) const CREDENTIALS: Collection<CredentialRecord> =
     Collection::new("core/peers/credentials/");
@@ -99,6 +103,8 @@ struct CredentialInfo {
     expire_time: Time,
     /// ID of the node that used the join token, or for which it is reserved.
     node_id: String,
+    /// Name of that node in messages and in `sys/ha-status`. Empty unless the node is enrolled.
+    node_name: String,
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -197,15 +203,21 @@ async fn read_all(view: &dyn View) -> Result<Vec<(String, CredentialRecord)>> {
     Ok(all)
 }
 
-async fn list(_: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<CredentialList>> {
+async fn list(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<CredentialList>> {
+    let is_clustered = sys.part::<Facts>()?.cluster().is_some();
+    let enrolled = nodes::read_all(cx.view).await?;
     let all = read_all(cx.view).await?;
     let keys = all.iter().map(|(id, _)| id.clone()).collect();
+
     let describe = |(id, record): (String, CredentialRecord)| {
+        let node_id = record.spent.as_ref().map_or(&record.for_node, |spent| &spent.node_id);
+        let node = enrolled.iter().map(|it| &it.node).find(|node| node.node_id == *node_id);
         let info = CredentialInfo {
             state: record.state(cx.now),
             creation_time: Time(record.created_at),
             expire_time: Time(record.expires_at),
-            node_id: record.spent.map_or(record.for_node, |spent| spent.node_id),
+            node_id: node_id.clone(),
+            node_name: node.map(|node| node.name(is_clustered).to_owned()).unwrap_or_default(),
         };
         (id, info)
     };

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use sys::{Services, Time};
 
 use super::{ClusterState, config::PeerConfig};
+use crate::facts::Facts;
 
 pub(super) const NODES: Collection<NodeRecord> = Collection::new("core/peers/nodes/");
 
@@ -111,6 +112,8 @@ struct NodeList {
 
 #[derive(JsonSchema, Serialize)]
 struct NodeInfo {
+    /// Name of the node in messages and in `sys/ha-status`.
+    node_name: String,
     /// URL of the node's API.
     api_addr: String,
     /// Whether the node has enrolled as a witness.
@@ -161,11 +164,13 @@ pub(super) async fn make_room(view: &dyn View, cluster: &ClusterState) -> Result
     }
 }
 
-async fn list(_: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<NodeList>> {
+async fn list(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<NodeList>> {
+    let is_clustered = sys.part::<Facts>()?.cluster().is_some();
     let describe = |NodeRecord { node, certificate, .. }: NodeRecord| {
         let expiry =
             |it: &Issued| it.issued_at.checked_add(Duration::from_secs(it.ttl_seconds)).ok();
         let info = NodeInfo {
+            node_name: node.name(is_clustered).to_owned(),
             api_addr: node.api_addr,
             witness: node.witness,
             certificate_expire_time: certificate.as_ref().and_then(expiry).map(Time),
