@@ -53,6 +53,7 @@ const PREFIXES: &[(&str, Class, OnRestore)] = &[
     ("sys/expire/", Local, Replaced),
     ("sys/revoke/", Local, Replaced),
     ("core/wrapping/", Local, Replaced),
+    ("core/undo-window-end", Local, Replaced),
     // The local data and tasks of mounts, and the changes of the mount table.
     (LOCAL, Local, Replaced),
     ("core/intents/local/", Local, Replaced),

@@ -138,7 +138,7 @@ pub(crate) async fn end_undo_window(active: &Active) -> Result<()> {
 pub(crate) async fn await_undo_window(active: Arc<Active>) -> Result<StepResult> {
     let Some(open) = active.hold().undo_window() else { return Ok(StepResult::Done) };
     if timeout_at(open.deadline, active.hold().undo_window_closed()).await.is_err() {
-        // The work resumes even if the deletion fails. The next activation then deletes the marker.
+        // The work resumes even if the deletion fails. The next activation then deletes the end.
         resume_after_undo_window(&active);
         window::store_end(&active, None).await?;
     }

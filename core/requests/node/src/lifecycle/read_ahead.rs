@@ -40,6 +40,7 @@ const NAMES: &[&str] = &[
     "core/auth/",
     "core/hold",
     backup::undo::window::UNDO_WINDOW_MARKER,
+    backup::undo::window::UNDO_WINDOW_END,
     "core/replication/local/filtered/",
     "core/replication/performance/departures/",
     "core/replication/local/dr/handover",

@@ -23,8 +23,20 @@ use crate::tests::{
 
 /// Time after which all leases and tokens of these tests have expired.
 const LATER: Duration = Duration::from_hours(1000);
-/// The stored key, which must never change.
+/// The stored keys, which must never change.
 const MARKER: &str = "core/restore-undo-window";
+const END: &str = "core/undo-window-end";
+
+async fn stored_end(site: &Site) -> Option<Bytes> {
+    site.active().barrier.get(END).await.unwrap()
+}
+
+async fn set_stored_end(site: &Site, value: &'static str) {
+    let active = site.active();
+    let transaction = active.begin();
+    transaction.put(END, value);
+    active.commit(transaction).await.unwrap();
+}
 
 async fn marker(site: &Site) -> Option<Bytes> {
     site.storage.get(op(), MARKER).await.unwrap().map(|entry| entry.value)
@@ -202,7 +214,7 @@ async fn a_restored_task_waits_and_a_requested_one_runs() {
 
     west.write("sys/hold/release", json!({})).await;
     restored.wait_for_users(1).await;
-    assert_eq!(marker(&west).await, None);
+    assert_eq!(stored_end(&west).await, None);
 }
 
 #[tokio::test]
@@ -217,9 +229,9 @@ async fn the_window_outlasts_restarts_and_ends_on_time() {
     assert_eq!(window_end(&west).await, end);
 
     // A clock that was ahead, and damage, give one new window.
-    for value in ["2200-01-01T00:00:00Z", "\0"] {
+    for (key, value) in [(MARKER, "2200-01-01T00:00:00Z"), (MARKER, "\0"), (END, "\0")] {
         west.kill().await;
-        set_marker(&west, value).await;
+        west.storage.put(op(), key, value.into()).await.unwrap();
         west.restart().await;
         let end = end_from_now(&west);
         west.clock.advance(Duration::from_mins(1));
@@ -233,18 +245,19 @@ async fn the_window_outlasts_restarts_and_ends_on_time() {
     west.clock.advance(UndoWindow::LENGTH - Duration::from_secs(61));
     west.restart().await;
     database.wait_for_users(0).await;
-    until("the marker is deleted", async || marker(&west).await.is_none()).await;
+    until("the end is deleted", async || stored_end(&west).await.is_none()).await;
 }
 
 #[tokio::test]
-async fn the_window_begins_with_the_unseal_and_is_part_of_no_snapshot() {
+async fn the_window_begins_with_the_unseal_and_a_snapshot_does_not_extend_it() {
     let west = Site::with_safety_folder("west").await;
     Database::mount(&west).await;
     restore_outdated(&west).await;
     let during_window = west.save_snapshot().await;
 
-    // A new cluster has nothing to undo.
+    // A new cluster has nothing to undo, and the window in the snapshot is over.
     let mut lab = Site::with_safety_folder("lab").await;
+    lab.clock.advance(LATER + UndoWindow::LENGTH);
     let of_lab = lab.save_snapshot().await;
     let key_of_lab = std::mem::replace(&mut lab.server.key, west.key.clone());
     let root_of_lab = lab.root.clone();
@@ -286,9 +299,71 @@ async fn a_restore_without_a_safety_snapshot_opens_no_window() {
     database.wait_for_users(0).await;
 }
 
-/// Checks the stored format of the marker, which later releases must still read.
+/// Restores a snapshot on a DR primary, and returns its secondary, which has that data too.
+async fn secondary_of_restored(west: &Site) -> Site {
+    let mut east = Site::start("east").await;
+    east.join(Kind::Dr, west).await;
+    let archive = west.save_snapshot().await;
+    west.write("sys/policies/acl/later", json!({"policy": "# After the snapshot."})).await;
+    east.catch_up(Kind::Dr, west).await;
+
+    restore(west, &archive).await;
+    let has_stopped = async || {
+        east.status(Kind::Dr).await.to_string().contains("not in the history of the primary")
+    };
+    until("the secondary stops", has_stopped).await;
+    east.operate("update-primary", json!({})).await.unwrap();
+    east.catch_up(Kind::Dr, west).await;
+
+    // The end must not depend on the time of the promotion.
+    east.clock.advance(Duration::from_mins(5));
+    east
+}
+
 #[tokio::test]
-async fn the_stored_marker_is_read() {
+async fn a_switchover_or_promotion_keeps_the_window() {
+    for is_planned in [true, false] {
+        let west = Site::with_safety_folder("west").await;
+        let database = Database::mount(&west).await;
+        west.send(create_user()).await.unwrap();
+        let east = secondary_of_restored(&west).await;
+        assert!(east.active().hold().undo_window().is_none());
+
+        if is_planned {
+            west.write("sys/replication/dr/primary/demote", json!({"successor": "east"})).await;
+        } else {
+            west.kill().await;
+            east.operate("promote", json!({})).await.unwrap();
+        }
+        until("east serves clients", async || east.get("sys/mounts", "").await.is_ok()).await;
+        assert_eq!(window_end(&east).await, end_from_now(&west));
+
+        east.clock.advance(LATER);
+        let_expiry_run(&east).await;
+        assert_eq!(database.users.lock().len(), 1);
+
+        east.write("sys/hold/end-undo-window", json!({})).await;
+        database.wait_for_users(0).await;
+    }
+}
+
+#[tokio::test]
+async fn a_promotion_does_not_reopen_an_ended_window() {
+    let west = Site::with_safety_folder("west").await;
+    Database::mount(&west).await;
+    let east = secondary_of_restored(&west).await;
+    west.write("sys/hold/end-undo-window", json!({})).await;
+    east.catch_up(Kind::Dr, &west).await;
+
+    west.kill().await;
+    east.operate("promote", json!({})).await.unwrap();
+    east.until_active().await;
+    assert_eq!(window_end(&east).await, Value::Null);
+}
+
+/// Checks the stored formats of the marker and the end, which later releases must still read.
+#[tokio::test]
+async fn the_stored_window_is_read() {
     let mut west = Site::start("west").await;
 
     west.kill().await;
@@ -296,12 +371,15 @@ async fn the_stored_marker_is_read() {
     west.restart().await;
     assert_eq!(window_end(&west).await, end_from_now(&west));
     let end = UndoWindow::end_after(west.clock.now()).to_string();
-    assert_eq!(marker(&west).await, Some(end.into()));
+    assert_eq!(stored_end(&west).await, Some(end.into()));
+    assert_eq!(marker(&west).await, None);
 
     // A value that is not understood would open a new window.
+    let past = "2020-01-02T03:04:05.123456789Z";
+    set_stored_end(&west, past).await;
     west.kill().await;
-    set_marker(&west, "2020-01-02T03:04:05.123456789Z").await;
+    set_marker(&west, past).await;
     west.restart().await;
     assert_eq!(window_end(&west).await, Value::Null);
-    assert_eq!(marker(&west).await, None);
+    assert_eq!((marker(&west).await, stored_end(&west).await), (None, None));
 }
