@@ -28,6 +28,9 @@ const DEFAULT_PATH: &str = "admins";
 const PEER_SETTINGS: &str = "sys/peers/config";
 /// The flags of a login, as error messages name them.
 const LOGIN_FLAGS: &str = "-login-user=NAME -login-password-file=FILE";
+/// Advice after a rejected login. The node's error does not tell these causes apart.
+const LOGIN_CAUSES: &str = "A login with the right password also fails during a user lockout, or if \
+    the user's bound CIDRs exclude this machine.";
 
 /// A login with a username and a password, which the CLI's `login` code carries out.
 pub struct PasswordLogin<'a> {
@@ -129,7 +132,7 @@ pub(super) fn obtain<'w>(wizard: &'w Wizard, node: &LocalNode<'_>) -> Outcome<Ac
     if let Some(username) = answers.text(LOGIN_USER) {
         return with_login(wizard, node, path, username)?.map_err(|problem| {
             Failure::Remote(format!(
-                "{problem}\n\nThe set-up is not finished; run the command again with the name, \
+                "{problem}\n\nThe setup is not finished; run the command again with the name, \
                  password and -login-path that an administrator had in the existing data."
             ))
         });
@@ -147,7 +150,7 @@ pub(super) fn obtain<'w>(wizard: &'w Wizard, node: &LocalNode<'_>) -> Outcome<Ac
 pub(super) fn unfinished(problem: &str) -> Failure {
     let problem = problem.trim_end();
     Failure::Remote(format!(
-        "The set-up is not finished: {problem}; run the command again. If a permission is missing, \
+        "The setup is not finished: {problem}; run the command again. If a permission is missing, \
          log in as an administrator with full access: {LOGIN_FLAGS}."
     ))
 }
@@ -206,12 +209,14 @@ fn with_login<'w>(
         settings: node.client.settings().clone(),
         path,
         username,
-        password: password(wizard)?,
+        password: password(wizard, username)?,
         ask_code: stdin().is_terminal().then_some(&ask_code),
     };
     let token = match (wizard.log_in)(login) {
         Ok(token) => token,
-        Err(Failure::Remote(problem)) => return Ok(Err(problem.trim_end().to_owned())),
+        Err(Failure::Remote(problem)) => {
+            return Ok(Err(format!("{}\n\n{LOGIN_CAUSES}", problem.trim_end())));
+        }
         Err(failure) => return Err(failure),
     };
 
@@ -226,12 +231,12 @@ fn with_login<'w>(
 }
 
 /// Reads the password from its file or from standard input, or asks for it.
-fn password(wizard: &Wizard) -> Outcome<String> {
+fn password(wizard: &Wizard, username: &str) -> Outcome<String> {
     let read = match wizard.answers.text(LOGIN_PASSWORD_FILE) {
         Some("-") if !stdin().is_terminal() => pairs::read_stdin(),
         Some("-") | None => {
             let help = "The password that was valid in the existing data.";
-            return wizard.dialog.secret("Enter the password", help);
+            return wizard.dialog.secret(&format!("Enter the password of {username}"), help);
         }
         Some(path) => read_file(path),
     };

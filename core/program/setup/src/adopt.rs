@@ -114,7 +114,7 @@ fn finish(wizard: &Wizard, record: &Record, node: &LocalNode<'_>) -> Outcome {
     keys::forget(layout)?;
     unseal::if_possible(wizard, plan, node)?;
     if !node.is_unsealed() {
-        let problem = "the set-up is not finished, because the node is sealed; run the command \
+        let problem = "the setup is not finished, because the node is sealed; run the command \
                        again with the unseal keys of the existing data";
         return Err(wizard.answers.refuse(UNSEAL_KEYS_FILE, problem));
     }

@@ -271,7 +271,7 @@ fn schedule_snapshots(wizard: &Wizard, root: &Client) -> client::Result<()> {
 }
 
 pub(super) fn again(problem: impl std::fmt::Display) -> Failure {
-    Failure::Remote(format!("The set-up is not finished: {problem}; run the same command again."))
+    Failure::Remote(format!("The setup is not finished: {problem}; run the same command again."))
 }
 
 fn key_plan(plan: &Plan) -> Outcome<&KeyPlan> {

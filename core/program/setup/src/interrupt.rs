@@ -65,7 +65,7 @@ pub(super) fn changes_begin() {
 /// Returns the sentence that says what an end of the wizard means now.
 pub(super) fn consequence() -> &'static str {
     if HAS_CHANGES.load(Ordering::SeqCst) {
-        "The set-up is not finished; run the same command again to finish it."
+        "The setup is not finished; run the same command again to finish it."
     } else {
         "Nothing was changed."
     }

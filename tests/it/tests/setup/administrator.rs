@@ -59,6 +59,10 @@ impl Disaster {
         let accessors = on_new("list -format=json auth/token/accessors");
         assert_eq!(serde_json::from_str::<Vec<String>>(&accessors).unwrap().len(), 1);
 
+        // The temporary cluster had an audit device, but nothing to undo.
+        let hold = on_new("operator hold status");
+        assert!(hold.contains("Nothing is held."), "{hold}");
+
         let authority = |node: &Machine| fs::read(node.dir.join("ca.pem")).unwrap();
         assert_eq!(authority(&self.new), authority(&self.old.first));
 
@@ -132,6 +136,7 @@ fn a_script_continues_a_restore_after_each_rejected_login() {
     expect_error(&disaster.restore("-token-file=revoked"), "replace it with -login-user=NAME");
     for (flags, cause) in [
         ("-login-user=alice -login-password-file=revoked", "invalid username or password"),
+        ("-login-user=guest -login-password-file=revoked", "user lockout, or if the user's bound"),
         ("-login-user=alice -login-password-file=password -login-path=none", "auth/none/login"),
         ("-login-user=guest -login-password-file=password", "guest grant no sudo"),
         ("-login-user=joiner -login-password-file=password", "If a permission is missing"),
@@ -165,7 +170,7 @@ fn a_person_continues_a_restore_with_a_password_and_a_code() {
     terminal.answer(TOKEN_PROMPT, ENTER);
     terminal.answer("the path of the auth method?", ENTER);
     terminal.answer("your username?", "alice\r");
-    terminal.answer("Enter the password", "wrong\r");
+    terminal.answer("Enter the password of alice", "wrong\r");
     terminal.answer("invalid username or password", "");
     terminal.answer(TOKEN_PROMPT, CTRL_C);
     terminal.answer("run the same command again", "");
@@ -175,7 +180,7 @@ fn a_person_continues_a_restore_with_a_password_and_a_code() {
     terminal.answer(TOKEN_PROMPT, ENTER);
     terminal.answer("the path of the auth method?", "staff\r");
     terminal.answer("your username?", "ada\r");
-    terminal.answer("Enter the password", &format!("{PASSWORD}\r"));
+    terminal.answer("Enter the password of ada", &format!("{PASSWORD}\r"));
     terminal
         .answer("one-time code for \"phone\"", &format!("{}\r", mfa::code(&disaster.mfa_url, 0)));
 
