@@ -269,8 +269,9 @@ fn describe(loss: Loss, paths: &[String]) -> String {
              data from before the restore has them. Recover them, or reset them in the other system."
         ),
         Loss::StaticRole => format!(
-            "The snapshot lacks current credentials of static roles ({list}). Rotate or create \
-             these roles after the restore."
+            "The snapshot has other or no credentials of static roles ({list}). Rotate or create \
+             these roles only once you decide to keep the restored data, and only if their passwords \
+             fail."
         ),
         Loss::Lease => format!(
             "The snapshot lacks leases ({list}). After the restore, nothing revokes their users."

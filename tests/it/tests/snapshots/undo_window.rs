@@ -84,12 +84,14 @@ async fn undo_finds_the_database_unchanged(storage: &str) {
 
     let printed = output_of(command(&server, token, &["restore"], &file));
     assert!(printed.contains("wait for 15 minutes"), "{printed}");
+    assert!(printed.contains("only once you decide to keep the restored data"), "{printed}");
     let end = data(&root, "sys/hold").await["undo_window_end"].clone();
     assert!(operator(&server, token, &["hold", "status"]).contains(end.as_str().unwrap()));
     let_expiry_run(&root).await;
 
     let saved = printed.split_once("the previous data as \"").unwrap().1.split('"').next();
-    run(&server, token, &["restore"], Path::new(saved.unwrap()));
+    let undone = output_of(command(&server, token, &["restore"], Path::new(saved.unwrap())));
+    assert!(undone.contains("only if their passwords fail"), "{undone}");
     assert!(has_user() && has_password());
     root.write("sys/leases/renew", &renewal).await.unwrap();
     operator(&server, token, &["hold", "release"]);
@@ -103,7 +105,10 @@ async fn undo_finds_the_database_unchanged(storage: &str) {
     let_expiry_run(&root).await;
     assert!(has_user() && has_password());
 
-    operator(&server, token, &["hold", "end-undo-window"]);
+    for _ in 0..2 {
+        let ended = operator(&server, token, &["hold", "end-undo-window"]);
+        assert_eq!(ended, "Success! No undo window is open now.\n");
+    }
     assert_eq!(operator(&server, token, &["hold", "status"]), "Nothing is held.\n");
     until("expiry and rotation resume", async || !has_user() && !has_password()).await;
 }

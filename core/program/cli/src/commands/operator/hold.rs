@@ -64,7 +64,7 @@ fn status(args: &Args) -> Outcome {
 fn end_undo_window(args: &Args) -> Outcome {
     let request = ApiRequest::post("sys/hold/end-undo-window", json!({}));
     Session::open(args)?.request("Error ending the undo window", &request)?;
-    out::line("Success! The undo window has ended.");
+    out::line("Success! No undo window is open now.");
     Ok(())
 }
 
