@@ -29,9 +29,6 @@ const INITIAL: [(&str, usize); 7] = [
     ("sys/token/id/", 1),
     ("sys/token/salt", 1),
 ];
-/// Prefixes of what the server stores without a client: the salts of the audit devices in its
-/// configuration, and the end of an undo window.
-const UNREQUESTED: [&str; 2] = ["audit/declared-", window::UNDO_WINDOW_END];
 /// Number of keys that no new cluster reaches.
 const INITIAL_KEYS_MAX: usize = 100;
 
@@ -268,7 +265,7 @@ pub(super) async fn has_user_data(active: &Active) -> bool {
     }
 
     keys.retain(|key| known_rule(key).is_none_or(|rule| rule.class != barrier::Class::Private));
-    keys.retain(|key| !UNREQUESTED.iter().any(|prefix| key.starts_with(prefix)));
+    keys.retain(|key| key != window::UNDO_WINDOW_END);
 
     let count = |prefix: &str| keys.iter().filter(|key| key.starts_with(prefix)).count();
     let initial: usize = INITIAL.iter().map(|(prefix, most)| count(prefix).min(*most)).sum();
