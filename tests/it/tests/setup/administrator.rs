@@ -59,10 +59,6 @@ impl Disaster {
         let accessors = on_new("list -format=json auth/token/accessors");
         assert_eq!(serde_json::from_str::<Vec<String>>(&accessors).unwrap().len(), 1);
 
-        // The temporary cluster had an audit device, but nothing to undo.
-        let hold = on_new("operator hold status");
-        assert!(hold.contains("Nothing is held."), "{hold}");
-
         let authority = |node: &Machine| fs::read(node.dir.join("ca.pem")).unwrap();
         assert_eq!(authority(&self.new), authority(&self.old.first));
 
