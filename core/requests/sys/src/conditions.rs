@@ -192,8 +192,11 @@ mod tests {
     #[test]
     fn the_manual_has_each_condition_with_its_severity() {
         let manual = include_str!("../../../../docs/reference/operate/health.md");
+        let (_, conditions) = manual.split_once("\n## Conditions").unwrap();
+
         for Fault { code, severity, public, .. } in Fault::ALL {
-            let section = manual.split("\n### ").find(|it| it.contains(&format!("| `{code}` |")));
+            let section =
+                conditions.split("\n### ").find(|it| it.contains(&format!("| `{code}` |")));
             let title = section.unwrap_or_default().to_lowercase();
             assert!(title.starts_with(severity.as_str()), "{code}");
             assert!(!public.is_empty() || *severity != Severity::Outage, "{code}");

@@ -74,7 +74,7 @@ impl<'m> User<'m> {
         match place {
             "each machine" => [&nodes[..], &[CLIENT]].concat(),
             "each node" => nodes.to_vec(),
-            "" | "the client" => vec![CLIENT],
+            "" | "the client" | CLIENT => vec![CLIENT],
             "the active node" => vec![*self.killed.insert(self.active_node())],
             "the killed node" => vec![self.killed.unwrap()],
             "the surviving node" => vec![other_of_pair(self.killed.unwrap())],
