@@ -125,6 +125,8 @@ async fn a_server_that_migrates_to_two_other_seals() {
 }
 
 /// Restarts each node of a cluster, seals one, lets one step down, and checks the logs.
+///
+/// The wait for a process blocks its thread, so the relays between Raft nodes need another one.
 async fn maintain(mut cluster: Cluster) {
     for number in 0..cluster.nodes().len() {
         cluster.end("TERM", &[number]);
@@ -146,7 +148,7 @@ async fn maintain(mut cluster: Cluster) {
     }
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: tests/run full runs it"]
 async fn a_raft_cluster_with_unseal_keys() {
     let cluster = Cluster::start_raft(3).await;
@@ -154,7 +156,7 @@ async fn a_raft_cluster_with_unseal_keys() {
     maintain(cluster).await;
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: tests/run full runs it"]
 async fn a_raft_cluster_with_two_seals() {
     let settings = RaftSettings { stanzas: &two_seals(), ..RaftSettings::new(3) };

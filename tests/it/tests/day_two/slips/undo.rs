@@ -34,7 +34,11 @@ pub(super) fn follow(printed: &str, site: &Site, tokens: &[String]) -> Repair {
         return Repair::NotNeeded;
     }
 
-    let is_named = |node: &Node| printed.contains(&format!("{} has saved", node.machine.address));
+    // A node's name is its ID on Raft, and otherwise its cluster address.
+    let has_saved = |name: &str| printed.contains(&format!(" {name} has saved"));
+    let is_named = |node: &Node| {
+        has_saved(&node.id) || has_saved(node.cluster_addr().trim_start_matches("https://"))
+    };
     let node = site.nodes.iter().position(is_named).expect("the undo names no node");
     if online.is_empty() || is_left_sealed(site) {
         run_offline(site, node, offline.first().expect("a sealed site gets no offline undo"));
