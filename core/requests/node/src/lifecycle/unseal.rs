@@ -216,7 +216,12 @@ impl Node {
         if self.initialization.is_running() || self.facts.lock_storage().is_some() {
             return Ok(None);
         }
-        self.joining.try_to_join().await
+
+        match self.joining.try_to_join().await {
+            // An initialization that has begun during the attempt looks like an interrupted one.
+            Err(_) if self.initialization.is_running() || self.facts.has_data() => Ok(None),
+            attempt => attempt,
+        }
     }
 
     /// Waits before the next attempt to unseal.
