@@ -4,7 +4,7 @@
 //! Each function blocks for a limited time, works with or without an async runtime, and leaves
 //! nothing behind. [`diagnose`] runs all checks that apply to a configuration.
 
-#![allow(
+#![expect(
     clippy::result_large_err,
     reason = "checks are rare, so the size of a finding costs nothing"
 )]

@@ -3,7 +3,7 @@
 //! A start gets what it only reads from [`Prepared`]. Each step with an effect, such as loading a
 //! plugin, has a [`Requirement`] that runs its code up to that effect.
 
-#![allow(
+#![expect(
     clippy::result_large_err,
     reason = "checks are rare, so the size of a finding costs nothing"
 )]
