@@ -226,8 +226,10 @@ impl Tokens {
         }
 
         // A hold delays the expiry of such a token, but must not delay a requested revocation.
-        if !stored.is_live(call.now) && has_dependents(&PeekView(call.view), &id).await? {
-            return Ok(Some((id, stored, owner)));
+        if !stored.is_live(call.now) {
+            let dependents = has_dependents(&PeekView(call.view), &id).await;
+            let is_needed = Error::unless_damaged(dependents)? == Some(true);
+            return Ok(is_needed.then_some((id, stored, owner)));
         }
 
         let valid = Error::unless_damaged(self.entry(call.view, &id, call.now).await)?;
