@@ -225,14 +225,19 @@ impl Tokens {
             return Ok(None);
         }
 
-        // A hold delays the expiry of such a token, but must not delay a requested revocation.
-        if !stored.is_live(call.now) {
-            let dependents = has_dependents(&PeekView(call.view), &id).await;
-            let is_needed = Error::unless_damaged(dependents)? == Some(true);
-            return Ok(is_needed.then_some((id, stored, owner)));
+        let valid = Error::unless_damaged(self.entry(call.view, &id, call.now).await)?;
+        if let Some(entry) = valid.flatten() {
+            return Ok(Some((id, entry, owner)));
         }
 
-        let valid = Error::unless_damaged(self.entry(call.view, &id, call.now).await)?;
-        Ok(valid.flatten().map(|entry| (id, entry, owner)))
+        // The operator gets a token with an unknown owner only to check it, which needs a valid token.
+        if owner == Owner::Unknown {
+            return Ok(None);
+        }
+
+        // A hold delays the cleanup after an expiry, but must not delay a requested revocation.
+        let dependents = has_dependents(&PeekView(call.view), &id).await;
+        let is_needed = Error::unless_damaged(dependents)? == Some(true);
+        Ok(is_needed.then_some((id, stored, owner)))
     }
 }

@@ -170,6 +170,32 @@ async fn the_revocation_of_an_entity_includes_its_expired_tokens() {
 }
 
 #[tokio::test]
+async fn the_revocation_of_an_entity_includes_the_children_of_expired_tokens() {
+    let west = Site::with_safety_folder("west").await;
+    let database = Database::mount(&west).await;
+    let policy = r#"path "*" { capabilities = ["read"] }"#;
+    west.write("sys/policies/acl/reader", json!({"policy": policy})).await;
+    west.write("auth/token/roles/people", json!({"allowed_entity_aliases": "*"})).await;
+
+    let parent = west.token(json!({"ttl": "1h"})).await;
+    let create = TestRequest::new(Operation::Update, "auth/token/create/people")
+        .with(json!({"policies": ["reader"], "entity_alias": "ada", "ttl": "9h"}));
+    let auth = west.send(TestRequest { token: &parent, ..create }).await.unwrap().auth.unwrap();
+    let token = auth.client_token.expose().as_str();
+    west.send(TestRequest { token, ..create_user() }).await.unwrap();
+
+    west.stop_workers();
+    let archive = west.save_snapshot().await;
+    west.clock.advance(Duration::from_hours(2));
+    restore(&west, &archive).await;
+    let_expiry_run(&west).await;
+    assert_eq!(database.users.lock().len(), 1);
+
+    west.write("auth/token/revoke-entity", json!({"entity": auth.entity_id})).await;
+    database.wait_for_users(0).await;
+}
+
+#[tokio::test]
 async fn the_removal_of_a_mount_or_namespace_drops_its_users() {
     let west = Site::with_safety_folder("west").await;
     let database = Database::mount(&west).await;
