@@ -1,6 +1,7 @@
 //! Runs the examples of the manual that need only a development server.
 
 mod destructive;
+mod leave;
 mod tour;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
