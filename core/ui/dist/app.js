@@ -940,17 +940,25 @@ function Toasts() {
 // web/lib/characters.ts
 var INVISIBLE = /(?![ \t\n]|(?<=[^\p{ASCII}\p{sc=Latin}])(?:\u200c|\u200d|\ufe0f))[\p{Cc}\p{Z}\p{DI}]/u;
 var AT_END = String.raw`(?<!\s)\s+$`;
-var IN_NAME = new RegExp(String.raw`(?<=^|/) +|(?<! ) +(?=$|/)|[\t\n]|${INVISIBLE.source}`, "gu");
+var AROUND_SEGMENT = "(?<=^|(?<! )/) +|(?<! ) +(?=$|/(?! ))";
+var IN_NAME = new RegExp(String.raw`${AROUND_SEGMENT}|[\t\n]|${INVISIBLE.source}`, "gu");
+var IN_PROSE = new RegExp(String.raw`(?!\p{Zs}|\r\n)${INVISIBLE.source}`, "gu");
 var SYMBOLS = { " ": "␣", "	": "⇥", "\n": "↵", "\r": "\\r" };
 var NAME_SHOWN_MAX = 300;
+var PROSE_SHOWN_MAX = 2e3;
 var HIDDEN_IN_VALUE = new RegExp(String.raw`(^\s+|${AT_END}|${INVISIBLE.source})`, "u");
 var HIDDEN_IN_LINE = new RegExp(`(${AT_END}|${INVISIBLE.source})`, "u");
 function symbolsOf(hidden) {
   return hidden.replace(/./gs, (it) => SYMBOLS[it] ?? `\\u${it.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
+function shortened(text2, length) {
+  return text2.length > length ? `${text2.slice(0, length)}…` : text2;
+}
 function visible(name) {
-  const shown = name.length > NAME_SHOWN_MAX ? `${name.slice(0, NAME_SHOWN_MAX)}…` : name;
-  return shown.replace(IN_NAME, symbolsOf);
+  return shortened(name, NAME_SHOWN_MAX).replace(IN_NAME, symbolsOf);
+}
+function visibleProse(text2) {
+  return shortened(text2, PROSE_SHOWN_MAX).replace(IN_PROSE, symbolsOf);
 }
 function describeHidden(text2) {
   const lines = text2.replaceAll("\r\n", "\n");
@@ -1062,8 +1070,19 @@ function useAction(act, key = []) {
 
 // web/parts/text.tsx
 var VALUE_SHOWN_MAX = 4e3;
+var WORD_MAX = 20;
+var WORD_END = /(?<=[/_.:@=-])(?=[\p{L}\p{N}])|(?<=\p{Ll}{3})(?=\p{Lu}\p{Ll}{2})/u;
+var AFTER_SLASH = /(?<=\/)(?=[\p{L}\p{N}])/u;
+var LONG_WORD = new RegExp(String.raw`(\S{${WORD_MAX + 1},})`, "u");
+function breakable(text2, places = AFTER_SLASH) {
+  const mark = (part, index) => index % 2 ? /* @__PURE__ */ a3("span", { class: "long", children: part }) : part;
+  return text2.split(places).map((word, index) => [index > 0 && /* @__PURE__ */ a3("wbr", {}), word.split(LONG_WORD).map(mark)]);
+}
 function Name({ children }) {
-  return /* @__PURE__ */ a3("bdi", { class: "name", children: visible(children) });
+  return /* @__PURE__ */ a3("bdi", { class: "name", children: breakable(visible(children), WORD_END) });
+}
+function Prose({ children }) {
+  return /* @__PURE__ */ a3("bdi", { class: "prose", children: breakable(visibleProse(children)) });
 }
 function marked(text2, hidden) {
   const mark = (part) => /* @__PURE__ */ a3("span", { class: "hidden-character", "data-symbol": symbolsOf(part), children: /* @__PURE__ */ a3("span", { children: part }) });
@@ -1195,7 +1214,9 @@ function Brand() {
 function Command({ text: text2 }) {
   return /* @__PURE__ */ a3("div", { class: "command", children: [
     /* @__PURE__ */ a3(Icon, { name: "terminal" }),
-    /* @__PURE__ */ a3("code", { dir: "ltr", children: text2.split(/((?<= )-\S+)/).map((part, index) => index % 2 ? /* @__PURE__ */ a3("span", { children: part }, part) : part) }),
+    /* @__PURE__ */ a3("code", { dir: "ltr", children: text2.split(/((?<= )-\S+)/).map(
+      (part, index) => index % 2 ? /* @__PURE__ */ a3("span", { class: "flag", children: part }, part) : breakable(part)
+    ) }),
     /* @__PURE__ */ a3(CopyButton, { text: text2, what: "command" })
   ] });
 }
@@ -1831,7 +1852,7 @@ function LoginForm({ namespace: namespace2, mounts, children }) {
         children,
         /* @__PURE__ */ a3(Choice, { label: "Method", options, value: choice, onChange: choose }),
         /* @__PURE__ */ a3("div", { class: "stack", ref: useFocus(wanted), children: [
-          mounts[choice]?.description && /* @__PURE__ */ a3("p", { class: "muted", children: /* @__PURE__ */ a3(Name, { children: mounts[choice].description }) }),
+          mounts[choice]?.description && /* @__PURE__ */ a3("p", { class: "muted", children: /* @__PURE__ */ a3(Prose, { children: mounts[choice].description }) }),
           fields ? /* @__PURE__ */ a3(Form, { action, submit: type === "oidc" ? "Log in with OIDC provider" : "Log in", actions: buttons, children: [
             choice === "other" && /* @__PURE__ */ a3(OtherMethod, { value: other, onChange: setOther }),
             fields.map(({ name, argument: _3, ...field2 }) => /* @__PURE__ */ a3(
@@ -2129,9 +2150,9 @@ function ConfirmButton({ verb, label, icon, kind, ...question }) {
 }
 function ConfirmDialog(props) {
   const [typed, setTyped] = s2("");
-  const bare2 = (text2) => visible(text2).replace(/[/…]$/, "");
+  const bare3 = (text2) => visible(text2).replace(/[/…]$/, "");
   const { name } = props;
-  const isConfirmed = name === void 0 || [typed, typed.trim()].some((it) => bare2(it) === bare2(name));
+  const isConfirmed = name === void 0 || [typed, typed.trim()].some((it) => bare3(it) === bare3(name));
   const action = useAction(async () => {
     if (!isConfirmed) return;
     await props.onConfirm();
@@ -2146,7 +2167,7 @@ function ConfirmDialog(props) {
         label: "Type the name to confirm",
         help: /* @__PURE__ */ a3($, { children: [
           "The name is ",
-          /* @__PURE__ */ a3("code", { children: bare2(name) })
+          /* @__PURE__ */ a3("code", { children: bare3(name) })
         ] }),
         value: typed,
         onChange: setTyped
@@ -2211,10 +2232,10 @@ function Table({ label, columns, rows, rowKey, pageSize = 50 }) {
     (number) => number.toLocaleString("en")
   );
   return /* @__PURE__ */ a3($, { children: [
-    /* @__PURE__ */ a3("table", { "aria-label": label, children: [
+    /* @__PURE__ */ a3("div", { class: "table-box", children: /* @__PURE__ */ a3("table", { "aria-label": label, children: [
       /* @__PURE__ */ a3("thead", { children: /* @__PURE__ */ a3("tr", { children: present.map(({ title, kind }) => /* @__PURE__ */ a3("th", { scope: "col", class: kind, children: /* @__PURE__ */ a3("span", { class: kind === "actions" ? "visually-hidden" : void 0, children: title }) }, title)) }) }),
       /* @__PURE__ */ a3("tbody", { children: shown.map((row) => /* @__PURE__ */ a3("tr", { children: present.map(({ title, kind, cell }) => /* @__PURE__ */ a3("td", { class: kind, children: cell(row) }, title)) }, rowKey(row))) })
-    ] }),
+    ] }) }),
     pages > 1 && /* @__PURE__ */ a3("div", { class: "pager", children: [
       /* @__PURE__ */ a3("span", { class: "muted", children: `${first}–${last} of ${all}` }),
       /* @__PURE__ */ a3(Button, { icon: "back", label: "Previous page", disabled: page === 0, onClick: () => setPage(page - 1) }),
@@ -3525,12 +3546,12 @@ function Actions({ kind, identity, can }) {
     go(link(section));
   };
   return /* @__PURE__ */ a3($, { children: [
+    can(path, "update") && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "edit", href: link(`${section}/edit/${id}`), children: "Edit" }),
     kind === "entity" && /* @__PURE__ */ a3(Button, { href: link("policies/explain", { for: "entity", name: id }), children: "Explain a request" }),
     can(path, "delete") && /* @__PURE__ */ a3(ConfirmButton, { verb: "Delete", icon: "trash", name, title: `Delete the ${kind} ${name}?`, onConfirm: remove2, children: [
       LOSSES[kind],
       " This cannot be undone."
-    ] }),
-    can(path, "update") && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "edit", href: link(`${section}/edit/${id}`), children: "Edit" })
+    ] })
   ] });
 }
 
@@ -3951,7 +3972,7 @@ function Failed({ tabs }) {
   );
   const columns = [
     { title: "Lease", cell: ({ lease_id }) => /* @__PURE__ */ a3(Item, { icon: "clock", name: lease_id, href: link(`leases/${lease_id}`) }) },
-    { title: "Last error", cell: ({ error }) => /* @__PURE__ */ a3(Name, { children: error ?? "" }) }
+    { title: "Last error", cell: ({ error }) => /* @__PURE__ */ a3(Prose, { children: error ?? "" }) }
   ];
   const empty = /* @__PURE__ */ a3(Empty, { icon: "check", title: "No failed revocations", children: "A lease appears here when the server gives up revoking its secret." });
   return /* @__PURE__ */ a3(Page, { title: "Leases", command: command("read", FAILED, "type=irrevocable"), children: [
@@ -4367,12 +4388,12 @@ function Actions3({ name }) {
     go(link("policies"));
   };
   return /* @__PURE__ */ a3($, { children: [
+    can(path, "update") && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "edit", href: link(`policies/edit/${name}`), children: "Edit" }),
     /* @__PURE__ */ a3(Button, { href: link("policies/explain", { for: "policies", policy: name }), children: "Explain a request" }),
     name !== "default" && can(path, "delete") && /* @__PURE__ */ a3(ConfirmButton, { verb: "Delete", icon: "trash", name, title: `Delete the policy ${name}?`, onConfirm: remove2, children: [
       /* @__PURE__ */ a3(LockoutWarning, { policy: name }),
       "Tokens, entities and groups with this policy immediately lose its rules, including deny rules. This cannot be undone."
-    ] }),
-    can(path, "update") && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "edit", href: link(`policies/edit/${name}`), children: "Edit" })
+    ] })
   ] });
 }
 function MissingPolicy() {
@@ -4908,6 +4929,23 @@ function PolicyList({ tabs }) {
   ] });
 }
 
+// web/parts/lookup.tsx
+function sharedLookup(lookup) {
+  const answers = /* @__PURE__ */ new Map();
+  return (key) => {
+    const answer = answers.get(key) ?? lookup(key);
+    answers.set(key, answer);
+    answer.catch(() => answers.delete(key));
+    return answer;
+  };
+}
+function LookupCell({ lookup, of, show: show2 }) {
+  const { data, error } = useLoad(() => lookup(of), [of]);
+  if (data !== void 0) return /* @__PURE__ */ a3($, { children: show2(data) });
+  if (error === void 0) return /* @__PURE__ */ a3("span", { class: "muted", children: "…" });
+  return /* @__PURE__ */ a3("span", { class: "muted", children: isForbidden(error) ? "No permission" : messageOf(error) });
+}
+
 // web/access/token.tsx
 function TokenDetails({ name, onRevoked }) {
   const loaded = useLoad(() => readToken(name), [name]);
@@ -5203,7 +5241,7 @@ function TokensPage() {
   if (view === "all") {
     return /* @__PURE__ */ a3(Overview2, { can, tab: "All tokens", command: command("list", ALL), children: /* @__PURE__ */ a3(AllTokens, { mayLookUp: can(BY_ACCESSOR, "update") }) });
   }
-  if (view === "lookup") return /* @__PURE__ */ a3(Lookup2, { can });
+  if (view === "lookup") return /* @__PURE__ */ a3(LookupPage, { can });
   return /* @__PURE__ */ a3(Overview2, { can, tab: "My token", command: command("token lookup"), children: /* @__PURE__ */ a3(TokenDetails, { name: {}, onRevoked: () => session.set(void 0) }) });
 }
 function Overview2(props) {
@@ -5217,20 +5255,6 @@ function Overview2(props) {
     /* @__PURE__ */ a3(Tabs, { current: tab, tabs: [{ label: "My token", href: link("tokens") }, ...others] }),
     props.children
   ] });
-}
-function sharedLookup() {
-  const answers = /* @__PURE__ */ new Map();
-  return (accessor) => {
-    const answer = answers.get(accessor) ?? readToken({ accessor });
-    answers.set(accessor, answer);
-    answer.catch(() => answers.delete(accessor));
-    return answer;
-  };
-}
-function Detail({ read: read2, accessor, show: show2 }) {
-  const { data, error } = useLoad(() => read2(accessor), [accessor]);
-  if (data) return show2(data);
-  return /* @__PURE__ */ a3("span", { class: "muted", children: error === void 0 ? "…" : messageOf(error) });
 }
 async function loadTitles(accessors, read2, signal) {
   const [queue, titles] = [accessors.slice(0, SEARCHED_MAX), /* @__PURE__ */ new Map()];
@@ -5246,12 +5270,12 @@ function AllTokens({ mayLookUp }) {
   const loaded = useLoad(() => api.list(ALL), []);
   const own = useLoad(readOwnToken, []).data?.accessor;
   const filter = s2("");
-  const read2 = A2(sharedLookup, []);
+  const read2 = A2(() => sharedLookup((accessor) => readToken({ accessor })), []);
   const searched = mayLookUp && filter[0] && loaded.data?.keys || [];
   const titles = useLoad((signal) => loadTitles(searched, read2, signal), [searched.length, loaded.loadedAt]);
   const text2 = (accessor) => `${accessor}
 ${titles.data?.get(accessor) ?? ""}`;
-  const detail = (title, show2, kind) => mayLookUp && { title, kind, cell: (accessor) => /* @__PURE__ */ a3(Detail, { read: read2, accessor, show: show2 }) };
+  const detail = (title, show2, kind) => mayLookUp && { title, kind, cell: (accessor) => /* @__PURE__ */ a3(LookupCell, { lookup: read2, of: accessor, show: show2 }) };
   const first = (accessor) => /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3("span", { class: "mono", children: /* @__PURE__ */ a3(NameLink, { name: accessor, href: mayLookUp && link(`tokens/accessor/${accessor}`) }) }),
     " ",
@@ -5273,7 +5297,7 @@ ${titles.data?.get(accessor) ?? ""}`;
     ] }) })
   ] }) });
 }
-function Lookup2({ can }) {
+function LookupPage({ can }) {
   const kinds = [can(BY_ACCESSOR, "update") && "Accessor", can(BY_TOKEN, "update") && "Token"].filter(
     (kind2) => kind2 !== false
   );
@@ -5299,6 +5323,11 @@ function Lookup2({ can }) {
 }
 
 // web/cluster/model.ts
+var FORMS = { bundled: "Bundled", native: "Native plugin", wasm: "WASM plugin" };
+function formOf({ kind, loader }) {
+  if (loader === "program") return kind === "seal" ? "Vault KMS plugin" : "Vault plugin";
+  return FORMS[loader] ?? loader;
+}
 function hostOf(address) {
   return address.replace(/^https?:\/\//, "");
 }
@@ -5483,10 +5512,10 @@ function Actions5({ cluster, snapshot }) {
   const may = (path) => !isForeign && can(path, "update", "sudo");
   const isActive = leader?.is_self || leader?.ha_enabled === false;
   return /* @__PURE__ */ a3($, { children: [
-    isActive && may("sys/seal") && /* @__PURE__ */ a3(Button, { onClick: () => setDialog("seal"), children: "Seal" }),
-    leader?.ha_enabled && may("sys/step-down") && /* @__PURE__ */ a3(Button, { onClick: () => setDialog("step-down"), children: "Step down" }),
-    leader?.ha_enabled && may(CREDENTIALS2) && /* @__PURE__ */ a3(Button, { icon: "plus", onClick: () => setDialog("peer"), children: "Add a node" }),
     !isForeign && can(SNAPSHOT, "read") && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "download", busy: snapshot.isBusy, onClick: snapshot.run, children: "Download snapshot" }),
+    leader?.ha_enabled && may(CREDENTIALS2) && /* @__PURE__ */ a3(Button, { icon: "plus", onClick: () => setDialog("peer"), children: "Add a node" }),
+    leader?.ha_enabled && may("sys/step-down") && /* @__PURE__ */ a3(Button, { onClick: () => setDialog("step-down"), children: "Step down" }),
+    isActive && may("sys/seal") && /* @__PURE__ */ a3(Button, { onClick: () => setDialog("seal"), children: "Seal" }),
     dialog === "step-down" && /* @__PURE__ */ a3(StepDownDialog, { cluster, onClose: close2 }),
     dialog === "seal" && /* @__PURE__ */ a3(SealDialog, { cluster, onClose: close2 }),
     dialog === "peer" && /* @__PURE__ */ a3(PeerDialog, { mayRevoke: can(ANY_CREDENTIAL, "delete", "sudo"), onClose: close2 })
@@ -5781,7 +5810,7 @@ function Item2({ name, detail, children }) {
   return /* @__PURE__ */ a3("li", { children: [
     /* @__PURE__ */ a3("span", { children: [
       /* @__PURE__ */ a3(Name, { children: name }),
-      /* @__PURE__ */ a3("span", { class: "cluster-small", children: /* @__PURE__ */ a3(Name, { children: detail }) })
+      /* @__PURE__ */ a3("span", { class: "cluster-small", children: /* @__PURE__ */ a3(Prose, { children: detail }) })
     ] }),
     /* @__PURE__ */ a3("span", { class: "row", children })
   ] });
@@ -5925,6 +5954,49 @@ function NodeBox({ node, name, isWell }) {
   ] });
 }
 
+// web/cluster/setup.tsx
+function inUse({ plugins }, kind) {
+  const used = plugins.data?.plugins.filter((it) => it.kind === kind && it.in_use) ?? [];
+  return [...new Map(used.map((it) => [it.name, { name: it.name, form: formOf(it) }])).values()];
+}
+function storagesOf(cluster) {
+  const used = inUse(cluster, "storage");
+  return used.length > 0 || !cluster.seal ? used : [{ name: cluster.seal.storage_type }];
+}
+function locksOf(cluster) {
+  if (!cluster.leader.data?.ha_enabled) return [];
+  const separate = inUse(cluster, "ha-lock");
+  return separate.length > 0 ? separate : inUse(cluster, "storage");
+}
+function sealsOf(cluster) {
+  const { seal, seals } = cluster;
+  const used = inUse(cluster, "seal");
+  const stored = Object.values(seals.data?.key_info ?? {});
+  const hasShamir = seal?.type === "shamir" || stored.some(({ type }) => type === "shamir");
+  if (hasShamir) return [...used, { name: "shamir", form: formOf({ kind: "seal", loader: "bundled" }) }];
+  return used.length > 0 || !seal ? used : [{ name: seal.type }];
+}
+function Setup2({ cluster }) {
+  const seals = sealsOf(cluster);
+  const isSingle = cluster.leader.data?.ha_enabled === false;
+  return /* @__PURE__ */ a3("dl", { class: `cluster-figures cluster-setup ${cluster.plugins.isOld ? "muted" : ""}`, children: [
+    /* @__PURE__ */ a3(Figure, { title: "Storage backend", parts: storagesOf(cluster) }),
+    /* @__PURE__ */ a3(Figure, { title: "HA lock", parts: locksOf(cluster), otherwise: isSingle ? "None" : void 0 }),
+    /* @__PURE__ */ a3(Figure, { title: seals.length > 1 ? "Seals" : "Seal", parts: seals })
+  ] });
+}
+function Figure({ title, parts, otherwise = "Unknown" }) {
+  return /* @__PURE__ */ a3("div", { children: [
+    /* @__PURE__ */ a3("dt", { children: title }),
+    parts.length === 0 && /* @__PURE__ */ a3("dd", { class: "muted", children: otherwise }),
+    parts.map(({ name, form }) => /* @__PURE__ */ a3("dd", { children: [
+      /* @__PURE__ */ a3(Name, { children: name }),
+      " ",
+      form && /* @__PURE__ */ a3(Badge, { children: form })
+    ] }, name))
+  ] });
+}
+
 // web/cluster/overview.tsx
 var ICONS2 = { good: "check", info: "info", warning: "alert", bad: "alert" };
 function Overview3({ cluster }) {
@@ -5947,6 +6019,7 @@ function Overview3({ cluster }) {
     ] }),
     report.isDenied && /* @__PURE__ */ a3(Failure, { what: "the nodes", reading: report }),
     report.data && leader.data && /* @__PURE__ */ a3(Picture, { nodes: report.data.nodes, isOld: report.isOld, isSingle }),
+    /* @__PURE__ */ a3(Setup2, { cluster }),
     report.data && /* @__PURE__ */ a3(Figures, { report: report.data, cluster }),
     findings.length > 0 && /* @__PURE__ */ a3("ul", { class: "cluster-findings", "aria-label": "Problems and notes", children: findings.map((finding) => /* @__PURE__ */ a3(FindingItem, { finding }, `${finding.nodes} ${finding.subject} ${finding.message}`)) })
   ] });
@@ -5987,7 +6060,6 @@ function Figures({ report, cluster }) {
 
 // web/cluster/providers.tsx
 var KINDS3 = { storage: "Storage", "ha-lock": "HA lock", seal: "Seal" };
-var FORMS = { bundled: "Built in", native: "Native library", wasm: "WebAssembly" };
 var MAIN_CALLS = {
   storage: { Read: ["get"], Write: ["apply", "put"] },
   "ha-lock": { Renew: ["lock-renew"] },
@@ -6028,7 +6100,7 @@ function Errors({ plugin: { calls = {}, last_error } }) {
       "Last ",
       /* @__PURE__ */ a3(Time, { at: last_error.time }),
       ": ",
-      /* @__PURE__ */ a3(Name, { children: last_error.message })
+      /* @__PURE__ */ a3(Prose, { children: last_error.message })
     ] })
   ] });
 }
@@ -6043,7 +6115,7 @@ function ProvidersCard({ cluster: { plugins, report, seal } }) {
         /* @__PURE__ */ a3("span", { class: "cluster-small", children: KINDS3[kind] ?? kind })
       ] })
     },
-    { title: "Runtime", cell: ({ loader }) => FORMS[loader] ?? loader },
+    { title: "Form", cell: formOf },
     {
       title: "Version",
       kind: "optional",
@@ -6077,13 +6149,12 @@ function ProvidersCard({ cluster: { plugins, report, seal } }) {
 function ClusterPage() {
   const cluster = useCluster();
   const snapshot = useAction(() => saveSnapshot(cluster));
-  const { cluster_name, storage_type } = cluster.seal ?? {};
   const hasReport = cluster.leader.data?.ha_enabled !== false && !cluster.report.isDenied;
   return /* @__PURE__ */ a3(
     Page,
     {
       title: "Cluster",
-      intro: /* @__PURE__ */ a3(Name, { children: [cluster_name, `${storage_type} storage`].filter(Boolean).join(" · ") }),
+      intro: /* @__PURE__ */ a3(Name, { children: cluster.seal?.cluster_name ?? "" }),
       actions: /* @__PURE__ */ a3(Actions5, { cluster, snapshot }),
       command: rootCommand(hasReport ? "operator connectivity" : "status"),
       children: [
@@ -6104,11 +6175,12 @@ function ClusterPage() {
 // web/forms/labels.ts
 var FIELD_LABELS = /* @__PURE__ */ new Map([
   ["allow_token_displayname", "Allow token display name"],
-  ["alt_names", "Subject alternative names"],
+  ["alt_names", "DNS and email SANs"],
   ["binddn", "Bind DN"],
   ["bindpass", "Bind password"],
   ["client_flag", "For TLS clients"],
   ["code_signing_flag", "For code signing"],
+  ["custom-secret-id", "Register a custom secret ID"],
   ["db_name", "Database connection"],
   ["discoverdn", "Discover DN"],
   ["email_protection_flag", "For email protection"],
@@ -6126,6 +6198,10 @@ var FIELD_LABELS = /* @__PURE__ */ new Map([
   ["no_store", "Do not store certificates"],
   ["num_uses", "Number of uses"],
   ["ou", "Organizational units"],
+  ["secret-id-accessor/destroy", "Revoke a secret ID by accessor"],
+  ["secret-id-accessor/lookup", "Look up a secret ID by accessor"],
+  ["secret-id/destroy", "Revoke a secret ID"],
+  ["secret-id/lookup", "Look up a secret ID"],
   ["secret_id_num_uses", "Uses per secret ID"],
   ["server_flag", "For TLS servers"],
   ["skid", "Subject key ID"],
@@ -6140,7 +6216,7 @@ var FIELD_LABELS = /* @__PURE__ */ new Map([
 
 // web/forms/words.ts
 var ACRONYMS = /\b(acme|aia|ami|api|arn|aws|byok|ca|cidr|cmac|cn|crl|json|kms|csr|dn|dns|drbg|eab|ec2|hmac|http|iam|id|ip|jwks|jwt|ldap|ocsp|oid|oidc|otp|ou|pem|pss|qr|rsa|s3|gcs|san|sts|tls|ttl|upn|uri|url|vm|vmss|vpc)(s?)\b/g;
-var COMMON = `common_name alt_names type key_type plugin_name role_type db_name issuer_name key_name
+var COMMON = `common_name alt_names ip_sans type key_type plugin_name role_type db_name issuer_name key_name
   plaintext ciphertext input signature hmac csr pem_bundle serial_number certificate public_key
   connection_url url kubernetes_host oidc_discovery_url oidc_client_id oidc_client_secret default_role
   tenant_id resource client_id client_secret access_key secret_key binddn bindpass userdn groupdn
@@ -6369,6 +6445,41 @@ function requestCommand(verb, path, body = {}, input = []) {
   return `printf %s ${quote(json)} | ${command(verb, path, "-", ...words)}`;
 }
 
+// web/pki/sans.ts
+var TYPE_PREFIX = /^(dns|ip|uri|email):(?!\/\/)/i;
+var URI = /^[a-z][a-z\d+.-]*:(?!\d+$)/i;
+var OTHER_NAME = /^[\d.]+;/;
+function looksLikeIp(text2) {
+  return /^\d+\.[\d.]*$|^[\da-f]*:[\da-f]*:[\da-f:.]*(%.*|\/\d+)?$/i.test(text2);
+}
+function bare2(entry) {
+  return entry.replace(TYPE_PREFIX, "").replace(/^\[(.*)\]$/, "$1");
+}
+function fieldOf(entry) {
+  const name = bare2(entry);
+  if (looksLikeIp(name)) return "ip_sans";
+  if (OTHER_NAME.test(name)) return "other_sans";
+  return URI.test(name) ? "uri_sans" : "alt_names";
+}
+function nameParameters(commonName, sans, hasCsr) {
+  const isIp = !hasCsr && looksLikeIp(commonName);
+  const parameters = {};
+  if (commonName) parameters.common_name = commonName;
+  if (isIp) parameters.exclude_cn_from_sans = true;
+  const names2 = /* @__PURE__ */ new Set([...isIp ? [commonName] : [], ...sans.map(bare2)]);
+  for (const [field2, entries] of Map.groupBy(names2, fieldOf)) parameters[field2] = entries.join();
+  return parameters;
+}
+function canonical(name) {
+  const url = `http://[${name}]`;
+  return looksLikeIp(name) && URL.canParse(url) ? new URL(url).hostname : name;
+}
+function missingSans(requested, issued) {
+  const present = new Set(issued.map(canonical));
+  const checked = requested.map(bare2).filter((name) => ["ip_sans", "uri_sans"].includes(fieldOf(name)));
+  return checked.filter((name) => !present.has(canonical(name)));
+}
+
 // web/forms/inputs.tsx
 var POLICIES = /^(token_|(dis)?allowed_)?policies$/;
 function Description({ text: text2 = "" }) {
@@ -6480,6 +6591,10 @@ function Rows({ label, help, error, rows: given, isMap, onChange }) {
 
 // web/forms/fields.tsx
 var SHORT_FORM = 6;
+function checkAltNames(names2) {
+  const misplaced = names2.find((name) => fieldOf(name) !== "alt_names");
+  if (misplaced) throw new Error(`Enter ${misplaced} under "${titleOf2(fieldOf(misplaced))}" instead.`);
+}
 function entryOf(property, stored, typed, isEncoded) {
   const { schema } = property;
   const kind = kindOf(property, stored);
@@ -6488,6 +6603,7 @@ function entryOf(property, stored, typed, isEncoded) {
   const entry = { property, kind, initial, draft: typed ?? initial };
   if (JSON.stringify(entry.draft) === JSON.stringify(initial)) return entry;
   try {
+    if (property.name === "alt_names") checkAltNames([entry.draft].flat(2));
     return { ...entry, value: valueOfDraft(isEncoded ? "text" : kind, schema, entry.draft) };
   } catch (error) {
     return { ...entry, error: messageOf(error) };
@@ -7246,7 +7362,7 @@ function Details2(props) {
   const properties = [...endpoint2.read?.output ?? [], ...editor.write?.input ?? []];
   const line = command(endpoint2.read ? "read" : "delete", path);
   return /* @__PURE__ */ a3(Page, { title: name, trail: trail.slice(0, -1), intro, actions: buttons, command: line, children: [
-    record && props.card,
+    (record || isForbidden(loaded.error)) && props.card,
     /* @__PURE__ */ a3(Await, { loaded, children: ({ record: data, reason }) => {
       if (!endpoint2.read) return /* @__PURE__ */ a3(Notice, { children: "The server returns no details for this entry." });
       if (data) return /* @__PURE__ */ a3(Stored, { data, properties });
@@ -7261,7 +7377,7 @@ function Details2(props) {
         mayEdit ? "Configure it to begin." : "Ask an administrator to configure it."
       ] });
     } }),
-    collection && record !== null && /* @__PURE__ */ a3(ItemActions, { ...{ place, path, name }, actions: collection.itemActions })
+    collection && record !== null && /* @__PURE__ */ a3(ItemActions, { ...{ place, path, name }, actions: collection.itemActions, isFolded: Boolean(props.card) })
   ] });
 }
 function deletionOf({ place, endpoint: endpoint2, name, collection }) {
@@ -7278,7 +7394,11 @@ function ItemActions(props) {
   const allowed2 = useAllowed(props.place, props.actions, props.name);
   const actions = byRank(allowed2, (it) => dailyRank(it.endpoint.template));
   if (actions.length === 0) return null;
-  return /* @__PURE__ */ a3(Card, { title: "Actions", flush: true, children: /* @__PURE__ */ a3(ActionList, { actions, href: (it) => actionLink(props.path, it) }) });
+  const list2 = /* @__PURE__ */ a3(ActionList, { actions, href: (it) => actionLink(props.path, it) });
+  return props.isFolded ? /* @__PURE__ */ a3("details", { children: [
+    /* @__PURE__ */ a3("summary", { children: "Advanced actions" }),
+    /* @__PURE__ */ a3(Card, { flush: true, children: list2 })
+  ] }) : /* @__PURE__ */ a3(Card, { title: "Actions", flush: true, children: list2 });
 }
 
 // web/forms/index.tsx
@@ -7571,10 +7691,21 @@ function matching(certificates, filter, state) {
 }
 
 // web/pki/facts.tsx
+function Sans({ facts }) {
+  const addresses = facts.dnsNames.filter(looksLikeIp);
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(Entries, { entries: facts.sans }),
+    addresses.length > 0 && /* @__PURE__ */ a3("p", { class: "field-remark", children: [
+      "The certificate has ",
+      addresses.join(", "),
+      " as a DNS name. Clients accept an IP address only as an IP SAN."
+    ] })
+  ] });
+}
 function certificateFacts(facts) {
   return [
     !!facts.subject && ["Subject", /* @__PURE__ */ a3(Name, { children: facts.subject }, "subject")],
-    facts.sans.length > 0 && ["SANs", /* @__PURE__ */ a3(Entries, { entries: facts.sans }, "sans")],
+    facts.sans.length > 0 && ["SANs", /* @__PURE__ */ a3(Sans, { facts }, "sans")],
     ["Signed by", /* @__PURE__ */ a3(Name, { children: facts.issuer }, "issuer")],
     ["Valid from", /* @__PURE__ */ a3(Moment, { at: facts.notBefore / 1e3 }, "start")],
     ["Valid until", /* @__PURE__ */ a3(Moment, { at: facts.notAfter / 1e3 }, "end")],
@@ -7644,7 +7775,7 @@ var NAMES = {
   "2b6570": "Ed25519"
 };
 var [SUBJECT_KEY_ID, AUTHORITY_KEY_ID, SANS] = ["551d0e", "551d23", "551d11"];
-var [OTHER_NAME, EMAIL, DNS, URI, IP] = [160, 129, 130, 134, 135];
+var [OTHER_NAME2, EMAIL, DNS, URI2, IP] = [160, 129, 130, 134, 135];
 var [VERSION, EXTENSIONS, KEY_ID, UTC_TIME, BMP_STRING] = [160, 163, 128, 23, 30];
 var hex = (element, separator = "") => Array.from(element?.content ?? [], (byte) => byte.toString(16).padStart(2, "0")).join(separator);
 var textOf = (element) => new TextDecoder(element?.tag === BMP_STRING ? "utf-16be" : "utf-8").decode(element?.content);
@@ -7684,8 +7815,8 @@ function namesOtherKey(fields) {
   return !!authority && hex(authority) !== hex(extensionOf(fields, SUBJECT_KEY_ID));
 }
 function sanOf(name) {
-  if ([EMAIL, DNS, URI].includes(name.tag)) return textOf(name);
-  if (name.tag === OTHER_NAME) return `otherName:${textOf(childrenOf(childrenOf(name)[1])[0])}`;
+  if ([EMAIL, DNS, URI2].includes(name.tag)) return textOf(name);
+  if (name.tag === OTHER_NAME2) return `otherName:${textOf(childrenOf(childrenOf(name)[1])[0])}`;
   if (name.tag !== IP) return "(unsupported type)";
   return name.content.length === 4 ? name.content.join(".") : hex(name).replace(/(.{4})(?!$)/g, "$1:");
 }
@@ -7695,12 +7826,14 @@ function parseCertificate(pem) {
   const [serial, , issuer, validity, subject, key] = fields.filter(({ tag }) => tag !== VERSION);
   const [start, end] = childrenOf(validity);
   const names2 = attributesOf(subject);
-  const sans = childrenOf(extensionOf(fields, SANS)).map(sanOf);
+  const altNames = childrenOf(extensionOf(fields, SANS));
+  const sans = altNames.map(sanOf);
   return {
     subject: names2.join(", "),
     issuer: attributesOf(issuer).join(", "),
     commonName: names2.find((it) => it.startsWith("CN="))?.slice(3) ?? sans[0] ?? names2.join(", "),
     sans,
+    dnsNames: altNames.filter(({ tag }) => tag === DNS).map(textOf),
     isRoot: hex(subject) === hex(issuer) && !namesOtherKey(fields),
     notBefore: timeOf(start),
     notAfter: timeOf(end),
@@ -7968,6 +8101,10 @@ function allowedNames(role) {
   ]);
   return new Intl.ListFormat("en").format(names2.filter((name) => name !== false));
 }
+function sansHelp(role) {
+  const kinds = "Subject alternative names: DNS names, IP addresses, email addresses or URIs.";
+  return role?.allow_ip_sans === false ? `${kinds} This role does not allow IP addresses.` : kinds;
+}
 var USES = { "issue/{role}": ["write"], "sign/{role}": ["write"] };
 function IssuePage({ place }) {
   const role = useChoice(place, "roles", USES, useRoute().query.get("role") ?? void 0);
@@ -7983,18 +8120,11 @@ function IssuePage({ place }) {
   const needsCsr = can(pathOf("sign"), "update") && !can(pathOf("issue"), "update");
   const hasCsr = needsCsr || values.csr.trim() !== "";
   const path = pathOf(hasCsr ? "sign" : "issue");
-  const given = {
-    common_name: values.name,
-    alt_names: values.others.join(),
-    ttl: values.ttl,
-    csr: values.csr
-  };
-  const body = Object.fromEntries(
-    Object.entries(given).flatMap(([name, it]) => it.trim() ? [[name, it.trim()]] : [])
-  );
+  const options = Object.entries({ ttl: values.ttl.trim(), csr: values.csr.trim() }).filter(([, value]) => value);
+  const body = { ...nameParameters(values.name.trim(), values.others, hasCsr), ...Object.fromEntries(options) };
   const issue = useAction(async () => setIssued(await api.write(path, body)), [path]);
   const domains = rules2 && allowedNames(rules2);
-  return /* @__PURE__ */ a3(Page, { title: "Issue a certificate", trail: place.trail, command: requestCommand("write", path, body), children: issued ? /* @__PURE__ */ a3(Files, { answer: issued, place, onNext: () => setIssued(void 0) }) : !role.isOffered ? /* @__PURE__ */ a3(NoChoice, { choice: role, what: "roles", actions: /* @__PURE__ */ a3(SetupButton, { place }), children: 'A role defines which names a certificate can contain. Create a CA with its first role, or add one under "Roles".' }) : /* @__PURE__ */ a3("div", { class: "generated", children: /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(
+  return /* @__PURE__ */ a3(Page, { title: "Issue a certificate", trail: place.trail, command: requestCommand("write", path, body), children: issued ? /* @__PURE__ */ a3(Files, { answer: issued, sans: values.others, place, onNext: () => setIssued(void 0) }) : !role.isOffered ? /* @__PURE__ */ a3(NoChoice, { choice: role, what: "roles", actions: /* @__PURE__ */ a3(SetupButton, { place }), children: 'A role defines which names a certificate can contain. Create a CA with its first role, or add one under "Roles".' }) : /* @__PURE__ */ a3("div", { class: "generated", children: /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(
     Form,
     {
       action: issue,
@@ -8017,8 +8147,8 @@ function IssuePage({ place }) {
           {
             label: "SANs",
             split: wordsOf,
-            placeholder: "e.g. a.example.com, b.example.com",
-            help: "Subject alternative names: additional DNS names.",
+            placeholder: "e.g. db.example.com, 10.0.0.5",
+            help: sansHelp(rules2),
             ...bind("others")
           }
         ),
@@ -8053,8 +8183,10 @@ function Files(props) {
   const name = facts.commonName || facts.serial;
   const file = name.replace("*", "wildcard");
   const chain = ca_chain.map((it) => it.trim()).join("\n");
+  const missing = missingSans(props.sans, facts.sans);
   return /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3(Warnings, { warnings: props.answer.warnings }),
+    missing.length > 0 && /* @__PURE__ */ a3(Notice, { tone: "warning", title: `The certificate does not contain ${missing.join(", ")}`, children: "This role takes the SANs from the CSR. Add the names to the CSR, and issue again." }),
     private_key && /* @__PURE__ */ a3(Notice, { title: "Save the private key now", children: "The server does not store it." }),
     /* @__PURE__ */ a3(Card, { title: /* @__PURE__ */ a3(Name, { children: name }), children: [
       /* @__PURE__ */ a3("div", { class: "row", children: [
@@ -8123,7 +8255,7 @@ function Flow({ submit, check: check4, onDone, actions, children, ...props }) {
         /* @__PURE__ */ a3(Icon, { name: "check" }, "icon"),
         /* @__PURE__ */ a3("span", { class: "visually-hidden", children: "Done:" }, "text")
       ] : at + 1 }),
-      /* @__PURE__ */ a3(Name, { children: title })
+      /* @__PURE__ */ a3(Prose, { children: title })
     ] }, at)) }) })
   ] });
 }
@@ -8267,6 +8399,8 @@ async function checkSigner({ root, years }) {
 async function check(plan) {
   if (!/^[a-z\d-]+(\.[a-z\d-]+)*$/.test(plan.domain))
     throw new Error("Enter a domain such as example.com, without a * or a scheme.");
+  if (looksLikeIp(plan.domain))
+    throw new Error("Enter a domain, not an IP address. You can allow IP SANs in the role afterwards.");
   if (![plan.years, plan.rootYears].every((it) => /^[1-9]\d?$/.test(it)))
     throw new Error("Enter the validity as a whole number of years from 1 to 99.");
   if (!/^https?:\/\/[^/\s]/.test(plan.address)) throw new Error("The address must begin with http:// or https://.");
@@ -8363,7 +8497,7 @@ function SetupForm({ mount, all, onDone }) {
 }
 
 // web/tasks/roles.tsx
-function RoleTask({ place, role, verb, intro, Setup: Setup2, children }) {
+function RoleTask({ place, role, verb, intro, Setup: Setup3, children }) {
   const [isAdding, setAdding] = s2(false);
   const anyRole = `${place.path}roles/-`;
   const can = useCan([anyRole]);
@@ -8374,7 +8508,7 @@ function RoleTask({ place, role, verb, intro, Setup: Setup2, children }) {
     role.reload();
   };
   if (isAdding)
-    return /* @__PURE__ */ a3(Setup2, { mount: place.path, onDone: done, actions: /* @__PURE__ */ a3(Button, { onClick: () => setAdding(false), children: "Cancel" }) });
+    return /* @__PURE__ */ a3(Setup3, { mount: place.path, onDone: done, actions: /* @__PURE__ */ a3(Button, { onClick: () => setAdding(false), children: "Cancel" }) });
   const button = (can(anyRole, "update") || can(anyRole, "create")) && /* @__PURE__ */ a3(Button, { kind: role.isEmpty ? "primary" : void 0, icon: "plus", onClick: () => setAdding(true), children: verb });
   if (role.isOffered) return children(button);
   return /* @__PURE__ */ a3(NoChoice, { choice: role, what: "roles", actions: button, children: intro });
@@ -8579,6 +8713,127 @@ function Connect({ mount, actions, onDone }) {
   ] });
 }
 
+// web/tasks/secret-ids.tsx
+var LISTED_FIRST = 1e3;
+var PAGE_SIZE3 = 10;
+function pathsOf(role) {
+  return {
+    list: `${role}/secret-id/`,
+    lookup: `${role}/secret-id-accessor/lookup`,
+    destroy: `${role}/secret-id-accessor/destroy`
+  };
+}
+async function readSecretId(path, accessor) {
+  try {
+    return (await api.write(path, { secret_id_accessor: accessor }, { isQuiet: true })).data;
+  } catch (error) {
+    if (hasStatus(error, 404)) return null;
+    throw error;
+  }
+}
+function SecretIds(props) {
+  const paths = pathsOf(props.role);
+  const can = useCan(Object.values(paths));
+  return /* @__PURE__ */ a3(Card, { title: "Secret IDs", flush: true, children: can(paths.list, "list") ? /* @__PURE__ */ a3(Listing, { ...props, can }) : can.isKnown && /* @__PURE__ */ a3(Lacking, { action: "list the secret IDs", capability: "list", path: paths.list }) });
+}
+function Lacking({ action, capability, path }) {
+  return /* @__PURE__ */ a3("p", { class: "secret-id-note muted", children: [
+    "Your token cannot ",
+    action,
+    ". It needs ",
+    capability,
+    " on ",
+    /* @__PURE__ */ a3("code", { children: path }),
+    "."
+  ] });
+}
+function Listing({ role, newest, onRevoked, can }) {
+  const paths = pathsOf(role);
+  const [wantsAll, setWantsAll] = s2(false);
+  const [filter, setFilter] = s2("");
+  const [revoked, setRevoked] = s2([]);
+  const query = wantsAll ? {} : { limit: String(LISTED_FIRST) };
+  const loaded = useLoad((signal) => api.list(paths.list, { query, signal }), [role, wantsAll, newest]);
+  const lookup = A2(() => sharedLookup((accessor) => readSecretId(paths.lookup, accessor)), [role]);
+  const revoke = async (accessor) => {
+    await api.write(paths.destroy, { secret_id_accessor: accessor });
+    toast("Revoked the secret ID");
+    setRevoked((last) => [...last, accessor]);
+    onRevoked(accessor);
+  };
+  const mayLookUp = can(paths.lookup, "update");
+  const mayRevoke = can(paths.destroy, "update");
+  const detail = (title, show2, kind) => mayLookUp && { title, kind, cell: (accessor) => /* @__PURE__ */ a3(LookupCell, { lookup, of: accessor, show: show2 }) };
+  const columns = [
+    { title: "Accessor", cell: (accessor) => /* @__PURE__ */ a3(Accessor, { accessor, isNew: accessor === newest }) },
+    detail("Created", (found) => /* @__PURE__ */ a3(Time, { at: found?.creation_time })),
+    detail("Expires", expiryOf),
+    detail("Logins left", (found) => found && (found.secret_id_num_uses || "Unlimited"), "optional"),
+    detail("Metadata", metadataOf, "optional"),
+    mayRevoke && {
+      title: "Actions",
+      kind: "actions",
+      cell: (accessor) => /* @__PURE__ */ a3(RevokeButton, { path: paths.destroy, accessor, onConfirm: () => revoke(accessor) })
+    }
+  ];
+  const table = ({ keys }) => {
+    const all = [...new Set(newest ? [newest, ...keys] : keys)].filter((it) => !revoked.includes(it));
+    const rows = all.filter((it) => it.includes(filter.trim().toLowerCase()));
+    if (all.length === 0) return /* @__PURE__ */ a3("p", { class: "secret-id-note muted", children: "This role has no secret IDs." });
+    return /* @__PURE__ */ a3($, { children: [
+      (all.length > PAGE_SIZE3 || filter) && /* @__PURE__ */ a3("div", { class: "secret-id-note list-bar", children: /* @__PURE__ */ a3(SearchField, { label: "Filter by accessor", value: filter, onChange: setFilter }) }),
+      /* @__PURE__ */ a3(Table, { label: "Secret IDs", ...{ columns, rows }, rowKey: String, pageSize: PAGE_SIZE3 }, filter),
+      rows.length === 0 && /* @__PURE__ */ a3("p", { class: "secret-id-note muted", children: "No accessor matches." }),
+      !wantsAll && keys.length === LISTED_FIRST && /* @__PURE__ */ a3("div", { class: "secret-id-note row", children: [
+        /* @__PURE__ */ a3("span", { class: "muted", children: [
+          "The table and its filter cover the first ",
+          count(LISTED_FIRST, "secret ID"),
+          "."
+        ] }),
+        /* @__PURE__ */ a3(Button, { onClick: () => setWantsAll(true), children: "Load all" })
+      ] }),
+      !mayLookUp && /* @__PURE__ */ a3(Lacking, { action: "see when they expire", capability: "update", path: paths.lookup }),
+      !mayRevoke && /* @__PURE__ */ a3(Lacking, { action: "revoke them", capability: "update", path: paths.destroy })
+    ] });
+  };
+  return /* @__PURE__ */ a3(Await, { loaded, children: table });
+}
+function expiryOf(found) {
+  if (!found) return /* @__PURE__ */ a3(Badge, { children: "Expired" });
+  return Date.parse(found.expiration_time) > 0 ? /* @__PURE__ */ a3(Time, { at: found.expiration_time }) : /* @__PURE__ */ a3(Badge, { children: "Never" });
+}
+function metadataOf(found) {
+  return found && /* @__PURE__ */ a3(Entries, { entries: Object.entries(found.metadata ?? {}).map((pair) => pair.join("=")) });
+}
+function Accessor({ accessor, isNew }) {
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3("span", { class: "secret-id-accessor mono", children: accessor }),
+    " ",
+    isNew && /* @__PURE__ */ a3(Badge, { tone: "info", children: "New" })
+  ] });
+}
+function RevokeButton(props) {
+  const { path, accessor, onConfirm } = props;
+  return /* @__PURE__ */ a3(
+    ConfirmButton,
+    {
+      kind: "quiet",
+      verb: "Revoke",
+      label: `Revoke ${accessor}`,
+      title: "Revoke this secret ID?",
+      onConfirm,
+      children: /* @__PURE__ */ a3("div", { class: "stack", children: [
+        /* @__PURE__ */ a3("p", { children: [
+          "The secret ID with the accessor ",
+          /* @__PURE__ */ a3(Name, { children: accessor }),
+          " can no longer log in. Tokens from its earlier logins stay valid. This cannot be undone."
+        ] }),
+        /* @__PURE__ */ a3(Command, { text: command("write", path, `secret_id_accessor=${accessor}`) })
+      ] })
+    }
+  );
+}
+
 // web/tasks/logins.tsx
 var SECRET_FILE = "secret-id.txt";
 var POD_TOKEN = "/var/run/secrets/kubernetes.io/serviceaccount/token";
@@ -8595,29 +8850,36 @@ function AppRoleLogin({ mount, name }) {
   const { secret_id: secret, secret_id_ttl: ttl, secret_id_num_uses: uses } = issued ?? {};
   const id = loaded.data;
   const button = can(secretPath, "update") && /* @__PURE__ */ a3(Button, { kind: secret ? void 0 : "primary", icon: "plus", busy: create2.isBusy, onClick: create2.run, children: "New secret ID" });
-  return /* @__PURE__ */ a3(Card, { title: "Log in", actions: button, children: [
-    /* @__PURE__ */ a3(ErrorNotice, { error: create2.error ?? loaded.error }),
-    /* @__PURE__ */ a3(
-      Facts,
-      {
-        facts: [
-          !!id && ["Role ID", /* @__PURE__ */ a3(Copyable, { value: id, what: "role ID" }, "id")],
-          !!secret && ["Secret ID", /* @__PURE__ */ a3(Masked, { value: secret, what: "secret ID" }, secret)],
-          !!secret && [
-            "Valid for",
-            `${ttl ? duration(ttl) : "Unlimited time"}, ${uses ? count(uses, "login") : "unlimited logins"}`
+  const accessor = issued?.secret_id_accessor;
+  const forget = (revoked) => {
+    if (revoked === accessor) setIssued(void 0);
+  };
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(Card, { title: "Log in", actions: button, children: [
+      /* @__PURE__ */ a3(ErrorNotice, { error: create2.error ?? loaded.error }),
+      /* @__PURE__ */ a3(
+        Facts,
+        {
+          facts: [
+            !!id && ["Role ID", /* @__PURE__ */ a3(Copyable, { value: id, what: "role ID" }, "id")],
+            !!secret && ["Secret ID", /* @__PURE__ */ a3(Masked, { value: secret, what: "secret ID" }, secret)],
+            !!secret && [
+              "Valid for",
+              `${ttl ? duration(ttl) : "Unlimited time"}, ${uses ? count(uses, "login") : "unlimited logins"}`
+            ]
           ]
-        ]
-      }
-    ),
-    secret ? /* @__PURE__ */ a3("div", { class: "row", children: [
-      /* @__PURE__ */ a3(Button, { icon: "download", onClick: () => download(SECRET_FILE, secret), children: [
-        "Download ",
-        SECRET_FILE
-      ] }),
-      /* @__PURE__ */ a3("span", { class: "muted", children: "The secret ID is shown only once." })
-    ] }) : /* @__PURE__ */ a3("p", { class: "muted", children: "The application also needs a secret ID, which is its password." }),
-    /* @__PURE__ */ a3(Command, { text: command("write", `${mount}login`, `role_id=${id || "ROLE_ID"}`, `secret_id=@${SECRET_FILE}`) })
+        }
+      ),
+      secret ? /* @__PURE__ */ a3("div", { class: "row", children: [
+        /* @__PURE__ */ a3(Button, { icon: "download", onClick: () => download(SECRET_FILE, secret), children: [
+          "Download ",
+          SECRET_FILE
+        ] }),
+        /* @__PURE__ */ a3("span", { class: "muted", children: "The secret ID is shown only once." })
+      ] }) : /* @__PURE__ */ a3("p", { class: "muted", children: "The application also needs a secret ID, which is its password." }),
+      /* @__PURE__ */ a3(Command, { text: command("write", `${mount}login`, `role_id=${id || "ROLE_ID"}`, `secret_id=@${SECRET_FILE}`) })
+    ] }),
+    /* @__PURE__ */ a3(SecretIds, { role: `${mount}role/${name}`, newest: accessor, onRevoked: forget })
   ] });
 }
 function KubernetesLogin({ mount, name }) {
@@ -9169,7 +9431,7 @@ function Mounts({ kind, mounts }) {
         columns: [
           { title: "Path", cell: name },
           { title: "Type", cell: (it) => /* @__PURE__ */ a3(Badge, { children: typeText(it) }) },
-          { title: "Description", kind: "optional", cell: (it) => /* @__PURE__ */ a3(Name, { children: it.description }) },
+          { title: "Description", kind: "optional", cell: (it) => /* @__PURE__ */ a3(Prose, { children: it.description }) },
           kind.member === "auth" && { title: "Login page", kind: "optional", cell: visibility },
           { title: "Actions", kind: "actions", cell: (it) => /* @__PURE__ */ a3(TuneButton, { kind, mount: it, quiet: true }) }
         ]
@@ -9215,7 +9477,7 @@ function Generated(props) {
   const intro = /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3(Badge, { children: typeText(mount) }),
     " ",
-    /* @__PURE__ */ a3(Name, { children: mount.description || place.model.summary })
+    /* @__PURE__ */ a3(Prose, { children: mount.description || place.model.summary })
   ] });
   const tasks = TASKS.get(kind.prefix + mount.type) ?? {};
   return /* @__PURE__ */ a3(MountPages, { ...{ place, rest, intro, tasks }, actions: /* @__PURE__ */ a3(TuneButton, { kind, mount }) });
@@ -9522,7 +9784,7 @@ function Devices({
         { title: "Name", cell: (it) => /* @__PURE__ */ a3(Name, { children: it.name }) },
         { title: "Type", kind: "optional", cell: (it) => /* @__PURE__ */ a3(Badge, { children: it.type }) },
         { title: "Destination", cell: destination },
-        { title: "Description", kind: "optional", cell: (it) => /* @__PURE__ */ a3(Name, { children: it.description }) },
+        { title: "Description", kind: "optional", cell: (it) => /* @__PURE__ */ a3(Prose, { children: it.description }) },
         mayDisable && { title: "Actions", kind: "actions", cell: disable }
       ]
     }
@@ -9712,7 +9974,7 @@ function LastRun({ state }) {
   return /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3(Badge, { tone: "bad", children: "Failing" }),
     " ",
-    /* @__PURE__ */ a3(Name, { children: state.last_snapshot_error })
+    /* @__PURE__ */ a3(Prose, { children: state.last_snapshot_error })
   ] });
 }
 function BackupsPage() {
@@ -11152,10 +11414,10 @@ function SecretActions({ context, hasMetadata }) {
   const mayCopy = !mount.isCubbyhole && isReadable && (mount.version === 2 ? hasMetadata : current.state === "live");
   const mayMove = rights.may("delete", mount.version === 2 ? "metadata" : "data");
   return /* @__PURE__ */ a3($, { children: [
-    (current.state !== "missing" || hasMetadata) && /* @__PURE__ */ a3(DeleteButton, { context }, current.state),
-    mayCopy && /* @__PURE__ */ a3(Button, { onClick: () => setMoving(true), children: mayMove ? "Move or copy" : "Copy to…" }),
-    put && isReadable && /* @__PURE__ */ a3(Button, { href: secretLink(mount, path, { import: 1 }), children: "Import" }),
     (put || patch) && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "edit", href: secretLink(mount, path, { edit: 1 }), children: current.data ? "Edit" : "Write values" }),
+    put && isReadable && /* @__PURE__ */ a3(Button, { href: secretLink(mount, path, { import: 1 }), children: "Import" }),
+    mayCopy && /* @__PURE__ */ a3(Button, { onClick: () => setMoving(true), children: mayMove ? "Move or copy" : "Copy to…" }),
+    (current.state !== "missing" || hasMetadata) && /* @__PURE__ */ a3(DeleteButton, { context }, current.state),
     isMoving && /* @__PURE__ */ a3(MoveDialog, { mount, path, onClose: () => setMoving(false) })
   ] });
 }
@@ -11267,7 +11529,7 @@ async function loadFolder(place, after, size2, signal) {
 // web/secrets/collect.ts
 var PAGES_MAX = 300;
 var PATHS_MAX = 5e5;
-var PAGE_SIZE3 = 5e4;
+var PAGE_SIZE4 = 5e4;
 var CONCURRENT_FOLDERS = 4;
 var Collector = class {
   constructor(queue, signal) {
@@ -11296,7 +11558,7 @@ var Collector = class {
   async #read(place, kind) {
     let after = "";
     while (this.#pages++ < PAGES_MAX && this.found.paths.length < PATHS_MAX) {
-      const { names: names2, mayContinue } = await nextNames(place, { kind, after, size: PAGE_SIZE3, signal: this.signal });
+      const { names: names2, mayContinue } = await nextNames(place, { kind, after, size: PAGE_SIZE4, signal: this.signal });
       this.#add(place, names2);
       if (!mayContinue) return;
       after = names2.at(-1) ?? after;
@@ -11369,11 +11631,11 @@ function Matches({ collection }) {
   ] });
 }
 function Gaps({ collection: { denied, failed, isCut } }) {
-  const gaps = [...denied.map((folder) => `You cannot list ${folder}`), ...failed];
+  const gaps = [...denied.map((folder) => `You cannot list ${visible(folder)}`), ...failed];
   if (gaps.length === 0 && !isCut) return null;
   return /* @__PURE__ */ a3(Notice, { tone: "warning", title: "The result may be incomplete", children: [
     isCut && /* @__PURE__ */ a3("p", { children: "There are too many paths to search. Search within a folder, or ask for the scan capability." }),
-    gaps.slice(0, GAPS_SHOWN_MAX).map((gap) => /* @__PURE__ */ a3("p", { children: /* @__PURE__ */ a3(Name, { children: gap }) }, gap)),
+    gaps.slice(0, GAPS_SHOWN_MAX).map((gap) => /* @__PURE__ */ a3("p", { children: /* @__PURE__ */ a3(Prose, { children: gap }) }, gap)),
     gaps.length > GAPS_SHOWN_MAX && /* @__PURE__ */ a3("p", { children: [
       "The search also left out ",
       count(gaps.length - GAPS_SHOWN_MAX, "more folder"),
@@ -11432,13 +11694,13 @@ function BranchNote({ place, page: { names: names2, hasMore, patterns } }) {
 }
 
 // web/secrets/folder.tsx
-var PAGE_SIZE4 = 100;
+var PAGE_SIZE5 = 100;
 function FolderPage({ place }) {
   const { reach, path } = place;
   const { mount } = reach;
   const after = useRoute().query.get("after") ?? "";
   const isSearch = useSearchText() !== "";
-  const loaded = useLoad((signal) => loadFolder(place, after, PAGE_SIZE4, signal), [place, after]);
+  const loaded = useLoad((signal) => loadFolder(place, after, PAGE_SIZE5, signal), [place, after]);
   const [isMoving, setMoving] = s2(false);
   const probe = apiPath(mount, "data", `${path}*`);
   const can = useCan([probe]);
@@ -11577,7 +11839,7 @@ function HomePage({ reaches }) {
       const label = mount.path + place.path;
       const startsOpen = !mount.isCubbyhole && shared.length <= EXPANDED_MAX;
       return /* @__PURE__ */ a3(TreeNode, { place, label, startsOpen, children: [
-        /* @__PURE__ */ a3("span", { class: "tree-description", children: !mount.isCubbyhole && /* @__PURE__ */ a3(Name, { children: mount.description }) }),
+        /* @__PURE__ */ a3("span", { class: "tree-description", children: !mount.isCubbyhole && /* @__PURE__ */ a3(Prose, { children: mount.description }) }),
         /* @__PURE__ */ a3(Badge, { children: describeMount(mount) })
       ] }, label);
     }) }) })
@@ -11648,8 +11910,8 @@ function readEntry({ data, warnings }, text2, line) {
     warn("is stored as it is written; variables and commands are not expanded");
   }
   if (!QUOTES.includes(opening)) {
-    const bare2 = first.slice(equals + 1).split(/[ \t]#/)[0] ?? "";
-    for (const [pattern, note] of DOUBTS) if (pattern.test(bare2)) warn(note);
+    const bare3 = first.slice(equals + 1).split(/[ \t]#/)[0] ?? "";
+    for (const [pattern, note] of DOUBTS) if (pattern.test(bare3)) warn(note);
   }
   const value = found.comment === JSON_COMMENT ? asJson(name, found.text) : found.text;
   const earlier = data.get(name);

@@ -10,6 +10,7 @@ const button = (within, name) => within.getByRole("button", { name, exact: true 
 const box = (page, node) => page.getByRole("article", { name: node.name });
 const verdict = (page) => page.getByRole("region", { name: "State" }).getByRole("heading");
 const figure = (page, name) => page.locator(".cluster-figures > div", { hasText: name }).getByRole("definition");
+const setup = (page) => page.locator(".cluster-setup").getByRole("definition");
 const findings = (page) => page.getByRole("list", { name: "Problems and notes" });
 
 /** Waits until one of the nodes is active, and the page shows it. */
@@ -31,8 +32,9 @@ test("three nodes: a step-down, a failover, and a node that does not answer", as
   await expect(page.getByText("The cluster survives the failure of any one node.")).toBeVisible();
   await expect(figure(page, "Failure tolerance")).toHaveText("1 node");
   await expect(page.getByRole("article").filter({ hasText: /Standby.*no lag.*Ready/ })).toHaveCount(2);
-  await expect(page.getByRole("row", { name: /raft Storage Built\sin [\d.]+ Read [\d.]+\s.?s/ })).toBeVisible();
+  await expect(page.getByRole("row", { name: /raft Storage Bundled [\d.]+ Read [\d.]+\s.?s/ })).toBeVisible();
   await expect(page.getByRole("row", { name: /raft HA lock/ })).toBeVisible();
+  await expect(setup(page)).toHaveText(["raft Bundled", "raft Bundled", "shamir Bundled"]);
   await inspect(page, "cluster-page");
 
   await button(page, "Step down").click();
@@ -80,6 +82,7 @@ test("a single server: a snapshot, a token without rights, and the seal", async 
   await expect(figure(page, "Last snapshot")).toHaveText("None known");
   await expect(button(page, "Seal")).toBeVisible();
   await expect(page.getByRole("button", { name: /Step down|Add a node/ })).toHaveCount(0);
+  await expect(setup(page)).toHaveText(["inmem Bundled", "None", "shamir Bundled"]);
   await inspect(page, "cluster-page-empty");
 
   const [saved] = await Promise.all([page.waitForEvent("download"), button(page, "Download snapshot").click()]);
@@ -94,6 +97,7 @@ test("a single server: a snapshot, a token without rights, and the seal", async 
   await expect(page.getByText("It needs read and sudo on sys/plugins/runtime")).toBeVisible();
   await expect(button(page, "Seal")).toBeVisible();
   await expect(button(page, "Download snapshot")).toHaveCount(0);
+  await expect(setup(page)).toHaveText(["inmem", "None", "shamir Bundled"]);
   await inspect(page, "cluster-denied");
 
   await button(page, "Seal").click();
@@ -237,6 +241,7 @@ test("two nodes on etcd: a step-down, and a seal that fails @slow", async ({ pag
   await open(page, first, "cluster");
   await expect(page.getByText("any one node, as long as its storage works")).toBeVisible();
   await expect(page.getByRole("row", { name: /etcd HA lock/ })).toBeVisible();
+  await expect(setup(page)).toHaveText(["etcd Bundled", "etcd Bundled", "transit Bundled"]);
   await expect(page.getByRole("list", { name: "Seals" })).toContainText(
     /Auto-unseal with transit, KMS key [\w-]+:transit\/v1Healthy/,
   );

@@ -59,7 +59,7 @@ test("hidden characters and types are visible, and are copied and saved unchange
   await server.write("auth/jwt/role/web", {
     role_type: "jwt",
     user_claim: "sub",
-    bound_claims: { flag: true, id: 1, text: "1", word: "Yes " },
+    bound_claims: { flag: true, id: 1, text: "1", word: "Yes / No " },
   });
   const row = (name) => main.getByRole("row").filter({ has: page.getByRole("cell", { name, exact: true }) });
 
@@ -86,7 +86,7 @@ test("hidden characters and types are visible, and are copied and saved unchange
   await expect(button(page, "Save")).toBeDisabled();
 
   await visit("auth/jwt/role/web");
-  await expect(fact("Bound claims").first().locator("dd")).toHaveText(["trueboolean", "1number", "1", "Yes␣"]);
+  await expect(fact("Bound claims").first().locator("dd")).toHaveText(["trueboolean", "1number", "1", "Yes / No␣"]);
   await visit("auth/jwt/role?new=1");
   await field("Name").fill("a\u200bb");
   await expect(field("Name")).toHaveAccessibleDescription(/has an invisible character/);

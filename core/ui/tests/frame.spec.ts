@@ -1,6 +1,7 @@
 // The frame around all pages.
 
 import { expect, inspect, open, test } from "./support";
+import { controls } from "./support/tasks";
 
 test("the navigation offers what the token may use, and reports a node that does not answer", async ({
   page,
@@ -21,4 +22,31 @@ test("the navigation offers what the token may use, and reports a node that does
 
   await server.kill();
   await expect(page.getByText("This node is not responding")).toBeVisible();
+});
+
+test("on a phone, Delete comes last, words stay whole, and sentences have plain spaces", async ({ page, servers }) => {
+  const server = await servers.dev();
+  const { main, visit } = controls(page);
+  await server.write("secret/data/app", { data: { authentication_configuration: "x" } });
+  await server.write("sys/mounts/infrastructure", { type: "pki", description: "For apps/ and web/ only" });
+  // Returns the number of lines that the first word of a name takes.
+  const linesOf = (name) =>
+    main.locator("td .name", { hasText: name }).evaluate((element) => {
+      const range = new Range();
+      range.selectNodeContents(element.firstChild);
+      return range.getClientRects().length;
+    });
+  await page.setViewportSize({ width: 360, height: 740 });
+
+  await open(page, server, "secrets/secret/app");
+  await expect(main.locator(".page-head .button")).toHaveText(["Edit", "Import", "Move or copy", "Delete"]);
+  expect(await linesOf("authentication_configuration")).toBe(1);
+
+  await visit("engines");
+  expect(await linesOf("infrastructure/")).toBe(1);
+
+  await visit("engines/infrastructure/");
+  await expect(main).toContainText("For apps/ and web/ only");
+  await visit("engines/infrastructure/?task=setup");
+  await expect(main).toContainText("at infrastructure-root/ with a max TTL");
 });

@@ -17,6 +17,9 @@ test("PKI: create a CA, issue, read the chain, revoke, and delete all issuers", 
   await server.write("sys/mounts/pki", { type: "pki" });
   await openAsAdmin(page, server, "engines/pki/");
   await follow("Create a CA");
+  await field("Domain").fill("10.0.0.5");
+  await press("Create CA");
+  await expect(main.getByRole("alert")).toContainText("not an IP address");
   await field("Domain").fill("example.com");
   await inspect(page, "pki-setup");
   await page.route("**/set-signed", (route) => route.abort(), { times: 1 });

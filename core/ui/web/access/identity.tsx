@@ -105,6 +105,11 @@ function Actions({ kind, identity, can }: { kind: Kind; identity: Identity; can:
   };
   return (
     <>
+      {can(path, "update") && (
+        <Button kind="primary" icon="edit" href={link(`${section}/edit/${id}`)}>
+          Edit
+        </Button>
+      )}
       {kind === "entity" && (
         <Button href={link("policies/explain", { for: "entity", name: id })}>Explain a request</Button>
       )}
@@ -112,11 +117,6 @@ function Actions({ kind, identity, can }: { kind: Kind; identity: Identity; can:
         <ConfirmButton verb="Delete" icon="trash" name={name} title={`Delete the ${kind} ${name}?`} onConfirm={remove}>
           {LOSSES[kind]} This cannot be undone.
         </ConfirmButton>
-      )}
-      {can(path, "update") && (
-        <Button kind="primary" icon="edit" href={link(`${section}/edit/${id}`)}>
-          Edit
-        </Button>
       )}
     </>
   );

@@ -13,7 +13,7 @@ import { Form, TextField } from "../parts/form";
 import { Await, Badge, Empty, Notice } from "../parts/notice";
 import { Card, Page, Tabs } from "../parts/page";
 import type { Column } from "../parts/table";
-import { Name, Time } from "../parts/text";
+import { Prose, Time } from "../parts/text";
 import { LeasePage, leaseTrail, RevokePrefix, readLease } from "./lease";
 import { BROWSE, loadTopFolders } from "./lease-folders";
 import { Item, List } from "./list";
@@ -140,7 +140,7 @@ function Failed({ tabs }: { tabs: VNode }): VNode {
   );
   const columns: Column<Failure>[] = [
     { title: "Lease", cell: ({ lease_id }) => <Item icon="clock" name={lease_id} href={link(`leases/${lease_id}`)} /> },
-    { title: "Last error", cell: ({ error }) => <Name>{error ?? ""}</Name> },
+    { title: "Last error", cell: ({ error }) => <Prose>{error ?? ""}</Prose> },
   ];
   const empty = (
     <Empty icon="check" title="No failed revocations">

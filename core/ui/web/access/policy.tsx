@@ -72,6 +72,11 @@ function Actions({ name }: { name: string }): VNode {
   };
   return (
     <>
+      {can(path, "update") && (
+        <Button kind="primary" icon="edit" href={link(`policies/edit/${name}`)}>
+          Edit
+        </Button>
+      )}
       <Button href={link("policies/explain", { for: "policies", policy: name })}>Explain a request</Button>
       {name !== "default" && can(path, "delete") && (
         <ConfirmButton verb="Delete" icon="trash" name={name} title={`Delete the policy ${name}?`} onConfirm={remove}>
@@ -79,11 +84,6 @@ function Actions({ name }: { name: string }): VNode {
           Tokens, entities and groups with this policy immediately lose its rules, including deny rules. This cannot be
           undone.
         </ConfirmButton>
-      )}
-      {can(path, "update") && (
-        <Button kind="primary" icon="edit" href={link(`policies/edit/${name}`)}>
-          Edit
-        </Button>
       )}
     </>
   );

@@ -5,13 +5,14 @@ import { useMemo, useState } from "preact/hooks";
 import { api } from "../lib/api";
 import { type Can, useCan } from "../lib/capabilities";
 import { command } from "../lib/command";
-import { hasStatus, messageOf } from "../lib/http";
+import { hasStatus } from "../lib/http";
 import { useAction, useLoad } from "../lib/load";
 import { go, link, useRoute } from "../lib/router";
 import { session } from "../lib/session";
 import { Button } from "../parts/button";
 import { Form, SelectField, TextField } from "../parts/form";
 import { Entries } from "../parts/list";
+import { type Lookup, LookupCell, sharedLookup } from "../parts/lookup";
 import { Await, Badge, Empty, Notice } from "../parts/notice";
 import { Card, Page, Tabs } from "../parts/page";
 import type { Column } from "../parts/table";
@@ -53,7 +54,7 @@ export function TokensPage(): VNode {
       </Overview>
     );
   }
-  if (view === "lookup") return <Lookup can={can} />;
+  if (view === "lookup") return <LookupPage can={can} />;
   return (
     <Overview can={can} tab="My token" command={command("token lookup")}>
       <TokenDetails name={{}} onRevoked={() => session.set(undefined)} />
@@ -80,27 +81,8 @@ function Overview(props: { can: Can; tab: string; command: string; children: Com
   );
 }
 
-type Read = (accessor: string) => Promise<Token>;
-
-/** Returns a lookup whose answers the cells of a row share. */
-function sharedLookup(): Read {
-  const answers = new Map<string, Promise<Token>>();
-  return (accessor) => {
-    const answer = answers.get(accessor) ?? readToken({ accessor });
-    answers.set(accessor, answer);
-    answer.catch(() => answers.delete(accessor));
-    return answer;
-  };
-}
-
-function Detail({ read, accessor, show }: { read: Read; accessor: string; show(token: Token): VNode }): VNode {
-  const { data, error } = useLoad(() => read(accessor), [accessor]);
-  if (data) return show(data);
-  return <span class="muted">{error === undefined ? "…" : messageOf(error)}</span>;
-}
-
 /** Returns the names of the first tokens by their accessors. */
-async function loadTitles(accessors: string[], read: Read, signal: AbortSignal): Promise<Map<string, string>> {
+async function loadTitles(accessors: string[], read: Lookup<Token>, signal: AbortSignal): Promise<Map<string, string>> {
   const [queue, titles] = [accessors.slice(0, SEARCHED_MAX), new Map<string, string>()];
   const add = (accessor: string): Promise<unknown> =>
     read(accessor).then(
@@ -116,12 +98,12 @@ function AllTokens({ mayLookUp }: { mayLookUp: boolean }): VNode {
   const loaded = useLoad(() => api.list(ALL), []);
   const own = useLoad(readOwnToken, []).data?.accessor;
   const filter = useState("");
-  const read = useMemo(sharedLookup, []);
+  const read = useMemo(() => sharedLookup((accessor) => readToken({ accessor })), []);
   const searched = (mayLookUp && filter[0] && loaded.data?.keys) || [];
   const titles = useLoad((signal) => loadTitles(searched, read, signal), [searched.length, loaded.loadedAt]);
   const text = (accessor: string): string => `${accessor}\n${titles.data?.get(accessor) ?? ""}`;
   const detail = (title: string, show: (token: Token) => VNode, kind?: "optional"): Column<string> | false =>
-    mayLookUp && { title, kind, cell: (accessor) => <Detail read={read} accessor={accessor} show={show} /> };
+    mayLookUp && { title, kind, cell: (accessor) => <LookupCell lookup={read} of={accessor} show={show} /> };
   const first = (accessor: string): VNode => (
     <>
       <span class="mono">
@@ -161,7 +143,7 @@ function AllTokens({ mayLookUp }: { mayLookUp: boolean }): VNode {
   );
 }
 
-function Lookup({ can }: { can: Can }): VNode {
+function LookupPage({ can }: { can: Can }): VNode {
   const kinds = [can(BY_ACCESSOR, "update") && "Accessor", can(BY_TOKEN, "update") && "Token"].filter(
     (kind) => kind !== false,
   );

@@ -47,18 +47,18 @@ export function Actions({ cluster, snapshot }: { cluster: Cluster; snapshot: Act
   const isActive = leader?.is_self || leader?.ha_enabled === false;
   return (
     <>
-      {isActive && may("sys/seal") && <Button onClick={() => setDialog("seal")}>Seal</Button>}
-      {leader?.ha_enabled && may("sys/step-down") && <Button onClick={() => setDialog("step-down")}>Step down</Button>}
-      {leader?.ha_enabled && may(CREDENTIALS) && (
-        <Button icon="plus" onClick={() => setDialog("peer")}>
-          Add a node
-        </Button>
-      )}
       {!isForeign && can(SNAPSHOT, "read") && (
         <Button kind="primary" icon="download" busy={snapshot.isBusy} onClick={snapshot.run}>
           Download snapshot
         </Button>
       )}
+      {leader?.ha_enabled && may(CREDENTIALS) && (
+        <Button icon="plus" onClick={() => setDialog("peer")}>
+          Add a node
+        </Button>
+      )}
+      {leader?.ha_enabled && may("sys/step-down") && <Button onClick={() => setDialog("step-down")}>Step down</Button>}
+      {isActive && may("sys/seal") && <Button onClick={() => setDialog("seal")}>Seal</Button>}
       {dialog === "step-down" && <StepDownDialog cluster={cluster} onClose={close} />}
       {dialog === "seal" && <SealDialog cluster={cluster} onClose={close} />}
       {dialog === "peer" && <PeerDialog mayRevoke={can(ANY_CREDENTIAL, "delete", "sudo")} onClose={close} />}

@@ -6,7 +6,7 @@ import { count, duration, roughDuration, size } from "../lib/format";
 import { Badge } from "../parts/notice";
 import { Command } from "../parts/page";
 import { type Column, Table } from "../parts/table";
-import { Name, Time } from "../parts/text";
+import { Name, Prose, Time } from "../parts/text";
 import { hasProblem } from "./findings";
 import { linksOf, type ReplicationLink, rolesOf } from "./links";
 import { capitalized, type SealHealth } from "./model";
@@ -20,7 +20,7 @@ function Item({ name, detail, children }: { name: string; detail: string; childr
       <span>
         <Name>{name}</Name>
         <span class="cluster-small">
-          <Name>{detail}</Name>
+          <Prose>{detail}</Prose>
         </span>
       </span>
       <span class="row">{children}</span>

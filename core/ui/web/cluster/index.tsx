@@ -17,12 +17,11 @@ import "./cluster.css";
 export function ClusterPage(): VNode {
   const cluster = useCluster();
   const snapshot = useAction(() => saveSnapshot(cluster));
-  const { cluster_name, storage_type } = cluster.seal ?? {};
   const hasReport = cluster.leader.data?.ha_enabled !== false && !cluster.report.isDenied;
   return (
     <Page
       title="Cluster"
-      intro={<Name>{[cluster_name, `${storage_type} storage`].filter(Boolean).join(" · ")}</Name>}
+      intro={<Name>{cluster.seal?.cluster_name ?? ""}</Name>}
       actions={<Actions cluster={cluster} snapshot={snapshot} />}
       command={rootCommand(hasReport ? "operator connectivity" : "status")}
     >

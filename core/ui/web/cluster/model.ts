@@ -138,6 +138,14 @@ export interface ReplicationRole extends LinkProgress {
 /** `sys/replication/status`. */
 export type Replication = Record<"dr" | "performance", ReplicationRole>;
 
+const FORMS: Record<string, string> = { bundled: "Bundled", native: "Native plugin", wasm: "WASM plugin" };
+
+/** Returns how the server runs a provider or a plugin, such as "WASM plugin". */
+export function formOf({ kind, loader }: Pick<Plugin, "kind" | "loader">): string {
+  if (loader === "program") return kind === "seal" ? "Vault KMS plugin" : "Vault plugin";
+  return FORMS[loader] ?? loader;
+}
+
 export function hostOf(address: string): string {
   return address.replace(/^https?:\/\//, "");
 }

@@ -1,4 +1,4 @@
-// The top of the cluster page: the verdict, the picture, the main figures, and the problems.
+// The top of the cluster page: the verdict, the picture, the providers, the main figures, and the problems.
 
 import type { ComponentChildren, VNode } from "preact";
 import { count } from "../lib/format";
@@ -10,6 +10,7 @@ import { capitalized, type Finding, isSilent, type Report } from "./model";
 import { Picture } from "./picture";
 import type { Cluster } from "./readings";
 import { Age, Failure, Sentence } from "./section";
+import { Setup } from "./setup";
 
 const ICONS = { good: "check", info: "info", warning: "alert", bad: "alert" } as const;
 
@@ -37,6 +38,7 @@ export function Overview({ cluster }: { cluster: Cluster }): VNode {
       </header>
       {report.isDenied && <Failure what="the nodes" reading={report} />}
       {report.data && leader.data && <Picture nodes={report.data.nodes} isOld={report.isOld} isSingle={isSingle} />}
+      <Setup cluster={cluster} />
       {report.data && <Figures report={report.data} cluster={cluster} />}
       {findings.length > 0 && (
         <ul class="cluster-findings" aria-label="Problems and notes">

@@ -2,13 +2,12 @@
 
 import type { VNode } from "preact";
 import { type Column, Table } from "../parts/table";
-import { Name, Time } from "../parts/text";
-import { type Calls, latency, type Plugin, releaseOf } from "./model";
+import { Name, Prose, Time } from "../parts/text";
+import { type Calls, formOf, latency, type Plugin, releaseOf } from "./model";
 import type { Cluster } from "./readings";
 import { Section } from "./section";
 
 const KINDS: Record<string, string> = { storage: "Storage", "ha-lock": "HA lock", seal: "Seal" };
-const FORMS: Record<string, string> = { bundled: "Built\u00a0in", native: "Native library", wasm: "WebAssembly" };
 /** The calls that requests wait for, with their names in the table. The first one that was used stands for its name. */
 const MAIN_CALLS: Record<string, Record<string, string[]>> = {
   storage: { Read: ["get"], Write: ["apply", "put"] },
@@ -54,7 +53,7 @@ function Errors({ plugin: { calls = {}, last_error } }: { plugin: Plugin }): VNo
       {errors.toLocaleString("en")}
       {last_error && (
         <span class="cluster-small cluster-error">
-          Last <Time at={last_error.time} />: <Name>{last_error.message}</Name>
+          Last <Time at={last_error.time} />: <Prose>{last_error.message}</Prose>
         </span>
       )}
     </>
@@ -62,7 +61,7 @@ function Errors({ plugin: { calls = {}, last_error } }: { plugin: Plugin }): VNo
 }
 
 export function ProvidersCard({ cluster: { plugins, report, seal } }: { cluster: Cluster }): VNode {
-  // A provider that is built in has the version of its server.
+  // A provider that is bundled has the version of its server.
   const server = report.data?.nodes.find(({ role }) => role === "active")?.version || seal?.version || "";
   const columns: Column<Plugin>[] = [
     {
@@ -73,7 +72,7 @@ export function ProvidersCard({ cluster: { plugins, report, seal } }: { cluster:
         </>
       ),
     },
-    { title: "Runtime", cell: ({ loader }) => FORMS[loader] ?? loader },
+    { title: "Form", cell: formOf },
     {
       title: "Version",
       kind: "optional",

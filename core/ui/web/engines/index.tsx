@@ -8,7 +8,7 @@ import { useLoad } from "../lib/load";
 import { link, useRoute } from "../lib/router";
 import { Await, Badge, Empty } from "../parts/notice";
 import { type Link, Page } from "../parts/page";
-import { Name } from "../parts/text";
+import { Prose } from "../parts/text";
 import { EnablePage } from "./enable";
 import "./engines.css";
 import { TASKS } from "../tasks";
@@ -64,7 +64,7 @@ function Generated(props: { kind: MountClass; mount: Mount; trail: Link[]; rest:
   }
   const intro = (
     <>
-      <Badge>{typeText(mount)}</Badge> <Name>{mount.description || place.model.summary}</Name>
+      <Badge>{typeText(mount)}</Badge> <Prose>{mount.description || place.model.summary}</Prose>
     </>
   );
   const tasks = TASKS.get(kind.prefix + mount.type) ?? {};

@@ -11,7 +11,7 @@ import { SearchField } from "../parts/form";
 import { Await, Badge, Empty } from "../parts/notice";
 import { Card, Page } from "../parts/page";
 import { Table } from "../parts/table";
-import { Name } from "../parts/text";
+import { Name, Prose } from "../parts/text";
 import { holdsSecrets, loadMounts, type Mount, type MountClass, typeText } from "./mounts";
 import { TuneButton } from "./tune";
 
@@ -68,7 +68,7 @@ function Mounts({ kind, mounts }: { kind: MountClass; mounts: Mount[] }): VNode 
           columns={[
             { title: "Path", cell: name },
             { title: "Type", cell: (it) => <Badge>{typeText(it)}</Badge> },
-            { title: "Description", kind: "optional", cell: (it) => <Name>{it.description}</Name> },
+            { title: "Description", kind: "optional", cell: (it) => <Prose>{it.description}</Prose> },
             kind.member === "auth" && { title: "Login page", kind: "optional", cell: visibility },
             { title: "Actions", kind: "actions", cell: (it) => <TuneButton kind={kind} mount={it} quiet /> },
           ]}

@@ -6,6 +6,7 @@ import { count } from "../lib/format";
 import { messageOf } from "../lib/http";
 import type { Json, JsonObject } from "../lib/json";
 import { CheckField } from "../parts/form";
+import { fieldOf } from "../pki/sans";
 import { type Draft, draftOf, isDefault, type Kind, kindOf, valueOfDraft } from "./draft";
 import { Input, OptionalFlag } from "./inputs";
 import type { Property } from "./openapi";
@@ -34,6 +35,12 @@ interface Entry {
   error?: string;
 }
 
+/** Throws if a name belongs into another field. The server would accept an IPv4 address as a DNS name. */
+function checkAltNames(names: string[]): void {
+  const misplaced = names.find((name) => fieldOf(name) !== "alt_names");
+  if (misplaced) throw new Error(`Enter ${misplaced} under "${titleOf(fieldOf(misplaced))}" instead.`);
+}
+
 function entryOf(property: Property, stored: Json | undefined, typed: Draft | undefined, isEncoded: boolean): Entry {
   const { schema } = property;
   const kind = kindOf(property, stored);
@@ -42,6 +49,7 @@ function entryOf(property: Property, stored: Json | undefined, typed: Draft | un
   const entry = { property, kind, initial, draft: typed ?? initial };
   if (JSON.stringify(entry.draft) === JSON.stringify(initial)) return entry;
   try {
+    if (property.name === "alt_names") checkAltNames([entry.draft].flat(2));
     return { ...entry, value: valueOfDraft(isEncoded ? "text" : kind, schema, entry.draft) };
   } catch (error) {
     return { ...entry, error: messageOf(error) };

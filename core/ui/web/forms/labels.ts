@@ -1,12 +1,13 @@
-// Labels for the fields whose API names are abbreviations or run words together.
+// Labels for the fields and actions whose API names are abbreviations or run words together.
 
 export const FIELD_LABELS = new Map([
   ["allow_token_displayname", "Allow token display name"],
-  ["alt_names", "Subject alternative names"],
+  ["alt_names", "DNS and email SANs"],
   ["binddn", "Bind DN"],
   ["bindpass", "Bind password"],
   ["client_flag", "For TLS clients"],
   ["code_signing_flag", "For code signing"],
+  ["custom-secret-id", "Register a custom secret ID"],
   ["db_name", "Database connection"],
   ["discoverdn", "Discover DN"],
   ["email_protection_flag", "For email protection"],
@@ -24,6 +25,10 @@ export const FIELD_LABELS = new Map([
   ["no_store", "Do not store certificates"],
   ["num_uses", "Number of uses"],
   ["ou", "Organizational units"],
+  ["secret-id-accessor/destroy", "Revoke a secret ID by accessor"],
+  ["secret-id-accessor/lookup", "Look up a secret ID by accessor"],
+  ["secret-id/destroy", "Revoke a secret ID"],
+  ["secret-id/lookup", "Look up a secret ID"],
   ["secret_id_num_uses", "Uses per secret ID"],
   ["server_flag", "For TLS servers"],
   ["skid", "Subject key ID"],

@@ -5,6 +5,7 @@ import { LockoutWarning } from "../access/lockout";
 import { api } from "../lib/api";
 import { useCan } from "../lib/capabilities";
 import { command } from "../lib/command";
+import { isForbidden } from "../lib/http";
 import { useLoad } from "../lib/load";
 import { go, useRoute } from "../lib/router";
 import { Button } from "../parts/button";
@@ -84,7 +85,7 @@ function Details(props: RecordProps & { trail: Link[]; isEditing: boolean }): VN
   const line = command(endpoint.read ? "read" : "delete", path);
   return (
     <Page title={name} trail={trail.slice(0, -1)} intro={intro} actions={buttons} command={line}>
-      {record && props.card}
+      {(record || isForbidden(loaded.error)) && props.card}
       <Await loaded={loaded}>
         {({ record: data, reason }) => {
           if (!endpoint.read) return <Notice>The server returns no details for this entry.</Notice>;
@@ -103,7 +104,9 @@ function Details(props: RecordProps & { trail: Link[]; isEditing: boolean }): VN
           );
         }}
       </Await>
-      {collection && record !== null && <ItemActions {...{ place, path, name }} actions={collection.itemActions} />}
+      {collection && record !== null && (
+        <ItemActions {...{ place, path, name }} actions={collection.itemActions} isFolded={Boolean(props.card)} />
+      )}
     </Page>
   );
 }
@@ -123,13 +126,29 @@ function deletionOf({ place, endpoint, name, collection }: RecordProps): { title
   return { title: `Delete ${what} in ${mount}?`, name: mount, loss: `This deletes ${what} in this mount.` };
 }
 
-function ItemActions(props: { place: Place; path: string; name: string; actions: Action[] }): VNode | null {
+interface ItemActionsProps {
+  place: Place;
+  path: string;
+  name: string;
+  actions: Action[];
+  /** Set it if a card on the page covers the daily work. */
+  isFolded: boolean;
+}
+
+function ItemActions(props: ItemActionsProps): VNode | null {
   const allowed = useAllowed(props.place, props.actions, props.name);
   const actions = byRank(allowed, (it) => dailyRank(it.endpoint.template));
   if (actions.length === 0) return null;
-  return (
+
+  const list = <ActionList actions={actions} href={(it) => actionLink(props.path, it)} />;
+  return props.isFolded ? (
+    <details>
+      <summary>Advanced actions</summary>
+      <Card flush>{list}</Card>
+    </details>
+  ) : (
     <Card title="Actions" flush>
-      <ActionList actions={actions} href={(it) => actionLink(props.path, it)} />
+      {list}
     </Card>
   );
 }

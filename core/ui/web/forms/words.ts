@@ -8,7 +8,7 @@ const ACRONYMS =
   /\b(acme|aia|ami|api|arn|aws|byok|ca|cidr|cmac|cn|crl|json|kms|csr|dn|dns|drbg|eab|ec2|hmac|http|iam|id|ip|jwks|jwt|ldap|ocsp|oid|oidc|otp|ou|pem|pss|qr|rsa|s3|gcs|san|sts|tls|ttl|upn|uri|url|vm|vmss|vpc)(s?)\b/g;
 
 /** Fields that most requests need. Forms show them first, in this order. */
-const COMMON = `common_name alt_names type key_type plugin_name role_type db_name issuer_name key_name
+const COMMON = `common_name alt_names ip_sans type key_type plugin_name role_type db_name issuer_name key_name
   plaintext ciphertext input signature hmac csr pem_bundle serial_number certificate public_key
   connection_url url kubernetes_host oidc_discovery_url oidc_client_id oidc_client_secret default_role
   tenant_id resource client_id client_secret access_key secret_key binddn bindpass userdn groupdn

@@ -4,9 +4,13 @@
 const INVISIBLE = /(?![ \t\n]|(?<=[^\p{ASCII}\p{sc=Latin}])(?:\u200c|\u200d|\ufe0f))[\p{Cc}\p{Z}\p{DI}]/u;
 /** The lookbehind keeps the search linear in a long run of whitespace. */
 const AT_END = String.raw`(?<!\s)\s+$`;
-const IN_NAME = new RegExp(String.raw`(?<=^|/) +|(?<! ) +(?=$|/)|[\t\n]|${INVISIBLE.source}`, "gu");
+/** Spaces at either end of a path segment. A slash between two spaces is punctuation, as in "Sales / Europe". */
+const AROUND_SEGMENT = "(?<=^|(?<! )/) +|(?<! ) +(?=$|/(?! ))";
+const IN_NAME = new RegExp(String.raw`${AROUND_SEGMENT}|[\t\n]|${INVISIBLE.source}`, "gu");
+const IN_PROSE = new RegExp(String.raw`(?!\p{Zs}|\r\n)${INVISIBLE.source}`, "gu");
 const SYMBOLS: Record<string, string> = { " ": "␣", "\t": "⇥", "\n": "↵", "\r": "\\r" };
 const NAME_SHOWN_MAX = 300;
+const PROSE_SHOWN_MAX = 2000;
 
 /** Splits a value so that each second part is hidden. */
 export const HIDDEN_IN_VALUE = new RegExp(String.raw`(^\s+|${AT_END}|${INVISIBLE.source})`, "u");
@@ -18,10 +22,18 @@ export function symbolsOf(hidden: string): string {
   return hidden.replace(/./gs, (it) => SYMBOLS[it] ?? `\\u${it.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 
+function shortened(text: string, length: number): string {
+  return text.length > length ? `${text.slice(0, length)}…` : text;
+}
+
 /** Returns a name or a path with symbols for its hidden characters. */
 export function visible(name: string): string {
-  const shown = name.length > NAME_SHOWN_MAX ? `${name.slice(0, NAME_SHOWN_MAX)}…` : name;
-  return shown.replace(IN_NAME, symbolsOf);
+  return shortened(name, NAME_SHOWN_MAX).replace(IN_NAME, symbolsOf);
+}
+
+/** Returns a sentence with symbols for its control characters. Its spaces are not marked, even after a path. */
+export function visibleProse(text: string): string {
+  return shortened(text, PROSE_SHOWN_MAX).replace(IN_PROSE, symbolsOf);
 }
 
 /** Describes the hidden characters of a text without revealing it, such as "ends with whitespace". */

@@ -12,7 +12,7 @@ import { SelectField, TextField } from "../parts/form";
 import { Await, Badge, Empty, toast } from "../parts/notice";
 import { Card, Page } from "../parts/page";
 import { Table } from "../parts/table";
-import { Copyable, Name } from "../parts/text";
+import { Copyable, Name, Prose } from "../parts/text";
 import { checkedName, useValues } from "../tasks/parts";
 
 interface Device {
@@ -113,7 +113,7 @@ function Devices({
           { title: "Name", cell: (it) => <Name>{it.name}</Name> },
           { title: "Type", kind: "optional", cell: (it) => <Badge>{it.type}</Badge> },
           { title: "Destination", cell: destination },
-          { title: "Description", kind: "optional", cell: (it) => <Name>{it.description}</Name> },
+          { title: "Description", kind: "optional", cell: (it) => <Prose>{it.description}</Prose> },
           mayDisable && { title: "Actions", kind: "actions", cell: disable },
         ]}
       />

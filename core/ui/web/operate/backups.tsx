@@ -13,7 +13,7 @@ import { useAction, useLoad } from "../lib/load";
 import { Button } from "../parts/button";
 import { Badge, ErrorNotice } from "../parts/notice";
 import { Card, Command, Page } from "../parts/page";
-import { Name, Time } from "../parts/text";
+import { Name, Prose, Time } from "../parts/text";
 import { type Entry, type RecordKind, Records } from "./records";
 
 type Schedule = { interval: number; retain: number; storage_type: string; path_prefix: string };
@@ -61,7 +61,7 @@ function LastRun({ state }: { state?: Snapshots["schedules"][string] }): VNode {
   if (!state?.consecutive_errors) return <Time at={state?.last_snapshot_start} />;
   return (
     <>
-      <Badge tone="bad">Failing</Badge> <Name>{state.last_snapshot_error}</Name>
+      <Badge tone="bad">Failing</Badge> <Prose>{state.last_snapshot_error}</Prose>
     </>
   );
 }

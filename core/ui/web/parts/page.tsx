@@ -6,7 +6,7 @@ import { visible } from "../lib/characters";
 import { uiUrl } from "../lib/http";
 import { CopyButton } from "./button";
 import { Icon } from "./icon";
-import { Name } from "./text";
+import { breakable, Name } from "./text";
 import { PageWarnings } from "./warnings";
 
 export interface Link {
@@ -20,6 +20,7 @@ interface PageProps {
   trail?: Link[];
   /** One sentence, or a few facts, below the title. */
   intro?: ComponentChildren;
+  /** The main action comes first, and a destructive one last. */
   actions?: ComponentChildren;
   /** The command that does the same as this page. Make it with `command()`. */
   command?: string;
@@ -99,7 +100,15 @@ export function Command({ text }: { text: string }): VNode {
     <div class="command">
       <Icon name="terminal" />
       <code dir="ltr">
-        {text.split(/((?<= )-\S+)/).map((part, index) => (index % 2 ? <span key={part}>{part}</span> : part))}
+        {text.split(/((?<= )-\S+)/).map((part, index) =>
+          index % 2 ? (
+            <span key={part} class="flag">
+              {part}
+            </span>
+          ) : (
+            breakable(part)
+          ),
+        )}
       </code>
       <CopyButton text={text} what="command" />
     </div>

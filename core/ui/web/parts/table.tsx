@@ -33,28 +33,30 @@ export function Table<Row>({ label, columns, rows, rowKey, pageSize = 50 }: Tabl
   );
   return (
     <>
-      <table aria-label={label}>
-        <thead>
-          <tr>
-            {present.map(({ title, kind }) => (
-              <th key={title} scope="col" class={kind}>
-                <span class={kind === "actions" ? "visually-hidden" : undefined}>{title}</span>
-              </th>
-            ))}
-          </tr>
-        </thead>
-        <tbody>
-          {shown.map((row) => (
-            <tr key={rowKey(row)}>
-              {present.map(({ title, kind, cell }) => (
-                <td key={title} class={kind}>
-                  {cell(row)}
-                </td>
+      <div class="table-box">
+        <table aria-label={label}>
+          <thead>
+            <tr>
+              {present.map(({ title, kind }) => (
+                <th key={title} scope="col" class={kind}>
+                  <span class={kind === "actions" ? "visually-hidden" : undefined}>{title}</span>
+                </th>
               ))}
             </tr>
-          ))}
-        </tbody>
-      </table>
+          </thead>
+          <tbody>
+            {shown.map((row) => (
+              <tr key={rowKey(row)}>
+                {present.map(({ title, kind, cell }) => (
+                  <td key={title} class={kind}>
+                    {cell(row)}
+                  </td>
+                ))}
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
       {pages > 1 && (
         <div class="pager">
           <span class="muted">{`${first}–${last} of ${all}`}</span>

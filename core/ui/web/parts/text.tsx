@@ -1,8 +1,8 @@
 // Texts that users have written: names, values and secrets of any length, in any script.
 
-import type { VNode } from "preact";
+import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
-import { describeHidden, HIDDEN_IN_VALUE, symbolsOf, visible } from "../lib/characters";
+import { describeHidden, HIDDEN_IN_VALUE, symbolsOf, visible, visibleProse } from "../lib/characters";
 import { count, relativeTime } from "../lib/format";
 import { type Json, toText, typeOf } from "../lib/json";
 import { useResult } from "../lib/load";
@@ -10,10 +10,27 @@ import { Button, CopyButton } from "./button";
 import { Badge } from "./notice";
 
 const VALUE_SHOWN_MAX = 4000;
+/** A longer word is an ID or a key, which may break anywhere so that it fits on a phone. */
+const WORD_MAX = 20;
+/** The end of a word within a name: after a run of separators, or before a capital in camel case. */
+const WORD_END = /(?<=[/_.:@=-])(?=[\p{L}\p{N}])|(?<=\p{Ll}{3})(?=\p{Lu}\p{Ll}{2})/u;
+const AFTER_SLASH = /(?<=\/)(?=[\p{L}\p{N}])/u;
+const LONG_WORD = new RegExp(String.raw`(\S{${WORD_MAX + 1},})`, "u");
+
+/** Lets a line break at each of the `places` in a text, and within long words. The text itself does not change. */
+export function breakable(text: string, places: RegExp = AFTER_SLASH): ComponentChildren {
+  const mark = (part: string, index: number): VNode | string => (index % 2 ? <span class="long">{part}</span> : part);
+  return text.split(places).map((word, index) => [index > 0 && <wbr />, word.split(LONG_WORD).map(mark)]);
+}
 
 /** A name or a path. Its direction does not affect the text around it. */
 export function Name({ children }: { children: string }): VNode {
-  return <bdi class="name">{visible(children)}</bdi>;
+  return <bdi class="name">{breakable(visible(children), WORD_END)}</bdi>;
+}
+
+/** A description, an error message or another sentence that can contain names. */
+export function Prose({ children }: { children: string }): VNode {
+  return <bdi class="prose">{breakable(visibleProse(children))}</bdi>;
 }
 
 /** A text with symbols at its hidden characters. The style sheet draws them, so that they are not copied. */

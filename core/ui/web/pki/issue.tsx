@@ -20,6 +20,7 @@ import { Warnings } from "../parts/warnings";
 import { ChoiceField, DownloadButton, NoChoice, useChoice, useValues } from "../tasks/parts";
 import { certificateFacts } from "./facts";
 import { SetupButton } from "./issuers";
+import { missingSans, nameParameters } from "./sans";
 import { parseCertificate } from "./x509";
 
 interface Issued {
@@ -34,6 +35,7 @@ type Role = {
   allow_bare_domains: boolean;
   allow_subdomains: boolean;
   allow_glob_domains: boolean;
+  allow_ip_sans: boolean;
   ttl: number;
 };
 
@@ -45,6 +47,11 @@ function allowedNames(role: Role): string {
     role.allow_subdomains && `subdomains of ${domain}`,
   ]);
   return new Intl.ListFormat("en").format(names.filter((name) => name !== false));
+}
+
+function sansHelp(role?: Role): string {
+  const kinds = "Subject alternative names: DNS names, IP addresses, email addresses or URIs.";
+  return role?.allow_ip_sans === false ? `${kinds} This role does not allow IP addresses.` : kinds;
 }
 
 const USES: Uses = { "issue/{role}": ["write"], "sign/{role}": ["write"] };
@@ -66,21 +73,14 @@ export function IssuePage({ place }: { place: Place }): VNode {
   const needsCsr = can(pathOf("sign"), "update") && !can(pathOf("issue"), "update");
   const hasCsr = needsCsr || values.csr.trim() !== "";
   const path = pathOf(hasCsr ? "sign" : "issue");
-  const given = {
-    common_name: values.name,
-    alt_names: values.others.join(),
-    ttl: values.ttl,
-    csr: values.csr,
-  };
-  const body = Object.fromEntries(
-    Object.entries(given).flatMap(([name, it]) => (it.trim() ? [[name, it.trim()]] : [])),
-  );
+  const options = Object.entries({ ttl: values.ttl.trim(), csr: values.csr.trim() }).filter(([, value]) => value);
+  const body = { ...nameParameters(values.name.trim(), values.others, hasCsr), ...Object.fromEntries(options) };
   const issue = useAction(async () => setIssued(await api.write<Issued>(path, body)), [path]);
   const domains = rules && allowedNames(rules);
   return (
     <Page title="Issue a certificate" trail={place.trail} command={requestCommand("write", path, body)}>
       {issued ? (
-        <Files answer={issued} place={place} onNext={() => setIssued(undefined)} />
+        <Files answer={issued} sans={values.others} place={place} onNext={() => setIssued(undefined)} />
       ) : !role.isOffered ? (
         <NoChoice choice={role} what="roles" actions={<SetupButton place={place} />}>
           A role defines which names a certificate can contain. Create a CA with its first role, or add one under
@@ -109,8 +109,8 @@ export function IssuePage({ place }: { place: Place }): VNode {
               <ListField
                 label="SANs"
                 split={wordsOf}
-                placeholder="e.g. a.example.com, b.example.com"
-                help="Subject alternative names: additional DNS names."
+                placeholder="e.g. db.example.com, 10.0.0.5"
+                help={sansHelp(rules)}
                 {...bind("others")}
               />
               <TextField
@@ -136,15 +136,21 @@ export function IssuePage({ place }: { place: Place }): VNode {
   );
 }
 
-function Files(props: { place: Place; answer: Answer<Issued>; onNext(): void }): VNode {
+function Files(props: { place: Place; answer: Answer<Issued>; sans: string[]; onNext(): void }): VNode {
   const { certificate, ca_chain, private_key } = props.answer.data;
   const facts = parseCertificate(certificate);
   const name = facts.commonName || facts.serial;
   const file = name.replace("*", "wildcard");
   const chain = ca_chain.map((it) => it.trim()).join("\n");
+  const missing = missingSans(props.sans, facts.sans);
   return (
     <>
       <Warnings warnings={props.answer.warnings} />
+      {missing.length > 0 && (
+        <Notice tone="warning" title={`The certificate does not contain ${missing.join(", ")}`}>
+          This role takes the SANs from the CSR. Add the names to the CSR, and issue again.
+        </Notice>
+      )}
       {private_key && <Notice title="Save the private key now">The server does not store it.</Notice>}
       <Card title={<Name>{name}</Name>}>
         <div class="row">

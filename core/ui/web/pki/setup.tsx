@@ -17,6 +17,7 @@ import { Flow, type Step } from "../tasks/flow";
 import { checkedName, DownloadButton, useValues } from "../tasks/parts";
 import { certificateFacts } from "./facts";
 import { listIssuers } from "./issuers";
+import { looksLikeIp } from "./sans";
 import { parseCertificate } from "./x509";
 
 const YEAR = 365 * 86_400;
@@ -181,6 +182,8 @@ async function checkSigner({ root, years }: Plan): Promise<void> {
 async function check(plan: Plan): Promise<void> {
   if (!/^[a-z\d-]+(\.[a-z\d-]+)*$/.test(plan.domain))
     throw new Error("Enter a domain such as example.com, without a * or a scheme.");
+  if (looksLikeIp(plan.domain))
+    throw new Error("Enter a domain, not an IP address. You can allow IP SANs in the role afterwards.");
   if (![plan.years, plan.rootYears].every((it) => /^[1-9]\d?$/.test(it)))
     throw new Error("Enter the validity as a whole number of years from 1 to 99.");
   if (!/^https?:\/\/[^/\s]/.test(plan.address)) throw new Error("The address must begin with http:// or https://.");

@@ -7,6 +7,8 @@ export interface X509 {
   /** The common name, or else the first SAN, or else the subject. */
   commonName: string;
   sans: string[];
+  /** The SANs of the type DNS. */
+  dnsNames: string[];
   /** Whether the certificate names itself as its issuer, both by name and by key identifier. */
   isRoot: boolean;
   /** In milliseconds since 1970. */
@@ -108,12 +110,14 @@ export function parseCertificate(pem: string): X509 {
   const [serial, , issuer, validity, subject, key] = fields.filter(({ tag }) => tag !== VERSION);
   const [start, end] = childrenOf(validity);
   const names = attributesOf(subject);
-  const sans = childrenOf(extensionOf(fields, SANS)).map(sanOf);
+  const altNames = childrenOf(extensionOf(fields, SANS));
+  const sans = altNames.map(sanOf);
   return {
     subject: names.join(", "),
     issuer: attributesOf(issuer).join(", "),
     commonName: names.find((it) => it.startsWith("CN="))?.slice(3) ?? sans[0] ?? names.join(", "),
     sans,
+    dnsNames: altNames.filter(({ tag }) => tag === DNS).map(textOf),
     isRoot: hex(subject) === hex(issuer) && !namesOtherKey(fields),
     notBefore: timeOf(start),
     notAfter: timeOf(end),

@@ -92,14 +92,14 @@ function SecretActions({ context, hasMetadata }: { context: Context; hasMetadata
   const mayMove = rights.may("delete", mount.version === 2 ? "metadata" : "data");
   return (
     <>
-      {(current.state !== "missing" || hasMetadata) && <DeleteButton key={current.state} context={context} />}
-      {mayCopy && <Button onClick={() => setMoving(true)}>{mayMove ? "Move or copy" : "Copy to…"}</Button>}
-      {put && isReadable && <Button href={secretLink(mount, path, { import: 1 })}>Import</Button>}
       {(put || patch) && (
         <Button kind="primary" icon="edit" href={secretLink(mount, path, { edit: 1 })}>
           {current.data ? "Edit" : "Write values"}
         </Button>
       )}
+      {put && isReadable && <Button href={secretLink(mount, path, { import: 1 })}>Import</Button>}
+      {mayCopy && <Button onClick={() => setMoving(true)}>{mayMove ? "Move or copy" : "Copy to…"}</Button>}
+      {(current.state !== "missing" || hasMetadata) && <DeleteButton key={current.state} context={context} />}
       {isMoving && <MoveDialog mount={mount} path={path} onClose={() => setMoving(false)} />}
     </>
   );

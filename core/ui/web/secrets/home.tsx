@@ -8,7 +8,7 @@ import { link } from "../lib/router";
 import { Button } from "../parts/button";
 import { Badge, Empty } from "../parts/notice";
 import { Card, Page } from "../parts/page";
-import { Name } from "../parts/text";
+import { Prose } from "../parts/text";
 import type { Place } from "./listing";
 import { mayTry, type Reach, startingPoints } from "./rules";
 import { SearchBox, SearchResults, useSearchText } from "./search";
@@ -49,7 +49,7 @@ export function HomePage({ reaches }: { reaches: Reach[] }): VNode {
               const startsOpen = !mount.isCubbyhole && shared.length <= EXPANDED_MAX;
               return (
                 <TreeNode key={label} place={place} label={label} startsOpen={startsOpen}>
-                  <span class="tree-description">{!mount.isCubbyhole && <Name>{mount.description}</Name>}</span>
+                  <span class="tree-description">{!mount.isCubbyhole && <Prose>{mount.description}</Prose>}</span>
                   <Badge>{describeMount(mount)}</Badge>
                 </TreeNode>
               );

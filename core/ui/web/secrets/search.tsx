@@ -2,6 +2,7 @@
 
 import type { VNode } from "preact";
 import { useMemo } from "preact/hooks";
+import { visible } from "../lib/characters";
 import { count } from "../lib/format";
 import { useLoad } from "../lib/load";
 import { go, link, useRoute } from "../lib/router";
@@ -11,7 +12,7 @@ import { Icon } from "../parts/icon";
 import { Await, Empty, Notice } from "../parts/notice";
 import { Card } from "../parts/page";
 import { Table } from "../parts/table";
-import { Name } from "../parts/text";
+import { Name, Prose } from "../parts/text";
 import { type Collection, collect } from "./collect";
 import type { Place } from "./listing";
 
@@ -88,14 +89,14 @@ function Matches({ collection }: { collection: Collection }): VNode {
 }
 
 function Gaps({ collection: { denied, failed, isCut } }: { collection: Collection }): VNode | null {
-  const gaps = [...denied.map((folder) => `You cannot list ${folder}`), ...failed];
+  const gaps = [...denied.map((folder) => `You cannot list ${visible(folder)}`), ...failed];
   if (gaps.length === 0 && !isCut) return null;
   return (
     <Notice tone="warning" title="The result may be incomplete">
       {isCut && <p>There are too many paths to search. Search within a folder, or ask for the scan capability.</p>}
       {gaps.slice(0, GAPS_SHOWN_MAX).map((gap) => (
         <p key={gap}>
-          <Name>{gap}</Name>
+          <Prose>{gap}</Prose>
         </p>
       ))}
       {gaps.length > GAPS_SHOWN_MAX && (

@@ -11,7 +11,7 @@ import { Button } from "../parts/button";
 import { CheckField, Form, SelectField, TextField } from "../parts/form";
 import { Loading, Notice } from "../parts/notice";
 import { Panel } from "../parts/page";
-import { Name } from "../parts/text";
+import { Name, Prose } from "../parts/text";
 import { Choice } from "./choice";
 import { useFocus } from "./focus";
 import { type Attempt, CREDENTIALS, commandOf, type LoginAnswer, logIn, trimSlashes, userOf } from "./methods";
@@ -143,7 +143,7 @@ function LoginForm({ namespace, mounts, children }: LoginFormProps): VNode {
       <div class="stack" ref={useFocus(wanted)}>
         {mounts[choice]?.description && (
           <p class="muted">
-            <Name>{mounts[choice].description}</Name>
+            <Prose>{mounts[choice].description}</Prose>
           </p>
         )}
         {fields ? (

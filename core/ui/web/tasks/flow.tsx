@@ -9,7 +9,7 @@ import { route, useUnsaved } from "../lib/router";
 import { Form } from "../parts/form";
 import { Icon } from "../parts/icon";
 import { Card } from "../parts/page";
-import { Name } from "../parts/text";
+import { Prose } from "../parts/text";
 
 interface Item {
   what: string;
@@ -108,7 +108,7 @@ export function Flow<Results>({ submit, check, onDone, actions, children, ...pro
                     ]
                   : at + 1}
               </span>
-              <Name>{title}</Name>
+              <Prose>{title}</Prose>
             </li>
           ))}
         </ol>

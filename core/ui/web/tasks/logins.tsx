@@ -11,6 +11,7 @@ import { Button } from "../parts/button";
 import { ErrorNotice } from "../parts/notice";
 import { Card, Command, Facts } from "../parts/page";
 import { Copyable, Masked } from "../parts/text";
+import { SecretIds } from "./secret-ids";
 
 export interface RoleProps {
   /** The API path of the mount, such as `auth/approle/`. */
@@ -18,7 +19,7 @@ export interface RoleProps {
   name: string;
 }
 
-type SecretId = { secret_id: string; secret_id_ttl: number; secret_id_num_uses: number };
+type SecretId = { secret_id: string; secret_id_accessor: string; secret_id_ttl: number; secret_id_num_uses: number };
 
 const SECRET_FILE = "secret-id.txt";
 const POD_TOKEN = "/var/run/secrets/kubernetes.io/serviceaccount/token";
@@ -40,32 +41,39 @@ export function AppRoleLogin({ mount, name }: RoleProps): VNode {
       New secret ID
     </Button>
   );
+  const accessor = issued?.secret_id_accessor;
+  const forget = (revoked: string): void => {
+    if (revoked === accessor) setIssued(undefined);
+  };
   return (
-    <Card title="Log in" actions={button}>
-      <ErrorNotice error={create.error ?? loaded.error} />
-      <Facts
-        facts={[
-          !!id && ["Role ID", <Copyable key="id" value={id} what="role ID" />],
-          !!secret && ["Secret ID", <Masked key={secret} value={secret} what="secret ID" />],
-          !!secret && [
-            "Valid for",
-            `${ttl ? duration(ttl) : "Unlimited time"}, ${uses ? count(uses, "login") : "unlimited logins"}`,
-          ],
-        ]}
-      />
-      {secret ? (
-        <div class="row">
-          {/* The command sends the file as it is, so it must not end with a line break. */}
-          <Button icon="download" onClick={() => download(SECRET_FILE, secret)}>
-            Download {SECRET_FILE}
-          </Button>
-          <span class="muted">The secret ID is shown only once.</span>
-        </div>
-      ) : (
-        <p class="muted">The application also needs a secret ID, which is its password.</p>
-      )}
-      <Command text={command("write", `${mount}login`, `role_id=${id || "ROLE_ID"}`, `secret_id=@${SECRET_FILE}`)} />
-    </Card>
+    <>
+      <Card title="Log in" actions={button}>
+        <ErrorNotice error={create.error ?? loaded.error} />
+        <Facts
+          facts={[
+            !!id && ["Role ID", <Copyable key="id" value={id} what="role ID" />],
+            !!secret && ["Secret ID", <Masked key={secret} value={secret} what="secret ID" />],
+            !!secret && [
+              "Valid for",
+              `${ttl ? duration(ttl) : "Unlimited time"}, ${uses ? count(uses, "login") : "unlimited logins"}`,
+            ],
+          ]}
+        />
+        {secret ? (
+          <div class="row">
+            {/* The command sends the file as it is, so it must not end with a line break. */}
+            <Button icon="download" onClick={() => download(SECRET_FILE, secret)}>
+              Download {SECRET_FILE}
+            </Button>
+            <span class="muted">The secret ID is shown only once.</span>
+          </div>
+        ) : (
+          <p class="muted">The application also needs a secret ID, which is its password.</p>
+        )}
+        <Command text={command("write", `${mount}login`, `role_id=${id || "ROLE_ID"}`, `secret_id=@${SECRET_FILE}`)} />
+      </Card>
+      <SecretIds role={`${mount}role/${name}`} newest={accessor} onRevoked={forget} />
+    </>
   );
 }
 
