@@ -154,9 +154,10 @@ impl Findings {
         }
         if !self.unknown.is_empty() {
             warnings.push(format!(
-                "These tokens stay valid, because they may belong to an alias of this entity or to \
-                 somebody else. Check each with \"strongroom token lookup -accessor\", and end it with \
-                 \"strongroom token revoke -accessor\": {}",
+                "These tokens are not revoked, because they may belong to an alias of this entity or \
+                 to somebody else. Check each with \"strongroom token lookup -accessor\", which fails \
+                 if the token has expired and only its leases remain. To revoke a token with its \
+                 leases, run \"strongroom token revoke -accessor\": {}",
                 self.unknown.join(", ")
             ));
         }
@@ -228,11 +229,6 @@ impl Tokens {
         let valid = Error::unless_damaged(self.entry(call.view, &id, call.now).await)?;
         if let Some(entry) = valid.flatten() {
             return Ok(Some((id, entry, owner)));
-        }
-
-        // The operator gets a token with an unknown owner only to check it, which needs a valid token.
-        if owner == Owner::Unknown {
-            return Ok(None);
         }
 
         // A hold delays the cleanup after an expiry, but must not delay a requested revocation.
