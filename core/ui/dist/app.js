@@ -1071,7 +1071,7 @@ function useAction(act, key = []) {
 // web/parts/text.tsx
 var VALUE_SHOWN_MAX = 4e3;
 var WORD_MAX = 20;
-var WORD_END = /(?<=[/_.:@=-])(?=[\p{L}\p{N}])|(?<=\p{Ll}{3})(?=\p{Lu}\p{Ll}{2})/u;
+var WORD_END = /(?=[\p{L}\p{N}])(?<=[\p{L}\p{M}\p{N}][/_.:@=-]+)|(?<=\p{Ll}{3})(?=\p{Lu}\p{Ll}{2})/u;
 var AFTER_SLASH = /(?<=\/)(?=[\p{L}\p{N}])/u;
 var LONG_WORD = new RegExp(String.raw`(\S{${WORD_MAX + 1},})`, "u");
 function breakable(text2, places = AFTER_SLASH) {
@@ -5325,7 +5325,7 @@ function LookupPage({ can }) {
 // web/cluster/model.ts
 var FORMS = { bundled: "Bundled", native: "Native plugin", wasm: "WASM plugin" };
 function formOf({ kind, loader }) {
-  if (loader === "program") return kind === "seal" ? "Vault KMS plugin" : "Vault plugin";
+  if (loader === "program") return kind === "seal" ? "OpenBao KMS plugin" : "Vault plugin";
   return FORMS[loader] ?? loader;
 }
 function hostOf(address) {
@@ -5955,9 +5955,10 @@ function NodeBox({ node, name, isWell }) {
 }
 
 // web/cluster/setup.tsx
+var SHAMIR = { name: "shamir", form: formOf({ kind: "seal", loader: "bundled" }) };
 function inUse({ plugins }, kind) {
   const used = plugins.data?.plugins.filter((it) => it.kind === kind && it.in_use) ?? [];
-  return [...new Map(used.map((it) => [it.name, { name: it.name, form: formOf(it) }])).values()];
+  return used.map((it) => ({ name: it.name, form: formOf(it) }));
 }
 function storagesOf(cluster) {
   const used = inUse(cluster, "storage");
@@ -5971,10 +5972,10 @@ function locksOf(cluster) {
 function sealsOf(cluster) {
   const { seal, seals } = cluster;
   const used = inUse(cluster, "seal");
-  const stored = Object.values(seals.data?.key_info ?? {});
-  const hasShamir = seal?.type === "shamir" || stored.some(({ type }) => type === "shamir");
-  if (hasShamir) return [...used, { name: "shamir", form: formOf({ kind: "seal", loader: "bundled" }) }];
-  return used.length > 0 || !seal ? used : [{ name: seal.type }];
+  const stored = Object.values(seals.data?.key_info ?? {}).map(({ type }) => type);
+  const types = stored.length > 0 || !seal ? stored : [seal.type];
+  const automatic = used.length > 0 ? used : types.filter((type) => type !== SHAMIR.name).map((name) => ({ name }));
+  return types.includes(SHAMIR.name) ? [...automatic, SHAMIR] : automatic;
 }
 function Setup2({ cluster }) {
   const seals = sealsOf(cluster);
@@ -5989,11 +5990,11 @@ function Figure({ title, parts, otherwise = "Unknown" }) {
   return /* @__PURE__ */ a3("div", { children: [
     /* @__PURE__ */ a3("dt", { children: title }),
     parts.length === 0 && /* @__PURE__ */ a3("dd", { class: "muted", children: otherwise }),
-    parts.map(({ name, form }) => /* @__PURE__ */ a3("dd", { children: [
+    parts.map(({ name, form }, position) => /* @__PURE__ */ a3("dd", { children: [
       /* @__PURE__ */ a3(Name, { children: name }),
       " ",
       form && /* @__PURE__ */ a3(Badge, { children: form })
-    ] }, name))
+    ] }, position))
   ] });
 }
 
@@ -6132,15 +6133,10 @@ function ProvidersCard({ cluster: { plugins, report, seal } }) {
       sudo: true,
       hint: "On the active node",
       reading: plugins,
-      children: (data) => /* @__PURE__ */ a3(
-        Table,
-        {
-          label: "Providers",
-          columns,
-          rows: data.plugins.flatMap(rowsOf),
-          rowKey: (it) => it.kind + it.name
-        }
-      )
+      children: (data) => {
+        const rows = data.plugins.flatMap(rowsOf);
+        return /* @__PURE__ */ a3(Table, { label: "Providers", columns, rows, rowKey: (it) => String(rows.indexOf(it)) });
+      }
     }
   );
 }
@@ -7697,7 +7693,7 @@ function Sans({ facts }) {
     /* @__PURE__ */ a3(Entries, { entries: facts.sans }),
     addresses.length > 0 && /* @__PURE__ */ a3("p", { class: "field-remark", children: [
       "The certificate has ",
-      addresses.join(", "),
+      /* @__PURE__ */ a3(Entries, { entries: addresses }),
       " as a DNS name. Clients accept an IP address only as an IP SAN."
     ] })
   ] });
@@ -8183,7 +8179,7 @@ function Files(props) {
   const name = facts.commonName || facts.serial;
   const file = name.replace("*", "wildcard");
   const chain = ca_chain.map((it) => it.trim()).join("\n");
-  const missing = missingSans(props.sans, facts.sans);
+  const missing = private_key ? [] : missingSans(props.sans, facts.sans);
   return /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3(Warnings, { warnings: props.answer.warnings }),
     missing.length > 0 && /* @__PURE__ */ a3(Notice, { tone: "warning", title: `The certificate does not contain ${missing.join(", ")}`, children: "This role takes the SANs from the CSR. Add the names to the CSR, and issue again." }),
@@ -8302,7 +8298,7 @@ function rootSteps({ root, rootName, rootYears, key, address }) {
       run: () => api.write(entry, { type: "pki", description: "Root CA", config: { max_lease_ttl: `${ttl}s` } })
     },
     {
-      title: `Generate the root CA "${rootName}"`,
+      title: `Generate the root CA "${visible(rootName)}"`,
       paths: [generate, `${root}config/urls`],
       run: async () => {
         await setUrls(root, address);
@@ -8326,7 +8322,7 @@ function intermediateSteps({ mount, root, name, years, key, address }) {
   ];
   return [
     {
-      title: `Generate a key and CSR for "${name}" in ${mount}, and set the CRL and OCSP URLs if they are missing`,
+      title: `Generate a key and CSR for "${visible(name)}" in ${mount}, and set the CRL and OCSP URLs if they are missing`,
       paths: [generate, `${mount}config/urls`],
       run: async (results) => {
         await setUrls(mount, address);
@@ -8714,7 +8710,7 @@ function Connect({ mount, actions, onDone }) {
 }
 
 // web/tasks/secret-ids.tsx
-var LISTED_FIRST = 1e3;
+var LIST_STEP = 1e3;
 var PAGE_SIZE3 = 10;
 function pathsOf(role) {
   return {
@@ -8722,6 +8718,20 @@ function pathsOf(role) {
     lookup: `${role}/secret-id-accessor/lookup`,
     destroy: `${role}/secret-id-accessor/destroy`
   };
+}
+async function listAccessors(path, limit, signal) {
+  try {
+    return (await api.list(path, { query: { limit }, signal })).keys;
+  } catch (error) {
+    if (!isForbidden(error)) throw error;
+  }
+  let accessors = [];
+  while (accessors.length < limit) {
+    const { keys } = await api.list(path, { query: { after: accessors.at(-1) ?? "", limit: "max" }, signal });
+    if (keys.length === 0) break;
+    accessors = accessors.concat(keys);
+  }
+  return accessors;
 }
 async function readSecretId(path, accessor) {
   try {
@@ -8749,11 +8759,10 @@ function Lacking({ action, capability, path }) {
 }
 function Listing({ role, newest, onRevoked, can }) {
   const paths = pathsOf(role);
-  const [wantsAll, setWantsAll] = s2(false);
+  const [limit, setLimit] = s2(LIST_STEP);
   const [filter, setFilter] = s2("");
   const [revoked, setRevoked] = s2([]);
-  const query = wantsAll ? {} : { limit: String(LISTED_FIRST) };
-  const loaded = useLoad((signal) => api.list(paths.list, { query, signal }), [role, wantsAll, newest]);
+  const loaded = useLoad((signal) => listAccessors(paths.list, limit, signal), [role, limit, newest]);
   const lookup = A2(() => sharedLookup((accessor) => readSecretId(paths.lookup, accessor)), [role]);
   const revoke = async (accessor) => {
     await api.write(paths.destroy, { secret_id_accessor: accessor });
@@ -8776,7 +8785,7 @@ function Listing({ role, newest, onRevoked, can }) {
       cell: (accessor) => /* @__PURE__ */ a3(RevokeButton, { path: paths.destroy, accessor, onConfirm: () => revoke(accessor) })
     }
   ];
-  const table = ({ keys }) => {
+  const table = (keys) => {
     const all = [...new Set(newest ? [newest, ...keys] : keys)].filter((it) => !revoked.includes(it));
     const rows = all.filter((it) => it.includes(filter.trim().toLowerCase()));
     if (all.length === 0) return /* @__PURE__ */ a3("p", { class: "secret-id-note muted", children: "This role has no secret IDs." });
@@ -8784,13 +8793,13 @@ function Listing({ role, newest, onRevoked, can }) {
       (all.length > PAGE_SIZE3 || filter) && /* @__PURE__ */ a3("div", { class: "secret-id-note list-bar", children: /* @__PURE__ */ a3(SearchField, { label: "Filter by accessor", value: filter, onChange: setFilter }) }),
       /* @__PURE__ */ a3(Table, { label: "Secret IDs", ...{ columns, rows }, rowKey: String, pageSize: PAGE_SIZE3 }, filter),
       rows.length === 0 && /* @__PURE__ */ a3("p", { class: "secret-id-note muted", children: "No accessor matches." }),
-      !wantsAll && keys.length === LISTED_FIRST && /* @__PURE__ */ a3("div", { class: "secret-id-note row", children: [
+      keys.length >= limit && /* @__PURE__ */ a3("div", { class: "secret-id-note row", children: [
         /* @__PURE__ */ a3("span", { class: "muted", children: [
           "The table and its filter cover the first ",
-          count(LISTED_FIRST, "secret ID"),
+          count(keys.length, "secret ID"),
           "."
         ] }),
-        /* @__PURE__ */ a3(Button, { onClick: () => setWantsAll(true), children: "Load all" })
+        /* @__PURE__ */ a3(Button, { onClick: () => setLimit(keys.length + LIST_STEP), children: "Load more" })
       ] }),
       !mayLookUp && /* @__PURE__ */ a3(Lacking, { action: "see when they expire", capability: "update", path: paths.lookup }),
       !mayRevoke && /* @__PURE__ */ a3(Lacking, { action: "revoke them", capability: "update", path: paths.destroy })
@@ -11548,7 +11557,7 @@ var Collector = class {
       } catch (error) {
         if (isForbidden(error)) continue;
         if (hasStatus(error, 0, 503)) throw error;
-        return void this.found.failed.push(`${reach.mount.path}${path}: ${messageOf(error)}`);
+        return void this.found.failed.push(`${visible(reach.mount.path + path)}: ${messageOf(error)}`);
       }
     }
     const { names: names2, patterns } = hintsIn(reach, path);
@@ -12507,7 +12516,7 @@ function stepsOf(plan) {
       run: () => api.write(entry, { type: "approle" })
     },
     {
-      title: `Create the policy ${name} for ${store.name}${folder}`,
+      title: `Create the policy ${name} for ${visible(store.name + folder)}`,
       paths: [policyPath(name)],
       creates: { what: "policy", list: policyPath("").slice(0, -1), name },
       run: () => writePolicy(name, policyOf(plan), null)

@@ -36,7 +36,7 @@ test("secret IDs in a namespace: create, revoke, and a token that may only list"
   await expect(rows).toHaveText([/in 5 h/]);
   await expect(fact("Secret ID")).toHaveCount(0);
 
-  const policy = 'path "auth/approle/role/+/secret-id/" { capabilities = ["list"] }';
+  const policy = 'path "auth/approle/role/+/secret-id/" {\ncapabilities = ["list"]\npagination_limit = 5\n}';
   await server.write("team/sys/policies/acl/lister", { policy });
   const lister = (await server.write("team/auth/token/create", { policies: ["lister"] })).auth.client_token;
   await openByLogin(page, server, `${role}?ns=team`, lister);
@@ -67,6 +67,6 @@ test("of many secret IDs, only those on the screen are looked up", async ({ page
 
   await field("Filter by accessor").fill(last);
   await expect(main).toContainText("No accessor matches");
-  await press("Load all");
+  await press("Load more");
   await expect(rowsOf(page)).toContainText([last]);
 });

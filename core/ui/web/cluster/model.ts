@@ -142,7 +142,7 @@ const FORMS: Record<string, string> = { bundled: "Bundled", native: "Native plug
 
 /** Returns how the server runs a provider or a plugin, such as "WASM plugin". */
 export function formOf({ kind, loader }: Pick<Plugin, "kind" | "loader">): string {
-  if (loader === "program") return kind === "seal" ? "Vault KMS plugin" : "Vault plugin";
+  if (loader === "program") return kind === "seal" ? "OpenBao KMS plugin" : "Vault plugin";
   return FORMS[loader] ?? loader;
 }
 

@@ -89,14 +89,11 @@ export function ProvidersCard({ cluster: { plugins, report, seal } }: { cluster:
       hint="On the active node"
       reading={plugins}
     >
-      {(data) => (
-        <Table
-          label="Providers"
-          columns={columns}
-          rows={data.plugins.flatMap(rowsOf)}
-          rowKey={(it) => it.kind + it.name}
-        />
-      )}
+      {(data) => {
+        // Two seals can have the same provider, so only its position identifies a row.
+        const rows = data.plugins.flatMap(rowsOf);
+        return <Table label="Providers" columns={columns} rows={rows} rowKey={(it) => String(rows.indexOf(it))} />;
+      }}
     </Section>
   );
 }

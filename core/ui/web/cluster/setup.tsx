@@ -12,10 +12,12 @@ interface Part {
   form?: string;
 }
 
+const SHAMIR: Part = { name: "shamir", form: formOf({ kind: "seal", loader: "bundled" }) };
+
 /** Returns the providers of one kind that the active node uses. Two seals can have the same provider. */
 function inUse({ plugins }: Cluster, kind: string): Part[] {
   const used = plugins.data?.plugins.filter((it) => it.kind === kind && it.in_use) ?? [];
-  return [...new Map(used.map((it) => [it.name, { name: it.name, form: formOf(it) }])).values()];
+  return used.map((it) => ({ name: it.name, form: formOf(it) }));
 }
 
 function storagesOf(cluster: Cluster): Part[] {
@@ -35,10 +37,11 @@ function locksOf(cluster: Cluster): Part[] {
 function sealsOf(cluster: Cluster): Part[] {
   const { seal, seals } = cluster;
   const used = inUse(cluster, "seal");
-  const stored = Object.values(seals.data?.key_info ?? {});
-  const hasShamir = seal?.type === "shamir" || stored.some(({ type }) => type === "shamir");
-  if (hasShamir) return [...used, { name: "shamir", form: formOf({ kind: "seal", loader: "bundled" }) }];
-  return used.length > 0 || !seal ? used : [{ name: seal.type }];
+  const stored = Object.values(seals.data?.key_info ?? {}).map(({ type }) => type);
+  const types = stored.length > 0 || !seal ? stored : [seal.type];
+
+  const automatic = used.length > 0 ? used : types.filter((type) => type !== SHAMIR.name).map((name) => ({ name }));
+  return types.includes(SHAMIR.name) ? [...automatic, SHAMIR] : automatic;
 }
 
 export function Setup({ cluster }: { cluster: Cluster }): VNode {
@@ -58,8 +61,8 @@ function Figure({ title, parts, otherwise = "Unknown" }: { title: string; parts:
     <div>
       <dt>{title}</dt>
       {parts.length === 0 && <dd class="muted">{otherwise}</dd>}
-      {parts.map(({ name, form }) => (
-        <dd key={name}>
+      {parts.map(({ name, form }, position) => (
+        <dd key={position}>
           <Name>{name}</Name> {form && <Badge>{form}</Badge>}
         </dd>
       ))}

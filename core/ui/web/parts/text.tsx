@@ -12,8 +12,8 @@ import { Badge } from "./notice";
 const VALUE_SHOWN_MAX = 4000;
 /** A longer word is an ID or a key, which may break anywhere so that it fits on a phone. */
 const WORD_MAX = 20;
-/** The end of a word within a name: after a run of separators, or before a capital in camel case. */
-const WORD_END = /(?<=[/_.:@=-])(?=[\p{L}\p{N}])|(?<=\p{Ll}{3})(?=\p{Lu}\p{Ll}{2})/u;
+/** The end of a word within a name: after its separators, or before a capital in camel case. `.env` is one word. */
+const WORD_END = /(?=[\p{L}\p{N}])(?<=[\p{L}\p{M}\p{N}][/_.:@=-]+)|(?<=\p{Ll}{3})(?=\p{Lu}\p{Ll}{2})/u;
 const AFTER_SLASH = /(?<=\/)(?=[\p{L}\p{N}])/u;
 const LONG_WORD = new RegExp(String.raw`(\S{${WORD_MAX + 1},})`, "u");
 

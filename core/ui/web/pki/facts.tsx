@@ -13,7 +13,8 @@ function Sans({ facts }: { facts: X509 }): VNode {
       <Entries entries={facts.sans} />
       {addresses.length > 0 && (
         <p class="field-remark">
-          The certificate has {addresses.join(", ")} as a DNS name. Clients accept an IP address only as an IP SAN.
+          The certificate has <Entries entries={addresses} /> as a DNS name. Clients accept an IP address only as an IP
+          SAN.
         </p>
       )}
     </>

@@ -142,7 +142,8 @@ function Files(props: { place: Place; answer: Answer<Issued>; sans: string[]; on
   const name = facts.commonName || facts.serial;
   const file = name.replace("*", "wildcard");
   const chain = ca_chain.map((it) => it.trim()).join("\n");
-  const missing = missingSans(props.sans, facts.sans);
+  // A response with a private key had no CSR, which alone can replace the names.
+  const missing = private_key ? [] : missingSans(props.sans, facts.sans);
   return (
     <>
       <Warnings warnings={props.answer.warnings} />

@@ -46,7 +46,7 @@ function canonical(name: string): string {
   return looksLikeIp(name) && URL.canParse(url) ? new URL(url).hostname : name;
 }
 
-/** Returns the requested IP addresses and URIs that a certificate lacks. The server warns only of other names. */
+/** Returns the requested IP addresses and URIs that a certificate lacks. */
 export function missingSans(requested: string[], issued: string[]): string[] {
   const present = new Set(issued.map(canonical));
   const checked = requested.map(bare).filter((name) => ["ip_sans", "uri_sans"].includes(fieldOf(name)));

@@ -5,6 +5,7 @@ import { useState } from "preact/hooks";
 import { ENGINES, loadMounts } from "../engines/mounts";
 import { type Place, pageLink } from "../forms/place";
 import { api } from "../lib/api";
+import { visible } from "../lib/characters";
 import { messageOf, serverAddress } from "../lib/http";
 import { useLoad } from "../lib/load";
 import { encodePath, route } from "../lib/router";
@@ -77,7 +78,7 @@ function rootSteps({ root, rootName, rootYears, key, address }: Plan): Step<Resu
       run: () => api.write(entry, { type: "pki", description: "Root CA", config: { max_lease_ttl: `${ttl}s` } }),
     },
     {
-      title: `Generate the root CA "${rootName}"`,
+      title: `Generate the root CA "${visible(rootName)}"`,
       paths: [generate, `${root}config/urls`],
       run: async () => {
         await setUrls(root, address);
@@ -102,7 +103,7 @@ function intermediateSteps({ mount, root, name, years, key, address }: Plan): St
   ];
   return [
     {
-      title: `Generate a key and CSR for "${name}" in ${mount}, and set the CRL and OCSP URLs if they are missing`,
+      title: `Generate a key and CSR for "${visible(name)}" in ${mount}, and set the CRL and OCSP URLs if they are missing`,
       paths: [generate, `${mount}config/urls`],
       run: async (results) => {
         await setUrls(mount, address);

@@ -3,6 +3,7 @@
 // A folder is scanned where the policies allow that, and otherwise listed with its subfolders.
 
 import { isFolder } from "../kv/mount";
+import { visible } from "../lib/characters";
 import { hasStatus, isForbidden, messageOf } from "../lib/http";
 import { nextNames, type Place } from "./listing";
 import { hintsIn, mayTry } from "./rules";
@@ -40,7 +41,7 @@ class Collector {
       } catch (error) {
         if (isForbidden(error)) continue;
         if (hasStatus(error, 0, 503)) throw error;
-        return void this.found.failed.push(`${reach.mount.path}${path}: ${messageOf(error)}`);
+        return void this.found.failed.push(`${visible(reach.mount.path + path)}: ${messageOf(error)}`);
       }
     }
     const { names, patterns } = hintsIn(reach, path);

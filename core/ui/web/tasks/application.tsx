@@ -6,6 +6,7 @@ import { policyPath, writePolicy } from "../access/policy-api";
 import { PolicyText } from "../access/policy-text";
 import { AUTH_METHODS, ENGINES, loadMounts, type Mount, typeText } from "../engines/mounts";
 import { api } from "../lib/api";
+import { visible } from "../lib/characters";
 import { useLoad } from "../lib/load";
 import { link, useRoute } from "../lib/router";
 import { Button } from "../parts/button";
@@ -62,7 +63,7 @@ function stepsOf(plan: Plan): (Step<object> | false)[] {
       run: () => api.write(entry, { type: "approle" }),
     },
     {
-      title: `Create the policy ${name} for ${store.name}${folder}`,
+      title: `Create the policy ${name} for ${visible(store.name + folder)}`,
       paths: [policyPath(name)],
       creates: { what: "policy", list: policyPath("").slice(0, -1), name },
       run: () => writePolicy(name, policyOf(plan), null),

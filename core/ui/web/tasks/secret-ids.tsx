@@ -6,7 +6,7 @@ import { api } from "../lib/api";
 import { type Can, useCan } from "../lib/capabilities";
 import { command } from "../lib/command";
 import { count } from "../lib/format";
-import { hasStatus } from "../lib/http";
+import { hasStatus, isForbidden } from "../lib/http";
 import { useLoad } from "../lib/load";
 import { Button } from "../parts/button";
 import { ConfirmButton } from "../parts/dialog";
@@ -18,8 +18,8 @@ import { Card, Command } from "../parts/page";
 import { type Column, Table } from "../parts/table";
 import { Name, Time } from "../parts/text";
 
-/** A role for CI jobs can have millions of secret IDs, so the user must ask for more than these. */
-const LISTED_FIRST = 1000;
+/** A role for CI jobs can have millions of secret IDs, so the list grows only by this number at a time. */
+const LIST_STEP = 1000;
 /** Each row costs a request and an audit entry. */
 const PAGE_SIZE = 10;
 
@@ -46,6 +46,24 @@ function pathsOf(role: string): Record<"list" | "lookup" | "destroy", string> {
     lookup: `${role}/secret-id-accessor/lookup`,
     destroy: `${role}/secret-id-accessor/destroy`,
   };
+}
+
+/** Returns the first accessors. There are fewer than `limit` only if the role has no others. */
+async function listAccessors(path: string, limit: number, signal: AbortSignal): Promise<string[]> {
+  try {
+    return (await api.list(path, { query: { limit }, signal })).keys;
+  } catch (error) {
+    if (!isForbidden(error)) throw error;
+  }
+
+  // A policy with `pagination_limit` rejects a larger page.
+  let accessors: string[] = [];
+  while (accessors.length < limit) {
+    const { keys } = await api.list(path, { query: { after: accessors.at(-1) ?? "", limit: "max" }, signal });
+    if (keys.length === 0) break;
+    accessors = accessors.concat(keys);
+  }
+  return accessors;
 }
 
 /** Returns `null` for a secret ID that has expired or is used up. The list can still contain its accessor. */
@@ -82,11 +100,10 @@ function Lacking({ action, capability, path }: { action: string; capability: str
 
 function Listing({ role, newest, onRevoked, can }: Props & { can: Can }): VNode {
   const paths = pathsOf(role);
-  const [wantsAll, setWantsAll] = useState(false);
+  const [limit, setLimit] = useState(LIST_STEP);
   const [filter, setFilter] = useState("");
   const [revoked, setRevoked] = useState<string[]>([]);
-  const query: Record<string, string> = wantsAll ? {} : { limit: String(LISTED_FIRST) };
-  const loaded = useLoad((signal) => api.list(paths.list, { query, signal }), [role, wantsAll, newest]);
+  const loaded = useLoad((signal) => listAccessors(paths.list, limit, signal), [role, limit, newest]);
   const lookup = useMemo(() => sharedLookup((accessor) => readSecretId(paths.lookup, accessor)), [role]);
 
   const revoke = async (accessor: string): Promise<void> => {
@@ -113,7 +130,7 @@ function Listing({ role, newest, onRevoked, can }: Props & { can: Can }): VNode 
     },
   ];
 
-  const table = ({ keys }: { keys: string[] }): VNode => {
+  const table = (keys: string[]): VNode => {
     const all = [...new Set(newest ? [newest, ...keys] : keys)].filter((it) => !revoked.includes(it));
     const rows = all.filter((it) => it.includes(filter.trim().toLowerCase()));
     if (all.length === 0) return <p class="secret-id-note muted">This role has no secret IDs.</p>;
@@ -127,10 +144,10 @@ function Listing({ role, newest, onRevoked, can }: Props & { can: Can }): VNode 
         )}
         <Table key={filter} label="Secret IDs" {...{ columns, rows }} rowKey={String} pageSize={PAGE_SIZE} />
         {rows.length === 0 && <p class="secret-id-note muted">No accessor matches.</p>}
-        {!wantsAll && keys.length === LISTED_FIRST && (
+        {keys.length >= limit && (
           <div class="secret-id-note row">
-            <span class="muted">The table and its filter cover the first {count(LISTED_FIRST, "secret ID")}.</span>
-            <Button onClick={() => setWantsAll(true)}>Load all</Button>
+            <span class="muted">The table and its filter cover the first {count(keys.length, "secret ID")}.</span>
+            <Button onClick={() => setLimit(keys.length + LIST_STEP)}>Load more</Button>
           </div>
         )}
         {!mayLookUp && <Lacking action="see when they expire" capability="update" path={paths.lookup} />}
