@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures the share of requests that three nodes answer under bad conditions, beside Vault.
+"""Measures the share of requests that three nodes answer under bad conditions, and their failover times, beside Vault.
 
 Each cell of the tables has its own cluster in its own namespaces, which needs root. Results and logs
 are kept under the digest of the binary, and a later run measures only the missing cells.
@@ -17,9 +17,14 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import page
-from conditions import BACKENDS, CONDITIONS, SHARES, TIMES
+from conditions import BACKENDS, COMBINATIONS, CONDITIONS, SHARES, TIMES
+
+# The text of each cell, by row, backend and server.
+Results = dict[tuple[str, str, str], str]
 
 SERVERS = ("strongroom", "vault")
+# Vault has no HA lock in S3.
+UNSUPPORTED = {("vault", "s3")}
 # Seconds between the starts of two clusters, because a start needs most of their CPU time.
 STAGGER = 4
 
@@ -62,8 +67,8 @@ def cells_of(server: str, program: str, results: Path) -> list[Cell]:
     return [
         Cell(server, str(binary.resolve()), backend, row, folder / f"{backend}-{row}")
         for row, condition in CONDITIONS.items()
-        for backend in BACKENDS
-        if backend == "raft" or not condition.raft
+        for backend in condition.backends
+        if (server, backend) not in UNSUPPORTED
     ]
 
 
@@ -79,20 +84,34 @@ def measure_all(cells: list[Cell], parallel: int) -> None:
         measurement.result()
 
 
-def tables(cells: list[Cell]) -> str:
-    results = {(it.row, it.backend, it.server): it.result() for it in cells}
+def share_table(results: Results) -> page.Table:
     columns = [(backend, server) for backend in BACKENDS for server in SERVERS]
     heads = [f"{server.title()}, `{backend}`" for backend, server in columns]
 
-    texts = []
-    for title, rows in (("Requests answered", SHARES), ("Failover, s", TIMES)):
-        table = [[title, *heads], ["---", *["--:"] * len(columns)]]
-        for row, condition in rows.items():
-            table.append(
-                [condition.title, *(results.get((row, *it), "") for it in columns)]
-            )
-        texts.append(page.render(table) + "\n")
-    return "\n".join(texts)
+    table = [["Requests answered", *heads], ["---", *["--:"] * len(columns)]]
+    for row, condition in SHARES.items():
+        texts = [results.get((row, *it), "") for it in columns]
+        table.append([condition.title, *texts])
+    return table
+
+
+def time_table(results: Results) -> page.Table:
+    table = [["Failover, s", *map(str.title, SERVERS)], ["---", "--:", "--:"]]
+    for backend, combination in COMBINATIONS.items():
+        for row, condition in TIMES.items():
+            if backend in condition.backends:
+                texts = [
+                    results.get((row, backend, it), "not supported") for it in SERVERS
+                ]
+                table.append([combination.title + condition.title, *texts])
+    return table
+
+
+def tables(cells: list[Cell]) -> str:
+    results = {(it.row, it.backend, it.server): it.result() for it in cells}
+    return (
+        f"{page.render(share_table(results))}\n\n{page.render(time_table(results))}\n"
+    )
 
 
 def parse_options() -> argparse.Namespace:
@@ -101,7 +120,7 @@ def parse_options() -> argparse.Namespace:
     add("strongroom", help="the binary to measure")
     add("--vault", default="vault", help="the binary of Vault")
     add("--servers", nargs="+", choices=SERVERS, default=SERVERS)
-    add("--backends", nargs="+", choices=BACKENDS, default=BACKENDS)
+    add("--backends", nargs="+", choices=COMBINATIONS, default=COMBINATIONS)
     add("--rows", nargs="+", choices=CONDITIONS, default=CONDITIONS)
     add("--parallel", type=int, default=10, help="clusters at a time (default: 10)")
     add("--results", type=Path, default=page.ROOT / "target/availability")

@@ -5,6 +5,7 @@ from typing import NamedTuple
 
 WIDTH, LEFT, BAR_MAX, LINE = 760, 270, 330, 24
 OWN, PEER, TEXT = "#1f6feb", "#8c959f", "#1f2328"
+NOTE = "With a lock in etcd or PostgreSQL, Strongroom has the ha_lock_ttl of 3 s that operator setup writes."
 
 
 class Bar(NamedTuple):
@@ -33,18 +34,17 @@ def rates(comparison: list[list[str]]) -> list[Bar]:
 
 
 def failovers(table: list[list[str]]) -> list[Bar]:
-    _, raft, vault, etcd, _, postgresql, _ = table[2]
-    times = [
-        ("Vault on raft", vault, PEER),
-        ("Vault, performance_multiplier = 1", table[3][2], PEER),
-        ("raft", raft, OWN),
-        ("etcd, ha_lock_ttl = 3s", etcd, OWN),
-        ("postgresql, ha_lock_ttl = 3s", postgresql, OWN),
-    ]
-    return [
-        Bar(label, number(cell), f"{number(cell):.1f} s", colour)
-        for label, cell, colour in times
-    ]
+    """Returns a bar for each cell that has a time. Only the first bar of a row has a label."""
+    (_, *servers), _, *rows = [[it.replace("`", "") for it in row] for row in table]
+    bars = []
+    for label, *cells in rows:
+        for server, cell in zip(servers, cells, strict=True):
+            if cell[:1].isdigit():
+                colour = PEER if server.startswith("Vault") else OWN
+                text = f"{number(cell):.1f} s, {server}"
+                bars.append(Bar(label, number(cell), text, colour))
+                label = ""
+    return bars
 
 
 def panel(title: str, bars: list[Bar], top: int) -> list[str]:
@@ -63,7 +63,7 @@ def panel(title: str, bars: list[Bar], top: int) -> list[str]:
 def draw(comparison: list[list[str]], times: list[list[str]]) -> str:
     first, second = rates(comparison), failovers(times)
     middle = (len(first) + 3) * LINE
-    height = middle + (len(second) + 1) * LINE
+    height = middle + (len(second) + 2) * LINE
     lines = [
         f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {height}" width="{WIDTH}" height="{height}"',
         f' font-family="sans-serif" font-size="14" fill="{TEXT}">',
@@ -78,6 +78,7 @@ def draw(comparison: list[list[str]], times: list[list[str]]) -> str:
             second,
             middle,
         ),
+        f'<text x="16" y="{height - LINE + 6}" font-size="12">{NOTE}</text>',
         "</svg>\n",
     ]
     return "\n".join(lines)

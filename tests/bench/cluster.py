@@ -7,7 +7,6 @@ import asyncio
 import contextlib
 import json
 import os
-import shutil
 import subprocess
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
@@ -16,21 +15,27 @@ from typing import Any
 
 from network import KMS_PORT, LOOPBACK, NAME_SERVERS, Network
 from server import TIMEOUT, Failure, Request
+from services import DATA, SERVICES, launch
 
 # Seconds after which a request counts as unanswered.
 REQUEST_TIMEOUT = 10
-# Mount point of the cluster's own tmpfs. On a disk, parallel clusters would delay each other's syncs.
-DATA = Path("/dev/shm")
-VAULT_TABLES = """
-    CREATE TABLE vault_kv_store (
-        parent_path TEXT COLLATE "C" NOT NULL, path TEXT COLLATE "C", key TEXT COLLATE "C",
-        value BYTEA, PRIMARY KEY (path, key)
-    );
-    CREATE TABLE vault_ha_locks (
-        ha_key TEXT COLLATE "C" PRIMARY KEY, ha_identity TEXT COLLATE "C" NOT NULL,
-        ha_value TEXT COLLATE "C", valid_until TIMESTAMP WITH TIME ZONE NOT NULL
-    );
-"""
+
+
+@dataclass(frozen=True)
+class Combination:
+    """A storage backend and an HA lock. If both have the same type, the backend provides the lock."""
+
+    storage: str
+    lock: str
+
+    @property
+    def has_own_lock(self) -> bool:
+        return self.storage == self.lock
+
+    @property
+    def title(self) -> str:
+        lock = "" if self.has_own_lock else f" with `{self.lock}` lock"
+        return f"`{self.storage}`{lock}"
 
 
 def prepare_namespaces() -> None:
@@ -46,16 +51,6 @@ def prepare_namespaces() -> None:
     for name, text in files.items():
         (DATA / name).write_text(text)
         subprocess.run(["mount", "--bind", DATA / name, f"/etc/{name}"], check=True)
-
-
-def launch(
-    command: list[str], log: Path, user: str | None = None
-) -> subprocess.Popen[bytes]:
-    variables = {"PATH": os.environ["PATH"], "HOME": str(DATA)}
-    with log.open("ab") as output:
-        return subprocess.Popen(
-            command, stdout=output, stderr=output, env=variables, cwd=DATA, user=user
-        )
 
 
 async def send(port: int, request: Request, timeout: float = REQUEST_TIMEOUT) -> Any:
@@ -128,16 +123,19 @@ class Cluster:
     async def put(self, node: Node, path: str, **body: object) -> Any:
         return await send(node.port, Request("PUT", path, self.token, body))
 
-    async def start(self, binary: str, backend: str, raft: str, settings: str) -> None:
+    async def start(
+        self, binary: str, combination: Combination, raft: str, settings: str
+    ) -> None:
         """Returns when all nodes serve a KV engine at `kv/`. `raft` has settings for that stanza."""
         await self.network.start()
-        stores = {"etcd": self.start_etcd, "postgresql": self.start_postgresql}
-        shared = await stores[backend]() if backend in stores else None
+        shared = {
+            kind: await start(self.network, self.logs)
+            for kind, start in SERVICES.items()
+            if kind in (combination.storage, combination.lock)
+        }
         for port in (8200, 8210, 8220):
-            storage = shared or raft_settings(port) + raft
-            await self.add(
-                binary, port, f'storage "{backend}" {{\n{storage}\n}}\n{settings}'
-            )
+            stanzas = storage_stanzas(combination, shared, port, raft)
+            await self.add(binary, port, stanzas + settings)
 
         first, *others = self.nodes
         self.network.spawn(first.start())
@@ -148,7 +146,9 @@ class Cluster:
         await until(lambda: self.put(first, "sys/mounts/kv", type="kv"))
 
         await asyncio.gather(*(node.start() for node in others))
-        if not shared:
+        if combination.lock == "raft":
+            if not combination.has_own_lock:
+                await asyncio.gather(*map(self.join_lock, others))
             await until(self.all_vote)
         await until(self.write_through_all)
 
@@ -174,38 +174,9 @@ class Cluster:
         command = [binary, "server", f"-config={config}"]
         self.nodes.append(Node(port, command, self.logs / f"{port}.log"))
 
-    async def start_etcd(self) -> str:
-        """Starts three members, and returns the settings of the `storage` stanza."""
-        peers = {port: f"http://{LOOPBACK}:{port + 1}" for port in (2370, 2380, 2390)}
-        members = ",".join(f"{port}={peer}" for port, peer in peers.items())
-        urls = []
-        for port, peer in peers.items():
-            urls.append(f"http://{await self.network.relay(port)}")
-            command = (
-                f"etcd --name {port} --initial-cluster {members}"
-                f" --listen-peer-urls {peer} --initial-advertise-peer-urls {peer}"
-                f" --listen-client-urls http://{LOOPBACK}:{port} --advertise-client-urls {urls[-1]}"
-            )
-            launch(command.split(), self.logs / "etcd.log")
-        return f'address = "{",".join(urls)}"\nha_enabled = "true"'
-
-    async def start_postgresql(self) -> str:
-        """Starts a server, and returns the settings of the `storage` stanza."""
-        debian = sorted(map(str, Path("/usr/lib/postgresql").glob("*/bin")))
-        initdb = shutil.which("initdb", path=":".join([*debian, os.environ["PATH"]]))
-        if not initdb:
-            raise Failure("PostgreSQL is missing; install it: tests/run tools")
-
-        def run(program: str, *options: str) -> None:
-            command = [str(Path(initdb).with_name(program)), *options]
-            if launch(command, self.logs / "postgresql.log", "nobody").wait():
-                raise Failure(f"{program} has failed; see postgresql.log")
-
-        run("initdb", "--username=postgres", "--auth=trust", "--encoding=UTF8", "pg")
-        run("pg_ctl", "start", "-D", "pg", "-o", f"-k {DATA} -N 300")
-        run("psql", "-h", LOOPBACK, "-U", "postgres", "-c", VAULT_TABLES)
-        url = f"postgres://postgres@{await self.network.relay(5432)}/postgres?sslmode=disable"
-        return f'connection_url = "{url}"\nha_enabled = "true"'
+    async def join_lock(self, node: Node) -> None:
+        """Joins an unsealed node to a Raft lock. The node finds the active node in the backend."""
+        await until(lambda: self.put(node, "sys/storage/raft/join"))
 
     async def all_vote(self) -> bool:
         response = await self.get(self.nodes[0], "sys/storage/raft/configuration")
@@ -225,8 +196,30 @@ class Cluster:
             await asyncio.sleep(0.25)
 
 
-def raft_settings(port: int) -> str:
+def storage_stanzas(
+    combination: Combination, shared: dict[str, str], port: int, raft: str
+) -> str:
+    """Returns a node's `storage` and `ha_storage` stanzas. `shared` has the settings of each service."""
+    if combination.lock == "raft":
+        lock = raft_settings(port, combination.has_own_lock) + raft
+    else:
+        lock = f'{shared[combination.lock]}\nha_enabled = "true"'
+
+    if combination.has_own_lock:
+        return stanza("storage", combination.storage, lock)
+
+    storage = stanza("storage", combination.storage, shared[combination.storage])
+    return storage + stanza("ha_storage", combination.lock, lock)
+
+
+def stanza(name: str, kind: str, settings: str) -> str:
+    return f'{name} "{kind}" {{\n{settings}\n}}\n'
+
+
+def raft_settings(port: int, has_data: bool) -> str:
     folder = DATA / str(port)
     folder.mkdir()
-    join = f'retry_join {{ leader_api_addr = "http://{LOOPBACK}:8200" }}\n'
-    return f'path = "{folder}"\nnode_id = "{port}"\n{join if port != 8200 else ""}'
+    settings = f'path = "{folder}"\nnode_id = "{port}"\n'
+    if has_data and port != 8200:
+        settings += f'retry_join {{ leader_api_addr = "http://{LOOPBACK}:8200" }}\n'
+    return settings

@@ -19,10 +19,19 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-from cluster import Cluster, Node, prepare_namespaces, until
+from cluster import Cluster, Combination, Node, prepare_namespaces, until
 from network import NAME_SERVERS
 from server import TIMEOUT, Failure
 
+COMBINATIONS = {
+    "raft": Combination("raft", "raft"),
+    "etcd": Combination("etcd", "etcd"),
+    "postgresql": Combination("postgresql", "postgresql"),
+    "postgresql+raft": Combination("postgresql", "raft"),
+    "s3": Combination("s3", "s3"),
+    "s3+etcd": Combination("s3", "etcd"),
+}
+# The combinations that run under bad conditions, too.
 BACKENDS = ("raft", "etcd", "postgresql")
 REQUESTS = 100
 # Seconds between two requests.
@@ -185,7 +194,8 @@ class Condition:
     round_trip: float = 0
     kms_time: float = 0
     silent: str | None = None
-    # Further settings of Raft. A condition that has some applies to no other backend.
+    backends: tuple[str, ...] = BACKENDS
+    # Further settings of Raft.
     raft: str = ""
 
 
@@ -197,16 +207,21 @@ SHARES = {
     "1s": Condition("1 s round trip", round_trip=1),
     "1s-failover": Condition("1 s, failover", failover, round_trip=1),
     "1s-start": Condition("1 s, cold start", cold_start, round_trip=1),
-    "snapshot": Condition("snapshot on a narrow link", snapshot, raft=SHORT_LOG),
+    "snapshot": Condition(
+        "snapshot on a narrow link", snapshot, backends=("raft",), raft=SHORT_LOG
+    ),
     "dns-failover": Condition("slow DNS, failover", failover, silent=NAME_SERVERS[0]),
     "dns-start": Condition("slow DNS, cold start", cold_start, silent=NAME_SERVERS[0]),
     "kms-start": Condition("slow KMS, cold start", cold_start, kms_time=3),
     "cpu": Condition("starved CPU", starved),
 }
 FAST = "performance_multiplier = 1"
+# Each title follows the name of a combination.
 TIMES = {
-    "failover": Condition("healthy network", failover_time),
-    "fast-failover": Condition(f"with `{FAST}`", failover_time, raft=FAST),
+    "failover": Condition("", failover_time, backends=tuple(COMBINATIONS)),
+    "fast-failover": Condition(
+        f", `{FAST}`", failover_time, backends=("raft",), raft=FAST
+    ),
 }
 CONDITIONS = SHARES | TIMES
 
@@ -215,10 +230,12 @@ async def main(server: str, binary: str, backend: str, name: str, folder: str) -
     prepare_namespaces()
     condition = CONDITIONS[name]
     cluster = Cluster(Path(folder))
-    # `operator setup` writes this setting.
-    lock = 'ha_lock_ttl = "3s"' if server == "strongroom" and backend != "raft" else ""
+    combination = COMBINATIONS[backend]
+    # `operator setup` shortens the TTL of these locks.
+    is_short = server == "strongroom" and combination.lock in ("etcd", "postgresql")
+    lock = 'ha_lock_ttl = "3s"' if is_short else ""
     await asyncio.wait_for(
-        cluster.start(binary, backend, condition.raft, lock), TIMEOUT
+        cluster.start(binary, combination, condition.raft, lock), TIMEOUT
     )
 
     note(f"the condition {name} begins")
