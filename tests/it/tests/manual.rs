@@ -30,6 +30,7 @@ async fn the_examples_work_in_the_shell_of_the_quickstart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
 async fn the_first_administrator_follows_the_access_guide_and_can_still_log_in() {
     let setup = Page::read("docs/start/first-administrator.md").basic_steps();
     let login = Step {

@@ -66,6 +66,7 @@ async fn run(server: &TestServer, token: &str, line: &str, codes: &[i32], text: 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
 async fn a_cluster_changes_its_form_one_node_at_a_time_under_load() {
     let mut cluster = Cluster::start_raft(NODES).await;
     let plugin = stanza("raft", &library());

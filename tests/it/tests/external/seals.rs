@@ -90,6 +90,7 @@ fn plugins_of(server: &TestServer) -> Vec<u64> {
 }
 
 #[test]
+#[ignore = "slow: tests/run full runs it"]
 fn the_wrappers_of_openbao_pass_the_conformance_suite() {
     for argument in ["plain", "envelope"] {
         let config = local_plugin(argument) + &local_seal("A");

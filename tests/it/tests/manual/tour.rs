@@ -214,6 +214,7 @@ async fn the_cluster_moves_to_etcd() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
 async fn the_cluster_moves_to_azure() {
     let blobs = Service::start(Cloud::Azure);
     let kms = Kms::azure().await;
