@@ -156,8 +156,8 @@ impl Findings {
             warnings.push(format!(
                 "These tokens are not revoked, because they may belong to an alias of this entity or \
                  to somebody else. Check each with \"strongroom token lookup -accessor\", which fails \
-                 if the token has expired and only its leases remain. To revoke a token with its \
-                 leases, run \"strongroom token revoke -accessor\": {}",
+                 if the token has expired. To revoke a token with its child tokens and leases, \
+                 run \"strongroom token revoke -accessor\": {}",
                 self.unknown.join(", ")
             ));
         }
