@@ -18,9 +18,6 @@ use crate::{
     runtime::failures::{Access, FailureLog},
 };
 
-/// Time within which the cancellation of a call that writes nothing is no failure of the provider.
-const CANCELLED_READ_MAX: Duration = Duration::from_millis(100);
-
 /// Significant decimal digits of a recorded latency.
 const LATENCY_DIGITS: u8 = 2;
 
@@ -212,14 +209,14 @@ impl Drop for CallTimer<'_> {
         let error = Error::new(ErrorKind::Timeout, "the caller stopped waiting for the result");
         let error = self.operation.failures.mark_abandoned(error);
 
-        // A read that is cancelled early is no failure: the end of an activation cancels the reads
-        // of its background work.
-        if error.maybe_applied || self.start.elapsed() > CANCELLED_READ_MAX {
+        // Before the deadline, the caller has cancelled the call for a reason of its own, such as
+        // the end of an activation. That counts only for a write, whose result stays unknown.
+        let is_late = self.op.remaining().is_zero();
+        if is_late || error.maybe_applied {
             self.operation.record(self.start.elapsed(), Some(&error));
         }
 
-        // Before the deadline, the caller has cancelled the call for a reason of its own.
-        if self.op.remaining().is_zero() {
+        if is_late {
             self.operation.log(&error);
         }
     }
@@ -265,6 +262,20 @@ mod tests {
         assert!(provider.last_error().is_none());
         drop(operation.start(op()));
         assert!(provider.last_error().is_some());
+    }
+
+    #[test]
+    fn a_cancelled_read_is_a_failure_only_after_its_deadline() {
+        let provider = ProviderMetrics::new(ProviderKind::Storage, "tested");
+        let get = provider.operation("get", Access::Reads);
+
+        let mut slow = get.start(op());
+        slow.start -= Duration::from_secs(5);
+        drop(slow);
+        assert!(provider.last_error().is_none());
+
+        drop(get.start(Op::within(Duration::ZERO)));
+        assert_eq!(provider.last_error().unwrap().error.kind, ErrorKind::Timeout);
     }
 
     #[test]
