@@ -135,7 +135,7 @@ test("a peer credential is created and revoked, and a failing schedule has a rem
   const { key_info } = await node.read("sys/peers/credentials?list=true");
   expect(Object.values(key_info).map(({ state }) => state)).toEqual(["revoked"]);
 
-  await expect(findings(page)).toContainText(/Schedule offsite: .* failed.*Check the destination/);
+  await expect(findings(page)).toContainText(/Schedule offsite: .* failed.*check the destination/);
   await expect(page.getByRole("list", { name: "Snapshots" })).toContainText(
     /daily.*every 24 h(just now|\d+ (s|min) ago)/,
   );
