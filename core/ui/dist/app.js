@@ -2158,8 +2158,11 @@ function ConfirmDialog(props) {
     await props.onConfirm();
     props.onClose();
   });
-  const cancel = /* @__PURE__ */ a3(Button, { onClick: props.onClose, children: "Cancel" });
-  return /* @__PURE__ */ a3(Dialog, { title: props.title, onClose: props.onClose, children: /* @__PURE__ */ a3(Form, { action, submit: props.verb, danger: !props.harmless, disabled: !isConfirmed, actions: cancel, children: [
+  const close2 = () => {
+    if (!action.isBusy) props.onClose();
+  };
+  const cancel = /* @__PURE__ */ a3(Button, { disabled: action.isBusy, onClick: close2, children: "Cancel" });
+  return /* @__PURE__ */ a3(Dialog, { title: props.title, onClose: close2, children: /* @__PURE__ */ a3(Form, { action, submit: props.verb, danger: !props.harmless, disabled: !isConfirmed, actions: cancel, children: [
     name === void 0 ? /* @__PURE__ */ a3("div", { children: props.children }) : /* @__PURE__ */ a3("div", { class: "loss", children: props.children }),
     name !== void 0 && /* @__PURE__ */ a3(
       TextField,

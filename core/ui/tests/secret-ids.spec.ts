@@ -50,6 +50,30 @@ test("secret IDs in a namespace: create, revoke, and a token that may only list"
   await expect(logIn()).rejects.toThrow("400");
 });
 
+test("a revocation that fails late shows its error", async ({ page, servers }) => {
+  const server = await servers.dev();
+  const { press } = controls(page);
+  const role = "auth/approle/role/shop";
+  await server.write("sys/auth/approle", { type: "approle" });
+  await server.write(role);
+  const { secret_id_accessor } = (await server.write(`${role}/secret-id`)).data;
+  await open(page, server, role);
+
+  const held = new Promise((resolve) => page.route("**/secret-id-accessor/destroy", resolve));
+  const dialog = page.getByRole("dialog");
+  await press(`Revoke ${secret_id_accessor}`);
+  await dialog.getByRole("button", { name: "Revoke" }).click();
+  const route = await held;
+  await expect(dialog.getByRole("button", { name: "Cancel" })).toBeDisabled();
+  await page.keyboard.press("Escape");
+
+  await server.write(`${role}/secret-id-accessor/destroy`, { secret_id_accessor });
+  await route.continue();
+  await expect(dialog).toContainText("Failed to find accessor entry");
+  await dialog.getByRole("button", { name: "Cancel" }).click();
+  await expect(dialog).toBeHidden();
+});
+
 test("of many secret IDs, only those on the screen are looked up", async ({ page, servers }) => {
   const server = await servers.dev();
   const { main, press, field } = controls(page);

@@ -109,9 +109,18 @@ export function ConfirmDialog(props: Omit<ConfirmProps, "icon" | "kind" | "label
     await props.onConfirm();
     props.onClose();
   });
-  const cancel = <Button onClick={props.onClose}>Cancel</Button>;
+
+  // A request that was sent cannot be cancelled, and only the dialog can show its error.
+  const close = (): void => {
+    if (!action.isBusy) props.onClose();
+  };
+  const cancel = (
+    <Button disabled={action.isBusy} onClick={close}>
+      Cancel
+    </Button>
+  );
   return (
-    <Dialog title={props.title} onClose={props.onClose}>
+    <Dialog title={props.title} onClose={close}>
       <Form action={action} submit={props.verb} danger={!props.harmless} disabled={!isConfirmed} actions={cancel}>
         {name === undefined ? <div>{props.children}</div> : <div class="loss">{props.children}</div>}
         {name !== undefined && (
