@@ -11,7 +11,7 @@ use sys::Services;
 
 use crate::{Archives, archive_error, schedules::Schedules};
 
-const SURVIVORS: &str = "A restore undoes the revocations of tokens and certificates \
+const SURVIVORS: &str = "A restore undoes the revocations of tokens, secret IDs and certificates \
     since the snapshot, so repeat them. Secrets that were issued since then, such as database \
     users, have no lease and stay valid. Remove them in the other system.";
 
