@@ -69,7 +69,7 @@ test("a revocation that fails late shows its error", async ({ page, servers }) =
 
   await server.write(`${role}/secret-id-accessor/destroy`, { secret_id_accessor });
   await route.continue();
-  await expect(dialog).toContainText("Failed to find accessor entry");
+  await expect(dialog).toContainText("failed to find accessor entry");
   await dialog.getByRole("button", { name: "Cancel" }).click();
   await expect(dialog).toBeHidden();
 });
