@@ -49,6 +49,29 @@ async fn each_kind_of_kill_at_each_step_loses_nothing() {
     }
 }
 
+/// A second command stands for the server that completes the join of a killed command.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_move_continues_if_the_new_cluster_joins_during_its_checks() {
+    let new = start_empty(SiteSettings::new("new", Storage::Raft));
+    let (old, new) = tokio::join!(Site::start("old", Storage::File), new);
+    let moves = move_line(&old, &new, "");
+    let joins = move_line(&old, &new, "-prepare");
+
+    let script = format!(
+        "touch log
+        {moves} 2>log &
+        trap 'cat log >&2' EXIT
+        until grep -q 'This deletes' log; do kill -0 $!; done
+        kill -STOP $!
+        ({joins}) || true
+        kill -CONT $!
+        wait $!"
+    );
+    let folder = TempDir::new().unwrap();
+    let texts = ["The new cluster has the data", "The cluster has moved"];
+    Shell::new(&old, folder.path()).check(&script, 0, &texts);
+}
+
 async fn interrupt(step: &str, (kills_old, kills_new): (bool, bool)) {
     println!("== {step}: old {kills_old}, new {kills_new}");
     let new = start_empty(SiteSettings::new("new", Storage::Raft));

@@ -67,38 +67,53 @@ fn run(args: &Args) -> Outcome {
             "operator move sends many requests, and cannot print them. The manual has its policy.",
         ));
     }
-    let pair = Pair::open(args)?;
+    advance(args, &Pair::open(args)?)
+}
+
+/// Runs the steps of the move that its present stage leaves to do.
+fn advance(args: &Args, pair: &Pair) -> Outcome {
     let stage = pair.stage()?;
     let was_separate = matches!(stage, Stage::Separate);
     let id = match stage {
-        Stage::Switched => return finish(args, &pair, None),
+        Stage::Switched => return finish(args, pair, None),
         Stage::Joined(id) => id,
-        Stage::Separate => {
-            join::check_old_cluster(&pair)?;
-            let limits = join::check_new_cluster(args, &pair)?;
-            let loss = "This deletes all policies and tokens of the new cluster.\n";
-            confirm(args, &consequences(args, &pair, loss))?;
-            join::check_limits(&pair, &limits)?;
-            // The last two steps may have taken minutes.
-            join::check_new_cluster(args, &pair)?;
-            join::join(args, &pair)?
-        }
+        Stage::Separate => match link(args, pair) {
+            // The server completes the join of an interrupted run, and then rejects our requests.
+            Err(Failure::Remote(_)) if matches!(pair.stage(), Ok(Stage::Joined(_))) => {
+                return advance(args, pair);
+            }
+            linked => linked?,
+        },
     };
-    steps::copy(&pair, &id)?;
-    steps::print_warnings(&pair, &id)?;
+    steps::copy(pair, &id)?;
+    steps::print_warnings(pair, &id)?;
     if !args.flags.is("skip-compare") {
-        steps::compare(&pair, &id)?;
+        steps::compare(pair, &id)?;
     }
-    let warnings = steps::check_switch(&pair, &id)?;
+    let warnings = steps::check_switch(pair, &id)?;
     if args.flags.is("prepare") {
         print_prepared(args, &id, &warnings);
         return Ok(());
     }
     if !was_separate {
-        confirm(args, &consequences(args, &pair, ""))?;
+        confirm(args, &consequences(args, pair, ""))?;
     }
-    steps::switch(&pair, &id)?;
-    finish(args, &pair, Some(&warnings))
+    steps::switch(pair, &id)?;
+    finish(args, pair, Some(&warnings))
+}
+
+/// Checks both clusters, and makes the new one a DR secondary of the old one. Returns its ID.
+fn link(args: &Args, pair: &Pair) -> Outcome<String> {
+    join::check_old_cluster(pair)?;
+    let limits = join::check_new_cluster(args, pair)?;
+
+    let loss = "This deletes all policies and tokens of the new cluster.\n";
+    confirm(args, &consequences(args, pair, loss))?;
+    join::check_limits(pair, &limits)?;
+
+    // The last two steps may have taken minutes.
+    join::check_new_cluster(args, pair)?;
+    join::join(args, pair)
 }
 
 fn print_prepared(args: &Args, id: &str, warnings: &[String]) {
