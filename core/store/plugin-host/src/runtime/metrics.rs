@@ -43,7 +43,7 @@ pub(super) struct OperationMetrics {
 }
 
 /// Timer for one call to a provider. If the timer is dropped before `end`, the call counts as a
-/// timeout, but is logged only if its deadline has passed.
+/// timeout if it is a write, or if its deadline has passed. It is logged only after its deadline.
 pub(super) struct CallTimer<'o> {
     operation: &'o OperationMetrics,
     start: Instant,
