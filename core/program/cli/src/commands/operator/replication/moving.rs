@@ -79,7 +79,9 @@ fn advance(args: &Args, pair: &Pair) -> Outcome {
         Stage::Joined(id) => id,
         Stage::Separate => match link(args, pair) {
             // The server completes the join of an interrupted run, and then rejects our requests.
-            Err(Failure::Remote(_)) if matches!(pair.stage(), Ok(Stage::Joined(_))) => {
+            Err(Failure::Remote(_))
+                if matches!(join::settled_stage(pair), Ok(Stage::Joined(_))) =>
+            {
                 return advance(args, pair);
             }
             linked => linked?,

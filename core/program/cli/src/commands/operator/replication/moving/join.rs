@@ -12,7 +12,7 @@ use terminal::{
 use super::{
     super::{
         follow_request, send_reporting,
-        state::{Kind, Mode},
+        state::{Kind, Mode, Replication},
     },
     note,
     pair::{Pair, Side, Stage},
@@ -100,16 +100,29 @@ pub(super) fn check_limits(pair: &Pair, limits: &Limits) -> Outcome {
     Ok(())
 }
 
+/// Returns the stage of the move, after a join in progress has had time to end.
+pub(super) fn settled_stage(pair: &Pair) -> Outcome<Stage> {
+    let status = pair.old.status().map_err(Failure::Remote)?;
+    if has_used_token(&status, &pair.new.secondary_id()) {
+        sleep(JOIN_TIME);
+    }
+
+    pair.stage()
+}
+
+/// Reports whether the DR secondary `id` has used its activation token.
+fn has_used_token(primary: &Replication, id: &str) -> bool {
+    primary.of(Kind::Dr).secondary(id).is_some_and(|peer| !peer.pending)
+}
+
 /// Makes the new cluster a DR secondary of the old one. Returns its ID.
 pub(super) fn join(args: &Args, pair: &Pair) -> Outcome<String> {
     let (old, id) = (&pair.old, pair.new.secondary_id());
     let status = old.status().map_err(Failure::Remote)?;
-    let state = status.of(Kind::Dr);
-    if state.mode == Mode::Disabled {
+    if status.of(Kind::Dr).mode == Mode::Disabled {
         change(old, "Error enabling replication", "primary/enable", json!({}))?;
-    } else if state.secondary(&id).is_some_and(|peer| !peer.pending) {
-        sleep(JOIN_TIME);
-        if let Stage::Joined(id) = pair.stage()? {
+    } else if has_used_token(&status, &id) {
+        if let Stage::Joined(id) = settled_stage(pair)? {
             return Ok(id);
         }
         let context = "Error removing the link of an interrupted run";
