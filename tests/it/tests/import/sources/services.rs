@@ -229,13 +229,20 @@ async fn s3_with_a_lock_in_dynamodb_moves_as_its_error_says() {
     let before = (service.names(BUCKET), dynamodb.dump());
 
     // The access key `vault` has Vault's IAM policy, with which the lock does not open.
-    let stanzas = stanzas.replace(&lock, &dynamodb.stanza_for("vault", ""));
-    let mut refused =
-        TestServer::launch_at(free_address(), &stanzas, &cluster_listener(), Vec::new());
-    assert!(!refused.ended().success());
-    assert!(refused.log().contains("operator import -from="), "{}", refused.log());
+    let old_policy = dynamodb.stanza_for("vault", "");
+    let new_lock = dynamodb.stanza_for("server", "table = \"new\"");
+    for (tried, remedy) in [(&old_policy, "ConditionCheckItem"), (&new_lock, "operator import")] {
+        let stanzas = stanzas.replace(&lock, tried);
+        let mut refused =
+            TestServer::launch_at(free_address(), &stanzas, &cluster_listener(), Vec::new());
+        assert!(!refused.ended().success());
+        assert!(refused.log().contains(remedy), "{}", refused.log());
+    }
 
-    let new = Destination::new(&vault, &dynamodb.stanza_for("server", "table = \"new\""));
+    service.create_bucket("new-bucket");
+    let new_bucket = service.stanza("new-bucket");
+    let new =
+        Destination::new(&vault, &format!("storage \"s3\" {{\n{new_bucket}}}\nha_{new_lock}"));
     let outcome = new.import(&vault, &from, &[]).await;
     assert!(outcome.succeeded, "{}", outcome.text);
     let _server = new.start(&vault).await;
