@@ -70,7 +70,7 @@ fn run(args: &Args) -> Outcome {
     advance(args, &Pair::open(args)?)
 }
 
-/// Runs the steps of the move that its present stage leaves to do.
+/// Runs the remaining steps of the move.
 fn advance(args: &Args, pair: &Pair) -> Outcome {
     let stage = pair.stage()?;
     let was_separate = matches!(stage, Stage::Separate);
@@ -104,7 +104,8 @@ fn advance(args: &Args, pair: &Pair) -> Outcome {
     finish(args, pair, Some(&warnings))
 }
 
-/// Checks both clusters, and makes the new one a DR secondary of the old one. Returns its ID.
+/// Checks both clusters, asks for confirmation, and makes the new cluster a DR secondary. Returns
+/// the secondary's ID.
 fn link(args: &Args, pair: &Pair) -> Outcome<String> {
     join::check_old_cluster(pair)?;
     let limits = join::check_new_cluster(args, pair)?;
