@@ -30,7 +30,8 @@ Two nodes alone survive no failure: if one fails, the other stops too. Choose:
   - add a third node, or a witness (operator setup -witness), for automatic
     failover;
   - after a failure, run \"strongroom operator raft take-over\" on the survivor;
-  - or build the pair on a shared database or bucket (-pair=shared).";
+  - or build the pair on a shared etcd or PostgreSQL (-storage).
+    Other databases and buckets also work (-pair=shared).";
 const TWO_NODES_WITH_LOCK: &str = "\
 Two nodes with a Raft lock survive no failure: if one fails, the other stops
 too. Add a third node, or use another HA lock.";
