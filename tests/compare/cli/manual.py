@@ -31,7 +31,7 @@ LEFT_OUT = (
     # These are dialogs, or need the servers and the files of a whole installation.
     "*strongroom operator {setup,replication join,unseal -address=*}",
     "*strongroom operator setup*-{imported,answers,restore,join=CREDENTIAL,join=JOIN_TOKEN}*",
-    "*strongroom * {-recovery-token,sys/raw/}*",
+    '*strongroom * {-recovery-token,sys/raw/,"sys/raw/}*',
 )
 
 
