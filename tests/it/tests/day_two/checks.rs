@@ -158,7 +158,10 @@ impl Site {
     /// Ends the undo window of a restore, as an operator does who has checked the data.
     fn end_undo_window(&self) -> Result<(), String> {
         let index = self.find_active()?;
-        if self.nodes[index].is_recent && self.get("sys/hold")?["undo_window_end"].is_string() {
+        // During an upgrade, the active node may still run the program that was installed before.
+        let is_recent = self.nodes[index].is_recent && !self.is_mixed;
+
+        if is_recent && self.get("sys/hold")?["undo_window_end"].is_string() {
             self.attempt_on(index, &["operator", "hold", "end-undo-window"])?;
         }
         Ok(())
