@@ -7,12 +7,7 @@ use std::{
 
 use metrics::Label;
 use parking_lot::Mutex;
-use tracing::{
-    Level, Metadata,
-    callsite::{DefaultCallsite, Identifier},
-    field::FieldSet,
-    metadata::Kind,
-};
+use tracing::Level;
 
 use crate::declared::SECRETS;
 
@@ -51,20 +46,6 @@ pub(crate) enum MetricUpdate {
     Set(f64),
     /// Adds a value to a plugin's histogram metric.
     Observe(f64),
-}
-
-/// Reports whether the server's log filter accepts a line with this target and level. A library
-/// inside a plugin then logs as little as it would if it were linked into the server.
-pub(crate) fn is_logged(target: &str, level: Level) -> bool {
-    static CALLSITE: DefaultCallsite = DefaultCallsite::new(&ANY_LINE);
-    static ANY_LINE: Metadata<'static> = line("plugin", Level::ERROR);
-
-    const fn line(target: &str, level: Level) -> Metadata<'_> {
-        let fields = FieldSet::new(&[], Identifier(&CALLSITE));
-        Metadata::new("line", target, level, None, None, None, fields, Kind::HINT)
-    }
-
-    tracing::dispatcher::get_default(|dispatch| dispatch.enabled(&line(target, level)))
 }
 
 impl PluginTelemetry {

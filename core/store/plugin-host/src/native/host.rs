@@ -8,7 +8,12 @@ use std::{
 };
 
 use plugin_api::abi::{self, SrAnswer, SrBytes, SrHost, SrSetting};
-use tracing::Level;
+use tracing::{
+    Level, Metadata,
+    callsite::{DefaultCallsite, Identifier},
+    field::FieldSet,
+    metadata::Kind,
+};
 
 use crate::{
     HostVersion,
@@ -17,7 +22,7 @@ use crate::{
         answer::decode,
         library::{Library, clock_ns},
     },
-    telemetry::{LABELS_MAX, MetricUpdate, SEARCHED_BYTES_MAX, is_logged},
+    telemetry::{LABELS_MAX, MetricUpdate, SEARCHED_BYTES_MAX},
 };
 
 /// The table of server functions that a plugin may call, followed by the space that the table of a
@@ -120,6 +125,20 @@ unsafe extern "C" fn log(ctx: *mut c_void, level: u32, target: SrBytes, message:
             library.telemetry.log(level_of(level), &message, &fields);
         }
     });
+}
+
+/// Reports whether the server's log filter accepts a line with this target and level. A library
+/// inside a plugin then logs as little as it would if it were linked into the server.
+fn is_logged(target: &str, level: Level) -> bool {
+    static CALLSITE: DefaultCallsite = DefaultCallsite::new(&ANY_LINE);
+    static ANY_LINE: Metadata<'static> = line("plugin", Level::ERROR);
+
+    const fn line(target: &str, level: Level) -> Metadata<'_> {
+        let fields = FieldSet::new(&[], Identifier(&CALLSITE));
+        Metadata::new("line", target, level, None, None, None, fields, Kind::HINT)
+    }
+
+    tracing::dispatcher::get_default(|dispatch| dispatch.enabled(&line(target, level)))
 }
 
 const fn level_of(level: u32) -> Level {
