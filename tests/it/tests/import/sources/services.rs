@@ -230,8 +230,8 @@ async fn s3_with_a_lock_in_dynamodb_moves_as_its_error_says() {
 
     // The access key `vault` has Vault's IAM policy, with which the lock does not open.
     let old_policy = dynamodb.stanza_for("vault", "");
-    let new_lock = dynamodb.stanza_for("server", "table = \"new\"");
-    for (tried, remedy) in [(&old_policy, "ConditionCheckItem"), (&new_lock, "operator import")] {
+    let new_policy = dynamodb.stanza_for("server", "");
+    for (tried, remedy) in [(&old_policy, "ConditionCheckItem"), (&new_policy, "operator import")] {
         let stanzas = stanzas.replace(&lock, tried);
         let mut refused =
             TestServer::launch_at(free_address(), &stanzas, &cluster_listener(), Vec::new());
@@ -241,6 +241,7 @@ async fn s3_with_a_lock_in_dynamodb_moves_as_its_error_says() {
 
     service.create_bucket("new-bucket");
     let new_bucket = service.stanza("new-bucket");
+    let new_lock = dynamodb.stanza_for("server", "table = \"new\"");
     let new =
         Destination::new(&vault, &format!("storage \"s3\" {{\n{new_bucket}}}\nha_{new_lock}"));
     let outcome = new.import(&vault, &from, &[]).await;
