@@ -2,6 +2,7 @@
 
 import argparse
 import secrets
+import subprocess
 import sys
 import time
 from collections import Counter
@@ -20,6 +21,8 @@ MIDDLE = 5
 BATCH = 25
 VAULT_PORT = 8300
 OUR_PORT = 8500
+# These releases break the invariants, and do not store when a name was bound.
+UNCHECKED_VERSIONS = ("v0.1.0", "v0.2.0", "v0.3.0", "v0.4.0")
 
 
 def arguments() -> argparse.Namespace:
@@ -35,6 +38,12 @@ def arguments() -> argparse.Namespace:
     if options.imports and options.upgrade:
         parser.error("pass either --import or --upgrade")
     return options
+
+
+def is_checked(binary: str) -> bool:
+    """Reports whether the invariants apply to the binary of an earlier release."""
+    version = subprocess.check_output([binary, "version"], text=True).split()[1]
+    return version not in UNCHECKED_VERSIONS
 
 
 class Batch:
@@ -66,9 +75,10 @@ class Batch:
             history.found_company()
         self.directory.apply()
 
+        starts_checked = not self.options.upgrade or is_checked(self.options.upgrade)
         for history in self.histories:
             history.vault = Mount.enable(self.vault, history.world.name)
-            history.is_checked = not self.options.upgrade
+            history.is_checked = starts_checked
             if not self.options.imports:
                 history.ours = Mount.enable(self.ours, history.world.name)
             history.configure()

@@ -50,7 +50,7 @@ class History:
         self.violations: dict[str, Violation] = {}
 
         self.ours: Mount | None = None
-        # False while an earlier release runs in place of the program to test.
+        # False while a release before 0.5.0 runs in place of the program to test.
         self.is_checked = True
 
         self.world = World(
@@ -263,7 +263,7 @@ class History:
             entities[name] = Entity()
             for mount in self.mounts:
                 mount.rename_alias(name, new_name)
-        # Earlier releases leave no trace of a new link, so the upgrade page asks to release such names.
+        # Releases before 0.5.0 leave no trace of a new link, so the upgrade page asks to release such names.
         elif way == "link" and self.is_checked:
             self.note(f"the alias {name} is linked to a new entity")
             entities[name] = Entity(grant=self.random.choice(ENTITY_GRANTS))
