@@ -62,7 +62,7 @@ jobs:
       - if: matrix.part == 'usual'
         run: tests/run build lints units ui hvac replay compare
       - if: matrix.part == 'slow'
-        run: tests/run build slow ui_slow schemathesis growth releases
+        run: tests/run build slow ui_slow schemathesis growth releases ldap
       - if: matrix.part == 'builds'
         run: tests/run semver macos from_git outside
 
