@@ -45,7 +45,7 @@ class Server:
     def wait(self):
         for _ in range(400):
             try:
-                return hvac.Client(url=self.url).sys.read_seal_status()
+                return hvac.Client(url=self.url, token="").sys.read_seal_status()
             except Exception:
                 assert self.process.poll() is None, self.tail()
                 time.sleep(0.05)
@@ -70,7 +70,7 @@ class Hvac(unittest.TestCase):
     def setUpClass(cls):
         cls.server = Server()
         cls.addClassCleanup(cls.server.stop)
-        cls.root = hvac.Client(url=cls.server.url)
+        cls.root = hvac.Client(url=cls.server.url, token="")
         cls.initialise(cls.root)
         cls.root.sys.enable_secrets_engine("kv", path="kv1", options={"version": "1"})
         cls.root.sys.enable_secrets_engine("kv", path="kv2", options={"version": "2"})

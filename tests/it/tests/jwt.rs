@@ -3,16 +3,13 @@
 mod browser;
 mod identity_tokens;
 
-use std::{
-    process::Command,
-    time::{Instant, SystemTime},
-};
+use std::time::{Instant, SystemTime};
 
 use client::{Client, InitRequest};
 use serde_json::{Value, json};
 use testkit::oidc::{CLIENT_SECRET, Provider};
 
-use crate::support::{FILE, TestServer, binary};
+use crate::support::{FILE, TestServer, binary, isolated};
 
 /// Enables `jwt` at a path, with the role `r` for JWTs with the audience `a`.
 pub(crate) async fn enable_jwt(root: &Client, path: &str, config: Value) {
@@ -69,8 +66,8 @@ async fn keys_are_cached_and_an_issuer_that_hangs_costs_only_its_own_logins() {
     let before = fetches(&provider);
     let file = server.folder().join("jwt");
     std::fs::write(&file, format!("\u{feff}{jwt}\r\n")).unwrap();
-    let mut command = Command::new(binary());
-    command.env_clear().env("STRONGROOM_ADDR", server.url());
+    let mut command = isolated(binary());
+    command.env("STRONGROOM_ADDR", server.url());
     command.args(["login", "-token-only", "-method=jwt", "role=r"]);
     assert!(command.arg(format!("jwt=@{}", file.display())).output().unwrap().status.success());
     assert_eq!(fetches(&provider), before);

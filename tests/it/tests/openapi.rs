@@ -12,7 +12,7 @@ use client::{ApiRequest, Client, ClientSettings};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::support::{KillOnDrop, TestServer, create_token, free_address, mount_kv};
+use crate::support::{KillOnDrop, TestServer, create_token, free_address, isolated, mount_kv};
 
 const DOCUMENT: &str = "sys/internal/specs/openapi";
 /// The mounts whose endpoints are compared with those of Vault.
@@ -84,7 +84,7 @@ async fn fetch(client: &Client, request: ApiRequest) -> Value {
 /// Starts Vault in development mode, and returns its document.
 async fn document_of_vault() -> Value {
     let (home, address) = (TempDir::new().unwrap(), free_address());
-    let mut command = Command::new("vault");
+    let mut command = isolated("vault");
     command.args(["server", "-dev", "-dev-no-store-token", "-dev-root-token-id=root"]);
     command.arg(format!("-dev-listen-address={address}")).env("HOME", home.path());
     let _vault = KillOnDrop(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());

@@ -25,7 +25,7 @@ use crate::{
     cluster::store::{Store, StoreKind},
     plugin::{
         kms::Kms,
-        projects::{BuiltPlugin, Lang, Projects},
+        projects::{BuiltPlugin, Lang, Projects, ask_server},
     },
     support::{TestServer, mount_kv, one_recovery_key, repository},
 };
@@ -122,12 +122,7 @@ async fn check_in_server(projects: &Projects, kind: &str, built: &BuiltPlugin, l
     assert!(!shown["calls"].as_object().unwrap().is_empty(), "{shown:#}");
     assert_eq!(shown["last_error"], Value::Null, "{shown:#}");
     // The command line shows the same information.
-    let running = |line: &str| {
-        let ended = projects.run(&format!("{line} -address={}", server.url()), |command| {
-            command.env("VAULT_TOKEN", &keys.root_token);
-        });
-        ended.exits(0)
-    };
+    let running = |line: &str| ask_server(&server, &keys.root_token, line).exits(0);
     running("list -running").prints(&[&built.name, lang.loader()]);
     let info = running(&format!("info -running {}", built.name));
     info.prints(&["instances.open", "calls.", "generation", "conformance.pass"]);

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::{
     cluster::nodes::{Cluster, NODES},
-    support::{FILE, TestServer, binary, mount_kv, one_recovery_key},
+    support::{FILE, TestServer, binary, isolated, mount_kv, one_recovery_key},
 };
 
 /// Runs a command for a server. Returns its exit code, and all that it has printed.
@@ -94,7 +94,7 @@ async fn damage_is_found_on_a_running_server_and_in_its_snapshot() {
     check(&server, root, "operator snapshot save good.snap", 0, "");
     check(&server, "", &verify("good.snap"), 0, "intact");
     let pipe = format!("cat good.snap | '{}' {}", binary().display(), verify("/dev/stdin"));
-    let piped = Command::new("sh").args(["-c", &pipe]).current_dir(server.folder()).output();
+    let piped = isolated("sh").args(["-c", &pipe]).current_dir(server.folder()).output();
     assert!(piped.as_ref().unwrap().status.success(), "{piped:?}");
     let archive = fs::read(server.folder().join("good.snap")).unwrap();
     fs::write(server.folder().join("short.snap"), &archive[..archive.len() / 2]).unwrap();

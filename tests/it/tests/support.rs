@@ -9,7 +9,7 @@ use std::{
 use client::{Client, ClientSettings, InitRequest, InitResult};
 use serde_json::{Value, json};
 use tempfile::TempDir;
-pub(crate) use testkit::process::KillOnDrop;
+pub(crate) use testkit::process::{KillOnDrop, isolated};
 
 /// Number of log lines that a failed test prints.
 const LOG_LINES: usize = 40;

@@ -1,7 +1,7 @@
 //! Tests of servers with the seals `transit` and `gcpckms`: from the initialization or a migration,
 //! through an outage of the service, to a rotation of its key.
 
-use std::{fs, process::Command};
+use std::fs;
 
 use client::{ApiRequest, Client, InitRequest};
 use conformance::Proxy;
@@ -12,7 +12,7 @@ use testkit::{
 };
 
 use crate::support::{
-    FILE, TestServer, Variables, binary, free_address, mount_kv, one_recovery_key,
+    FILE, TestServer, Variables, binary, free_address, isolated, mount_kv, one_recovery_key,
 };
 
 /// The service of a seal.
@@ -135,7 +135,7 @@ async fn migrate_from_shamir(service: &Service, kind: &str) {
     let text = fs::read_to_string(server.config()).unwrap();
     fs::write(server.config(), format!("{}{text}", service.stanza)).unwrap();
     server.restart().await;
-    let mut command = Command::new(binary());
+    let mut command = isolated(binary());
     command.args(["operator", "unseal", "-migrate", &format!("-address={}", server.url())]);
     let output = command.arg(&keys.keys[0]).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

@@ -1,14 +1,14 @@
 //! Tests of large files as input of `kv import` and `kv put`, with limited memory.
 
-use std::process::{Command, Output};
+use std::process::Output;
 
 use super::Terminal;
-use crate::support::{TestServer, binary};
+use crate::support::{TestServer, binary, isolated};
 
 /// Runs a command line with at most 512 MiB of writable memory.
 fn limited(terminal: &Terminal, line: &str) -> Output {
-    let mut shell = Command::new("sh");
-    shell.env_clear().current_dir(terminal.home.path());
+    let mut shell = isolated("sh");
+    shell.current_dir(terminal.home.path());
     shell.env("VAULT_ADDR", &terminal.url).env("VAULT_TOKEN", &terminal.token);
 
     let script = format!("ulimit -d 524288 && exec \"$0\" {line}");

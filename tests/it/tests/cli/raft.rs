@@ -1,11 +1,11 @@
 //! Tests of `operator raft` with servers that store the data themselves.
 
-use std::{fs, path::PathBuf, process::Command};
+use std::{fs, path::PathBuf};
 
 use serde_json::json;
 
 use super::{Case, Terminal, fails, ok};
-use crate::support::{TestServer, binary, cluster_listener};
+use crate::support::{TestServer, binary, cluster_listener, isolated};
 
 const STORAGE: &str = "storage \"raft\" {\n path = \"{folder}/data\"\n node_id = \"node-1\"\n}\n";
 
@@ -124,7 +124,7 @@ async fn snapshots_pass_through_pipes_and_links() {
         s restore <(cat piped.snap)
     "#;
     let folder = tempfile::tempdir().unwrap();
-    let mut bash = Command::new("bash");
+    let mut bash = isolated("bash");
     bash.args(["-exo", "pipefail", "-c", script])
         .current_dir(folder.path())
         .env("PROGRAM", binary());

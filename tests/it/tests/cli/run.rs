@@ -13,7 +13,7 @@ use crate::{
     directory::{authority, secured},
     integrate::all_steps,
     page::{self, Page},
-    support::{KillOnDrop, TestServer, binary, create_token, free_address, mount_kv},
+    support::{KillOnDrop, TestServer, binary, create_token, free_address, isolated, mount_kv},
 };
 
 const CASES: &[Case] = &[
@@ -96,8 +96,8 @@ async fn a_program_gets_signals_and_only_on_request_the_token() {
     let line = "VAULT_ADDR=other run -path=secret/app -pass-token printenv VAULT_TOKEN VAULT_ADDR";
     assert_eq!(terminal.output(line), format!("{token}\n{}\n", server.url()));
 
-    let mut command = Command::new(binary());
-    command.env_clear().env("VAULT_ADDR", server.url()).env("VAULT_TOKEN", token);
+    let mut command = isolated(binary());
+    command.env("VAULT_ADDR", server.url()).env("VAULT_TOKEN", token);
     command.args(["run", "-path=secret/app", "--", "sh", "-c", "echo $$; read line"]);
     let mut child =
         KillOnDrop(command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap());

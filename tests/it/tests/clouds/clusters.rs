@@ -1,6 +1,6 @@
 //! Starts real nodes with the user data that the modules plan, against emulations of the KMS.
 
-use std::{array, collections::BTreeMap, fs, os::unix::fs::PermissionsExt, process::Command};
+use std::{array, collections::BTreeMap, fs, os::unix::fs::PermissionsExt};
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -10,7 +10,7 @@ use super::{
     machine::Machine,
     tofu::{Modules, UserData, check_schema, output},
 };
-use crate::support::{Variables, binary};
+use crate::support::{Variables, binary, isolated};
 
 /// The error of Azure Key Vault while a new role does not work yet.
 const NO_ROLE: &str = "The role is not assigned yet";
@@ -133,8 +133,8 @@ struct Operator {
 impl Operator {
     /// Repeats a command against one of the nodes until it succeeds, and returns its output.
     fn run(&self, index: usize, line: &str) -> String {
-        let mut command = Command::new(binary());
-        command.args(line.split(' ')).env_clear().envs(self.variables.iter().cloned());
+        let mut command = isolated(binary());
+        command.args(line.split(' ')).envs(self.variables.iter().cloned());
         command.env("STRONGROOM_ADDR", format!("https://{}:8200", self.addresses[index]));
         testkit::poll::retry(|| output(&mut command).map_err(|error| format!("{line}: {error}")))
     }

@@ -1,6 +1,6 @@
 //! Tests of clusters on buckets, which run behind the write gate.
 
-use std::{fs, process::Command, time::Instant};
+use std::{fs, time::Instant};
 
 use serde_json::json;
 use testkit::objects::{BUCKET, Cloud, Service};
@@ -9,7 +9,7 @@ use super::{
     combinations::bucket_stanza,
     nodes::{Cluster, NODES, start_server},
 };
-use crate::support::{TestServer, Variables, binary, free_address, release};
+use crate::support::{TestServer, Variables, binary, free_address, isolated, release};
 
 /// Commit of release 0.4.0, the last one without clusters on buckets.
 const ONLY_SINGLE: &str = "47d6f30b";
@@ -30,8 +30,8 @@ fn snapshot(cluster: &Cluster, number: usize, words: &[&str]) -> String {
 }
 
 fn try_snapshot(cluster: &Cluster, number: usize, words: &[&str]) -> Result<String, String> {
-    let mut command = Command::new(binary());
-    command.env_clear().args(["operator", "snapshot"]).args(words);
+    let mut command = isolated(binary());
+    command.args(["operator", "snapshot"]).args(words);
     command.env("VAULT_ADDR", cluster[number].server.url());
 
     let output = command.env("VAULT_TOKEN", &cluster.keys.root_token).output().unwrap();

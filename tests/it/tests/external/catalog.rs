@@ -1,6 +1,6 @@
 //! Tests of the catalog of external plugins: stanzas, versions, registration and reloads.
 
-use std::{fs, os::unix::fs::symlink, process::Command};
+use std::{fs, os::unix::fs::symlink};
 
 use client::ApiRequest;
 use serde_json::json;
@@ -9,7 +9,7 @@ use tempfile::TempDir;
 use super::{
     PROBE, assert_error, data, ended, get, mount, problems, process_of, program, put, stanza, start,
 };
-use crate::support::{INMEM, TestServer, binary};
+use crate::support::{INMEM, TestServer, binary, isolated};
 
 async fn has_variable(root: &client::Client, mount: &str, variable: &str) -> bool {
     data(root, &format!("{mount}/echo")).await["env"].as_array().unwrap().contains(&variable.into())
@@ -133,7 +133,7 @@ async fn both_command_lines_register_only_what_the_configuration_permits() {
     let digest = format!("-sha256={sha256}");
     for program in [binary(), "vault".into()] {
         let run = |words: &[&str]| {
-            let mut command = Command::new(&program);
+            let mut command = isolated(&program);
             command.env("VAULT_ADDR", server.url()).env("VAULT_TOKEN", &keys.root_token);
             let output = command.env("HOME", server.folder()).args(words).output().unwrap();
             assert!(output.status.success(), "{words:?}: {output:?}");

@@ -11,7 +11,7 @@ use super::{PROBE, data, ended, stanza};
 use crate::{
     cluster::{nodes::Cluster, raft::RaftSettings},
     import::harness::{Destination, OldVault},
-    support::{FILE, INMEM, TestServer, binary, one_recovery_key},
+    support::{FILE, INMEM, TestServer, binary, isolated, one_recovery_key},
 };
 
 const KMS: &str = "kms-plugin-probe";
@@ -218,7 +218,7 @@ async fn nodes_join_and_restore_a_snapshot_with_a_plugin() {
     let cluster = Cluster::start_raft_with(&settings).await;
     let (node, folder) = (&cluster[cluster.active().await], TempDir::new().unwrap());
     for verb in ["save", "restore"] {
-        let mut command = Command::new(binary());
+        let mut command = isolated(binary());
         command.args(["operator", "raft", "snapshot", verb]).arg(folder.path().join("a.snap"));
         command.env("VAULT_ADDR", node.server.url()).env("VAULT_TOKEN", &cluster.keys.root_token);
         let output = command.output().unwrap();

@@ -1,11 +1,11 @@
 //! Tests of output that cannot be written, and of the texts of I/O errors.
 
-use std::{path::Path, process::Command};
+use std::path::Path;
 
 use client::InitRequest;
 
 use super::mount::Disk;
-use crate::support::{FILE, TestServer, binary, free_address};
+use crate::support::{FILE, TestServer, binary, free_address, isolated};
 
 /// Opens descriptor 3 as a pipe without a reader. `fails CODE TEXT ARGS` expects an error.
 const PRELUDE: &str = r#"
@@ -21,7 +21,7 @@ const PRELUDE: &str = r#"
 
 /// Runs a script in `folder`, without the terminal of the test run.
 fn run(server: &TestServer, token: &str, folder: &Path, script: &str) {
-    let mut bash = Command::new("setsid");
+    let mut bash = isolated("setsid");
     bash.args(["-w", "bash", "-exo", "pipefail", "-c", &format!("{PRELUDE}{script}")]);
     bash.current_dir(folder).env("HOME", server.folder()).env("SHELL", "/bin/bash");
     bash.env("PROGRAM", binary()).env("FREE_ADDRESS", free_address());

@@ -17,7 +17,7 @@ use super::enable_oidc;
 use crate::{
     integrate::{all_steps, block},
     page::{self, Page},
-    support::{FILE, KillOnDrop, TestServer, binary, free_address},
+    support::{FILE, KillOnDrop, TestServer, binary, free_address, isolated},
 };
 
 /// Logs in with a command line and the browser of `provider`, and returns `auth` of the response.
@@ -83,8 +83,8 @@ async fn both_command_lines_log_in_with_a_browser() {
         map_group(&root, path).await;
         assert_both_command_lines_log_in(&server, path, &provider);
     }
-    let mut command = Command::new(binary());
-    command.env_clear().env("STRONGROOM_ADDR", server.url());
+    let mut command = isolated(binary());
+    command.env("STRONGROOM_ADDR", server.url());
     let line = "login -method=oidc port=0 callbackmethod=https skip_browser=true";
     let refused = command.args(line.split(' ')).output().unwrap();
     assert!(String::from_utf8_lossy(&refused.stderr).contains("allowed_redirect_uris"));

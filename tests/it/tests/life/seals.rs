@@ -1,6 +1,6 @@
 //! Tests of a server with several seals, operated with its command line.
 
-use std::{fs, process::Command};
+use std::fs;
 
 use client::{ApiRequest, Client};
 use serde_json::{Value, json};
@@ -9,7 +9,7 @@ use super::{
     data, mount_kv,
     plugins::{compile, sha256},
 };
-use crate::support::{FILE, TestServer, binary, one_recovery_key, repository};
+use crate::support::{FILE, TestServer, binary, isolated, one_recovery_key, repository};
 
 /// Returns the stanza of a static seal, whose key consists of this digit.
 fn stanza(name: &str, digit: char, settings: &str) -> String {
@@ -48,7 +48,7 @@ impl Fixture {
 
     /// Runs a CLI command. Returns its output if that is JSON.
     fn run(&self, arguments: &[&str]) -> Value {
-        let mut command = Command::new(binary());
+        let mut command = isolated(binary());
         command.args(arguments);
         command.env("STRONGROOM_ADDR", self.server.url()).env("STRONGROOM_TOKEN", &self.token);
         let output = command.output().unwrap();

@@ -12,7 +12,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 use testkit::{build, etcd, poll};
 
-use crate::support::{binary, repository};
+use crate::support::{TestServer, binary, isolated, repository};
 
 /// A temporary folder for plugin projects.
 pub(crate) struct Projects {
@@ -315,4 +315,13 @@ impl CommandOutput {
         }
         self
     }
+}
+
+/// Runs `strongroom plugin …` as a client of a server.
+pub(super) fn ask_server(server: &TestServer, token: &str, line: &str) -> CommandOutput {
+    let mut command = isolated(binary());
+    command.arg("plugin").args(line.split_whitespace());
+    command.arg(format!("-address={}", server.url())).env("VAULT_TOKEN", token);
+
+    CommandOutput::of(&mut command)
 }

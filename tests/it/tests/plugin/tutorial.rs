@@ -16,7 +16,7 @@ use testkit::{authority::Authority, poll};
 
 use crate::{
     page::{Page, Step},
-    plugin::projects::{CommandOutput, Lang, Projects, plugin_stanza},
+    plugin::projects::{CommandOutput, Lang, Projects, ask_server, plugin_stanza},
     support::{KillOnDrop, TestServer, binary, free_address, mount_kv, repository, serve},
     valkey::{DURABLE, PASSWORD, Valkey},
 };
@@ -195,8 +195,7 @@ impl Reader {
         let (server, root, keys) = TestServer::unsealed(&with_lock(&self.stanzas(valkey))).await;
         mount_kv(&root).await;
         root.write("kv/before", &json!({"n": 1})).await.unwrap();
-        let info = format!("info -running valkey -address={}", server.url());
-        let info = self.projects.run(&info, |it| _ = it.env("VAULT_TOKEN", &keys.root_token));
+        let info = ask_server(&server, &keys.root_token, "info -running valkey");
         info.exits(0).prints(&["grants.0.tls_server_name", "grants.0.ca_file"]);
 
         let authority = Authority::default();
