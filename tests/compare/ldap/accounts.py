@@ -13,6 +13,8 @@ class Account:
     dn: str
     ids: set[str] = field(default_factory=set)
     last_id: str = ""
+    # The typed and primary names of its logins. Its other names only name an entity alias or a DN.
+    usernames: set[str] = field(default_factory=set)
     # The round of the binding. Release 0.4.0 has not stored it.
     bound: int | None = None
     # The round of a rebind that no login has followed yet, and its `username`.
@@ -58,7 +60,7 @@ class Accounts:
 
             earlier = account.dn.partition(",")[0]
             has_new_naming = not earlier.startswith(f"{self.world.naming}=")
-            has_moved = (earlier == first or has_new_naming) and self.owners.get(primary) is account
+            has_moved = (earlier == first or has_new_naming) and primary in account.usernames
             is_successor = account.dn == self.world.dn(person) or has_moved
             if is_successor or account.opened_for in (typed, primary):
                 offered.append(account)
@@ -71,6 +73,7 @@ class Accounts:
                 continue
 
             account.ids |= other.ids
+            account.usernames |= other.usernames
             account.entities |= other.entities
             self.all.remove(other)
             self.owners.update({name: account for name, owner in self.owners.items() if owner is other})
@@ -101,5 +104,6 @@ class Accounts:
 
     def release(self, name: str) -> None:
         if account := self.owners.pop(name, None):
+            account.usernames.discard(name)
             account.entities.pop(name, None)
             account.ids = {account.last_id}

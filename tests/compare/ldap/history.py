@@ -343,6 +343,7 @@ class History:
     def remember(self, login: Login) -> None:
         self.accounts.assign(login.account, login.person, self.round if self.is_checked else None)
         self.accounts.owners.update(dict.fromkeys(sorted(login.bound), login.account))
+        login.account.usernames |= login.bound & {login.typed, self.world.primary_name(login.person)}
 
         aliases = {self.world.vault_alias(login.person, name) for name in login.on_vault} | {login.ours.alias}
         for alias in aliases & login.bound:

@@ -244,6 +244,27 @@ async fn rebinding_gives_no_account_to_a_namesake_in_another_unit() {
 }
 
 #[tokio::test]
+async fn rebinding_gives_no_account_to_a_namesake_of_its_alias() {
+    let [old, new] = [Slapd::start(), Slapd::start()];
+    let mut kit = before_all_entries(&old).await;
+    set(&old, BOB, "uid", &["bob", "ada"]).await;
+    assert_eq!(aliases(&login(&mut kit, HERS).await.unwrap()), ["ada"]);
+
+    // After the rebuild, Ada is gone. The move to `cn=` removes `uid=bob`, so `ada` becomes Bob's
+    // primary name, and his DN does not rule him out.
+    let mut ldap = administrator(&new).await;
+    ldap.delete(ADA).await.unwrap().success().unwrap();
+    set(&new, BOB, "uid", &["bob", "ada"]).await;
+    ldap.modifydn(BOB, "cn=Person bob", true, None).await.unwrap().success().unwrap();
+
+    kit.now = Timestamp::now();
+    kit.write("config", new.config()).await.unwrap();
+    kit.write("rebind", json!({"all": true})).await.unwrap();
+
+    assert_fails(login(&mut kit, HIS).await, TAKEN);
+}
+
+#[tokio::test]
 async fn a_released_name_brings_no_alias_that_vault_would_not_use() {
     let slapd = Slapd::start();
     let mut kit = before_all_entries(&slapd).await;
