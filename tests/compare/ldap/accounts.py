@@ -13,7 +13,8 @@ class Account:
     dn: str
     ids: set[str] = field(default_factory=set)
     last_id: str = ""
-    # The typed and primary names of its logins. Its other names only name an entity alias or a DN.
+    # The typed and primary names of its logins. The name in the DN is left out, because in these
+    # histories it is either primary already or never becomes primary.
     usernames: set[str] = field(default_factory=set)
     # The round of the binding. Release 0.4.0 has not stored it.
     bound: int | None = None
