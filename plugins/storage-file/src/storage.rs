@@ -1,10 +1,10 @@
 //! Implements the provider and the `Storage` trait. Runs the engine on threads that may block.
 
-use std::sync::Arc;
+use std::{path::Path, sync::Arc};
 
 use async_trait::async_trait;
 use plugin_api::{
-    Capabilities, Check, Declaration, Entry, Error, ErrorKind, Existing, Op, Opened, Page,
+    Account, Capabilities, Check, Declaration, Entry, Error, ErrorKind, Existing, Op, Opened, Page,
     Provider, Result, Settings, Storage, Version, Write, key,
 };
 
@@ -42,6 +42,10 @@ impl Provider for FileProvider {
         "file"
     }
 
+    fn account(&self, _: Settings) -> Result<Option<Account>> {
+        Ok(None)
+    }
+
     fn declaration(&self) -> Declaration {
         crate::config::DECLARATION
     }
@@ -49,6 +53,12 @@ impl Provider for FileProvider {
     /// Fails if Vault or OpenBao have initialized the folder.
     fn inspect(&self, settings: Settings) -> Result<Option<Capabilities>> {
         let folder = FileConfig::from_settings(settings)?.path;
+        if IS_COMPONENT && !folder.ancestors().any(Path::exists) {
+            let problem =
+                format!("{} is in no granted folder; add a \"dir\" grant", folder.display());
+            return Err(Error::config(problem));
+        }
+
         let has = |name: &str| folder.join(name).exists();
         let has_foreign_files = has("core/_mounts") && !has("core/_mount-generation");
         if has_foreign_files || (has("vault.db") && !has("core/_keyring")) {
@@ -63,7 +73,13 @@ impl Provider for FileProvider {
     }
 
     async fn open_existing(&self, settings: Settings) -> Result<Existing> {
-        let folder = StoppedFolder::open(&FileConfig::from_settings(settings)?.path)?;
+        // The server does not know the folder of a component, so it cannot see that it is missing.
+        let path = FileConfig::from_settings(settings)?.path;
+        if IS_COMPONENT && !path.exists() {
+            return Ok(Existing::NoTables(CAPABILITIES));
+        }
+
+        let folder = StoppedFolder::open(&path)?;
         Ok(Existing::Open(Opened { storage: Some(Arc::new(folder)), ..Opened::default() }))
     }
 

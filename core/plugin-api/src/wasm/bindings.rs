@@ -21,12 +21,13 @@ pub mod host {
     pub use self::strongroom::plugin::{log, metrics, types};
 }
 
-/// Bindings that export the WIT interface `provider`.
+/// Bindings that export the WIT interfaces `provider` and `provider-extras`. In a world of its own,
+/// the second would import the first for its types, and no server provides that import.
 pub mod provider {
     wit_bindgen::generate!({
         inline: "
             package strongroom:guest-provider;
-            world guest-provider { export strongroom:plugin/provider@0.2.0; }
+            world guest-provider { include strongroom:plugin/extras@0.2.0; }
         ",
         path: "../../wit",
         world: "strongroom:guest-provider/guest-provider",
@@ -35,7 +36,10 @@ pub mod provider {
         export_macro_name: "export_provider",
     });
 
-    pub use self::exports::strongroom::plugin::provider::{Guest, Opened};
+    pub use self::exports::strongroom::plugin::{
+        provider::{Guest, Opened},
+        provider_extras as extras,
+    };
 }
 
 /// Bindings that export the WIT interface `storage`.

@@ -2,22 +2,22 @@
 //! provider.
 
 use std::{
-    collections::BTreeMap,
     sync::{Arc, OnceLock},
     time::Duration,
 };
 
 use crate::{
-    Check, Error, ErrorKind, HaLock, Opened, Provider, Result, Seal, Secret, Settings, Storage,
+    Check, Error, ErrorKind, Existing, HaLock, Opened, Provider, Result, Seal, Secret, Storage,
     Write,
     wasm::{
         Component,
         bindings::{
             ha_lock,
             host::types::{self, Op},
-            provider, seal, storage, storage_changes,
+            provider::{self, extras},
+            seal, storage, storage_changes,
         },
-        convert::{op, whole_milliseconds},
+        convert::{op, settings, whole_milliseconds},
         run::run,
     },
 };
@@ -52,20 +52,25 @@ fn answer<T, A: From<T>>(call: impl Future<Output = Result<T>>) -> ExportResult<
     Ok(run(call)?.into())
 }
 
+/// Keeps the provider for the later calls, and returns its description for the server.
+fn keep_open<C: Component>(opened: Opened) -> Result<provider::Opened> {
+    let answer = provider::Opened {
+        storage: opened.storage.as_ref().map(|storage| storage.capabilities().into()),
+        ha_lock: opened.ha_lock.is_some(),
+        seal: opened.seal.is_some(),
+        shareable: C::SHAREABLE,
+    };
+
+    OPENED.set(opened).map_err(|_second| {
+        Error::new(ErrorKind::InvalidArgument, "the provider has been opened already")
+    })?;
+    Ok(answer)
+}
+
 impl<C: Component> provider::Guest for C {
-    fn open(settings: Vec<(String, String)>) -> ExportResult<provider::Opened> {
-        let settings = Settings::new(settings.into_iter().collect::<BTreeMap<_, _>>());
-        let opened = run(async { C::provider().open(settings).await })?;
-        let answer = provider::Opened {
-            storage: opened.storage.as_ref().map(|storage| storage.capabilities().into()),
-            ha_lock: opened.ha_lock.is_some(),
-            seal: opened.seal.is_some(),
-            shareable: C::SHAREABLE,
-        };
-        OPENED.set(opened).map_err(|_second| {
-            Error::new(ErrorKind::InvalidArgument, "the provider has been opened already")
-        })?;
-        Ok(answer)
+    fn open(pairs: Vec<(String, String)>) -> ExportResult<provider::Opened> {
+        let opened = run(async { C::provider().open(settings(pairs)).await })?;
+        Ok(keep_open::<C>(opened)?)
     }
 
     fn close() -> ExportResult<()> {
@@ -73,6 +78,27 @@ impl<C: Component> provider::Guest for C {
             Ok(storage) => answer(async { storage.close().await }),
             Err(_none) => Ok(()),
         }
+    }
+}
+
+impl<C: Component> extras::Guest for C {
+    fn account(pairs: Vec<(String, String)>) -> ExportResult<Option<extras::ServiceAccount>> {
+        Ok(C::provider().account(settings(pairs))?.map(Into::into))
+    }
+
+    fn inspect(pairs: Vec<(String, String)>) -> ExportResult<Option<types::Capabilities>> {
+        Ok(C::provider().inspect(settings(pairs))?.map(Into::into))
+    }
+
+    fn open_existing(pairs: Vec<(String, String)>) -> ExportResult<extras::Existing> {
+        Ok(match run(async { C::provider().open_existing(settings(pairs)).await })? {
+            Existing::Open(opened) => extras::Existing::Open(keep_open::<C>(opened)?),
+            Existing::NoTables(capabilities) => extras::Existing::NoTables(capabilities.into()),
+        })
+    }
+
+    fn renews_in_any_order() -> bool {
+        ha_lock().is_ok_and(|lock| lock.renews_in_any_order())
     }
 }
 

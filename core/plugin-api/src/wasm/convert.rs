@@ -5,13 +5,17 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::{
-    Blob, Capabilities, Changes, Check, Entry, Error, ErrorKind, Op, Page, Result, SealStatus,
-    Version, Write,
-    wasm::bindings::{host::types, seal, storage, storage_changes},
+    Account, Blob, Capabilities, Changes, Check, Entry, Error, ErrorKind, Op, Page, Result,
+    SealStatus, Settings, Version, Write,
+    wasm::bindings::{host::types, provider::extras, seal, storage, storage_changes},
 };
 
 pub(crate) fn op(op: types::Op) -> Op {
     Op::within(Duration::from_millis(op.remaining_ms.into()))
+}
+
+pub(crate) fn settings(pairs: Vec<(String, String)>) -> Settings {
+    Settings::new(pairs.into_iter().collect())
 }
 
 /// Converts a limit to 32 bits. Larger values become the maximum.
@@ -69,6 +73,17 @@ impl From<Capabilities> for types::Capabilities {
             max_key_bytes: saturate(caps.max_key_bytes),
             max_value_bytes: saturate(caps.max_value_bytes),
             clustered: caps.clustered,
+        }
+    }
+}
+
+impl From<Account> for extras::ServiceAccount {
+    fn from(account: Account) -> Self {
+        match account {
+            Account::Database { user, hosts } => {
+                Self::Database(extras::DatabaseUser { user, hosts })
+            }
+            Account::AwsAccessKey(id) => Self::AwsAccessKey(id),
         }
     }
 }

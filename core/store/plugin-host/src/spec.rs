@@ -157,6 +157,8 @@ pub struct LoadedPlugin {
     pub loader: Loader,
     /// The earlier contract that the plugin was built for, if it runs through an adapter.
     pub earlier_contract: Option<EarlierContract>,
+    /// Whether the file exports `open_existing`. Otherwise that method calls `open`.
+    pub has_open_existing: bool,
     /// Conformance report of the plugin, if the stanza names one.
     pub report: Option<ReportSummary>,
     /// Result of [`PluginSpec::tls_digest`] when the plugin was loaded.

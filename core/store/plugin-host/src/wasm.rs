@@ -87,6 +87,7 @@ pub(crate) fn load(spec: &PluginSpec, file: PluginFile) -> Result<LoadedPlugin, 
     component.concurrency = ConcurrencyLimit::new(&spec.name, &manifest);
 
     let instances = component.instances.clone();
+    let has_open_existing = component.indices.has_extras();
     let provider = Arc::new(WasmProvider { component: Arc::new(component) });
     Ok(LoadedPlugin {
         provider,
@@ -94,6 +95,7 @@ pub(crate) fn load(spec: &PluginSpec, file: PluginFile) -> Result<LoadedPlugin, 
         digest,
         loader: Loader::Wasm,
         earlier_contract,
+        has_open_existing,
         report: None,
         tls_digest: [0; 32],
         instances,

@@ -7,6 +7,7 @@ wasmtime::component::bindgen!({
         world any {
             include strongroom:plugin/host@0.2.0;
             export strongroom:plugin/provider@0.2.0;
+            export strongroom:plugin/provider-extras@0.2.0;
             export strongroom:plugin/storage@0.2.0;
             export strongroom:plugin/storage-changes@0.2.0;
             export strongroom:plugin/ha-lock@0.2.0;
@@ -19,6 +20,8 @@ wasmtime::component::bindgen!({
 });
 
 pub(crate) use self::{
-    exports::strongroom::plugin::{ha_lock, provider, seal, storage, storage_changes},
+    exports::strongroom::plugin::{
+        ha_lock, provider, provider_extras, seal, storage, storage_changes,
+    },
     strongroom::plugin::{clock, log, metrics, random, types},
 };

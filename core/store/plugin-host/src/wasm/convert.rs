@@ -5,22 +5,30 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use plugin_api::{
-    Blob, Capabilities, Changes, Check, Entry, Error, ErrorKind, Page, Result, SealStatus, Version,
-    Write, key,
+    Account, Blob, Capabilities, Changes, Check, Entry, Error, ErrorKind, Page, Result, SealStatus,
+    Settings, Version, Write, key,
 };
 
 use crate::{
     check::{self, ensure, violation},
-    wasm::bindings::{seal, storage, storage_changes, types},
+    wasm::bindings::{
+        provider_extras::{DatabaseUser, ServiceAccount},
+        seal, storage, storage_changes, types,
+    },
 };
 
 /// Returns a duration in milliseconds, rounded up.
 pub(crate) fn milliseconds(time: Duration) -> u32 {
-    u32::try_from(time.as_micros().div_ceil(1_000)).unwrap_or(u32::MAX)
+    u32::try_from(time.as_nanos().div_ceil(1_000_000)).unwrap_or(u32::MAX)
 }
 
+/// Returns the context of a call. Rounds down, because a guest must send nothing after the deadline.
 pub(crate) fn op(remaining: Duration) -> types::Op {
-    types::Op { remaining_ms: milliseconds(remaining) }
+    types::Op { remaining_ms: u32::try_from(remaining.as_millis()).unwrap_or(u32::MAX) }
+}
+
+pub(crate) fn settings(settings: Settings) -> Vec<(String, String)> {
+    settings.into_values().into_iter().collect()
 }
 
 pub(crate) fn number(number: usize) -> u32 {
@@ -75,6 +83,13 @@ fn kind(kind: types::ErrorKind) -> ErrorKind {
         types::ErrorKind::Corrupt => ErrorKind::Corrupt,
         types::ErrorKind::Internal => ErrorKind::Internal,
         types::ErrorKind::Panicked => ErrorKind::Panicked,
+    }
+}
+
+pub(crate) fn account(account: ServiceAccount) -> Account {
+    match account {
+        ServiceAccount::Database(DatabaseUser { user, hosts }) => Account::Database { user, hosts },
+        ServiceAccount::AwsAccessKey(id) => Account::AwsAccessKey(id),
     }
 }
 

@@ -12,13 +12,26 @@ use crate::{
         convert::{self, answer},
     },
     wasm::{
-        bindings::{ha_lock, provider, seal, storage, storage_changes, types::Op},
+        bindings::{
+            ha_lock, provider,
+            provider_extras::{self, Existing},
+            seal, storage, storage_changes,
+            types::Op,
+        },
         host_state::HostState,
         instance::{GuestResult, absent},
     },
 };
 
 type Store = wasmtime::Store<HostState>;
+
+/// The function that opens the instances of a provider.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum OpenFunction {
+    Open,
+    /// `open-existing`, or `open` if the component does not export it.
+    OpenExisting,
+}
 
 /// The positions of the plugin interfaces among the exports of a component.
 pub(crate) enum Indices {
@@ -29,6 +42,7 @@ pub(crate) enum Indices {
 /// The positions of the plugin interfaces of the current version.
 pub(crate) struct CurrentIndices {
     provider: provider::GuestIndices,
+    extras: Option<provider_extras::GuestIndices>,
     storage: Option<storage::GuestIndices>,
     storage_changes: Option<storage_changes::GuestIndices>,
     ha_lock: Option<ha_lock::GuestIndices>,
@@ -44,6 +58,7 @@ pub(crate) enum Exports {
 /// The exported interfaces of an instance of the current version.
 pub(crate) struct CurrentExports {
     provider: provider::Guest,
+    extras: Option<provider_extras::Guest>,
     storage: Option<storage::Guest>,
     storage_changes: Option<storage_changes::Guest>,
     ha_lock: Option<ha_lock::Guest>,
@@ -74,6 +89,10 @@ impl Indices {
         }
     }
 
+    pub(crate) fn has_extras(&self) -> bool {
+        matches!(self, Self::Current(it) if it.extras.is_some())
+    }
+
     pub(crate) fn has_storage(&self) -> bool {
         match self {
             Self::Current(it) => it.storage.is_some(),
@@ -96,6 +115,7 @@ impl CurrentIndices {
     fn find(linked: &InstancePre<HostState>, kind: ProviderKind) -> wasmtime::Result<Self> {
         Ok(Self {
             provider: provider::GuestIndices::new(linked)?,
+            extras: provider_extras::GuestIndices::new(linked).ok(),
             storage: require_if(kind == ProviderKind::Storage, storage::GuestIndices::new(linked))?,
             storage_changes: storage_changes::GuestIndices::new(linked).ok(),
             ha_lock: require_if(kind == ProviderKind::HaLock, ha_lock::GuestIndices::new(linked))?,
@@ -105,6 +125,7 @@ impl CurrentIndices {
 
     fn load(&self, store: &mut Store, instance: &Instance) -> wasmtime::Result<CurrentExports> {
         let provider = self.provider.load(&mut *store, instance)?;
+        let extras = self.extras.as_ref().map(|it| it.load(&mut *store, instance));
         let storage = self.storage.as_ref().map(|it| it.load(&mut *store, instance));
         let changes = self.storage_changes.as_ref().map(|it| it.load(&mut *store, instance));
         let ha_lock = self.ha_lock.as_ref().map(|it| it.load(&mut *store, instance));
@@ -112,6 +133,7 @@ impl CurrentIndices {
 
         Ok(CurrentExports {
             provider,
+            extras: extras.transpose()?,
             storage: storage.transpose()?,
             storage_changes: changes.transpose()?,
             ha_lock: ha_lock.transpose()?,
@@ -128,6 +150,10 @@ fn require_if<T>(is_required: bool, found: wasmtime::Result<T>) -> wasmtime::Res
 // === impl Exports ===
 
 impl Exports {
+    pub(crate) fn extras(&self) -> wasmtime::Result<&provider_extras::Guest> {
+        self.current().and_then(|it| it.extras.as_ref()).ok_or_else(|| absent("provider-extras"))
+    }
+
     pub(crate) fn storage_changes(&self) -> wasmtime::Result<&storage_changes::Guest> {
         let found = self.current().and_then(|it| it.storage_changes.as_ref());
         found.ok_or_else(|| absent("storage-changes"))
@@ -147,14 +173,22 @@ impl Exports {
     pub(crate) async fn call_open(
         &self,
         store: &mut Store,
+        function: OpenFunction,
         settings: &[(String, String)],
-    ) -> GuestResult<provider::Opened> {
-        match self {
-            Self::Current(it) => it.provider.call_open(store, settings).await,
-            Self::Wit01(it) => {
-                answer(it.provider.call_open(store, settings).await?, convert::opened)
-            }
+    ) -> GuestResult<Existing> {
+        if function == OpenFunction::OpenExisting
+            && let Ok(extras) = self.extras()
+        {
+            return extras.call_open_existing(store, settings).await;
         }
+
+        let opened = match self {
+            Self::Current(it) => it.provider.call_open(store, settings).await?,
+            Self::Wit01(it) => {
+                answer(it.provider.call_open(store, settings).await?, convert::opened)?
+            }
+        };
+        Ok(opened.map(Existing::Open))
     }
 
     pub(crate) async fn call_close(&self, store: &mut Store) -> GuestResult<()> {

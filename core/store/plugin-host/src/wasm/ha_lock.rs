@@ -1,6 +1,6 @@
 //! The HA lock contract for a component. Every answer of the guest is checked.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use outlined::outlined;
@@ -12,9 +12,15 @@ use crate::wasm::{
     pool::{Effect, Pool},
 };
 
+/// An HA lock whose provider is a WASM component.
+pub(crate) struct WasmLock {
+    pub(crate) pool: Arc<Pool>,
+    pub(crate) renews_in_any_order: bool,
+}
+
 #[async_trait]
 #[outlined]
-impl HaLock for Pool {
+impl HaLock for WasmLock {
     /// Tries to acquire the HA lock. Returns `None` at once if another owner holds it, because a
     /// WASM component must not wait.
     async fn acquire(
@@ -33,7 +39,7 @@ impl HaLock for Pool {
             })
         });
 
-        convert::granted(self.call(op, Effect::Lock, call).await?, ttl)
+        convert::granted(self.pool.call(op, Effect::Lock, call).await?, ttl)
     }
 
     async fn renew(
@@ -52,7 +58,7 @@ impl HaLock for Pool {
             })
         });
 
-        convert::granted(self.call(op, Effect::Lock, call).await?, ttl)
+        convert::granted(self.pool.call(op, Effect::Lock, call).await?, ttl)
     }
 
     async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()> {
@@ -61,6 +67,10 @@ impl HaLock for Pool {
         let call = guest_call(move |Instance { store, exports, .. }, op| {
             Box::pin(async move { exports.ha_lock()?.call_release(store, op, &key, &owner).await })
         });
-        self.call(op, Effect::Lock, call).await
+        self.pool.call(op, Effect::Lock, call).await
+    }
+
+    fn renews_in_any_order(&self) -> bool {
+        self.renews_in_any_order
     }
 }

@@ -25,11 +25,12 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use self::failures::Failures;
 use crate::wasm::{
-    bindings::provider,
+    bindings::{provider, provider_extras::Existing, types},
     component::CompiledComponent,
+    exports::OpenFunction,
     folders::FolderLocks,
     grants::FolderAccess,
-    instance::{CallError, GuestCall, Instance, OpenedInstance},
+    instance::{CallError, GuestCall, Instance, Started, guest_call},
     worker,
 };
 
@@ -52,7 +53,7 @@ pub(crate) struct Pool {
 /// The state that the calls to a pool of WASM instances share.
 struct PoolState {
     component: Arc<CompiledComponent>,
-    settings: Vec<(String, String)>,
+    opening: Opening,
     shareable: bool,
     /// Maximum number of WASM instances in the pool.
     max: usize,
@@ -78,10 +79,18 @@ struct PooledInstance {
     used: Instant,
 }
 
-/// A new pool and the answer of its first instance to `open`.
-pub(crate) struct OpenedPool {
-    pub(crate) pool: Pool,
-    pub(crate) opened: provider::Opened,
+/// The call that opens each instance of a pool.
+#[derive(Clone)]
+pub(crate) struct Opening {
+    pub(crate) function: OpenFunction,
+    pub(crate) settings: Vec<(String, String)>,
+}
+
+/// The result of opening a pool.
+pub(crate) enum OpenedPool {
+    /// The new pool, and the answer of its first instance.
+    Open(Pool, provider::Opened),
+    NoTables(types::Capabilities),
 }
 
 /// Whether a call to a WASM plugin can change something. If its answer is lost, the error says so.
@@ -100,23 +109,27 @@ impl Pool {
     /// Opens the first WASM instance, whose answer describes the provider.
     pub(crate) async fn open(
         component: Arc<CompiledComponent>,
-        settings: Vec<(String, String)>,
+        opening: Opening,
     ) -> Result<OpenedPool> {
         let folders =
             match FolderLocks::acquire(&component.grants.writable(), &component.telemetry).await {
                 Ok(folders) => folders,
                 Err(in_use) => {
-                    return Err(settings_error(&component, &settings).await.unwrap_or(in_use));
+                    return Err(settings_error(&component, &opening).await.unwrap_or(in_use));
                 }
             };
 
-        let OpenedInstance { instance, opened } =
-            open_instance(&component, &settings, FolderAccess::AsGranted).await?;
+        let Started { instance, answer } =
+            open_instance(&component, &opening, FolderAccess::AsGranted).await?;
+        let opened = match answer {
+            Existing::Open(opened) => opened,
+            Existing::NoTables(capabilities) => return Ok(OpenedPool::NoTables(capabilities)),
+        };
 
         let max = instances_max(&component, opened.shareable);
         let shared = PoolState {
             component,
-            settings,
+            opening,
             shareable: opened.shareable,
             max,
             permits: Arc::new(Semaphore::new(max)),
@@ -125,7 +138,7 @@ impl Pool {
             failures: Mutex::default(),
             folders: Mutex::new(Some(folders)),
         };
-        Ok(OpenedPool { pool: Self { shared: Arc::new(shared) }, opened })
+        Ok(OpenedPool::Open(Self { shared: Arc::new(shared) }, opened))
     }
 
     /// Makes a call on a free WASM instance.
@@ -212,33 +225,41 @@ fn instances_max(component: &CompiledComponent, is_shareable: bool) -> usize {
 
 /// Opens a plugin without write access when its folders are in use, and returns the error if its
 /// settings are invalid. An error about a wrong setting is more useful than one about the folders.
-async fn settings_error(
-    component: &Arc<CompiledComponent>,
-    settings: &[(String, String)],
-) -> Option<Error> {
-    let refused = open_instance(component, settings, FolderAccess::ReadOnly).await.err()?;
+async fn settings_error(component: &Arc<CompiledComponent>, opening: &Opening) -> Option<Error> {
+    let refused = open_instance(component, opening, FolderAccess::ReadOnly).await.err()?;
     (refused.kind == ErrorKind::ConfigInvalid).then_some(refused)
 }
 
 /// Opens a WASM instance. Its code may compute for as long as the limit `call_time` allows.
 async fn open_instance(
     component: &Arc<CompiledComponent>,
-    settings: &[(String, String)],
+    opening: &Opening,
     access: FolderAccess,
-) -> Result<OpenedInstance> {
+) -> Result<Started<Existing>> {
     let component = Arc::clone(component);
-    let settings = settings.to_vec();
+    let call = opening.call();
 
-    let opening = async move {
+    let starting = async move {
         let _admitted = component.concurrency.permit(false, component.call_limit()).await?;
-        Instance::open(&component, &settings, access).await
+        Instance::start_with(&component, access, call).await
     };
-    worker::finish(Box::pin(opening)).await
+    worker::finish(Box::pin(starting)).await
 }
 
 async fn close_instance(component: Arc<CompiledComponent>, pooled: PooledInstance) -> Result<()> {
     let _admitted = component.concurrency.permit(false, component.call_limit()).await?;
     worker::finish(Box::pin(pooled.instance.close())).await
+}
+
+// === impl Opening ===
+
+impl Opening {
+    fn call(&self) -> GuestCall<Existing> {
+        let Self { function, settings } = self.clone();
+        guest_call(move |Instance { store, exports, .. }, _op| {
+            Box::pin(async move { exports.call_open(store, function, &settings).await })
+        })
+    }
 }
 
 // === impl PooledInstance ===
@@ -346,8 +367,14 @@ impl PoolState {
             }
         }
 
-        match Instance::open(&self.component, &self.settings, FolderAccess::AsGranted).await {
-            Ok(OpenedInstance { instance, .. }) => Ok(PooledInstance::new(instance)),
+        let call = self.opening.call();
+        match Instance::start_with(&self.component, FolderAccess::AsGranted, call).await {
+            Ok(Started { instance, answer: Existing::Open(_) }) => {
+                Ok(PooledInstance::new(instance))
+            }
+            Ok(Started { answer: Existing::NoTables(_), .. }) => {
+                Err(self.component.error(ErrorKind::Unavailable, "no longer finds its tables"))
+            }
             Err(mut error) => {
                 self.failures.lock().add();
                 // `Conflict` from `open` means "in use", but the caller expects a failed check.

@@ -1,10 +1,12 @@
 //! Implements the `Provider` trait for a WASM component. Opening it starts the first instance.
 
-use std::sync::Arc;
+use std::{sync::Arc, thread};
 
 use async_trait::async_trait;
 use outlined::outlined;
-use plugin_api::{Account, Error, Opened, Provider, Result, Settings};
+use plugin_api::{
+    Account, Capabilities, Error, ErrorKind, Existing, Op, Opened, Provider, Result, Settings,
+};
 
 use crate::{
     ProviderKind, check,
@@ -12,7 +14,11 @@ use crate::{
         bindings::provider,
         component::CompiledComponent,
         convert,
-        pool::{OpenedPool, Pool},
+        exports::OpenFunction,
+        grants::FolderAccess,
+        ha_lock::WasmLock,
+        instance::{GuestCall, Instance, guest_call},
+        pool::{Effect, OpenedPool, Opening, Pool},
         storage::WasmStorage,
     },
 };
@@ -23,6 +29,72 @@ pub(crate) struct WasmProvider {
 }
 
 impl WasmProvider {
+    /// Opens a pool of instances, and returns the contracts that they implement.
+    async fn open_with(&self, function: OpenFunction, settings: Settings) -> Result<Existing> {
+        let opening = Opening { function, settings: convert::settings(settings) };
+        let (pool, opened) = match Pool::open(self.component.clone(), opening).await? {
+            OpenedPool::Open(pool, opened) => (Arc::new(pool), opened),
+            OpenedPool::NoTables(claimed) => {
+                return convert::capabilities(claimed).map(Existing::NoTables);
+            }
+        };
+        self.check(&opened)?;
+
+        let mut answer = Opened::default();
+        if let Some(claimed) = opened.storage
+            && self.component.indices.has_storage()
+        {
+            let capabilities = convert::capabilities(claimed)?;
+            answer.storage = Some(Arc::new(WasmStorage { pool: pool.clone(), capabilities }));
+        }
+        if opened.ha_lock {
+            let renews_in_any_order = self.renews_in_any_order(&pool).await?;
+            answer.ha_lock = Some(Arc::new(WasmLock { pool: pool.clone(), renews_in_any_order }));
+        }
+        if self.component.kind == ProviderKind::Seal {
+            answer.seal = Some(pool);
+        }
+        Ok(Existing::Open(answer))
+    }
+
+    async fn renews_in_any_order(&self, pool: &Pool) -> Result<bool> {
+        if !self.component.indices.has_extras() {
+            return Ok(false);
+        }
+
+        let call = guest_call(|Instance { store, exports, .. }, _op| {
+            Box::pin(async move { exports.extras()?.call_renews_in_any_order(store).await.map(Ok) })
+        });
+        pool.call(Op { deadline: self.component.call_limit() }, Effect::Read, call).await
+    }
+
+    /// Makes one call on a new instance that is not open and cannot write to its folders. Blocks
+    /// for up to `call_time`.
+    ///
+    /// The caller may be a task, whose thread cannot run a second runtime. So the call gets a thread
+    /// of its own.
+    fn ask<T: Send>(&self, call: GuestCall<T>) -> Result<T> {
+        let failed = |why: &str| {
+            self.component.error(ErrorKind::Internal, &format!("cannot be started: {why}"))
+        };
+        let run = || {
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+            let runtime = runtime.map_err(|why| failed(&why.to_string()))?;
+
+            let asking = Instance::start_with(&self.component, FolderAccess::ReadOnly, call);
+            let answer = runtime.block_on(async { Ok(asking.await?.answer) });
+            // A file operation that has outlasted `call_time` must not delay the caller.
+            runtime.shutdown_background();
+            answer
+        };
+
+        thread::scope(|scope| {
+            let thread = thread::Builder::new().spawn_scoped(scope, run);
+            let thread = thread.map_err(|why| failed(&why.to_string()))?;
+            thread.join().map_err(|_panic| failed("its thread panicked"))?
+        })
+    }
+
     /// Checks that the opened provider has the kind of its stanza and exports what it claims.
     fn check(&self, opened: &provider::Opened) -> Result<()> {
         let has_kind = match self.component.kind {
@@ -56,31 +128,42 @@ impl Provider for WasmProvider {
         &self.component.name
     }
 
-    /// Only a granted key has credentials that the server knows.
-    fn account(&self, _: Settings) -> Result<Option<Account>> {
-        let account = self.component.http.as_ref().and_then(|http| http.key_account());
-        account.unwrap_or_else(|| Err(Error::unsupported("reporting the account")))
+    /// The account of a granted key comes first, because the guest never sees its credentials.
+    fn account(&self, settings: Settings) -> Result<Option<Account>> {
+        if let Some(account) = self.component.http.as_ref().and_then(|http| http.key_account()) {
+            return account;
+        }
+        if !self.component.indices.has_extras() {
+            return Err(Error::unsupported("reporting the account"));
+        }
+
+        let settings = convert::settings(settings);
+        let call = guest_call(move |Instance { store, exports, .. }, _op| {
+            Box::pin(async move { exports.extras()?.call_account(store, &settings).await })
+        });
+        Ok(self.ask(call)?.map(convert::account))
+    }
+
+    fn inspect(&self, settings: Settings) -> Result<Option<Capabilities>> {
+        if !self.component.indices.has_extras() {
+            return Ok(None);
+        }
+
+        let settings = convert::settings(settings);
+        let call = guest_call(move |Instance { store, exports, .. }, _op| {
+            Box::pin(async move { exports.extras()?.call_inspect(store, &settings).await })
+        });
+        self.ask(call)?.map(convert::capabilities).transpose()
     }
 
     async fn open(&self, settings: Settings) -> Result<Opened> {
-        let settings = settings.into_values().into_iter().collect();
-        let OpenedPool { pool, opened } = Pool::open(self.component.clone(), settings).await?;
-        self.check(&opened)?;
+        match self.open_with(OpenFunction::Open, settings).await? {
+            Existing::Open(opened) => Ok(opened),
+            Existing::NoTables(_) => Err(check::violation("open reported missing tables")),
+        }
+    }
 
-        let pool = Arc::new(pool);
-        let mut answer = Opened::default();
-        if let Some(claimed) = opened.storage
-            && self.component.indices.has_storage()
-        {
-            let capabilities = convert::capabilities(claimed)?;
-            answer.storage = Some(Arc::new(WasmStorage { pool: pool.clone(), capabilities }));
-        }
-        if opened.ha_lock {
-            answer.ha_lock = Some(pool.clone());
-        }
-        if self.component.kind == ProviderKind::Seal {
-            answer.seal = Some(pool);
-        }
-        Ok(answer)
+    async fn open_existing(&self, settings: Settings) -> Result<Existing> {
+        self.open_with(OpenFunction::OpenExisting, settings).await
     }
 }

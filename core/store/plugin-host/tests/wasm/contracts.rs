@@ -2,10 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use plugin_api::{ErrorKind, Existing};
 use plugin_host::{EarlierContract, GrantTls, LoadedPlugin, ProviderKind, check_file, load};
 
 use crate::{
-    fixtures::{folder, http_grant, open, root, spec},
+    fixtures::{folder, http_grant, open, root, settings, spec},
     kms::Kms,
     seal::SealFactory,
     storage::Components,
@@ -58,6 +59,22 @@ async fn storage_of_wit_0_2() {
     assert!(opened.ha_lock.is_some());
     opened.storage.unwrap().close().await.unwrap();
     storage_conforms(loaded).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_component_without_the_optional_functions_gets_their_defaults() {
+    let data = tempfile::tempdir().unwrap();
+    let loaded = ledger("wit-0.2", data.path());
+    assert!(!loaded.has_open_existing);
+
+    let provider = loaded.provider;
+    assert_eq!(provider.account(settings(&SETTINGS)).unwrap_err().kind, ErrorKind::Unsupported);
+    assert_eq!(provider.inspect(settings(&SETTINGS)), Ok(None));
+
+    let Ok(Existing::Open(opened)) = provider.open_existing(settings(&SETTINGS)).await else {
+        panic!("open_existing has not called open");
+    };
+    assert!(!opened.ha_lock.unwrap().renews_in_any_order());
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,11 +2,11 @@
 
 use std::{path::Path, process::Command, sync::Arc};
 
-use plugin_api::{ErrorKind, Provider as _, Result, Settings, Storage};
+use plugin_api::{ErrorKind, Existing, Provider as _, Result, Settings, Storage};
 use plugin_host::{PluginSpec, ProviderKind, load};
 use storage_file::FileProvider;
 
-use crate::fixtures::{component, folder, op, open, spec};
+use crate::fixtures::{component, folder, op, open, settings, spec};
 
 fn files(data: &Path, writable: bool) -> PluginSpec {
     let mut spec = spec(ProviderKind::Storage, &component("storage-file.wasm"));
@@ -112,4 +112,29 @@ async fn plugins_without_write_access_do_not_count() {
     let mut twice = files(both.path(), true);
     twice.grants.push(folder("/again", both.path(), true));
     opened(&twice).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn checks_change_nothing_and_work_beside_a_server() {
+    let data = tempfile::tempdir().unwrap();
+    let provider = load(&files(data.path(), true)).unwrap().provider;
+    let at = |path| settings(&[("path", path)]);
+
+    assert!(provider.inspect(at("/data/new")).unwrap().is_some());
+    assert_eq!(provider.inspect(at("/other")).unwrap_err().kind, ErrorKind::ConfigInvalid);
+    assert!(matches!(provider.open_existing(at("/data/new")).await, Ok(Existing::NoTables(_))));
+    assert_eq!(std::fs::read_dir(data.path()).unwrap().count(), 0);
+
+    let running = provider.open(at("/data")).await.unwrap().storage.unwrap();
+    running.put(op(), "a", "1".into()).await.unwrap();
+    assert!(provider.inspect(at("/data")).unwrap().is_some());
+    assert_eq!(provider.open_existing(at("/data")).await.err().unwrap().kind, ErrorKind::Conflict);
+    running.close().await.unwrap();
+
+    let Ok(Existing::Open(stopped)) = provider.open_existing(at("/data")).await else {
+        panic!("the folder of the stopped storage does not open");
+    };
+    let stopped = stopped.storage.unwrap();
+    assert_eq!(stopped.get(op(), "a").await.unwrap().unwrap().value, "1");
+    assert_eq!(stopped.delete(op(), "a").await.unwrap_err().kind, ErrorKind::Unsupported);
 }
