@@ -4,7 +4,7 @@ plugin_directory = "."
 
 plugin "storage" "wasm-file" {
   path   = "tests/components/storage-file.wasm"
-  sha256 = "3eb2fec9cbb6f28becca4291a88b6aad3dad0b892415b6ae5e88e56fa72acb18"
+  sha256 = "0ea49a38c5dde60d4e3a39f343418ec0edf4f365e1a744d11e03d5164f264ae1"
 
   grant "dir" "/data" {
     path     = "target/tour"

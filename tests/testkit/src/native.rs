@@ -55,6 +55,16 @@ pub fn gateway() -> PathBuf {
     build::library("tests/components/gateway")
 }
 
+/// Builds the provider with scripted answers.
+pub fn scripted() -> PathBuf {
+    build::library("tests/components/scripted")
+}
+
+/// Builds the provider with scripted answers as a clustered backend.
+pub fn scripted_cluster() -> PathBuf {
+    build::library("tests/components/scripted/scripted-cluster")
+}
+
 /// Builds the file storage as a native plugin.
 pub fn storage_file() -> PathBuf {
     build::provider_library("storage-file")

@@ -94,7 +94,7 @@ fn digests() {
         );
         count += 1;
     }
-    assert_eq!(count, 10);
+    assert_eq!(count, 11);
 }
 
 /// Reloads a plugin that no stanza uses. Reports whether its file was loaded again.
