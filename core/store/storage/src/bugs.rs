@@ -18,6 +18,8 @@ pub enum Bug {
     FreedInDoubt,
     /// Nodes free the gate on a storage that cannot compare and swap.
     HandoverWithoutSwap,
+    /// A put has no check, although the storage can compare and swap.
+    PutWithoutCheck,
     /// A node keeps the unfinished journal work of its last activation.
     UnfinishedWorkKept,
     /// The next node does not replay the journal.

@@ -8,12 +8,14 @@
 //! 3. After a write without an answer, the node writes nothing until that one can no longer arrive.
 //! 4. A node that stops writing, and has no write in doubt, swaps its ID for a mark. Whoever swaps
 //!    that mark for a new ID does not wait. Only a storage that can compare and swap allows this.
+//! 5. On such a storage, each put checks that its key is unchanged. So it cannot replace a newer
+//!    value, however late it arrives.
 //!
 //! The rules assume that a write takes effect within [`DELAY_MAX`] after its deadline or never, and
 //! that the rates of the clocks differ by less than a tenth.
 
 use std::{
-    mem,
+    mem, slice,
     sync::{Arc, Weak},
     time::Duration,
 };
@@ -30,6 +32,7 @@ use tokio::{
     time::{Instant, sleep_until, timeout_at},
 };
 
+use self::versions::{KnownVersions, has_version};
 use crate::{
     HEARTBEAT_KEY, Retry,
     bugs::{Bug, is_planted},
@@ -37,6 +40,9 @@ use crate::{
 };
 
 mod lock;
+#[cfg(test)]
+mod tests;
+mod versions;
 
 /// Time for which one read of its ID lets a node write.
 const WINDOW: Duration = Duration::from_secs(4);
@@ -52,6 +58,8 @@ const WRITE_TIME_MIN: Duration = Duration::from_secs(2);
 const REPORT_TIME: Duration = Duration::from_millis(100);
 /// Time limit of each call with which a node takes over.
 const CALL_TIME_MAX: Duration = Duration::from_secs(30);
+/// Number of failed checks after which a put gives up.
+const CONFLICTS_MAX: usize = 4;
 /// Start of the mark of a node that has stopped writing. Its former ID follows.
 const FREE: &[u8] = b"free ";
 
@@ -61,6 +69,8 @@ pub struct WriteGate {
     /// The same storage, for the calls of the gate itself.
     retrying: Retry,
     can_swap: bool,
+    /// Stays empty if the storage cannot compare and swap.
+    versions: KnownVersions,
     state: watch::Sender<GateState>,
     /// The entry that this node has stored last. Opening and closing hold this mutex.
     own: Mutex<Option<Entry>>,
@@ -106,6 +116,7 @@ impl WriteGate {
             inner: Arc::clone(storage),
             retrying: Retry::new(Arc::clone(storage)),
             can_swap: can_swap(&capabilities, properties),
+            versions: KnownVersions::default(),
             state: watch::Sender::new(state),
             own: Mutex::default(),
             writing: RwLock::default(),
@@ -137,6 +148,9 @@ impl WriteGate {
         let start = Moment::now();
         let found = self.read(CALL_TIME_MAX).await?;
         let stored = found.filter(|it| is_same(Some(it), own.as_ref())).ok_or_else(not_writer)?;
+
+        // Other nodes may have changed any key.
+        self.versions.forget_all();
 
         let reader = tokio::spawn(keep_open(Arc::downgrade(self), stored)).abort_handle();
         self.enter(Phase::Open(start), Some(reader));
@@ -212,10 +226,7 @@ impl WriteGate {
 
     /// Writes the entry of the gate. A storage that can compare replaces only the entry `before`.
     async fn swap(&self, op: Op, before: Option<&Entry>, value: Bytes) -> Result<Entry> {
-        let check = match before {
-            None => Check::Absent(WRITER_KEY.to_owned()),
-            Some(entry) => Check::VersionIs(WRITER_KEY.to_owned(), entry.version),
-        };
+        let check = has_version(WRITER_KEY, before.map(|entry| entry.version));
         let checks = Vec::from_iter(self.can_swap.then_some(check));
 
         let write = Write::Put(WRITER_KEY.to_owned(), value.clone());
@@ -245,14 +256,66 @@ impl WriteGate {
         Ok((is_settled && rest >= WRITE_TIME_MIN).then_some(rest))
     }
 
+    /// Sends a put on the condition that its key is unchanged, as rule 5 demands.
+    async fn put_unchanged(&self, op: Op, put: &Write) -> Result<Vec<Version>> {
+        // Each version is read before the window is tested. So it is never that of a later writer.
+        let mut check = self.versions.unchanged(put.key());
+
+        for _ in 0..CONFLICTS_MAX {
+            match self.send_in_window(op, &[check], slice::from_ref(put)).await {
+                Err(error) if error.kind == ErrorKind::Conflict && !error.maybe_applied => {}
+                result => return result,
+            }
+
+            let found = self.get(op, put.key()).await?;
+            check = has_version(put.key(), found.map(|entry| entry.version));
+        }
+
+        let message = format!(
+            "cannot write {:?}: the entry changes all the time; stop other writers",
+            put.key()
+        );
+        Err(Error::new(ErrorKind::Unavailable, message))
+    }
+
+    /// Waits until the window allows a write, and sends it.
+    async fn send_in_window(
+        &self,
+        op: Op,
+        checks: &[Check],
+        writes: &[Write],
+    ) -> Result<Vec<Version>> {
+        // Created before the state is read, so that no change is missed.
+        let mut changes = self.state.subscribe();
+        loop {
+            if let Some(rest) = self.window()? {
+                match self.send(op, rest, checks, writes).await {
+                    // The write has not begun, for example because it has waited for a connection.
+                    Err(error) if error.kind == ErrorKind::Timeout && !error.maybe_applied => {}
+                    result => return result,
+                }
+            }
+
+            if timeout_at(op.deadline.into(), changes.changed()).await.is_err() {
+                return Err(no_answer());
+            }
+        }
+    }
+
     /// Sends writes that must end within the time left in the window.
-    async fn send(&self, op: Op, rest: Duration, writes: &[Write]) -> Result<Vec<Version>> {
+    async fn send(
+        &self,
+        op: Op,
+        rest: Duration,
+        checks: &[Check],
+        writes: &[Write],
+    ) -> Result<Vec<Version>> {
         let start = Moment::now();
         let deadline = Instant::now() + rest;
         let mut unanswered = Unanswered { gate: self, writes, deadline };
 
         let op = Op { deadline: op.deadline.min((deadline - REPORT_TIME).into_std()) };
-        let answer = timeout_at(deadline, self.inner.apply(op, &[], writes)).await.ok();
+        let answer = timeout_at(deadline, self.inner.apply(op, checks, writes)).await.ok();
         // A process that was paused finds the answer before the timeout.
         let answer = answer.filter(|_| start.elapsed() <= rest);
         let result = answer.unwrap_or_else(|| Err(no_answer().maybe_applied()));
@@ -357,7 +420,11 @@ impl Storage for WriteGate {
     }
 
     async fn get(&self, op: Op, key: &str) -> Result<Option<Entry>> {
-        self.inner.get(op, key).await
+        let found = self.inner.get(op, key).await?;
+        if self.can_swap {
+            self.versions.note(key, found.as_ref().map(|entry| entry.version));
+        }
+        Ok(found)
     }
 
     async fn list(&self, op: Op, prefix: &str, after: &str, limit: usize) -> Result<Page> {
@@ -373,21 +440,18 @@ impl Storage for WriteGate {
         }
 
         let _writing = self.writing.read().await;
-        // Created before the state is read, so that no change is missed.
-        let mut changes = self.state.subscribe();
-        loop {
-            if let Some(rest) = self.window()? {
-                match self.send(op, rest, writes).await {
-                    // The write has not begun, for example because it has waited for a connection.
-                    Err(error) if error.kind == ErrorKind::Timeout && !error.maybe_applied => {}
-                    result => return result,
-                }
-            }
-
-            if timeout_at(op.deadline.into(), changes.changed()).await.is_err() {
-                return Err(no_answer());
-            }
+        if !self.can_swap || is_planted(Bug::PutWithoutCheck) {
+            return self.send_in_window(op, &[], writes).await;
         }
+
+        let versions = match writes {
+            [put @ Write::Put(..)] => self.put_unchanged(op, put).await?,
+            _ => self.send_in_window(op, &[], writes).await?,
+        };
+        for (write, version) in writes.iter().zip(&versions) {
+            self.versions.note(write.key(), matches!(write, Write::Put(..)).then_some(*version));
+        }
+        Ok(versions)
     }
 
     async fn health(&self, op: Op) -> Result<()> {

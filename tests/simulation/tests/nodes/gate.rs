@@ -31,7 +31,7 @@ use crate::{
     unfenced::{Ability, Unfenced},
 };
 
-pub(crate) const BUGS: [Bug; 12] = [
+pub(crate) const BUGS: [Bug; 13] = [
     Bug::EndlessWindow,
     Bug::WindowFromAnswer,
     Bug::NoWaitForWindow,
@@ -39,6 +39,7 @@ pub(crate) const BUGS: [Bug; 12] = [
     Bug::OwnDoubtIgnored,
     Bug::FreedInDoubt,
     Bug::HandoverWithoutSwap,
+    Bug::PutWithoutCheck,
     Bug::UnfinishedWorkKept,
     Bug::JournalNotReplayed,
     Bug::StampIgnored,

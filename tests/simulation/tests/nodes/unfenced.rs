@@ -1,5 +1,6 @@
 //! A shared backend without transactions. It delays writes as long as the write gate allows, and
-//! fails the schedule if the writes of two nodes mix.
+//! fails the schedule if the writes of two nodes mix. If it can compare and swap, it also delays puts
+//! until they would replace a newer value.
 
 use std::{
     sync::{
@@ -24,6 +25,10 @@ use crate::services::{Remote, Services};
 
 /// The timing assumption of the gate: no write takes effect later than this after its deadline.
 const DELAY_MAX: Duration = Duration::from_secs(5);
+/// The entries that any node may write.
+const NO_DATA: [&str; 3] = [WRITER_KEY, LOCK_KEY, HEARTBEAT_KEY];
+/// Number of seconds for which a delayed put waits for a newer value, before it is lost.
+const OVERTAKING_SECONDS_MAX: usize = 120;
 
 /// What the backend can do besides reading and writing single keys.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -39,6 +44,8 @@ pub(crate) enum Ability {
 pub(crate) struct Unfenced {
     remote: Remote,
     ability: Ability,
+    /// Whether a write gate must add a check to each put of data.
+    expects_checks: bool,
     /// Number of the last takeover of this process.
     turn: Arc<AtomicUsize>,
 }
@@ -78,7 +85,12 @@ impl Ability {
 
 impl Unfenced {
     pub(crate) fn connect(remote: Remote, ability: Ability) -> Arc<dyn Storage> {
-        Arc::new(Self { remote, ability, turn: Arc::default() })
+        Arc::new(Self {
+            remote,
+            ability,
+            expects_checks: ability == Ability::Swaps,
+            turn: Arc::default(),
+        })
     }
 
     /// Connects a single server. It has no gate, so its turn begins with its start.
@@ -88,7 +100,7 @@ impl Unfenced {
             arrivals.turns += 1;
             arrivals.turns
         };
-        Arc::new(Self { remote, ability, turn: Arc::new(turn.into()) })
+        Arc::new(Self { remote, ability, expects_checks: false, turn: Arc::new(turn.into()) })
     }
 
     /// Lets a request arrive shortly before `latest`. Its sender gets an error at once, or a timeout.
@@ -123,6 +135,29 @@ impl Unfenced {
         });
         Error::new(ErrorKind::Unavailable, "the connection is broken").maybe_applied()
     }
+
+    /// Breaks the timing assumption for a put: it arrives after its key has got a newer value.
+    fn delay_until_overtaken(&self, request: Request) -> Error {
+        let services = self.remote.services.clone();
+        let key = request.writes[0].key().to_owned();
+        note(format_args!("FAULT: a put of {key} is delayed until the key changes"));
+
+        self.remote.services.runtime.spawn(async move {
+            let op = || Op::within(DELAY_MAX);
+            let before = services.storage.get(op(), &key).await.unwrap();
+
+            for _ in 0..OVERTAKING_SECONDS_MAX {
+                sleep(Duration::from_secs(1)).await;
+                let stored = services.storage.get(op(), &key).await.unwrap();
+                if stored.is_some() && stored != before {
+                    let late = services.storage.apply(op(), &request.checks, &request.writes).await;
+                    assert!(late.is_err(), "a late put has replaced a newer value of {key}");
+                    return;
+                }
+            }
+        });
+        Error::new(ErrorKind::Unavailable, "the connection is broken").maybe_applied()
+    }
 }
 
 impl Request {
@@ -142,7 +177,7 @@ impl Request {
                 self.sender_turn.store(arrivals.turns, SeqCst);
             }
         }
-        if [WRITER_KEY, LOCK_KEY, HEARTBEAT_KEY].contains(&key) {
+        if NO_DATA.contains(&key) {
             return;
         }
 
@@ -202,10 +237,16 @@ impl Storage for Unfenced {
             let is_record =
                 matches!(&writes[0], Write::Put(key, _) if key.starts_with("core/journal/"));
             let is_beyond = is_record && services.random.lock().percent(30);
-            return Err(match is_beyond {
-                true => self.delay_beyond_failover(request),
-                false => self.delay(op, request, latest).await,
-            });
+            if is_beyond {
+                return Err(self.delay_beyond_failover(request));
+            }
+
+            let is_put_of_data =
+                matches!(&writes[0], Write::Put(key, _) if !NO_DATA.contains(&key.as_str()));
+            if self.expects_checks && is_put_of_data && services.random.lock().percent(30) {
+                return Err(self.delay_until_overtaken(request));
+            }
+            return Err(self.delay(op, request, latest).await);
         }
 
         let applied = self.remote.call(op, async move |services, _| match now() <= latest {

@@ -1,0 +1,100 @@
+//! Tests of the checks that the gate adds to puts. The simulation tests the other rules.
+
+use std::{mem, sync::Arc, time::Duration};
+
+use async_trait::async_trait;
+use parking_lot::Mutex;
+use plugin_api::{
+    Capabilities, Check, Entry, ErrorKind, Op, Page, Properties, Result, Storage, Version, Write,
+};
+
+use super::WriteGate;
+use crate::Inmem;
+
+const KEY: &str = "logical/a";
+
+/// A storage that can compare and swap, and records its calls for [`KEY`].
+#[derive(Default)]
+struct Recording {
+    data: Inmem,
+    calls: Mutex<Vec<&'static str>>,
+    last_checks: Mutex<Vec<Check>>,
+}
+
+#[async_trait]
+impl Storage for Recording {
+    fn capabilities(&self) -> Capabilities {
+        Capabilities::basic()
+    }
+
+    async fn get(&self, op: Op, key: &str) -> Result<Option<Entry>> {
+        if key == KEY {
+            self.calls.lock().push("get");
+        }
+        self.data.get(op, key).await
+    }
+
+    async fn list(&self, op: Op, prefix: &str, after: &str, limit: usize) -> Result<Page> {
+        self.data.list(op, prefix, after, limit).await
+    }
+
+    async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {
+        self.capabilities().check_batch_or_swap(checks, writes)?;
+        if writes.iter().any(|write| write.key() == KEY) {
+            self.calls.lock().push("apply");
+            *self.last_checks.lock() = checks.to_vec();
+        }
+        self.data.apply(op, checks, writes).await
+    }
+}
+
+fn op() -> Op {
+    Op::within(Duration::from_secs(60))
+}
+
+async fn open_gate(backend: &Arc<Recording>) -> Arc<WriteGate> {
+    let storage: Arc<dyn Storage> = backend.clone();
+    let gate = WriteGate::new(&storage, Properties::default().with_own_key_checks()).unwrap();
+    gate.open("id".to_owned()).await.unwrap();
+    gate
+}
+
+#[tokio::test]
+async fn a_late_put_cannot_replace_a_newer_value() {
+    let backend = Arc::new(Recording::default());
+    let gate = open_gate(&backend).await;
+
+    // The first put creates the key, and the second one replaces it.
+    for _ in 0..2 {
+        gate.put(op(), KEY, "old".into()).await.unwrap();
+        let checks = backend.last_checks.lock().clone();
+        backend.data.put(op(), KEY, "new".into()).await.unwrap();
+
+        let late = [Write::Put(KEY.to_owned(), "old".into())];
+        let error = backend.apply(op(), &checks, &late).await.unwrap_err();
+        assert_eq!(error.kind, ErrorKind::Conflict);
+    }
+}
+
+#[tokio::test]
+async fn only_an_unknown_version_costs_further_calls() {
+    let backend = Arc::new(Recording::default());
+    let gate = open_gate(&backend).await;
+    let calls = || mem::take(&mut *backend.calls.lock());
+
+    gate.put(op(), KEY, "created".into()).await.unwrap();
+    gate.put(op(), KEY, "replaced".into()).await.unwrap();
+    gate.delete(op(), KEY).await.unwrap();
+    gate.put(op(), KEY, "created again".into()).await.unwrap();
+    assert_eq!(calls(), ["apply"; 4]);
+
+    backend.data.put(op(), KEY, "read".into()).await.unwrap();
+    gate.get(op(), KEY).await.unwrap();
+    gate.put(op(), KEY, "after a read".into()).await.unwrap();
+    assert_eq!(calls(), ["get", "apply"]);
+
+    backend.data.put(op(), KEY, "unknown".into()).await.unwrap();
+    gate.put(op(), KEY, "last".into()).await.unwrap();
+    assert_eq!(calls(), ["apply", "get", "apply"]);
+    assert_eq!(gate.get(op(), KEY).await.unwrap().unwrap().value, "last");
+}
