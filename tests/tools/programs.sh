@@ -80,6 +80,8 @@ servers() {
   service nginx nginx
   service pgbouncer pgbouncer
   service docker-registry docker-registry
+  # Tests drop packets in their own network namespaces. Installed, this package would change the machine's firewall.
+  service nft nftables
   # Later releases of Debian have a separate package.
   has promtool || service promtool "$(has_package promtool && echo promtool || echo prometheus)"
   if [ ! -e "$DEBIAN/wrappers/postgres" ] && ! compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null; then
@@ -326,7 +328,6 @@ kubernetes_programs() {
   from_conda coredns 1.8.4
   # Installed, these packages would start services or change the machine's firewall programs.
   service runc runc
-  service nft nftables
   for name in containerd containerd-shim-runc-v2 ctr; do service "$name" containerd; done
   for name in ptp host-local loopback; do service "$name" containernetworking-plugins; done
 }

@@ -2,6 +2,10 @@
 //!
 //! `reqwest` accepts no sockets from outside. It tries IPv4 and IPv6 in parallel, 300 ms apart, and
 //! divides its connect timeout among the addresses of each family. That timeout includes the lookup.
+//!
+//! Requests that write to a storage use an [`AbortingClient`] instead.
+
+mod client;
 
 use std::{
     io,
@@ -17,6 +21,7 @@ use reqwest::{
 };
 use tower::{BoxError, ServiceBuilder};
 
+pub use self::client::{AbortingClient, ClientOptions, FindAddresses, FindProxy, SendError};
 use crate::Resolver;
 
 #[cfg(test)]

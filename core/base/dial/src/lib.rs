@@ -2,8 +2,10 @@
 //!
 //! [`connect`] tries every address of a name, and uses the last known addresses while DNS is slow
 //! or down. Limit it with [`timeout`], which does not count the time of lookups. Storage backends,
-//! HA locks and seals connect with [`Resolver::ForProviders`].
+//! HA locks and seals connect with [`Resolver::ForProviders`]. An [`Abortable`] connection sends
+//! nothing after its caller has given up.
 
+mod abortable;
 mod attempts;
 #[cfg(feature = "http")]
 pub mod http;
@@ -15,6 +17,7 @@ use std::{io, net::SocketAddr, time::Duration};
 use tokio::net::TcpStream;
 
 pub use crate::{
+    abortable::{Abortable, OnClose, ResetHandle, WRITE_DELAY_MAX},
     attempts::{first_host, first_success},
     lookup::{Resolver, lookup, lookup_fresh},
     time_limit::timeout,

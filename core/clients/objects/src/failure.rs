@@ -80,7 +80,7 @@ pub(crate) fn of_response(status: u16, code: &str) -> Error {
 }
 
 /// Returns the error for a request without a complete response.
-pub(crate) fn of_connection(context: &str, error: &HttpError) -> Error {
+pub(crate) fn of_connection(context: &str, error: &(dyn StdError + 'static)) -> Error {
     let mut error = outbound::connection_error(context, error);
     // The explanation of a failed TLS handshake has its own remedy.
     if error.retryable {

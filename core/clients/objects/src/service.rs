@@ -11,6 +11,7 @@ mod tokens;
 use std::{path::Path, sync::Arc, time::Duration};
 
 use cloud::Http;
+use dial::http::{AbortingClient, ClientOptions};
 use object_store::RetryConfig;
 use outbound::{Pause, Proxies, Resolver};
 use plugin_api::{
@@ -18,7 +19,7 @@ use plugin_api::{
     settings::{invalid, with_default_host},
 };
 use reqwest::Url;
-use tls::Trust;
+use tls::{Trust, Verification};
 use watched::Credential;
 
 use crate::{failure::Failure, transport::Transport};
@@ -57,7 +58,6 @@ pub(crate) struct Context {
     pub(crate) ca_file: Option<String>,
     pub(crate) resolver: Resolver,
     /// Time after which the system gives up data that the service has not acknowledged.
-    #[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "only Linux has this option"))]
     pub(crate) send_timeout: Duration,
     pub(crate) pause: Arc<Pause>,
 }
@@ -106,14 +106,21 @@ impl Context {
         Network { trust, proxies }: Network,
         on_rejection: impl Fn() + Send + Sync + 'static,
     ) -> Result<Transport> {
-        let builder = outbound::cloud_builder(self.resolver, trust, None, proxies)?;
-        let builder = builder.pool_idle_timeout(IDLE_TIMEOUT);
-        #[cfg(target_os = "linux")]
-        let builder = builder.tcp_user_timeout(self.send_timeout);
+        // Without ALPN, the client uses HTTP/1.1. So a reset ends only one request.
+        let tls = tls::client_config(Verification::Full(trust), None)
+            .map_err(|error| Error::config(format!("cannot create an HTTP client: {error}")))?;
 
-        let client = builder.build().map_err(|error| {
-            Error::config(format!("cannot create an HTTP client: {error}; check the proxy"))
-        })?;
+        let resolver = self.resolver;
+        let client = AbortingClient::new(ClientOptions {
+            addresses: Box::new(move |host| {
+                Box::pin(async move { resolver.lookup(&host, 0).await })
+            }),
+            proxy: Box::new(move |url| proxies.for_url(url).cloned()),
+            tls: Arc::new(tls),
+            delay_max: self.send_timeout,
+            idle_timeout: IDLE_TIMEOUT,
+            idle_max: usize::MAX,
+        });
         Ok(Transport::new(client, self.pause.clone(), Arc::new(on_rejection)))
     }
 }

@@ -74,13 +74,22 @@ pub(crate) struct ObjectStorage {
     capabilities: Capabilities,
     lease: Arc<Lease>,
     renewal: AbortHandle,
-    /// The last known ETag or generation of each object. An outdated one costs two more requests.
-    tags: Mutex<HashMap<Path, UpdateVersion>>,
+    /// The last known state of each object. An outdated one costs two more requests.
+    seen: Mutex<HashMap<Path, Seen>>,
     unconfirmed: Unconfirmed,
     /// A lock for each object that is being written. A repeated write must not undo another one.
     writing: KeyedLimiter,
     /// Whether the storage is open. Each write holds a read lock.
     is_open: RwLock<bool>,
+}
+
+/// An object as the storage has seen it last.
+#[derive(Clone)]
+struct Seen {
+    /// The ETag or generation.
+    tag: UpdateVersion,
+    /// The version of the value, unless only the head of the object was read.
+    version: Option<Version>,
 }
 
 impl ObjectStorage {
@@ -119,7 +128,7 @@ impl ObjectStorage {
             capabilities: basic.with_entry_limits(names.key_bytes_max(), basic.max_value_bytes),
             renewal: tokio::spawn(lease.clone().keep()).abort_handle(),
             unconfirmed: Unconfirmed::new(tenancy.send_timeout()),
-            tags: Mutex::default(),
+            seen: Mutex::default(),
             writing: KeyedLimiter::default(),
             is_open: RwLock::new(true),
             urgent: remote.unlimited(),
@@ -129,33 +138,38 @@ impl ObjectStorage {
         })
     }
 
-    /// Caches the tag of an object. `None` means that the object is missing.
-    fn remember(&self, path: &Path, tag: Option<UpdateVersion>) {
-        let mut tags = self.tags.lock();
-        if tags.len() >= TAGS_MAX {
-            tags.clear();
+    /// Caches what is known of an object. `None` means that the object is missing.
+    fn remember(&self, path: &Path, object: Option<Seen>) {
+        let mut seen = self.seen.lock();
+        if seen.len() >= TAGS_MAX {
+            seen.clear();
         }
 
-        match tag {
-            Some(tag) => tags.insert(path.clone(), tag),
-            None => tags.remove(path),
+        match object {
+            Some(object) => seen.insert(path.clone(), object),
+            None => seen.remove(path),
         };
     }
 
+    fn remote_for(&self, key: &str) -> &Remote {
+        if is_lock_entry(key) { &self.urgent } else { &self.remote }
+    }
+
     /// Writes an object on the condition that it is unchanged. So a request that the network has
-    /// delayed cannot replace a newer value.
+    /// delayed cannot replace a newer value, also on a single server, which has no write gate.
     async fn put_object(&self, op: Op, path: &Path, value: &Bytes) -> Result<Version> {
-        let mut expected = self.tags.lock().get(path).cloned();
+        let mut expected = self.seen.lock().get(path).map(|seen| seen.tag.clone());
 
         for _ in 0..ATTEMPTS_MAX {
             if let Some(tag) = self.remote.put(op, path, value.clone(), expected).await? {
-                self.remember(path, Some(tag));
-                return Ok(Version::of_value(value));
+                let version = Version::of_value(value);
+                self.remember(path, Some(Seen { tag, version: Some(version) }));
+                return Ok(version);
             }
 
             // The cached tag was outdated or missing.
             expected = self.remote.head(op, path).await?;
-            self.remember(path, expected.clone());
+            self.remember(path, expected.clone().map(|tag| Seen { tag, version: None }));
         }
 
         let message = format!(
@@ -166,7 +180,8 @@ impl ObjectStorage {
         Err(Error::new(ErrorKind::Unavailable, message))
     }
 
-    /// Writes an object if its value has the version that `check` names.
+    /// Writes an object if its value has the version that `check` names. The write gate sends each put
+    /// like this, so a known object costs only one request.
     async fn swap_object(
         &self,
         op: Op,
@@ -174,20 +189,43 @@ impl ObjectStorage {
         check: &Check,
         value: &Bytes,
     ) -> Result<Version> {
-        let found = self.urgent.get(op, path).await?;
-        let version = found.as_ref().map(|it| Version::of_value(&it.content));
-        if !check.holds(version.as_ref()) {
-            return Err(Error::check_failed(0));
-        }
+        let remote = self.remote_for(check.key());
+        let version = Version::of_value(value);
 
-        // With the tag as its condition, the write fails if the object has changed since the read.
-        let expected = found.map(|it| it.tag);
-        let Some(tag) = self.urgent.put(op, path, value.clone(), expected).await? else {
-            return Err(Error::check_failed(0));
+        // With the tag as its condition, a write fails if the object has changed since it was seen.
+        let written = match check {
+            Check::Absent(_) => remote.put(op, path, value.clone(), None).await?,
+            Check::VersionIs(_, expected) => {
+                self.replace(op, remote, path, *expected, value).await?
+            }
         };
 
-        self.remember(path, Some(tag));
-        Ok(Version::of_value(value))
+        let tag = written.ok_or_else(|| Error::check_failed(0))?;
+        self.remember(path, Some(Seen { tag, version: Some(version) }));
+        Ok(version)
+    }
+
+    /// Replaces the value with the version `expected`. Returns `None` if the object has another one.
+    async fn replace(
+        &self,
+        op: Op,
+        remote: &Remote,
+        path: &Path,
+        expected: Version,
+        value: &Bytes,
+    ) -> Result<Option<UpdateVersion>> {
+        let cached = self.seen.lock().get(path).cloned();
+        if let Some(seen) = cached.filter(|seen| seen.version == Some(expected))
+            && let Some(tag) = remote.put(op, path, value.clone(), Some(seen.tag)).await?
+        {
+            return Ok(Some(tag));
+        }
+
+        // An object that was written again with the same value may have another tag.
+        let found = remote.get(op, path).await?;
+        let found = found.filter(|object| Version::of_value(&object.content) == expected);
+        let Some(object) = found else { return Ok(None) };
+        remote.put(op, path, value.clone(), Some(object.tag)).await
     }
 
     /// Waits for the other writes of an object.
@@ -199,9 +237,15 @@ impl ObjectStorage {
 
     /// Repeats a write after a failure with an unknown outcome, as all three services advise. The
     /// server repeats the other failures. A failed attempt stays unconfirmed after a later success.
-    async fn write_with_retries(&self, op: Op, path: &Path, write: &Write) -> Result<Version> {
+    async fn write_with_retries(
+        &self,
+        op: Op,
+        path: &Path,
+        check: Option<&Check>,
+        write: &Write,
+    ) -> Result<Version> {
         let is_only_writer = self.lease.watch_writers();
-        let mut result = self.attempt(op, path, None, write).await;
+        let mut result = self.attempt(op, path, check, write).await;
 
         for pause in RETRY_PAUSES {
             if !result.as_ref().is_err_and(should_retry) || op.remaining() <= pause {
@@ -214,10 +258,23 @@ impl ObjectStorage {
                 break;
             }
 
-            // The first attempt may have been applied, whatever the error of this one is.
-            result = self.attempt(op, path, None, write).await.map_err(Error::maybe_applied);
+            match self.attempt(op, path, check, write).await {
+                // An earlier attempt may be the reason why the check has failed.
+                Err(error) if check.is_some() && error.kind == ErrorKind::Conflict => {
+                    return self.stored_version(op, write).await.map_or(result, Ok);
+                }
+                // The first attempt may have been applied, whatever the error of this one is.
+                repeated => result = repeated.map_err(Error::maybe_applied),
+            }
         }
         result
+    }
+
+    /// Returns the version of a put if a read shows its value.
+    async fn stored_version(&self, op: Op, write: &Write) -> Option<Version> {
+        let Write::Put(key, value) = write else { return None };
+        let entry = self.get(op, key).await.ok()??;
+        (entry.value == *value).then_some(entry.version)
     }
 
     /// Sends a write once while the lease is valid. Records it if its outcome stays unknown.
@@ -231,8 +288,7 @@ impl ObjectStorage {
         self.lease.hold(op).await?;
         let sent = self.lease.while_valid(write.key(), self.send(op, path, check, write));
 
-        // The caller of a swap expects that it may arrive late.
-        if check.is_some() {
+        if is_lock_swap(check) {
             return sent.await;
         }
 
@@ -260,6 +316,16 @@ impl ObjectStorage {
     }
 }
 
+fn is_lock_entry(key: &str) -> bool {
+    [key::LOCK_KEY, key::WRITER_KEY].contains(&key)
+}
+
+/// Reports whether a write is a swap of the HA lock or the write gate. Its caller expects that it may
+/// arrive late, and repeats it itself.
+fn is_lock_swap(check: Option<&Check>) -> bool {
+    check.is_some_and(|check| is_lock_entry(check.key()))
+}
+
 /// Reports whether the storage itself retries a write that has failed with this error.
 fn should_retry(error: &Error) -> bool {
     error.maybe_applied && error.retryable && error.kind != ErrorKind::Timeout
@@ -283,12 +349,14 @@ impl Storage for ObjectStorage {
         // A restore relies on this error to find such keys before it writes.
         let path = self.names.object(key).ok_or_else(too_long)?;
 
-        let is_urgent = [key::LOCK_KEY, key::WRITER_KEY].contains(&key);
-        let remote = if is_urgent { &self.urgent } else { &self.remote };
-        let found = remote.get(op, &path).await?;
+        let Some(object) = self.remote_for(key).get(op, &path).await? else {
+            self.remember(&path, None);
+            return Ok(None);
+        };
 
-        self.remember(&path, found.as_ref().map(|it| it.tag.clone()));
-        Ok(found.map(|it| Entry::hashed(it.content)))
+        let entry = Entry::hashed(object.content);
+        self.remember(&path, Some(Seen { tag: object.tag, version: Some(entry.version) }));
+        Ok(Some(entry))
     }
 
     async fn list(&self, op: Op, prefix: &str, after: &str, limit: usize) -> Result<Page> {
@@ -315,10 +383,11 @@ impl Storage for ObjectStorage {
         let _lock = self.lock(op, &path).await?;
         self.unconfirmed.wait(op, write).await?;
 
-        // A second attempt could not tell the effect of the first one from a conflict.
-        let written = match checks.first() {
-            Some(check) => self.attempt(op, &path, Some(check), write).await,
-            None => self.write_with_retries(op, &path, write).await,
+        let check = checks.first();
+        let written = if is_lock_swap(check) {
+            self.attempt(op, &path, check, write).await
+        } else {
+            self.write_with_retries(op, &path, check, write).await
         };
         Ok(vec![written?])
     }

@@ -6,7 +6,9 @@
 use std::{fmt, sync::Arc, time::SystemTime};
 
 use async_trait::async_trait;
+use dial::http::{AbortingClient, SendError};
 use futures_util::StreamExt;
+use http_body_util::BodyExt;
 use object_store::{
     ClientOptions,
     client::{
@@ -16,7 +18,7 @@ use object_store::{
 };
 use outbound::Pause;
 use plugin_api::{Error, ErrorKind};
-use reqwest::Url;
+use reqwest::{Body, Url};
 
 use crate::failure::{self, Failure};
 
@@ -34,7 +36,7 @@ pub(crate) type OnRejection = Arc<dyn Fn() + Send + Sync>;
 /// The HTTP client of one bucket.
 #[derive(Clone)]
 pub(crate) struct Transport {
-    client: reqwest::Client,
+    client: AbortingClient,
     pause: Arc<Pause>,
     on_rejection: OnRejection,
 }
@@ -47,7 +49,7 @@ impl fmt::Debug for Transport {
 
 impl Transport {
     pub(crate) fn new(
-        client: reqwest::Client,
+        client: AbortingClient,
         pause: Arc<Pause>,
         on_rejection: OnRejection,
     ) -> Self {
@@ -59,11 +61,12 @@ impl Transport {
         let origin = url.map(|url| url.origin().ascii_serialization()).unwrap_or_default();
         let is_write = !request.method().is_safe();
 
-        let mut response = HttpService::call(&self.client, request).await.map_err(|error| {
+        let response = self.client.send(request.map(Body::wrap)).await.map_err(|error| {
             let context = format!("the request to {origin} failed");
-            let maybe_applied = is_write && error.kind() != HttpErrorKind::Connect;
+            let maybe_applied = is_write && matches!(error, SendError::Unanswered(_));
             Error { maybe_applied, ..failure::of_connection(&context, &error) }
         })?;
+        let mut response = response.map(response_body);
 
         let header = |name: &'static str| response.headers().get(name)?.to_str().ok();
         let status = response.status().as_u16();
@@ -90,6 +93,10 @@ impl Transport {
         }
         Err(Error { maybe_applied: is_write && error.maybe_applied, ..error })
     }
+}
+
+fn response_body(body: Body) -> HttpResponseBody {
+    HttpResponseBody::new(body.map_err(|error| HttpError::new(HttpErrorKind::Interrupted, error)))
 }
 
 /// Returns the text of the element `Code`, which all three services use.

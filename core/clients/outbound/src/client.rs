@@ -42,18 +42,9 @@ pub fn builder_with(
 
 /// Creates the client of a seal for its cloud service.
 pub fn client(trust: Trust, identity: Option<Identity>, proxies: Proxies) -> Result<Client> {
-    cloud_builder(Resolver::ForProviders, trust, identity, proxies)?.build().map_err(creation_error)
-}
-
-/// Returns a builder for a client of a cloud service.
-pub fn cloud_builder(
-    resolver: Resolver,
-    trust: Trust,
-    identity: Option<Identity>,
-    proxies: Proxies,
-) -> Result<ClientBuilder> {
-    let proxy = proxies.into_setting();
-    Ok(builder(trust, identity)?.proxy(proxy).dial_resolver(resolver).dial_timeout(CONNECT_TIMEOUT))
+    let builder = builder(trust, identity)?.proxy(proxies.into_setting());
+    let builder = builder.dial_resolver(Resolver::ForProviders).dial_timeout(CONNECT_TIMEOUT);
+    builder.build().map_err(creation_error)
 }
 
 pub(crate) fn creation_error(error: impl std::fmt::Display) -> Error {

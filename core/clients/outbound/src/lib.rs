@@ -17,7 +17,7 @@ pub use dial::{Resolver, http::DialSettings};
 
 pub use crate::{
     bounded::{BoundedClient, Limits},
-    client::{builder, builder_with, client, cloud_builder, connection_error, trust},
+    client::{builder, builder_with, client, connection_error, trust},
     pause::Pause,
     proxy::{PlainProxies, Proxies},
     retries::Retries,

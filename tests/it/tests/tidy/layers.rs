@@ -112,7 +112,7 @@ const FOR_PROVIDERS: &[&str] = &[
 /// Large dependencies, and the only crates that may use them (besides tests).
 const LARGE: [(&str, &[&str]); 20] = [
     ("hyper", &["api", "client", "cluster", "bench"]),
-    ("hyper-util", &["api", "cluster", "outbound", "storage-etcd", "bench"]),
+    ("hyper-util", &["api", "cluster", "dial", "outbound", "storage-etcd", "bench"]),
     // A plugin in a sandbox sends its HTTP requests through the host.
     (
         "reqwest",

@@ -81,12 +81,11 @@ impl CompiledComponent {
         let mut table = ResourceTable::new();
         table.set_max_capacity(RESOURCES_MAX);
 
-        let tcp_access = TcpAccess::new(self.tcp.clone());
         Ok(HostState {
-            wasi: self.grants.context(&self.telemetry, &tcp_access, access)?,
+            wasi: self.grants.context(&self.telemetry, access)?,
             http: WasiHttpCtx::new(),
             http_hooks: HttpHooks::new(self.http.clone(), deadline),
-            tcp_access,
+            tcp_access: TcpAccess::new(self.tcp.clone()),
             table,
             memory: MemoryLimiter::new(self.limits.memory_bytes),
             telemetry: self.telemetry.clone(),

@@ -5,17 +5,20 @@ use std::{
     io,
     path::{Path, PathBuf},
     sync::Arc,
+    time::Duration,
 };
 
+use plugin_api::Manifest;
 use tracing::Level;
 use wasmtime_wasi::{FsPerms, WasiCtx, WasiCtxBuilder};
 
 use crate::{
-    PluginSpec, SandboxGrant,
+    PluginSpec, ProviderKind, SandboxGrant,
+    cloud_key::declared_key_grant,
     telemetry::PluginTelemetry,
     wasm::{
         code_cache::private_folder, component_error::ComponentError, log_stream::LogStream,
-        outline::Outline, tcp::TcpAccess,
+        outline::Outline,
     },
 };
 
@@ -53,6 +56,7 @@ const ALWAYS_ALLOWED: &[&str] = &[
 const SOCKETS: &str = "wasi:sockets/";
 /// WASI interfaces that a plugin may import only with an `http` grant or a key grant.
 const HTTP: &[&str] = &["wasi:http/types", "wasi:http/outgoing-handler"];
+const HTTP_GRANT: &str = r#"grant "http" "service" { origins = ["https://service.example.com"] }"#;
 /// Maximum number of random bytes that a guest may request at once.
 const RANDOM_BYTES_MAX: u64 = 64 << 10;
 
@@ -75,7 +79,7 @@ pub(crate) struct Folder {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum FolderAccess {
     AsGranted,
-    /// The WASM instance can only read its granted folders, because another plugin or server is
+    /// The WASM instance can only read its granted folders, because another plugin or server may be
     /// using one of them.
     ReadOnly,
 }
@@ -85,10 +89,10 @@ pub(crate) fn missing_imports(
     outline: &Outline,
     spec: &PluginSpec,
 ) -> impl Iterator<Item = ComponentError> {
-    outline.imports.iter().filter_map(|import| check_import(import, spec).err())
+    outline.imports.iter().filter_map(|import| check_import(import, outline, spec).err())
 }
 
-fn check_import(import: &str, spec: &PluginSpec) -> Result<(), ComponentError> {
+fn check_import(import: &str, outline: &Outline, spec: &PluginSpec) -> Result<(), ComponentError> {
     let (name, version) = import.split_once('@').unwrap_or((import, ""));
     let not_provided = |advice| ComponentError::NotProvided { import: import.to_owned(), advice };
 
@@ -105,10 +109,10 @@ fn check_import(import: &str, spec: &PluginSpec) -> Result<(), ComponentError> {
     if spec.grants.iter().any(allows_http) {
         return Ok(());
     }
-    Err(ComponentError::NotGranted {
-        import: import.to_owned(),
-        grant: "grant \"http\" \"service\" { origins = [\"https://service.example.com\"] }",
-    })
+
+    let manifest = outline.manifest.as_ref().and_then(|section| Manifest::parse(section).ok());
+    let grant = manifest.as_ref().and_then(declared_key_grant).unwrap_or_else(|| HTTP_GRANT.into());
+    Err(ComponentError::NotGranted { import: import.to_owned(), grant })
 }
 
 fn allows_http(grant: &SandboxGrant) -> bool {
@@ -149,7 +153,6 @@ impl Grants {
     pub(crate) fn context(
         &self,
         telemetry: &Arc<PluginTelemetry>,
-        tcp_access: &TcpAccess,
         access: FolderAccess,
     ) -> wasmtime::Result<WasiCtx> {
         let mut builder = WasiCtxBuilder::new();
@@ -167,7 +170,8 @@ impl Grants {
             builder.preopened_dir(&folder.path, &folder.name, permissions)?;
         }
 
-        tcp_access.restrict_sockets(&mut builder);
+        // `tcp.rs` has the only sockets that a guest gets.
+        builder.allow_tcp(false).allow_udp(false);
         Ok(builder.build())
     }
 }
@@ -195,6 +199,14 @@ impl Folder {
         let permissions = if writable { FsPerms::ReadWrite } else { FsPerms::ReadOnly };
         Ok(Self { name: name.to_owned(), path: path.to_owned(), permissions })
     }
+}
+
+/// Returns the time after which the kernel must not resend the data of a plugin's connections. A late
+/// request of a seal does no harm, so its connections outlast a short outage.
+pub(crate) fn delay_max(spec: &PluginSpec) -> Duration {
+    const FOR_SEALS: Duration = Duration::from_secs(40);
+
+    if spec.kind == ProviderKind::Seal { FOR_SEALS } else { dial::WRITE_DELAY_MAX }
 }
 
 /// Returns the error for a grant that cannot be used.

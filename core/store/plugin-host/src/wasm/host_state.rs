@@ -17,7 +17,7 @@ use crate::{
         bindings::{clock, log, metrics, random, types},
         http::HttpHooks,
         limits::MemoryLimiter,
-        tcp::{NameLookup, TcpAccess},
+        tcp::{GuestNetwork, TcpAccess},
     },
 };
 
@@ -36,10 +36,10 @@ pub(crate) struct HostState {
 }
 
 impl HostState {
-    /// Returns the DNS resolver of the WASM instance, which resolves only granted host names.
-    pub(crate) fn names(&mut self) -> NameLookup<'_> {
+    /// Returns the name lookups and the sockets of the WASM instance, which reach only granted hosts.
+    pub(crate) fn network(&mut self) -> GuestNetwork<'_> {
         let wasi = WasiSocketsCtxView { ctx: self.wasi.sockets(), table: &mut self.table };
-        NameLookup { wasi, tcp_access: &mut self.tcp_access }
+        GuestNetwork { wasi, tcp_access: &mut self.tcp_access }
     }
 }
 

@@ -14,12 +14,14 @@ use std::{
 
 use ::http::{Method, Request, Response, Uri, header::HOST};
 use bytes::Bytes;
-use dial::http::DialSettings;
+use dial::http::{AbortingClient, ClientOptions, SendError};
 use http_body_util::{BodyExt, Full};
 use parking_lot::Mutex;
 use plugin_api::{Account, ErrorKind};
-use reqwest::{Client, ClientBuilder, redirect::Policy};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::{
+    sync::{OwnedSemaphorePermit, Semaphore},
+    time::timeout,
+};
 use tracing::Level;
 use wasmtime_wasi_http::{Error, RequestOptions, WasiBody, WasiHttpHooks};
 
@@ -41,8 +43,6 @@ const BODY_BYTES_MAX: usize = 16 << 20;
 const IDLE_CONNECTIONS_MAX: usize = 8;
 /// Time after which a plugin's idle HTTP connection is closed.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
-/// Time limit for opening a plugin's HTTP connection.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The HTTP origins that a plugin may reach and the connections to them, shared by the plugin's
 /// instances.
@@ -66,7 +66,7 @@ struct CollectedBody {
 /// The origins that one HTTP grant allows a plugin to reach, and the client that connects to them.
 struct GrantedClient {
     origins: Vec<Origin>,
-    client: Client,
+    client: AbortingClient,
 }
 
 /// The HTTP access of one WASM instance. Without a grant all requests are refused.
@@ -92,10 +92,11 @@ impl HttpGrants {
         let memory = usize::try_from(spec.limits.memory_bytes).unwrap_or(usize::MAX);
         let memory = Arc::new(Semaphore::new(memory.min(Semaphore::MAX_PERMITS)));
 
+        let delay_max = super::grants::delay_max(spec);
         let mut clients = Vec::new();
         for grant in &spec.grants {
             let SandboxGrant::Http { name, origins, methods, tls } = grant else { continue };
-            let client = GrantedClient::new(origins, methods, tls, timeout);
+            let client = GrantedClient::new(origins, methods, tls, delay_max);
             clients.push(client.map_err(|why| super::grants::refused("http", name, &why))?);
         }
 
@@ -104,10 +105,13 @@ impl HttpGrants {
         Ok(has_grants.then(|| Arc::new(Self { clients, keys, timeout, memory, telemetry })))
     }
 
-    /// Returns the account behind the granted key. Returns `None` unless there is exactly one key.
+    /// Returns the account behind the granted key, or `None` if no key is granted.
     pub(crate) fn key_account(&self) -> Option<plugin_api::Result<Option<Account>>> {
-        let [key] = self.keys.as_slice() else { return None };
-        Some(key.account())
+        match self.keys.as_slice() {
+            [] => None,
+            [key] => Some(key.account()),
+            _ => Some(Err(plugin_api::Error::unsupported("reporting the account of several keys"))),
+        }
     }
 
     /// Sends a request for a granted key, and records in `failure` why it has failed.
@@ -143,38 +147,54 @@ impl HttpGrants {
         requested.min(most)
     }
 
-    /// Sends a request if a grant "http" allows it, and reads the whole response.
+    /// Sends a request if a grant "http" allows it, and reads the whole response. `deadline` is that
+    /// of the guest's call.
     async fn send(
         &self,
         request: Request<WasiBody>,
         time_limit: Duration,
+        deadline: Instant,
     ) -> Result<Response<WasiBody>, Error> {
         let (parts, body) = request.into_parts();
         let client = self.granted_client(&parts.method, &parts.uri)?;
         let body = self.collect(body, Error::HttpRequestBodySize, |error| error).await?;
 
-        let mut request = client.request(parts.method, parts.uri.to_string()).body(body);
-        for (name, value) in &parts.headers {
-            // The client sets this header itself, as HTTP/1 and HTTP/2 require.
-            if *name != HOST {
-                request = request.header(name, value);
-            }
-        }
-        request = request.timeout(time_limit);
-        let mut response = request.send().await.map_err(|error| self.failed(error))?;
+        let mut request = Request::new(reqwest::Body::from(body));
+        *request.method_mut() = parts.method;
+        *request.uri_mut() = parts.uri;
+        *request.headers_mut() = parts.headers;
+        // The client sets this header itself, as HTTP/1 and HTTP/2 require.
+        request.headers_mut().remove(HOST);
 
-        let mut answer = Response::builder().status(response.status());
-        if let Some(headers) = answer.headers_mut() {
-            *headers = std::mem::take(response.headers_mut());
+        // The guest may have taken its time with the body.
+        let time_limit = time_limit.min(deadline.saturating_duration_since(Instant::now()));
+        if time_limit.is_zero() {
+            return Err(self.timed_out());
         }
 
-        let body = reqwest::Body::from(response);
-        let body = self.collect(body, Error::HttpResponseBodySize, |it| self.failed(it)).await?;
-        answer.body(guest_body(body)).map_err(|_impossible| Error::HttpProtocolError)
+        let exchanged = timeout(time_limit, self.exchange(client, request)).await;
+        exchanged.unwrap_or_else(|_elapsed| Err(self.timed_out()))
+    }
+
+    /// Sends a request, and reads its response. Cancelling the call resets the connection.
+    async fn exchange(
+        &self,
+        client: &AbortingClient,
+        request: Request<reqwest::Body>,
+    ) -> Result<Response<WasiBody>, Error> {
+        let response = client.send(request).await.map_err(|error| match error {
+            SendError::NotSent(_) => self.failed(&error, Error::ConnectionRefused),
+            SendError::Unanswered(_) => self.failed(&error, Error::HttpProtocolError),
+        })?;
+
+        let (parts, body) = response.into_parts();
+        let incomplete = |error: reqwest::Error| self.failed(&error, Error::HttpProtocolError);
+        let body = self.collect(body, Error::HttpResponseBodySize, incomplete).await?;
+        Ok(Response::from_parts(parts, guest_body(body)))
     }
 
     /// Returns the client of the first grant that allows a request. Logs a refusal.
-    fn granted_client(&self, method: &Method, uri: &Uri) -> Result<&Client, Error> {
+    fn granted_client(&self, method: &Method, uri: &Uri) -> Result<&AbortingClient, Error> {
         if let Some(granted) = self.clients.iter().find(|granted| granted.allows(method, uri)) {
             return Ok(&granted.client);
         }
@@ -219,19 +239,15 @@ impl HttpGrants {
         Arc::clone(&self.memory).try_acquire_many_owned(more).ok()
     }
 
-    /// Logs the cause of a failed HTTP request, and returns the error for the WASM guest.
-    fn failed(&self, error: reqwest::Error) -> Error {
-        // The query of a URL may contain a secret.
-        let error = error.without_url();
-        self.warn(&format!("an HTTP request failed: {}", causes(&error)));
+    /// Logs the cause of a failed HTTP request, and returns `code` for the WASM guest.
+    fn failed(&self, error: &(dyn std::error::Error + 'static), code: Error) -> Error {
+        self.warn(&format!("an HTTP request failed: {}", causes(error)));
+        code
+    }
 
-        if error.is_timeout() {
-            Error::HttpResponseTimeout
-        } else if error.is_connect() {
-            Error::ConnectionRefused
-        } else {
-            Error::HttpProtocolError
-        }
+    fn timed_out(&self) -> Error {
+        self.warn("an HTTP request failed: the operation timed out");
+        Error::HttpResponseTimeout
     }
 
     fn warn(&self, line: &str) {
@@ -283,7 +299,7 @@ impl GrantedClient {
         origins: &[String],
         methods: &[String],
         tls: &GrantTls,
-        timeout: Duration,
+        delay_max: Duration,
     ) -> Result<Self, String> {
         let origins = origins.iter().map(|text| Origin::parse(text, methods));
         let origins = origins.collect::<Result<_, _>>()?;
@@ -291,27 +307,20 @@ impl GrantedClient {
         let mut tls = client_config(tls)?;
         tls.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
 
-        let builder = client_builder(timeout).tls_backend_preconfigured(tls);
-        let client = builder.build().map_err(|why| causes(&why))?;
+        let client = AbortingClient::new(ClientOptions {
+            addresses: Box::new(|host| Box::pin(resolve(host))),
+            proxy: Box::new(|_| None),
+            tls: Arc::new(tls),
+            delay_max,
+            idle_timeout: IDLE_TIMEOUT,
+            idle_max: IDLE_CONNECTIONS_MAX,
+        });
         Ok(Self { origins, client })
     }
 
     fn allows(&self, method: &Method, uri: &Uri) -> bool {
         self.origins.iter().any(|origin| origin.allows(method, uri))
     }
-}
-
-/// Returns an HTTP client builder with the settings for all addresses that a WASM plugin may call.
-fn client_builder(timeout: Duration) -> ClientBuilder {
-    dial::http::builder()
-        .user_agent(concat!("strongroom/", env!("CARGO_PKG_VERSION")))
-        .redirect(Policy::none())
-        .no_proxy()
-        .dial_addresses(resolve)
-        .dial_timeout(CONNECT_TIMEOUT)
-        .timeout(timeout)
-        .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
-        .pool_idle_timeout(IDLE_TIMEOUT)
 }
 
 /// Returns nine tenths of a time limit, so that the WASM guest can still handle a timeout.
@@ -345,7 +354,8 @@ impl WasiHttpHooks for HttpHooks {
     ) -> Box<dyn Future<Output = Result<ResponseWithDriver, Error>> + Send> {
         let http = self.http.clone();
         let options = self.options.take();
-        let left = self.deadline.saturating_duration_since(Instant::now());
+        let deadline = self.deadline;
+        let left = deadline.saturating_duration_since(Instant::now());
         let key_failure = Arc::clone(&self.key_failure);
 
         Box::new(async move {
@@ -353,7 +363,7 @@ impl WasiHttpHooks for HttpHooks {
             let time_limit = http.time_limit(options, left);
             let response = match http.keys.iter().find(|key| key.is_target_of(request.uri())) {
                 Some(key) => http.send_for_key(key, request, time_limit, &key_failure).await?,
-                None => http.send(request, time_limit).await?,
+                None => http.send(request, time_limit, deadline).await?,
             };
 
             // The body is already complete, so the driver has nothing to do.

@@ -13,7 +13,7 @@ use crate::{
     check,
     wasm::{
         backtrace,
-        bindings::{provider, types},
+        bindings::types,
         component::{CompiledComponent, one_line},
         convert,
         engine::YIELD_TICKS,
@@ -21,6 +21,7 @@ use crate::{
         grants::FolderAccess,
         host_state::HostState,
         limits::RESOURCES_MAX,
+        tcp::Outcome,
     },
 };
 
@@ -34,10 +35,10 @@ pub(crate) struct Instance {
     _counted: Arc<()>,
 }
 
-/// A new WASM instance and its answer to `open`.
-pub(crate) struct OpenedInstance {
+/// A new WASM instance and its answer to the first call.
+pub(crate) struct Started<T> {
     pub(crate) instance: Instance,
-    pub(crate) opened: provider::Opened,
+    pub(crate) answer: T,
 }
 
 /// The result of a call to a WASM plugin: an error of the WASM runtime, or the plugin's own answer.
@@ -66,25 +67,32 @@ pub(crate) enum CallError {
     Fatal(Error),
 }
 
+impl CallError {
+    fn outcome(&self) -> Outcome {
+        match self {
+            Self::Returned(error) if !error.maybe_applied && error.kind != ErrorKind::Timeout => {
+                Outcome::Answered
+            }
+            Self::Returned(_) | Self::Fatal(_) => Outcome::Abandoned,
+        }
+    }
+}
+
 impl Instance {
-    /// Starts a WASM instance and opens its provider with the settings of the stanza. Both steps
-    /// share the time limit of one plugin call.
-    pub(crate) async fn open(
+    /// Starts a WASM instance and makes its first call, such as `open`. Both steps share the time
+    /// limit of one plugin call.
+    pub(crate) async fn start_with<T>(
         component: &Arc<CompiledComponent>,
-        settings: &[(String, String)],
         access: FolderAccess,
-    ) -> Result<OpenedInstance, Error> {
+        call: GuestCall<T>,
+    ) -> Result<Started<T>, Error> {
         let limit = component.call_limit();
         let started = timeout_at(limit.into(), Self::start(component, access, limit)).await;
         let started = started.map_err(|_elapsed| component.call_time_exceeded("start"))?;
         let mut instance = started.map_err(|why| start_failed(component, &why))?;
 
-        let settings = settings.to_vec();
-        let open = guest_call(move |Self { store, exports, .. }, _op| {
-            Box::pin(async move { exports.call_open(store, &settings).await })
-        });
-        match instance.run(limit, limit, open).await {
-            Ok(opened) => Ok(OpenedInstance { instance, opened }),
+        match instance.run(limit, limit, call).await {
+            Ok(answer) => Ok(Started { instance, answer }),
             Err(CallError::Returned(error) | CallError::Fatal(error)) => Err(error),
         }
     }
@@ -123,17 +131,30 @@ impl Instance {
         self.store.data_mut().http_hooks.deadline = deadline;
 
         let op = convert::op(deadline.saturating_duration_since(Instant::now()));
-        let ended = timeout_at(limit.into(), call(self, op)).await;
+        let current = Arc::clone(&self.store.data().tcp_access.call);
+        let ended = timeout_at(limit.into(), current.run(deadline, call(self, op))).await;
 
         // The failures are also taken after a success, so that no later call reports them.
         let tls_failure = self.store.data().tcp_access.take_tls_failure();
         let key_failure = self.store.data().http_hooks.take_key_failure();
         let mut failed = match ended {
-            Ok(Ok(Ok(answer))) => return Ok(answer),
+            Ok(Ok(Ok(answer))) => {
+                current.end(Outcome::Answered);
+                return Ok(answer);
+            }
             Ok(Ok(Err(error))) => CallError::Returned(convert::error(error)),
             Ok(Err(trap)) => CallError::Fatal(self.trapped(&trap)),
             Err(_elapsed) => CallError::Fatal(self.component.call_time_exceeded("answer")),
         };
+
+        // At the deadline, the guest has seen only that its connections broke.
+        if let CallError::Returned(error) = &mut failed
+            && error.kind == ErrorKind::Unavailable
+            && Instant::now() >= deadline
+        {
+            error.kind = ErrorKind::Timeout;
+        }
+        current.end(failed.outcome());
 
         if let Some(failure) = key_failure
             && let CallError::Returned(error) = &mut failed

@@ -4,7 +4,7 @@ use wasmtime::{
     StoreContextMut,
     component::{HasData, HasSelf, Linker, Resource},
 };
-use wasmtime_wasi::p2::bindings::sockets::ip_name_lookup;
+use wasmtime_wasi::p2::bindings::sockets::{ip_name_lookup, tcp, tcp_create_socket};
 use wasmtime_wasi_http::{
     RequestOptions, WasiHttp, WasiHttpView as _,
     p2::bindings::http::{
@@ -21,7 +21,7 @@ use crate::{
     wasm::{
         bindings::{clock, log, metrics, random, types},
         host_state::HostState,
-        tcp::{NameLookup, add_tls_to_linker},
+        tcp::GuestNetwork,
     },
 };
 
@@ -30,10 +30,9 @@ use crate::{
 pub(crate) fn linker(engine: &wasmtime::Engine) -> wasmtime::Result<Linker<HostState>> {
     let mut linker = Linker::new(engine);
 
-    // WASI comes first, because the next two steps replace some of its functions.
+    // WASI comes first, because the next step replaces some of its functions.
     wasmtime_wasi::p2::add_to_linker_async(&mut linker)?;
-    replace_name_lookup(&mut linker)?;
-    add_tls_to_linker(&mut linker)?;
+    replace_network(&mut linker)?;
 
     add_http(&mut linker)?;
     add_plugin_interfaces(&mut linker)?;
@@ -41,10 +40,12 @@ pub(crate) fn linker(engine: &wasmtime::Engine) -> wasmtime::Result<Linker<HostS
     Ok(linker)
 }
 
-/// Replaces the name lookup of WASI by one that resolves only granted names.
-fn replace_name_lookup(linker: &mut Linker<HostState>) -> wasmtime::Result<()> {
+/// Replaces the name lookup and the TCP sockets of WASI by those that follow the grants.
+fn replace_network(linker: &mut Linker<HostState>) -> wasmtime::Result<()> {
     linker.allow_shadowing(true);
-    ip_name_lookup::add_to_linker::<_, HasNameLookup>(linker, HostState::names)?;
+    ip_name_lookup::add_to_linker::<_, HasGuestNetwork>(linker, HostState::network)?;
+    tcp_create_socket::add_to_linker::<_, HasGuestNetwork>(linker, HostState::network)?;
+    tcp::add_to_linker::<_, HasGuestNetwork>(linker, HostState::network)?;
     linker.allow_shadowing(false);
     Ok(())
 }
@@ -64,11 +65,11 @@ fn add_plugin_interfaces(linker: &mut Linker<HostState>) -> wasmtime::Result<()>
     random::add_to_linker::<_, HasSelf<HostState>>(linker, |state| state)
 }
 
-/// Tells the linker how to create [`NameLookup`] from the state of an instance.
-struct HasNameLookup;
+/// Tells the linker how to create [`GuestNetwork`] from the state of an instance.
+struct HasGuestNetwork;
 
-impl HasData for HasNameLookup {
-    type Data<'a> = NameLookup<'a>;
+impl HasData for HasGuestNetwork {
+    type Data<'a> = GuestNetwork<'a>;
 }
 
 /// Sends an HTTP request of a WASM guest.

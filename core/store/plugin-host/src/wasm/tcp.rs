@@ -8,32 +8,38 @@
 //! socket. So no local port carries the plaintext.
 //!
 //! ```text
-//! guest ─ streams.rs ─ session.rs (TLS) ─ transport.rs ─ streams of WASI ─ socket
+//! guest ─ streams.rs ─ session.rs (TLS) ─ transport.rs ─ connection.rs ─ socket
 //! ```
 //!
-//! `sockets.rs` puts these layers in place. `lookup.rs` resolves the granted names.
+//! `interface.rs` implements WASI's functions with `socket.rs`, which puts these layers in place.
+//! `lookup.rs` resolves the granted names. `calls.rs` resets the connections of an abandoned call.
 
+mod calls;
+mod connection;
+mod interface;
 mod lookup;
 mod session;
-mod sockets;
+mod socket;
 mod streams;
 mod transport;
 
 use std::{
     collections::BTreeMap,
-    future::ready,
     net::{IpAddr, SocketAddr},
-    sync::{Arc, Weak},
+    sync::Arc,
+    time::Duration,
 };
 
 use parking_lot::Mutex;
+use tokio::net::TcpStream;
 use tracing::Level;
-use wasmtime_wasi::{
-    WasiCtxBuilder, p2::bindings::sockets::network::ErrorCode, sockets::SocketAddrUse,
-};
+use wasmtime_wasi::p2::bindings::sockets::network::ErrorCode;
 
-use self::session::{LastFailure, Session, TlsClient};
-pub(crate) use self::{lookup::NameLookup, sockets::add_tls_to_linker};
+use self::session::{LastFailure, TlsClient};
+pub(crate) use self::{
+    calls::{CurrentCall, Outcome},
+    lookup::GuestNetwork,
+};
 use crate::{
     PluginSpec, SandboxGrant, TcpTls,
     telemetry::PluginTelemetry,
@@ -46,6 +52,8 @@ use crate::{
 /// The granted hosts and ports of a plugin.
 pub(crate) struct TcpGrants {
     targets: Vec<Target>,
+    /// Time after which the kernel resends nothing any more.
+    delay_max: Duration,
     telemetry: Arc<PluginTelemetry>,
 }
 
@@ -62,9 +70,8 @@ struct Target {
 /// The TCP access of one WASM instance. Without a grant all connections are refused.
 pub(crate) struct TcpAccess {
     tcp: Arc<TcpGrants>,
-    found: Arc<Mutex<ResolvedAddresses>>,
-    /// The TLS sessions, by the number of their socket's resource. The guest's streams own them.
-    sessions: BTreeMap<u32, Weak<Mutex<Session>>>,
+    found: Mutex<ResolvedAddresses>,
+    pub(crate) call: Arc<CurrentCall>,
     tls_failure: LastFailure,
 }
 
@@ -100,7 +107,7 @@ impl TcpGrants {
             }
             targets.push(target);
         }
-        Ok(Arc::new(Self { targets, telemetry }))
+        Ok(Arc::new(Self { targets, delay_max: super::grants::delay_max(spec), telemetry }))
     }
 
     /// Returns the granted host that a name stands for, and the indices of the matching TCP grants.
@@ -117,30 +124,6 @@ impl TcpGrants {
         let (_, first) = matching.first()?;
         let targets = matching.iter().map(|(index, _)| *index).collect();
         Some(GrantedHost { host: &first.host, targets })
-    }
-
-    /// Reports whether a socket may use an address in this way.
-    fn allows(
-        &self,
-        found: &Mutex<ResolvedAddresses>,
-        address: SocketAddr,
-        usage: SocketAddrUse,
-    ) -> bool {
-        match usage {
-            SocketAddrUse::TcpConnect => match self.refusal(&found.lock(), address) {
-                None => true,
-                Some(line) => {
-                    self.warn(&line);
-                    false
-                }
-            },
-            // A socket is bound to any local address and port before it connects.
-            SocketAddrUse::TcpBind => address.ip().is_unspecified() && address.port() == 0,
-            _ => {
-                self.warn("a socket operation was refused: a plugin may only open TCP connections");
-                false
-            }
-        }
     }
 
     /// Returns why a plugin's TCP connection to an address is refused, or `None` if it is allowed.
@@ -262,7 +245,7 @@ fn host_name(name: &str) -> String {
 
 impl TcpAccess {
     pub(crate) fn new(tcp: Arc<TcpGrants>) -> Self {
-        Self { tcp, found: Arc::default(), sessions: BTreeMap::new(), tls_failure: Arc::default() }
+        Self { tcp, found: Mutex::default(), call: Arc::default(), tls_failure: Arc::default() }
     }
 
     /// Returns and forgets the description of the instance's last TLS failure.
@@ -270,18 +253,21 @@ impl TcpAccess {
         self.tls_failure.lock().take()
     }
 
-    /// Lets the sockets of a WASM instance connect to the granted addresses only.
-    pub(crate) fn restrict_sockets(&self, builder: &mut WasiCtxBuilder) {
-        if self.tcp.targets.is_empty() {
-            builder.allow_tcp(false).allow_udp(false);
-            return;
+    /// Reports whether the guest may connect to an address. Logs a refusal.
+    fn may_connect(&self, address: SocketAddr) -> bool {
+        let refusal = self.tcp.refusal(&self.found.lock(), address);
+        refusal.inspect(|line| self.tcp.warn(line)).is_none()
+    }
+
+    /// Returns the TLS client for a new connection, or `None` if its grant has no TLS.
+    fn tls_client(&self, stream: &TcpStream) -> Result<Option<Arc<TlsClient>>, ErrorCode> {
+        if self.tcp.targets.iter().all(|target| target.tls.is_none()) {
+            return Ok(None);
         }
 
-        let tcp = self.tcp.clone();
-        let found = self.found.clone();
-        builder.allow_tcp(true).allow_udp(false).socket_addr_check(move |address, usage| {
-            Box::pin(ready(tcp.allows(&found, address, usage)))
-        });
+        // A socket that the other side has reset has no remote address any more.
+        let address = stream.peer_addr().map_err(|_reset| ErrorCode::ConnectionReset)?;
+        self.tcp.tls_client(&self.found.lock(), address)
     }
 }
 

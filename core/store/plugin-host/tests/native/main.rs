@@ -8,6 +8,7 @@ mod contracts;
 mod declared;
 mod empty;
 mod fixtures;
+mod late_writes;
 mod limited;
 mod refused;
 mod reload;

@@ -12,6 +12,7 @@ mod fixtures;
 mod folders;
 mod kms;
 mod languages;
+mod late_writes;
 mod ledger;
 mod refused;
 mod reload;

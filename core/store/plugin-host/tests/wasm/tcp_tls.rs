@@ -3,13 +3,14 @@
 use std::{fs, net::Ipv4Addr, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use plugin_api::Storage;
+use plugin_api::{Op, Storage};
 use plugin_host::{GrantTls, PluginSpec, ProviderKind, SandboxGrant, TcpTls, load};
 use rustls::{
     SupportedProtocolVersion,
     version::{TLS12, TLS13},
 };
 use serde_json::json;
+use testkit::network::{Partition, can_drop_packets};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::{TcpListener, TcpStream},
@@ -199,6 +200,36 @@ async fn check_transfers(version: &'static SupportedProtocolVersion) {
         let answer = dial(&storage, &format!("upload/{size}/db:{port}")).await.unwrap();
         assert!(answer.chars().eq(letters), "{size}: got {} bytes", answer.len());
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_abandoned_request_does_not_arrive_after_a_partition() {
+    /// A size between that of the handshake's packets and that of the request.
+    const HANDSHAKE_BYTES_MAX: usize = 6000;
+
+    if !can_drop_packets() {
+        return;
+    }
+    let authority = Authority::new();
+    let (report, mut reports) = tokio::sync::mpsc::unbounded_channel();
+    let port = listen_with_tls(authority.acceptor(), move |mut connection: Connection| {
+        let report = report.clone();
+        async move {
+            let first_byte = tokio::time::timeout(Duration::from_secs(5), connection.read_u8());
+            report.send(matches!(first_byte.await, Ok(Ok(_)))).unwrap();
+            Ok(())
+        }
+    });
+    let port = port.await;
+    let storage = storage(&granted(&format!("127.0.0.1:{port}"), trusting(&authority)), &[]).await;
+
+    let partition = Partition::start_above(port, HANDSHAKE_BYTES_MAX);
+    let upload = format!("upload/{}/db:{port}", 2 * HANDSHAKE_BYTES_MAX);
+    storage.get(Op::within(Duration::from_secs(2)), &upload).await.unwrap_err();
+    partition.end().await;
+
+    let has_arrived = reports.recv().await.unwrap();
+    assert!(!has_arrived);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -9,8 +9,6 @@ use super::record::random_id;
 
 /// Time to live of a cluster's lease. It outlasts a failover.
 pub(super) const CLUSTER_TTL: Duration = Duration::from_secs(30);
-/// The delay of a write that the server's write gate expects at most.
-const CLUSTER_SEND_TIMEOUT: Duration = Duration::from_secs(5);
 /// ID of the holder that all nodes of a cluster share.
 pub(super) const CLUSTER: &str = "cluster";
 
@@ -35,7 +33,7 @@ impl Tenancy {
     pub(crate) fn send_timeout(self) -> Duration {
         match self {
             Self::Server { ttl } => ttl / 3,
-            Self::Cluster => CLUSTER_SEND_TIMEOUT,
+            Self::Cluster => dial::WRITE_DELAY_MAX,
         }
     }
 

@@ -40,16 +40,16 @@ impl Pollable for Lookup {
     }
 }
 
-// === impl NameLookup ===
+// === impl GuestNetwork ===
 
-/// The name lookups of a WASM instance. Each `ResolveAddressStream` of the guest is a [`Lookup`]
-/// in the resource table.
-pub(crate) struct NameLookup<'a> {
+/// The name lookups and the sockets of a WASM instance. Each `ResolveAddressStream` of the guest is a
+/// [`Lookup`] in the resource table.
+pub(crate) struct GuestNetwork<'a> {
     pub(crate) wasi: WasiSocketsCtxView<'a>,
     pub(crate) tcp_access: &'a mut TcpAccess,
 }
 
-impl network::Host for NameLookup<'_> {
+impl network::Host for GuestNetwork<'_> {
     fn convert_error_code(&mut self, error: SocketError) -> wasmtime::Result<ErrorCode> {
         network::Host::convert_error_code(&mut self.wasi, error)
     }
@@ -62,13 +62,13 @@ impl network::Host for NameLookup<'_> {
     }
 }
 
-impl HostNetwork for NameLookup<'_> {
+impl HostNetwork for GuestNetwork<'_> {
     fn drop(&mut self, network: Resource<Network>) -> wasmtime::Result<()> {
         HostNetwork::drop(&mut self.wasi, network)
     }
 }
 
-impl ip_name_lookup::Host for NameLookup<'_> {
+impl ip_name_lookup::Host for GuestNetwork<'_> {
     fn resolve_addresses(
         &mut self,
         _network: Resource<Network>,
@@ -86,7 +86,7 @@ impl ip_name_lookup::Host for NameLookup<'_> {
     }
 }
 
-impl HostResolveAddressStream for NameLookup<'_> {
+impl HostResolveAddressStream for GuestNetwork<'_> {
     fn resolve_next_address(
         &mut self,
         stream: Resource<ResolveAddressStream>,

@@ -24,6 +24,8 @@ use crate::{GrantTls, TcpTls, check, telemetry::PluginTelemetry, wasm::grant_tls
 /// Time after which an unfinished handshake is reported when the guest closes its socket. A service
 /// without TLS often stays silent, and nothing else would name this cause.
 const HANDSHAKE_PATIENCE: Duration = Duration::from_secs(1);
+/// The cause of a handshake that the guest or the deadline of its call has ended.
+const SILENCE: &str = "the other side did not finish the handshake; check that the port uses TLS";
 
 /// The description of an instance's last TLS failure, for the error of the current call.
 pub(super) type LastFailure = Arc<Mutex<Option<String>>>;
@@ -215,6 +217,7 @@ impl Session {
         match tls::explain(error) {
             Some(cause) => self.report(&cause),
             None if self.is_open() => (),
+            None if error.kind() == io::ErrorKind::ConnectionAborted => self.report(SILENCE),
             None => self.report(
                 "the other side closed the connection during the handshake; check that the port \
                  uses TLS, and see the log of the service",
@@ -236,9 +239,7 @@ impl Drop for Session {
         if let State::Handshake { since: Some(since), .. } = self.state
             && since.elapsed() >= HANDSHAKE_PATIENCE
         {
-            self.report(
-                "the other side did not finish the handshake; check that the port uses TLS",
-            );
+            self.report(SILENCE);
         }
 
         // Without the closing message, the service would log an error. Nobody waits for the result.

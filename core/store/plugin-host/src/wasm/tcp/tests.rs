@@ -8,7 +8,7 @@ use crate::{TcpTls, telemetry::PluginTelemetry};
 fn tcp(grants: &[(&str, &str)]) -> TcpGrants {
     let targets = grants.iter().map(|(name, address)| Target::parse(name, address).unwrap());
     let telemetry = Arc::new(PluginTelemetry::new("tested", 100));
-    TcpGrants { targets: targets.collect(), telemetry }
+    TcpGrants { targets: targets.collect(), delay_max: dial::WRITE_DELAY_MAX, telemetry }
 }
 
 fn refused(address: &str, words: &str) {

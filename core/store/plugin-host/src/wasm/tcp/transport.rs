@@ -141,5 +141,9 @@ fn try_get_permit(output: &mut DynOutputStream) -> StreamResult<Option<usize>> {
 }
 
 fn io_error(error: &StreamError) -> io::Error {
-    io::Error::new(io::ErrorKind::ConnectionReset, error.to_string())
+    let cause = match error {
+        StreamError::LastOperationFailed(cause) => cause.downcast_ref::<io::Error>(),
+        StreamError::Closed | StreamError::Trap(_) => None,
+    };
+    io::Error::new(cause.map_or(io::ErrorKind::ConnectionReset, io::Error::kind), error.to_string())
 }

@@ -1,0 +1,191 @@
+//! An HTTP client that sends nothing of a request after its caller has given up.
+//!
+//! `reqwest` cannot do this, because it hides its sockets. So this client uses the connection pool
+//! of `hyper-util` with [`Abortable`](crate::Abortable) connections. It follows no redirect, and
+//! never sends a request twice.
+
+mod connector;
+mod stream;
+
+use std::{error::Error as StdError, fmt, io, net::SocketAddr, sync::Arc, time::Duration};
+
+use base64::{Engine, engine::general_purpose::STANDARD};
+use futures_util::future::BoxFuture;
+use http::{
+    Extensions, HeaderValue, Request, Response,
+    header::{ACCEPT, AUTHORIZATION, PROXY_AUTHORIZATION, USER_AGENT},
+};
+use hyper_util::{
+    client::legacy::{
+        self,
+        connect::{CaptureConnection, capture_connection},
+    },
+    rt::{TokioExecutor, TokioTimer},
+};
+use percent_encoding::percent_decode_str;
+use reqwest::{Body, Url};
+use tokio_rustls::rustls::ClientConfig;
+use tower::BoxError;
+
+use self::connector::{Connector, Route};
+use crate::ResetHandle;
+
+#[cfg(test)]
+mod tests;
+
+/// The header of requests that have no other. Firewalls such as AWS WAF refuse requests without one.
+const AGENT: &str = concat!("strongroom/", env!("CARGO_PKG_VERSION"));
+
+/// A function that returns the addresses of a host name or an IP address. Their ports are ignored.
+pub type FindAddresses =
+    Box<dyn Fn(String) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>> + Send + Sync>;
+/// A function that returns the proxy for a URL: `http`, `https`, `socks4a` or `socks5h`.
+pub type FindProxy = Box<dyn Fn(&Url) -> Option<Url> + Send + Sync>;
+
+/// The settings of an [`AbortingClient`].
+pub struct ClientOptions {
+    /// The lookup of the hosts to which the client connects.
+    pub addresses: FindAddresses,
+    /// The choice of a proxy.
+    pub proxy: FindProxy,
+    /// The TLS settings. The client uses HTTP/2 if they offer it and the service agrees.
+    pub tls: Arc<ClientConfig>,
+    /// The argument of [`Abortable::new`](crate::Abortable::new).
+    pub delay_max: Duration,
+    /// Time for which an unused connection stays open.
+    pub idle_timeout: Duration,
+    /// Maximum number of unused connections for each origin.
+    pub idle_max: usize,
+}
+
+/// An HTTP client that resets the connection of an abandoned request. Clones share the connections.
+#[derive(Clone)]
+pub struct AbortingClient {
+    pool: legacy::Client<Connector, Body>,
+    options: Arc<ClientOptions>,
+}
+
+/// The error of a request without a response. It does not quote the URL.
+#[derive(Debug)]
+pub enum SendError {
+    /// Nothing of the request has been sent.
+    NotSent(BoxError),
+    /// The service may have received the request.
+    Unanswered(BoxError),
+}
+
+/// A request without a response. Dropping this value resets its connection.
+struct Unanswered(Option<CaptureConnection>);
+
+/// The user and the password in a URL.
+struct Login {
+    user: String,
+    password: String,
+}
+
+impl AbortingClient {
+    /// Creates a client without connections.
+    pub fn new(options: ClientOptions) -> Self {
+        let options = Arc::new(options);
+        let pool = legacy::Builder::new(TokioExecutor::new())
+            .timer(TokioTimer::new())
+            .pool_timer(TokioTimer::new())
+            .pool_idle_timeout(options.idle_timeout)
+            .pool_max_idle_per_host(options.idle_max)
+            .build(Connector(Arc::clone(&options)));
+        Self { pool, options }
+    }
+
+    /// Sends a request, and waits for the head of the response. Cancelling the call resets the
+    /// connection at once. With HTTP/2, the other requests on that connection then fail too.
+    pub async fn send(&self, mut request: Request<Body>) -> Result<Response<Body>, SendError> {
+        self.complete(&mut request).map_err(SendError::NotSent)?;
+        let connection = capture_connection(&mut request);
+
+        // The guard is dropped before the future, which could return the connection to the pool.
+        let mut sending = self.pool.request(request);
+        let mut unanswered = Unanswered(Some(connection));
+
+        match (&mut sending).await {
+            Ok(response) => {
+                unanswered.0 = None;
+                Ok(response.map(Body::wrap))
+            }
+            Err(error) if error.is_connect() => Err(SendError::NotSent(error.into())),
+            Err(error) => Err(SendError::Unanswered(error.into())),
+        }
+    }
+
+    /// Normalizes the URL of a request, and adds the default headers.
+    fn complete(&self, request: &mut Request<Body>) -> Result<(), BoxError> {
+        let mut url = Url::parse(&request.uri().to_string())?;
+        let headers = request.headers_mut();
+        headers.entry(USER_AGENT).or_insert(HeaderValue::from_static(AGENT));
+        headers.entry(ACCEPT).or_insert(HeaderValue::from_static("*/*"));
+
+        if let Some(login) = Login::of(&url) {
+            headers.entry(AUTHORIZATION).or_insert(login.header()?);
+            // Both calls fail only for a URL without a host, which has no login.
+            let _ = url.set_password(None).and(url.set_username(""));
+        }
+        if let Route::Forwarded(proxy) = Route::to(&url, &self.options)
+            && let Some(login) = Login::of(&proxy)
+        {
+            headers.insert(PROXY_AUTHORIZATION, login.header()?);
+        }
+
+        *request.uri_mut() = url.as_str().parse()?;
+        Ok(())
+    }
+}
+
+impl Drop for Unanswered {
+    fn drop(&mut self) {
+        let Some(captured) = &self.0 else { return };
+
+        let mut extras = Extensions::new();
+        if let Some(connection) = &*captured.connection_metadata() {
+            connection.poison();
+            connection.get_extras(&mut extras);
+        }
+        if let Some(handle) = extras.get::<ResetHandle>() {
+            handle.reset();
+        }
+    }
+}
+
+impl Login {
+    fn of(url: &Url) -> Option<Self> {
+        if url.username().is_empty() && url.password().is_none() {
+            return None;
+        }
+
+        let decode = |text: &str| percent_decode_str(text).decode_utf8_lossy().into_owned();
+        let password = decode(url.password().unwrap_or_default());
+        Some(Self { user: decode(url.username()), password })
+    }
+
+    /// Returns the header value for basic authentication.
+    fn header(&self) -> Result<HeaderValue, BoxError> {
+        let encoded = STANDARD.encode(format!("{}:{}", self.user, self.password));
+        let mut value = HeaderValue::try_from(format!("Basic {encoded}"))?;
+        value.set_sensitive(true);
+        Ok(value)
+    }
+}
+
+impl fmt::Display for SendError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::NotSent(_) => "cannot send the request",
+            Self::Unanswered(_) => "the request got no response",
+        })
+    }
+}
+
+impl StdError for SendError {
+    fn source(&self) -> Option<&(dyn StdError + 'static)> {
+        let (Self::NotSent(cause) | Self::Unanswered(cause)) = self;
+        Some(&**cause)
+    }
+}
