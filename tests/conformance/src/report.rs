@@ -206,12 +206,17 @@ impl fmt::Display for Report {
             writeln!(f, "{call}: {count} calls, p50 {p50:.1?}, p99 {p99:.1?}")?;
         }
         untested::write(f, &self.untested_rules)?;
-        write!(f, "{}", self.fitness)?;
+        self.fitness.write_untested(f)?;
+
+        writeln!(f)?;
         let (pass, skip, fail, excused) = self.counts();
         write!(f, "{pass} passed, {skip} skipped, {fail} failed")?;
         if excused > 0 {
             write!(f, ", {excused} excused")?;
         }
-        writeln!(f, "; class {}, seed {}", self.class, self.seed)
+        writeln!(f, "; class {}, seed {}", self.class, self.seed)?;
+
+        // The verdict comes last, so that a terminal shows it without scrolling.
+        self.fitness.write_verdict(f)
     }
 }

@@ -44,23 +44,27 @@ impl Fitness {
         };
         self.uses.iter().map(entry).collect()
     }
+
+    /// Writes the faults that the run has not caused, after an empty line.
+    pub(super) fn write_untested(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if !self.untested.is_empty() {
+            writeln!(f)?;
+        }
+        self.untested.iter().try_for_each(|fault| writeln!(f, "Not tested: {fault}"))
+    }
+
+    /// Writes one line for each use.
+    pub(super) fn write_verdict(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.uses.iter().try_for_each(|(name, fit)| match fit.parts() {
+            (result, "") => writeln!(f, "Fit for {name}: {result}"),
+            (result, why) => writeln!(f, "Fit for {name}: {result}, because {why}"),
+        })
+    }
 }
 
 impl fmt::Display for Fitness {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.uses.is_empty() {
-            return Ok(());
-        }
-        writeln!(f)?;
-        for (name, fit) in &self.uses {
-            match fit.parts() {
-                (result, "") => writeln!(f, "Fit for {name}: {result}")?,
-                (result, why) => writeln!(f, "Fit for {name}: {result}, because {why}")?,
-            }
-        }
-        for fault in &self.untested {
-            writeln!(f, "Not tested: {fault}")?;
-        }
-        writeln!(f)
+        self.write_untested(f)?;
+        self.write_verdict(f)
     }
 }

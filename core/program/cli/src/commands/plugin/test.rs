@@ -96,9 +96,9 @@ pub(super) const COMMAND: Command = Command {
             suite tests everything that the provider claims to support, and that it returns \
             \"unsupported\" for the rest.\n\n\
             The exit code is 0 if the provider conforms, 2 if it does not, and 1 if it could not \
-            be tested. The report ends with the uses that the provider qualifies for, and with \
-            what was not tested. Without -cluster, the suite writes only under conformance/. It \
-            removes its keys.\n\n\
+            be tested. The report lists what was not tested, and ends with its verdict: the uses \
+            that the provider qualifies for. Without -cluster, the suite writes only under \
+            conformance/. It removes its keys.\n\n\
             Progress and the plugin's log appear on standard error.",
     examples: &[
         ("Test a plugin:", "strongroom plugin test -config=test.hcl ./mystore.so"),
