@@ -94,6 +94,7 @@ const GO: &[File] = &[
     go!("sdk/signals.c"),
     go!("sdk/signals.h"),
     go!("sdk/storage.go"),
+    go!("sdk/tcp/tcp.go"),
     go!("sdk/telemetry.go"),
     ("sdk/strongroom_plugin.h", HEADER),
     ("sdk/LICENSE", include_str!("../../../../LICENSE")),
@@ -215,6 +216,7 @@ fn specific_files(kind: ProjectKind, lang: Language) -> &'static [File] {
     match (lang, kind) {
         (L::Rust, K::Storage | K::StorageAndLock) => &[
             ("src/lib.rs", example!("storage-rust-mem/src/lib.rs")),
+            ("src/connection.rs", template!("rust/connection.rs")),
             ("tests/conformance.rs", template!("rust/storage_test.rs")),
         ],
         (L::Rust, K::HaLock) => &[
@@ -228,9 +230,10 @@ fn specific_files(kind: ProjectKind, lang: Language) -> &'static [File] {
         (L::Go, K::Storage | K::StorageAndLock) => &[go!("main.go"), go!("storage.go")],
         (L::Go, K::HaLock) => &[go!("main.go"), go!("lock.go")],
         (L::Go, K::Seal) => &[("main.go", template!("go/seal/main.go"))],
-        (L::C, K::Storage | K::StorageAndLock) => {
-            &[("src/storage.c", example!("storage-c/storage.c"))]
-        }
+        (L::C, K::Storage | K::StorageAndLock) => &[
+            ("src/storage.c", example!("storage-c/storage.c")),
+            ("src/connection.h", template!("c/connection.h")),
+        ],
         (L::C, K::HaLock) => &[("src/lock.c", template!("c/lock.c"))],
         (L::C, K::Seal) => {
             &[("src/seal.c", template!("c/seal.c")), ("src/sha256.h", template!("c/sha256.h"))]

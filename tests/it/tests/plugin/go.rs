@@ -74,7 +74,7 @@ fn the_sdk_passes_calls_errors_and_log_lines() {
 #[ignore = "slow: tests/run full runs it"]
 fn the_unit_tests_of_the_sdk_pass() {
     let sdk = repository().join("core/program/plugin-tools/templates/go/sdk");
-    Projects::new().shell(&sdk.display().to_string(), "CGO_ENABLED=1 go test").exits(0);
+    Projects::new().shell(&sdk.display().to_string(), "CGO_ENABLED=1 go test ./...").exits(0);
 }
 
 #[test]

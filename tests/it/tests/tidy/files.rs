@@ -137,6 +137,8 @@ fn tests_share_code_through_the_testkit() {
         "plugins/examples/seal-azure-http/src/lib.rs",
         "tests/bench/src/bin/plugins.rs",
         "core/program/cli/examples/linked.rs",
+        // Compiles a file of a project template.
+        "tests/it/tests/plugin/connections.rs",
         // This rule searches for the attribute.
         "tests/it/tests/tidy/targets.rs",
     ];

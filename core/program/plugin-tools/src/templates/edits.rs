@@ -10,6 +10,22 @@ const GO_SEAL_SETTINGS: &str = r#"[
       {"name": "key", "help": "The key, as 64 hexadecimal digits.", "required": true, "secret": true, "resolve": true}
     ]"#;
 
+/// Declares the module `connection` before the first import of a storage in Rust.
+const RUST_CONNECTION_MODULE: &str = r#"
+// Connect to your service with this module. In a WASM component, the server owns the sockets.
+#[cfg(not(target_family = "wasm"))]
+pub mod connection;
+
+use "#;
+
+/// Adds the dependencies of the module `connection` before those of the tests.
+const RUST_CONNECTION_DEPENDENCIES: &str = r#"# For src/connection.rs.
+[target.'cfg(not(target_family = "wasm"))'.dependencies]
+socket2 = { version = "0.6", features = ["all"] }
+tokio = { version = "1", features = ["io-util", "net", "time"] }
+
+[dev-dependencies]"#;
+
 /// Returns the content of the file `path` in a project, which is made from `template`.
 pub(super) fn apply(
     kind: ProjectKind,
@@ -22,6 +38,12 @@ pub(super) fn apply(
         (K::Storage | K::StorageAndLock, L::Go, "main.go") => (", Lock: newLocks()", ""),
         (K::HaLock, L::Go, "main.go") => ("Storage: newStorage(), ", ""),
         (K::Seal, L::Go, "manifest.go") => ("[]", GO_SEAL_SETTINGS),
+        (K::Storage | K::StorageAndLock, L::Rust, "src/lib.rs") => {
+            ("\nuse ", RUST_CONNECTION_MODULE)
+        }
+        (K::Storage | K::StorageAndLock, L::Rust, "Cargo.toml") => {
+            ("[dev-dependencies]", RUST_CONNECTION_DEPENDENCIES)
+        }
         (K::StorageAndLock, _, "test.hcl") => ("# ha_enabled", "ha_enabled"),
         _ => return Ok(template.to_owned()),
     };

@@ -14,7 +14,8 @@ import (
 const pageMax = 10_000
 
 // storage is an example that keeps its entries in memory. Replace the map with calls to your
-// service. sdk/storage.go documents what each method must do.
+// service. sdk/storage.go documents what each method must do. Connect with the package
+// strongroom/tcp, so that an abandoned write cannot arrive later.
 type storage struct {
 	mutex   sync.RWMutex
 	entries map[string]strongroom.Entry

@@ -10,13 +10,13 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"strongroom"
+	"strongroom/tcp"
 )
 
 const (
@@ -69,22 +69,24 @@ func (r response) entry() *strongroom.Entry {
 
 // call sends one request on a new connection.
 func (e etcd) call(ctx context.Context, function string, request object) (answer response, err error) {
-	connection, err := new(net.Dialer).DialContext(ctx, "tcp", e.address)
+	connection, err := tcp.Dial(ctx, "tcp", e.address)
 	if err != nil {
 		return answer, strongroom.NotApplied(err)
 	}
 	defer connection.Close()
-	defer context.AfterFunc(ctx, func() { _ = connection.SetDeadline(time.Now()) })()
 	body, err := json.Marshal(request)
 	if err != nil {
 		return answer, err
 	}
-	// With HTTP/1.0, the response is not chunked and ends with the connection.
-	_, err = fmt.Fprintf(connection, "POST /v3/%s HTTP/1.0\r\ncontent-length: %d\r\n\r\n%s", function, len(body), body)
-	if err != nil {
-		return answer, err
-	}
-	received, err := io.ReadAll(io.LimitReader(connection, responseBytesMax))
+	var received []byte
+	err = tcp.Exchange(ctx, connection, func() error {
+		// With HTTP/1.0, the response is not chunked and ends with the connection.
+		_, err := fmt.Fprintf(connection, "POST /v3/%s HTTP/1.0\r\ncontent-length: %d\r\n\r\n%s", function, len(body), body)
+		if err == nil {
+			received, err = io.ReadAll(io.LimitReader(connection, responseBytesMax))
+		}
+		return err
+	})
 	if err != nil {
 		return answer, err
 	}

@@ -41,6 +41,10 @@ type Storage interface {
 	//
 	// Send a batch at most once, and turn off the retries of your client library. A batch that is
 	// repeated after a lost response can fail its own checks, although it was written.
+	//
+	// Send nothing after the deadline of ctx, and turn off the offline queue of your client library.
+	// Reset the connection of an abandoned call, as the package strongroom/tcp does. A write that
+	// arrives later can replace a newer value.
 	Apply(ctx context.Context, checks []Check, writes []Write) ([]Version, error)
 }
 
