@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{
-        TcpListener, TcpStream,
+        TcpListener, TcpSocket, TcpStream,
         tcp::{OwnedReadHalf, OwnedWriteHalf},
     },
     sync::watch,
@@ -92,6 +92,8 @@ struct Shared {
     limit: Mutex<Option<Limit>>,
     commands: Mutex<commands::Commands>,
     http: Mutex<http::Http>,
+    /// Address of the client whose connection marks the end of the backlog, and resets the proxy.
+    backlog_end: Mutex<Option<SocketAddr>>,
     /// Number of bytes that the proxy has received from the provider and from its service.
     received: [AtomicUsize; 2],
     /// Number of cuts, pauses, delays and error responses that have met data.
@@ -118,6 +120,7 @@ impl Proxy {
             limit: Mutex::new(None),
             commands: Mutex::default(),
             http: Mutex::default(),
+            backlog_end: Mutex::default(),
             received: Default::default(),
             faults: AtomicUsize::new(0),
             open: AtomicUsize::new(0),
@@ -142,11 +145,19 @@ impl Proxy {
 
     /// Closes all proxy connections. Discards held data, and forwards the data of new connections.
     pub fn reset(&self) {
-        self.shared.clear_limit_and(|state| {
-            state.mode = Mode::Pass;
-            state.cut_off.clear();
-            state.generation += 1;
-        });
+        self.shared.reset();
+    }
+
+    /// Works like [`reset`](Self::reset), but also closes the connections that the proxy has not
+    /// accepted yet. So no data that was sent before this call reaches the service afterward.
+    pub(crate) async fn reset_with_backlog(&self) -> io::Result<()> {
+        let marker = TcpSocket::new_v4()?;
+        marker.bind(SocketAddr::new(self.address.ip(), 0))?;
+        *self.shared.backlog_end.lock() = Some(marker.local_addr()?);
+
+        // The proxy accepts connections in order, and closes this one after the reset.
+        let mut marker = marker.connect(self.address).await?;
+        marker.read_to_end(&mut Vec::new()).await.map(drop)
     }
 
     /// Makes the proxy hold back all data until [`pass`](Self::pass) is called.
@@ -232,6 +243,14 @@ impl Shared {
         self.state.send_modify(|state| state.mode = mode);
     }
 
+    fn reset(&self) {
+        self.clear_limit_and(|state| {
+            state.mode = Mode::Pass;
+            state.cut_off.clear();
+            state.generation += 1;
+        });
+    }
+
     fn count_fault(&self) {
         self.faults.fetch_add(1, Ordering::SeqCst);
     }
@@ -284,23 +303,28 @@ impl Shared {
 // === connections ===
 
 async fn accept(listener: TcpListener, shared: Arc<Shared>) {
-    while let Ok((stream, _)) = listener.accept().await {
+    while let Ok((stream, client)) = listener.accept().await {
+        if shared.backlog_end.lock().take_if(|end| *end == client).is_some() {
+            shared.reset();
+            continue;
+        }
         if shared.state.borrow().mode == Mode::Down {
             continue;
         }
+
+        let generation = shared.state.borrow().generation;
         let shared = shared.clone();
         tokio::spawn(async move {
             let open = shared.open.fetch_add(1, Ordering::SeqCst) + 1;
             shared.peak.fetch_max(open, Ordering::SeqCst);
             // Errors of a connection are not errors of the proxy.
-            let _ = serve(stream, &shared).await;
+            let _ = serve(stream, generation, &shared).await;
             shared.open.fetch_sub(1, Ordering::SeqCst);
         });
     }
 }
 
-async fn serve(provider: TcpStream, shared: &Shared) -> io::Result<()> {
-    let generation = shared.state.borrow().generation;
+async fn serve(provider: TcpStream, generation: u64, shared: &Shared) -> io::Result<()> {
     let client = provider.peer_addr()?.ip();
     let service = TcpStream::connect(&shared.upstream).await?;
     provider.set_nodelay(true)?;

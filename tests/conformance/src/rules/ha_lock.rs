@@ -39,6 +39,10 @@ pub(super) const RULES: &[Rule] = &[
         "H01 H10 H14",
         "PromisesTooMuch ReleasesWithConnection RenewsWithoutService",
     ),
+    Rule::note(
+        "The lock of a clustered storage always guarantees its time. There, zero means that the time \
+         has already passed. Plugin files return whole milliseconds, and always round down.",
+    ),
     Rule::tested(
         "Opening or closing an instance must not release a lock in this time. After a reload of the \
          plugin, the owner renews its lock through the new instance.",

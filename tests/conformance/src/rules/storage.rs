@@ -43,6 +43,18 @@ pub(super) const RULES: &[Rule] = &[
         "HidesUnknownOutcomes",
     ),
     Rule::tested(
+        "An abandoned write must not arrive later. A storage sends no write after the end or the \
+         deadline of its call, and resets the connection of an unanswered one, so that the kernel \
+         stops resending.",
+        "F23",
+        "QueuesWrites QueuesDeletions QueuesSwaps QueuesUntilDeadline FlushesWithNextWrite \
+         RetriesAfterBreak RetriesAfterTimeout KeepsCancelledWrites AbandonsItsTask",
+    ),
+    Rule::untested(
+        "An abandoned write must not arrive later.",
+        "the suite drops no packets, so it cannot see what the kernel resends",
+    ),
+    Rule::tested(
         "A failed request to the service is an error, and never a missing key, the end of a \
          listing or a completed write.",
         "F20 F21 F22",

@@ -31,6 +31,7 @@ const HANG_TIMEOUT: Duration = Duration::from_secs(30);
 /// A wrong password, which must not appear in an error.
 const WRONG_PASSWORD: &str = "canary-wrong-password-81f2";
 
+mod abandoned;
 mod answers;
 mod delays;
 mod listing;
@@ -70,6 +71,7 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
     outages::run(suite).await;
     listing::run(suite).await;
     statuses::run(suite).await;
+    abandoned::run(suite).await;
 }
 
 /// A storage that reaches its service through a proxy.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use conformance::{CaseOutcome, Network, ha_lock, storage};
-use plugin_api::{HaLock, Result, Storage};
+use plugin_api::{Capabilities, HaLock, Result, Storage};
 
 use crate::{
     locks::Locks,
@@ -76,9 +76,16 @@ async fn no_network_case_passes_if_the_provider_bypasses_the_proxy() {
     let of_storage = options(&network.iter().map(String::as_str).collect::<Vec<_>>());
     let of_lock = options(&["H09", "H10", "H14", "H15", "H16", "H22"]);
 
-    let reports = tokio::join!(storage::run(&store, &of_storage), ha_lock::run(&locks, &of_lock));
+    let unfenced = Bypassing(Store::new(Capabilities::basic(), None));
+    let of_unfenced = options(&["F23"]);
 
-    for report in <[_; 2]>::from(reports) {
+    let reports = tokio::join!(
+        storage::run(&store, &of_storage),
+        storage::run(&unfenced, &of_unfenced),
+        ha_lock::run(&locks, &of_lock)
+    );
+
+    for report in <[_; 3]>::from(reports) {
         assert!(report.cases.iter().all(|case| case.outcome != CaseOutcome::Pass), "{report}");
     }
 }

@@ -7,6 +7,7 @@ mod bypass;
 mod ciphers;
 mod client;
 mod http;
+mod late;
 mod lock_clients;
 mod locks;
 mod mistakes;
@@ -145,7 +146,7 @@ async fn check_seal(fault: SealFault, id: &str, words: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn correct_storages_pass() {
     let report = storage::run(&Store::new(CAPABILITIES, None), &options(&[])).await;
-    let network: Vec<String> = (1..=22).map(|number| format!("F{number:02}")).collect();
+    let network: Vec<String> = (1..=23).map(|number| format!("F{number:02}")).collect();
     let other = ["G01", "G02", "G03", "G04", "G05", "U01", "U02", "Y01", "Y06"];
     assert_conforms(&report, &network.iter().map(String::as_str).chain(other).collect::<Vec<_>>());
     let simple = Store::new(Capabilities::basic(), None);
@@ -159,10 +160,10 @@ async fn correct_storages_pass() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_correct_provider_with_a_network_passes() {
     let report = storage::run(&RemoteFactory::start(None, None).await, &options(&[])).await;
-    // These cases need restarts, TLS, HTTP, settings, a clock, or undeclared capabilities.
+    // These cases need restarts, TLS, HTTP, settings, a clock, or fewer capabilities.
     assert_conforms(
         &report,
-        &["D04", "D05", "F07", "F21", "F22", "U01", "U02", "U04", "Y01", "Y06"],
+        &["D04", "D05", "F07", "F21", "F22", "F23", "U01", "U02", "U04", "Y01", "Y06"],
     );
     let report = ha_lock::run(&RemoteFactory::start(None, None).await, &options(&[])).await;
     assert_conforms(&report, &["H11", "H12", "H17", "H22"]);

@@ -87,9 +87,10 @@ fn three_nodes_use_a_plugin_behind_the_write_gate_and_leave_no_data() {
         format!("storage \"gateway\" {{\n address = {:?}\n ha_enabled = true\n}}", etcd.address);
     fs::write(projects.path("c.hcl"), config).unwrap();
 
-    let flags = "-config=c.hcl -address-setting=address -cluster -only=B17,H01,H09,H14,A04";
+    let flags = "-config=c.hcl -address-setting=address -cluster -only=B17,F23,H01,H09,H14,A04";
     projects.plugin(&format!("test {flags} {file}")).exits(0).prints(&[
         "B17 pass",
+        "F23 pass",
         "H14 pass",
         "N01 the commands of the active node are lost",
         "N01 pass",

@@ -145,7 +145,7 @@ async fn azure_has_one_writer_keeps_its_names_and_passes_the_short_cases() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn gcs_has_one_writer_keeps_its_names_and_passes_the_short_cases() {
-    check(Cloud::Gcs, "C01 F03 F10").await;
+    check(Cloud::Gcs, "C01 F03 F10 F23").await;
 }
 
 /// The conformance case F08 counts connections, so it cannot check the exact limit.
