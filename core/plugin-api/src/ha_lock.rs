@@ -21,6 +21,9 @@ use crate::{Op, Result};
 /// the lock service breaks, so it is at most `ttl`. A lock that a broken connection releases cannot
 /// promise this and returns zero.
 ///
+/// The lock of a clustered storage always guarantees its time. There, zero means that the time has
+/// already passed. Plugin files return whole milliseconds, and always round down.
+///
 /// Opening or closing an instance must not release a lock in this time. After a reload of the
 /// plugin, the owner renews its lock through the new instance.
 ///

@@ -145,8 +145,7 @@ impl LockState {
 
         // Each voter promises at least `TIMEOUT_MIN`, so a grant stays safe if the voters change.
         let limit = if leadership.remaining == Duration::MAX { GRANT_MAX } else { TIMEOUT_MIN };
-        // A grant of zero would mean that this lock guarantees nothing.
-        let granted = leadership.remaining.min(ttl).clamp(Duration::from_nanos(1), limit);
+        let granted = leadership.remaining.min(ttl).min(limit);
 
         let until = Instant::now() + granted;
         let previous_until = current.map_or(until, |holder| holder.until);

@@ -69,6 +69,16 @@ impl LeaderLeaseState {
     }
 }
 
+/// What a successful call of the HA lock guarantees.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Grant {
+    /// The lock excludes all other nodes for this time from the start of the call. The time may have
+    /// passed already.
+    For(Duration),
+    /// The lock can be lost at any moment.
+    NotGuaranteed,
+}
+
 /// The time at which a call of the HA lock began.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) struct CallStart(u64);
@@ -94,11 +104,11 @@ impl CallStart {
     /// Returns the deadline of the leader lease for an HA lock call that began at this time. The
     /// lease is a tenth shorter than the granted time, because the clocks of two machines do not
     /// run equally fast.
-    fn deadline(self, granted: Duration) -> u64 {
-        match granted {
-            Duration::ZERO => NOT_GUARANTEED,
-            Duration::MAX => UNLIMITED,
-            granted => {
+    fn deadline(self, grant: Grant) -> u64 {
+        match grant {
+            Grant::NotGuaranteed => NOT_GUARANTEED,
+            Grant::For(Duration::MAX) => UNLIMITED,
+            Grant::For(granted) => {
                 let nanos = u64::try_from(granted.as_nanos()).unwrap_or(u64::MAX);
                 self.0.saturating_add(nanos - nanos / 10)
             }
@@ -120,12 +130,12 @@ impl LeaderLease {
 
     /// Moves the leader lease's deadline after the HA lock was granted. Has no effect after
     /// [`end`](Self::end), or if a later call has overtaken this one.
-    pub(crate) fn extend(&self, start: CallStart, granted: Duration) {
+    pub(crate) fn extend(&self, start: CallStart, grant: Grant) {
         if self.granted_at.fetch_max(start.0, SeqCst) > start.0 {
             return;
         }
 
-        let next = start.deadline(granted);
+        let next = start.deadline(grant);
         let unless_ended = |current| (current != ENDED).then_some(next);
         let _ = self.deadline.fetch_update(SeqCst, SeqCst, unless_ended);
         self.change.notify_waiters();

@@ -14,7 +14,7 @@ use plugin_api::{Error, HaLock, Op, Result, async_trait};
 use tokio::{sync::SetOnce, time::sleep};
 
 use crate::{
-    leader_lease::{CallStart, LeaderLease},
+    leader_lease::{CallStart, Grant, LeaderLease},
     renewal::Renewer,
 };
 
@@ -33,6 +33,8 @@ pub(crate) const TTL_MAX: Duration = Duration::from_secs(30);
 #[derive(Clone)]
 pub struct Lock {
     pub(crate) provider: Arc<dyn HaLock>,
+    /// What the provider means if it grants no time.
+    zero_grant: Grant,
     pub(crate) ttl: Arc<Mutex<AdaptiveTimeout>>,
     pub(crate) call_timeout: Arc<Mutex<AdaptiveTimeout>>,
     /// Owners of this node that may still hold the HA lock, because it is not released yet.
@@ -70,8 +72,7 @@ pub enum LockLoss {
 /// The call of the provider that has granted the HA lock.
 struct Acquisition {
     start: CallStart,
-    /// The time for which the lock excludes other nodes, counted from `start`.
-    granted: Duration,
+    grant: Grant,
 }
 
 /// The HA lock of a server that shares its storage with no other server. It is always free and
@@ -85,6 +86,7 @@ impl Lock {
         let adaptive = |min, max| Arc::new(Mutex::new(AdaptiveTimeout::new(min, max)));
         Self {
             provider,
+            zero_grant: Grant::NotGuaranteed,
             ttl: adaptive(ttl, TTL_MAX),
             call_timeout: adaptive(CALL_TIMEOUT_MIN, CALL_TIMEOUT_MAX),
             unreleased: Arc::default(),
@@ -94,7 +96,8 @@ impl Lock {
     /// Creates the HA lock of a clustered storage, which decides itself for how long it grants the
     /// lock. The only voter of a cluster never loses it, however long the process stands still.
     pub fn clustered(provider: Arc<dyn HaLock>) -> Self {
-        Self::new(provider, CLUSTERED_TTL)
+        // The claim is no substitute for such a lock, because a deposed leader reads its own copy.
+        Self { zero_grant: Grant::For(Duration::ZERO), ..Self::new(provider, CLUSTERED_TTL) }
     }
 
     /// Returns a lock for a server that shares its storage with no other server.
@@ -105,6 +108,12 @@ impl Lock {
     /// Returns the time to live that suits the present speed of the lock service.
     pub(crate) fn ttl(&self) -> Duration {
         self.ttl.lock().get()
+    }
+
+    /// Interprets the time that the provider has granted. The node never relies on more than `ttl`,
+    /// so no answer of a provider makes a lease unlimited and ends its renewals.
+    pub(crate) fn grant(&self, granted: Duration, ttl: Duration) -> Grant {
+        if granted.is_zero() { self.zero_grant } else { Grant::For(granted.min(ttl)) }
     }
 
     /// Waits up to `wait` for the HA lock. Returns `None` if another node still holds it.
@@ -125,7 +134,7 @@ impl Lock {
             is_released: AtomicBool::new(false),
         };
 
-        let Some(Acquisition { start, granted }) =
+        let Some(Acquisition { start, grant }) =
             self.ask_until_granted(&held.owner.id, ttl, wait, limit).await?
         else {
             // Each call was answered with a refusal, so there is nothing to release.
@@ -134,9 +143,9 @@ impl Lock {
         };
 
         held.owner.is_confirmed = true;
-        held.lease.extend(start, granted);
+        held.lease.extend(start, grant);
         if !held.lease.is_unlimited() {
-            let renewer = Renewer::new(self, &held.owner.id, &held.lease, start, ttl, granted);
+            let renewer = Renewer::new(self, &held.owner.id, &held.lease, start, ttl, grant);
             let loss = Arc::clone(&held.loss);
             tokio::spawn(async move { loss.set(renewer.run().await) });
         }
@@ -169,7 +178,7 @@ impl Lock {
             // The lock may have expired during a slow call.
             let granted = answer.inspect_err(|_| self.ttl.lock().require(start.elapsed()))?;
             if let Some(granted) = granted {
-                return Ok(Some(Acquisition { start, granted }));
+                return Ok(Some(Acquisition { start, grant: self.grant(granted, ttl) }));
             }
             if round.remaining() <= POLL {
                 return Ok(None);

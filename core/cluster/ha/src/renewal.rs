@@ -17,7 +17,7 @@ pub(crate) use self::attempts::Reason;
 use self::attempts::{Attempts, Step};
 use crate::{
     LeaderLease, LeaderLeaseState,
-    leader_lease::CallStart,
+    leader_lease::{CallStart, Grant},
     lock::{KEY, Lock, LockLoss},
 };
 
@@ -51,8 +51,8 @@ struct Renewals {
     /// Start of the last call, and the time to live that it has asked for.
     last_start: CallStart,
     last_ttl: Duration,
-    /// The time that the last successful call has granted.
-    granted: Duration,
+    /// What the last successful call has granted.
+    grant: Grant,
     /// Number of renewals that are running or have failed, by their time to live. Each of them may
     /// still arrive at the service, and replace a longer time to live.
     unsettled: BTreeMap<Duration, usize>,
@@ -61,10 +61,10 @@ struct Renewals {
 impl Renewals {
     /// Returns the time between the starts of two renewals: a third of the leader lease.
     fn interval(&self) -> Duration {
-        match self.granted {
-            Duration::ZERO => self.first_ttl / 3,
-            granted if granted > LONG_LEASE => LONG_LEASE_RENEWAL,
-            granted => (granted * 3 / 10).max(INTERVAL_MIN),
+        match self.grant {
+            Grant::NotGuaranteed => self.first_ttl / 3,
+            Grant::For(granted) if granted > LONG_LEASE => LONG_LEASE_RENEWAL,
+            Grant::For(granted) => (granted * 3 / 10).max(INTERVAL_MIN),
         }
     }
 
@@ -88,8 +88,8 @@ impl Renewals {
     }
 
     /// Records the success of a renewal that has asked for `ttl`.
-    fn succeed(&mut self, ttl: Duration, granted: Duration) {
-        self.granted = granted;
+    fn succeed(&mut self, ttl: Duration, grant: Grant) {
+        self.grant = grant;
         self.unsettled.entry(ttl).and_modify(|count| *count -= 1);
         self.unsettled.retain(|_, count| *count > 0);
     }
@@ -104,18 +104,18 @@ impl Renewals {
 }
 
 impl Renewer {
-    /// Creates the renewer of a lock. The call at `acquired` has asked for `ttl`, and got `granted`.
+    /// Creates the renewer of a lock. The call at `acquired` has asked for `ttl`, and got `grant`.
     pub(crate) fn new(
         lock: &Lock,
         owner: &str,
         lease: &Arc<LeaderLease>,
         acquired: CallStart,
         ttl: Duration,
-        granted: Duration,
+        grant: Grant,
     ) -> Self {
         let unsettled = BTreeMap::new();
         let renewals =
-            Renewals { first_ttl: ttl, last_start: acquired, last_ttl: ttl, granted, unsettled };
+            Renewals { first_ttl: ttl, last_start: acquired, last_ttl: ttl, grant, unsettled };
         Self {
             lock: lock.clone(),
             owner: owner.to_owned(),
@@ -221,15 +221,15 @@ impl Renewer {
             let answer = self.ask_provider(ttl).await;
             self.lock.ttl.lock().require(start.elapsed() * TTL_PER_RENEWAL);
 
-            let granted = match answer {
-                Ok(Some(granted)) => granted.min(reliable),
+            let grant = match answer {
+                Ok(Some(granted)) => self.lock.grant(granted, reliable),
                 Ok(None) => return Err(LockLoss::Taken),
                 Err(error) => return Err(LockLoss::Expired(error)),
             };
 
             self.lock.call_timeout.lock().require(start.elapsed() * TIMEOUT_PER_RENEWAL);
-            self.renewals.lock().succeed(ttl, granted);
-            self.lease.extend(start, granted);
+            self.renewals.lock().succeed(ttl, grant);
+            self.lease.extend(start, grant);
             Ok(())
         }
     }

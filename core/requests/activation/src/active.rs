@@ -288,13 +288,22 @@ impl Active {
         self.gate.check_reads()?;
         let is_active = match (self.leader_lease.state(), &self.claim) {
             (LeaderLeaseState::Valid, _) => true,
-            (_, Some(claim)) => {
-                let confirmed = self.leader_lease.confirm(self.barrier.has_claim(claim));
-                Box::pin(confirmed).await.map_err(translate)?
-            }
+            (_, Some(_)) => Box::pin(self.leader_lease.confirm(self.keeps_claim())).await?,
             (_, None) => false,
         };
         if is_active { result } else { Err(no_longer_active()) }
+    }
+
+    /// Reads the stored claim, and reports whether no other node has replaced the claim of this
+    /// activation. Otherwise this node steps down, whatever its HA lock says.
+    pub async fn keeps_claim(&self) -> Result<bool> {
+        let Some(claim) = &self.claim else { return Ok(true) };
+
+        let is_stored = self.barrier.has_claim(claim).await.map_err(translate)?;
+        if !is_stored {
+            self.gate.invalidate(Invalidation::Deposed);
+        }
+        Ok(is_stored)
     }
 
     /// Runs work that may change other systems. It pauses while the leader lease has lapsed, and is

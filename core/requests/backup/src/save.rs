@@ -67,12 +67,7 @@ impl Archives {
             }
         }
         // The view also misses the writes of another node, which replaces the claim first.
-        match &active.claim {
-            Some(claim) if !active.barrier.has_claim(claim).await.map_err(translate)? => {
-                Err(interrupted())
-            }
-            _ => Ok(writer),
-        }
+        if active.keeps_claim().await? { Ok(writer) } else { Err(interrupted()) }
     }
 
     /// Converts the error at the start of a scan, which reads the stored keyring.

@@ -8,10 +8,10 @@ use tokio::sync::oneshot;
 use super::*;
 
 /// A grant that has lapsed when its answer arrives.
-const TOO_SHORT: Duration = Duration::from_nanos(1);
-const LONG: Duration = Duration::from_secs(600);
+const TOO_SHORT: Grant = Grant::For(Duration::ZERO);
+const LONG: Grant = Grant::For(Duration::from_secs(600));
 
-fn lease(granted: Duration) -> LeaderLease {
+fn lease(granted: Grant) -> LeaderLease {
     let lease = LeaderLease::new();
     lease.extend(CallStart::now(), granted);
     lease
@@ -19,7 +19,7 @@ fn lease(granted: Duration) -> LeaderLease {
 
 #[tokio::test]
 async fn only_an_explicit_end_is_final() {
-    for granted in [TOO_SHORT, LONG, Duration::ZERO, Duration::MAX] {
+    for granted in [TOO_SHORT, LONG, Grant::NotGuaranteed, Grant::For(Duration::MAX)] {
         let lease = lease(granted);
         let mut ended = pin!(lease.ended());
         assert_eq!(ended.as_mut().now_or_never(), None, "{granted:?}");
@@ -35,7 +35,7 @@ async fn only_an_explicit_end_is_final() {
 async fn the_claim_confirms_a_request_only_if_the_lock_guarantees_no_time() {
     for has_claim in [true, false] {
         let read = || ready(Ok::<_, ()>(has_claim));
-        assert_eq!(lease(Duration::ZERO).confirm(read()).await, Ok(has_claim));
+        assert_eq!(lease(Grant::NotGuaranteed).confirm(read()).await, Ok(has_claim));
         assert_eq!(lease(TOO_SHORT).confirm(read()).now_or_never(), None);
     }
 }

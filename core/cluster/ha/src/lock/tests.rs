@@ -90,7 +90,8 @@ async fn acquire(service: &Arc<Service>) -> HeldLock {
 /// Returns a renewer that only the test drives, and its lease.
 fn renewer(lock: &Lock, granted: Duration) -> (Renewer, Arc<LeaderLease>) {
     let lease = Arc::new(LeaderLease::new());
-    (Renewer::new(lock, "owner", &lease, CallStart::now(), lock.ttl(), granted), lease)
+    let grant = lock.grant(granted, lock.ttl());
+    (Renewer::new(lock, "owner", &lease, CallStart::now(), lock.ttl(), grant), lease)
 }
 
 /// Checks that the HA lock is renewed within the granted time. With an interval based on the TTL,
@@ -299,8 +300,8 @@ async fn an_overtaken_renewal_does_not_move_the_deadline() {
     sleep(Duration::from_millis(1)).await;
 
     let lease = LeaderLease::new();
-    lease.extend(CallStart::now(), TTL);
-    lease.extend(earlier, 10 * TTL);
+    lease.extend(CallStart::now(), Grant::For(TTL));
+    lease.extend(earlier, Grant::For(10 * TTL));
     assert!(lease.remaining().unwrap() < TTL);
 }
 
@@ -366,5 +367,60 @@ fn a_long_lapse_ends_the_lock_only_if_a_new_acquisition_would_ask_for_more_time(
         let expected = Error::new(ErrorKind::Timeout, "its renewals take too long");
         assert!(matches!(&loss, LockLoss::Expired(error) if *error == expected), "{loss:?}");
         assert!(!constant.is_finished());
+    });
+}
+
+/// A lock that returns a list of answers, and then reports that it is lost.
+struct Scripted(Mutex<Vec<Duration>>);
+
+impl Scripted {
+    fn granting(mut answers: Vec<Duration>) -> Arc<Self> {
+        answers.reverse();
+        Arc::new(Self(Mutex::new(answers)))
+    }
+}
+
+#[async_trait]
+impl HaLock for Scripted {
+    async fn acquire(&self, _: Op, _: &str, _: &str, _: Duration) -> Result<Option<Duration>> {
+        Ok(self.0.lock().pop())
+    }
+
+    async fn renew(&self, _: Op, _: &str, _: &str, _: Duration) -> Result<Option<Duration>> {
+        Ok(self.0.lock().pop())
+    }
+
+    async fn release(&self, _: Op, _: &str, _: &str) -> Result<()> {
+        Ok(())
+    }
+}
+
+#[tokio::test]
+async fn zero_is_a_lapse_only_for_a_clustered_storage() {
+    let state_after_zero = async |lock: Lock| {
+        let (renewer, lease) = renewer(&lock, TTL);
+        renewer.renew().await.unwrap();
+        lease.state()
+    };
+    let provider = || Scripted::granting(vec![Duration::ZERO]);
+
+    assert_eq!(state_after_zero(Lock::clustered(provider())).await, LeaderLeaseState::Lapsed);
+    assert_eq!(state_after_zero(Lock::new(provider(), TTL)).await, LeaderLeaseState::NotGuaranteed);
+}
+
+#[test]
+fn no_grant_ends_the_renewals() {
+    on_simulated_time(async || {
+        let ttl = Duration::from_secs(10);
+        let grants = [Duration::ZERO, Duration::from_nanos(1), ttl, CLUSTERED_TTL, Duration::MAX];
+
+        for granted in grants {
+            let provider = || Scripted::granting(vec![granted; 3]);
+            for lock in [Lock::clustered(provider()), Lock::new(provider(), ttl)] {
+                let held = lock.acquire(TEST_TIMEOUT).await.unwrap().unwrap();
+                let loss = timeout(TEST_TIMEOUT, held.lost()).await;
+                assert!(matches!(loss, Ok(LockLoss::Taken)), "{granted:?}: {loss:?}");
+            }
+        }
     });
 }

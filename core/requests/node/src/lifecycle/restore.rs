@@ -94,9 +94,7 @@ impl Node {
         };
 
         // Another node may have been active during a long save, and have acknowledged writes.
-        if let Some(claim) = &active.claim
-            && matches!(active.barrier.has_claim(claim).await, Ok(false))
-        {
+        if matches!(active.keeps_claim().await, Ok(false)) {
             return Err(interrupted());
         }
 

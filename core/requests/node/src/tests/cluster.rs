@@ -282,6 +282,18 @@ async fn a_deposed_node_neither_writes_nor_answers() {
 }
 
 #[tokio::test]
+async fn a_node_that_finds_another_claim_steps_down_although_it_holds_the_lock() {
+    let cluster = Cluster::start(true).await;
+    let deposed = cluster.first.active();
+    let found = deposed.barrier.find_claim(barrier::CLAIM_KEY).await.unwrap();
+    deposed.barrier.claim(found).await.unwrap();
+
+    assert!(deposed.if_still_active(Ok(())).await.is_err());
+    assert_eq!(deposed.gate.invalidation(), Some(activation::active::gate::Invalidation::Deposed));
+    cluster.check_takeover().await;
+}
+
+#[tokio::test]
 async fn a_standby_takes_over_with_a_new_root_key() {
     let cluster = Cluster::start(false).await;
     cluster.first.write("sys/rotate/root", json!({})).await;
