@@ -77,6 +77,7 @@ enum { SR_NONBLOCKING = 1 };                                                    
 enum { SR_HAS_CHANNEL = 2 };                                                          /* sr_plugin.flags */
 enum { SR_STORAGE = 1, SR_HA_LOCK = 2, SR_SEAL = 4 };                                 /* sr_opened.interfaces */
 enum { SR_CAP_CHECKS = 1, SR_CAP_CHANGES = 2 };                                       /* sr_opened.caps */
+enum { SR_CAP_RENEWS_IN_ANY_ORDER = 4 };                                              /* sr_opened.caps, for HA locks */
 enum { SR_LOG_ERROR = 1, SR_LOG_WARN = 2, SR_LOG_INFO = 3, SR_LOG_DEBUG = 4, SR_LOG_TRACE = 5 };
 enum { SR_COUNTER = 1, SR_GAUGE = 2, SR_HISTOGRAM = 3 };
 enum { SR_CHECK_ABSENT = 1, SR_CHECK_VERSION_IS = 2 };
@@ -107,7 +108,7 @@ typedef struct sr_host {
 typedef struct sr_opened {
   uint32_t struct_size, interfaces;
   void *handle;
-  uint32_t caps, reserved;                                                            /* these and the limits: storages only */
+  uint32_t caps, reserved;                                                            /* the limits below: storages only */
   uint64_t max_batch_ops;      /* maximum number of writes in a batch, and of checks; 1 without atomic batches; 0 means 1 */
   uint64_t max_batch_bytes;    /* maximum sum of the keys and values in a batch; 0 means no limit */
   uint64_t max_key_bytes, max_value_bytes;
@@ -128,6 +129,8 @@ typedef struct sr_secret { uint32_t struct_size, reserved; sr_bytes bytes; } sr_
  * example a revision number or a digest. Two different values of a key never have the same version, not even if the key
  * was deleted in between. Every call is linearizable: it sees all writes that were acknowledged before, through any
  * instance on any node. Acknowledged writes are durable.
+ * An abandoned write must not arrive later. A storage sends no write after the end or the deadline of its call, and
+ * resets the connection of an unanswered one, so that the kernel stops resending.
  * A failed request to the service is an error, and never a missing key, the end of a listing or a completed write. */
 typedef struct sr_check { uint32_t kind, reserved; sr_bytes key, version; } sr_check;
 typedef struct sr_write { uint32_t kind, reserved; sr_bytes key, value; } sr_write;
@@ -175,7 +178,10 @@ typedef struct sr_storage {
  *
  * exclusive_ms says for how long the lock excludes all other owners, counted from the start of the call. This must hold
  * even if the connection to the lock service breaks, so it is at most ttl_ms. A lock that a broken connection releases
- * cannot promise this and returns 0.
+ * cannot promise this and returns 0. The lock of a clustered storage always guarantees its time. There, 0 means that the
+ * time has already passed. Always round down.
+ * Set SR_CAP_RENEWS_IN_ANY_ORDER if the renewals of one owner may overlap, and take effect in any order without shortening
+ * what another has granted. The server then starts a renewal beside a slow one.
  * Opening or closing an instance must not release a lock in this time. After a reload of the
  * plugin, the owner renews its lock through the new instance.
  *
@@ -228,7 +234,9 @@ typedef struct sr_seal {
  * RELEASE  says that the sender will not use the receiver's `object` again. Running calls continue.
  *
  * Arguments and results are one JSON value (empty means null), byte strings (blobs), and new objects of the sender, which
- * chooses their numbers. The receiver releases each object once, even if nobody waits for the answer.
+ * chooses their numbers. The receiver releases each object once, even if nobody waits for the answer or it rejects the
+ * message. The server releases the provider when it will open no further instance, for example after a reload. The plugin
+ * should then end its threads, as soon as its last instance is closed.
  *
  * The traits Provider, ClusteredStorage and Transport of plugin-api document the methods. Those marked "optional" may be
  * unsupported. Of these calls, only open_existing counts against a declared limit on concurrent calls.
@@ -238,6 +246,7 @@ typedef struct sr_seal {
  *     open_clustered  {"settings": {NAME: TEXT}, "address": "host:port"} <transport> -> NODE <backend>
  *     open_existing   {"settings"} -> null <backend>, or CAPABILITIES if the tables are missing; optional
  *     inspect         now; {"settings"} -> CAPABILITIES or null; optional
+ *     account         now; {"settings"} -> ACCOUNT or null; optional
  *   backend (open_object gives its storage and HA lock; the methods exist if it came with a NODE)
  *     bootstrap; transfer_leadership; join [NODE, ...]; remove ID; promote ID; demote ID
  *     add             {"node": NODE, "candidate": "voter" or "non_voter"}
@@ -262,6 +271,7 @@ typedef struct sr_seal {
  *
  *   NODE          {"id", "address", "fingerprint"}
  *   TIME          {"secs", "nanos"}
+ *   ACCOUNT       {"database": {"user", "hosts": [[HOST, PORT], ...]}} or {"aws_access_key": ID}
  *   CAPABILITIES  {"max_batch_ops", "max_batch_bytes", "max_key_bytes", "max_value_bytes", "checks", "clustered"}
  */
 enum { SR_MESSAGE_CALL = 1, SR_MESSAGE_ANSWER = 2, SR_MESSAGE_CANCEL = 3, SR_MESSAGE_RELEASE = 4 };

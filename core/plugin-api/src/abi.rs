@@ -30,6 +30,7 @@ pub const HA_LOCK: u32 = 2;
 pub const SEAL: u32 = 4;
 pub const CAP_CHECKS: u32 = 1;
 pub const CAP_CHANGES: u32 = 2;
+pub const CAP_RENEWS_IN_ANY_ORDER: u32 = 4;
 pub const LOG_ERROR: u32 = 1;
 pub const LOG_WARN: u32 = 2;
 pub const LOG_INFO: u32 = 3;

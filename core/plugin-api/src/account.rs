@@ -1,7 +1,10 @@
 //! The account with which a provider logs in to its service.
 
+use serde::{Deserialize, Serialize};
+
 /// An account whose credential a secrets engine could rotate. It contains no secret.
-#[derive(Clone, Debug, Eq, PartialEq)]
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Account {
     /// A database user that logs in with a password.

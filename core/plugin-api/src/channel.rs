@@ -7,13 +7,14 @@
 //!
 //! - `message.rs`: arguments and results. `remote.rs`: an object of the other side, and its calls.
 //! - `provider.rs`, `clustered.rs`, `entries.rs`, `transport.rs`: for each interface, the proxy that
-//!   sends its calls, and the object that answers them.
+//!   sends its calls, and the object that answers them. `runtime.rs`: the runtime of a plugin.
 
 use std::{
     collections::HashMap,
+    mem,
     panic::{AssertUnwindSafe, catch_unwind},
     pin::Pin,
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak},
     time::Duration,
 };
 
@@ -30,11 +31,13 @@ mod entries;
 mod message;
 mod provider;
 mod remote;
+mod runtime;
 #[cfg(test)]
 mod tests;
 mod transport;
 
 pub use self::provider::{Instances, RemoteBackend, RemoteProvider};
+pub(crate) use self::runtime::PluginRuntime;
 
 /// Number of the plugin's provider. All other objects get their numbers when they are sent.
 const PROVIDER: u64 = 0;
@@ -95,7 +98,9 @@ enum Reply {
 pub struct Channel {
     deliver: OnceLock<Box<dyn Fn(Frame) + Send + Sync>>,
     /// The runtime of a plugin. Objects of the server use the runtime that has sent them.
-    runtime: Option<Handle>,
+    runtime: Weak<PluginRuntime>,
+    /// The error of all calls, once this side has closed the channel.
+    closed: OnceLock<Error>,
     /// Makes the error text of the other side safe for the log.
     pub(crate) read_error: fn(&[u8]) -> String,
     state: Mutex<State>,
@@ -138,22 +143,43 @@ impl Reply {
 impl Channel {
     /// Creates the server's end.
     pub fn of_server(read_error: fn(&[u8]) -> String) -> &'static Self {
-        let state = Mutex::default();
-        Box::leak(Box::new(Self { deliver: OnceLock::new(), runtime: None, read_error, state }))
+        Self::leak(Weak::new(), read_error)
     }
 
-    /// Creates the plugin's end.
-    pub(crate) fn of_plugin(provider: &'static dyn Provider, runtime: Handle) -> &'static Self {
-        let object = Arc::new(provider::ProviderObject(provider));
-        let mut state = State::default();
-        state.objects.insert(PROVIDER, Exported { object, runtime: Some(runtime.clone()) });
+    /// Creates the plugin's end. It keeps the runtime until the server releases the provider.
+    pub(crate) fn of_plugin(
+        provider: &'static dyn Provider,
+        runtime: Arc<PluginRuntime>,
+    ) -> &'static Self {
+        let read_error = |text: &[u8]| String::from_utf8_lossy(text).into_owned();
+        let channel = Self::leak(Arc::downgrade(&runtime), read_error);
 
+        let handle = runtime.handle.clone();
+        let object = Arc::new(provider::ProviderObject { provider, _runtime: runtime });
+        channel.state().objects.insert(PROVIDER, Exported { object, runtime: Some(handle) });
+        channel
+    }
+
+    fn leak(runtime: Weak<PluginRuntime>, read_error: fn(&[u8]) -> String) -> &'static Self {
         Box::leak(Box::new(Self {
             deliver: OnceLock::new(),
-            runtime: Some(runtime),
-            read_error: |text| String::from_utf8_lossy(text).into_owned(),
-            state: Mutex::new(state),
+            runtime,
+            closed: OnceLock::new(),
+            read_error,
+            state: Mutex::default(),
         }))
+    }
+
+    /// Ends all calls with an error, and releases all objects of this side. From now on, no frame
+    /// passes in either direction, so a clustered backend loses its connections to the other nodes.
+    pub fn close(&self, error: &Error) {
+        self.closed.get_or_init(|| error.clone());
+        let State { objects, waiting, .. } = mem::take(&mut *self.state());
+
+        for caller in waiting.into_values() {
+            drop(caller.send(Err(error.clone().maybe_applied())));
+        }
+        objects.into_values().for_each(Exported::release);
     }
 
     /// Sets the function that delivers frames to the other side. Only the first call counts.
@@ -171,6 +197,10 @@ impl Channel {
     /// Sending a frame or dropping an object can deliver further frames on this thread. So the
     /// state is never locked while either happens.
     pub(crate) fn receive(&'static self, frame: Frame) {
+        if self.closed.get().is_some() {
+            return;
+        }
+
         match frame {
             Frame::Call { call, object, method, timeout, body } => {
                 let running = Running { channel: self, call, result: None };
@@ -189,9 +219,8 @@ impl Channel {
             }
             Frame::Release { object } => {
                 let released = self.state().objects.remove(&object);
-                if let Some(Exported { object, runtime }) = released {
-                    let _context = runtime.as_ref().map(Handle::enter);
-                    drop(object);
+                if let Some(exported) = released {
+                    exported.release();
                 }
             }
         }
@@ -235,7 +264,9 @@ impl Channel {
     }
 
     pub(crate) fn send(&self, frame: Frame) {
-        if let Some(deliver) = self.deliver.get() {
+        if self.closed.get().is_none()
+            && let Some(deliver) = self.deliver.get()
+        {
             deliver(frame);
         }
     }
@@ -243,8 +274,12 @@ impl Channel {
     /// Gives the objects of a message their numbers.
     fn export(&self, message: Message) -> Body {
         let Message { json, blobs, objects } = message;
-        let runtime = self.runtime.clone().or_else(|| Handle::try_current().ok());
+        if objects.is_empty() || self.closed.get().is_some() {
+            return Body { json, blobs, objects: Vec::new() };
+        }
 
+        let own_runtime = self.runtime.upgrade().map(|runtime| runtime.handle.clone());
+        let runtime = own_runtime.or_else(|| Handle::try_current().ok());
         let number_of = |object| {
             let mut state = self.state();
             let number = state.next_number();
@@ -270,6 +305,16 @@ impl State {
     const fn next_number(&mut self) -> u64 {
         self.last_number += 1;
         self.last_number
+    }
+}
+
+// === impl Exported ===
+
+impl Exported {
+    /// Drops the object within its runtime, because its destructor may start a task.
+    fn release(self) {
+        let _context = self.runtime.as_ref().map(Handle::enter);
+        drop(self.object);
     }
 }
 

@@ -8,6 +8,7 @@
 //! - `functions.rs`: the functions of the contracts. `arguments.rs`: conversion of their arguments.
 //! - `answer.rs`: conversion of their results. `port.rs`: the messages of the channel.
 //! - `host.rs`: the functions of the server. `log.rs`: sends log events and panics to the server.
+//! - `in_process.rs`: lets tests export a provider without a library.
 
 #![expect(unsafe_code, reason = "a C ABI consists of raw pointers and function tables")]
 
@@ -15,15 +16,15 @@ use std::{
     ffi::{CStr, c_char, c_void},
     panic::catch_unwind,
     ptr,
-    sync::{Arc, OnceLock},
+    sync::{Arc, OnceLock, Weak},
 };
 
-use tokio::runtime::{self, Runtime};
+use tokio::runtime;
 
 use crate::{
     Provider, Settings,
     abi::{self, SrBytes, SrCall, SrChannel, SrHost, SrPlugin, SrPort, SrSetting, struct_size},
-    channel::Channel,
+    channel::{Channel, PluginRuntime},
     native::{
         arguments::{read, settings_of},
         call::{Effect, IncomingCall},
@@ -36,6 +37,9 @@ mod arguments;
 mod call;
 mod functions;
 mod host;
+#[cfg(feature = "in-process")]
+#[doc(hidden)]
+pub mod in_process;
 #[deny(unsafe_code)]
 mod instance;
 #[deny(unsafe_code)]
@@ -60,7 +64,8 @@ static CHANNEL: SrChannel = SrChannel {
 struct Plugin {
     host: Host,
     provider: &'static dyn Provider,
-    runtime: Runtime,
+    /// The runtime ends when the server has released the provider and closed all instances.
+    runtime: Weak<PluginRuntime>,
     channel: &'static Channel,
 }
 
@@ -78,21 +83,12 @@ pub unsafe fn enter(
     let start = || {
         // SAFETY: the caller's promise.
         let host = Host::new(unsafe { read(host) }?);
-        PLUGIN.set(Plugin::new(host, provider())?).ok()?;
+        let plugin =
+            Plugin::new(host, provider(), runtime::Builder::new_multi_thread().enable_all());
+        PLUGIN.set(plugin?).ok()?;
+
         log::install();
-        let plugin = SrPlugin {
-            struct_size: struct_size::<SrPlugin>(),
-            abi_major: abi::ABI_MAJOR,
-            abi_minor: abi::ABI_MINOR,
-            flags: abi::HAS_CHANNEL,
-            reserved: 0,
-            manifest: SrBytes::of(manifest),
-            open: Some(open),
-            close: Some(close),
-            cancel: Some(cancel),
-            query: Some(query),
-        };
-        Some(ptr::from_ref(Box::leak(Box::new(plugin))))
+        Some(function_table(manifest))
     };
     catch_unwind(start).ok().flatten().unwrap_or(ptr::null())
 }
@@ -100,28 +96,55 @@ pub unsafe fn enter(
 /// Returns the interface to the server that loaded this native plugin, or `None` outside of a
 /// server.
 pub fn host() -> Option<&'static Host> {
-    PLUGIN.get().map(|plugin| &plugin.host)
+    plugin().map(|plugin| &plugin.host)
+}
+
+/// Returns the plugin for a function that has no instance.
+fn plugin() -> Option<&'static Plugin> {
+    #[cfg(feature = "in-process")]
+    if let Some(plugin) = in_process::plugin() {
+        return Some(plugin);
+    }
+    PLUGIN.get()
+}
+
+/// Returns the result of the entry point. It is never freed.
+fn function_table(manifest: &'static [u8]) -> *const SrPlugin {
+    Box::leak(Box::new(SrPlugin {
+        struct_size: struct_size::<SrPlugin>(),
+        abi_major: abi::ABI_MAJOR,
+        abi_minor: abi::ABI_MINOR,
+        flags: abi::HAS_CHANNEL,
+        reserved: 0,
+        manifest: SrBytes::of(manifest),
+        open: Some(open),
+        close: Some(close),
+        cancel: Some(cancel),
+        query: Some(query),
+    }))
 }
 
 impl Plugin {
-    fn new(host: Host, provider: Box<dyn Provider>) -> Option<Self> {
-        let runtime = runtime::Builder::new_multi_thread()
-            .worker_threads(host.worker_threads().clamp(1, WORKER_THREADS_MAX) as usize)
-            .thread_name(format!("plugin-{}", provider.name()))
-            .enable_all()
-            .build();
-        match runtime {
-            Ok(runtime) => {
-                let provider = Box::leak(provider);
-                let channel = Channel::of_plugin(provider, runtime.handle().clone());
-                Some(Self { host, provider, runtime, channel })
-            }
+    fn new(
+        host: Host,
+        provider: Box<dyn Provider>,
+        builder: &mut runtime::Builder,
+    ) -> Option<Self> {
+        builder.worker_threads(host.worker_threads().clamp(1, WORKER_THREADS_MAX) as usize);
+        builder.thread_name(format!("plugin-{}", provider.name()));
+
+        let runtime = match builder.build() {
+            Ok(runtime) => Arc::new(PluginRuntime::new(runtime)),
             Err(error) => {
                 let message = format!("the plugin cannot start its runtime: {error}");
                 host.log(abi::LOG_ERROR, "plugin", &message);
-                None
+                return None;
             }
-        }
+        };
+
+        let provider = Box::leak(provider);
+        let channel = Channel::of_plugin(provider, Arc::clone(&runtime));
+        Some(Self { host, provider, runtime: Arc::downgrade(&runtime), channel })
     }
 }
 
@@ -140,19 +163,21 @@ unsafe extern "C" fn query(name: *const c_char, major: u32) -> *const c_void {
 }
 
 unsafe extern "C" fn open(settings: *const SrSetting, n: usize, call: *const SrCall) {
+    let Some(plugin) = plugin() else { return };
     // SAFETY: R3 of the header, the arguments are valid.
-    let (call, settings) =
-        unsafe { (IncomingCall::new(call, Effect::Reads), settings_of(settings, n)) };
-    let Some(call) = call else { return };
+    let Some(call) = (unsafe { IncomingCall::new(plugin, call, Effect::Reads) }) else { return };
+    // SAFETY: as above.
+    let settings = unsafe { settings_of(settings, n) };
+
     let result = call.run(async {
-        let opened = call.plugin.provider.open(Settings::new(settings?)).await?;
-        Ok(Arc::new(Instance::new(opened)))
+        let opened = plugin.provider.open(Settings::new(settings?)).await?;
+        Ok(Arc::new(Instance::new(plugin, opened)))
     });
     call.complete(&result);
 }
 
 unsafe extern "C" fn connect(server: *const SrPort) -> *const SrPort {
-    match PLUGIN.get() {
+    match plugin() {
         // SAFETY: the server's port stays valid until the process ends.
         Some(plugin) if unsafe { plugin.channel.connect(server) } => plugin.channel.port(),
         _ => ptr::null(),
@@ -160,22 +185,25 @@ unsafe extern "C" fn connect(server: *const SrPort) -> *const SrPort {
 }
 
 unsafe extern "C" fn open_object(object: u64, call: *const SrCall) {
+    let Some(plugin) = plugin() else { return };
     // SAFETY: R3 of the header, the arguments are valid.
-    let Some(call) = (unsafe { IncomingCall::new(call, Effect::Reads) }) else { return };
+    let Some(call) = (unsafe { IncomingCall::new(plugin, call, Effect::Reads) }) else { return };
 
     let result = call.run(async {
-        let opened = call.plugin.channel.opened(object)?;
-        Ok(Arc::new(Instance::new(opened)))
+        let opened = plugin.channel.opened(object)?;
+        Ok(Arc::new(Instance::new(plugin, opened)))
     });
     call.complete(&result);
 }
 
 unsafe extern "C" fn close(h: *mut c_void, call: *const SrCall) {
-    // SAFETY: R3 and R7 of the header. `open` made the handle with `Arc::into_raw`, and the server
-    // does not use it after this call.
-    let (call, instance) =
-        unsafe { (IncomingCall::new(call, Effect::Reads), Arc::from_raw(h.cast::<Instance>())) };
+    // SAFETY: R7 of the header. `open` made the handle with `Arc::into_raw`, and the server does not
+    // use it after this call.
+    let instance = unsafe { Arc::from_raw(h.cast::<Instance>()) };
+    // SAFETY: R3 of the header, the arguments are valid.
+    let call = unsafe { IncomingCall::new(instance.plugin, call, Effect::Reads) };
     let Some(call) = call else { return };
+
     let result = call.run(async move {
         match &instance.opened.storage {
             Some(storage) => storage.close().await,

@@ -11,8 +11,8 @@ use crate::{
 
 /// A storage, HA lock or seal implementation that a stanza of the configuration selects.
 ///
-/// Plugin files have their [`Declaration`] in the manifest. A native library exports all methods but
-/// [`account`](Self::account), and a WASM component only [`open`](Self::open).
+/// Plugin files have their [`Declaration`] in the manifest. A native library exports all methods, and
+/// a WASM component all but [`open_clustered`](Self::open_clustered).
 #[async_trait]
 pub trait Provider: Send + Sync {
     /// Returns the label of the provider's stanza, for example `file` for `storage "file" { … }`.

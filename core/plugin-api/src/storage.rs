@@ -8,6 +8,8 @@
 //!   instance on any node. Acknowledged writes are durable.
 //! - The server calls all methods concurrently.
 //! - The error of a write that may have taken effect has `maybe_applied` set.
+//! - An abandoned write must not arrive later. A storage sends no write after the end or the deadline
+//!   of its call, and resets the connection of an unanswered one, so that the kernel stops resending.
 //! - A failed request to the service is an error, and never a missing key, the end of a listing or
 //!   a completed write.
 

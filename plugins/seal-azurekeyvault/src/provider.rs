@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use plugin_api::{Declaration, EnvironmentLookup, Opened, Provider, Result, Settings};
+use plugin_api::{Account, Declaration, EnvironmentLookup, Opened, Provider, Result, Settings};
 
 use crate::{config::Config, seal::AzureSeal};
 
@@ -23,6 +23,10 @@ impl AzureKeyVaultProvider {
 impl Provider for AzureKeyVaultProvider {
     fn name(&self) -> &str {
         "azurekeyvault"
+    }
+
+    fn account(&self, _: Settings) -> Result<Option<Account>> {
+        Ok(None)
     }
 
     fn declaration(&self) -> Declaration {

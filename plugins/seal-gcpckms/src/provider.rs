@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use plugin_api::{Declaration, EnvironmentLookup, Opened, Provider, Result, Settings};
+use plugin_api::{Account, Declaration, EnvironmentLookup, Opened, Provider, Result, Settings};
 
 use crate::{api::Api, config::Config, seal::KmsSeal};
 
@@ -23,6 +23,10 @@ impl GcpKmsProvider {
 impl Provider for GcpKmsProvider {
     fn name(&self) -> &str {
         "gcpckms"
+    }
+
+    fn account(&self, _: Settings) -> Result<Option<Account>> {
+        Ok(None)
     }
 
     fn declaration(&self) -> Declaration {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use plugin_api::{Declaration, EnvironmentLookup, Opened, Provider, Result, Settings};
+use plugin_api::{Account, Declaration, EnvironmentLookup, Opened, Provider, Result, Settings};
 
 use crate::{config::Config, library, seal::Pkcs11Seal};
 
@@ -24,6 +24,10 @@ impl Pkcs11Provider {
 impl Provider for Pkcs11Provider {
     fn name(&self) -> &str {
         "pkcs11"
+    }
+
+    fn account(&self, _: Settings) -> Result<Option<Account>> {
+        Ok(None)
     }
 
     fn declaration(&self) -> Declaration {

@@ -3,7 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use plugin_api::{
-    Declaration, EnvironmentLookup, Op, Opened, Provider, Result, Settings, Storage, async_trait,
+    Account, Declaration, EnvironmentLookup, Op, Opened, Provider, Result, Settings, Storage,
+    async_trait,
 };
 use record_lock::RecordLock;
 
@@ -30,6 +31,10 @@ impl ConsulProvider {
 impl Provider for ConsulProvider {
     fn name(&self) -> &str {
         "consul"
+    }
+
+    fn account(&self, _: Settings) -> Result<Option<Account>> {
+        Ok(None)
     }
 
     fn declaration(&self) -> Declaration {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use plugin_api::{Declaration, Opened, Provider, Result, Settings};
+use plugin_api::{Account, Declaration, Opened, Provider, Result, Settings};
 
 use crate::{cluster::Cluster, config::Config, keys::Keys, lock::EtcdLock, storage::EtcdStorage};
 
@@ -14,6 +14,10 @@ pub struct EtcdProvider;
 impl Provider for EtcdProvider {
     fn name(&self) -> &str {
         "etcd"
+    }
+
+    fn account(&self, _: Settings) -> Result<Option<Account>> {
+        Ok(None)
     }
 
     fn declaration(&self) -> Declaration {

@@ -4,8 +4,8 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use kubernetes::{Client, Resolver};
 use plugin_api::{
-    Declaration, EnvironmentLookup, Error, ErrorKind, Op, Opened, Provider, Result, Setting,
-    Settings, async_trait,
+    Account, Declaration, EnvironmentLookup, Error, ErrorKind, Op, Opened, Provider, Result,
+    Setting, Settings, async_trait,
     settings::{asked, invalid},
 };
 use record_lock::{RecordLock, Records};
@@ -57,6 +57,10 @@ impl KubernetesProvider {
 impl Provider for KubernetesProvider {
     fn name(&self) -> &str {
         "kubernetes"
+    }
+
+    fn account(&self, _: Settings) -> Result<Option<Account>> {
+        Ok(None)
     }
 
     fn declaration(&self) -> Declaration {

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use outlined::outlined;
 use plugin_api::{
-    Capabilities, Declaration, Error, ErrorKind, Existing, Opened, Provider, Result, Settings,
-    Transport, async_trait,
+    Account, Capabilities, Declaration, Error, ErrorKind, Existing, Opened, Provider, Result,
+    Settings, Transport, async_trait,
 };
 
 use crate::{
@@ -25,6 +25,10 @@ pub struct RaftProvider;
 impl Provider for RaftProvider {
     fn name(&self) -> &str {
         "raft"
+    }
+
+    fn account(&self, _: Settings) -> Result<Option<Account>> {
+        Ok(None)
     }
 
     fn declaration(&self) -> Declaration {

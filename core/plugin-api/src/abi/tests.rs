@@ -83,6 +83,7 @@ fn constants() -> Vec<Expected> {
         line("SR_SEAL", SEAL),
         line("SR_CAP_CHECKS", CAP_CHECKS),
         line("SR_CAP_CHANGES", CAP_CHANGES),
+        line("SR_CAP_RENEWS_IN_ANY_ORDER", CAP_RENEWS_IN_ANY_ORDER),
         line("SR_LOG_ERROR", LOG_ERROR),
         line("SR_LOG_TRACE", LOG_TRACE),
         line("SR_COUNTER", COUNTER),

@@ -1,9 +1,16 @@
 //! [`ClusteredStorage`] through a channel.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    collections::BTreeSet,
+    sync::{self, Arc, MutexGuard, PoisonError},
+    time::Duration,
+};
 
 use async_trait::async_trait;
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{
+    Deserialize, Serialize,
+    de::{DeserializeOwned, IgnoredAny},
+};
 use tokio::sync::Mutex;
 
 use super::{
@@ -14,15 +21,26 @@ use super::{
     remote::Remote,
 };
 use crate::{
-    Candidate, ClusteredStorage, Describe, EntryStream, Error, Member, Membership, NodeIdentity,
-    Op, Opened, Probe, Progress, Result, Storage,
+    Candidate, ClusteredStorage, Describe, EntryStream, Error, ErrorKind, Member, Membership,
+    NodeIdentity, Op, Opened, Probe, Progress, Result, Storage,
 };
 
+/// The progress of a node whose plugin does not report it. Nobody can catch up with this node, and
+/// this node has caught up with nobody.
+const UNKNOWN_PROGRESS: Progress = Progress { term: 0, committed: u64::MAX, applied: 0 };
+/// The [`problem`](ClusteredStorage::problem) of a node whose plugin fails a call.
+const FAILED_CALL: &str = "the storage plugin does not report the state of its cluster; see the log, and restart the node";
+
 /// The cluster of a backend in a plugin, as the server calls it.
+///
+/// Most immediate methods cannot return an error. After a failure, each returns the value with which
+/// the server relies least on the node, and `problem` reports the failure until that method succeeds.
 pub(super) struct RemoteCluster {
-    pub(super) object: Arc<Remote>,
-    pub(super) node: NodeIdentity,
-    pub(super) instances: Arc<dyn Instances>,
+    object: Arc<Remote>,
+    node: NodeIdentity,
+    instances: Arc<dyn Instances>,
+    /// The immediate methods whose last call has failed.
+    failed: sync::Mutex<BTreeSet<&'static str>>,
 }
 
 /// An open backend. It has methods only if it is clustered.
@@ -46,13 +64,54 @@ struct Probed {
 // === impl RemoteCluster ===
 
 impl RemoteCluster {
+    pub(super) fn new(
+        object: Arc<Remote>,
+        node: NodeIdentity,
+        instances: Arc<dyn Instances>,
+    ) -> Self {
+        Self { object, node, instances, failed: sync::Mutex::default() }
+    }
+
     async fn call<T: DeserializeOwned>(&self, method: &str, op: Op, value: Message) -> Result<T> {
         self.object.call(method, op, value).await?.value()
     }
 
-    /// Calls an immediate method without arguments.
-    fn ask<T: DeserializeOwned>(&self, method: &str) -> Result<T> {
-        self.object.call_now(method, Message::default())?.value()
+    fn call_now<T: DeserializeOwned>(&self, method: &str, arguments: Message) -> Result<T> {
+        self.object.call_now(method, arguments)?.value()
+    }
+
+    /// Calls an immediate method that each backend must have. Returns `None` after a failure.
+    fn required<T: DeserializeOwned>(&self, method: &'static str) -> Option<T> {
+        self.record(method, self.call_now(method, Message::default()))
+    }
+
+    /// Calls an immediate method that a backend may lack. Returns `None` after a failure.
+    fn optional<T>(&self, method: &'static str, arguments: Message) -> Option<T>
+    where
+        T: Default + DeserializeOwned,
+    {
+        let result = match self.call_now(method, arguments) {
+            Err(error) if error.kind == ErrorKind::Unsupported => Ok(T::default()),
+            result => result,
+        };
+        self.record(method, result)
+    }
+
+    /// Notes whether a method has failed, and logs the first failure in a row.
+    fn record<T>(&self, method: &'static str, result: Result<T>) -> Option<T> {
+        let mut failed = self.failed();
+        match &result {
+            Ok(_) => _ = failed.remove(method),
+            Err(error) if failed.insert(method) => {
+                tracing::error!(method, %error, "a call of the storage plugin has failed");
+            }
+            Err(_) => {}
+        }
+        result.ok()
+    }
+
+    fn failed(&self) -> MutexGuard<'_, BTreeSet<&'static str>> {
+        self.failed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -64,7 +123,7 @@ impl ClusteredStorage for RemoteCluster {
 
     fn membership(&self) -> Membership {
         // The other values would let the server initialize the node, or give it up.
-        self.ask("membership").unwrap_or(Membership::Member)
+        self.required("membership").unwrap_or(Membership::Member)
     }
 
     async fn bootstrap(&self, op: Op) -> Result<()> {
@@ -112,19 +171,21 @@ impl ClusteredStorage for RemoteCluster {
     }
 
     fn restart_alone(&self) -> Result<()> {
-        self.ask("restart_alone")
+        self.call_now("restart_alone", Message::default())
     }
 
     fn has_split_brain(&self) -> bool {
-        self.ask("has_split_brain").unwrap_or_default()
+        self.optional("has_split_brain", Message::default()).unwrap_or(true)
     }
 
     fn problem(&self) -> Option<String> {
-        self.ask("problem").unwrap_or_default()
+        let reported: Option<Option<String>> = self.optional("problem", Message::default());
+        let has_failed = !self.failed().is_empty();
+        reported.flatten().or_else(|| has_failed.then(|| FAILED_CALL.to_owned()))
     }
 
     fn progress(&self) -> Progress {
-        self.ask("progress").unwrap_or_default()
+        self.required("progress").unwrap_or(UNKNOWN_PROGRESS)
     }
 
     async fn export(&self, op: Op) -> Result<Box<dyn EntryStream>> {
@@ -138,16 +199,16 @@ impl ClusteredStorage for RemoteCluster {
     }
 
     fn set_witness(&self, is_witness: bool) {
-        drop(self.object.call_now("set_witness", Message::of(is_witness)));
+        self.optional::<IgnoredAny>("set_witness", Message::of(is_witness));
     }
 
     fn witnesses(&self) -> Vec<String> {
-        self.ask("witnesses").unwrap_or_default()
+        self.optional("witnesses", Message::default()).unwrap_or_default()
     }
 
     fn set_description(&self, describe: Describe) {
         let describe = Message::default().with_object(DescribeObject(describe));
-        drop(self.object.call_now("set_description", describe));
+        self.optional::<IgnoredAny>("set_description", describe);
     }
 
     async fn probe(&self, op: Op, id: &str) -> Result<Probe> {
@@ -246,6 +307,7 @@ impl Object for BackendObject {
 
 // === the description ===
 
+/// Returns the server's callback. After a failure it returns no bytes, which describe no node.
 fn remote_description(object: Remote) -> Describe {
     Arc::new(move || {
         let answer = object.call_now("describe", Message::default());

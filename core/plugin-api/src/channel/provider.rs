@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Channel, Object, PROVIDER, Reply,
+    Channel, Object, PROVIDER, PluginRuntime, Reply,
     clustered::{BackendObject, RemoteCluster},
     invalid,
     message::{Message, Received},
@@ -14,8 +14,8 @@ use super::{
     transport::{RemoteTransport, TransportObject},
 };
 use crate::{
-    Capabilities, Changes, Check, ClusteredStorage, Entry, Error, Existing, NodeIdentity, Op,
-    Opened, Page, Provider, Result, Settings, Storage, Transport, Version, Write,
+    Account, Capabilities, Changes, Check, ClusteredStorage, Entry, Error, Existing, NodeIdentity,
+    Op, Opened, Page, Provider, Result, Settings, Storage, Transport, Version, Write,
 };
 
 /// The server's access to the function tables of a plugin.
@@ -28,13 +28,17 @@ pub trait Instances: Send + Sync {
 /// A backend object of a plugin. It is not released while this value exists.
 pub struct RemoteBackend(Arc<Remote>);
 
-/// The provider of a plugin, as the server calls it.
+/// The provider of a plugin, as the server calls it. Dropping it tells the plugin that the server
+/// opens no further instance.
 pub struct RemoteProvider {
     object: Remote,
     instances: Arc<dyn Instances>,
 }
 
-pub(super) struct ProviderObject(pub(super) &'static dyn Provider);
+pub(super) struct ProviderObject {
+    pub(super) provider: &'static dyn Provider,
+    pub(super) _runtime: Arc<PluginRuntime>,
+}
 
 #[derive(Deserialize, Serialize)]
 struct Arguments {
@@ -94,6 +98,11 @@ impl RemoteProvider {
     pub fn inspect(&self, settings: Settings) -> Result<Option<Capabilities>> {
         self.object.call_now("inspect", settings_message(settings))?.value()
     }
+
+    /// Calls [`Provider::account`].
+    pub fn account(&self, settings: Settings) -> Result<Option<Account>> {
+        self.object.call_now("account", settings_message(settings))?.value()
+    }
 }
 
 fn settings_message(settings: Settings) -> Message {
@@ -104,11 +113,12 @@ fn settings_message(settings: Settings) -> Message {
 
 impl Object for ProviderObject {
     fn call(self: Arc<Self>, method: &str, _: Op, mut arguments: Received) -> Result<Reply> {
-        let provider = self.0;
+        let provider = self.provider;
         let settings = || arguments.value().map(|it: Arguments| Settings::new(it.settings));
 
         Ok(match method {
             "inspect" => Reply::Now(Message::of(provider.inspect(settings()?)?)),
+            "account" => Reply::Now(Message::of(provider.account(settings()?)?)),
             "open_existing" => {
                 let opening = provider.open_existing(settings()?);
                 Reply::later(async move {
@@ -147,7 +157,7 @@ pub(super) async fn take_backend(
     let Some(node) = message.value::<Option<NodeIdentity>>()? else { return Ok(opened) };
 
     let storage = opened.storage.ok_or_else(|| invalid("a node has no storage"))?;
-    let cluster = RemoteCluster { object, node, instances: Arc::clone(instances) };
+    let cluster = RemoteCluster::new(object, node, Arc::clone(instances));
     opened.storage = Some(Arc::new(WithCluster { storage, cluster }));
     Ok(opened)
 }

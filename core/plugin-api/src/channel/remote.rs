@@ -67,7 +67,11 @@ impl Remote {
 
         let mut state = channel.state();
         let call = state.next_number();
-        state.waiting.insert(call, caller);
+        // This check holds the lock, so `close` either comes first or finds the waiting call.
+        match channel.closed.get() {
+            Some(error) => drop(caller.send(Err(error.clone()))),
+            None => drop(state.waiting.insert(call, caller)),
+        }
         drop(state);
 
         let method = method.to_owned();

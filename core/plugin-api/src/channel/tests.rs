@@ -8,7 +8,7 @@ use std::{
 };
 
 use serde_json::json;
-use tokio::sync::mpsc;
+use tokio::{runtime::Builder, sync::mpsc};
 
 use super::{transport::TransportObject, *};
 use crate::{
@@ -16,6 +16,8 @@ use crate::{
     NodeIdentity, PeerService, Secret, Settings, Transport, async_trait,
     channel::transport::RemoteTransport,
 };
+
+mod failures;
 
 struct NoProvider;
 
@@ -31,12 +33,30 @@ struct EchoReceiver(mpsc::Receiver<Bytes>);
 
 /// Passes an object from one side to the other.
 fn across(object: impl Object + 'static) -> Remote {
-    let server = Channel::of_server(|text| String::from_utf8_lossy(text).to_uppercase());
-    let plugin = Channel::of_plugin(&NoProvider, Handle::current());
-    server.pair_with(plugin);
+    Ends::new().pass(object)
+}
 
-    let body = plugin.export(Message::default().with_object(object));
-    server.import(body).take_object().unwrap()
+/// Both ends of a channel.
+struct Ends {
+    server: &'static Channel,
+    plugin: &'static Channel,
+}
+
+impl Ends {
+    fn new() -> Self {
+        let runtime = Builder::new_multi_thread().worker_threads(1).enable_time().build().unwrap();
+        let plugin = Channel::of_plugin(&NoProvider, Arc::new(PluginRuntime::new(runtime)));
+
+        let server = Channel::of_server(|text| String::from_utf8_lossy(text).to_uppercase());
+        server.pair_with(plugin);
+        Self { server, plugin }
+    }
+
+    /// Passes an object of the plugin to the server.
+    fn pass(&self, object: impl Object + 'static) -> Remote {
+        let body = self.plugin.export(Message::default().with_object(object));
+        self.server.import(body).take_object().unwrap()
+    }
 }
 
 fn watched() -> (Remote, mpsc::UnboundedReceiver<&'static str>) {

@@ -169,7 +169,10 @@ impl CallOutput for Arc<Instance> {
     /// Passes a reference to the opened provider to the server as the handle. `close` takes it
     /// back.
     fn send(&self, responder: &Responder) {
-        let (opened, capabilities) = (&self.opened, &self.capabilities);
+        let Instance { opened, capabilities, .. } = &**self;
+        let renews_in_any_order =
+            opened.ha_lock.as_ref().is_some_and(|it| it.renews_in_any_order());
+
         let flags = |flags: &[(bool, u32)]| {
             flags.iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| flag).sum()
         };
@@ -184,6 +187,7 @@ impl CallOutput for Arc<Instance> {
             caps: flags(&[
                 (capabilities.checks, abi::CAP_CHECKS),
                 (capabilities.changes, abi::CAP_CHANGES),
+                (renews_in_any_order, abi::CAP_RENEWS_IN_ANY_ORDER),
             ]),
             reserved: 0,
             max_batch_ops: capabilities.max_batch_ops as u64,

@@ -4,6 +4,7 @@
 use std::{
     ffi::c_void,
     panic::{AssertUnwindSafe, catch_unwind},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -12,8 +13,9 @@ use tokio::time::sleep_until;
 use crate::{
     Error, ErrorKind, Op, Result,
     abi::SrCall,
+    channel::PluginRuntime,
     native::{
-        PLUGIN, Plugin,
+        Plugin,
         answer::{CallOutput, Responder},
         arguments::read,
         instance::Instance,
@@ -34,7 +36,9 @@ pub(super) enum Effect {
 
 /// A call from the server that the native plugin must complete.
 pub(super) struct IncomingCall {
-    pub(super) plugin: &'static Plugin,
+    plugin: &'static Plugin,
+    /// The plugin's runtime, unless it has ended.
+    runtime: Option<Arc<PluginRuntime>>,
     op_id: u64,
     op: Op,
     effect: Effect,
@@ -46,18 +50,25 @@ impl IncomingCall {
     /// # Safety
     ///
     /// `call` is null or the server's description of a call.
-    pub(super) unsafe fn new(call: *const SrCall, effect: Effect) -> Option<Self> {
+    pub(super) unsafe fn new(
+        plugin: &'static Plugin,
+        call: *const SrCall,
+        effect: Effect,
+    ) -> Option<Self> {
         // SAFETY: the caller's promise.
         let call = unsafe { read(call) }?;
-        let plugin = PLUGIN.get()?;
         let remaining = Duration::from_nanos(call.deadline_ns.saturating_sub(plugin.host.now_ns()));
         let op = Op { deadline: Instant::now().checked_add(remaining)? };
-        Some(Self { plugin, op_id: call.op_id, op, effect })
+        Some(Self { plugin, runtime: plugin.runtime.upgrade(), op_id: call.op_id, op, effect })
     }
 
     /// Runs a future to its end on this thread. Returns a panic as an error.
     pub(super) fn run<T>(&self, work: impl Future<Output = Result<T>>) -> Result<T> {
-        let run = AssertUnwindSafe(|| self.plugin.runtime.block_on(work));
+        let Some(runtime) = &self.runtime else {
+            return Err(Error::new(ErrorKind::Cancelled, "the server has replaced the plugin"));
+        };
+
+        let run = AssertUnwindSafe(|| runtime.handle.block_on(work));
         // The panic hook logs the location. The payload may contain a secret.
         catch_unwind(run).unwrap_or_else(|_payload| {
             Err(self.interrupted(ErrorKind::Panicked, "the plugin panicked"))
@@ -93,9 +104,10 @@ pub(super) unsafe fn run<T: CallOutput>(
     function: impl AsyncFnOnce(&Instance, Op) -> Result<T>,
 ) {
     // SAFETY: the caller's promise. The instance stays open until this function returns (R7).
-    let (call, instance) =
-        unsafe { (IncomingCall::new(call, effect), h.cast::<Instance>().as_ref()) };
-    let (Some(call), Some(instance)) = (call, instance) else { return };
+    let Some(instance) = (unsafe { h.cast::<Instance>().as_ref() }) else { return };
+    // SAFETY: the caller's promise.
+    let Some(call) = (unsafe { IncomingCall::new(instance.plugin, call, effect) }) else { return };
+
     let cancelled = instance.begin(call.op_id);
     let result = call.run(async {
         tokio::select! {

@@ -2,29 +2,36 @@
 
 use std::{
     collections::HashMap,
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 use tokio::sync::oneshot;
 
-use crate::{Capabilities, Error, HaLock, Opened, Result, Seal, Storage};
+use crate::{
+    Capabilities, Error, HaLock, Opened, Result, Seal, Storage, channel::PluginRuntime,
+    native::Plugin,
+};
 
 /// An opened provider in a native plugin. The handle of the ABI points to it.
 pub(super) struct Instance {
+    pub(super) plugin: &'static Plugin,
     pub(super) opened: Opened,
     /// The capabilities of the storage, or the basic ones if there is no storage.
     pub(super) capabilities: Capabilities,
     /// Channels that cancel the provider's running calls, by `op_id`.
     running: Mutex<HashMap<u64, oneshot::Sender<()>>>,
+    _runtime: Option<Arc<PluginRuntime>>,
 }
 
 impl Instance {
-    pub(super) fn new(opened: Opened) -> Self {
+    pub(super) fn new(plugin: &'static Plugin, opened: Opened) -> Self {
         let capabilities = match &opened.storage {
             Some(storage) => storage.capabilities(),
             None => Capabilities::basic(),
         };
-        Self { opened, capabilities, running: Mutex::default() }
+
+        let runtime = plugin.runtime.upgrade();
+        Self { plugin, opened, capabilities, running: Mutex::default(), _runtime: runtime }
     }
 
     /// Registers a running call to the provider. The returned receiver completes when the call is

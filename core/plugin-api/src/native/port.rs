@@ -169,16 +169,36 @@ unsafe fn receive(channel: &'static Channel, message: &SrMessage) {
         match message.kind {
             abi::CALL => match reader.call(message) {
                 Ok(frame) => channel.receive(frame),
-                Err(error) => channel.send(Frame::Answer { call, result: Err(error) }),
+                Err(error) => {
+                    release_objects(channel, message);
+                    channel.send(Frame::Answer { call, result: Err(error) });
+                }
             },
             abi::ANSWER => {
                 let result = reader.result(channel, message);
+                if result.is_err() {
+                    release_objects(channel, message);
+                }
                 channel.receive(Frame::Answer { call, result });
             }
             abi::CANCEL => channel.receive(Frame::Cancel { call }),
             abi::RELEASE => channel.receive(Frame::Release { object }),
             _ => {}
         }
+    }
+}
+
+/// Releases the objects of a rejected message. The sender would otherwise keep them for good.
+///
+/// # Safety
+///
+/// The pointers in `message` are valid during this function.
+unsafe fn release_objects(channel: &Channel, message: &SrMessage) {
+    // SAFETY: the caller's promise.
+    let objects = unsafe { array(message.objects, message.n_objects, ITEMS_MAX) };
+
+    for &object in objects.unwrap_or_default() {
+        channel.send(Frame::Release { object });
     }
 }
 

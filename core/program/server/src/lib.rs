@@ -16,6 +16,7 @@ mod allocator;
 mod available;
 mod cloud_keys;
 mod compared;
+mod compat;
 mod conditions;
 #[cfg(feature = "consul")]
 mod consul_service;

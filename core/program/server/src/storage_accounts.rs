@@ -8,7 +8,7 @@ use plugin_api::{Account, ErrorKind, Provider, Result, Settings};
 use plugin_host::{ProviderInUse, Runtime};
 use tokio::task::spawn_blocking;
 
-use crate::providers::is_reserved;
+use crate::compat;
 
 /// The warning has no details, because a client in any namespace can get it.
 const UNKNOWN: &str = "The server could not check whether its storage backend or seal uses this \
@@ -46,32 +46,11 @@ impl ServerAccounts for ProviderAccounts {
 
 fn account(label: &str, provider: &dyn Provider, settings: Settings) -> Result<Option<Account>> {
     match provider.account(settings.clone()) {
-        Err(error) if error.kind == ErrorKind::Unsupported && is_reserved(label) => {
-            let settings = settings.tolerating_unknown(&[], drop);
-            original(label).map_or(Ok(None), |original| original.account(settings))
+        Err(error) if error.kind == ErrorKind::Unsupported => {
+            compat::account(label, settings).unwrap_or(Err(error))
         }
         reported => reported,
     }
-}
-
-/// Returns the provider that answers for a plugin file with its name, because files cannot report an
-/// account. No engine of this build rotates the credentials of Strongroom's other providers.
-fn original(label: &str) -> Option<Box<dyn Provider>> {
-    #[cfg(feature = "engine-aws")]
-    let environment: plugin_api::EnvironmentLookup = Arc::new(plugin_api::variables::get);
-    let originals: Vec<Box<dyn Provider>> = vec![
-        #[cfg(feature = "engine-database")]
-        Box::new(storage_postgresql::PostgresqlProvider),
-        #[cfg(feature = "engine-database")]
-        Box::new(storage_mysql::MysqlProvider),
-        #[cfg(feature = "engine-aws")]
-        Box::new(seal_awskms::AwsKmsProvider::new(environment.clone())),
-        #[cfg(feature = "engine-aws")]
-        Box::new(storage_dynamodb::DynamodbProvider::new(environment.clone())),
-        #[cfg(feature = "engine-aws")]
-        Box::new(storage_s3::provider(environment)),
-    ];
-    originals.into_iter().find(|it| it.name() == label)
 }
 
 #[cfg(test)]
@@ -81,7 +60,7 @@ mod tests {
 
     use super::*;
 
-    /// A provider that reports no account, like each plugin file.
+    /// A provider that reports no account, like a plugin file of release 0.5.0.
     struct Silent(&'static str);
 
     #[async_trait]

@@ -137,7 +137,9 @@ impl Stream {
             recent.as_ref().map(|recent| recent.since(since)).unwrap_or_default();
 
         // The progress is read after the keys, so it includes all finished commits.
-        let progress = barrier.inner.store.storage.clustered().map(|it| it.progress().applied);
+        let progress = barrier.inner.store.storage.clustered().map(|it| it.progress());
+        // A node that does not know what it has applied must not let a standby read at once.
+        let progress = progress.map(|it| it.applied.max(it.committed));
         self.check()?;
 
         let cursor = Cursor { activation: *id, number: count };

@@ -1,6 +1,5 @@
 //! The catalog of providers: bundled ones and loaded plugins.
 
-mod bundled_name;
 mod linked;
 
 use std::{path::Path, sync::Arc};
@@ -11,10 +10,8 @@ use plugin_api::{
     Storage, Transport,
 };
 
-use self::{bundled_name::NamedPlugin, linked::Linked};
-use crate::{
-    Error, LoadedPlugin, PluginSpec, ProviderKind, compat::declaration::inherited, declared,
-};
+use self::linked::Linked;
+use crate::{Error, LoadedPlugin, PluginSpec, ProviderKind, compat, declared};
 
 /// All providers of a server, identified by kind and label.
 #[derive(Clone, Default)]
@@ -103,13 +100,10 @@ impl Catalog {
 
     /// Adds a plugin or replaces the provider of the same kind and name.
     pub(crate) fn replace(&mut self, spec: PluginSpec, loaded: LoadedPlugin) {
-        let declaration = match loaded.manifest.declaration {
-            Some(_) => loaded.provider.declaration(),
-            None => inherited(&spec.name, loaded.loader, self.declaration(spec.kind, &spec.name)),
-        };
-        let provider = NamedPlugin::new(loaded.provider.clone(), &spec.name, declaration);
+        let replaced = self.declaration(spec.kind, &spec.name);
+        let provider = compat::provider::complete(&loaded, &spec.name, replaced);
 
-        self.insert(spec.kind, &spec.name, Arc::new(provider));
+        self.insert(spec.kind, &spec.name, provider);
         self.loaded.retain(|(other, _)| other.kind != spec.kind || other.name != spec.name);
         self.loaded.push((spec, loaded));
     }

@@ -11,9 +11,11 @@
 //!   linearizable only per key. A cluster needs both promises, so such a storage serves a single
 //!   node. The adapters offer neither its HA lock nor its changes.
 //!
-//! `declaration.rs` supplies a declaration for plugin files that have none.
+//! `provider.rs` completes the files of releases up to 0.5.0, which may lack `open_existing`.
+//! `declaration.rs` supplies a declaration for files that have none.
 
-pub(crate) mod declaration;
+mod declaration;
+pub(crate) mod provider;
 mod storage;
 #[cfg(feature = "wasm")]
 pub(crate) mod wit_0_1;

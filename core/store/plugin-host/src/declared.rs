@@ -101,7 +101,7 @@ impl Provider for Declared {
     }
 
     fn account(&self, settings: Settings) -> Result<Option<Account>> {
-        self.plugin.provider.account(settings)
+        ha_enabled::ask(|it| self.plugin.provider.account(it), self.prepare(settings)?)
     }
 
     fn declaration(&self) -> Declaration {
@@ -133,7 +133,7 @@ impl Provider for Declared {
     }
 
     fn inspect(&self, settings: Settings) -> Result<Option<Capabilities>> {
-        ha_enabled::inspect(self.plugin.provider.as_ref(), self.prepare(settings)?)
+        ha_enabled::ask(|it| self.plugin.provider.inspect(it), self.prepare(settings)?)
     }
 
     async fn open_existing(&self, settings: Settings) -> Result<Existing> {

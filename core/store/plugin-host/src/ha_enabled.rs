@@ -8,8 +8,7 @@ mod undeclared;
 use std::mem;
 
 use plugin_api::{
-    Capabilities, Error, ErrorKind, Existing, Opened, Properties, Provider, Result, Settings,
-    settings::is_about,
+    Error, ErrorKind, Existing, Opened, Properties, Provider, Result, Settings, settings::is_about,
 };
 
 pub(crate) use self::undeclared::Undeclared;
@@ -44,16 +43,16 @@ pub(crate) async fn open(
     open_with(|settings| plugin.open(settings), lockless, settings).await
 }
 
-/// Inspects a plugin, without `ha_enabled` if it refuses the setting.
-pub(crate) fn inspect(
-    plugin: &dyn Provider,
+/// Asks a plugin about its settings, without `ha_enabled` if it refuses the setting.
+pub(crate) fn ask<T>(
+    question: impl Fn(Settings) -> Result<T>,
     mut settings: Settings,
-) -> Result<Option<Capabilities>> {
-    match plugin.inspect(settings.clone()) {
+) -> Result<T> {
+    match question(settings.clone()) {
         Err(error) if error.kind == ErrorKind::ConfigInvalid && settings.take(NAME).is_some() => {
-            plugin.inspect(settings)
+            question(settings)
         }
-        inspected => inspected,
+        answer => answer,
     }
 }
 

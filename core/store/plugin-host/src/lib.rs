@@ -45,6 +45,8 @@ mod telemetry;
 #[cfg(feature = "wasm")]
 mod wasm;
 
+#[cfg(all(feature = "in-process", target_os = "linux"))]
+pub use crate::native::in_process::through_abi;
 #[cfg(feature = "wasm")]
 pub use crate::wasm::ComponentError;
 pub use crate::{

@@ -2,7 +2,7 @@
 //!
 //! The functions run on threads that belong to the plugin, so a plugin that blocks or loops delays
 //! only the requests that wait for it. A library is never unloaded. Its [`Library`] and its host
-//! table therefore live until the process ends.
+//! table therefore live until the process ends, but its threads end once it is no longer used.
 //!
 //! - `image.rs`: checks of the file before it is loaded.
 //! - `tables.rs`: the plugin's function tables. `host.rs`: the functions that a plugin may call.
@@ -16,6 +16,7 @@
 //! - `instance.rs`: an opened instance, which is closed after its last call.
 //! - `provider.rs`, `storage.rs`, `ha_lock.rs`, `seal.rs`: the contracts, implemented by calls. The
 //!   calls of a clustered backend use `plugin_api::channel`.
+//! - `in_process.rs`: connects a linked provider through the ABI, for the simulation.
 //!
 //! `library.rs`, `arguments.rs` and `instance.rs` use each other on purpose. The library owns the
 //! arguments of pending calls, and the arguments keep their instance open. A dropped instance asks
@@ -36,7 +37,6 @@ use libloading::os::unix;
 use plugin_api::{
     Manifest,
     abi::{self, SrHost, SrPlugin},
-    channel::RemoteProvider,
 };
 
 use crate::{
@@ -44,6 +44,7 @@ use crate::{
     file::PluginFile,
     native::{
         library::Library,
+        provider::NativeProvider,
         tables::{Tables, refused},
     },
 };
@@ -61,6 +62,8 @@ mod ha_lock;
 mod host;
 #[deny(unsafe_code)]
 pub(crate) mod image;
+#[cfg(feature = "in-process")]
+pub(crate) mod in_process;
 #[deny(unsafe_code)]
 mod instance;
 #[deny(unsafe_code)]
@@ -111,13 +114,17 @@ pub(crate) fn load(
         count_go_runtime()?;
     }
 
-    let library = Library::load(spec, &file.bytes, host, &manifest)?;
+    let entry = link(spec, &file.bytes)?;
+    // SAFETY: the entry point of a plugin, which gets a host table that is never freed.
+    let library = unsafe { Library::start(spec, host, &manifest, |table| entry(table)) }?;
+
     Ok(LoadedPlugin {
-        provider: Arc::new(library),
+        provider: Arc::new(NativeProvider::new(library)),
         manifest,
         digest: file.digest,
         loader: Loader::Native,
         earlier_contract: library.earlier_contract,
+        has_open_existing: library.channel.get().is_some(),
         report: None,
         tls_digest: [0; 32],
         instances: Arc::new(library),
@@ -170,7 +177,7 @@ fn check_kind(wanted: ProviderKind, manifest: &Manifest) -> Result<(), LoadError
 /// file has no effect.
 fn link(spec: &PluginSpec, bytes: &[u8]) -> Result<EntryPoint, LoadError> {
     let file = image::sealed_copy(bytes).map_err(|error| LoadError::Linker(error.to_string()))?;
-    let path = format!("/proc/self/fd/{}", file.as_raw_fd());
+    let path = unique_path(&file);
     // The operator knows the path in the stanza, not the path of the copy.
     let linker_error = |error: libloading::Error| {
         LoadError::Linker(error.to_string().replace(&path, &spec.path.to_string_lossy()))
@@ -179,8 +186,6 @@ fn link(spec: &PluginSpec, bytes: &[u8]) -> Result<EntryPoint, LoadError> {
     let flags = unix::RTLD_NOW | unix::RTLD_LOCAL | RTLD_NODELETE;
     // SAFETY: this runs the library's constructors. The operator trusts exactly these bytes.
     let linked = unsafe { unix::Library::open(Some(&path), flags) }.map_err(linker_error)?;
-    // The dynamic linker identifies libraries by path, so the descriptor must not be reused.
-    std::mem::forget(file);
 
     // SAFETY: the symbol has this type in all plugins of this major version.
     let entry = unsafe { linked.get::<EntryPoint>(abi::ENTRY.as_bytes()) }.map(|symbol| *symbol);
@@ -188,22 +193,36 @@ fn link(spec: &PluginSpec, bytes: &[u8]) -> Result<EntryPoint, LoadError> {
     entry.map_err(linker_error)
 }
 
+/// Returns a path of an open file that no earlier call has returned.
+///
+/// The dynamic linker identifies libraries by path, and a later file may get the same descriptor. So
+/// the path spells a counter in binary, with two separators that both change nothing.
+fn unique_path(file: &impl AsRawFd) -> String {
+    static COUNT: AtomicUsize = AtomicUsize::new(0);
+    let digits = format!("{:b}", COUNT.fetch_add(1, Ordering::Relaxed));
+
+    let separators = digits.replace('0', "./").replace('1', "/");
+    format!("/proc/self/fd/{separators}{}", file.as_raw_fd())
+}
+
 impl Library {
-    /// Links a library, calls its entry point, and checks the function tables that it returns.
-    fn load(
+    /// Calls the entry point of a plugin, and checks the function tables that it returns.
+    ///
+    /// # Safety
+    ///
+    /// `enter` returns what the entry point of a plugin with this manifest returns.
+    unsafe fn start(
         spec: &PluginSpec,
-        bytes: &[u8],
         host: HostVersion,
         manifest: &Manifest,
+        enter: impl FnOnce(*const SrHost) -> *const SrPlugin,
     ) -> Result<&'static Self, LoadError> {
-        let entry = link(spec, bytes)?;
-
         // The host table points to the library, and the plugin may keep it even if a check fails.
         let library: &'static Self = Box::leak(Box::new(Self::new(spec, manifest)?));
         let table = host::table(library, host);
 
-        // SAFETY: the entry point of a plugin, and a host table that is never freed.
-        let tables = unsafe { Tables::read(entry(table), spec.kind, library.abi()) }?;
+        // SAFETY: the caller's promise.
+        let tables = unsafe { Tables::read(enter(table), spec.kind, library.abi()) }?;
         if !tables.has_manifest(manifest) {
             return Err(refused("its manifest differs from the one in the file"));
         }
@@ -215,7 +234,7 @@ impl Library {
 
         let _ = library.tables.set(tables);
         if let Some(channel) = channel {
-            library.remote.get_or_init(|| RemoteProvider::new(channel, Arc::new(library)));
+            library.channel.get_or_init(|| channel);
         }
         Ok(library)
     }

@@ -7,8 +7,8 @@ use async_trait::async_trait;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use crypto::{Aead, Secret, random};
 use plugin_api::{
-    Blob, Declaration, EnvironmentLookup, Error, ErrorKind, Op, Opened, Placement, Properties,
-    Provider, Result, Seal, SealStatus, Setting, Settings, bounded,
+    Account, Blob, Declaration, EnvironmentLookup, Error, ErrorKind, Op, Opened, Placement,
+    Properties, Provider, Result, Seal, SealStatus, Setting, Settings, bounded,
     settings::{optional, required},
 };
 
@@ -96,6 +96,10 @@ impl StaticProvider {
 impl Provider for StaticProvider {
     fn name(&self) -> &str {
         KIND
+    }
+
+    fn account(&self, _: Settings) -> Result<Option<Account>> {
+        Ok(None)
     }
 
     fn declaration(&self) -> Declaration {

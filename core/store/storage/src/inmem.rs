@@ -6,8 +6,8 @@ use std::{collections::BTreeMap, ops::Bound, sync::Arc};
 use async_trait::async_trait;
 use parking_lot::RwLock;
 use plugin_api::{
-    Capabilities, Check, Entry, Error, Op, Opened, Page, Placement, Properties, Provider, Result,
-    Settings, Storage, Version, Write, key,
+    Account, Capabilities, Check, Entry, Error, Op, Opened, Page, Placement, Properties, Provider,
+    Result, Settings, Storage, Version, Write, key,
 };
 
 use crate::InmemLock;
@@ -157,6 +157,10 @@ fn children(entries: &BTreeMap<Box<str>, Entry>, prefix: &str, after: &str, limi
 impl Provider for InmemProvider {
     fn name(&self) -> &str {
         "inmem"
+    }
+
+    fn account(&self, _: Settings) -> Result<Option<Account>> {
+        Ok(None)
     }
 
     fn properties(&self) -> Properties {

@@ -187,7 +187,8 @@ fn open_result(library: &'static Library, opened: &SrOpened) -> Result<OpenResul
         "it claims a capability and has no function for it",
     )?;
 
-    Ok(OpenResult { instance, interfaces: opened.interfaces, capabilities })
+    let renews_in_any_order = opened.caps & abi::CAP_RENEWS_IN_ANY_ORDER != 0;
+    Ok(OpenResult { instance, interfaces: opened.interfaces, capabilities, renews_in_any_order })
 }
 
 fn capabilities_of(opened: &SrOpened) -> Capabilities {

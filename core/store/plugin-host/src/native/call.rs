@@ -53,6 +53,7 @@ pub(super) struct OpenResult {
     /// `SEAL`.
     pub(super) interfaces: u32,
     pub(super) capabilities: Capabilities,
+    pub(super) renews_in_any_order: bool,
 }
 
 impl NativeCall {

@@ -11,10 +11,16 @@ use crate::native::{
     storage::{milliseconds, unexpected},
 };
 
-impl Instance {
+/// The HA lock of an opened native plugin instance.
+pub(super) struct NativeLock {
+    pub(super) instance: Instance,
+    pub(super) renews_in_any_order: bool,
+}
+
+impl NativeLock {
     /// Calls `acquire` or `renew` of the plugin's HA lock.
     async fn granted(&self, op: Op, call: NativeCall) -> Result<Option<Duration>> {
-        match self.call(op, call).await? {
+        match self.instance.call(op, call).await? {
             Output::Granted(time) => Ok(time),
             _ => Err(unexpected()),
         }
@@ -22,7 +28,7 @@ impl Instance {
 }
 
 #[async_trait]
-impl HaLock for Instance {
+impl HaLock for NativeLock {
     async fn acquire(
         &self,
         op: Op,
@@ -50,10 +56,16 @@ impl HaLock for Instance {
     async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()> {
         let key = key.to_owned();
         let owner = owner.to_owned();
-        match self.call(op, NativeCall::Release { key, owner }).await {
+        let is_clustered = self.instance.library.is_clustered;
+
+        match self.instance.call(op, NativeCall::Release { key, owner }).await {
             // The instance is closed, and the lock of a clustered storage ends with its node.
-            Err(error) if error.kind == ErrorKind::Cancelled && self.library.is_clustered => Ok(()),
+            Err(error) if error.kind == ErrorKind::Cancelled && is_clustered => Ok(()),
             released => released.map(drop),
         }
+    }
+
+    fn renews_in_any_order(&self) -> bool {
+        self.renews_in_any_order
     }
 }

@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use plugin_api::{
     Error, ErrorKind, Manifest, Op, Result,
     abi::{SrCall, struct_size},
-    channel::RemoteProvider,
+    channel::Channel,
 };
 use tokio::{
     sync::{Semaphore, SemaphorePermit, oneshot},
@@ -63,7 +63,7 @@ pub(super) struct Library {
     /// The longest time that a call to the plugin may take.
     pub(super) call_time: Duration,
     pub(super) telemetry: PluginTelemetry,
-    threads: Threads,
+    pub(super) threads: Threads,
     /// Limits the number of concurrent calls on the plugin's threads.
     permits: Semaphore,
     /// The separate limit for renewals and releases of the HA lock.
@@ -75,8 +75,8 @@ pub(super) struct Library {
     pub(super) open: AtomicUsize,
     /// Function tables of the plugin. Set once its entry point has returned.
     pub(super) tables: OnceLock<Tables>,
-    /// The plugin's provider, if it has a channel. Set with the tables.
-    pub(super) remote: OnceLock<RemoteProvider>,
+    /// The channel to the plugin, if it has one. Set with the tables.
+    pub(super) channel: OnceLock<&'static Channel>,
     /// Reason why the plugin is disabled. Not set while it is enabled.
     disabled: OnceLock<&'static str>,
 }
@@ -122,7 +122,7 @@ impl Library {
             calls: Mutex::default(),
             open: AtomicUsize::new(0),
             tables: OnceLock::new(),
-            remote: OnceLock::new(),
+            channel: OnceLock::new(),
             disabled: OnceLock::new(),
         })
     }
@@ -140,6 +140,12 @@ impl Library {
                 plugin,
                 "disabled a plugin until the server is restarted, because it {reason}"
             );
+        }
+
+        if let Some(channel) = self.channel.get()
+            && let Err(error) = self.check_enabled()
+        {
+            channel.close(&error);
         }
     }
 
@@ -162,9 +168,7 @@ impl Library {
         let start = Instant::now();
         let deadline = self.deadline(op, &call, start);
         if deadline <= start {
-            let message =
-                format!("the deadline passed before {name} of the plugin {} was called", self.name);
-            return Err(Error::new(ErrorKind::Timeout, message));
+            return Err(self.too_late(name));
         }
 
         let admitted = match call {
@@ -215,6 +219,13 @@ impl Library {
     fn timeout_error(&self, function: &str, time: Duration) -> Error {
         let plugin = &self.name;
         let message = format!("the plugin {plugin} did not answer {function} within {time:.1?}");
+        Error::new(ErrorKind::Timeout, message)
+    }
+
+    fn too_late(&self, function: &str) -> Error {
+        let plugin = &self.name;
+        let message =
+            format!("the deadline passed before {function} of the plugin {plugin} was called");
         Error::new(ErrorKind::Timeout, message)
     }
 
@@ -324,13 +335,28 @@ impl Library {
         self.calls.lock().by_id.remove(&op_id)
     }
 
-    /// Calls the requested function of the native plugin on this thread. Completes the call with
-    /// an error if the plugin has no such function.
+    /// Calls the requested function of the native plugin on this thread. Completes the call with an
+    /// error if it cannot begin.
     fn run(&self, arguments: &Arguments) {
-        let is_called = self.tables.get().is_some_and(|tables| tables.call(arguments));
-        if !is_called && let Some(call) = self.take_call(arguments.context.op_id) {
-            let _ = call.answer.send(Err(Error::unsupported(arguments.call.name())));
+        if let Err(error) = self.begin(arguments)
+            && let Some(call) = self.take_call(arguments.context.op_id)
+        {
+            let _ = call.answer.send(Err(error));
         }
+    }
+
+    fn begin(&self, arguments: &Arguments) -> Result<()> {
+        let Arguments { call, context, .. } = arguments;
+
+        // The call may have waited for this thread. A late write could undo that of another node.
+        self.check_enabled()?;
+        let is_late = || clock_ns(Instant::now()) >= context.deadline_ns;
+        if matches!(call, NativeCall::Apply { .. }) && is_late() {
+            return Err(self.too_late(call.name()));
+        }
+
+        let is_called = self.tables.get().is_some_and(|tables| tables.call(arguments));
+        if is_called { Ok(()) } else { Err(Error::unsupported(call.name())) }
     }
 }
 
@@ -369,7 +395,9 @@ impl Drop for CancelOnDrop {
         };
 
         library.threads.run(move || {
-            if let Some(tables) = library.tables.get() {
+            if library.check_enabled().is_ok()
+                && let Some(tables) = library.tables.get()
+            {
                 tables.cancel(&arguments);
             }
         });

@@ -4,8 +4,8 @@ use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use plugin_api::{
-    Capabilities, ErrorKind, Existing, Op, Opened, Provider, Result, Settings, Storage, Transport,
-    abi,
+    Account, Capabilities, Error, ErrorKind, Existing, Op, Opened, Provider, Result, Settings,
+    Storage, Transport, abi,
     channel::{Instances, RemoteBackend, RemoteProvider},
 };
 
@@ -14,6 +14,7 @@ use crate::{
     check::ensure,
     native::{
         call::{NativeCall, OpenResult, Output},
+        ha_lock::NativeLock,
         library::Library,
         storage::{NativeStorage, unexpected},
     },
@@ -22,16 +23,38 @@ use crate::{
 /// Time limit for reading the files of a clustered backend, which may include a long log.
 const LOCAL_OPEN_MAX: Duration = Duration::from_secs(24 * 3600);
 
+/// The provider of a loaded library. It is dropped when a reload has replaced the library.
+pub(super) struct NativeProvider {
+    library: &'static Library,
+    /// The methods that go through the channel, if the plugin has one.
+    remote: Option<RemoteProvider>,
+}
+
+impl NativeProvider {
+    /// Creates the provider of a library. Call this once for a library.
+    pub(super) fn new(library: &'static Library) -> Self {
+        let channel = library.channel.get();
+        let remote = channel.map(|channel| RemoteProvider::new(channel, Arc::new(library)));
+        Self { library, remote }
+    }
+}
+
+impl Drop for NativeProvider {
+    fn drop(&mut self) {
+        self.library.threads.retire();
+    }
+}
+
 #[async_trait]
-impl Provider for &'static Library {
+impl Provider for NativeProvider {
     fn name(&self) -> &str {
-        &self.name
+        &self.library.name
     }
 
     async fn open(&self, settings: Settings) -> Result<Opened> {
         let settings = settings.into_values().into_iter().collect();
-        let opened = self.open_instance(NativeCall::Open { settings }).await?;
-        self.check_kind(&opened)?;
+        let opened = self.library.open_instance(NativeCall::Open { settings }).await?;
+        self.library.check_kind(&opened)?;
         Ok(opened)
     }
 
@@ -40,7 +63,7 @@ impl Provider for &'static Library {
         settings: Settings,
         transport: Arc<dyn Transport>,
     ) -> Result<Opened> {
-        let Some(remote) = self.remote()? else { return self.open(settings).await };
+        let Some(remote) = &self.remote else { return self.open(settings).await };
         let opened = remote.open_clustered(settings, transport).await?;
 
         let has_cluster = opened.storage.as_deref().and_then(Storage::clustered).is_some();
@@ -48,8 +71,15 @@ impl Provider for &'static Library {
         Ok(opened)
     }
 
+    fn account(&self, settings: Settings) -> Result<Option<Account>> {
+        match &self.remote {
+            Some(remote) => remote.account(settings),
+            None => Err(Error::unsupported("reporting the account")),
+        }
+    }
+
     fn inspect(&self, settings: Settings) -> Result<Option<Capabilities>> {
-        let Some(remote) = self.remote()? else { return Ok(None) };
+        let Some(remote) = &self.remote else { return Ok(None) };
         match remote.inspect(settings) {
             Err(error) if error.kind == ErrorKind::Unsupported => Ok(None),
             inspected => inspected,
@@ -57,15 +87,17 @@ impl Provider for &'static Library {
     }
 
     async fn open_existing(&self, settings: Settings) -> Result<Existing> {
-        if let Some(remote) = self.remote()? {
-            let time = if self.is_clustered { LOCAL_OPEN_MAX } else { self.call_time };
+        let library = self.library;
+
+        if let Some(remote) = &self.remote {
+            let time = if library.is_clustered { LOCAL_OPEN_MAX } else { library.call_time };
             let op = Op::within(time);
-            let _admitted = self.concurrency.permit(false, op.deadline).await?;
+            let _admitted = library.concurrency.permit(false, op.deadline).await?;
 
             match remote.open_existing(op, settings.clone()).await {
-                Err(error) if error.kind == ErrorKind::Unsupported && !self.is_clustered => {}
+                Err(error) if error.kind == ErrorKind::Unsupported && !library.is_clustered => {}
                 Ok(Existing::Open(opened)) => {
-                    self.check_kind(&opened)?;
+                    library.check_kind(&opened)?;
                     return Ok(Existing::Open(opened));
                 }
                 existing => return existing,
@@ -85,18 +117,11 @@ impl Instances for &'static Library {
 }
 
 impl Library {
-    /// Returns the provider behind the plugin's channel, if any. Fails if the plugin is disabled.
-    fn remote(&self) -> Result<Option<&RemoteProvider>> {
-        self.check_enabled()?;
-        Ok(self.remote.get())
-    }
-
     /// Calls a function that opens an instance, and returns the contracts of that instance.
     async fn open_instance(&'static self, call: NativeCall) -> Result<Opened> {
         let output = self.call(Op::within(self.call_time), None, call).await?;
-        let Output::Opened(OpenResult { instance, interfaces, capabilities }) = output else {
-            return Err(unexpected());
-        };
+        let Output::Opened(result) = output else { return Err(unexpected()) };
+        let OpenResult { instance, interfaces, capabilities, renews_in_any_order } = result;
 
         let mut opened = Opened::default();
         if interfaces & abi::STORAGE != 0 {
@@ -108,7 +133,8 @@ impl Library {
             opened.storage = Some(Arc::new(storage));
         }
         if interfaces & abi::HA_LOCK != 0 {
-            opened.ha_lock = Some(Arc::new(instance.clone()));
+            let lock = NativeLock { instance: instance.clone(), renews_in_any_order };
+            opened.ha_lock = Some(Arc::new(lock));
         }
         if interfaces & abi::SEAL != 0 {
             opened.seal = Some(Arc::new(instance));

@@ -7,9 +7,11 @@
 use std::{
     collections::VecDeque,
     io,
+    ops::ControlFlow,
     panic::{AssertUnwindSafe, catch_unwind},
     sync::Arc,
     thread,
+    time::Duration,
 };
 
 use parking_lot::{Condvar, Mutex, MutexGuard};
@@ -17,8 +19,10 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 /// Nice value that lowers the priority of the plugin's threads. If a plugin loops on many threads,
 /// the server's own threads still get the processor at once.
 const NICE: i32 = 5;
+/// Time without a job after which a thread ends.
+const IDLE_MAX: Duration = Duration::from_secs(5);
 
-/// A pool that starts threads on demand. They never end, because a library is never unloaded.
+/// A pool that starts threads on demand, and ends idle ones.
 pub(super) struct Threads {
     name: String,
     count_max: usize,
@@ -32,16 +36,24 @@ struct State {
     idle: Vec<Arc<Condvar>>,
     /// Number of threads that were woken or started, and have not looked for a job yet.
     waking: usize,
-    /// Number of threads that were started.
+    /// Number of running threads.
     count: usize,
+    /// Number of threads that stay although they are idle.
+    count_min: usize,
 }
 
 impl Threads {
     /// Creates a pool with one thread, so that jobs run even if the system refuses further threads.
     pub(super) fn new(plugin: &str, count_max: usize) -> io::Result<Self> {
-        let threads = Self { name: format!("plugin-{plugin}"), count_max, state: Arc::default() };
+        let state = Arc::new(Mutex::new(State { count_min: 1, ..State::default() }));
+        let threads = Self { name: format!("plugin-{plugin}"), count_max, state };
         threads.start(&mut threads.state.lock())?;
         Ok(threads)
+    }
+
+    /// Lets the last thread end too, because the server has replaced the plugin.
+    pub(super) fn retire(&self) {
+        self.state.lock().count_min = 0;
     }
 
     /// Queues a job. It waits for other jobs only if the pool cannot grow.
@@ -92,9 +104,28 @@ fn work(state: &Mutex<State>) {
             MutexGuard::unlocked(&mut state, || _ = catch_unwind(AssertUnwindSafe(job)));
         }
 
-        state.idle.push(Arc::clone(&woken));
-        // The count of waking threads relies on parking_lot, which has no spurious wakeups.
-        woken.wait(&mut state);
+        if wait_for_job(&mut state, &woken).is_break() {
+            return;
+        }
+    }
+}
+
+/// Sleeps until [`Threads::run`] takes this thread from the idle ones, or the thread must end.
+fn wait_for_job(state: &mut MutexGuard<'_, State>, woken: &Arc<Condvar>) -> ControlFlow<()> {
+    state.idle.push(Arc::clone(woken));
+
+    loop {
+        let has_timed_out = woken.wait_for(state, IDLE_MAX).timed_out();
+
+        // Only the list tells whether there is a job, because a notification can follow a timeout.
+        let Some(position) = state.idle.iter().position(|it| Arc::ptr_eq(it, woken)) else {
+            return ControlFlow::Continue(());
+        };
+        if has_timed_out && state.count > state.count_min {
+            state.idle.remove(position);
+            state.count -= 1;
+            return ControlFlow::Break(());
+        }
     }
 }
 

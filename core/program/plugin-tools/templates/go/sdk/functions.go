@@ -51,13 +51,16 @@ func srGoOpen(first *C.sr_setting, count C.size_t, call C.sr_call) {
 func describe(opened Opened) C.sr_opened {
 	out := C.sr_opened{struct_size: C.sizeof_sr_opened}
 	out.interfaces = flag(opened.Lock != nil, C.SR_HA_LOCK) | flag(opened.Seal != nil, C.SR_SEAL)
+	if renewer, ok := opened.Lock.(UnorderedRenewer); ok {
+		out.caps = flag(renewer.RenewsInAnyOrder(), C.SR_CAP_RENEWS_IN_ANY_ORDER)
+	}
 	if opened.Storage == nil {
 		return out
 	}
 	capabilities := opened.Storage.Capabilities()
 	_, reportsChanges := opened.Storage.(ChangeReporter)
 	out.interfaces |= C.SR_STORAGE
-	out.caps = flag(capabilities.Checks, C.SR_CAP_CHECKS) | flag(reportsChanges, C.SR_CAP_CHANGES)
+	out.caps |= flag(capabilities.Checks, C.SR_CAP_CHECKS) | flag(reportsChanges, C.SR_CAP_CHANGES)
 	out.max_batch_ops = C.uint64_t(capabilities.MaxBatchOps)
 	out.max_batch_bytes = C.uint64_t(capabilities.MaxBatchBytes)
 	out.max_key_bytes = C.uint64_t(cmp.Or(capabilities.MaxKeyBytes, defaultKeyBytesMax))

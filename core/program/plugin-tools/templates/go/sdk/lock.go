@@ -28,6 +28,13 @@ type Lock interface {
 	Release(ctx context.Context, key, owner string) error
 }
 
+// UnorderedRenewer is a Lock whose renewals may overlap, and take effect in any order without
+// shortening what another has granted. The server then starts a renewal beside a slow one.
+type UnorderedRenewer interface {
+	// RenewsInAnyOrder reports whether this instance keeps that promise.
+	RenewsInAnyOrder() bool
+}
+
 // Grant is the result of an attempt to acquire or renew a lock.
 type Grant struct {
 	Held bool

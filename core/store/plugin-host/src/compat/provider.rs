@@ -1,8 +1,7 @@
-//! Plugin files that have the name of a bundled provider.
+//! Plugin files that lack a declaration or `open_existing`, as those of earlier releases do.
 //!
-//! Such a file is usually another build of the bundled provider. The host supplies `open_existing`,
-//! which WIT and older libraries lack. A file without a declaration gets one from
-//! `compat/declaration.rs`.
+//! Such a file is usually another build of the bundled provider whose name it has. So the host
+//! supplies what is missing from what it knows about that name.
 
 use std::sync::Arc;
 
@@ -10,6 +9,9 @@ use plugin_api::{
     Account, Capabilities, Declaration, Existing, Opened, Provider, Result, Settings, Transport,
     async_trait,
 };
+
+use super::declaration::inherited;
+use crate::LoadedPlugin;
 
 /// The databases that create tables. The host cannot ask the bundled providers for their limits,
 /// because a binary that needs the plugin file usually lacks them.
@@ -28,22 +30,36 @@ struct Database {
     value_bytes_max: usize,
 }
 
-/// A plugin, with what the host knows about the provider of the same name.
-pub(super) struct NamedPlugin {
-    plugin: Arc<dyn Provider>,
-    declaration: Declaration,
-    /// Limits of an entry, if the plugin is one of the [`DATABASES`].
-    database: Option<Capabilities>,
+/// Returns the provider of a plugin file, with whatever an earlier release has left out. `replaced` is
+/// the declaration of the provider that had its name.
+pub(crate) fn complete(
+    loaded: &LoadedPlugin,
+    name: &str,
+    replaced: Declaration,
+) -> Arc<dyn Provider> {
+    let plugin = Arc::clone(&loaded.provider);
+    let declaration = match loaded.manifest.declaration {
+        Some(_) if loaded.has_open_existing => return plugin,
+        Some(_) => plugin.declaration(),
+        None => inherited(name, loaded.loader, replaced),
+    };
+
+    let database = database_limits(name).filter(|_| !loaded.has_open_existing);
+    Arc::new(NamedPlugin { plugin, declaration, database })
 }
 
-impl NamedPlugin {
-    /// Wraps the plugin of the stanza `name`.
-    pub(super) fn new(plugin: Arc<dyn Provider>, name: &str, declaration: Declaration) -> Self {
-        let database = DATABASES.into_iter().find(|known| known.name == name).map(|known| {
-            Capabilities::basic().with_entry_limits(known.key_bytes_max, known.value_bytes_max)
-        });
-        Self { plugin, declaration, database }
-    }
+/// Returns the limits of an entry, if the name is that of one of the [`DATABASES`].
+fn database_limits(name: &str) -> Option<Capabilities> {
+    let known = DATABASES.into_iter().find(|known| known.name == name)?;
+    Some(Capabilities::basic().with_entry_limits(known.key_bytes_max, known.value_bytes_max))
+}
+
+/// A plugin, with what the host knows about the provider of the same name.
+struct NamedPlugin {
+    plugin: Arc<dyn Provider>,
+    declaration: Declaration,
+    /// Limits of an entry, if the host supplies `open_existing` for one of the [`DATABASES`].
+    database: Option<Capabilities>,
 }
 
 #[async_trait]
@@ -115,9 +131,14 @@ mod tests {
 
     #[tokio::test]
     async fn only_the_server_creates_the_tables_of_a_known_database() {
-        let plugin =
-            |name: &str| NamedPlugin::new(Arc::new(NewDatabase), name, Declaration::default());
-        let (known, other) = (plugin("postgresql"), plugin("other"));
+        let plugin = |name: &str| NamedPlugin {
+            plugin: Arc::new(NewDatabase),
+            declaration: Declaration::default(),
+            database: database_limits(name),
+        };
+        let known = plugin("postgresql");
+        let other = plugin("other");
+
         let mut settings = Settings::default();
         assert!(matches!(known.open_existing(settings.clone()).await, Ok(Existing::NoTables(_))));
         assert!(matches!(other.open_existing(settings.clone()).await, Ok(Existing::Open(_))));
