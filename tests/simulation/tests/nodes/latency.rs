@@ -14,6 +14,7 @@ use simulation::{
 use tokio::time::sleep;
 
 use crate::{
+    boundary::Form,
     servers::{Backend, Servers, SharedLock},
     services::{LockKind, Services},
     unfenced::Ability,
@@ -40,7 +41,7 @@ pub(crate) async fn run(mut random: Random, _: &Path, variant: &str) {
         _ => (None, SharedLock::Service { ttl }, ROUND_TRIP),
     };
     let backend = Backend::Shared { unfenced, lock };
-    let servers = Servers::form(&services, backend, &faults.machines).await;
+    let servers = Servers::form(&services, backend, Form::Bundled, &faults.machines).await;
 
     sleep(millis(&mut faults.random, 1000, 4000)).await;
     note(format_args!("FAULT: a round trip to the backend takes {round_trip:?}"));

@@ -22,6 +22,7 @@ use storage::{
 use tokio::time::sleep;
 
 use crate::{
+    boundary::Form,
     clients::Clients,
     schedule::{choose_backend, recover},
     servers::{HaStanza, Servers},
@@ -70,7 +71,8 @@ pub(crate) async fn run(mut random: Random, folder: &Path, variant: &str) {
 
     let mut faults = Faults::new(random, &network, 3);
     faults.let_clocks_drift();
-    let servers = Servers::form(&services, backend, &faults.machines).await;
+    let form = Form::choose(&mut faults.random);
+    let servers = Servers::form(&services, backend, form, &faults.machines).await;
     let clients = Clients::start(&servers, &mut faults.random);
     sleep(millis(&mut faults.random, 500, 5000)).await;
 

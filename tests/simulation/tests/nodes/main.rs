@@ -1,12 +1,14 @@
 //! Runs clusters of whole nodes in the deterministic simulation: the real crates `node`, `ha`,
 //! `barrier` and `seal`, on Raft or on a simulated shared backend. `gate.rs` tries the write gate alone,
-//! and `lock_clusters.rs` several Raft clusters as the HA lock.
+//! and `lock_clusters.rs` several Raft clusters as the HA lock. `boundary.rs` turns providers into plugins.
 #![expect(clippy::unwrap_used, clippy::panic, clippy::indexing_slicing, reason = "this is a test")]
 
+mod boundary;
 mod clients;
 mod gate;
 mod latency;
 mod lock_clusters;
+mod renewals;
 mod schedule;
 mod servers;
 mod services;
@@ -28,12 +30,15 @@ const NEW_LOCK_CLUSTER_SCHEDULES: u64 = 100;
 
 fn check(backend: &str, seeds: std::ops::Range<u64>) {
     let Some(simulation) = Simulation::of_this_test(schedule::run) else { return };
-    Run::print_distribution(&simulation.check(seeds, backend), schedule::RECOVERY);
+    let form = if std::env::var_os("LOADED").is_some() { schedule::LOADED } else { "" };
+
+    let runs = simulation.check(seeds, &format!("{form}{backend}"));
+    Run::print_distribution(&runs, schedule::RECOVERY);
 }
 
 #[test]
 fn fixed_schedules_on_raft() {
-    check("raft", 0..FIXED_SCHEDULES);
+    check(&std::env::var("BUG").unwrap_or("raft".into()), 0..FIXED_SCHEDULES);
 }
 
 #[test]
@@ -108,13 +113,14 @@ fn new_schedules() {
 #[ignore = "slow: tests/run full runs it"]
 fn each_deliberate_bug_is_found() {
     let Some(simulation) = Simulation::of_this_test(schedule::run) else { return };
-    simulation.find_bugs(&Bug::ALL, "shared");
+    simulation.find_bugs(&Bug::OF_SHARED_BACKEND, "shared");
+    simulation.find_bugs(&Bug::OF_RAFT, "loaded-raft");
 }
 
 #[test]
 fn a_seed_repeats_its_run_exactly() {
     let Some(simulation) = Simulation::of_this_test(schedule::run) else { return };
-    for backend in ["raft", "shared"] {
+    for backend in ["loaded-raft", "shared"] {
         assert_eq!(simulation.run(1, backend).timeline, simulation.run(1, backend).timeline);
     }
 }

@@ -15,6 +15,7 @@ use simulation::{
 use tokio::time::sleep;
 
 use crate::{
+    boundary::Form,
     clients::Clients,
     servers::{Backend, Server, Servers, SharedLock},
     services::{Bug, LockKind, Services, Troubles},
@@ -31,16 +32,26 @@ const STEPS: usize = 12;
 
 /// The combinations of backend and HA lock.
 pub(crate) const VARIANTS: [&str; 4] = ["raft", "shared", "gated", "raft-lock"];
+/// Start of a variant whose providers are loaded, whatever the seed.
+pub(crate) const LOADED: &str = "loaded-";
 
-/// Runs a schedule. The variant is one of [`VARIANTS`], or a deliberate bug of the shared backend.
+/// Runs a schedule. The variant is one of [`VARIANTS`], or a deliberate bug.
 pub(crate) async fn run(mut random: Random, folder: &Path, variant: &str) {
     let network = Network::new(Random::new(random.next_u64()));
     let kinds = [LockKind::Waiting, LockKind::Polled, LockKind::Polled, LockKind::Unguaranteed];
     let lock_kind = one_of(&mut random, &kinds);
     let services = Services::start(&network, lock_kind, Random::new(random.next_u64())).await;
-    if let Some(bug) = Simulation::bug_of(variant, &Bug::ALL, &VARIANTS) {
+
+    let mut variant = variant;
+    let bugs = [&Bug::OF_SHARED_BACKEND[..], &Bug::OF_RAFT].concat();
+    if let Some(bug) = Simulation::bug_of(variant.trim_start_matches(LOADED), &bugs, &VARIANTS) {
         services.plant(bug);
+        variant = if Bug::OF_RAFT.contains(&bug) { "loaded-raft" } else { "shared" };
     }
+
+    let chosen = Form::choose(&mut random);
+    let form = if variant.starts_with(LOADED) { Form::Loaded } else { chosen };
+    let variant = variant.trim_start_matches(LOADED);
 
     let backend = choose_backend(&mut random, folder, variant);
     let is_raft = backend.has_raft();
@@ -51,7 +62,7 @@ pub(crate) async fn run(mut random: Random, folder: &Path, variant: &str) {
     let count = one_of(&mut random, &[3, 3, 3, 5]);
     let mut faults = Faults::new(random, &network, count);
     faults.let_clocks_drift();
-    let servers = Servers::form(&services, backend, &faults.machines).await;
+    let servers = Servers::form(&services, backend, form, &faults.machines).await;
     let clients = Clients::start(&servers, &mut faults.random);
     let history = &clients.history;
 

@@ -27,7 +27,9 @@ use storage_raft::RaftProvider;
 use tokio::{sync::SetOnce, time::timeout};
 
 use crate::{
-    services::{Remote, Services},
+    boundary::Form,
+    renewals::{RAFT_PAUSE_MAX, SHARED_PAUSE_MAX, Watched},
+    services::{Bug, Remote, Services},
     unfenced::{Ability, Unfenced},
 };
 
@@ -79,6 +81,7 @@ pub(crate) struct Servers(Arc<Shared>);
 struct Shared {
     services: Arc<Services>,
     backend: Backend,
+    form: Form,
     running: Mutex<BTreeMap<Machine, Arc<Server>>>,
     stanzas: Mutex<BTreeMap<Machine, HaStanza>>,
     root_token: OnceLock<String>,
@@ -109,12 +112,15 @@ impl Servers {
     pub(crate) async fn form(
         services: &Arc<Services>,
         backend: Backend,
+        form: Form,
         machines: &[Machine],
     ) -> Self {
+        form.note();
         let is_raft = backend.has_raft();
         let servers = Self(Arc::new(Shared {
             services: services.clone(),
             backend,
+            form,
             running: Mutex::default(),
             stanzas: Mutex::default(),
             root_token: OnceLock::new(),
@@ -202,7 +208,7 @@ impl Servers {
         let machine = server.process.machine();
         let contact =
             Arc::new(Contact { servers: self.clone(), machine, active: Mutex::default() });
-        let node = Node::start(self.components(&contact).await).await;
+        let node = Node::start(self.components(&server, &contact).await).await;
         let node = node.unwrap_or_else(|error| panic!("the node does not start: {error}"));
         server.node.set(node.clone()).ok();
 
@@ -213,7 +219,7 @@ impl Servers {
         );
     }
 
-    async fn components(&self, contact: &Arc<Contact>) -> NodeComponents {
+    async fn components(&self, server: &Arc<Server>, contact: &Arc<Contact>) -> NodeComponents {
         let machine = contact.machine;
         let remote = Arc::new(Remote { services: self.0.services.clone(), machine });
         let mut settings = settings(machine);
@@ -225,6 +231,9 @@ impl Servers {
             settings.join.targets.push(target);
         }
 
+        let pause_max = if self.0.backend.has_raft() { RAFT_PAUSE_MAX } else { SHARED_PAUSE_MAX };
+        let watched = |lock| Watched::wrap(lock, server, pause_max);
+
         let mut storage: Arc<dyn Storage> = remote.clone();
         let mut lock_storage = None;
         let mut gate = None;
@@ -234,7 +243,11 @@ impl Servers {
                 storage = opened.storage.unwrap();
                 layers.group_commit = RaftProvider.declaration().properties.group_commit;
                 settings.storage_placement = Placement::Clustered;
-                Some(Lock::clustered(opened.ha_lock.unwrap()))
+                let lock = watched(opened.ha_lock.unwrap());
+                Some(match self.0.services.has(Bug::ZeroGrantIsNoLapse) {
+                    true => Lock::new(lock, Duration::from_hours(365 * 24)),
+                    false => Lock::clustered(lock),
+                })
             }
             Backend::Shared { unfenced, .. } if stanza == Some(HaStanza::Absent) => {
                 if let Some(ability) = unfenced {
@@ -247,11 +260,17 @@ impl Servers {
                 if let Some(ability) = unfenced {
                     storage = Unfenced::connect(Remote::clone(&remote), *ability);
                 }
+
+                let client =
+                    Opened { storage: Some(storage), ha_lock: Some(remote.clone()), seal: None };
+                let opened = self.0.form.open(client).await;
+                storage = opened.storage.unwrap();
+
                 gate = WriteGate::new(&storage, properties);
-                let tied = |lock| gate.iter().fold(lock, |lock, gate| gate.tie_to(lock));
+                let tied = |lock| watched(gate.iter().fold(lock, |lock, gate| gate.tie_to(lock)));
 
                 Some(match lock {
-                    SharedLock::Service { ttl } => Lock::new(tied(remote.clone()), *ttl),
+                    SharedLock::Service { ttl } => Lock::new(tied(opened.ha_lock.unwrap()), *ttl),
                     SharedLock::Stored { ttl } => {
                         Lock::new(tied(storage::lock_on(&storage, properties).unwrap()), *ttl)
                     }
@@ -283,7 +302,8 @@ impl Servers {
         let given = [("path".to_owned(), path), ("node_id".to_owned(), machine.to_string())];
         let transport = self.0.services.network.transport(machine);
 
-        let opened = RaftProvider.open_clustered(Settings::new(given.into()), transport).await;
+        let provider = self.0.form.of(RaftProvider);
+        let opened = provider.open_clustered(Settings::new(given.into()), transport).await;
         opened.unwrap_or_else(|error| panic!("Raft does not start: {error}"))
     }
 

@@ -47,11 +47,14 @@ pub(crate) enum Bug {
     ChecksIgnored,
     /// The provider reports a write whose reply was lost as not applied.
     LostReplyIsRefusal,
+    /// The node treats loaded Raft like any other lock, for which a grant of zero is no lapse.
+    ZeroGrantIsNoLapse,
 }
 
 impl Bug {
-    pub(crate) const ALL: [Self; 3] =
+    pub(crate) const OF_SHARED_BACKEND: [Self; 3] =
         [Self::LockExpiresEarly, Self::ChecksIgnored, Self::LostReplyIsRefusal];
+    pub(crate) const OF_RAFT: [Self; 1] = [Self::ZeroGrantIsNoLapse];
 }
 
 pub(crate) struct Services {
@@ -120,7 +123,7 @@ impl Services {
         self.bug.set(bug).unwrap();
     }
 
-    fn has(&self, bug: Bug) -> bool {
+    pub(crate) fn has(&self, bug: Bug) -> bool {
         self.bug.get() == Some(&bug)
     }
 
