@@ -19,9 +19,10 @@ pub(super) struct NativeLock {
 
 impl NativeLock {
     /// Calls `acquire` or `renew` of the plugin's HA lock.
-    async fn granted(&self, op: Op, call: NativeCall) -> Result<Option<Duration>> {
+    async fn granted(&self, op: Op, call: NativeCall, ttl: Duration) -> Result<Option<Duration>> {
         match self.instance.call(op, call).await? {
-            Output::Granted(time) => Ok(time),
+            // The plugin got a time to live that was rounded up, so it may grant that much.
+            Output::Granted(time) => Ok(time.map(|time| time.min(ttl))),
             _ => Err(unexpected()),
         }
     }
@@ -38,7 +39,7 @@ impl HaLock for NativeLock {
     ) -> Result<Option<Duration>> {
         let key = key.to_owned();
         let owner = owner.to_owned();
-        self.granted(op, NativeCall::Acquire { key, owner, ttl_ms: milliseconds(ttl) }).await
+        self.granted(op, NativeCall::Acquire { key, owner, ttl_ms: milliseconds(ttl) }, ttl).await
     }
 
     async fn renew(
@@ -50,7 +51,7 @@ impl HaLock for NativeLock {
     ) -> Result<Option<Duration>> {
         let key = key.to_owned();
         let owner = owner.to_owned();
-        self.granted(op, NativeCall::Renew { key, owner, ttl_ms: milliseconds(ttl) }).await
+        self.granted(op, NativeCall::Renew { key, owner, ttl_ms: milliseconds(ttl) }, ttl).await
     }
 
     async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()> {

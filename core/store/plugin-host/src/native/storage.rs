@@ -91,7 +91,7 @@ impl Storage for NativeStorage {
 
 /// Returns a duration in milliseconds, rounded up.
 pub(super) fn milliseconds(time: Duration) -> u64 {
-    u64::try_from(time.as_micros().div_ceil(1_000)).unwrap_or(u64::MAX)
+    u64::try_from(time.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX)
 }
 
 /// Returns the error for a plugin result whose type does not fit the call. The conversion of
