@@ -17,7 +17,7 @@ const BYPASSES: [&str; 11] = [
     ".connect_lazy(",
 ];
 
-const EXCEPTIONS: [&str; 6] = [
+const EXCEPTIONS: [&str; 7] = [
     "core/base/dial/",
     // Resolves the addresses of listeners.
     "core/base/config/src/address.rs",
@@ -26,6 +26,8 @@ const EXCEPTIONS: [&str; 6] = [
     "core/clients/cloud/src/aws/transport.rs",
     // Finds the address for a one-time password. The program `ssh` connects.
     "core/program/cli/src/commands/ssh/target.rs",
+    // Plugin projects do not have the crate `dial`.
+    "core/program/plugin-tools/templates/",
     "plugins/examples/",
 ];
 
