@@ -139,6 +139,10 @@ fn tests_share_code_through_the_testkit() {
         "core/program/cli/examples/linked.rs",
         // Compiles a file of a project template.
         "tests/it/tests/plugin/connections.rs",
+        // The same source is a test's module, a library and a component, which the testkit cannot be.
+        "core/store/plugin-host/tests/boundary/main.rs",
+        "tests/components/scripted/scripted-cluster/src/lib.rs",
+        "tests/components/scripted/src/lib.rs",
         // This rule searches for the attribute.
         "tests/it/tests/tidy/targets.rs",
     ];
