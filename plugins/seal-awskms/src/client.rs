@@ -25,7 +25,8 @@ pub(crate) struct Kms {
 pub(crate) struct Login {
     pub(crate) shared: SdkConfig,
     variables: Variables,
-    has_default_region: bool,
+    /// Whether `shared` has [`DEFAULT_REGION`], because nothing names a region.
+    pub(crate) has_default_region: bool,
 }
 
 /// Reads the settings of the SDK. If no region is configured, asks the instance metadata service.

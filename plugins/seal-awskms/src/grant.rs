@@ -1,6 +1,6 @@
 //! Signs and sends the requests of a sandboxed plugin that has a grant "aws-kms".
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use ::http::Response;
 use bytes::Bytes;
@@ -9,19 +9,32 @@ use cloud::{
     aws::{Credentials, Environment, Signer, check_region, endpoint_variant, profile_changes},
     cache::{Cache, Expiring},
 };
-use plugin_api::{Account, EnvironmentLookup, Error, Op, Result, Settings, settings::invalid};
+use plugin_api::{Account, EnvironmentLookup, Error, Op, Result, Setting, Settings};
 use tokio::sync::OnceCell;
 
-use crate::{client::login, config::Config, environment::variables, http::Http};
+use crate::{
+    client::{DEFAULT_REGION, login},
+    config::{Config, DECLARATION},
+    environment::variables,
+    http::Http,
+};
 
 /// A key in AWS KMS, with the settings and the sources of credentials of the `awskms` seal.
 pub struct GrantedKmsKey {
     config: Arc<Config>,
     environment: EnvironmentLookup,
-    region: String,
-    url: String,
+    /// The configured region, or else the one that a request has found in the profile or instance.
+    target: OnceLock<Target>,
+    /// Applies as long as nothing names a region.
+    default_target: Target,
     /// The first request creates the connection.
     connection: OnceCell<Connection>,
+}
+
+/// A region, and the URL of KMS for it.
+struct Target {
+    region: String,
+    url: String,
 }
 
 struct Connection {
@@ -38,22 +51,26 @@ struct CredentialSource {
 }
 
 impl GrantedKmsKey {
+    /// The settings of a grant, which are those of the seal.
+    pub const SETTINGS: &[Setting] = DECLARATION.settings;
+
     /// Reads the settings of a grant. Sends no request.
     pub fn new(settings: Settings, environment: EnvironmentLookup) -> Result<Self> {
         let config = Config::from_settings(settings, &*environment)?;
-        // Each region has its own aliases, so the region is a part of the key's name.
-        let Some(region) = config.region.clone() else {
-            return invalid("region", "is missing; set it, or name the key by its ARN");
-        };
-        check_region(&region)?;
 
-        let url = url(&config, &variables(&config, &environment), &region)?;
-        Ok(Self { config: Arc::new(config), environment, region, url, connection: OnceCell::new() })
+        let default_target = Target::new(&config, &environment, DEFAULT_REGION)?;
+        let target = match &config.region {
+            Some(region) => OnceLock::from(Target::new(&config, &environment, region)?),
+            None => OnceLock::new(),
+        };
+
+        let config = Arc::new(config);
+        Ok(Self { config, environment, target, default_target, connection: OnceCell::new() })
     }
 
-    /// Returns the URL of AWS KMS.
+    /// Returns the URL of AWS KMS. Without a configured region, a request may change it.
     pub fn url(&self) -> &str {
-        &self.url
+        &self.target.get().unwrap_or(&self.default_target).url
     }
 
     /// Returns the ID, ARN or alias of the key.
@@ -74,19 +91,36 @@ impl GrantedKmsKey {
         // Without the flag, a sealed server would ask STS or the instance ten times a second.
         let credentials = connection.credentials.get().await.map_err(Error::maybe_applied)?;
 
+        let Target { region, url } = self.find_target(&connection.http).await?;
         let target = format!("TrentService.{operation}");
         let headers = [("content-type", "application/x-amz-json-1.1"), ("x-amz-target", &target)];
-        let signer = Signer { credentials: &credentials, service: "kms", region: &self.region };
-        let request = signer.post(&format!("{}/", self.url), &headers, body)?;
+        let signer = Signer { credentials: &credentials, service: "kms", region };
+        let request = signer.post(&format!("{url}/"), &headers, body)?;
 
         let response = connection.http.send(request.map(Vec::from)).await.map_err(|error| {
-            outbound::connection_error(&format!("cannot reach AWS KMS at {}", self.url), &*error)
+            outbound::connection_error(&format!("cannot reach AWS KMS at {url}"), &*error)
         })?;
         // KMS has no status of its own for revoked credentials. The cache limits the renewals.
         if response.status().is_client_error() {
             connection.credentials.note_rejection();
         }
         Ok(response)
+    }
+
+    /// Returns the region that the seal would use. The default region is not kept, because the
+    /// instance may name its region next time.
+    async fn find_target(&self, http: &Http) -> Result<&Target> {
+        if let Some(target) = self.target.get() {
+            return Ok(target);
+        }
+
+        let login = login(&self.config, &self.environment, http).await;
+        let Some(region) = login.shared.region().filter(|_| !login.has_default_region) else {
+            return Ok(&self.default_target);
+        };
+
+        let target = Target::new(&self.config, &self.environment, region.as_ref())?;
+        Ok(self.target.get_or_init(|| target))
     }
 
     async fn connect(&self) -> Result<Connection> {
@@ -103,6 +137,15 @@ impl GrantedKmsKey {
         };
         let credentials = Cache::following(version, move || source.clone().fetch());
         Ok(Connection { http, credentials })
+    }
+}
+
+impl Target {
+    fn new(config: &Config, environment: &EnvironmentLookup, region: &str) -> Result<Self> {
+        check_region(region)?;
+
+        let url = url(config, &variables(config, environment), region)?;
+        Ok(Self { region: region.to_owned(), url })
     }
 }
 

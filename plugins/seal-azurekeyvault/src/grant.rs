@@ -6,10 +6,10 @@ use ::http::{HeaderValue, Method, Request, Response, StatusCode, header};
 use bytes::Bytes;
 use cloud::cache::{Cache, Expiring};
 use outbound::{BoundedClient, Limits, Pause, Resolver};
-use plugin_api::{Error, ErrorKind, Op, Result, Secret, Settings};
+use plugin_api::{Error, ErrorKind, Op, Result, Secret, Setting, Settings};
 
 use crate::{
-    config::{API_VERSION, Config, with_login_variables},
+    config::{API_VERSION, Config, DECLARATION},
     credential::{credential, scope, unusable},
     error::{convert, note_pause},
     http::HttpClients,
@@ -33,9 +33,11 @@ struct Vault {
 // === impl GrantedVaultKey ===
 
 impl GrantedVaultKey {
+    /// The settings of a grant, which are those of the seal.
+    pub const SETTINGS: &[Setting] = DECLARATION.settings;
+
     /// Reads the settings of a grant and the files of its credential. Sends no request.
     pub fn new(settings: Settings, environment: &dyn Fn(&str) -> Option<String>) -> Result<Self> {
-        let settings = with_login_variables(settings.into_values(), environment);
         let config = Config::from_settings(settings, environment)?;
 
         let login_clients = HttpClients::new(&config.network)?;

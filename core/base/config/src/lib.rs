@@ -64,6 +64,6 @@ pub use crate::{
     program::{ProgramRights, ProgramStanza},
     raft::{JoinAddress, Pem, RaftJoin, RetryJoin, SearchText},
     registration::PodRegistration,
-    seal::{HealthChecks, SealStanza},
+    seal::{HealthChecks, SealStanza, complete_key_grant},
     stanza::Stanza,
 };

@@ -13,6 +13,8 @@ use crate::{
 
 mod variables;
 
+pub use self::variables::complete_key_grant;
+
 /// A seal, such as `seal "awskms" { … }`.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct SealStanza {

@@ -32,6 +32,9 @@ pub struct PluginInfo {
     pub exports: Vec<String>,
     /// Symbols or WASM interfaces that the plugin imports.
     pub imports: Vec<String>,
+    /// An example of each grant that a WASM component needs.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub needed_grants: Vec<String>,
     /// Libraries that a native library is linked to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub libraries: Option<Vec<String>>,
@@ -46,7 +49,14 @@ pub struct PluginInfo {
 /// Reads the file of a plugin.
 pub fn inspect(path: &str) -> Result<PluginInfo> {
     let file = PluginFile::read(path)?;
+    let needed_grants = match file.format {
+        // `manifest_error` reports a manifest that cannot be read.
+        Format::Component(_) => file.needed_grants().unwrap_or_default(),
+        Format::Library(_) => Vec::new(),
+    };
+
     let common = PluginInfo {
+        needed_grants,
         sha256: file.sha256(),
         loader: file.loader(),
         path: file.path,

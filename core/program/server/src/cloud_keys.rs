@@ -2,15 +2,18 @@
 //!
 //! Each cloud has a cargo feature, which does not depend on the feature of its bundled seal.
 
-use plugin_api::{Error, Result, Settings};
+use plugin_api::{Error, Result, Setting, Settings, variables};
 use plugin_host::{CloudKey, KeyService};
 
 /// Checks the settings of a key grant and returns its key. Sends no request.
 pub(crate) fn open(service: KeyService, settings: Settings) -> Result<Box<dyn CloudKey>> {
-    let feature = match service {
-        KeyService::AwsKms => "grant-aws",
-        KeyService::AzureKeyVault => "grant-azure",
+    let (seal, feature) = match service {
+        KeyService::AwsKms => ("awskms", "grant-aws"),
+        KeyService::AzureKeyVault => ("azurekeyvault", "grant-azure"),
     };
+
+    let completed = config::complete_key_grant(seal, settings.into_values(), &variables::get);
+    let settings = Settings::new(completed.map_err(Error::config)?);
 
     match (service, settings) {
         #[cfg(feature = "grant-aws")]
@@ -21,6 +24,17 @@ pub(crate) fn open(service: KeyService, settings: Settings) -> Result<Box<dyn Cl
         _ => Err(Error::config(format!(
             "this build lacks it; build the server with --features {feature}"
         ))),
+    }
+}
+
+/// Returns the declared settings of a kind of grant, or `None` if it grants no key in this build.
+pub fn key_grant_settings(kind: &str) -> Option<&'static [Setting]> {
+    match KeyService::from_word(kind) {
+        #[cfg(feature = "grant-aws")]
+        Some(KeyService::AwsKms) => Some(seal_awskms::GrantedKmsKey::SETTINGS),
+        #[cfg(feature = "grant-azure")]
+        Some(KeyService::AzureKeyVault) => Some(seal_azurekeyvault::GrantedVaultKey::SETTINGS),
+        _ => None,
     }
 }
 

@@ -8,7 +8,9 @@ use std::sync::OnceLock;
 use async_trait::async_trait;
 use bytes::Bytes;
 use http::Response;
-use plugin_api::{Account, Error, Op, Result, Settings};
+use plugin_api::{Account, Error, Manifest, Op, Result, Settings};
+
+use crate::hcl_string;
 
 /// The opener belongs to the process, because it depends only on the features of the build.
 static OPENER: OnceLock<KeyOpener> = OnceLock::new();
@@ -62,6 +64,8 @@ pub fn set_key_opener(opener: KeyOpener) {
 }
 
 impl KeyService {
+    const ALL: [Self; 2] = [Self::AwsKms, Self::AzureKeyVault];
+
     /// Returns the kind of the service's grants in a `plugin` stanza.
     pub fn word(self) -> &'static str {
         match self {
@@ -70,8 +74,9 @@ impl KeyService {
         }
     }
 
-    pub(crate) fn from_word(word: &str) -> Option<Self> {
-        [Self::AwsKms, Self::AzureKeyVault].into_iter().find(|service| service.word() == word)
+    /// Returns the service of a kind of grant, or `None` if the kind grants no key.
+    pub fn from_word(word: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|service| service.word() == word)
     }
 
     /// Returns the settings that name a key. They contain no credentials.
@@ -94,4 +99,19 @@ impl KeyGrant {
         let opener = OPENER.get().ok_or_else(|| Error::unsupported("granting a key"))?;
         opener(self.service, self.settings.clone())
     }
+}
+
+/// Returns an example of the key grant that a plugin declares with its setting `grant`. The help of
+/// this setting names the kind of the grant, and the default is the name of the grant.
+#[cfg_attr(not(feature = "wasm"), expect(dead_code, reason = "only components have grants"))]
+pub(crate) fn declared_key_grant(manifest: &Manifest) -> Option<String> {
+    let setting = manifest.declaration.as_ref()?.settings.iter().find(|it| it.name == "grant")?;
+    let service = KeyService::ALL.into_iter().find(|it| setting.help.contains(it.word()))?;
+    let name = hcl_string(setting.default.as_deref()?);
+
+    let key = match service {
+        KeyService::AwsKms => r#"kms_key_id = "alias/strongroom"  region = "eu-west-1""#,
+        KeyService::AzureKeyVault => r#"vault_name = "my-vault"  key_name = "autounseal""#,
+    };
+    Some(format!("grant \"{}\" {name} {{ {key} }}", service.word()))
 }

@@ -157,10 +157,10 @@ pub enum LoadError {
 impl LoadError {
     /// Returns an example of the grant to add to the `plugin` stanza, if loading failed because of
     /// a missing grant.
-    pub fn missing_grant(&self) -> Option<&'static str> {
+    pub fn missing_grant(&self) -> Option<&str> {
         match self {
             #[cfg(feature = "wasm")]
-            Self::Component(error) => match **error {
+            Self::Component(error) => match &**error {
                 crate::wasm::ComponentError::NotGranted { grant, .. } => Some(grant),
                 _ => None,
             },

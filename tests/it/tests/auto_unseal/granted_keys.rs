@@ -21,13 +21,13 @@ use crate::{
 };
 
 /// Returns the WASM seal that replaces a bundled seal.
-pub(super) fn component(label: &str) -> PathBuf {
+pub(crate) fn component(label: &str) -> PathBuf {
     let cloud = if label == "awskms" { "aws" } else { "azure" };
     repository().join(format!("tests/components/seal-{cloud}-http.wasm"))
 }
 
 /// Returns a grant with the settings of a bundled seal.
-pub(super) fn grant(label: &str, settings: &str) -> String {
+pub(crate) fn grant(label: &str, settings: &str) -> String {
     let kind = if label == "awskms" { "aws-kms" } else { "azure-key-vault" };
     format!("grant \"{kind}\" \"key\" {{\n{settings}}}")
 }
@@ -38,7 +38,7 @@ fn sandboxed(label: &str, settings: &str) -> String {
     format!("{plugin}seal \"{label}\" {{}}\n")
 }
 
-fn variables(kms: &Kms) -> Variables {
+pub(crate) fn variables(kms: &Kms) -> Variables {
     let mut variables = kms.variables.clone();
     variables.push(("AWS_EC2_METADATA_DISABLED", "true".to_owned()));
     variables
@@ -130,14 +130,14 @@ async fn a_managed_identity_serves_a_reload_a_new_key_version_and_a_diagnosis() 
 }
 
 /// Creates a key in the emulation of AWS, and returns its ARN.
-fn create_key(kms: &Kms) -> String {
+fn create_key(kms: &Kms, region: &str) -> String {
     // The emulation selects the service by the scope of the signature, which it does not check.
     let request = "POST / HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\
                    Authorization: AWS4-HMAC-SHA256 Credential=A/20270101/us-east-1/kms/aws4_request\r\n\
                    X-Amz-Target: TrentService.CreateKey\r\nContent-Length: 2\r\n\
                    Content-Type: application/x-amz-json-1.1\r\n\r\n{}";
     let mut connection = TcpStream::connect(kms.link.address()).unwrap();
-    connection.write_all(request.as_bytes()).unwrap();
+    connection.write_all(request.replace("us-east-1", region).as_bytes()).unwrap();
 
     let mut response = String::new();
     connection.read_to_string(&mut response).unwrap();
@@ -147,17 +147,88 @@ fn create_key(kms: &Kms) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: tests/run full runs it"]
-async fn a_grant_does_not_decrypt_with_another_key_of_the_same_identity() {
+async fn a_grant_decrypts_with_a_new_key_only_after_a_rewrap() {
     let kms = Kms::aws_with(&["--ideal"]).await;
     let mut server = launch(&kms.stanza(""), variables(&kms)).await;
-    initialize(&server).await;
+    let root = initialize(&server).await;
 
-    let other = kms.settings.replace(super::kms::AWS_KEY, &create_key(&kms));
-    edit(&server, &kms.stanza(""), &sandboxed(kms.label, &other));
+    let other = kms.settings.replace(super::kms::AWS_KEY, &create_key(&kms, "us-east-1"));
+    let wasm = sandboxed(kms.label, &other);
+    edit(&server, &kms.stanza(""), &wasm);
     server.restart().await;
 
     server.logged("Decrypt failed with status 400 AccessDeniedException").await;
     assert!(server.client(None).seal_status().await.unwrap().sealed);
+
+    // The bundled seal lets KMS find the key by the ciphertext.
+    let bundled = format!("seal \"awskms\" {{\n{other}}}\n");
+    edit(&server, &wasm, &bundled);
+    server.restart().await;
+    server.active().await;
+    root.write("sys/seals/root-key/rewrap", &json!({})).await.unwrap();
+
+    edit(&server, &bundled, &wasm);
+    server.restart().await;
+    server.active().await;
+    mount_kv(&root).await;
+}
+
+/// Checks that the bundled seal and the WASM seal both wrap and unwrap with these settings.
+fn both_forms_work(kms: &Kms, settings: &str, further_variables: &[(&'static str, &str)]) {
+    let folder = tempfile::tempdir().unwrap();
+    let config = folder.path().join("server.hcl");
+    let mut variables = variables(kms);
+    variables.extend(further_variables.iter().map(|(name, value)| (*name, (*value).to_owned())));
+
+    let bundled = format!("seal {:?} {{\n{settings}}}\n", kms.label);
+    for seal in [bundled, sandboxed(kms.label, settings)] {
+        println!("{seal}");
+        fs::write(&config, format!("storage \"inmem\" {{}}\n{seal}")).unwrap();
+
+        let report = diagnose(&config, &["-skip=listener,tls,system"], &variables);
+        report.expect("Check Autounseal Encryption", "ok|warn", "wraps and unwraps");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
+async fn a_grant_for_aws_accepts_the_values_of_the_seal() {
+    let kms = Kms::aws_with(&["--ideal"]).await;
+    let url = format!("http://{}", kms.link.address());
+    let id = super::kms::AWS_KEY.rsplit('/').next().unwrap();
+    let key = format!(" kms_key_id = {id:?}\n endpoint = {url:?}\n");
+
+    let folder = tempfile::tempdir().unwrap();
+    let secret = folder.path().join("secret");
+    fs::write(&secret, "the-secret\n").unwrap();
+
+    let sources = format!(
+        "{key} region = \"${{AWS_REGION}}\"\n access_key = \"env://ID\"\n key_not_required = true\n \
+         secret_key = \"file://{}\"\n",
+        secret.display()
+    );
+    both_forms_work(&kms, &sources, &[("AWS_REGION", "us-east-1"), ("ID", "AKIAOTHER")]);
+
+    // Nothing names a region, so both use us-east-1.
+    both_forms_work(&kms, "", &[("VAULT_AWSKMS_SEAL_KEY_ID", id), ("AWS_KMS_ENDPOINT", &url)]);
+
+    // The emulation has this key only in the region of the profile.
+    let profile = folder.path().join("config");
+    fs::write(&profile, "[default]\nregion = eu-west-1\n").unwrap();
+    let regional = create_key(&kms, "eu-west-1");
+    let regional = key.replace(id, regional.rsplit('/').next().unwrap());
+    let settings = format!("{regional} disallow_env_vars = true\n");
+    both_forms_work(&kms, &settings, &[("AWS_CONFIG_FILE", profile.to_str().unwrap())]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
+async fn a_grant_for_azure_accepts_the_values_of_the_seal() {
+    let kms = Kms::azure().await;
+    let settings =
+        format!(" vault_name = \"env://NAME\"\n api_version = 7.4\n{}\n", kms.trust_setting());
+    let key = ("VAULT_AZUREKEYVAULT_KEY_NAME", super::kms::AZURE_KEY);
+    both_forms_work(&kms, &settings, &[("NAME", "vault-kv-0000"), key]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -232,7 +303,7 @@ fn a_wrong_grant_stops_the_start() {
     let twice = format!("{0}\n{0}", grant("awskms", settings));
 
     for (from, to, words) in [
-        (" region = \"r\"\n", "", "\"region\" is missing"),
+        ("\"r\"", "\"r/\"", "region must be a name"),
         (" region", " secret = \"CANARY\"\n region", "\"secret\" is not known here"),
         ("\"key\"", "\"kms.example.com\"", "write only a-z"),
         (&grant("awskms", settings), &twice, "another key has this name"),

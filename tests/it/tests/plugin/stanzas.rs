@@ -36,6 +36,24 @@ fn imports_become_examples_of_grants() {
     }
 }
 
+#[test]
+fn a_cloud_seal_gets_the_example_of_its_key_grant() {
+    let projects = Projects::new();
+    for (name, example) in [
+        ("seal-aws-http", "grant \"aws-kms\" \"key\" { kms_key_id = "),
+        ("seal-azure-http", "grant \"azure-key-vault\" \"key\" { vault_name = "),
+    ] {
+        let file = repository().join(format!("tests/components/{name}.wasm"));
+        let info = projects.plugin(&format!("info {}", file.display())).exits(0).out;
+        let doctor = projects.plugin(&format!("doctor {}", file.display())).out;
+
+        // `plugin install` prints the same stanzas as `plugin build`.
+        for printed in [info, doctor, stanzas(&projects, name, "{")] {
+            assert!(printed.contains(example) && !printed.contains("\"http\""), "{printed}");
+        }
+    }
+}
+
 #[tokio::test]
 async fn a_server_accepts_the_grants_of_the_test() {
     let projects = Projects::new();

@@ -4,9 +4,15 @@
 //! without the suffix replaces a setting only in the preferred seal of its type. Otherwise it could
 //! give all seals of this type the same key.
 
+use std::collections::BTreeMap;
+
 use self::Rule::{Fallback, Override, ProviderReads, Replace};
 use super::SealStanza;
-use crate::{env::Environment, placeholder, stanza::Stanza};
+use crate::{
+    env::{self, Environment},
+    placeholder,
+    stanza::Stanza,
+};
 
 #[cfg(test)]
 mod tests;
@@ -199,10 +205,8 @@ fn apply_to(
             let applies = match (rule, written) {
                 _ if !suffix.is_empty() => true,
                 (Override | Replace, Some(_)) => is_preferred,
-                (Override, None) => true,
-                (Fallback, None) => !has_alternative(stanza, setting),
-                (ProviderReads, None) => completes_access_key(stanza, setting),
-                (Fallback | ProviderReads, Some(_)) | (Replace, None) => false,
+                (Fallback | ProviderReads, Some(_)) => false,
+                (_, None) => supplies(stanza, setting, rule),
             };
             if written.is_some_and(|written| differ(written, &variable, &value)) {
                 let outcome = match applies {
@@ -222,6 +226,47 @@ fn apply_to(
         }
     }
     applied
+}
+
+/// Returns the settings of a plugin's key grant, completed like those of the seal `label`.
+///
+/// No variable replaces a setting, because it may be meant for another seal of the same type.
+pub fn complete_key_grant(
+    label: &str,
+    mut settings: BTreeMap<String, String>,
+    lookup: &dyn Fn(&str) -> Option<String>,
+) -> Result<BTreeMap<String, String>, String> {
+    match settings.remove("disallow_env_vars").map(|text| hcl::units::boolean(&text)) {
+        Some(Some(true)) => return Ok(settings),
+        Some(None) => return Err("the setting \"disallow_env_vars\" must be true or false".into()),
+        Some(Some(false)) | None => {}
+    }
+
+    let env = Environment { lookup, expand: |text| Ok(text.to_owned()), clustered: &[] };
+    let mut stanza =
+        Stanza { label: label.to_owned(), settings, blocks: Vec::new(), location: env::location() };
+    placeholder::fill(env, &mut stanza, &mut Vec::new());
+
+    for &(setting, variables, rule) in rows(label) {
+        let is_missing = stanza.settings.get(setting).is_none_or(String::is_empty);
+        if is_missing
+            && supplies(&stanza, setting, rule)
+            && let Some((_, value)) = variables.iter().find_map(|it| env.variable(it))
+        {
+            stanza.settings.insert(setting.to_owned(), value);
+        }
+    }
+    Ok(stanza.settings)
+}
+
+/// Reports whether a variable without suffix supplies a setting that a stanza lacks.
+fn supplies(stanza: &Stanza, setting: &str, rule: Rule) -> bool {
+    match rule {
+        Override => true,
+        Fallback => !has_alternative(stanza, setting),
+        ProviderReads => completes_access_key(stanza, setting),
+        Replace => false,
+    }
 }
 
 /// Reports whether a stanza has one of the [`ALTERNATIVES`] of a setting.

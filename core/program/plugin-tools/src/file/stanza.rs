@@ -105,13 +105,21 @@ impl PluginFile {
         settings.iter().filter(is_needed).map(line).collect()
     }
 
+    /// Returns an example of each grant without which the server does not load the plugin.
+    pub(crate) fn needed_grants(&self) -> Result<Vec<String>> {
+        let errors = plugin_host::check_file(&self.spec()?);
+        let examples = errors.iter().filter_map(LoadError::missing_grant);
+
+        let mut examples: Vec<String> = examples.map(str::to_owned).collect();
+        examples.dedup();
+        Ok(examples)
+    }
+
     /// Returns the lines of a component's grants. Those that it may not need are comments.
     fn grant_lines(&self, imports: &[String], tested: &[PluginGrant]) -> Result<Vec<String>> {
         let is_untested = |example: &&str| !tested.iter().any(|grant| replaces(grant, example));
-        let errors = plugin_host::check_file(&self.spec()?);
-        let needed = errors.iter().filter_map(LoadError::missing_grant).filter(is_untested);
-        let mut lines: Vec<String> = needed.map(str::to_owned).collect();
-        lines.dedup();
+        let mut lines = self.needed_grants()?;
+        lines.retain(|example| is_untested(&example.as_str()));
         if !tested.is_empty() {
             lines.push(
                 "# The grants of test.hcl. Replace the addresses, paths and TLS settings of the test.".into(),
@@ -162,11 +170,11 @@ fn required_line(plugin: &str, setting: &Setting, tested: Option<String>) -> Str
     format!("{}\n", line.trim_end())
 }
 
-/// Reports whether a grant makes an example unnecessary. A key grant also allows `wasi:http`.
+/// Reports whether a grant makes an example unnecessary.
 fn replaces(grant: &PluginGrant, example: &str) -> bool {
-    let key_kinds = [KeyService::AwsKms, KeyService::AzureKeyVault].map(KeyService::word);
-    let kind = if key_kinds.contains(&grant.kind.as_str()) { "http" } else { &grant.kind };
-    example.starts_with(&format!("grant \"{kind}\""))
+    let allows_http = |kind: &str| kind == "http" || KeyService::from_word(kind).is_some();
+    let kind = example.split('"').nth(1).unwrap_or_default();
+    grant.kind == kind || (allows_http(&grant.kind) && allows_http(kind))
 }
 
 /// Returns the line of a grant, without the credentials that a key grant may have.
@@ -237,6 +245,6 @@ mod tests {
 
         assert!(text.contains(r#"grant "aws-kms" "a" { kms_key_id = "k" }"#), "{text}");
         assert!(text.contains(r#"grant "azure-key-vault" "b" { key_name = "k" }"#), "{text}");
-        assert!(!text.contains(r#"grant "http""#), "{text}");
+        assert!(!text.contains(r#"grant "http""#) && !text.contains(r#""key" {"#), "{text}");
     }
 }

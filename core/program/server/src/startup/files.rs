@@ -51,7 +51,8 @@ pub(super) fn of_config(config: &Config) -> Vec<PathBuf> {
     all.extend(config.programs.iter().flat_map(|it| &it.file).map(|(path, _)| folder.join(path)));
     for plugin in &config.plugins {
         all.extend(plugin.settings.get("path").map(|path| folder.join(path)));
-        all.extend(plugin.grants.iter().flat_map(|it| it.settings.values()).map(PathBuf::from));
+        let granted = plugin.grants.iter().flat_map(|it| it.settings.values());
+        all.extend(granted.map(|value| PathBuf::from(value.trim_start_matches("file://"))));
     }
     all
 }

@@ -51,13 +51,13 @@ pub enum ComponentError {
     /// The component needs a grant that it does not have.
     #[error(
         "the component imports {import}, which is not granted; if it may use this, write {grant} into \
-         its stanza, or a grant \"aws-kms\" or \"azure-key-vault\" for one cloud key"
+         its stanza"
     )]
     NotGranted {
         /// Name of the WASM component's import that no grant allows.
         import: String,
         /// Example of a sandbox grant that would allow the WASM component's import.
-        grant: &'static str,
+        grant: String,
     },
     /// The component imports an interface that this server does not provide.
     #[error("the component imports {import}, which this server does not provide; {advice}")]

@@ -186,21 +186,14 @@ fn text_at<'a>(json: &'a Value, pointer: &str) -> Option<&'a str> {
     json.pointer(pointer).and_then(Value::as_str)
 }
 
-/// Refuses the URL of a service if credentials and secrets would cross the network in plain text.
+/// Rejects the URL of a service if it has an address that no plugin may reach.
 fn check_url(text: &str) -> Result<(), String> {
     let url = Url::parse(text).map_err(|why| format!("\"{text}\" is not a URL: {why}"))?;
-    let host = url.host_str().unwrap_or_default();
-    let address = ip_literal(host);
 
-    if address.is_some_and(is_denied) {
+    if url.host_str().and_then(ip_literal).is_some_and(is_denied) {
         return Err(format!(
             "\"{text}\" is a link-local or metadata address, which no plugin may reach"
         ));
-    }
-
-    let is_loopback = host == "localhost" || address.is_some_and(|it| it.is_loopback());
-    if url.scheme() != "https" && !is_loopback {
-        return Err(format!("\"{text}\" is not encrypted; use https://, or a loopback address"));
     }
     Ok(())
 }

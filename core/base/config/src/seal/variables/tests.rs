@@ -147,3 +147,22 @@ fn a_variable_completes_an_access_key() {
     check(r#"seal "awskms" { access_key = "own" }"#, &variables, &["access_key=own secret_key=s"]);
     check(r#"seal "awskms" { secret_key = "own" }"#, &variables, &["access_key=i secret_key=own"]);
 }
+
+#[test]
+fn variables_complete_a_key_grant_and_replace_nothing() {
+    let set = ["AWS_REGION", "AWS_KMS_ENDPOINT", "VAULT_AWSKMS_SEAL_KEY_ID", "AWS_SECRET_KEY"];
+    let lookup = |name: &str| set.contains(&name).then(|| name.to_lowercase());
+    let complete = |pairs: &[(&str, &str)]| {
+        let settings = pairs.iter().map(|(name, value)| ((*name).into(), (*value).into()));
+        let completed = super::complete_key_grant("awskms", settings.collect(), &lookup);
+        completed.map(|settings| settings.into_values().collect::<Vec<_>>().join(" "))
+    };
+
+    assert_eq!(complete(&[]).unwrap(), "aws_kms_endpoint vault_awskms_seal_key_id aws_region");
+
+    let written = [("access_key", "a"), ("kms_key_id", "k"), ("region", "${AWS_REGION}")];
+    assert_eq!(complete(&written).unwrap(), "a aws_kms_endpoint k aws_region aws_secret_key");
+
+    assert_eq!(complete(&[("kms_key_id", "k"), ("disallow_env_vars", "true")]).unwrap(), "k");
+    assert!(complete(&[("disallow_env_vars", "maybe")]).unwrap_err().contains("true or false"));
+}

@@ -33,7 +33,7 @@ pub(super) const COMMAND: Command = Command {
 };
 
 /// Order of the fields that `plugin info` prints.
-const ORDER: [&str; 24] = [
+const ORDER: [&str; 25] = [
     "path",
     "bytes",
     "sha256",
@@ -57,6 +57,7 @@ const ORDER: [&str; 24] = [
     "glibc",
     "exports",
     "imports",
+    "needed_grants",
     "libraries",
 ];
 

@@ -205,20 +205,12 @@ async fn the_guest_gets_only_known_results_and_error_codes() {
 }
 
 #[test]
-fn a_service_needs_https_or_a_loopback_address() {
-    for url in ["https://kms.example.com", "http://127.0.0.1:1", "http://[::1]", "http://localhost"]
-    {
+fn a_service_may_have_any_address_but_that_of_metadata() {
+    for url in ["https://kms.example.com", "http://kms.example.com:4566", "http://[::1]"] {
         assert_eq!(check_url(url), Ok(()));
     }
 
-    for (url, words) in [
-        ("http://kms.example.com", "not encrypted"),
-        ("http://10.0.0.1", "not encrypted"),
-        ("http://localhost.example.com", "not encrypted"),
-        ("http://127.0.0.1@kms.example.com", "not encrypted"),
-        ("https://169.254.169.254", "metadata address"),
-        ("https://2852039166", "metadata address"),
-    ] {
-        assert!(check_url(url).unwrap_err().contains(words), "{url}");
+    for url in ["https://169.254.169.254", "https://2852039166"] {
+        assert!(check_url(url).unwrap_err().contains("metadata address"), "{url}");
     }
 }
