@@ -6,7 +6,7 @@
 mod cluster;
 mod faults;
 mod forms;
-mod granted_keys;
+pub(crate) mod granted_keys;
 mod hsm;
 mod key_versions;
 pub(crate) mod kms;

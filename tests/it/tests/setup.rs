@@ -7,6 +7,7 @@ mod existing_data;
 mod faults;
 mod locks;
 pub(crate) mod machine;
+mod plugins;
 mod providers;
 mod terminal;
 

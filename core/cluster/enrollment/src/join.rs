@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use peering::{
     CHALLENGE, Credential, ENROLL, EnrollRequest, EnrollResponse, NewNode, NodeKey, SealChallenge,
-    SharedKey, SharedSettings, Ticket,
+    SharedKey, Ticket,
 };
 use serde_json::json;
 
@@ -103,13 +103,13 @@ pub async fn preview(
     proof: Proof<'_>,
     witness: bool,
     patience: &Patience<'_>,
-) -> Result<SharedSettings> {
+) -> Result<EnrollResponse> {
     let addresses = proof.addresses()?;
     let key = folder.key()?.map_or_else(NodeKey::generate, Ok)?;
     let request = |key| EnrollRequest::Preview { key, witness };
     let attempt = |address| proof.send(address, &key, &request);
     let (_, (_, response)) = patience.persist(&addresses, attempt).await?;
-    Ok(response.settings)
+    Ok(response)
 }
 
 /// Enrolls a node, which spends its credential, and writes the result to the folder. A server with

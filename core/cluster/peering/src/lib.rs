@@ -16,6 +16,7 @@ mod authority;
 mod credential;
 mod description;
 mod messages;
+mod plugins;
 mod ticket;
 
 pub use crate::{
@@ -28,6 +29,7 @@ pub use crate::{
         ADMIT, CHALLENGE, CHECK_IN, CheckIn, ENROLL, EnrollRequest, EnrollResponse, SealChallenge,
         StorageMember,
     },
+    plugins::{ClusterPlugins, Grant, Library, Plugin},
     ticket::{Envelope, SharedKey, Ticket},
 };
 

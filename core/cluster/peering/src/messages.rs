@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{NewNode, PublicKey, SharedKey, SharedSettings};
+use crate::{ClusterPlugins, NewNode, PublicKey, SharedKey, SharedSettings};
 
 /// Path that returns a [`SealChallenge`].
 pub const CHALLENGE: &str = "sys/peers/challenge";
@@ -50,6 +50,9 @@ pub enum EnrollRequest {
 pub struct EnrollResponse {
     /// Settings that the node needs for its role.
     pub settings: SharedSettings,
+    /// The plugins that the node needs for its role. Releases up to 0.5.0 do not send them.
+    #[serde(default)]
+    pub plugins: Option<ClusterPlugins>,
     /// URLs of the cluster's data nodes.
     pub addresses: Vec<String>,
     /// The node's certificate in PEM. `None` in a preview, and if the cluster has no authority.

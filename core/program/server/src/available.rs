@@ -1,5 +1,6 @@
 //! The providers from which an operator can choose, with the settings to ask for.
 
+mod plugin_copy;
 mod plugin_files;
 
 use std::path::Path;
@@ -8,6 +9,8 @@ use plugin_api::{Declaration, Placement, Properties, Setting};
 use plugin_host::{Catalog, ProviderKind};
 #[cfg(feature = "azurekeyvault")]
 pub use seal_azurekeyvault::KEY_VAULT_CERTIFICATE_SETTINGS;
+
+pub use self::plugin_copy::PluginCopy;
 
 /// This build has no client of Azure, so the block `tls_azurekeyvault` has no known settings.
 #[cfg(not(feature = "azurekeyvault"))]

@@ -41,7 +41,7 @@ const AUTO_JOIN_KEYS: [&str; 2] = ["auto_join_scheme", "auto_join_port"];
 pub fn settings(config: &Config) -> Result<JoinSettings, crate::Error> {
     let ha_storage_kind = config.ha_storage.as_ref().map(|stanza| stanza.label.clone());
     let mut settings =
-        JoinSettings { targets: Vec::new(), requested: requested_target, ha_storage_kind };
+        JoinSettings { requested: requested_target, ha_storage_kind, ..JoinSettings::default() };
 
     settings.targets.extend(crate::peer::contact::target(config));
     if let Some(raft) = &config.raft {

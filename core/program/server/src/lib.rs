@@ -58,7 +58,8 @@ pub use plugin_host::{Catalog, ProviderKind, hcl_string};
 pub use safety_folders::safety_folders;
 
 pub use crate::{
-    available::{KEY_VAULT_CERTIFICATE_SETTINGS, ProviderInfo, available_providers},
+    available::{KEY_VAULT_CERTIFICATE_SETTINGS, PluginCopy, ProviderInfo, available_providers},
+    cloud_keys::key_grant_settings,
     dev::{
         DevServer,
         cluster::{

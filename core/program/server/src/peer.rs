@@ -2,8 +2,10 @@
 //!
 //! The crate `enrollment` does the work. This module adds the proof with a KMS key, which needs the
 //! providers. `contact` lets an enrolled server join, and `renewal` keeps its certificate valid.
+//! `in_use` describes the plugins of a server for the nodes that join it.
 
 pub(crate) mod contact;
+pub(crate) mod in_use;
 pub(crate) mod renewal;
 
 use config::Config;
@@ -11,7 +13,10 @@ use enrollment::{ChallengeSolver, Failure, Proof};
 pub use enrollment::{Enrollment, Patience, PeerFolder, Standing, standing};
 use outlined::outlined;
 use peering::SharedKey;
-pub use peering::{Credential, CredentialError, NewNode, Provider, SharedSettings};
+pub use peering::{
+    ClusterPlugins, Credential, CredentialError, EnrollResponse, Grant, NewNode, Plugin, Provider,
+    SharedSettings,
+};
 use plugin_api::async_trait;
 use seal::Protection;
 
@@ -87,7 +92,7 @@ pub async fn preview(
     admission: &Admission<'_>,
     witness: bool,
     patience: &Patience<'_>,
-) -> Result<SharedSettings> {
+) -> Result<EnrollResponse> {
     admission.with_proof(async |it| enrollment::preview(folder, it, witness, patience).await).await
 }
 

@@ -69,9 +69,10 @@ pub(crate) async fn node(
     let OpenedStorage { storage, ha_lock } = open_storage(plugins, config, of_data).await?;
     let mut storages = Storages { data: storage, of_lock: None };
 
+    let described = crate::peer::in_use::describe(config, plugins, programs);
     let settings = NodeSettings {
         commit,
-        join,
+        join: node::JoinSettings { plugins: Arc::new(described), ..join },
         programs: Some(Arc::new(programs.clone())),
         ..settings(config, plugins, metrics(config, telemetry))
     };

@@ -88,7 +88,7 @@ pub(super) fn is_replaceable(layout: &Layout) -> Outcome<bool> {
 pub(super) fn render(layout: &Layout, plan: &Plan) -> String {
     let mut parts = vec![HEADER.to_owned(), top_level(layout, plan)];
     let providers = [Some(&plan.storage), plan.ha_storage.as_ref(), plan.seal.as_ref()];
-    for stanza in providers.into_iter().flatten().filter_map(|it| it.plugin_stanza.as_ref()) {
+    for stanza in providers.into_iter().flatten().filter_map(plugin_stanza) {
         let stanza = format!("{}\n", stanza.trim_end());
         if !parts.contains(&stanza) {
             parts.push(stanza);
@@ -101,7 +101,7 @@ pub(super) fn render(layout: &Layout, plan: &Plan) -> String {
         parts.push(stanza("ha_storage", &lock.kind, &assignments(&settings, 1)));
     }
     if let Some(seal) = plan.seal.as_ref().filter(|seal| seal.kind != SHAMIR) {
-        parts.push(stanza("seal", &seal.kind, &assignments(&seal.settings, 1)));
+        parts.push(seal_stanza(seal));
     }
     parts.push(stanza("listener", "tcp", &listener(layout, plan)));
     if plan.duties.audit_log {
@@ -113,9 +113,37 @@ pub(super) fn render(layout: &Layout, plan: &Plan) -> String {
 
 /// Returns a configuration with nothing but a seal, for the proof of its key.
 pub(super) fn render_seal(seal: &Selection) -> String {
-    let plugin = seal.plugin_stanza.as_deref().unwrap_or_default();
-    let seal = stanza("seal", &seal.kind, &assignments(&seal.settings, 1));
-    format!("storage \"inmem\" {{}}\n{plugin}\n{seal}")
+    let plugin = plugin_stanza(seal).unwrap_or_default();
+    format!("storage \"inmem\" {{}}\n{plugin}\n{}", seal_stanza(seal))
+}
+
+fn seal_stanza(seal: &Selection) -> String {
+    let (_, settings) = seal.split_settings();
+    stanza("seal", &seal.kind, &assignments(&settings, 1))
+}
+
+/// Returns the complete stanza that loads a provider, if it is a plugin.
+pub(super) fn plugin_stanza(selection: &Selection) -> Option<String> {
+    let stanza = selection.plugin_stanza.as_deref()?;
+    let Some(key) = &selection.key_grant else { return Some(stanza.to_owned()) };
+
+    let (settings, _) = selection.split_settings();
+    Some(with_blocks(stanza, &grant_block(&key.kind, &key.name, &settings)))
+}
+
+/// Returns a stanza with further blocks at its end.
+pub(super) fn with_blocks(stanza: &str, blocks: &str) -> String {
+    format!("{}{blocks}}}\n", stanza.strip_suffix("}\n").unwrap_or(stanza))
+}
+
+/// Returns a `grant` block for a `plugin` stanza.
+pub(super) fn grant_block(kind: &str, name: &str, settings: &Settings) -> String {
+    inner_block(&format!("grant {} {}", hcl_string(kind), hcl_string(name)), settings)
+}
+
+/// Returns a block for the inside of a stanza.
+pub(super) fn inner_block(head: &str, settings: &Settings) -> String {
+    format!("  {head} {{\n{}  }}\n", assignments(settings, 2))
 }
 
 /// Returns the settings of a storage or HA lock, with those that differ on each node.
@@ -166,7 +194,7 @@ fn listener(layout: &Layout, plan: &Plan) -> String {
         KEY_VAULT => {
             let mut inner = source.settings.clone();
             inner.insert("cache_file".to_owned(), text(&layout.peer_path().join("keyvault.pem")));
-            block = format!("\n  tls_azurekeyvault {{\n{}  }}\n", assignments(&inner, 2));
+            block = format!("\n{}", inner_block("tls_azurekeyvault", &inner));
         }
         _ => {
             settings.extend(source.settings.clone());

@@ -7,10 +7,13 @@ mod data;
 mod key_holders;
 mod providers;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use offline::checks::{self, Severity};
-use server::{ProviderInfo, peer::SharedSettings};
+use server::{
+    ProviderInfo,
+    peer::{EnrollResponse, SharedSettings},
+};
 
 pub(super) use self::{cluster::given_credential, providers::with_absolute_path};
 use super::{
@@ -69,6 +72,7 @@ struct Interview<'w> {
     layout: &'w Layout,
     /// The storages, locks and seals of this machine.
     providers: Vec<ProviderInfo>,
+    plugin_directory: Option<PathBuf>,
 }
 
 /// Returns the plan of a new node. A node that joins also gets its invitation.
@@ -80,7 +84,14 @@ pub(super) fn run(wizard: &Wizard) -> Outcome<(Plan, Option<Invitation>)> {
     });
     let plugins = plugins.transpose().map_err(|it| answers.refuse(PLUGIN_DIRECTORY, it))?;
     let providers = server::available_providers(&wizard.providers, plugins.as_deref());
-    let interview = Interview { wizard, answers, dialog: *dialog, layout, providers };
+    let interview = Interview {
+        wizard,
+        answers,
+        dialog: *dialog,
+        layout,
+        providers,
+        plugin_directory: plugins,
+    };
     let role = interview.role()?;
     interview.check_disk(&layout.data_folder())?;
     match role {
@@ -117,7 +128,7 @@ impl Interview<'_> {
         let node = self.addresses(&[])?;
         let (storage, ha_storage) = self.storages(topology, &node.id)?;
         self.check_space(&storage, ha_storage.as_ref())?;
-        let seal = self.seal(None)?;
+        let seal = self.seal()?;
         let origin = self.origin(&storage, ha_storage.as_ref(), &seal)?;
         let tls = self.certificate(&node, None)?;
         let keys = (origin == Origin::New).then(|| self.key_holders()).transpose()?;
@@ -155,17 +166,23 @@ impl Interview<'_> {
             self.answers.forbid(&[SEAL, SEAL_SETTING, UNSEAL_KEYS_FILE], problem)?;
         }
         unseal::check_file(self.answers)?;
-        let (invitation, proven_seal, shared) = self.invitation(role)?;
+        let (invitation, proven_seal, preview) = self.invitation(role)?;
+        let EnrollResponse { settings: shared, plugins, .. } = preview;
+        let plugins = self.cluster_plugins(&shared, plugins);
+
         let node = self.addresses(invitation.addresses())?;
         let SharedSettings { storage, ha_storage, seal, .. } = &shared;
-        let storage = self.inherited_storage(storage, ha_storage.is_some(), &node.id)?;
-        let ha_storage = self.inherited_lock(ha_storage.as_ref(), &node.id)?;
+        let storage = self.inherited_storage(storage, &plugins, ha_storage.is_some(), &node.id)?;
+        let ha_storage = self.inherited_lock(ha_storage.as_ref(), &plugins, &node.id)?;
         self.check_space(&storage, ha_storage.as_ref())?;
-        let seal = match (proven_seal, seal) {
-            (None, Some(seal)) if role != Role::Witness => {
-                Some(self.cluster_seal(seal, &invitation)?)
+
+        // The seal that has proved the key may have another form than the cluster's plugin.
+        let inherits_seal = proven_seal.is_none() || plugins.seal.is_some();
+        let seal = match seal {
+            Some(seal) if inherits_seal && role != Role::Witness => {
+                Some(self.cluster_seal(seal, &plugins, &invitation)?)
             }
-            (proven, _) => proven,
+            _ => proven_seal,
         };
         let tls = self.certificate(&node, Some(&shared))?;
         let (topology, keys, origin) = (None, None, Origin::New);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use client::{Client, ClientSettings};
 use config::Config;
-use server::peer::{self, Admission, Credential, Patience, SharedSettings, Standing};
+use server::peer::{self, Admission, Credential, EnrollResponse, Patience, Standing};
 use terminal::{Failure, Outcome};
 
 use super::{
@@ -50,6 +50,14 @@ impl Invitation {
         }
     }
 
+    /// Returns the authority that must have issued the cluster's certificates, if one is given.
+    pub(super) fn ca_pem(&self) -> Option<String> {
+        match &self.proof {
+            Proof::Credential(_) => None,
+            Proof::Seal { ca_pem, .. } => ca_pem.clone(),
+        }
+    }
+
     fn admission<'a>(&'a self, wizard: &'a Wizard) -> Admission<'a> {
         match &self.proof {
             Proof::Credential(credential) => Admission::Credential(credential),
@@ -63,7 +71,7 @@ impl Invitation {
     }
 
     /// Returns the settings of the cluster, if it would admit the node. Spends nothing.
-    pub(super) fn preview(&self, wizard: &Wizard, role: Role) -> server::Result<SharedSettings> {
+    pub(super) fn preview(&self, wizard: &Wizard, role: Role) -> server::Result<EnrollResponse> {
         let (folder, admission) = (wizard.layout.peer_folder(), self.admission(wizard));
         wizard.dialog.during("Waiting for the cluster", |on_wait| {
             let patience = Patience { limit: self.limit, on_wait };

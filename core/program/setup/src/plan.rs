@@ -110,9 +110,22 @@ pub(super) struct Selection {
     pub(super) secret_names: Vec<String>,
     /// The stanza that loads the provider, if it is a plugin.
     pub(super) plugin_stanza: Option<String>,
+    /// The grant that receives a part of the settings. `plugin_stanza` lacks it, so that the stanza
+    /// has no secret.
+    #[serde(default)]
+    pub(super) key_grant: Option<KeyGrant>,
     /// Properties of a storage backend. Each run takes them from its declaration.
     #[serde(skip)]
     pub(super) properties: Properties,
+}
+
+/// The grant of the cloud key with which a sandboxed seal wraps.
+#[derive(Clone, Deserialize, Serialize)]
+pub(super) struct KeyGrant {
+    pub(super) kind: String,
+    pub(super) name: String,
+    /// Names of the settings that belong to the grant, and not to the `seal` stanza.
+    pub(super) setting_names: Vec<String>,
 }
 
 /// The certificate of the listener.
@@ -224,6 +237,14 @@ impl Selection {
     /// Reports whether the nodes replicate the data of the storage themselves.
     pub(super) fn is_clustered(&self) -> bool {
         self.properties.placement == Placement::Clustered
+    }
+
+    /// Returns the settings of the key grant, and those of the provider's own stanza.
+    pub(super) fn split_settings(&self) -> (Settings, Settings) {
+        let is_granted = |name: &String| {
+            self.key_grant.as_ref().is_some_and(|it| it.setting_names.contains(name))
+        };
+        self.settings.clone().into_iter().partition(|(name, _)| is_granted(name))
     }
 
     fn shared(&self) -> Provider {

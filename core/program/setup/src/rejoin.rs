@@ -88,7 +88,7 @@ impl Rejoin {
         }
         let invitation =
             Invitation { proof: Proof::Credential(credential), limit: CREDENTIAL_TIMEOUT };
-        let shared = invitation.preview(wizard, plan.role);
+        let shared = invitation.preview(wizard, plan.role).map(|preview| preview.settings);
         let shared = shared.map_err(|error| Failure::Remote(sentence(&error.to_string())))?;
         if plan.tls.is_own() && shared.tls.kind != OWN_AUTHORITY {
             return Err(Failure::remote(

@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use audit::{DeclaredDevice, DeviceRestrictions};
 use logical::{Data, Error, Raw, Result};
 use mount::{LockoutDefaults, SystemTtls};
-use peering::Ticket;
+use peering::{ClusterPlugins, Ticket};
 use plugin_api::{Candidate, Placement};
 use serde_json::Value;
 use sys::{LogControl, MetricsFormat, SysSettings};
@@ -16,6 +16,9 @@ use crate::{status::JoinRequest, waits::Waits};
 
 /// Callback that renders the metrics of the process in the requested format.
 pub type RenderMetrics = Arc<dyn Fn(MetricsFormat) -> Raw + Send + Sync>;
+
+/// Callback that describes the plugins of the storage, of the HA lock and of one type of seal.
+pub type DescribePlugins = Arc<dyn Fn(&str) -> ClusterPlugins + Send + Sync>;
 
 /// Callback that returns one JSON object for each loaded plugin.
 pub type ShowPlugins = Arc<dyn Fn() -> Vec<Data> + Send + Sync>;
@@ -133,6 +136,8 @@ pub struct JoinSettings {
     pub requested: fn(&JoinRequest) -> Result<JoinTarget>,
     /// Type of the `ha_storage` stanza, which each node that joins this one needs too.
     pub ha_storage_kind: Option<String>,
+    /// Callback that describes this node's plugins for a new node. It gets the type of the main seal.
+    pub plugins: DescribePlugins,
 }
 
 impl JoinSettings {
@@ -150,6 +155,7 @@ impl Default for JoinSettings {
             targets: Vec::new(),
             requested: |_| Err(Error::unsupported_path()),
             ha_storage_kind: None,
+            plugins: Arc::new(|_| ClusterPlugins::default()),
         }
     }
 }

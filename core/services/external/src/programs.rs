@@ -106,6 +106,12 @@ impl ExternalPlugins {
         settings.declared.iter().filter(|it| it.program.kind == ProgramKind::Kms).cloned().collect()
     }
 
+    /// Returns the path and the SHA-256 digest of the KMS plugin with this name.
+    pub fn file_of_seal(&self, name: &str) -> Option<(PathBuf, String)> {
+        let launch = self.of_seals().into_iter().find(|it| it.program.name == name)?;
+        Some((launch.path, launch.program.sha256))
+    }
+
     /// Returns the declared programs of all kinds.
     pub(crate) fn launches(&self) -> Vec<Launch> {
         self.0.settings.load().declared.clone()

@@ -1,11 +1,11 @@
-//! Describes the file of a plugin that has no stanza yet.
+//! Describes the file of a plugin that has no stanza yet, and finds the stanza of a provider.
 
 use std::path::Path;
 
 use plugin_api::{Declaration, Manifest};
 
 use crate::{
-    LoadError, Loader, declared,
+    Catalog, LoadError, LoadedPlugin, Loader, PluginSpec, ProviderKind, declared,
     file::{Format, PluginFile},
 };
 
@@ -24,6 +24,13 @@ impl PluginDescription {
     /// Returns what the plugin declares. Its texts stay in memory until the process ends.
     pub fn leak_declaration(&self) -> Declaration {
         declared::of(&self.manifest, self.loader).unwrap_or_default()
+    }
+}
+
+impl Catalog {
+    /// Returns the plugin file that serves a `storage`, `ha_storage` or `seal` stanza, if one does.
+    pub fn file_of(&self, kind: ProviderKind, label: &str) -> Option<&(PluginSpec, LoadedPlugin)> {
+        self.loaded_as(self.listed_kind(kind, label), label)
     }
 }
 

@@ -71,4 +71,5 @@ pub use crate::{
         Change, OpenedStorage, ProviderInUse, Refusal, Runtime, StagedProviders, StagedSeal,
     },
     spec::{GrantTls, LoadedPlugin, Loader, PluginLimits, PluginSpec, SandboxGrant, TcpTls},
+    stanza::WrittenGrant,
 };

@@ -1,5 +1,7 @@
 //! Parses the `plugin` stanzas of the configuration.
 
+mod written;
+
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
@@ -10,6 +12,7 @@ use config::{PluginGrant, PluginStanza};
 use hcl::units;
 use plugin_api::Settings;
 
+pub use self::written::WrittenGrant;
 use crate::{
     Error, GrantTls, KeyGrant, KeyService, PluginLimits, PluginSpec, ProviderKind, SandboxGrant,
     TcpTls, file::path_of,

@@ -141,7 +141,8 @@ async fn mistakes_of_a_new_node_do_not_spend_the_credential() {
 
     let proof = Proof::Credential(&credential);
     let preview = |witness| enrollment::preview(&machine.folder, proof, witness, &PATIENCE);
-    let (data, witness) = (preview(false).await.unwrap(), preview(true).await.unwrap());
+    let data = preview(false).await.unwrap().settings;
+    let witness = preview(true).await.unwrap().settings;
     assert_eq!(data.seal.as_ref().unwrap().secret_names, ["current_key"]);
     assert_eq!((data.storage.kind.as_str(), &data.tls_names[0][..]), ("raft", SHARED_NAME));
     assert!(witness.seal.is_none() && witness.tls_names.is_empty());

@@ -44,7 +44,7 @@ impl Bucket {
 }
 
 /// Starts PostgreSQL. Returns it with the flag for its URL.
-fn database() -> (postgresql::Server, String) {
+pub(super) fn database() -> (postgresql::Server, String) {
     let server = postgresql::Server::start().unwrap();
     let flag = format!("-storage-setting=connection_url={}", server.url());
     (server, flag)

@@ -16,17 +16,17 @@ use crate::{
 };
 
 /// Returns the flags for a static seal, of which the last one is the secret.
-fn static_seal(byte: &str) -> [String; 3] {
+pub(super) fn static_seal(byte: &str) -> [String; 3] {
     let key = format!("-seal-setting=current_key={}", byte.repeat(32));
     ["-seal=static".to_owned(), "-seal-setting=current_key_id=one".to_owned(), key]
 }
 
-fn words(flags: &[String]) -> Vec<&str> {
+pub(super) fn words(flags: &[String]) -> Vec<&str> {
     flags.iter().map(String::as_str).collect()
 }
 
 /// Returns a flag for each line `name = "value"` of a stanza.
-fn setting_flags(flag: &str, stanza: &str) -> Vec<String> {
+pub(super) fn setting_flags(flag: &str, stanza: &str) -> Vec<String> {
     let pairs = stanza.lines().filter_map(|line| line.trim().split_once(" = \""));
     pairs.map(|(name, value)| format!("-{flag}={name}={}", value.trim_end_matches('"'))).collect()
 }

@@ -11,6 +11,8 @@ use plugin_host::{Loader, PluginDescription, PluginLimits, PluginSpec, ProviderK
 
 use super::ProviderInfo;
 
+/// The line that the stanza of a native library needs.
+pub(super) const FULL_TRUST: &str = "  trust  = \"full\"\n";
 /// Maximum number of files of a plugin folder that are read.
 const FILES_MAX: usize = 256;
 /// Maximum size of the file with the grants of a plugin.
@@ -21,10 +23,23 @@ const DESCRIPTION_CHARS_MAX: usize = 200;
 /// Returns the providers of all plugins in a folder, in the order of the file names. Skips files
 /// that this server cannot load.
 pub(super) fn find(folder: &Path) -> Vec<ProviderInfo> {
+    paths(folder).iter().filter_map(|path| providers(path)).flatten().collect()
+}
+
+/// Returns the absolute paths of the files in a folder, sorted.
+pub(super) fn paths(folder: &Path) -> Vec<PathBuf> {
     let entries = std::path::absolute(folder).and_then(fs::read_dir).into_iter().flatten();
     let mut paths: Vec<_> = entries.flatten().take(FILES_MAX).map(|entry| entry.path()).collect();
+    paths.retain(|path| path.is_file());
     paths.sort();
-    paths.iter().filter_map(|path| providers(path)).flatten().collect()
+    paths
+}
+
+/// Returns the `plugin` stanza of a file. `body` has its further lines.
+pub(super) fn stanza(kind: &str, name: &str, path: &str, digest: [u8; 32], body: &str) -> String {
+    let [kind, name, path] = [kind, name, path].map(hcl_string);
+    let sha256 = hex::encode(digest);
+    format!("plugin {kind} {name} {{\n  path   = {path}\n  sha256 = \"{sha256}\"\n{body}}}\n")
 }
 
 fn providers(path: &Path) -> Option<Vec<ProviderInfo>> {
@@ -35,15 +50,14 @@ fn providers(path: &Path) -> Option<Vec<ProviderInfo>> {
     if name.is_empty() || !name.chars().all(is_plain) {
         return None;
     }
-    let grants_file = PathBuf::from(format!("{text}.grants"));
+    let grants_file = path.with_added_extension("grants");
     let body = match plugin.loader {
-        Loader::Native => "  trust  = \"full\"\n".to_owned(),
+        Loader::Native => FULL_TRUST.to_owned(),
         Loader::Wasm => grants(&grants_file).unwrap_or_default(),
     };
     let kinds = plugin.manifest.kinds.iter().filter_map(|word| ProviderKind::from_word(word));
-    let (quoted, sha256) = (hcl_string(text), hex::encode(plugin.digest));
     let declaration = plugin.leak_declaration();
-    let provider = |kind| {
+    let provider = |kind: ProviderKind| {
         let about = plugin.manifest.description.as_deref().unwrap_or("Plugin.");
         let about: String = about.chars().take(DESCRIPTION_CHARS_MAX).collect();
         let note = match plugin.loader {
@@ -60,17 +74,14 @@ fn providers(path: &Path) -> Option<Vec<ProviderInfo>> {
             settings: declaration.settings,
             properties: declaration.properties,
             has_lock: kinds.clone().any(|kind| kind == ProviderKind::HaLock),
-            plugin_stanza: Some(format!(
-                "plugin \"{kind}\" \"{name}\" {{\n  path   = {quoted}\n  sha256 = \
-                 \"{sha256}\"\n{body}}}\n"
-            )),
+            plugin_stanza: Some(stanza(&kind.to_string(), name, text, plugin.digest, &body)),
         }
     };
     Some(kinds.clone().map(provider).collect())
 }
 
 /// Returns the `grant` blocks that the operator has written for a plugin, as lines of its stanza.
-fn grants(path: &Path) -> Option<String> {
+pub(super) fn grants(path: &Path) -> Option<String> {
     if !path.is_file() {
         return None;
     }

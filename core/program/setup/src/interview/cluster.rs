@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use config::Config;
-use server::peer::{Credential, Provider, SharedSettings};
+use server::peer::{ClusterPlugins, Credential, EnrollResponse, Provider, SharedSettings};
 use terminal::{Failure, Outcome, pairs};
 
 use super::{Interview, certificate, sentence};
@@ -39,7 +39,7 @@ impl Interview<'_> {
     pub(super) fn invitation(
         &self,
         role: Role,
-    ) -> Outcome<(Invitation, Option<Selection>, SharedSettings)> {
+    ) -> Outcome<(Invitation, Option<Selection>, EnrollResponse)> {
         if self.answers.has(JOIN_ADDRESS) {
             self.refuse_own_address(self.answers.list(JOIN_ADDRESS))?;
             let seal = self.seal_with_key()?;
@@ -79,15 +79,45 @@ impl Interview<'_> {
         }
     }
 
-    fn preview(&self, invitation: &Invitation, role: Role) -> Result<SharedSettings, String> {
-        let shared = invitation.preview(self.wizard, role).map_err(|error| error.to_string())?;
+    fn preview(&self, invitation: &Invitation, role: Role) -> Result<EnrollResponse, String> {
+        let preview = invitation.preview(self.wizard, role).map_err(|error| error.to_string())?;
+        let shared = &preview.settings;
         let seal = shared.seal.as_ref().map(|seal| format!(" and the {} seal", seal.kind));
         self.dialog.step(&format!(
             "The cluster accepts this node. It uses the {} storage backend{}.",
             shared.storage.kind,
             seal.unwrap_or_default()
         ));
-        Ok(shared)
+        Ok(preview)
+    }
+
+    /// Returns the plugins of the cluster, and warns of the providers that this node may not get.
+    pub(super) fn cluster_plugins(
+        &self,
+        shared: &SharedSettings,
+        plugins: Option<ClusterPlugins>,
+    ) -> ClusterPlugins {
+        let config = self.layout.config_file();
+        let Some(plugins) = plugins else {
+            self.dialog.warn(&format!(
+                "The active node runs an earlier release, which does not report its plugins. If it \
+                 has plugin stanzas, copy them into {} afterwards, and restart this node.",
+                config.display()
+            ));
+            return ClusterPlugins::default();
+        };
+
+        let inherited_seals = shared.seal.iter().filter(|seal| seal.kind != SHAMIR).count();
+        if plugins.auto_seals.len() > inherited_seals {
+            self.dialog.warn(&format!(
+                "The active node has the seals {:?}, but this node gets only the main seal. Copy \
+                 the other seal stanzas and their plugin stanzas into {} afterwards, and restart \
+                 this node.",
+                plugins.auto_seals,
+                config.display()
+            ));
+        }
+        plugins
     }
 
     /// Returns the seal of the cluster with its secrets. Checks that it has the cluster's key: a
@@ -95,15 +125,15 @@ impl Interview<'_> {
     pub(super) fn cluster_seal(
         &self,
         shared: &Provider,
+        plugins: &ClusterPlugins,
         invitation: &Invitation,
     ) -> Outcome<Selection> {
         self.until_accepted(SEAL, || {
-            let seal = self.seal(Some(shared))?;
-            let Proof::Credential(credential) = &invitation.proof else { return Ok(Some(seal)) };
+            let seal = self.inherited_seal(shared, plugins)?;
             if seal.kind == SHAMIR {
                 return Ok(Some(seal));
             }
-            let proof = self.proof_of_seal(&seal, credential.addresses(), None)?;
+            let proof = self.proof_of_seal(&seal, invitation.addresses(), invitation.ca_pem())?;
             match (Invitation { proof, limit: invitation.limit }).preview(self.wizard, Role::Member)
             {
                 Ok(_) => Ok(Some(seal)),

@@ -1,5 +1,7 @@
 //! The questions for the storage, the HA lock and the seal.
 
+mod inherited;
+
 use std::path::Path;
 
 use offline::checks;
@@ -11,7 +13,7 @@ use crate::{
     configuration,
     dialog::Choice,
     layout,
-    plan::{SHAMIR, Selection, Settings, Topology},
+    plan::{KeyGrant, SHAMIR, Selection, Settings, Topology},
     questions::{
         HA_STORAGE, HA_STORAGE_SETTING, NODES, PAIR, Question, SEAL, SEAL_SETTING, STORAGE,
         STORAGE_SETTING,
@@ -47,6 +49,7 @@ struct Slot<'a> {
     lock: LockRole,
     /// What the cluster uses, if this node joins one.
     inherited: Option<&'a Provider>,
+    key_grant: Option<&'a KeyGrant>,
 }
 
 const STORAGE_SLOT: Slot<'static> = Slot {
@@ -56,6 +59,7 @@ const STORAGE_SLOT: Slot<'static> = Slot {
     node_id: "",
     lock: LockRole::None,
     inherited: None,
+    key_grant: None,
 };
 const LOCK_SLOT: Slot<'static> = Slot {
     kind: ProviderKind::HaLock,
@@ -141,34 +145,8 @@ impl Interview<'_> {
         Ok(self.of_kind(ProviderKind::HaLock).find(|lock| lock.name == name))
     }
 
-    pub(super) fn inherited_storage(
-        &self,
-        shared: &Provider,
-        has_other_lock: bool,
-        node_id: &str,
-    ) -> Outcome<Selection> {
-        // The stored settings lack `ha_enabled` if an operator has added it to the configuration.
-        let lock = if has_other_lock { LockRole::Elsewhere } else { LockRole::OwnOrBuilt };
-        self.inherited(Slot { node_id, lock, inherited: Some(shared), ..STORAGE_SLOT })
-    }
-
-    pub(super) fn inherited_lock(
-        &self,
-        shared: Option<&Provider>,
-        node_id: &str,
-    ) -> Outcome<Option<Selection>> {
-        if shared.is_none() {
-            let problem = "the cluster has no separate HA lock; remove this answer";
-            return self.answers.forbid(&[HA_STORAGE, HA_STORAGE_SETTING], problem).map(|()| None);
-        }
-        self.inherited(Slot { node_id, inherited: shared, ..LOCK_SLOT }).map(Some)
-    }
-
-    /// Returns the seal of a new cluster, or the inherited one with its secrets.
-    pub(super) fn seal(&self, inherited: Option<&Provider>) -> Outcome<Selection> {
-        if inherited.is_some() {
-            return self.inherited(Slot { inherited, ..SEAL_SLOT });
-        }
+    /// Returns the seal of a new cluster.
+    pub(super) fn seal(&self) -> Outcome<Selection> {
         self.until_accepted(SEAL, || {
             self.configure(SEAL_SLOT, self.provider(SEAL_SLOT, &|_| true)?)
         })
@@ -183,22 +161,6 @@ impl Interview<'_> {
         }
         let has_key = |seal: &ProviderInfo| seal.name != SHAMIR;
         self.until_accepted(SEAL, || self.configure(SEAL_SLOT, self.provider(SEAL_SLOT, &has_key)?))
-    }
-
-    fn inherited(&self, slot: Slot<'_>) -> Outcome<Selection> {
-        let name = slot.inherited.map(|shared| shared.kind.as_str()).unwrap_or_default();
-        if self.answers.text(slot.question).is_some_and(|given| given != name) {
-            let problem = format!("the cluster uses {name:?}; remove this answer");
-            return Err(self.answers.refuse(slot.question, problem));
-        }
-        let provider = self.of_kind(slot.kind).find(|it| it.name == name).ok_or_else(|| {
-            Failure::Local(format!(
-                "The cluster uses the {} {name:?}, which this machine lacks; give the folder of \
-                 its plugin with -plugin-directory, or use the binary of the other nodes.",
-                slot.kind
-            ))
-        })?;
-        self.until_accepted(slot.question, || self.configure(slot, provider))
     }
 
     /// Repeats questions until their answers pass the check. `attempt` returns `None` after it has
@@ -250,6 +212,7 @@ impl Interview<'_> {
         let mut selection = Selection {
             kind: provider.name.clone(),
             plugin_stanza: provider.plugin_stanza.clone(),
+            key_grant: slot.key_grant.cloned(),
             properties: provider.properties,
             ..Selection::default()
         };
@@ -320,9 +283,12 @@ impl Interview<'_> {
         selection: &Selection,
     ) -> checks::Finding {
         let settings = match slot.kind {
-            ProviderKind::Seal => selection.settings.clone(),
+            ProviderKind::Seal => selection.split_settings().1,
             _ => configuration::storage_settings(self.layout, selection, slot.node_id),
         };
+
+        let plugin_stanza = configuration::plugin_stanza(selection);
+        let provider = &ProviderInfo { plugin_stanza, ..provider.clone() };
 
         let catalog = &self.wizard.providers;
         match slot.lock {

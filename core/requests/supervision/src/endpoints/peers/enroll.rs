@@ -5,7 +5,10 @@
 
 use jiff::Timestamp;
 use logical::Reason;
-use peering::{ENROLL, EnrollRequest, EnrollResponse, Envelope, NewNode, SealChallenge, SharedKey};
+use peering::{
+    ClusterPlugins, ENROLL, EnrollRequest, EnrollResponse, Envelope, NewNode, SealChallenge,
+    SharedKey, SharedSettings,
+};
 use sdk::{Context, Error, Flag, Nothing, PathAuth, Reply, Result, Routes, View, Writes};
 use sys::Services;
 
@@ -17,7 +20,7 @@ use super::{
     nodes::{self, JOIN_TIME_MAX, NODES, NodeRecord},
     respond,
 };
-use crate::cluster::admission;
+use crate::{cluster::admission, facts::Facts};
 
 const NEW_CREDENTIAL: &str = "create a new one with \"strongroom operator peer create\"";
 
@@ -72,7 +75,8 @@ async fn enroll(sys: &Services, cx: Context<'_>, request: Envelope) -> Result<Re
     let config = PeerConfig::read(view).await?;
     let settings = config.for_node(&cluster, is_witness);
     let addresses = cluster.addresses(view).await?;
-    let mut response = EnrollResponse { settings, addresses, certificate: None };
+    let plugins = Some(plugins_for(&*sys.part()?, &settings));
+    let mut response = EnrollResponse { settings, plugins, addresses, certificate: None };
     let EnrollRequest::Enroll { key, node, public_key } = content else {
         return respond(&request, &secret, "", &response);
     };
@@ -96,6 +100,15 @@ async fn enroll(sys: &Services, cx: Context<'_>, request: Envelope) -> Result<Re
     let (node, credential) = (node_id.clone(), request.id.clone());
     view.on_commit(Box::new(move || tracing::info!(node, credential, "a node has enrolled")));
     respond(&request, &secret, &node_id, &response)
+}
+
+/// Describes the plugins of the providers that a new node receives.
+fn plugins_for(facts: &Facts, settings: &SharedSettings) -> ClusterPlugins {
+    let describe = &facts.settings.join.plugins;
+    let Some(seal) = &settings.seal else { return describe(seal::SHAMIR) };
+
+    let auto_seals = facts.protection.providers().into_iter().map(|(name, _)| name.to_string());
+    ClusterPlugins { auto_seals: auto_seals.collect(), ..describe(&seal.kind) }
 }
 
 /// Decrypts a request. Returns the secret that its sender has proved, the content, and the record

@@ -1,0 +1,217 @@
+//! Gives a node that joins the providers of its cluster, each in the form that the active node has.
+
+use server::{
+    PluginCopy, ProviderInfo, ProviderKind, key_grant_settings,
+    peer::{ClusterPlugins, Grant, Plugin, Provider},
+};
+use terminal::{Failure, Outcome};
+
+use super::{LOCK_SLOT, LockRole, SEAL_SLOT, STORAGE_SLOT, Slot};
+use crate::{
+    configuration,
+    interview::{Interview, sentence},
+    plan::{KeyGrant, Selection},
+    questions::{HA_STORAGE, HA_STORAGE_SETTING, JOIN_ADDRESS},
+};
+
+/// A provider of this machine, with the settings that it inherits.
+struct Inheritance {
+    provider: ProviderInfo,
+    shared: Provider,
+    key_grant: Option<KeyGrant>,
+}
+
+impl Interview<'_> {
+    pub(in crate::interview) fn inherited_storage(
+        &self,
+        shared: &Provider,
+        plugins: &ClusterPlugins,
+        has_other_lock: bool,
+        node_id: &str,
+    ) -> Outcome<Selection> {
+        // The stored settings lack `ha_enabled` if an operator has added it to the configuration.
+        let lock = if has_other_lock { LockRole::Elsewhere } else { LockRole::OwnOrBuilt };
+        self.inherited(Slot { node_id, lock, ..STORAGE_SLOT }, shared, plugins.storage.as_ref())
+    }
+
+    pub(in crate::interview) fn inherited_lock(
+        &self,
+        shared: Option<&Provider>,
+        plugins: &ClusterPlugins,
+        node_id: &str,
+    ) -> Outcome<Option<Selection>> {
+        let Some(shared) = shared else {
+            let problem = "the cluster has no separate HA lock; remove this answer";
+            return self.answers.forbid(&[HA_STORAGE, HA_STORAGE_SETTING], problem).map(|()| None);
+        };
+        self.inherited(Slot { node_id, ..LOCK_SLOT }, shared, plugins.ha_storage.as_ref()).map(Some)
+    }
+
+    pub(in crate::interview) fn inherited_seal(
+        &self,
+        shared: &Provider,
+        plugins: &ClusterPlugins,
+    ) -> Outcome<Selection> {
+        self.inherited(SEAL_SLOT, shared, plugins.seal.as_ref())
+    }
+
+    fn inherited(
+        &self,
+        slot: Slot<'_>,
+        shared: &Provider,
+        plugin: Option<&Plugin>,
+    ) -> Outcome<Selection> {
+        // With `-join-address`, `-seal` only names the seal that proves the key.
+        let is_proof = slot.kind == ProviderKind::Seal && self.answers.has(JOIN_ADDRESS);
+        if !is_proof && self.answers.text(slot.question).is_some_and(|given| given != shared.kind) {
+            let problem = format!("the cluster uses {:?}; remove this answer", shared.kind);
+            return Err(self.answers.refuse(slot.question, problem));
+        }
+
+        let Inheritance { provider, shared, key_grant } = match plugin {
+            Some(plugin) => self.with_plugin(slot.kind, shared, plugin)?,
+            None => self.without_plugin(slot.kind, shared)?,
+        };
+
+        let slot = Slot { inherited: Some(&shared), key_grant: key_grant.as_ref(), ..slot };
+        self.until_accepted(slot.question, || self.configure(slot, &provider))
+    }
+
+    /// Selects the bundled provider. Only a binary that lacks it uses a plugin of the same name.
+    fn without_plugin(&self, kind: ProviderKind, shared: &Provider) -> Outcome<Inheritance> {
+        let name = &shared.kind;
+        let provider = self.of_kind(kind).find(|it| it.name == *name).ok_or_else(|| {
+            Failure::Local(format!(
+                "The cluster uses the {kind} {name:?}, which this machine lacks; give the folder of \
+                 its plugin with -plugin-directory, or use the binary of the other nodes."
+            ))
+        })?;
+
+        if provider.plugin_stanza.is_some() {
+            self.dialog.step(&format!(
+                "This binary lacks the {kind} {name:?}, so this node loads it from a plugin file."
+            ));
+        }
+        Ok(Inheritance { provider: provider.clone(), shared: shared.clone(), key_grant: None })
+    }
+
+    /// Selects this machine's copy of the cluster's plugin, with the operator's grants or else the
+    /// cluster's.
+    fn with_plugin(
+        &self,
+        kind: ProviderKind,
+        shared: &Provider,
+        plugin: &Plugin,
+    ) -> Outcome<Inheritance> {
+        let PluginCopy { provider, grants_file, has_own_grants } =
+            self.copy_of(kind, &shared.kind, plugin)?;
+
+        let mut inheritance = Inheritance { provider, shared: shared.clone(), key_grant: None };
+        if kind == ProviderKind::Seal {
+            inheritance.forget_stored_key(&plugin.grants);
+        }
+        if has_own_grants {
+            return Ok(inheritance);
+        }
+
+        let subject = format!("The cluster's plugin for the {kind} {:?}", shared.kind);
+        let grants_file = grants_file.display();
+        if plugin.kind == Plugin::PROGRAM {
+            return Err(Failure::Local(format!(
+                "{subject} is a program; copy its plugin stanza's lines, except path and sha256, \
+                 from another node into {grants_file}. The file may be empty."
+            )));
+        }
+
+        let mut grants = plugin.grants.clone();
+        if kind == ProviderKind::Seal {
+            inheritance.take_only_key(&mut grants);
+        }
+
+        // A directory belongs to one machine, and a writable one could receive native code.
+        if grants.iter().any(|grant| grant.kind == "dir" || !grant.secret_names.is_empty()) {
+            return Err(Failure::Local(format!(
+                "{subject} has grants with a directory or a secret, which only you can give; write \
+                 these blocks into {grants_file}, with the values for this machine:\n{}",
+                blocks(&plugin.grants, plugin).trim_end()
+            )));
+        }
+
+        for grant in &mut grants {
+            let resolved = self.resolve_paths(&[], &mut grant.settings);
+            resolved.map_err(|problem| Failure::Local(sentence(&problem)))?;
+        }
+
+        if let Some(stanza) = &mut inheritance.provider.plugin_stanza {
+            *stanza = configuration::with_blocks(stanza, &blocks(&grants, plugin));
+        }
+        Ok(inheritance)
+    }
+
+    fn copy_of(&self, kind: ProviderKind, name: &str, plugin: &Plugin) -> Outcome<PluginCopy> {
+        let folder = self.plugin_directory.as_deref();
+        if let Some(copy) = folder.and_then(|folder| PluginCopy::find(folder, kind, name, plugin)) {
+            return Ok(copy);
+        }
+
+        let remedy = match folder {
+            Some(folder) => {
+                format!("{} has no file with this digest; copy the file there", folder.display())
+            }
+            None => "Copy the file to this machine, and give its directory with -plugin-directory"
+                .to_owned(),
+        };
+        Err(Failure::Local(format!(
+            "The cluster loads the {kind} {name:?} from the plugin file {:?}, whose SHA-256 digest \
+             is {}. {remedy}.",
+            plugin.path,
+            plugin.sha256.escape_debug()
+        )))
+    }
+}
+
+impl Inheritance {
+    /// Drops the stored settings that a key grant replaces. They date from the bundled seal.
+    fn forget_stored_key(&mut self, grants: &[Grant]) {
+        for setting in grants.iter().filter_map(|grant| key_grant_settings(&grant.kind)).flatten() {
+            self.shared.settings.remove(&*setting.name);
+            self.shared.secret_names.retain(|name| *name != setting.name);
+        }
+    }
+
+    /// Removes a seal's only key grant from the list, and treats its settings as those of the seal.
+    /// So the operator gives its secrets like those of the bundled seal.
+    fn take_only_key(&mut self, grants: &mut Vec<Grant>) {
+        let is_key = |grant: &Grant| key_grant_settings(&grant.kind).is_some();
+        if grants.iter().filter(|grant| is_key(grant)).count() != 1 {
+            return;
+        }
+
+        let Some(grant) = grants.extract_if(.., |grant| is_key(grant)).next() else { return };
+        let Grant { kind, name, settings, secret_names } = grant;
+        let declared = key_grant_settings(&kind).unwrap_or_default();
+
+        let names = declared.iter().map(|setting| setting.name.to_string());
+        let setting_names = names.chain(settings.keys().cloned()).collect();
+        self.key_grant = Some(KeyGrant { kind, name, setting_names });
+
+        self.provider.settings = [declared, self.provider.settings].concat().leak();
+        self.shared.settings.extend(settings);
+        self.shared.secret_names.extend(secret_names);
+    }
+}
+
+/// Returns the blocks of some grants, and of the limits of their plugin. Secrets are left empty.
+fn blocks(grants: &[Grant], plugin: &Plugin) -> String {
+    let mut text = String::new();
+    for Grant { kind, name, settings, secret_names } in grants {
+        let mut settings = settings.clone();
+        settings.extend(secret_names.iter().map(|name| (name.clone(), String::new())));
+        text += &configuration::grant_block(kind, name, &settings);
+    }
+
+    if !plugin.limits.is_empty() {
+        text += &configuration::inner_block("limits", &plugin.limits);
+    }
+    text
+}
