@@ -179,7 +179,7 @@ typedef struct sr_storage {
  * exclusive_ms says for how long the lock excludes all other owners, counted from the start of the call. This must hold
  * even if the connection to the lock service breaks, so it is at most ttl_ms. A lock that a broken connection releases
  * cannot promise this and returns 0. The lock of a clustered storage always guarantees its time. There, 0 means that the
- * time has already passed. Always round down.
+ * time has already passed. It still proves that the node was the leader after the call began. Always round down.
  * Set SR_CAP_RENEWS_IN_ANY_ORDER if the renewals of one owner may overlap, and take effect in any order without shortening
  * what another has granted. The server then starts a renewal beside a slow one.
  * Opening or closing an instance must not release a lock in this time. After a reload of the

@@ -204,3 +204,8 @@ pub struct Progress {
     /// Index of the last write that this node has applied.
     pub applied: u64,
 }
+
+impl Progress {
+    /// The progress of a node that cannot report it. Such a node lags behind every write.
+    pub const UNKNOWN: Self = Self { term: 0, committed: u64::MAX, applied: 0 };
+}

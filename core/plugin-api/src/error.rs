@@ -17,9 +17,8 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 pub enum ErrorKind {
     /// The arguments violate the contract, for example an invalid key. Never retried.
     InvalidArgument = 1,
-    /// A provider setting is missing, unknown or invalid. Only
-    /// [`Provider::open`](crate::Provider::open) returns this kind, and the message names the
-    /// setting.
+    /// A provider setting is missing, unknown or invalid. Only the methods of
+    /// [`Provider`](crate::Provider) return this kind, and the message names the setting.
     ConfigInvalid = 2,
     /// The provider cannot reach its store or service.
     Unavailable = 3,

@@ -22,7 +22,8 @@ use crate::{Op, Result};
 /// promise this and returns zero.
 ///
 /// The lock of a clustered storage always guarantees its time. There, zero means that the time has
-/// already passed. Plugin files return whole milliseconds, and always round down.
+/// already passed. It still proves that the node was the leader after the call began. Plugin files
+/// return whole milliseconds, and always round down.
 ///
 /// Opening or closing an instance must not release a lock in this time. After a reload of the
 /// plugin, the owner renews its lock through the new instance.

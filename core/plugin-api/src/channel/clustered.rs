@@ -2,7 +2,10 @@
 
 use std::{
     collections::BTreeSet,
-    sync::{self, Arc, MutexGuard, PoisonError},
+    sync::{
+        self, Arc, MutexGuard, PoisonError,
+        atomic::{AtomicBool, Ordering::SeqCst},
+    },
     time::Duration,
 };
 
@@ -25,22 +28,22 @@ use crate::{
     NodeIdentity, Op, Opened, Probe, Progress, Result, Storage,
 };
 
-/// The progress of a node whose plugin does not report it. Nobody can catch up with this node, and
-/// this node has caught up with nobody.
-const UNKNOWN_PROGRESS: Progress = Progress { term: 0, committed: u64::MAX, applied: 0 };
 /// The [`problem`](ClusteredStorage::problem) of a node whose plugin fails a call.
 const FAILED_CALL: &str = "the storage plugin does not report the state of its cluster; see the log, and restart the node";
 
 /// The cluster of a backend in a plugin, as the server calls it.
 ///
-/// Most immediate methods cannot return an error. After a failure, each returns the value with which
-/// the server relies least on the node, and `problem` reports the failure until that method succeeds.
+/// Most immediate methods cannot return an error. So until a failed method succeeds, `problem` reports
+/// the failure. The progress is unknown in that time, which keeps standbys from serving reads.
 pub(super) struct RemoteCluster {
     object: Arc<Remote>,
     node: NodeIdentity,
     instances: Arc<dyn Instances>,
     /// The immediate methods whose last call has failed.
     failed: sync::Mutex<BTreeSet<&'static str>>,
+    /// The last answer to `has_split_brain`. A failure must neither end an alarm nor raise one, whose
+    /// remedy deletes data.
+    has_split_brain: AtomicBool,
 }
 
 /// An open backend. It has methods only if it is clustered.
@@ -69,7 +72,8 @@ impl RemoteCluster {
         node: NodeIdentity,
         instances: Arc<dyn Instances>,
     ) -> Self {
-        Self { object, node, instances, failed: sync::Mutex::default() }
+        let failed = sync::Mutex::default();
+        Self { object, node, instances, failed, has_split_brain: AtomicBool::new(false) }
     }
 
     async fn call<T: DeserializeOwned>(&self, method: &str, op: Op, value: Message) -> Result<T> {
@@ -175,7 +179,10 @@ impl ClusteredStorage for RemoteCluster {
     }
 
     fn has_split_brain(&self) -> bool {
-        self.optional("has_split_brain", Message::default()).unwrap_or(true)
+        if let Some(answer) = self.optional("has_split_brain", Message::default()) {
+            self.has_split_brain.store(answer, SeqCst);
+        }
+        self.has_split_brain.load(SeqCst)
     }
 
     fn problem(&self) -> Option<String> {
@@ -185,7 +192,8 @@ impl ClusteredStorage for RemoteCluster {
     }
 
     fn progress(&self) -> Progress {
-        self.required("progress").unwrap_or(UNKNOWN_PROGRESS)
+        let progress = self.required("progress");
+        progress.filter(|_| self.failed().is_empty()).unwrap_or(Progress::UNKNOWN)
     }
 
     async fn export(&self, op: Op) -> Result<Box<dyn EntryStream>> {

@@ -23,7 +23,7 @@ mod trim;
 
 use std::{fmt, sync::Arc};
 
-use plugin_api::{Version, Write};
+use plugin_api::{ErrorKind, Progress, Version, Write};
 
 pub use self::{
     followers::EntryLimits,
@@ -138,10 +138,13 @@ impl Stream {
 
         // The progress is read after the keys, so it includes all finished commits.
         let progress = barrier.inner.store.storage.clustered().map(|it| it.progress());
-        // A node that does not know what it has applied must not let a standby read at once.
-        let progress = progress.map(|it| it.applied.max(it.committed));
+        if progress == Some(Progress::UNKNOWN) {
+            let problem = "the storage does not report which writes this node has applied";
+            return Err(plugin_api::Error::new(ErrorKind::Unavailable, problem).into());
+        }
         self.check()?;
 
+        let progress = progress.map(|it| it.applied);
         let cursor = Cursor { activation: *id, number: count };
         Ok(ChangedKeys { cursor, finished, running, progress })
     }

@@ -41,7 +41,8 @@ pub(super) const RULES: &[Rule] = &[
     ),
     Rule::note(
         "The lock of a clustered storage always guarantees its time. There, zero means that the time \
-         has already passed. Plugin files return whole milliseconds, and always round down.",
+         has already passed. It still proves that the node was the leader after the call began. \
+         Plugin files return whole milliseconds, and always round down.",
     ),
     Rule::tested(
         "Opening or closing an instance must not release a lock in this time. After a reload of the \

@@ -42,18 +42,16 @@ pub(crate) async fn run(mut random: Random, folder: &Path, variant: &str) {
     let lock_kind = one_of(&mut random, &kinds);
     let services = Services::start(&network, lock_kind, Random::new(random.next_u64())).await;
 
-    let mut variant = variant;
+    let name = variant.trim_start_matches(LOADED);
     let bugs = [&Bug::OF_SHARED_BACKEND[..], &Bug::OF_RAFT].concat();
-    if let Some(bug) = Simulation::bug_of(variant.trim_start_matches(LOADED), &bugs, &VARIANTS) {
-        services.plant(bug);
-        variant = if Bug::OF_RAFT.contains(&bug) { "loaded-raft" } else { "shared" };
-    }
+    let bug = Simulation::bug_of(name, &bugs, &VARIANTS);
+    bug.into_iter().for_each(|bug| services.plant(bug));
 
+    let is_raft_bug = bug.is_some_and(|bug| Bug::OF_RAFT.contains(&bug));
     let chosen = Form::choose(&mut random);
-    let form = if variant.starts_with(LOADED) { Form::Loaded } else { chosen };
-    let variant = variant.trim_start_matches(LOADED);
+    let form = if variant.starts_with(LOADED) || is_raft_bug { Form::Loaded } else { chosen };
 
-    let backend = choose_backend(&mut random, folder, variant);
+    let backend = choose_backend(&mut random, folder, if is_raft_bug { "raft" } else { name });
     let is_raft = backend.has_raft();
     if !is_raft {
         note(format_args!("{backend:?}; the service is {lock_kind:?}"));

@@ -52,21 +52,22 @@ fn a_failed_call_never_looks_healthy() {
     let is_broken = Arc::new(AtomicBool::new(true));
     let cluster = minimal_cluster(&is_broken);
 
-    assert!(cluster.has_split_brain());
     assert!(cluster.problem().is_some());
     assert_eq!(cluster.membership(), Membership::Member);
-    assert_eq!(cluster.progress(), Progress { term: 0, committed: u64::MAX, applied: 0 });
+    assert_eq!(cluster.progress(), Progress::UNKNOWN);
 }
 
 #[test]
 fn a_failure_is_a_problem_until_the_same_method_succeeds() {
     let is_broken = Arc::new(AtomicBool::new(true));
     let cluster = minimal_cluster(&is_broken);
-    cluster.progress();
+    cluster.has_split_brain();
 
     is_broken.store(false, SeqCst);
     assert!(cluster.problem().is_some());
+    assert_eq!(cluster.progress(), Progress::UNKNOWN);
 
+    assert!(!cluster.has_split_brain());
     assert_eq!(cluster.progress(), Progress::default());
     assert_eq!(cluster.problem(), None);
 }

@@ -175,7 +175,7 @@ impl Rehearsal {
         let is_in_use = self.is_in_use(kind, stanza);
         let failure = |error| Error::at(&stanza.location, format!("{kind} \"{name}\": {error}"));
 
-        // A plugin file cannot open without creating what is missing.
+        // A plugin file may create what is missing, because it need not implement `open_existing`.
         let is_plugin = catalog.loaded().iter().any(|(spec, _)| spec.name == name);
         let can_open = files::can_open_again(stanza);
         if !is_in_use && (is_plugin || !can_open) {
