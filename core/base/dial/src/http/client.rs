@@ -7,7 +7,9 @@
 mod connector;
 mod stream;
 
-use std::{error::Error as StdError, fmt, io, net::SocketAddr, sync::Arc, time::Duration};
+use std::{
+    error::Error as StdError, fmt, io, iter::successors, net::SocketAddr, sync::Arc, time::Duration,
+};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use futures_util::future::BoxFuture;
@@ -70,12 +72,19 @@ pub struct AbortingClient {
 pub enum SendError {
     /// Nothing of the request has been sent.
     NotSent(BoxError),
+    /// The service has not processed the request, for example because it is closing its connection
+    /// with HTTP/2. The caller may send the request again.
+    Refused(BoxError),
     /// The service may have received the request.
     Unanswered(BoxError),
 }
 
-/// A request without a response. Dropping this value resets its connection.
-struct Unanswered(Option<CaptureConnection>);
+/// A request without a response. Dropping this value keeps later requests off its connection.
+struct AbandonOnDrop {
+    connection: Option<CaptureConnection>,
+    /// Whether the connection is also reset. A late read does no harm, so it spares other requests.
+    is_write: bool,
+}
 
 /// The user and the password in a URL.
 struct Login {
@@ -96,22 +105,28 @@ impl AbortingClient {
         Self { pool, options }
     }
 
-    /// Sends a request, and waits for the head of the response. Cancelling the call resets the
+    /// Sends a request, and waits for the head of the response. Cancelling a write resets its
     /// connection at once. With HTTP/2, the other requests on that connection then fail too.
     pub async fn send(&self, mut request: Request<Body>) -> Result<Response<Body>, SendError> {
         self.complete(&mut request).map_err(SendError::NotSent)?;
-        let connection = capture_connection(&mut request);
+        let connection = Some(capture_connection(&mut request));
+        let is_write = !request.method().is_safe();
 
         // The guard is dropped before the future, which could return the connection to the pool.
         let mut sending = self.pool.request(request);
-        let mut unanswered = Unanswered(Some(connection));
+        let mut unanswered = AbandonOnDrop { connection, is_write };
 
         match (&mut sending).await {
             Ok(response) => {
-                unanswered.0 = None;
+                unanswered.connection = None;
                 Ok(response.map(Body::wrap))
             }
             Err(error) if error.is_connect() => Err(SendError::NotSent(error.into())),
+            Err(error) if is_refusal(&error) => {
+                // The service may still be answering other requests on this connection.
+                unanswered.is_write = false;
+                Err(SendError::Refused(error.into()))
+            }
             Err(error) => Err(SendError::Unanswered(error.into())),
         }
     }
@@ -139,16 +154,28 @@ impl AbortingClient {
     }
 }
 
-impl Drop for Unanswered {
+/// Reports whether a service guarantees that it has not processed a request (RFC 9113, section 8.7).
+fn is_refusal(error: &(dyn StdError + 'static)) -> bool {
+    let mut causes = successors(Some(error), |&error| error.source());
+    let Some(error) = causes.find_map(|it| it.downcast_ref::<h2::Error>()) else { return false };
+
+    let harmless =
+        if error.is_go_away() { h2::Reason::NO_ERROR } else { h2::Reason::REFUSED_STREAM };
+    error.is_remote() && error.reason() == Some(harmless)
+}
+
+impl Drop for AbandonOnDrop {
     fn drop(&mut self) {
-        let Some(captured) = &self.0 else { return };
+        let Some(captured) = &self.connection else { return };
 
         let mut extras = Extensions::new();
         if let Some(connection) = &*captured.connection_metadata() {
             connection.poison();
             connection.get_extras(&mut extras);
         }
-        if let Some(handle) = extras.get::<ResetHandle>() {
+        if self.is_write
+            && let Some(handle) = extras.get::<ResetHandle>()
+        {
             handle.reset();
         }
     }
@@ -178,6 +205,7 @@ impl fmt::Display for SendError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::NotSent(_) => "cannot send the request",
+            Self::Refused(_) => "the service has refused the request",
             Self::Unanswered(_) => "the request got no response",
         })
     }
@@ -185,7 +213,7 @@ impl fmt::Display for SendError {
 
 impl StdError for SendError {
     fn source(&self) -> Option<&(dyn StdError + 'static)> {
-        let (Self::NotSent(cause) | Self::Unanswered(cause)) = self;
+        let (Self::NotSent(cause) | Self::Refused(cause) | Self::Unanswered(cause)) = self;
         Some(&**cause)
     }
 }

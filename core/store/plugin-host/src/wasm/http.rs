@@ -41,6 +41,8 @@ use crate::{
 const BODY_BYTES_MAX: usize = 16 << 20;
 /// Maximum number of a plugin's idle HTTP connections for each origin.
 const IDLE_CONNECTIONS_MAX: usize = 8;
+/// Maximum number of repetitions of a request that a service has refused without processing it.
+const RESENDS_MAX: usize = 2;
 /// Time after which a plugin's idle HTTP connection is closed.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -159,7 +161,7 @@ impl HttpGrants {
         let client = self.granted_client(&parts.method, &parts.uri)?;
         let body = self.collect(body, Error::HttpRequestBodySize, |error| error).await?;
 
-        let mut request = Request::new(reqwest::Body::from(body));
+        let mut request = Request::new(body);
         *request.method_mut() = parts.method;
         *request.uri_mut() = parts.uri;
         *request.headers_mut() = parts.headers;
@@ -176,14 +178,25 @@ impl HttpGrants {
         exchanged.unwrap_or_else(|_elapsed| Err(self.timed_out()))
     }
 
-    /// Sends a request, and reads its response. Cancelling the call resets the connection.
+    /// Sends a request, and reads its response. Cancelling a write resets its connection.
     async fn exchange(
         &self,
         client: &AbortingClient,
-        request: Request<reqwest::Body>,
+        request: Request<Bytes>,
     ) -> Result<Response<WasiBody>, Error> {
-        let response = client.send(request).await.map_err(|error| match error {
-            SendError::NotSent(_) => self.failed(&error, Error::ConnectionRefused),
+        let send = || client.send(request.clone().map(reqwest::Body::from));
+
+        let mut sent = send().await;
+        for _ in 0..RESENDS_MAX {
+            if matches!(sent, Err(SendError::Refused(_))) {
+                sent = send().await;
+            }
+        }
+
+        let response = sent.map_err(|error| match error {
+            SendError::NotSent(_) | SendError::Refused(_) => {
+                self.failed(&error, Error::ConnectionRefused)
+            }
             SendError::Unanswered(_) => self.failed(&error, Error::HttpProtocolError),
         })?;
 
