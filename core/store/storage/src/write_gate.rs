@@ -9,7 +9,7 @@
 //! 4. A node that stops writing, and has no write in doubt, swaps its ID for a mark. Whoever swaps
 //!    that mark for a new ID does not wait. Only a storage that can compare and swap allows this.
 //! 5. On such a storage, each put checks that its key is unchanged. So it cannot replace a newer
-//!    value, however late it arrives.
+//!    value, however late it arrives. So does each deletion, if the storage has all checks.
 //!
 //! The rules assume that a write takes effect within [`DELAY_MAX`] after its deadline or never, and
 //! that the rates of the clocks differ by less than a tenth.
@@ -32,7 +32,7 @@ use tokio::{
     time::{Instant, sleep_until, timeout_at},
 };
 
-use self::versions::{KnownVersions, has_version};
+use self::versions::{KnownVersions, version_check};
 use crate::{
     HEARTBEAT_KEY, Retry,
     bugs::{Bug, is_planted},
@@ -58,7 +58,7 @@ const WRITE_TIME_MIN: Duration = Duration::from_secs(2);
 const REPORT_TIME: Duration = Duration::from_millis(100);
 /// Time limit of each call with which a node takes over.
 const CALL_TIME_MAX: Duration = Duration::from_secs(30);
-/// Number of failed checks after which a put gives up.
+/// Number of failed checks after which a write gives up.
 const CONFLICTS_MAX: usize = 4;
 /// Start of the mark of a node that has stopped writing. Its former ID follows.
 const FREE: &[u8] = b"free ";
@@ -226,7 +226,7 @@ impl WriteGate {
 
     /// Writes the entry of the gate. A storage that can compare replaces only the entry `before`.
     async fn swap(&self, op: Op, before: Option<&Entry>, value: Bytes) -> Result<Entry> {
-        let check = has_version(WRITER_KEY, before.map(|entry| entry.version));
+        let check = version_check(WRITER_KEY, before.map(|entry| entry.version));
         let checks = Vec::from_iter(self.can_swap.then_some(check));
 
         let write = Write::Put(WRITER_KEY.to_owned(), value.clone());
@@ -256,24 +256,24 @@ impl WriteGate {
         Ok((is_settled && rest >= WRITE_TIME_MIN).then_some(rest))
     }
 
-    /// Sends a put on the condition that its key is unchanged, as rule 5 demands.
-    async fn put_unchanged(&self, op: Op, put: &Write) -> Result<Vec<Version>> {
+    /// Sends a write on the condition that its key is unchanged, as rule 5 demands.
+    async fn send_if_unchanged(&self, op: Op, write: &Write) -> Result<Vec<Version>> {
         // Each version is read before the window is tested. So it is never that of a later writer.
-        let mut check = self.versions.unchanged(put.key());
+        let mut check = self.versions.unchanged(write.key());
 
         for _ in 0..CONFLICTS_MAX {
-            match self.send_in_window(op, &[check], slice::from_ref(put)).await {
+            match self.send_in_window(op, &[check], slice::from_ref(write)).await {
                 Err(error) if error.kind == ErrorKind::Conflict && !error.maybe_applied => {}
                 result => return result,
             }
 
-            let found = self.get(op, put.key()).await?;
-            check = has_version(put.key(), found.map(|entry| entry.version));
+            let found = self.get(op, write.key()).await?;
+            check = version_check(write.key(), found.map(|entry| entry.version));
         }
 
         let message = format!(
             "cannot write {:?}: the entry changes all the time; stop other writers",
-            put.key()
+            write.key()
         );
         Err(Error::new(ErrorKind::Unavailable, message))
     }
@@ -444,8 +444,11 @@ impl Storage for WriteGate {
             return self.send_in_window(op, &[], writes).await;
         }
 
+        // `own_key_checks` covers only puts.
+        let takes_check =
+            |write| matches!(write, &Write::Put(..)) || self.inner.capabilities().checks;
         let versions = match writes {
-            [put @ Write::Put(..)] => self.put_unchanged(op, put).await?,
+            [write] if takes_check(write) => self.send_if_unchanged(op, write).await?,
             _ => self.send_in_window(op, &[], writes).await?,
         };
         for (write, version) in writes.iter().zip(&versions) {

@@ -1,5 +1,5 @@
-//! Conformance case `B17`: one put with one check of the same key. The server builds its HA lock and
-//! the fast handover of its write gate on this call.
+//! Conformance case `B17`: one put with one check of the same key. The server builds its HA lock on
+//! this call, and its write gate uses it for every put.
 
 use bytes::Bytes;
 use futures_util::future::join_all;
@@ -14,6 +14,8 @@ use crate::{
 const NAME: &str = "k";
 /// Number of concurrent swaps with the same check.
 const CLIENTS: usize = 4;
+/// Size of the large value, if the storage allows it.
+const LARGE_BYTES_MAX: usize = 1 << 20;
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
     suite.case("B17", "a put with a check of its own key compares and swaps", swap).await;
@@ -25,6 +27,7 @@ async fn swap(cx: &Context<'_>) -> Verdict {
     }
 
     in_sequence(cx).await?;
+    with_a_large_value(cx).await?;
     concurrently(cx).await
 }
 
@@ -37,6 +40,15 @@ async fn in_sequence(cx: &Context<'_>) -> Verdict {
 
     cx.delete(NAME).await?;
     refused(cx, "a swap of a deleted key", unchanged(cx, Some(second))).await
+}
+
+async fn with_a_large_value(cx: &Context<'_>) -> Verdict {
+    let room_in_batch = cx.caps.max_batch_bytes.saturating_sub(cx.key(NAME).len());
+    let size = cx.caps.max_value_bytes.min(room_in_batch).min(LARGE_BYTES_MAX);
+
+    cx.apply(&[unchanged(cx, None)], &[cx.write(NAME, &"x".repeat(size))]).await?;
+    equal("the size after a swap", cx.get(NAME).await?.map(|value| value.len()), Some(size))?;
+    Ok(cx.delete(NAME).await?)
 }
 
 /// Lets the clients of two instances compete, in turn for a missing key and for an existing one.

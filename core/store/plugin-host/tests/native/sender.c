@@ -1,12 +1,12 @@
 /* A storage that sends the key of each write to PORT on loopback, and gives up after half of its time.
- * With RESETS, it sets the two socket options that keep the kernel from sending the write later. */
+ * With RESETS, it uses the socket options of the template, which keep the kernel from sending the write later. */
 #define _GNU_SOURCE
 #include <arpa/inet.h>
-#include <netinet/tcp.h>
 #include <poll.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "../../../../program/plugin-tools/templates/c/connection.h"
 #include "strongroom_plugin.h"
 
 SR_MANIFEST("{\"name\":\"sender\",\"version\":\"1\",\"kinds\":[\"storage\"],\"abi\":\"" SR_ABI "\"}")
@@ -20,10 +20,7 @@ static void answer(const sr_call *call, int32_t kind, uint32_t flags, const void
 
 static void apply(void *h, const sr_batch *batch, const sr_call *call) {
   int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  if (RESETS) {
-    setsockopt(fd, SOL_SOCKET, SO_LINGER, &(struct linger){ .l_onoff = 1, .l_linger = 0 }, sizeof(struct linger));
-    setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &(unsigned){ 4000 }, sizeof(unsigned));
-  }
+  if (RESETS) connection_set_options(fd);
 
   struct sockaddr_in to = { .sin_family = AF_INET, .sin_port = htons(PORT), .sin_addr = { htonl(INADDR_LOOPBACK) } };
   if (connect(fd, (struct sockaddr *)&to, sizeof to) == 0) {

@@ -17,6 +17,7 @@ const KEY: &str = "logical/a";
 #[derive(Default)]
 struct Recording {
     data: Inmem,
+    has_all_checks: bool,
     calls: Mutex<Vec<&'static str>>,
     last_checks: Mutex<Vec<Check>>,
 }
@@ -24,7 +25,8 @@ struct Recording {
 #[async_trait]
 impl Storage for Recording {
     fn capabilities(&self) -> Capabilities {
-        Capabilities::basic()
+        let basic = Capabilities::basic();
+        if self.has_all_checks { basic.with_checks() } else { basic }
     }
 
     async fn get(&self, op: Op, key: &str) -> Result<Option<Entry>> {
@@ -74,6 +76,21 @@ async fn a_late_put_cannot_replace_a_newer_value() {
         let error = backend.apply(op(), &checks, &late).await.unwrap_err();
         assert_eq!(error.kind, ErrorKind::Conflict);
     }
+}
+
+#[tokio::test]
+async fn a_late_deletion_cannot_remove_a_newer_value_if_the_storage_has_all_checks() {
+    let backend = Arc::new(Recording { has_all_checks: true, ..Recording::default() });
+    let gate = open_gate(&backend).await;
+    backend.data.put(op(), KEY, "old".into()).await.unwrap();
+
+    gate.delete(op(), KEY).await.unwrap();
+    assert_eq!(backend.data.get(op(), KEY).await.unwrap(), None);
+
+    let checks = backend.last_checks.lock().clone();
+    backend.data.put(op(), KEY, "new".into()).await.unwrap();
+    let late = backend.apply(op(), &checks, &[Write::Delete(KEY.to_owned())]).await;
+    assert_eq!(late.unwrap_err().kind, ErrorKind::Conflict);
 }
 
 #[tokio::test]

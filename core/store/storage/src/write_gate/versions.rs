@@ -34,12 +34,12 @@ impl KnownVersions {
 
     /// Returns the check that a key is unchanged. An unknown key is expected to be new.
     pub(super) fn unchanged(&self, key: &str) -> Check {
-        has_version(key, self.0.lock().get(key).copied())
+        version_check(key, self.0.lock().get(key).copied())
     }
 }
 
 /// Returns the check that a key has this version, or is missing for `None`.
-pub(super) fn has_version(key: &str, version: Option<Version>) -> Check {
+pub(super) fn version_check(key: &str, version: Option<Version>) -> Check {
     match version {
         Some(version) => Check::VersionIs(key.to_owned(), version),
         None => Check::Absent(key.to_owned()),
