@@ -14,6 +14,7 @@ const ALLOWED: &[(&str, usize)] = &[
     ("base/config/src/seal/variables.rs", ANY),
     ("program/import/", ANY),
     ("program/offline/src/import/destination.rs", 1),
+    ("program/server/src/cloud_keys.rs", 2),
     // The list of the bundled providers, their own names, and the templates of the wizard.
     ("program/server/src/providers.rs", 2),
     ("clients/objects/src/service.rs", 3),

@@ -135,6 +135,12 @@ const PKCS11_ALIASES: [(&str, &str); 3] =
 const KEY_SETTINGS: [&str; 6] =
     ["current_key", "kms_key_id", "key_name", "key_label", "key_id", "crypto_key"];
 
+/// Settings that name the key of a grant.
+const GRANTED_KEY_SETTINGS: [&str; 3] = ["kms_key_id", "vault_name", "key_name"];
+
+/// Settings that variables supply even to a grant that names its key, unless they are written empty.
+const GRANT_LOGIN_SETTINGS: [&str; 4] = ["tenant_id", "client_id", "client_secret", "environment"];
+
 /// Returns the variables of a type of seal.
 fn rows(label: &str) -> &'static [Row] {
     match label {
@@ -230,7 +236,8 @@ fn apply_to(
 
 /// Returns the settings of a plugin's key grant, completed like those of the seal `label`.
 ///
-/// No variable replaces a setting, because it may be meant for another seal of the same type.
+/// A variable may be meant for another seal of the same type. So no variable replaces a setting, and
+/// a grant that names its key gets only the variables for its login.
 pub fn complete_key_grant(
     label: &str,
     mut settings: BTreeMap<String, String>,
@@ -247,12 +254,17 @@ pub fn complete_key_grant(
         Stanza { label: label.to_owned(), settings, blocks: Vec::new(), location: env::location() };
     placeholder::fill(env, &mut stanza, &mut Vec::new());
 
+    let mut key_rows = rows(label).iter().filter(|row| GRANTED_KEY_SETTINGS.contains(&row.0));
+    let names_key = key_rows.all(|row| stanza.settings.get(row.0).is_some_and(|it| !it.is_empty()));
+
     for &(setting, variables, rule) in rows(label) {
-        let is_missing = stanza.settings.get(setting).is_none_or(String::is_empty);
-        if is_missing
-            && supplies(&stanza, setting, rule)
-            && let Some((_, value)) = variables.iter().find_map(|it| env.variable(it))
-        {
+        let applies = match stanza.settings.get(setting) {
+            Some(written) if !written.is_empty() => false,
+            _ if !names_key => supplies(&stanza, setting, rule),
+            None if GRANT_LOGIN_SETTINGS.contains(&setting) => true,
+            _ => completes_access_key(&stanza, setting),
+        };
+        if applies && let Some((_, value)) = variables.iter().find_map(|it| env.variable(it)) {
             stanza.settings.insert(setting.to_owned(), value);
         }
     }

@@ -83,7 +83,7 @@ impl GrantedKey {
     }
 
     fn new(grant: &KeyGrant, key: Box<dyn CloudKey>) -> Result<Self, String> {
-        check_url(key.url())?;
+        check_url(key.url(), grant.setting("endpoint").as_deref())?;
 
         let api = match grant.service {
             KeyService::AwsKms => &aws::API,
@@ -186,13 +186,24 @@ fn text_at<'a>(json: &'a Value, pointer: &str) -> Option<&'a str> {
     json.pointer(pointer).and_then(Value::as_str)
 }
 
-/// Rejects the URL of a service if it has an address that no plugin may reach.
-fn check_url(text: &str) -> Result<(), String> {
+/// Rejects the URL of a service if no plugin may reach it, or if it sends secrets over the network
+/// in plain text. Only the grant's own `endpoint` allows that, because a variable such as
+/// `AWS_ENDPOINT_URL` may be meant for another service.
+fn check_url(text: &str, endpoint: Option<&str>) -> Result<(), String> {
     let url = Url::parse(text).map_err(|why| format!("\"{text}\" is not a URL: {why}"))?;
+    let host = url.host_str().unwrap_or_default();
+    let address = ip_literal(host);
 
-    if url.host_str().and_then(ip_literal).is_some_and(is_denied) {
+    if address.is_some_and(is_denied) {
         return Err(format!(
             "\"{text}\" is a link-local or metadata address, which no plugin may reach"
+        ));
+    }
+
+    let is_loopback = host == "localhost" || address.is_some_and(|it| it.is_loopback());
+    if url.scheme() != "https" && !is_loopback && endpoint.is_none_or(str::is_empty) {
+        return Err(format!(
+            "\"{text}\" from the environment is not encrypted; set \"endpoint\" in the grant"
         ));
     }
     Ok(())

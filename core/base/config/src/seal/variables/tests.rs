@@ -161,8 +161,24 @@ fn variables_complete_a_key_grant_and_replace_nothing() {
     assert_eq!(complete(&[]).unwrap(), "aws_kms_endpoint vault_awskms_seal_key_id aws_region");
 
     let written = [("access_key", "a"), ("kms_key_id", "k"), ("region", "${AWS_REGION}")];
-    assert_eq!(complete(&written).unwrap(), "a aws_kms_endpoint k aws_region aws_secret_key");
+    assert_eq!(complete(&written).unwrap(), "a k aws_region aws_secret_key");
 
     assert_eq!(complete(&[("kms_key_id", "k"), ("disallow_env_vars", "true")]).unwrap(), "k");
     assert!(complete(&[("disallow_env_vars", "maybe")]).unwrap_err().contains("true or false"));
+}
+
+#[test]
+fn a_grant_that_names_its_key_gets_only_the_variables_for_its_login() {
+    let complete = |label, pairs: &[(&str, &str)]| {
+        let settings = pairs.iter().map(|(name, value)| ((*name).into(), (*value).into()));
+        let completed = super::complete_key_grant(label, settings.collect(), &|_| Some("v".into()));
+        let filled = completed.unwrap().into_iter().filter(|(_, value)| value == "v");
+        filled.map(|(name, _)| name).collect::<Vec<_>>().join(" ")
+    };
+
+    assert_eq!(complete("awskms", &[("kms_key_id", "k")]), "");
+
+    let azure = [("vault_name", "a"), ("key_name", "k"), ("client_secret", "")];
+    assert_eq!(complete("azurekeyvault", &azure), "client_id environment tenant_id");
+    assert!(complete("azurekeyvault", &azure[1..]).contains("resource_id tenant_id vault_name"));
 }

@@ -205,12 +205,20 @@ async fn the_guest_gets_only_known_results_and_error_codes() {
 }
 
 #[test]
-fn a_service_may_have_any_address_but_that_of_metadata() {
-    for url in ["https://kms.example.com", "http://kms.example.com:4566", "http://[::1]"] {
-        assert_eq!(check_url(url), Ok(()));
+fn only_the_endpoint_of_the_grant_allows_plain_text_on_the_network() {
+    for url in ["https://kms.example.com", "http://127.0.0.1:1", "http://[::1]", "http://localhost"]
+    {
+        assert_eq!(check_url(url, None), Ok(()));
+    }
+
+    for url in ["http://minio:9000", "http://10.0.0.1", "http://localhost.example.com"] {
+        assert_eq!(check_url(url, Some(url)), Ok(()));
+        for endpoint in [None, Some("")] {
+            assert!(check_url(url, endpoint).unwrap_err().contains("not encrypted"), "{url}");
+        }
     }
 
     for url in ["https://169.254.169.254", "https://2852039166"] {
-        assert!(check_url(url).unwrap_err().contains("metadata address"), "{url}");
+        assert!(check_url(url, Some(url)).unwrap_err().contains("metadata address"), "{url}");
     }
 }
