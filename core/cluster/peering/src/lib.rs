@@ -29,7 +29,7 @@ pub use crate::{
         ADMIT, CHALLENGE, CHECK_IN, CheckIn, ENROLL, EnrollRequest, EnrollResponse, SealChallenge,
         StorageMember,
     },
-    plugins::{ClusterPlugins, Grant, Library, Plugin},
+    plugins::{ClusterPlugins, Grant, Plugin},
     ticket::{Envelope, SharedKey, Ticket},
 };
 

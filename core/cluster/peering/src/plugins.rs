@@ -31,24 +31,14 @@ pub struct Plugin {
     pub path: String,
     /// SHA-256 digest of the file, in lower-case hexadecimal digits.
     pub sha256: String,
-    /// What identifies a native library on another processor, where it has another digest.
-    pub library: Option<Library>,
+    /// Name in the file's manifest, which other builds of the plugin share. A program has none.
+    pub manifest_name: String,
+    /// Whether the file is a native library.
+    pub is_native: bool,
     /// Grants of a WASM component.
     pub grants: Vec<Grant>,
     /// The limits that differ from their defaults.
     pub limits: BTreeMap<String, String>,
-}
-
-/// The build of a native library.
-#[derive(Clone, Debug, Default, Deserialize, Serialize)]
-#[serde(default)]
-pub struct Library {
-    /// Processor architecture, such as `x86_64`.
-    pub architecture: String,
-    /// Name in the library's manifest.
-    pub name: String,
-    /// Version in the library's manifest.
-    pub version: String,
 }
 
 /// A `grant` block, without its secrets.

@@ -216,13 +216,17 @@ fn stanza(key: &str, label: &str, body: &str) -> String {
     format!("{key} {} {{\n{body}}}\n", hcl_string(label))
 }
 
+/// Returns the name of a setting, with quotes if it needs them.
+pub(super) fn key(name: &str) -> String {
+    let is_plain = |letter: char| letter.is_ascii_lowercase() || "_0123456789".contains(letter);
+    match name.starts_with(char::is_lowercase) {
+        true if name.chars().all(is_plain) && name != "true" && name != "false" => name.to_owned(),
+        _ => hcl_string(name),
+    }
+}
+
 /// Returns one line for each setting, with the equals signs below each other.
 fn assignments(settings: &Settings, depth: usize) -> String {
-    let is_plain = |letter: char| letter.is_ascii_lowercase() || "_0123456789".contains(letter);
-    let key = |name: &String| match name.starts_with(char::is_lowercase) {
-        true if name.chars().all(is_plain) && name != "true" && name != "false" => name.clone(),
-        _ => hcl_string(name),
-    };
     let width = settings.keys().map(|name| key(name).len()).max().unwrap_or_default();
     let mut lines = String::new();
     for (name, value) in settings {

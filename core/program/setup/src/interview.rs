@@ -180,7 +180,7 @@ impl Interview<'_> {
         let inherits_seal = proven_seal.is_none() || plugins.seal.is_some();
         let seal = match seal {
             Some(seal) if inherits_seal && role != Role::Witness => {
-                Some(self.cluster_seal(seal, &plugins, &invitation)?)
+                Some(self.cluster_seal(seal, &plugins, proven_seal.as_ref(), &invitation)?)
             }
             _ => proven_seal,
         };

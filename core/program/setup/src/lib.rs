@@ -22,6 +22,7 @@ mod keys;
 mod layout;
 mod local_node;
 mod plan;
+mod plugin_secrets;
 mod questions;
 mod record;
 mod rejoin;

@@ -10,7 +10,7 @@ use server::{
     peer::{NewNode, Provider, SharedSettings},
 };
 
-use super::layout::Layout;
+use super::{layout::Layout, plugin_secrets};
 
 /// Settings of a provider, by name.
 pub(super) type Settings = BTreeMap<String, String>;
@@ -21,6 +21,8 @@ pub(super) const SHAMIR: &str = "shamir";
 pub(super) const OWN_AUTHORITY: &str = "own";
 /// The source of certificates that the server downloads.
 pub(super) const KEY_VAULT: &str = "azurekeyvault";
+/// The placeholder for a secret.
+pub(super) const HIDDEN: &str = "(secret)";
 
 /// The node to set up. It has no `Debug`, because settings may be secrets.
 #[derive(Clone, Deserialize, Serialize)]
@@ -110,10 +112,12 @@ pub(super) struct Selection {
     pub(super) secret_names: Vec<String>,
     /// The stanza that loads the provider, if it is a plugin.
     pub(super) plugin_stanza: Option<String>,
-    /// The grant that receives a part of the settings. `plugin_stanza` lacks it, so that the stanza
-    /// has no secret.
+    /// The grant that receives a part of the settings. `plugin_stanza` lacks it.
     #[serde(default)]
     pub(super) key_grant: Option<KeyGrant>,
+    /// Names of the settings that only the bundled seal needed to prove the key. No stanza gets them.
+    #[serde(default)]
+    pub(super) proof_names: Vec<String>,
     /// Properties of a storage backend. Each run takes them from its declaration.
     #[serde(skip)]
     pub(super) properties: Properties,
@@ -216,8 +220,9 @@ impl Plan {
         let optional = plan.ha_storage.iter_mut().chain(&mut plan.seal);
         for selection in optional.chain([&mut plan.storage, &mut plan.tls.source]) {
             for name in &selection.secret_names {
-                selection.settings.insert(name.clone(), "(secret)".to_owned());
+                selection.settings.insert(name.clone(), HIDDEN.to_owned());
             }
+            selection.plugin_stanza = selection.plugin_stanza.as_deref().map(plugin_secrets::hide);
         }
         plan
     }
@@ -244,7 +249,10 @@ impl Selection {
         let is_granted = |name: &String| {
             self.key_grant.as_ref().is_some_and(|it| it.setting_names.contains(name))
         };
-        self.settings.clone().into_iter().partition(|(name, _)| is_granted(name))
+
+        let mut settings = self.settings.clone();
+        settings.retain(|name, _| !self.proof_names.contains(name));
+        settings.into_iter().partition(|(name, _)| is_granted(name))
     }
 
     fn shared(&self) -> Provider {

@@ -47,6 +47,17 @@ fn assert_loads(config: &str, node: &Machine, stanza: &str, file: &str) {
     assert!(config.contains(&format!("plugin {stanza} {{\n  path   = {path:?}\n")), "{config}");
 }
 
+/// Joins a node whose file of grants has the secret `CANARY`, which only its configuration may get.
+fn join_with_canary(node: &Machine, flags: &[&str]) {
+    let shown = dry_run(node, flags);
+    assert!(shown.contains("(secret)") && !shown.contains("CANARY"), "{shown}");
+
+    assert_eq!(node.json(flags)["state"], "standby");
+    for (path, (content, _)) in node.files() {
+        assert_eq!(content.contains("CANARY"), path.ends_with("strongroom.hcl"), "{path:?}");
+    }
+}
+
 #[test]
 fn a_node_loads_the_library_of_its_cluster_only_from_its_own_directory() {
     let seal = static_seal("ab");
@@ -69,11 +80,15 @@ fn a_node_loads_the_library_of_its_cluster_only_from_its_own_directory() {
     assert!(messages(&node, &[&join]).contains("has the seals [\"static\", \"spare\"]"));
 
     let flags = [&join, &seal[2], DIRECTORY];
-    let content = fs::read(&library).unwrap();
-    fs::write(node.home().join("libraft_plugin.so"), [&content[..], &[0]].concat()).unwrap();
+    fs::copy(granted_keys::component("awskms"), node.home().join("raft.so")).unwrap();
     node.leaves_nothing(&flags, "has no file with this digest");
 
-    fs::rename(node.home().join("libraft_plugin.so"), node.home().join("copy.so")).unwrap();
+    let content = fs::read(&library).unwrap();
+    fs::write(node.home().join("build.so"), [&content[..], &[0]].concat()).unwrap();
+    let output = node.wizard(&[&flags[..], &["-dry-run"]].concat()).output().unwrap();
+    let printed = text(&output.stderr);
+    assert!(output.status.success() && printed.contains("build.so, which is another"), "{printed}");
+
     fs::write(node.home().join("copy.so"), content).unwrap();
     assert_eq!(node.json(&flags)["state"], "standby");
     assert_loads(&configuration(&node), &node, "\"storage\" \"raft\"", "copy.so");
@@ -163,31 +178,53 @@ async fn a_node_gets_the_sandboxed_seal_with_its_grant_but_without_secrets() {
         dry_run(&third, &[&words(&settings)[..], &own, &[&address, "-seal=awskms"]].concat());
     assert_loads(&shown, &third, "\"seal\" \"awskms\"", "awskms.wasm");
     assert!(!shown.contains("OWN-SECRET"), "{shown}");
+
+    // A node that proves the key with its own identity needs none of the cluster's secrets.
+    let flags = [&words(&settings)[..], &[DIRECTORY, &address, "-seal=awskms"]].concat();
+    let shown = dry_run(&third, &flags);
+    assert!(shown.contains("kms_key_id") && !shown.contains("access_key"), "{shown}");
+
+    // The settings of the proof stay out of the plugin's seal, and the command can be repeated.
+    let own_grant = granted_keys::grant("awskms", &kms.settings);
+    fs::write(third.home().join("awskms.wasm.grants"), own_grant).unwrap();
+    for _ in 0..2 {
+        assert_eq!(third.json(&flags)["state"], "standby");
+    }
+    assert!(configuration(&third).contains("seal \"awskms\" {\n}"), "{}", configuration(&third));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: tests/run full runs it"]
-async fn only_the_operator_of_a_node_grants_a_directory() {
+async fn only_the_operator_of_a_node_grants_a_directory_or_a_variable() {
     let kms = Kms::aws_with(&["--ideal"]).await;
     let (cluster, config) = found_with(&kms);
 
     let component = granted_keys::component("awskms");
     let key = granted_keys::grant("awskms", &kms.settings);
-    let grants = format!("{key}\n grant \"dir\" \"/data\" {{ path = {:?} }}", cluster.first.home());
-    let plugin = plugin_stanza("seal", "awskms", &component, &grants);
-    reconfigure(&cluster, &format!("{config}{plugin}seal \"awskms\" {{}}\n"), &[]);
+    let add_grant = |grant: &str| {
+        let plugin = plugin_stanza("seal", "awskms", &component, &format!("{key}\n {grant}"));
+        reconfigure(&cluster, &format!("{config}{plugin}seal \"awskms\" {{}}\n"), &[]);
+    };
 
     let node = machine_with(&kms, &component);
+    add_grant("grant \"env\" \"AWS_ACCESS_KEY_ID\" {}");
+    let printed = messages(&node, &[&cluster.join_flag(), DIRECTORY]);
+    assert!(printed.contains("only you can give") && printed.contains("\"env\""), "{printed}");
+
+    add_grant(&format!("grant \"dir\" \"/data\" {{ path = {:?} }}", cluster.first.home()));
     let flags = [&cluster.join_flag(), DIRECTORY];
     let printed = messages(&node, &flags);
     let (_, blocks) =
         printed.split_once("awskms.wasm.grants, with the values for this machine:").unwrap();
 
     let [theirs, ours] = [&cluster.first, &node].map(|it| it.home().to_str().unwrap());
-    fs::write(node.home().join("awskms.wasm.grants"), blocks.replace(theirs, ours)).unwrap();
+    let with_secrets = "access_key = \"AKIAOWN\"  secret_key = \"CANARY\"  kms_key_id";
+    let blocks = blocks.replace(theirs, ours).replace("kms_key_id", with_secrets);
+    fs::write(node.home().join("awskms.wasm.grants"), blocks).unwrap();
 
     let shown = dry_run(&node, &flags);
     assert!(shown.contains("grant \"dir\" \"/data\"") && !shown.contains(theirs), "{shown}");
+    join_with_canary(&node, &flags);
 }
 
 #[test]
@@ -220,7 +257,8 @@ fn a_node_runs_the_kms_program_of_its_cluster_only_with_its_own_stanza_lines() {
     fs::copy(external::program("kms-plugin-probe").0, node.home().join("kms")).unwrap();
     node.leaves_nothing(&flags, "kms.grants");
 
-    fs::write(node.home().join("kms.grants"), "args = [\"plain\"]").unwrap();
-    assert_eq!(node.json(&flags)["state"], "standby");
+    fs::write(node.home().join("kms.grants"), "args = [\"plain\"]\nenv = [\"PIN=CANARY\"]")
+        .unwrap();
+    join_with_canary(&node, &flags);
     assert_loads(&configuration(&node), &node, "\"kms\" \"local\"", "kms");
 }

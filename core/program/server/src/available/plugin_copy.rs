@@ -3,10 +3,7 @@
 //! The cluster only selects among the files in the operator's folder. Its path is never opened, and
 //! the content of the file decides whether the stanza trusts it as native code.
 
-use std::{
-    env::consts::ARCH,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
 use peering::Plugin;
 use plugin_api::{Declaration, bounded, digest};
@@ -22,12 +19,17 @@ pub struct PluginCopy {
     pub grants_file: PathBuf,
     /// Whether `grants_file` exists and applies to this form of plugin.
     pub has_own_grants: bool,
+    /// The path of the file, if its digest differs from the cluster's.
+    pub other_build: Option<PathBuf>,
 }
 
 impl PluginCopy {
-    /// Searches a folder for the plugin of the provider `name`. Runs no code of a plugin.
+    /// Searches a folder for the plugin of the provider `name`. Prefers the cluster's file to another
+    /// build of it. Runs no code of a plugin.
     pub fn find(folder: &Path, kind: ProviderKind, name: &str, plugin: &Plugin) -> Option<Self> {
-        plugin_files::paths(folder).iter().find_map(|path| Self::read(path, kind, name, plugin))
+        let paths = plugin_files::paths(folder);
+        let copies = paths.iter().filter_map(|path| Self::read(path, kind, name, plugin));
+        copies.min_by_key(|copy| copy.other_build.is_some())
     }
 
     /// Returns `None` if the file is another plugin, or none.
@@ -41,8 +43,8 @@ impl PluginCopy {
             None => digest::sha256(&bounded::read_file(path, FILE_BYTES_MAX).ok()?),
         };
 
-        let is_port = file.as_ref().is_some_and(|file| is_port(file, plugin));
-        if hex::encode(digest) != plugin.sha256 && !is_port {
+        let other_build = (hex::encode(digest) != plugin.sha256).then(|| path.to_owned());
+        if other_build.is_some() && !file.as_ref().is_some_and(|file| is_build_of(file, plugin)) {
             return None;
         }
 
@@ -68,16 +70,13 @@ impl PluginCopy {
             has_lock: kind == ProviderKind::HaLock || kinds.any(|kind| kind == "ha-lock"),
             plugin_stanza: Some(stanza),
         };
-        Some(Self { provider, grants_file, has_own_grants: own_grants.is_some() })
+        Some(Self { provider, grants_file, has_own_grants: own_grants.is_some(), other_build })
     }
 }
 
-/// Reports whether a file is the cluster's native library, built for this machine's other processor.
-fn is_port(file: &PluginDescription, plugin: &Plugin) -> bool {
-    plugin.library.as_ref().is_some_and(|library| {
-        library.architecture != ARCH
-            && file.loader == Loader::Native
-            && file.manifest.name == library.name
-            && file.manifest.version == library.version
-    })
+/// Reports whether a file has the form, the name and the kind of the cluster's plugin.
+fn is_build_of(file: &PluginDescription, plugin: &Plugin) -> bool {
+    (file.loader == Loader::Native) == plugin.is_native
+        && file.manifest.name == plugin.manifest_name
+        && file.manifest.kinds.contains(&plugin.kind)
 }

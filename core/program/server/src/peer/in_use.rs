@@ -1,10 +1,10 @@
 //! Describes the plugins of this server for a new node, without their secrets.
 
-use std::{env::consts::ARCH, sync::Arc};
+use std::sync::Arc;
 
 use config::Config;
 use external::ExternalPlugins;
-use peering::{ClusterPlugins, Grant, Library, Plugin};
+use peering::{ClusterPlugins, Grant, Plugin};
 use plugin_host::{Catalog, Loader, ProviderKind, Runtime, SandboxGrant, WrittenGrant};
 
 use crate::cloud_keys::key_grant_settings;
@@ -35,17 +35,13 @@ pub(crate) fn describe(
 /// Describes the native library or WASM component of a provider.
 fn file(catalog: &Catalog, kind: ProviderKind, label: &str) -> Option<Plugin> {
     let (spec, loaded) = catalog.file_of(kind, label)?;
-    let library = (loaded.loader == Loader::Native).then(|| Library {
-        architecture: ARCH.to_owned(),
-        name: loaded.manifest.name.clone(),
-        version: loaded.manifest.version.clone(),
-    });
 
     Some(Plugin {
         kind: spec.kind.to_string(),
         path: spec.path.display().to_string(),
         sha256: hex::encode(loaded.digest),
-        library,
+        manifest_name: loaded.manifest.name.clone(),
+        is_native: loaded.loader == Loader::Native,
         grants: spec.grants.iter().map(grant).collect(),
         limits: spec.limits.written(),
     })

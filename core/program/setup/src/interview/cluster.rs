@@ -126,10 +126,11 @@ impl Interview<'_> {
         &self,
         shared: &Provider,
         plugins: &ClusterPlugins,
+        proven: Option<&Selection>,
         invitation: &Invitation,
     ) -> Outcome<Selection> {
         self.until_accepted(SEAL, || {
-            let seal = self.inherited_seal(shared, plugins)?;
+            let seal = self.inherited_seal(shared, plugins, proven)?;
             if seal.kind == SHAMIR {
                 return Ok(Some(seal));
             }

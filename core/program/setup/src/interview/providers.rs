@@ -50,6 +50,10 @@ struct Slot<'a> {
     /// What the cluster uses, if this node joins one.
     inherited: Option<&'a Provider>,
     key_grant: Option<&'a KeyGrant>,
+    /// The seal with which this node has proved the cluster's key.
+    proven: Option<&'a Selection>,
+    /// See [`Selection::proof_names`].
+    proof_names: &'a [String],
 }
 
 const STORAGE_SLOT: Slot<'static> = Slot {
@@ -60,6 +64,8 @@ const STORAGE_SLOT: Slot<'static> = Slot {
     lock: LockRole::None,
     inherited: None,
     key_grant: None,
+    proven: None,
+    proof_names: &[],
 };
 const LOCK_SLOT: Slot<'static> = Slot {
     kind: ProviderKind::HaLock,
@@ -213,6 +219,7 @@ impl Interview<'_> {
             kind: provider.name.clone(),
             plugin_stanza: provider.plugin_stanza.clone(),
             key_grant: slot.key_grant.cloned(),
+            proof_names: slot.proof_names.to_vec(),
             properties: provider.properties,
             ..Selection::default()
         };

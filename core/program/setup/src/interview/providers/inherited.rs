@@ -11,7 +11,7 @@ use crate::{
     configuration,
     interview::{Interview, sentence},
     plan::{KeyGrant, Selection},
-    questions::{HA_STORAGE, HA_STORAGE_SETTING, JOIN_ADDRESS},
+    questions::{HA_STORAGE, HA_STORAGE_SETTING},
 };
 
 /// A provider of this machine, with the settings that it inherits.
@@ -51,8 +51,9 @@ impl Interview<'_> {
         &self,
         shared: &Provider,
         plugins: &ClusterPlugins,
+        proven: Option<&Selection>,
     ) -> Outcome<Selection> {
-        self.inherited(SEAL_SLOT, shared, plugins.seal.as_ref())
+        self.inherited(Slot { proven, ..SEAL_SLOT }, shared, plugins.seal.as_ref())
     }
 
     fn inherited(
@@ -62,18 +63,37 @@ impl Interview<'_> {
         plugin: Option<&Plugin>,
     ) -> Outcome<Selection> {
         // With `-join-address`, `-seal` only names the seal that proves the key.
-        let is_proof = slot.kind == ProviderKind::Seal && self.answers.has(JOIN_ADDRESS);
+        let is_proof = slot.proven.is_some();
         if !is_proof && self.answers.text(slot.question).is_some_and(|given| given != shared.kind) {
             let problem = format!("the cluster uses {:?}; remove this answer", shared.kind);
             return Err(self.answers.refuse(slot.question, problem));
         }
 
-        let Inheritance { provider, shared, key_grant } = match plugin {
+        let Inheritance { provider, mut shared, key_grant } = match plugin {
             Some(plugin) => self.with_plugin(slot.kind, shared, plugin)?,
             None => self.without_plugin(slot.kind, shared)?,
         };
 
-        let slot = Slot { inherited: Some(&shared), key_grant: key_grant.as_ref(), ..slot };
+        // The proven settings work on this machine, whose identity may differ from the other nodes'.
+        if let Some(proven) = slot.proven.filter(|proven| proven.kind == shared.kind) {
+            shared.settings.clone_from(&proven.settings);
+            shared.secret_names.clear();
+        }
+
+        let is_bundled_proof = slot.proven.is_some_and(|proven| proven.plugin_stanza.is_none());
+        let proof_names = match plugin {
+            Some(plugin) if is_bundled_proof && key_grant.is_none() => {
+                key_setting_names(&plugin.grants)
+            }
+            _ => Vec::new(),
+        };
+
+        let slot = Slot {
+            inherited: Some(&shared),
+            key_grant: key_grant.as_ref(),
+            proof_names: &proof_names,
+            ..slot
+        };
         self.until_accepted(slot.question, || self.configure(slot, &provider))
     }
 
@@ -103,8 +123,17 @@ impl Interview<'_> {
         shared: &Provider,
         plugin: &Plugin,
     ) -> Outcome<Inheritance> {
-        let PluginCopy { provider, grants_file, has_own_grants } =
+        let PluginCopy { provider, grants_file, has_own_grants, other_build } =
             self.copy_of(kind, &shared.kind, plugin)?;
+        if let Some(path) = other_build {
+            self.dialog.warn(&format!(
+                "This node loads the {kind} {:?} from {}, which is another build than the active \
+                 node's file with the SHA-256 digest {}.",
+                shared.kind,
+                path.display(),
+                plugin.sha256.escape_debug()
+            ));
+        }
 
         let mut inheritance = Inheritance { provider, shared: shared.clone(), key_grant: None };
         if kind == ProviderKind::Seal {
@@ -128,11 +157,13 @@ impl Interview<'_> {
             inheritance.take_only_key(&mut grants);
         }
 
-        // A directory belongs to one machine, and a writable one could receive native code.
-        if grants.iter().any(|grant| grant.kind == "dir" || !grant.secret_names.is_empty()) {
+        // Directories and variables belong to one machine, and may contain its secrets.
+        let is_local = |grant: &Grant| matches!(grant.kind.as_str(), "dir" | "env");
+        if grants.iter().any(|grant| is_local(grant) || !grant.secret_names.is_empty()) {
             return Err(Failure::Local(format!(
-                "{subject} has grants with a directory or a secret, which only you can give; write \
-                 these blocks into {grants_file}, with the values for this machine:\n{}",
+                "{subject} has grants with a directory, a variable or a secret, which only you can \
+                 give; write these blocks into {grants_file}, with the values for this \
+                 machine:\n{}",
                 blocks(&plugin.grants, plugin).trim_end()
             )));
         }
@@ -173,10 +204,9 @@ impl Interview<'_> {
 impl Inheritance {
     /// Drops the stored settings that a key grant replaces. They date from the bundled seal.
     fn forget_stored_key(&mut self, grants: &[Grant]) {
-        for setting in grants.iter().filter_map(|grant| key_grant_settings(&grant.kind)).flatten() {
-            self.shared.settings.remove(&*setting.name);
-            self.shared.secret_names.retain(|name| *name != setting.name);
-        }
+        let replaced = key_setting_names(grants);
+        self.shared.settings.retain(|name, _| !replaced.contains(name));
+        self.shared.secret_names.retain(|name| !replaced.contains(name));
     }
 
     /// Removes a seal's only key grant from the list, and treats its settings as those of the seal.
@@ -199,6 +229,12 @@ impl Inheritance {
         self.shared.settings.extend(settings);
         self.shared.secret_names.extend(secret_names);
     }
+}
+
+/// Returns the names of the settings that the key grants among these grants declare.
+fn key_setting_names(grants: &[Grant]) -> Vec<String> {
+    let declared = grants.iter().filter_map(|grant| key_grant_settings(&grant.kind)).flatten();
+    declared.map(|setting| setting.name.to_string()).collect()
 }
 
 /// Returns the blocks of some grants, and of the limits of their plugin. Secrets are left empty.
