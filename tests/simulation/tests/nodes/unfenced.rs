@@ -25,6 +25,9 @@ use crate::services::{Remote, Services};
 
 /// The timing assumption of the gate: no write takes effect later than this after its deadline.
 const DELAY_MAX: Duration = Duration::from_secs(5);
+/// Time in which a write gets from the gate to a thread of a plugin. One of two concurrent writes can
+/// fail in this time, before the other has begun. They still have no order.
+const HANDOFF_MAX: Duration = Duration::from_millis(1);
 /// The entries that any node may write.
 const NO_DATA: [&str; 3] = [WRITER_KEY, LOCK_KEY, HEARTBEAT_KEY];
 /// Number of seconds for which a delayed put waits for a newer value, before it is lost.
@@ -182,7 +185,8 @@ impl Request {
         }
 
         assert!(self.turn >= arrivals.turn, "a former writer has changed {key}");
-        let is_overtaken = self.given_up.get().is_some_and(|time| *time < arrivals.sent);
+        let given_up = self.given_up.get();
+        let is_overtaken = given_up.is_some_and(|time| *time + HANDOFF_MAX < arrivals.sent);
         assert!(!is_overtaken, "a write of {key} has arrived after a later one");
 
         arrivals.turn = self.turn;
