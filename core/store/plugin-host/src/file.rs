@@ -1,12 +1,11 @@
 //! Finds and reads the file of a plugin and checks its digest.
 
 use std::{
-    fs::File,
-    io::{ErrorKind, Read},
+    io::ErrorKind,
     path::{Path, PathBuf},
 };
 
-use plugin_api::digest;
+use plugin_api::{bounded, digest};
 
 use crate::{LoadError, PluginSpec};
 
@@ -71,20 +70,18 @@ impl PluginFile {
 /// Reads a regular file of at most [`FILE_BYTES_MAX`] bytes.
 pub(crate) fn read(path: &Path) -> Result<Vec<u8>, LoadError> {
     // Opening a pipe would block until there is a writer.
-    if !path.metadata().map_err(read_error)?.is_file() {
+    let metadata = path.metadata().map_err(read_error)?;
+    if !metadata.is_file() {
         return Err(LoadError::NotAFile);
     }
 
-    // One more byte than the limit shows that the file is too large.
-    let file = File::open(path).map_err(read_error)?;
-    let mut bytes = Vec::new();
-    file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(read_error)?;
-
-    let found = bytes.len() as u64;
-    if found > FILE_BYTES_MAX {
-        return Err(LoadError::TooLarge { found, limit: FILE_BYTES_MAX });
-    }
-    Ok(bytes)
+    // A buffer that grows would leave several times the file's size with the allocator.
+    bounded::read_file(path, FILE_BYTES_MAX).map_err(|error| match error.kind() {
+        ErrorKind::FileTooLarge => {
+            LoadError::TooLarge { found: metadata.len(), limit: FILE_BYTES_MAX }
+        }
+        _ => read_error(error),
+    })
 }
 
 fn read_error(error: std::io::Error) -> LoadError {
