@@ -19,7 +19,7 @@ Manifests = dict[Crate, dict[str, Any]]
 
 
 def library_crates() -> Manifests:
-    """Returns the crates of the native libraries. They are built with the features that the program selects."""
+    """Returns the crates of the native libraries. They are built with at most the features that the program selects."""
     feature = f"--features={LIBRARIES}/native"
     graph = linked_crates("--package=strongroom", f"--package={LIBRARIES}", feature)
     described = manifests(feature)

@@ -8,6 +8,7 @@ mod key_vault;
 mod plugins;
 mod record_locks;
 mod reload;
+mod replaced_libraries;
 mod restart;
 mod seals;
 mod stanza_comparison;
