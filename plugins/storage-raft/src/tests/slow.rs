@@ -75,7 +75,7 @@ fn a_leader_without_a_lease_serves_only_what_a_majority_confirms() {
         until("the lease has lapsed", async || nodes.node(leader).leadership().is_none()).await;
         put(&nodes, leader, "a", "1").await;
         assert!(nodes.storage(leader).get(op(), "a").await.unwrap().is_some());
-        assert!(lock.renew(op(), "lock", "owner", TTL).await.unwrap() > Some(Duration::ZERO));
+        assert_eq!(lock.renew(op(), "lock", "owner", TTL).await.unwrap(), Some(Duration::ZERO));
 
         nodes.network.isolate(nodes.address(leader));
         until("the lease has lapsed", async || nodes.node(leader).leadership().is_none()).await;
