@@ -114,7 +114,7 @@ pub(crate) fn load(
         count_go_runtime()?;
     }
 
-    let entry = link(spec, &file.bytes)?;
+    let entry = link(spec, &file)?;
     // SAFETY: the entry point of a plugin, which gets a host table that is never freed.
     let library = unsafe { Library::start(spec, host, &manifest, |table| entry(table)) }?;
 
@@ -175,8 +175,8 @@ fn check_kind(wanted: ProviderKind, manifest: &Manifest) -> Result<(), LoadError
 ///
 /// The dynamic linker gets a sealed copy of the checked bytes, so a later change of the plugin's
 /// file has no effect.
-fn link(spec: &PluginSpec, bytes: &[u8]) -> Result<EntryPoint, LoadError> {
-    let file = image::sealed_copy(bytes).map_err(|error| LoadError::Linker(error.to_string()))?;
+fn link(spec: &PluginSpec, checked: &PluginFile) -> Result<EntryPoint, LoadError> {
+    let file = image::sealed_copy(checked).map_err(|error| LoadError::Linker(error.to_string()))?;
     let path = unique_path(&file);
     // The operator knows the path in the stanza, not the path of the copy.
     let linker_error = |error: libloading::Error| {

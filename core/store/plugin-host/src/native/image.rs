@@ -12,6 +12,7 @@ use rustix::fs::{MemfdFlags, SealFlags, fcntl_add_seals, memfd_create};
 
 use crate::{
     LoadError,
+    file::PluginFile,
     native::{abi_0_2, abi_version::AbiVersion},
 };
 
@@ -101,10 +102,12 @@ fn check_abi(manifest: &Manifest) -> Result<(), LoadError> {
 }
 
 /// Copies a plugin's library to a file in memory that can no longer be changed.
-pub(super) fn sealed_copy(bytes: &[u8]) -> std::io::Result<File> {
+pub(super) fn sealed_copy(checked: &PluginFile) -> std::io::Result<File> {
     let flags = MemfdFlags::CLOEXEC | MemfdFlags::ALLOW_SEALING;
-    let mut file = File::from(memfd_create("strongroom-plugin", flags)?);
-    file.write_all(bytes)?;
+    // The digest tells the versions of a plugin apart in the memory map of the process.
+    let name = format!("strongroom-plugin-{}", hex::encode(checked.digest));
+    let mut file = File::from(memfd_create(name, flags)?);
+    file.write_all(&checked.bytes)?;
 
     let seals = SealFlags::WRITE | SealFlags::GROW | SealFlags::SHRINK | SealFlags::SEAL;
     fcntl_add_seals(&file, seals)?;

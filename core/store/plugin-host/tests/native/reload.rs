@@ -1,6 +1,7 @@
 //! Tests of reloading native plugins while calls are running.
 
 use std::{
+    collections::BTreeSet,
     path::Path,
     sync::{
         Arc,
@@ -117,17 +118,14 @@ async fn storages_that_lock_their_folder_are_replaced() {
     storage.close().await.unwrap();
 }
 
-/// Counts the copies of a plugin file that this process has loaded. It recognizes them by their
-/// size.
-fn copies_in_memory(file: &Path) -> usize {
-    let size = std::fs::metadata(file).unwrap().len();
-    let descriptors = std::fs::read_dir("/proc/self/fd").unwrap();
-    let is_copy = |path: &Path| {
-        let is_ours = std::fs::read_link(path)
-            .is_ok_and(|target| target.to_string_lossy().contains("strongroom-plugin"));
-        is_ours && std::fs::metadata(path).is_ok_and(|it| it.len() == size)
-    };
-    descriptors.filter(|it| it.as_ref().is_ok_and(|it| is_copy(&it.path()))).count()
+/// Counts the copies of a plugin file that this process has loaded, by the inodes of its mappings.
+fn copies_in_memory(spec: &PluginSpec) -> usize {
+    let digest = hex::encode(spec.sha256.unwrap());
+    let mappings = std::fs::read_to_string("/proc/self/maps").unwrap();
+
+    let of_plugin = mappings.lines().filter(|line| line.contains(&digest));
+    let inodes: BTreeSet<_> = of_plugin.map(|line| line.split_whitespace().nth(4)).collect();
+    inodes.len()
 }
 
 /// Checks that the reload of an in-memory storage plugin is refused, because its data would be
@@ -138,18 +136,13 @@ async fn data_is_not_lost() {
     let runtime = runtime(&spec(ProviderKind::Storage, &library));
     let storage = runtime.storage("tested", settings(&[]), None).await.unwrap().storage;
     storage.put(op(), "a", Bytes::from_static(b"value")).await.unwrap();
-    let next = new_version(
-        ProviderKind::Storage,
-        &library,
-        folder.path(),
-        "a generation of a size that no other has",
-    );
+    let next = new_version(ProviderKind::Storage, &library, folder.path(), "loaded once");
     // The second reload uses the loaded copy, because libraries are never unloaded.
     for _ in 0..2 {
         let why = reload(&runtime, next.clone(), settings(&[])).await.unwrap_err();
         assert!(why.contains("does not see the data of the old one"), "{why}");
     }
-    assert_eq!(copies_in_memory(&next.path), 1);
+    assert_eq!(copies_in_memory(&next), 1);
     assert_eq!(storage.get(op(), "a").await.unwrap().unwrap().value, "value");
 }
 
