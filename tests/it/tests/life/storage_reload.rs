@@ -64,6 +64,8 @@ async fn a_reload_applies_a_new_password_and_never_switches_to_other_data() {
     .await;
 
     revoke_password(&database);
+    // A login that is in progress has no session yet, and would keep the old instance working.
+    link.reset();
     database
         .sql("CREATE TABLE staged (LIKE live INCLUDING ALL); INSERT INTO staged TABLE live")
         .unwrap();
