@@ -19,6 +19,7 @@ mod faults;
 mod forming;
 mod linearizability;
 pub(crate) mod load_balancer;
+mod loaded_partitions;
 mod lock_ttl;
 mod lost_majority;
 mod maintenance;

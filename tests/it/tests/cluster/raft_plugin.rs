@@ -33,7 +33,7 @@ fn stanza(name: &str, file: &Path) -> String {
     plugin_stanza("storage", name, file, "trust = \"full\"")
 }
 
-async fn start(nodes: usize) -> Cluster {
+pub(super) async fn start(nodes: usize) -> Cluster {
     let stanzas = &stanza("raft", &library());
     Cluster::start_raft_with(&RaftSettings { stanzas, ..RaftSettings::new(nodes) }).await
 }
