@@ -33,10 +33,12 @@ use std::{
 };
 
 use audit::{Broker, DeclaredDevice};
-use barrier::{Barrier, Claim, Stream, Transaction};
+use barrier::{Barrier, Claim, FoundClaim, MIGRATED, MIGRATION_MARKER, Stream, Transaction};
+use futures_util::future::join;
 use ha::{LeaderLease, LeaderLeaseState};
 use logical::{Clock, Code, Error, Result};
 use mount::{NamespaceView, TransactionView, view::translate};
+use plugin_api::Storage;
 use replication::{DR_SECONDARY_FOLDER, Roles};
 use sys::{Control, Endpoints};
 
@@ -51,10 +53,11 @@ use crate::{
     },
     compat,
     data_format::DataFormat,
-    errors::no_longer_active,
+    errors::{barrier_error, no_longer_active},
     metrics::Metrics,
     settings::NodeSettings,
     status::Cluster,
+    storage_calls::op,
     transfers::Transfers,
     waits::Waits,
 };
@@ -351,12 +354,13 @@ pub fn served_view(transaction: &Transaction, roles: Roles) -> NamespaceView<'_>
 /// rotation. Otherwise the next active node would not continue the history of replication.
 pub async fn keep_claim_readable(
     barrier: &Barrier,
+    storage: &dyn Storage,
     lease: &LeaderLease,
     own: Option<Claim>,
 ) -> Result<Option<Claim>> {
     match own {
         Some(own) if barrier.get(ACTIVATION).await.is_err() => {
-            claim(barrier, lease, Some(&own)).await
+            claim(barrier, storage, lease, Some(&own)).await
         }
         own => Ok(own),
     }
@@ -366,15 +370,17 @@ pub async fn keep_claim_readable(
 /// is the claim of this node that it replaces.
 ///
 /// Returns `None` if the storage rejects writes, for example because the disk is full. A single
-/// server can then still serve reads.
+/// server can then still serve reads. Fails on a source that a migration has closed. `storage` is the
+/// storage below `barrier`.
 pub async fn claim(
     barrier: &Barrier,
+    storage: &dyn Storage,
     lease: &LeaderLease,
     previous: Option<&Claim>,
 ) -> Result<Option<Claim>> {
     let claimed = match previous {
         Some(previous) => barrier.replace_claim(previous).await,
-        None => match barrier.find_claim(ACTIVATION).await {
+        None => match find_claim_unless_migrated(barrier, storage).await {
             // If the lock is lost, the claim that was found may belong to a newer active node, and
             // must not be replaced.
             Ok(_) if !lease.is_still_owner().await => return Err(no_longer_active()),
@@ -394,6 +400,22 @@ pub async fn claim(
             );
             Ok(None)
         }
+        Err(error @ barrier::Error::Migrated) => Err(barrier_error(error)),
         Err(error) => Err(translate(error)),
     }
+}
+
+/// Reads the stored claim. Fails if a migration has closed the storage since this node was unsealed.
+async fn find_claim_unless_migrated(
+    barrier: &Barrier,
+    storage: &dyn Storage,
+) -> barrier::Result<FoundClaim> {
+    // The reads are concurrent, so that the marker adds no round trip to a failover.
+    let (found, marker) =
+        join(barrier.find_claim(ACTIVATION), storage.get(op(), MIGRATION_MARKER)).await;
+
+    if marker?.is_some_and(|marker| marker.value == MIGRATED) {
+        return Err(barrier::Error::Migrated);
+    }
+    found
 }

@@ -109,9 +109,11 @@ impl Node {
             if barrier.find_claim(ACTIVATION).await.is_err_and(|error| error.is_damage()) {
                 barrier.delete(ACTIVATION).await.map_err(translate)?;
             }
-            let claim = active::claim(barrier, lock.lease(), None).await?.ok_or_else(|| {
-                Error::unavailable("the storage rejects writes; see the log", "no claim")
-            })?;
+            let storage = self.facts.storage.as_ref();
+            let claim =
+                active::claim(barrier, storage, lock.lease(), None).await?.ok_or_else(|| {
+                    Error::unavailable("the storage rejects writes; see the log", "no claim")
+                })?;
             self.archives.finish_restore(None).await.map_err(unfinished_restore)?;
             // A restore also replaces the keyring.
             self.forget_cached(barrier).await?;

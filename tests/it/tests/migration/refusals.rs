@@ -83,6 +83,38 @@ async fn no_server_starts_on_a_marked_source() {
 }
 
 #[tokio::test]
+async fn a_paused_standby_does_not_take_over_a_marked_source() {
+    let store = Store::start(StoreKind::Etcd).await;
+    let source = store.stanza("storage");
+    let stanzas = format!("{source}{STATIC_SEAL}");
+    let mut first = launch(&stanzas);
+    first.ready().await;
+    let keys = first.client(None).init(&one_recovery_key()).await.unwrap();
+    first.active().await;
+
+    let standby = launch(&stanzas);
+    let root = standby.client(Some(&keys.root_token));
+    let secret = json!({"k": "v"});
+    let accepts_write = async || root.write("cubbyhole/a", &secret).await.is_ok();
+    standby.until("forward a write", async |_| accepts_write().await).await;
+    standby.suspend().await;
+    assert!(first.stop().success());
+
+    let folder = TempDir::new().unwrap();
+    let migration = Migration::new(&source, &local("file", folder.path()));
+    migration.succeeds();
+    migration.ends_with(0, &["-mark-source"]);
+
+    standby.signal("CONT");
+    standby.logged("was migrated to another one").await;
+    assert!(!standby.log().contains("this node is active now"), "{}", standby.log_tail());
+
+    migration.ends_with(0, &["-unmark-source"]);
+    standby.active().await;
+    assert!(accepts_write().await);
+}
+
+#[tokio::test]
 async fn a_source_is_marked_while_its_copy_runs_on_a_shared_storage() {
     let store = Store::start(StoreKind::Etcd).await;
     let folder = TempDir::new().unwrap();

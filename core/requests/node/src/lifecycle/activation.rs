@@ -53,7 +53,7 @@ impl Node {
         }
         // The claim must come before all reads. Late writes of an earlier activation then either
         // took effect before the claim or are rejected.
-        let claim = active::claim(&barrier, lease, previous).await?;
+        let claim = active::claim(&barrier, self.facts.storage.as_ref(), lease, previous).await?;
         self.archives.finish_restore(None).await.map_err(unfinished_restore)?;
         if let Some(cache) = &self.facts.cache {
             cache.purge();
@@ -74,7 +74,8 @@ impl Node {
     ) -> Result<Arc<Active>> {
         let barrier = unsealed.barrier.clone();
         self.refresh_keys(unsealed).await?;
-        let claim = active::keep_claim_readable(&barrier, lease, claim).await?;
+        let storage = self.facts.storage.as_ref();
+        let claim = active::keep_claim_readable(&barrier, storage, lease, claim).await?;
         self.rollback.protect_claim(&barrier, claim.as_ref()).await?;
         let claim =
             roles::begin::start_stream(&barrier, claim, self.has_ha(), &self.facts.settings)

@@ -115,7 +115,7 @@ impl Node {
         let lock = Lock::always_free().acquire(STORAGE_TIMEOUT).await.map_err(lock_error)?;
         let lock = lock.ok_or_else(|| Error::internal("a lock that is always free is held"))?;
         let (barrier, lease) = (barrier.clone(), Arc::clone(lock.lease()));
-        let claim = active::claim(&barrier, &lease, None).await?;
+        let claim = active::claim(&barrier, preview.as_ref(), &lease, None).await?;
         let control = Arc::new(NodeControl::on_preview(self.weak_self.clone(), preview));
         let (audit, clock) = (self.facts.declared_audit.load_full(), self.facts.clock.clone());
         let active =
