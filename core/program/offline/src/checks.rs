@@ -22,6 +22,7 @@ use std::fmt::Display;
 pub use node::{Finding, Severity};
 use server::error::Error;
 
+pub(crate) use self::provider::lock;
 pub use self::{
     address::{address, host},
     certificate::{CertificateSource, certificate},

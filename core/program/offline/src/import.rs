@@ -21,7 +21,10 @@ pub use self::{
     backup::{VerifiedSnapshot, verify_snapshot},
     keys::{KeyLines, Unseal, UnsealKeys},
 };
-use crate::migration::{Reporter, ShowProgress, imported, open};
+use crate::{
+    checks,
+    migration::{Reporter, ShowProgress, imported, open},
+};
 use server::{
     ServerOptions,
     error::{Error, Result},
@@ -67,6 +70,8 @@ pub struct Imported {
     pub report: String,
     /// The part of the report about skips that weaken security; empty if there are none.
     pub weakening_skips: String,
+    /// Why a server could not use the `ha_storage` stanza. Only a dry run checks that.
+    pub lock_problem: Option<String>,
     /// How far the import has come.
     pub state: ImportState,
     /// How a server with the new configuration gets unsealed.
@@ -129,7 +134,21 @@ impl Import {
     ///
     /// Blocks the calling thread, and must not be called from an async runtime.
     pub fn run(self, options: &ImportOptions<'_>, show: ShowProgress<'_>) -> Result<Imported> {
-        block_on(self.steps(options, &Reporter::new(show)))
+        let reporter = Reporter::new(show);
+        let lock_problem = if options.is_dry_run { self.lock_problem(&reporter) } else { None };
+
+        let imported = block_on(self.steps(options, &reporter))?;
+        Ok(Imported { lock_problem, ..imported })
+    }
+
+    /// Checks the `ha_storage` stanza as `operator diagnose` does. A problem does not stop the
+    /// import, which needs no lock and may run on a machine that cannot reach the lock's service.
+    fn lock_problem(&self, reporter: &Reporter<'_>) -> Option<String> {
+        let stanza = self.config.ha_storage.as_ref()?;
+        reporter.step("checking the HA lock");
+
+        let finding = checks::lock(&self.catalog, stanza, checks::TIMEOUT);
+        finding.is_failure().then(|| format!("{}: {}", stanza.location, finding.message()))
     }
 
     async fn steps(
@@ -179,7 +198,15 @@ impl Import {
         let is_clustered = config.has_clustered_storage();
         let needs_setup = config.peer_directory.as_ref().is_some_and(|folder| !folder.exists());
         let (weakening_skips, report) = (report.weakening_skips(), report.to_string());
-        Ok(Imported { report, weakening_skips, state, unseal, is_clustered, needs_setup })
+        Ok(Imported {
+            report,
+            weakening_skips,
+            lock_problem: None,
+            state,
+            unseal,
+            is_clustered,
+            needs_setup,
+        })
     }
 
     /// Copies the encrypted entries of the source. A dry run also reads a source that is in use.

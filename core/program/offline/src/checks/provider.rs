@@ -177,7 +177,7 @@ async fn use_storage(
 }
 
 /// Checks the provider of an `ha_storage` stanza.
-pub(super) fn lock(catalog: &Catalog, stanza: &Stanza, time: Duration) -> Finding {
+pub(crate) fn lock(catalog: &Catalog, stanza: &Stanza, time: Duration) -> Finding {
     let (catalog, stanza) = (catalog.clone(), stanza.clone());
     let subject = format!("ha_storage \"{}\"", stanza.label);
     limit::run(&subject.clone(), time, move |op| async move {

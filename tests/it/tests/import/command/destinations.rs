@@ -60,6 +60,27 @@ async fn only_an_empty_and_separate_destination_is_written() {
     }
 }
 
+#[tokio::test]
+async fn a_dry_run_warns_about_a_lock_in_the_folder_of_vault() {
+    const WARNING: &str = "The new server cannot use its HA lock";
+    let with_lock = |path: &str| format!("{FILE}ha_storage \"raft\" {{ path = {path:?} }}\n");
+    let mut vault = small_vault(OldVault::FILE, "").await;
+    vault.stop().await;
+
+    let unused = Destination::new(&vault, &with_lock("{folder}/lock"));
+    let sides = (&vault, &unused);
+    let text = assert_unchanged_by(import(&vault, &unused).arg("-dry-run"), sides, (0, "Success!"));
+    assert!(!text.contains(WARNING), "{text}");
+
+    let used = Destination::new(&vault, &with_lock(vault.folder().join("data").to_str().unwrap()));
+    let sides = (&vault, &used);
+    let text = assert_unchanged_by(import(&vault, &used).arg("-dry-run"), sides, (0, WARNING));
+    assert!(text.contains("contains data of Vault") && !text.contains("Success!"), "{text}");
+
+    // The operator can still correct the stanza after the import.
+    assert!(ends_with(0, &mut import(&vault, &used)).contains("Success! Imported and verified"));
+}
+
 /// Kills an import after it has written entries. The log of each key is larger than the pipe, so the
 /// command cannot end while the test does not read.
 fn kill_during_the_copy(command: &mut Command) {

@@ -129,6 +129,9 @@ fn conclude(imported: &Imported, warnings: &[String], steps: &[String]) -> Outco
     for warning in warnings {
         out::warning(&format!("WARNING! {warning}"));
     }
+    if let Some(problem) = &imported.lock_problem {
+        out::warning(&format!("WARNING! The new server cannot use its HA lock: {problem}"));
+    }
     match imported.state {
         ImportState::Refused => {
             return Err(Failure::remote(
@@ -136,6 +139,10 @@ fn conclude(imported: &Imported, warnings: &[String], steps: &[String]) -> Outco
                  the source, or leave their paths behind with -skip=PATH.",
             ));
         }
+        ImportState::Checked if imported.lock_problem.is_some() => out::line(
+            "The dry run has found no problem in the data, and has written nothing.\nFix \
+             ha_storage, and repeat the dry run before you stop the old servers.",
+        ),
         ImportState::Checked => out::line(
             "Success! The dry run has found no problem, and has written nothing.\nStop the old \
              servers, and run the command without -dry-run.",
