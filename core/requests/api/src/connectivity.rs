@@ -40,8 +40,10 @@ impl Router {
         let work = async move { node.local_connectivity().await };
         let local = run::without_time_limit(work, &|| self.shared.backlog.abandon(head)).await;
         let local = local.map_err(logged)?;
-        if let Some(active) = local.active.as_ref().filter(|_| self.node.is_witness()) {
-            return Ok(redirect(head, active));
+        if let Some(active) = local.active.as_ref().filter(|_| self.node.is_witness())
+            && let Ok(redirect) = redirect(head, active)
+        {
+            return Ok(redirect);
         }
         let mut body: Map<String, Value> =
             serde_json::from_slice(&response.body).unwrap_or_default();

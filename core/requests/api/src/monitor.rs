@@ -38,9 +38,8 @@ impl Router {
         mut response: HttpResponse,
         guard: &RequestGuard,
     ) -> Result<HttpResponse, HttpResponse> {
-        let is_request = head.path.trim_end_matches('/') == MONITOR && head.method == Method::Get;
         // Help texts and wrapped responses have a body.
-        if !is_request || response.status != StatusCode::OK || !response.body.is_empty() {
+        if !is_log_request(head) || response.status != StatusCode::OK || !response.body.is_empty() {
             return Ok(response);
         }
         if self.is_cluster_port() {
@@ -61,6 +60,11 @@ impl Router {
         response.large_body = Some(body.boxed_unsync());
         Ok(response)
     }
+}
+
+/// Reports whether a request reads [`MONITOR`].
+pub(crate) fn is_log_request(head: &RequestHead<'_>) -> bool {
+    head.path.trim_end_matches('/') == MONITOR && head.method == Method::Get
 }
 
 /// HTTP body with the lines of the log, which ends when the node is sealed or stops.

@@ -20,11 +20,15 @@ use crate::{
     connectivity::CONNECTIVITY,
     decode::RequestHead,
     forwarder::{Link, RequestBody, SendOutcome, Target, full_body},
+    monitor::is_log_request,
     response::HttpResponse,
     router::{METRICS, Router, key_holders::TOKEN_PREFIX},
 };
 
 mod reads;
+mod redirect;
+
+pub(crate) use redirect::redirect;
 
 const NO_FORWARDING: HeaderName = HeaderName::from_static("x-vault-no-request-forwarding");
 
@@ -144,11 +148,19 @@ impl Router {
         let redirects = (self.shared.forwarder.redirects && !is_metrics(head))
             || wants_redirect(&head.parts.headers)
             || is_not_forwarded(head);
+        let send_to =
+            |active: &ActiveNode| redirect(head, active).unwrap_or_else(HttpResponse::from);
 
         match self.shared.forwarder.target(&self.node, deadline).await {
-            Target::Node(link) if redirects => Err(redirect(head, &link.active)),
+            // The cluster port does not serve the log stream.
+            Target::Node(link) if is_log_request(head) && !head.asks_for_help() => {
+                Err(send_to(&link.active))
+            }
+            Target::Node(link) if redirects && !self.may_redirect_to_itself(head, &link.active) => {
+                Err(send_to(&link.active))
+            }
             Target::Node(link) => Ok(Some(link)),
-            Target::ForwardingDisabled(active) => Err(redirect(head, &active)),
+            Target::ForwardingDisabled(active) => Err(send_to(&active)),
             // The last active node that this node knows has probably failed with the others.
             Target::Unreachable { .. } if self.node.missing_majority().is_some() => {
                 Err(self.no_active_node().into())
@@ -164,18 +176,11 @@ impl Router {
             Target::Unreachable { error, .. } if head.path == CONNECTIVITY => {
                 Err(Error::new(Code::Unavailable, error).into())
             }
-            Target::Unreachable { active, .. } => Err(redirect(head, &active)),
+            Target::Unreachable { active, .. } => Err(send_to(&active)),
             Target::Unknown if Instant::now() >= deadline => Err(self.no_active_node().into()),
             Target::Unknown => Ok(None),
         }
     }
-}
-
-/// Returns the redirect to the active node. Its `api_addr` may be a load balancer that all nodes
-/// share, so the client may have used the same address already.
-pub(crate) fn redirect(head: &RequestHead<'_>, active: &ActiveNode) -> HttpResponse {
-    let path = head.parts.uri.path_and_query().map_or("/", |path| path.as_str());
-    HttpResponse::redirect(&format!("{}{path}", active.api_addr), false)
 }
 
 fn is_metrics(head: &RequestHead<'_>) -> bool {

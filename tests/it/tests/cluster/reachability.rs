@@ -89,7 +89,7 @@ async fn a_distant_node_joins_and_gets_its_vote_during_writes() {
 }
 
 #[tokio::test]
-async fn a_standby_redirects_to_an_api_addr_that_all_nodes_share() {
+async fn a_standby_forwards_instead_of_redirecting_to_an_api_addr_that_all_nodes_share() {
     let balancer = free_address();
     let variables = vec![("VAULT_API_ADDR", format!("http://{balancer}"))];
     let first = start(0, None, Duration::ZERO, variables.clone()).await;
@@ -97,16 +97,29 @@ async fn a_standby_redirects_to_an_api_addr_that_all_nodes_share() {
     let cluster = Cluster::form(vec![first, second], Vec::new()).await;
 
     let standby = &cluster[1].server;
-    for host in [standby.address(), &balancer] {
+    // The log stream cannot be forwarded.
+    for (host, log_status) in [(standby.address(), 307), (balancer.as_str(), 503)] {
         let headers = [("X-Vault-No-Request-Forwarding", "true"), ("Host", host)];
         let settings = ClientSettings {
             headers: headers.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
+            token: cluster[1].root.settings().token.clone(),
+            max_retries: 0,
             disable_redirects: true,
             ..ClientSettings::at(standby.url())
         };
-        let request = ApiRequest::put("cubbyhole/a b", json!({})).query("x", "1");
-        let reply = Client::from_settings(settings).unwrap().send(&request).await.unwrap();
-        assert_eq!(reply.status, 307, "{}", reply.text);
-        assert_eq!(reply.headers["location"], format!("http://{balancer}/v1/cubbyhole/a%20b?x=1"));
+        let client = Client::from_settings(settings).unwrap();
+
+        for (request, status) in [
+            (ApiRequest::put("cubbyhole/a", json!({"host": host})), 204),
+            (ApiRequest::get("sys/host-info"), 200),
+            (ApiRequest::get("sys/in-flight-req"), 200),
+            (ApiRequest::get("sys/monitor"), log_status),
+        ] {
+            let reply = client.send(&request).await.unwrap();
+            assert_eq!(reply.status, status, "{host}: {}", reply.text);
+        }
+
+        let stored = cluster[0].root.read("cubbyhole/a").await.unwrap().unwrap();
+        assert_eq!(stored.data().unwrap()["host"], host);
     }
 }

@@ -32,6 +32,16 @@ struct Cluster {
 
 /// Starts a node that is sealed or not initialized. Requests wait for up to `takeover_max`.
 async fn start(storage: &Arc<SlowStorage>, lock: &InmemLock, takeover_max: Duration) -> Fixture {
+    start_behind(None, storage, lock, takeover_max).await
+}
+
+/// Starts a node whose `api_addr` is the URL of the load balancer, if there is one.
+async fn start_behind(
+    balancer: Option<&str>,
+    storage: &Arc<SlowStorage>,
+    lock: &InmemLock,
+    takeover_max: Duration,
+) -> Fixture {
     let any_port = Address { host: "127.0.0.1".to_owned(), port: 0 };
     let settings =
         ListenerSettings { bind: Bind::Tcp(any_port.clone()), ..ListenerSettings::default() };
@@ -43,7 +53,7 @@ async fn start(storage: &Arc<SlowStorage>, lock: &InmemLock, takeover_max: Durat
     let identity = NodeAddresses {
         hostname: "host".to_owned(),
         version: "1.2.3".to_owned(),
-        api_addr: format!("http://{}", listener.address()),
+        api_addr: balancer.map_or_else(|| format!("http://{}", listener.address()), str::to_owned),
         cluster_addr: format!("https://{}", port.address()),
     };
     let lock = Lock::new(Arc::new(lock.clone()), TTL);
@@ -55,12 +65,16 @@ async fn start(storage: &Arc<SlowStorage>, lock: &InmemLock, takeover_max: Durat
 }
 
 async fn cluster(takeover_max: Duration) -> Cluster {
+    cluster_behind(None, takeover_max).await
+}
+
+async fn cluster_behind(balancer: Option<&str>, takeover_max: Duration) -> Cluster {
     let (storage, lock) = (SlowStorage::new(Arc::default()), InmemLock::new());
-    let active = start(&storage, &lock, takeover_max).await;
+    let active = start_behind(balancer, &storage, &lock, takeover_max).await;
     let initialized = initialize(&active.node).await;
     unseal(&active.node, &initialized).await;
     until(|| active.node.health_state() == HealthState::Active).await;
-    let standby = start(&storage, &lock, takeover_max).await;
+    let standby = start_behind(balancer, &storage, &lock, takeover_max).await;
     unseal(&standby.node, &initialized).await;
     Cluster { active, standby, initialized }
 }
@@ -246,6 +260,18 @@ async fn a_standby_that_cannot_connect_redirects_clients() {
     let reason = "check that the node runs, and that its `cluster_addr`";
     standby.check_body("GET /v1/sys/ha-status/connectivity", "", 503, reason).await;
     standby.check_body("GET /v1/sys/ha-status/connectivity", "", 503, "\"code\":\"note\"").await;
+}
+
+#[tokio::test]
+async fn a_standby_that_cannot_connect_does_not_redirect_to_the_address_of_the_request() {
+    let Cluster { mut active, standby, .. } = cluster_behind(Some("https://balancer"), SHORT).await;
+    repeat_until(&standby, "GET /v1/kv/a", 200).await;
+    drop(active.cluster_port.take());
+    repeat_until(&standby, "PUT /v1/kv/a", 307).await;
+
+    let got = standby.request("PUT /v1/kv/a", &["x-forwarded-host: balancer"], "{}").await;
+    assert!(got.status == 503 && got.head.contains("retry-after: 1"), "{}", got.head);
+    assert!(got.body.contains("api_addr has led to this standby"), "{}", got.body);
 }
 
 #[tokio::test]
