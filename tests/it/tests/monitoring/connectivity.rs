@@ -7,7 +7,8 @@ use serde_json::{Value, json};
 use super::{Finished, has_line, metrics, reconfigure, strongroom, value};
 use crate::{
     cluster::{
-        nodes::{Cluster, NODES, start_server_with},
+        combinations::raft_lock,
+        nodes::{Cluster, NODES, start_server, start_server_with},
         raft::{RaftSettings, node_id, preloaded_library},
         store::{Store, StoreKind},
     },
@@ -86,6 +87,23 @@ async fn a_new_pair_is_connected_as_soon_as_both_nodes_vote() {
     let text = strongroom(&first, &keys.root_token, "operator connectivity").await;
     assert!(text.says(&["Two nodes alone survive no failure", "raft take-over"]), "{text:?}");
     assert!(text.text.lines().all(|line| line.chars().count() <= 80), "{}", text.text);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_pair_with_a_raft_lock_is_advised_neither_a_take_over_nor_a_witness() {
+    let etcd = Store::start(StoreKind::Etcd).await;
+    let storage = etcd.stanza("storage").replace("ha_enabled = true", "");
+    let mut servers = Vec::new();
+    for number in 0..2 {
+        servers.push(start_server(&(storage.clone() + &raft_lock(number)), binary(), None).await);
+    }
+
+    let cluster = Cluster::form(servers, Vec::new()).await;
+    cluster.join_lock().await;
+
+    let report = test(&cluster, 0, "").await;
+    assert!(report.says(&["Two nodes with a Raft lock", "peers.json", "third node"]), "{report:?}");
+    assert!(!report.says(&["take-over"]) && !report.says(&["witness"]), "{report:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

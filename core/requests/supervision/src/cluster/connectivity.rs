@@ -57,7 +57,12 @@ pub async fn test_connections(
             let all = nodes.iter_mut().filter_map(|it| it.readiness.as_mut());
             all.for_each(|it| it.mark_incomplete("some probes have not ended in time"));
         }
-        verdict::of_active_node(nodes, health::cluster_conditions(facts), notes)
+        verdict::of_active_node(
+            nodes,
+            health::cluster_conditions(facts),
+            notes,
+            TakeOver::of(facts),
+        )
     };
     let Some(clustered) = facts.cluster() else {
         let present = leader::cluster_nodes(facts).iter().map(KnownNode::from).collect();

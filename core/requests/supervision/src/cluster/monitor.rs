@@ -79,6 +79,20 @@ impl TakeOver {
         }
     }
 
+    /// Returns the advice for a working cluster of two voters.
+    pub(super) fn advice_for_pair(self) -> &'static str {
+        match self {
+            Self::Possible | Self::AsWitness => {
+                "Two nodes alone survive no failure by themselves. If one is lost, run \"strongroom \
+                 operator raft take-over\" on the other. With a witness, failover is automatic."
+            }
+            Self::Impossible => {
+                "Two nodes with a Raft lock survive no failure by themselves. If one is lost, \
+                 recover the other with peers.json. With a third node, failover is automatic."
+            }
+        }
+    }
+
     /// Returns the remedy for a missing majority on this node, which may be one of two voters.
     pub(super) fn remedy(self, is_one_of_two: bool) -> String {
         const START: &str = "start the other node or repair its connection";

@@ -11,6 +11,7 @@ pub(super) fn of_active_node(
     mut nodes: Vec<NodeConnection>,
     mut conditions: Vec<Finding>,
     mut notes: Vec<Finding>,
+    take_over: TakeOver,
 ) -> Connectivity {
     let versions = nodes.iter().map(|it| it.node.version.as_str()).filter(|it| !it.is_empty());
     let versions = Vec::from_iter(versions.collect::<BTreeSet<_>>());
@@ -37,7 +38,7 @@ pub(super) fn of_active_node(
         && !nodes.iter().any(|it| it.needs_operator)
         && conditions.iter().all(|it| !it.is_failure() || it.is(Fault::SECONDARY_INCOMPLETE));
     let notes = findings.iter().filter(|it| it.severity == Severity::Note);
-    let (failure_tolerance, survives) = survival(&nodes);
+    let (failure_tolerance, survives) = survival(&nodes, take_over);
     Connectivity {
         nodes,
         connected,
@@ -127,7 +128,7 @@ fn removal(tested: &NodeConnection) -> Option<String> {
 }
 
 /// Returns how many nodes can fail, whichever they are, and sentences that explain the number.
-fn survival(nodes: &[NodeConnection]) -> (usize, String) {
+fn survival(nodes: &[NodeConnection], take_over: TakeOver) -> (usize, String) {
     let voters = nodes.iter().filter(|it| it.voter == Some(true)).count();
     let working = || nodes.iter().filter(|it| it.connection_error.is_none());
     let is_candidate = |it: &&NodeConnection| {
@@ -147,11 +148,7 @@ fn survival(nodes: &[NodeConnection]) -> (usize, String) {
     let tolerance = standbys.min(spare_voters);
     let condition = if voters == 0 { ", as long as its storage works" } else { "" };
     let text = match tolerance {
-        0 if voters == 2 && standbys == 1 => {
-            "Two nodes alone survive no failure by themselves. If one is lost, run \"strongroom \
-             operator raft take-over\" on the other. With a witness, failover is automatic."
-                .to_owned()
-        }
+        0 if voters == 2 && standbys == 1 => take_over.advice_for_pair().to_owned(),
         0 if standbys == 0 => {
             "The cluster does not survive a failure of the active node, because no other node can \
              become active."
