@@ -13,7 +13,7 @@ use activation::{
     storage_calls::{STORAGE_TIMEOUT, storage_error},
 };
 use ha::{HeldLock, LockLoss};
-use logical::{Error, Result};
+use logical::{Code, Error, Result};
 use storage::bugs::{Bug, is_planted};
 use supervision::{
     cluster::lock_cluster,
@@ -174,6 +174,7 @@ impl Node {
 /// node is sealed.
 async fn run(node: Weak<Node>, unsealed: Arc<Unsealed>) {
     let mut pause = Duration::ZERO;
+    let mut logged = None;
     loop {
         if let Some(held_lock) = unsealed.held_lock() {
             let since = Instant::now();
@@ -204,18 +205,25 @@ async fn run(node: Weak<Node>, unsealed: Arc<Unsealed>) {
         pause = tokio::select! {
             biased;
             () = unsealed.wait_for_seal() => return,
-            next = unsealed.scope(compete(&node, &unsealed, pause)) => next,
+            next = unsealed.scope(compete(&node, &unsealed, pause, &mut logged)) => next,
         };
     }
 }
 
 /// Makes one attempt to become active after a pause. Returns the pause before the next attempt.
-async fn compete(node: &Node, unsealed: &Arc<Unsealed>, pause: Duration) -> Duration {
+/// `logged` is the code of the last error in the log.
+async fn compete(
+    node: &Node,
+    unsealed: &Arc<Unsealed>,
+    pause: Duration,
+    logged: &mut Option<Code>,
+) -> Duration {
     node.pause_competing(pause).await;
     let Err(error) = node.try_to_lead(unsealed).await else { return Duration::ZERO };
 
-    // One line is enough while the storage cannot be reached.
-    if pause != RETRY {
+    // One line is enough while the storage cannot be reached. It must not hide another kind of cause.
+    let is_new_kind = logged.replace(error.code) != Some(error.code);
+    if pause != RETRY || is_new_kind {
         let error = error.with_cause();
         tracing::warn!(error, "this node cannot become active, retrying every second");
     }
