@@ -17,7 +17,7 @@ from .test_rule import rejection, request
 
 DONE = Response(204, {})
 WRITE = request("POST pki/roles/:name", key_type=None)
-UPGRADE_PAGE = releases.LIST.parents[2] / "docs/operate/upgrade.md"
+UPGRADE_PAGES = [releases.LIST.parents[2] / "docs/operate" / it for it in ("upgrade.md", "upgrade-older.md")]
 OUTPUT_TABLE = "| Command | Changed output |"
 
 
@@ -101,7 +101,8 @@ def undocumented(accepted: str, upgrade_page: str) -> list[str]:
 
 class UpgradePageTest(unittest.TestCase):
     def test_each_accepted_difference_of_a_command_is_on_the_upgrade_page(self) -> None:
-        self.assertEqual(undocumented(releases.LIST.read_text(), UPGRADE_PAGE.read_text()), [])
+        pages = "\n".join(it.read_text() for it in UPGRADE_PAGES)
+        self.assertEqual(undocumented(releases.LIST.read_text(), pages), [])
 
     def test_only_the_table_of_the_newest_affected_release_counts(self) -> None:
         row = "| `one`, `two` | `status *` | `lost a` | It was wrong. |"
