@@ -1,5 +1,5 @@
-//! Starts three nodes on each pair of storage backend and HA lock, and lets them fail over. The table
-//! in the manual comes from here.
+//! Starts three nodes on each pair of storage backend and HA lock, and lets them fail over. The lists
+//! in the manual come from here.
 
 use std::time::Instant;
 
@@ -229,13 +229,16 @@ fn the_manual_has_the_tested_pairs() {
         |it: &Provider| SAMPLE.iter().any(|(backend, lock)| it == backend || it == lock);
     assert!(LOCKS.iter().all(is_sampled));
 
-    let heads: String = LOCKS.iter().map(|lock| format!(" `{}` |", lock.name())).collect();
-    let mut table =
-        format!("| Backend | Protection |{heads}\n|---|---|{}", "---|".repeat(LOCKS.len()));
-    for &backend in BACKENDS {
-        let protection = if matches!(backend, Bucket(_)) { "write gate" } else { "fencing" };
-        table += &format!("\n| `{}` | {protection} |", backend.name());
-        table.extend(LOCKS.map(|lock| if lock == backend { " own |" } else { " yes |" }));
-    }
-    check_generated_part("reference/clusters/combinations.md", "pairs", &table);
+    let names = |providers: &[Provider]| {
+        providers.iter().map(|it| format!("`{}`", it.name())).collect::<Vec<_>>().join(", ")
+    };
+    let (gated, fenced): (Vec<Provider>, Vec<Provider>) =
+        BACKENDS.iter().copied().partition(|it| matches!(it, Bucket(_)));
+
+    let lists = [
+        format!("- Shared backends with fencing: {}", names(&fenced)),
+        format!("- Shared backends behind the write gate: {}", names(&gated)),
+        format!("- HA locks: {}", names(&LOCKS)),
+    ];
+    check_generated_part("reference/clusters/combinations.md", "pairs", &lists.join("\n"));
 }
