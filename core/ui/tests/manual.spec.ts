@@ -29,6 +29,8 @@ const ANSWERS = {
   "auto unseal aws kms": "seals/auto-unseal",
   "rotate unseal keys": "seals/rekey",
   "FIPS 140": "operate/security-model",
+  "cryptography library": "operate/security-model",
+  "fill test data": "start/quickstart",
 };
 
 test("the manual's search has the answer among its first three hits", async ({ page }, info) => {
