@@ -199,7 +199,9 @@ fn the_cluster_moves_to_a_plugin() {
         "(storage raft, seal static)",
         "(storage wasm-file, seal shamir)",
         "has 3 nodes, and the new one 1; use a storage backend with an HA lock",
-        "auto-unseal",
+        "This deletes all policies and tokens of the new cluster",
+        "has 0 seals for auto-unseal",
+        "Done, with 1 warning",
     ];
     take_tour(&own_host(10), &plugin_stanzas(), &Variables::new(), &expected);
 }
