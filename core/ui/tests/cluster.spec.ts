@@ -106,7 +106,7 @@ test("a single server: a snapshot, a token without rights, and the seal", async 
   await server.untilHealth(503);
 });
 
-test("a peer credential is created and revoked, and a failing schedule has a remedy", { tag: "@slow" }, async ({
+test("a join token is created and revoked, and a failing schedule has a remedy", { tag: "@slow" }, async ({
   page,
   servers,
 }) => {

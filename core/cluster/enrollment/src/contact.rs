@@ -136,7 +136,7 @@ where
     Err(match is_temporary {
         true => Failure::Temporary(reasons),
         false => Failure::Foreign(format!(
-            "{reasons}; check the address, or create a new peer credential on the right cluster"
+            "{reasons}; check the address, or create a new join token on the right cluster"
         )),
     })
 }

@@ -124,7 +124,7 @@ fn merged(mut new: SharedSettings, stored: &SharedSettings) -> SharedSettings {
     new
 }
 
-/// Creates a peer credential for one more node. The client's token needs `sudo`.
+/// Creates a join token for one more node. The client's token needs `sudo`.
 pub async fn create_credential(client: &Client) -> Result<String> {
     request_credential(client, json!({})).await
 }
@@ -132,8 +132,7 @@ pub async fn create_credential(client: &Client) -> Result<String> {
 async fn request_credential(client: &Client, body: Value) -> Result<String> {
     let reply = send(client, &ApiRequest::put(CREDENTIALS, body)).await?;
     let text = reply.data().and_then(|data| data.get("peer_credential")?.as_str());
-    text.map(str::to_owned)
-        .ok_or_else(|| Error("the server has sent no peer credential".to_owned()))
+    text.map(str::to_owned).ok_or_else(|| Error("the server has sent no join token".to_owned()))
 }
 
 /// Sends a request with the client's token, and repeats it until the node is active.

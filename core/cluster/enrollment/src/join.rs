@@ -1,4 +1,4 @@
-//! Enrollment of a new node, with a peer credential or with the cluster's KMS key.
+//! Enrollment of a new node, with a join token or with the cluster's KMS key.
 
 use async_trait::async_trait;
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -27,7 +27,7 @@ pub trait ChallengeSolver: Sync {
 /// The means by which a new node proves that it may join.
 #[derive(Clone, Copy)]
 pub enum Proof<'a> {
-    /// The node has a peer credential.
+    /// The node has a join token.
     Credential(&'a Credential),
     /// The node can use the cluster's KMS key.
     Seal {

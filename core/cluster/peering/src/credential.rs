@@ -1,4 +1,4 @@
-//! The peer credential: one string that lets one machine join a cluster.
+//! The join token: one string that lets one machine join a cluster.
 //!
 //! The string is [`PREFIX`] and these parts in base64: the ID, the secret, the cluster's ID and
 //! addresses as words, and a checksum.
@@ -18,21 +18,21 @@ const TEXT_BYTES_MAX: usize = 8 << 10;
 /// Maximum number of addresses in a credential.
 pub const ADDRESSES_MAX: usize = 8;
 
-/// Reason why a text is no peer credential. The message never quotes the text.
+/// Reason why a text is no join token. The message never quotes the text.
 #[derive(Debug, Eq, PartialEq, thiserror::Error)]
 pub enum CredentialError {
     /// The text is something else, such as a token.
     #[error(
-        "this is not a peer credential, which begins with {PREFIX}; create one on the cluster with \
+        "this is not a join token, which begins with {PREFIX}; create one on the cluster with \
          \"strongroom operator peer create\""
     )]
     Foreign,
     /// A part of the credential is missing or changed.
-    #[error("the peer credential is incomplete or has a typing error; copy the whole text again")]
+    #[error("the join token is incomplete or has a typing error; copy the whole text again")]
     Damaged,
 }
 
-/// A peer credential. `Debug` does not show its secret.
+/// A join token. `Debug` does not show its secret.
 #[derive(Clone)]
 pub struct Credential {
     id: [u8; ID_BYTES],

@@ -25,7 +25,7 @@ use crate::{Catalog, Error, Result, plugins, seals};
 
 /// The means by which a new node proves that it may join a cluster.
 pub enum Admission<'a> {
-    /// The node has a peer credential.
+    /// The node has a join token.
     Credential(&'a Credential),
     /// The node can use the cluster's KMS key.
     Seal {
@@ -53,8 +53,8 @@ impl Admission<'_> {
                 let solver = Seals(Protection::new(seals::open(&plugins, config).await?));
                 if solver.0.providers().is_empty() {
                     return Err(Error::new(
-                        "a node can join without a credential only with the cluster's KMS key; name \
-                         the seal and its settings, or use a peer credential",
+                        "a node can join without a join token only with the cluster's KMS key; \
+                         name the seal and its settings, or use a join token",
                     ));
                 }
                 work(Proof::Seal { addresses, solver: &solver, ca_pem }).await?
@@ -133,7 +133,7 @@ pub async fn found(
     Ok(enrollment::found(folder, root, node, settings).await?)
 }
 
-/// Creates a peer credential for one more node.
+/// Creates a join token for one more node.
 pub async fn create_credential(client: &client::Client) -> Result<String> {
     Ok(enrollment::create_credential(client).await?)
 }

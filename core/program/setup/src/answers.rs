@@ -163,7 +163,7 @@ impl Answers {
     fn check_role(&self) -> Outcome {
         let is_credential_empty = self.exact(JOIN).is_some() && !self.has(JOIN);
         if is_credential_empty && !self.has(FIRST) && !self.has(JOIN_ADDRESS) {
-            let problem = "the peer credential is empty; \"strongroom operator peer create\" \
+            let problem = "the join token is empty; \"strongroom operator peer create\" \
                            prints a new one";
             return Err(self.refuse(JOIN, problem));
         }
@@ -196,7 +196,7 @@ impl Answers {
     /// Checks the answers with which a node gets into a cluster.
     fn check_way_to_join(&self) -> Outcome {
         if self.has(JOIN) {
-            let problem = "the peer credential has the addresses; remove this answer or -join";
+            let problem = "the join token has the addresses; remove this answer or -join";
             self.forbid(&[JOIN_ADDRESS], problem)?;
         }
         if self.has(WITNESS) {

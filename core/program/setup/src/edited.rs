@@ -47,7 +47,7 @@ pub(super) fn follow(wizard: &Wizard, plan: &mut Plan, can_enroll: bool) {
     if let Some(url) = config.api_addr.filter(|url| url.trim_end_matches('/') != known) {
         wizard.dialog.warn(&format!(
             "The configuration has the api_addr {url}, but this command looks for the node at \
-             {known}. If the node has moved, give -address, and -join with a credential of \
+             {known}. If the node has moved, give -address, and -join with a join token from \
              \"operator peer create -node-id={}\".",
             plan.node.id
         ));

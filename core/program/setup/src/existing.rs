@@ -117,7 +117,7 @@ pub(super) fn refuse_missing_files(layout: &Layout, plan: &Plan, rejoins: bool) 
     } else if lacks_data && !is_clustered {
         (data, "restore it")
     } else if lacks_data && !rejoins {
-        (data, "remove the node from its cluster and give -join with a new credential")
+        (data, "remove the node from its cluster and give -join with a new join token")
     } else {
         return Ok(());
     };
@@ -146,7 +146,7 @@ pub(super) fn refuse_other_answers(
     let Some(Difference { question, fact }) = changed else { return Ok(()) };
 
     let then = match question.flag == ADDRESS.flag {
-        true => " and add -join with a credential of \"operator peer create -node-id=ID\"",
+        true => " and add -join with a join token from \"operator peer create -node-id=ID\"",
         false => "",
     };
     Err(answers.refuse(

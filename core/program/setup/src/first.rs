@@ -221,7 +221,7 @@ fn finish(wizard: &Wizard, record: &Record, node: &LocalNode<'_>, keys: &NewKeys
     Ok(())
 }
 
-/// Makes the node active and stores the settings of the cluster. Returns a peer credential if other
+/// Makes the node active and stores the settings of the cluster. Returns a join token if other
 /// nodes can join.
 fn found(
     wizard: &Wizard,

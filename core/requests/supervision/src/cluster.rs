@@ -10,7 +10,7 @@
 //! members. `witness` has the rules for a voter without a seal, and `lock_cluster` those for a
 //! clustered storage that serves only as the HA lock.
 //!
-//! `enrolled` serves the nodes that join with a peer credential instead of the seal.
+//! `enrolled` serves the nodes that join with a join token instead of the seal.
 
 pub mod admission;
 pub mod autopilot;

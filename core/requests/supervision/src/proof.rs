@@ -115,7 +115,7 @@ impl JoinSecret {
             .is_ok_and(|answer| self.0.verify(&signed_text(node, candidate), &answer))
     }
 
-    /// Derives the key with which a node enrolls without a peer credential.
+    /// Derives the key with which a node enrolls without a join token.
     pub(crate) fn enrollment_key(&self) -> SharedKey {
         SharedKey::new(self.0.sign(b"enrollment"))
     }

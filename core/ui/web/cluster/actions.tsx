@@ -1,4 +1,4 @@
-// The buttons of the cluster page: step-down, seal, peer credential and snapshot.
+// The buttons of the cluster page: step-down, seal, join token and snapshot.
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";

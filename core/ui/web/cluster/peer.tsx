@@ -1,4 +1,4 @@
-// The dialog that creates a peer credential, with which one machine joins the cluster.
+// The dialog that creates a join token, with which one machine joins the cluster.
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";

@@ -82,7 +82,7 @@ async fn a_new_witness_takes_no_keys_and_no_seal() {
     for (path, body, text) in [
         ("sys/init", json!({"secret_shares": 1, "secret_threshold": 1}), "cannot be initialized"),
         ("sys/unseal", json!({"key": "00".repeat(32)}), "stays sealed"),
-        ("sys/storage/raft/join", join, "joins only with a peer credential"),
+        ("sys/storage/raft/join", join, "joins only with a join token"),
     ] {
         let reply = client.send(&ApiRequest::put(path, body)).await.unwrap();
         assert!(reply.status == 400 && reply.text.contains(text), "{path}: {}", reply.text);

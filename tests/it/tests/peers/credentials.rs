@@ -1,4 +1,4 @@
-//! Tests of the life of a peer credential, and of everything that the cluster must refuse.
+//! Tests of the life of a join token, and of everything that the cluster must refuse.
 
 use std::fs;
 
@@ -47,8 +47,7 @@ async fn one_machine_wins_a_credential_and_may_repeat() {
     assert_eq!(results.iter().filter(|result| result.is_ok()).count(), 1);
     let winner = &machines[results.iter().position(Result::is_ok).unwrap()];
     let id = &winner.node.node_id;
-    let used =
-        format!("another machine has already used the peer credential, as the node \"{id}\"");
+    let used = format!("another machine has already used the join token, as the node \"{id}\"");
     for (machine, result) in machines.iter().zip(results).filter(|(_, result)| result.is_err()) {
         refused(result, &used);
         assert!(!machine.has_files());
@@ -91,10 +90,10 @@ async fn expired_revoked_unknown_and_foreign_credentials_are_refused() {
     refused(cluster.run(&format!("operator peer revoke {}", &whole[..70])), "incomplete");
     cluster.run(&format!("operator peer revoke {whole}")).unwrap();
     refused(machine.enroll(&revoked).await, "was revoked; create a new one");
-    refused(cluster.run("operator peer revoke 0123"), "no peer credential with this ID");
+    refused(cluster.run("operator peer revoke 0123"), "no join token with this ID");
 
     let invented = Credential::generate(revoked.cluster_id(), vec![url.clone()]);
-    refused(machine.enroll(&invented).await, "does not know this peer credential");
+    refused(machine.enroll(&invented).await, "does not know this join token");
     let foreign = create(&other.root, json!({"addresses": [url]})).await;
     refused(machine.enroll(&foreign).await, &format!("{url} belongs to another cluster"));
     assert!(!machine.has_files());
@@ -208,7 +207,7 @@ async fn the_cluster_stores_no_secret_setting_and_a_limited_number_of_credential
     for _ in 0..100 {
         write("credentials", json!({})).await.unwrap();
     }
-    refused(write("credentials", json!({})).await, "100 unused peer credentials");
+    refused(write("credentials", json!({})).await, "100 unused join tokens");
     assert_eq!(cluster.root.list("sys/peers/credentials").await.unwrap().len(), 100);
 
     let (_server, single, _) = TestServer::unsealed(FILE).await;

@@ -1,4 +1,4 @@
-//! Tests of joining with a peer credential, also while nodes fail.
+//! Tests of joining with a join token, also while nodes fail.
 
 use std::fs;
 

@@ -183,7 +183,7 @@ impl Founder {
     }
 }
 
-/// Creates a peer credential with these parameters.
+/// Creates a join token with these parameters.
 pub(super) async fn create(root: &Client, parameters: Value) -> Credential {
     let reply = root.write("sys/peers/credentials", &parameters).await.unwrap();
     Credential::parse(reply.data().unwrap()["peer_credential"].as_str().unwrap()).unwrap()

@@ -119,10 +119,10 @@ fn wrong_answers_change_nothing() {
 #[test]
 fn a_missing_credential_or_terminal_changes_nothing() {
     let machine = Machine::new();
-    machine.leaves_nothing(&["-join="], "the peer credential is empty");
+    machine.leaves_nothing(&["-join="], "the join token is empty");
     machine.leaves_nothing(&["-join=-"], "standard input is empty");
-    machine.leaves_nothing(&["-join=hello"], "not a peer credential");
-    machine.leaves_nothing(&["-witness"], "the peer credential is missing");
+    machine.leaves_nothing(&["-join=hello"], "not a join token");
+    machine.leaves_nothing(&["-witness"], "the join token is missing");
     machine.leaves_nothing(&[&format!("-join-address={}", free_address())], "needs the KMS seal");
     machine.leaves_nothing(
         &[&format!("-join-address={}", machine.address)],

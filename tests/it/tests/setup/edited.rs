@@ -31,7 +31,7 @@ fn a_node_gets_a_certificate_for_its_new_address() {
     node.refuses(&[&join], "already set up with");
 
     edit(&node, &format!("{old_host}:"), "127.36.0.2:");
-    node.refuses(&[], "add -join with a credential");
+    node.refuses(&[], "add -join with a join token");
     let warning = text(&node.wizard(&[]).output().unwrap().stderr);
     assert!(warning.contains("If the node has moved, give -address"), "{warning}");
     assert_eq!(node.json(&[&join, &keys])["state"], "standby");

@@ -177,7 +177,7 @@ fn a_node_with_a_new_disk_joins_again() {
     cluster.write_secret();
     second.kill_server();
     fs::remove_dir_all(second.dir.join("data")).unwrap();
-    second.refuses(&[], "give -join with a new credential");
+    second.refuses(&[], "give -join with a new join token");
     let flag = cluster.join_flag();
     second.refuses(&[&flag], "raft remove-peer");
     cluster.run(&cluster.first, &["operator", "raft", "remove-peer", id.as_str().unwrap()]);

@@ -24,7 +24,7 @@ pub(super) struct User<'m> {
     pub(super) root_token: String,
     /// The password of the first administrator.
     pub(super) password: String,
-    /// The peer credential that a command has printed last.
+    /// The join token that a command has printed last.
     credential: String,
     /// The node that the last command "on the active node" has stopped.
     killed: Option<&'static str>,
@@ -183,7 +183,7 @@ impl<'m> User<'m> {
         }
     }
 
-    /// Notes the keys, the root token and the peer credential that a command has printed.
+    /// Notes the keys, the root token and the join token that a command has printed.
     fn take_notes(&mut self, screen: &str) {
         for (label, value) in screen.lines().filter_map(|line| line.split_once(": ")) {
             if label.contains("Unseal Key ") && !label.contains("hidden") {

@@ -82,7 +82,7 @@ impl Interview<'_> {
         }
 
         if !self.dialog.asks() {
-            let problem = "the peer credential is missing; \"strongroom operator peer create\" \
+            let problem = "the join token is missing; \"strongroom operator peer create\" \
                            prints one";
             return Err(self.answers.refuse(JOIN, problem));
         }

@@ -49,7 +49,7 @@ pub async fn challenge(facts: &Facts, server_id: &str, nonce: &str) -> Result<Ch
     })
 }
 
-/// Returns the wrapped secret for a node that enrolls without a peer credential, in base64.
+/// Returns the wrapped secret for a node that enrolls without a join token, in base64.
 pub(crate) async fn enrollment_challenge(facts: &Facts) -> Result<String> {
     let active = &facts.active()?;
     let mut cache = lock_secret(active).await?;

@@ -8,7 +8,7 @@ use logical::{Code, Error, Result};
 use crate::facts::Facts;
 
 /// Reason why a witness cannot answer the challenge of a cluster, which needs the seal.
-pub(crate) const NEEDS_CREDENTIAL: &str = "it joins only with a peer credential; run \"strongroom \
+pub(crate) const NEEDS_CREDENTIAL: &str = "it joins only with a join token; run \"strongroom \
                                            operator setup -witness -join=JOIN_TOKEN\"";
 
 /// Remedy on a witness whose only other voter is lost.

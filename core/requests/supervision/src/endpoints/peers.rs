@@ -1,4 +1,4 @@
-//! `sys/peers`: peer credentials, the enrollment of new nodes, and their certificates.
+//! `sys/peers`: join tokens, the enrollment of new nodes, and their certificates.
 //!
 //! Operators use `config`, `credentials` and `nodes` with a token. New nodes have no token. They use
 //! `enroll` and `check_in`, and prove in each request that they know a secret (see the crate

@@ -107,7 +107,7 @@ fn create(args: &Args) -> Outcome {
 
     stdout::check(args, Content::Secret)?;
     let request = ApiRequest::put(CREDENTIALS, body);
-    show::reply(args, &Session::open(args)?.request("Error creating a peer credential", &request)?)
+    show::reply(args, &Session::open(args)?.request("Error creating a join token", &request)?)
 }
 
 /// Returns an address with a scheme. The default is HTTPS.

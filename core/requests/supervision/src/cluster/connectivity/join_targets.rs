@@ -144,7 +144,7 @@ pub(super) async fn test_join_targets(
 
 /// Collects the addresses of all `retry_join` blocks, including those that `auto_join` finds.
 async fn join_addresses(facts: &Facts) -> JoinAddresses {
-    // A target with a ticket has the addresses of a peer credential, which nobody can change.
+    // A target with a ticket has the addresses of a join token, which nobody can change.
     let targets = facts.settings.join.targets.iter();
     let targets: Vec<_> = targets.filter(|target| target.contact.ticket().is_none()).collect();
 

@@ -98,7 +98,7 @@ async fn admit(sys: &Services, cx: Context<'_>, request: Envelope) -> Result<Rep
     if has_lost_data && cluster.has_clustered_storage() {
         return Err(Error::invalid(format!(
             "the node \"{id}\" has lost the data with which it joined; remove it with \"strongroom \
-             operator raft remove-peer {id}\", and set it up again with a new peer credential"
+             operator raft remove-peer {id}\", and set it up again with a new join token"
         )));
     }
     record.fingerprint = Some(member.fingerprint.clone());
@@ -140,7 +140,7 @@ async fn authenticate<T: DeserializeOwned>(
     let opened = record.and_then(|it| request.open(&it.key, path).map(|content| (it, content)));
     let Some((record, content)) = opened else {
         return Err(Error::invalid(
-            "this node is not enrolled in the cluster; set it up again with a credential of \
+            "this node is not enrolled in the cluster; set it up again with a join token from \
              \"strongroom operator peer create -node-id=ID\"",
         ));
     };
@@ -157,7 +157,7 @@ async fn authenticate<T: DeserializeOwned>(
     if is_outside && cluster.members.is_some() {
         return Err(Error::invalid(
             "this node was removed from the cluster, or has not joined it within an hour; repeat \
-             \"strongroom operator setup\" on it with -join and a new peer credential",
+             \"strongroom operator setup\" on it with -join and a new join token",
         ));
     }
     Ok((record, content))

@@ -1,4 +1,4 @@
-//! `sys/peers/credentials`: creates, lists and revokes peer credentials.
+//! `sys/peers/credentials`: creates, lists and revokes join tokens.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ const CREDENTIALS_MAX: usize = 100;
 /// Fields of the responses that audit entries show in plain text.
 const AUDITED: &[&str] = &["id", "node_id", "expire_time"];
 
-/// A peer credential, as the cluster stores it.
+/// A join token, as the cluster stores it.
 #[derive(Deserialize, Serialize)]
 pub(super) struct CredentialRecord {
     pub(super) key: SharedKey,
@@ -200,7 +200,7 @@ async fn addresses(
     let addresses = if requested.is_empty() { cluster.addresses(view).await? } else { requested };
     if !(1..=ADDRESSES_MAX).contains(&addresses.len()) {
         return Err(Error::invalid(format!(
-            "a peer credential needs 1 to {ADDRESSES_MAX} addresses of the cluster; name them with \
+            "a join token needs 1 to {ADDRESSES_MAX} addresses of the cluster; name them with \
              -join-address"
         )));
     }
@@ -215,7 +215,7 @@ async fn make_room(view: &dyn View, now: Timestamp) -> Result<()> {
     let ended = || all.iter().filter(|(_, record)| record.state(now) != CredentialState::Valid);
     if ended().count() < excess {
         return Err(Error::invalid(format!(
-            "the cluster has {CREDENTIALS_MAX} unused peer credentials; revoke some, or wait until \
+            "the cluster has {CREDENTIALS_MAX} unused join tokens; revoke some, or wait until \
              they expire"
         )));
     }
@@ -255,7 +255,7 @@ async fn list(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<Crede
 async fn revoke(sys: &Services, cx: Context<'_>, input: CredentialId) -> Result<Reply> {
     let Some(mut record) = CREDENTIALS.get(cx.view, &input.id).await? else {
         return Err(Error::invalid(
-            "the cluster has no peer credential with this ID; \"strongroom operator peer list\" \
+            "the cluster has no join token with this ID; \"strongroom operator peer list\" \
              shows the IDs",
         ));
     };
@@ -265,7 +265,7 @@ async fn revoke(sys: &Services, cx: Context<'_>, input: CredentialId) -> Result<
     {
         if node.is_in_use(&ClusterState::read(sys).await?) {
             return Err(Error::invalid(format!(
-                "the node \"{node_id}\" has already joined with this credential; to exclude the \
+                "the node \"{node_id}\" has already joined with this join token; to exclude the \
                  node, remove it from the cluster"
             )));
         }

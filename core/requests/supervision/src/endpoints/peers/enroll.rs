@@ -1,4 +1,4 @@
-//! `sys/peers/enroll`: records a new node that has a peer credential or the cluster's KMS key.
+//! `sys/peers/enroll`: records a new node that has a join token or the cluster's KMS key.
 //!
 //! One commit spends the credential and stores the node. If several machines race for a credential,
 //! the commits of all but one conflict, and their second attempt finds the credential spent.
@@ -67,8 +67,8 @@ async fn challenge(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<S
     let cluster = ClusterState::read(sys).await?;
     if !cluster.has_ha || cluster.seal_kind == seal::SHAMIR {
         return Err(Error::invalid(
-            "a node can join without a credential only if the cluster has an HA lock and a seal \
-             with a KMS; create a credential with \"strongroom operator peer create\"",
+            "a node can join without a join token only if the cluster has an HA lock and a seal \
+             with a KMS; create a join token with \"strongroom operator peer create\"",
         ));
     }
     let challenge = admission::enrollment_challenge(&*sys.part()?).await?;
@@ -171,7 +171,7 @@ async fn authenticate(
 
     let credential = CREDENTIALS.get(view, &request.id).await?;
     let Some((secret, content)) = credential.as_ref().and_then(|it| open(it.key.clone())) else {
-        let text = format!("the cluster does not know this peer credential; {NEW_CREDENTIAL}");
+        let text = format!("the cluster does not know this join token; {NEW_CREDENTIAL}");
         return Err(Error::invalid(text));
     };
     Ok(Authenticated { secret, content, credential })
@@ -180,15 +180,15 @@ async fn authenticate(
 /// Checks that the machine with this key may use a credential now.
 fn check_credential(credential: &CredentialRecord, key: &SharedKey, now: Timestamp) -> Result<()> {
     let problem = match &credential.spent {
-        _ if credential.is_revoked => "the peer credential was revoked".to_owned(),
+        _ if credential.is_revoked => "the join token was revoked".to_owned(),
         Some(spent) if spent.key != *key => format!(
-            "another machine has already used the peer credential, as the node \"{}\"",
+            "another machine has already used the join token, as the node \"{}\"",
             spent.node_id
         ),
         Some(spent) if now.duration_since(spent.at) < JOIN_TIME_MAX => return Ok(()),
         None if now < credential.expires_at => return Ok(()),
         Some(_) | None => format!(
-            "the peer credential has expired at {:.0} by the clock of the cluster",
+            "the join token has expired at {:.0} by the clock of the cluster",
             credential.expires_at
         ),
     };
@@ -209,7 +209,7 @@ async fn spend(
     let is_reserved = !credential.for_node.is_empty();
     if is_reserved && credential.for_node != new.node.node_id {
         return Err(Error::invalid(format!(
-            "the peer credential is only for the node \"{}\"; use this node ID, or {NEW_CREDENTIAL}",
+            "the join token is only for the node \"{}\"; use this node ID, or {NEW_CREDENTIAL}",
             credential.for_node
         )));
     }
@@ -226,7 +226,7 @@ async fn spend(
             Some(old) if may_change(&old) => NODES.delete(view, &spent.node_id)?,
             Some(_) | None => {
                 return Err(Error::invalid(format!(
-                    "this machine has already used the peer credential, as the node \"{}\"; \
+                    "this machine has already used the join token, as the node \"{}\"; \
                      {NEW_CREDENTIAL}",
                     spent.node_id
                 )));
