@@ -47,14 +47,19 @@ struct StoredEntry {
     value: Bytes,
 }
 
-/// The end of `SHA256SUMS.sealed`. Readers of the seal's message skip it as an unknown field.
+/// A second copy of the checksums, encrypted with the barrier's keyring. It follows the seal's
+/// message in `SHA256SUMS.sealed`.
+///
+/// Concatenated Protocol Buffers parse as one message, so readers of the seal's message skip the
+/// copy as an unknown field.
 #[derive(Message)]
 struct KeyringCopy {
     #[prost(bytes = "vec", tag = "1001")]
     checksums: Vec<u8>,
 }
 
-/// Appends the checksums that the keyring has encrypted to those that the seals have encrypted.
+/// Returns the content of `SHA256SUMS.sealed`. `sealed` has the checksums as the seals have
+/// encrypted them, and `checksums` as the keyring has encrypted them.
 pub fn with_keyring_copy(sealed: Vec<u8>, checksums: Vec<u8>) -> Vec<u8> {
     [sealed, KeyringCopy { checksums }.encode_to_vec()].concat()
 }
@@ -66,7 +71,8 @@ impl Summary {
     }
 }
 
-/// Returns the lines of a snapshot's `SHA256SUMS`.
+/// Returns the lines of a snapshot's `SHA256SUMS`, given the digests of `meta.json` and
+/// `state.bin`.
 fn checksums(meta: &[u8], state: &[u8]) -> [String; 2] {
     [(meta, META), (state, STATE)].map(|(hash, name)| format!("{}  {name}", hex::encode(hash)))
 }

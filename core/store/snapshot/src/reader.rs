@@ -45,6 +45,7 @@ pub struct Summary {
     pub(crate) checksums: [String; 2],
 }
 
+/// The fields of `meta.json` that the reader uses.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Meta {
@@ -103,7 +104,8 @@ pub fn read_any_keys(
 
     let listed = read_small_file(&mut input, CHECKSUMS)?;
     let sealed = read_sealed_checksums(&mut input)?;
-    // The decompressor finds a missing end only if everything is read.
+    // Reads the blocks that end the archive, because only then does the decompressor notice a
+    // truncated file.
     skip(&mut input, SMALL_BYTES_MAX)?;
 
     let summary = Summary { index, term, bytes, entries, sealed, checksums };

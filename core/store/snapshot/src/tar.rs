@@ -58,7 +58,8 @@ fn header_with_checksum(name: &str, size: u64, modified: u64, checksum: &str) ->
 }
 
 fn encode_size(size: u64) -> Vec<u8> {
-    // 11 octal digits end at 8 GiB. A set first bit means that the number is binary.
+    // The field's 11 octal digits hold sizes below 8 GiB. A larger size is stored in binary, which
+    // the highest bit of the first byte indicates.
     if size < 8 << 30 { octal(size) } else { [&[0x80, 0, 0, 0], &size.to_be_bytes()[..]].concat() }
 }
 

@@ -26,7 +26,8 @@ const FRONT_BYTES: u16 = 3 * 512;
 const GZIP_HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff];
 /// Start of a deflate block that is the last one and has no compression.
 const LAST_STORED_BLOCK: u8 = 1;
-/// Size of the gzip headers and trailer that [`gzip_uncompressed`] adds to its content, in bytes.
+/// Number of bytes that [`gzip_uncompressed`] adds to its content: the gzip header, 5 bytes that
+/// start the deflate block, and a trailer of 8 bytes.
 const GZIP_OVERHEAD: usize = GZIP_HEADER.len() + 5 + 8;
 
 /// Writes the entries of a snapshot.
@@ -40,6 +41,7 @@ pub struct Writer {
     term: u64,
     /// Creation time of the snapshot, in seconds since 1970.
     now: u64,
+    /// Size of the entries written so far, which becomes the size of `state.bin`.
     bytes: u64,
     hash: Sha256,
 }
@@ -105,6 +107,8 @@ impl PendingArchive {
 
         // Two empty blocks end a tar archive.
         output.write_all(&[0; 2 * tar::BLOCK])?;
+        // Completes the compressed part, and then overwrites the reserved space at the start of the
+        // file.
         let mut file = output.finish()?.into_inner().map_err(|error| error.into_error())?;
 
         file.0.rewind()?;

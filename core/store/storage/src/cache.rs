@@ -57,10 +57,11 @@ pub struct CacheOptions {
     pub excluded: Vec<String>,
 }
 
-/// A storage with a cache.
+/// Storage layer that keeps the values of recently used keys in memory.
 pub struct Cache {
     inner: Arc<dyn Storage>,
     shards: Box<[Shard]>,
+    /// The budget that all shards share for values that are too large for one shard.
     large: LargeValues,
     large_bytes_max: usize,
     hasher: RandomState,
@@ -83,7 +84,7 @@ struct KeyLocation<'a> {
 }
 
 /// Guard for storage writes that the cache tracks while they run. If this guard is dropped before
-/// [`settle`](Self::settle), their outcome is unknown.
+/// [`finish`](Self::finish), their outcome is unknown.
 struct WriteGuard<'a> {
     cache: &'a Cache,
     keys: Vec<TrackedKey<'a>>,
@@ -138,8 +139,11 @@ impl Cache {
         }
     }
 
-    /// Reads these keys and lists these folders only once while the guard lives, unless this process
-    /// changes them. No other process, and no earlier write, may change them during that time.
+    /// Caches the first read of each of these keys, and the first full listing of each of these
+    /// folders, while the guard lives. This also applies to excluded keys.
+    ///
+    /// A write of this process ends the pin of its key. No other process, and no earlier write, may
+    /// change the pinned data during that time.
     pub fn pin(&self, names: &[&'static str]) -> PinGuard<'_> {
         self.pins.set(names)
     }
@@ -168,6 +172,7 @@ impl Cache {
         self.shards.iter().map(Shard::bytes).sum()
     }
 
+    /// Returns the shard of a key. The result is never `None`, but the `Option` avoids indexing.
     fn locate(&self, key: &str) -> Option<KeyLocation<'_>> {
         let hash = self.hasher.hash_one(key);
         self.shard_at(hash).map(|shard| KeyLocation { shard, hash })
@@ -179,7 +184,8 @@ impl Cache {
         self.shards.get(index)
     }
 
-    /// Counts a large value that a shard has taken, and evicts others to make room.
+    /// Adds a large value that a shard has cached to the shared budget. Evicts the values that no
+    /// longer fit into that budget.
     fn count_large(&self, hash: u64, bytes: usize) {
         for evicted in self.large.add(hash, bytes, self.large_bytes_max) {
             if let Some(shard) = self.shard_at(evicted) {
@@ -188,6 +194,8 @@ impl Cache {
         }
     }
 
+    /// Reports whether the cache may keep a key. The prefixes apply to the part of the key within
+    /// its namespace.
     fn is_cacheable(&self, key: &str) -> bool {
         let below = key.strip_prefix(NAMESPACES).and_then(|rest| rest.split_once('/'));
         let key = below.map_or(key, |(_uuid, key)| key);
@@ -197,7 +205,7 @@ impl Cache {
 
     /// Registers the start of storage writes with the cache. Their keys are not cached until the
     /// writes have ended.
-    fn begin<'a>(&'a self, writes: &'a [Write]) -> WriteGuard<'a> {
+    fn track_writes<'a>(&'a self, writes: &'a [Write]) -> WriteGuard<'a> {
         let mut keys: Vec<(&str, usize)> = writes.iter().map(Write::key).zip(0..).collect();
         // If a key is written several times, the last write counts.
         keys.sort_unstable_by_key(|&(key, index)| (key, Reverse(index)));
@@ -238,6 +246,7 @@ impl Storage for Cache {
         self.counters.miss.increment(1);
 
         let read = || self.inner.get(op, key);
+        // All reads of a pinned key share the result of the first one.
         let entry = match self.pins.get(key) {
             Some(first) => Box::pin(first.entry.get_or_try_init(read)).await?.clone(),
             None => read().await?,
@@ -253,6 +262,7 @@ impl Storage for Cache {
 
     async fn list(&self, op: Op, prefix: &str, after: &str, limit: usize) -> Result<Page> {
         let list = || self.inner.list(op, prefix, after, limit);
+        // The only cached listing is the first page of a pinned folder, at the default page size.
         match self.pins.get(prefix).filter(|_| after.is_empty() && limit == 0) {
             Some(first) => first.page.get_or_try_init(list).await.cloned(),
             None => list().await,
@@ -265,9 +275,9 @@ impl Storage for Cache {
             _ => self.counters.write.increment(1),
         }
 
-        let guard = self.begin(writes);
+        let guard = self.track_writes(writes);
         let result = self.inner.apply(op, checks, writes).await;
-        guard.settle(writes, &result);
+        guard.finish(writes, &result);
 
         if result.is_err() {
             // The checks may come from outdated cache entries. A retry must read the stored values.
@@ -294,11 +304,11 @@ impl Storage for Cache {
 
 impl WriteGuard<'_> {
     /// Updates the cache with the result of the storage writes.
-    fn settle(mut self, writes: &[Write], result: &Result<Vec<Version>>) {
+    fn finish(mut self, writes: &[Write], result: &Result<Vec<Version>>) {
         for TrackedKey { shard, hash, key, index } in std::mem::take(&mut self.keys) {
             let outcome = match result {
                 Ok(versions) if self.cache.is_cacheable(key) => {
-                    outcome(writes.get(index), versions.get(index))
+                    outcome_of_write(writes.get(index), versions.get(index))
                 }
                 Ok(_) => WriteOutcome::Uncacheable,
                 Err(Error { maybe_applied: true, .. }) => WriteOutcome::Unknown,
@@ -312,7 +322,7 @@ impl WriteGuard<'_> {
 /// Returns what the cache may keep for a written key. A deleted key is cached only after a read.
 /// Most deleted keys, such as old versions of secrets, are never read again, and would evict useful
 /// entries.
-fn outcome(write: Option<&Write>, version: Option<&Version>) -> WriteOutcome {
+fn outcome_of_write(write: Option<&Write>, version: Option<&Version>) -> WriteOutcome {
     match (write, version) {
         (Some(Write::Put(_, value)), Some(&version)) => {
             WriteOutcome::Written(Entry { value: value.clone(), version })
@@ -323,7 +333,7 @@ fn outcome(write: Option<&Write>, version: Option<&Version>) -> WriteOutcome {
 
 impl Drop for WriteGuard<'_> {
     fn drop(&mut self) {
-        // `settle` leaves no keys.
+        // `finish` takes all keys, so any that remain belong to a cancelled call.
         for TrackedKey { shard, hash, key, .. } in &self.keys {
             shard.end(*hash, key, WriteOutcome::Unknown);
         }

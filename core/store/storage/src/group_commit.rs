@@ -30,6 +30,7 @@ pub struct GroupCommit {
     shared: Arc<Shared>,
 }
 
+/// The state that the callers share with the tasks that write groups.
 struct Shared {
     inner: Arc<dyn Storage>,
     capabilities: Capabilities,
@@ -94,7 +95,8 @@ impl Storage for GroupCommit {
         }
 
         let mut call = self.shared.inner.apply(op, checks, writes);
-        // A storage in memory completes the call at once. Then no other batch has to wait.
+        // Polls the call once. If it is already complete, as with a storage in memory, it never
+        // counts as in flight, and no other batch waits for it.
         tokio::select! {
             biased;
             result = &mut call => return result,
@@ -154,8 +156,8 @@ impl Shared {
         Some(receiver)
     }
 
-    /// Merges waiting batches into one storage write. Batches that are left out wait for the next
-    /// group commit, unless the result shows that one of their checks fails.
+    /// Writes as many waiting batches as possible in one storage call, and sends the results to
+    /// their callers. Batches without a result return to the front of the queue.
     async fn write(
         self: Arc<Self>,
         guard: InFlightGuard,
@@ -164,7 +166,8 @@ impl Shared {
     ) {
         // The callers of these batches have stopped waiting.
         waiting.retain(|batch| !batch.result.is_closed());
-        // The layer `Limits` ends the wait of each caller at its own deadline.
+        // The group gets the latest deadline. The layer `Limits` ends the wait of each caller at
+        // the caller's own deadline.
         let Some(deadline) = waiting.iter().map(|batch| batch.deadline).max() else { return };
 
         crate::order_fairly(&mut waiting, &self.capabilities);
@@ -175,7 +178,8 @@ impl Shared {
         let FinishedCall { _guard, result } = guard.run(call).await;
 
         let results = group.results(&waiting, &result);
-        // A group that was refused as a whole is divided until the batch is found that causes this.
+        // If the storage has rejected the group and no batch has a result, the cause may be any
+        // member. The next group is half as large, until the faulty batch is alone.
         let is_refused = results.iter().all(Option::is_none);
         let group_max = if is_refused { group.len().div_ceil(2) } else { usize::MAX };
         let unanswered = send_results(waiting, results);
@@ -207,8 +211,8 @@ impl InFlightGuard {
         Self(Arc::clone(shared))
     }
 
-    /// Waits for a storage call. If the call is slow, lets the next group commit start in the
-    /// meantime.
+    /// Waits for a storage call. A call that takes longer than `slow_call_wait` gives up its guard,
+    /// so that the next group can start. The result has a guard in both cases.
     async fn run<T>(self, call: impl Future<Output = T>) -> FinishedCall<T> {
         let mut call = pin!(call);
         if let Ok(result) = timeout(self.0.slow_call_wait, call.as_mut()).await {
@@ -223,6 +227,7 @@ impl InFlightGuard {
 }
 
 impl Drop for InFlightGuard {
+    /// Starts a task that writes the waiting batches, if this was the last call in flight.
     fn drop(&mut self) {
         let mut queue = self.0.queue.lock();
         queue.in_flight -= 1;

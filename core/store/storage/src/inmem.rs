@@ -118,7 +118,7 @@ fn apply_write(
 
 /// Returns one page of the children of `prefix`.
 ///
-/// After a subtree the search continues behind its last key, so large subtrees cost nothing.
+/// The search skips the keys inside each subfolder, so the size of a subfolder does not matter.
 fn children(entries: &BTreeMap<Box<str>, Entry>, prefix: &str, after: &str, limit: usize) -> Page {
     let mut page = Page::default();
     let mut from = Bound::Included(format!("{prefix}{after}"));

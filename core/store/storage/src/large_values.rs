@@ -7,8 +7,10 @@ use std::collections::VecDeque;
 
 use parking_lot::Mutex;
 
-/// The hashes and sizes of a cache's large values, the oldest first. A value that the cache has
-/// removed counts until its turn for eviction, so a removal needs no call.
+/// The hashes and sizes of a cache's large values, the oldest first.
+///
+/// The cache does not report when it removes a value. Such a value keeps counting against the
+/// budget until it is the oldest one and is evicted.
 #[derive(Default)]
 pub struct LargeValues(Mutex<VecDeque<LargeValue>>);
 
@@ -22,6 +24,8 @@ impl LargeValues {
     /// must evict to stay within `bytes_max`.
     #[must_use]
     pub fn add(&self, hash: u64, bytes: usize, bytes_max: usize) -> Vec<u64> {
+        // A value that needs more than half of the budget is evicted at once, instead of the
+        // others.
         if bytes > bytes_max / 2 {
             return vec![hash];
         }

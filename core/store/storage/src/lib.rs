@@ -45,7 +45,8 @@ pub use crate::{
 
 pub use plugin_api::key::RESERVE_KEY;
 
-/// Reports whether a batch deletes [`RESERVE_KEY`].
+/// Reports whether a batch may use the space that a full storage keeps in reserve. A batch asks for
+/// that space by deleting [`RESERVE_KEY`].
 pub fn uses_reserve(writes: &[plugin_api::Write]) -> bool {
     writes.iter().any(|write| write.key() == RESERVE_KEY)
 }

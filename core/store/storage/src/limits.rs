@@ -1,7 +1,7 @@
 //! The layer that enforces limits: keys, sizes, deadlines, and the number of concurrent calls.
 //!
 //! Providers check sizes too, but calls that fail here never reach a remote store. The server and the
-//! offline commands all use this layer, so it also keeps a limit of a service from ending a listing.
+//! offline commands all use this layer, so it also detects listings that a service has cut short.
 
 use std::{
     pin::Pin,
@@ -27,8 +27,8 @@ mod tests;
 /// Default maximum of concurrent calls of the storage.
 pub const PARALLEL_MAX: usize = 128;
 
-/// Number of names from which a service may have cut a page at its own limit. The conformance suite
-/// finds smaller limits in any run.
+/// Minimum number of names in a last page for which this layer verifies that no name follows. The
+/// conformance suite detects a service that cuts its pages at a smaller size.
 const CAPPED_NAMES_MIN: usize = 100;
 
 /// Storage layer that enforces the limits on calls, such as their concurrency.
@@ -59,6 +59,9 @@ impl Limits {
 
     /// Runs a storage call once the concurrency limit allows it. The deadline covers both the wait
     /// and the call.
+    ///
+    /// A tenant is a mount or a similar part of a namespace (`tenants.rs`). Tenants take turns
+    /// under load, and only then is `tenant` evaluated.
     async fn run<T>(
         &self,
         op: Op,
@@ -79,6 +82,8 @@ impl Limits {
         with_deadline(op, effect, call).await
     }
 
+    /// Waits for the tenant's turn. Fails at the deadline, or if the storage was closed during the
+    /// wait.
     async fn wait_for_permit(&self, op: Op, tenant: Tenant) -> Result<Permit<'_>> {
         let permit = timeout_at(Instant::from_std(op.deadline), self.permits.acquire(tenant)).await;
         self.check_open()?;

@@ -6,13 +6,17 @@ use plugin_api::{ErrorKind, Op, Page, Result, Storage};
 
 use crate::{HEARTBEAT_KEY, needs_write_gate};
 
-/// Time limit of the first attempt, the factor for each further one, and the maximum.
+/// Time limit of the first attempt.
 const FIRST_TIME: Duration = Duration::from_secs(60);
+/// Factor by which the time limit grows with each further attempt.
 const TIME_FACTOR: u32 = 16;
+/// Time limit of the last attempt.
 const TIME_MAX: Duration = Duration::from_hours(24);
 
-/// Returns a page like [`Storage::list`]. On a storage that is no database, repeats a listing that has
-/// run out of time with more time, as long as the storage answers a read.
+/// Returns a page like [`Storage::list`], but repeats a listing that has timed out with a longer
+/// time limit.
+///
+/// This applies only to a storage that lacks batches or checks, such as a bucket.
 pub async fn list_patiently(
     storage: &dyn Storage,
     prefix: &str,
@@ -27,11 +31,13 @@ pub async fn list_patiently(
             Err(error) => error,
         };
 
-        // A bucket fails earlier if one of its pages does not arrive.
+        // A bucket also reports a timeout if one response does not arrive. More time helps only if
+        // the listing has used nine tenths of its limit.
         let has_used_time = error.kind == ErrorKind::Timeout && op.remaining() < time / 10;
         if !has_used_time || time == TIME_MAX || !needs_write_gate(storage.capabilities()) {
             return Err(error);
         }
+        // A read of any key shows whether the storage is down. If so, its error ends the listing.
         storage.get(Op::within(FIRST_TIME), HEARTBEAT_KEY).await?;
 
         time = time.saturating_mul(TIME_FACTOR).min(TIME_MAX);

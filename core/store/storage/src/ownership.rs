@@ -6,7 +6,8 @@
 //!
 //! No request can store an unencrypted entry, so no request can hide data. The rule needs no keys,
 //! which a migration and an interrupted restore do not have. Without keys, an encrypted keyring
-//! alone proves nothing. Its folder is copied, but [spared](Foreign::keyrings_missing_in) by a restore.
+//! alone proves nothing. Its folder is copied, but a restore [deletes
+//! nothing](Foreign::keyrings_missing_in) in it.
 
 use std::collections::BTreeSet;
 
@@ -17,11 +18,12 @@ pub const HEARTBEAT_KEY: &str = "core/in-use";
 /// The top-level folders in which the server stores its data.
 pub const OWN_PREFIXES: [&str; 7] =
     ["audit/", "auth/", "core/", "local/", "logical/", "namespaces/", "sys/"];
-/// Names of the folder with a keyring. A bucket with plain names shows the second one for a
-/// neighbor that marks its folders.
+/// Names of the folder in which a cluster stores its keyring. The `s3` backend appends `.~` to
+/// folders, and another backend on the same bucket lists that name.
 pub(crate) const CORE_FOLDERS: [&str; 2] = ["core/", "core.~/"];
-/// Entries in that folder. Each cluster of this server, Vault or OpenBao has an unencrypted one, also
-/// during its initialization, migration or restore.
+/// Names of the entries in `core/` that reveal a cluster. Each cluster of this server, Vault or
+/// OpenBao has at least one of them unencrypted, even during an initialization, migration or
+/// restore.
 pub(crate) const KEYRING_RECORDS: [&str; 5] =
     ["init-unfinished", "migration-state", "keyring", "seal-config", "seals"];
 /// Maximum number of paths in a warning.
@@ -36,7 +38,7 @@ pub struct Foreign {
     pub(crate) clusters: BTreeSet<String>,
     /// Folders with a keyring that `sys/raw` may have written.
     keyrings: BTreeSet<String>,
-    /// The first foreign paths outside these folders.
+    /// The first few foreign paths outside the folders of other clusters, for the warning.
     strays: BTreeSet<String>,
     /// Folder of another cluster below [`OWN_PREFIXES`], whose entries count as this cluster's.
     pub(crate) overlap: Option<String>,
@@ -55,6 +57,8 @@ pub fn is_lock_entry(key: &str) -> bool {
 
 /// Reports whether a value begins with the term and the version of a barrier entry.
 pub(crate) fn is_encrypted(value: &[u8]) -> bool {
+    // A barrier entry begins with the key term in four big-endian bytes, and one byte for the
+    // version.
     matches!(value, [0, _, _, _, 1 | 2, ..])
 }
 
@@ -69,6 +73,7 @@ pub fn folders_of(path: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Returns the folder of a nested cluster that would store one of its [`KEYRING_RECORDS`] at `key`.
+/// For example, `team/core/keyring` yields `team/`.
 pub(crate) fn cluster_folder(key: &str) -> Option<&str> {
     let core = KEYRING_RECORDS.iter().find_map(|name| key.strip_suffix(name))?;
     let folder = CORE_FOLDERS.iter().find_map(|name| core.strip_suffix(name))?;
@@ -76,7 +81,9 @@ pub(crate) fn cluster_folder(key: &str) -> Option<&str> {
 }
 
 impl Foreign {
-    /// Takes note of an entry of a snapshot. Add all entries before you call [`has`](Self::has).
+    /// Records an entry of a snapshot if it is foreign. Add all entries before you call
+    /// [`has`](Self::has), because a later entry may reveal that a folder belongs to another
+    /// cluster.
     pub fn add(&mut self, key: &str, value: &[u8]) {
         self.note_keyring(key);
         if !self.has(key, value) || self.has_cluster_at(key) {
@@ -102,8 +109,8 @@ impl Foreign {
         folders_of(key).any(|folder| self.clusters.contains(folder))
     }
 
-    /// Returns the folders that have a keyring here, but not in a snapshot. Each may be a cluster
-    /// without its seal records, so a restore deletes nothing in it.
+    /// Returns the folders that have a keyring in this storage, but get none from `snapshot`. Each
+    /// may be another cluster that has lost its seal records, so a restore deletes nothing in it.
     pub fn keyrings_missing_in(&self, snapshot: &Self) -> BTreeSet<String> {
         let restored = &snapshot.keyrings - &snapshot.clusters;
         &self.keyrings - &restored

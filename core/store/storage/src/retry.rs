@@ -35,6 +35,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// Storage layer that retries failed calls.
 pub struct Retry {
     inner: Arc<dyn Storage>,
+    /// State of the sequence from which [`jittered`](Self::jittered) takes its factors.
     jitter: AtomicU32,
 }
 
@@ -70,6 +71,8 @@ impl Retry {
         error: Error,
     ) -> impl Future<Output = Result<()>> {
         if error.kind == ErrorKind::RateLimited {
+            // The retry hides this error from the caller. Code that reads many entries asks for the
+            // time of the last throttling instead, and then sends fewer reads at once.
             backoff::throttling::record();
         }
         self.pause(op, retries, error)
@@ -79,6 +82,7 @@ impl Retry {
     /// repeated together. The golden-ratio sequence spreads them evenly and needs no random
     /// numbers.
     fn jittered(&self, pause: Duration) -> Duration {
+        // The constant is 2^32 divided by the golden ratio.
         let step = self.jitter.fetch_add(0x9e37_79b9, Ordering::Relaxed);
         let share = f64::from(step) / f64::from(u32::MAX);
         pause.mul_f64(0.5 + share / 2.0)

@@ -39,11 +39,12 @@ pub struct KeyScan {
     parallel: usize,
     /// The keys and folders that the scan has not handled yet, in the order of the keys.
     waiting: VecDeque<Waiting>,
-    /// The key after which the scan has started.
+    /// The key after which the scan has started. Empty for a scan from the beginning.
     start: Arc<str>,
     foreign: Foreign,
 }
 
+/// An item that a listing has returned and that the scan has not handled yet.
 enum Waiting {
     Key(String),
     /// The names after `after` in a folder, which the scan has not listed yet.
@@ -53,7 +54,7 @@ enum Waiting {
     },
     /// The folder of another cluster.
     Cluster(String),
-    /// A name that the storage cannot have written.
+    /// A foreign path: its name is no valid key, or it is a folder that the server may not read.
     Stray(String),
 }
 
@@ -137,8 +138,11 @@ impl KeyScan {
     /// Handles the first waiting item, and returns it if it is a key of the cluster.
     async fn advance(&mut self) -> Result<Option<String>> {
         let storage = self.storage.as_ref();
+        // A folder stays in the queue, because `list_folders` takes it from there.
         match self.waiting.pop_front_if(|first| !matches!(first, Waiting::Folder { .. })) {
             Some(Waiting::Key(key)) if is_lock_entry(&key) => {}
+            // Such a key always belongs to this cluster. It is only examined for the warning about
+            // another cluster inside this cluster's folders.
             Some(Waiting::Key(key)) if has_own_prefix(&key) => {
                 if self.foreign.overlap.is_none() {
                     self.foreign.overlap = probe::overlap(storage, &key).await?;
@@ -173,8 +177,13 @@ impl KeyScan {
                 None => break,
                 Some(Waiting::Folder { prefix, after }) => {
                     let limit = if passed.is_empty() { PAGE_NAMES } else { EARLY_PAGE_NAMES };
-                    let listing =
-                        list_own(self.storage.clone(), self.start.clone(), prefix, after, limit);
+                    let listing = list_unless_foreign(
+                        self.storage.clone(),
+                        self.start.clone(),
+                        prefix,
+                        after,
+                        limit,
+                    );
                     listings.push(tokio::spawn(listing));
                     passed.push(None);
                 }
@@ -187,7 +196,7 @@ impl KeyScan {
             if let Some(item) = item {
                 self.waiting.push_front(item);
             } else if let Some(listing) = listings.pop() {
-                for child in joined(listing).await?.into_iter().rev() {
+                for child in join_read(listing).await?.into_iter().rev() {
                     self.waiting.push_front(child);
                 }
             }
@@ -196,8 +205,9 @@ impl KeyScan {
     }
 }
 
-/// Works like [`list`], but returns a foreign folder as a whole.
-async fn list_own(
+/// Works like [`list`], but returns a single item for a folder that is unreadable or belongs to
+/// another cluster. `start` is the key after which the scan has started.
+async fn list_unless_foreign(
     storage: Arc<dyn Storage>,
     start: Arc<str>,
     prefix: String,
@@ -210,7 +220,9 @@ async fn list_own(
     }
 
     if listed.as_ref().is_err_and(|error| error.kind == ErrorKind::PermissionDenied) {
-        // A folder such as `lost+found` has another owner, unless the denial is general or temporary.
+        // A folder such as `lost+found` belongs to another user, and counts as foreign. But the
+        // denial may also be general or temporary. So the root must be readable, and a second
+        // attempt must fail.
         list(storage.as_ref(), "", "", 1).await?;
         listed = list(storage.as_ref(), &prefix, &after, limit).await;
     }
@@ -221,8 +233,9 @@ async fn list_own(
         listed => listed?,
     };
 
-    // This follows the listing, so that it also notices a cluster that has just been initialized.
-    // The scan has passed the outer folders, unless it has started inside them.
+    // The test for another cluster follows the listing, so it also notices a cluster that has just
+    // been initialized. The scan has already tested the outer folders, unless it has started inside
+    // them.
     for folder in folders_of(&prefix).filter(|it| *it == prefix || start.starts_with(&prefix)) {
         if probe::is_cluster(storage.as_ref(), folder).await? {
             return Ok(vec![Waiting::Cluster(folder.to_owned())]);
@@ -240,7 +253,7 @@ async fn list(
 ) -> Result<Vec<Waiting>> {
     let page = list_patiently(storage, prefix, after, limit).await?;
 
-    let mut children: Vec<_> = page.keys.iter().map(|name| child(prefix, name)).collect();
+    let mut children: Vec<_> = page.keys.iter().map(|name| classify(prefix, name)).collect();
     if let Some(last) = page.keys.last().filter(|_| page.more) {
         children.push(Waiting::Folder { prefix: prefix.to_owned(), after: last.clone() });
     }
@@ -248,7 +261,7 @@ async fn list(
 }
 
 /// Classifies a name that the listing of `prefix` has returned.
-fn child(prefix: &str, name: &str) -> Waiting {
+fn classify(prefix: &str, name: &str) -> Waiting {
     let path = format!("{prefix}{name}");
     let folder = path.strip_suffix('/');
 
@@ -275,7 +288,7 @@ async fn read_entry(
 }
 
 /// Waits for the result of a task that reads from the storage.
-async fn joined<T>(call: JoinHandle<Result<T>>) -> Result<T> {
+async fn join_read<T>(call: JoinHandle<Result<T>>) -> Result<T> {
     let interrupted = |_| Error::new(ErrorKind::Cancelled, "a read of the storage was interrupted");
     call.await.map_err(interrupted)?
 }
@@ -320,7 +333,7 @@ impl EntryScan {
             }
 
             let Some(read) = self.reads.pop_front() else { return Ok(None) };
-            if let Some(entry) = joined(read).await? {
+            if let Some(entry) = join_read(read).await? {
                 return Ok(Some(entry));
             }
         }

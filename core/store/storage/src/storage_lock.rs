@@ -32,9 +32,12 @@ const UNKNOWN_TTL: Duration = Duration::from_secs(60);
 /// Start of the random keys with which the server tests a lock.
 const TEST_PREFIX: &str = "core/check-";
 
+/// Stores the records of a [`RecordLock`], which implements the rules of the lock, as storage
+/// entries.
 struct StoredRecords {
     storage: Retry,
-    /// Number of writes so far, which makes concurrent renewals differ.
+    /// Number of writes so far. It is part of the nonce, so that concurrent renewals store
+    /// different values.
     writes: AtomicU64,
 }
 
@@ -73,7 +76,7 @@ fn parse_fields(value: &[u8]) -> Option<LockFields<'_>> {
 }
 
 /// Returns the check that a lock entry still has the version `previous`, or is still missing.
-fn unchanged(key: &str, previous: Option<&str>) -> Result<Check> {
+fn check_of_version(key: &str, previous: Option<&str>) -> Result<Check> {
     let Some(previous) = previous else { return Ok(Check::Absent(key.to_owned())) };
 
     let version = hex::decode(previous).ok().and_then(|bytes| Version::new(&bytes));
@@ -84,7 +87,9 @@ fn unchanged(key: &str, previous: Option<&str>) -> Result<Check> {
 #[async_trait]
 impl Records for StoredRecords {
     fn is_optional(&self) -> bool {
-        // A storage that only checks its own key has opened as that of a cluster.
+        // With an optional lock, a node without `api_addr` runs as a single server. A storage with
+        // only `own_key_checks` has already admitted other servers when it opened, so its lock is
+        // mandatory.
         self.storage.capabilities().checks
     }
 
@@ -100,13 +105,14 @@ impl Records for StoredRecords {
         owner: &str,
         ttl: Duration,
     ) -> Result<Option<String>> {
-        // A version may be the digest of the value, so no value may come back.
+        // Some storages use the digest of a value as its version. The nonce makes each value
+        // unique, so that each write gets a new version.
         let number = self.writes.fetch_add(1, Ordering::Relaxed);
         let nonce = hex::encode(sha256(format!("{previous:?} {number}").as_bytes()));
         let value = format!("{} {nonce:.32} {owner}", ttl.as_micros().div_ceil(1000));
 
         let write = Write::Put(key.to_owned(), value.into());
-        match self.storage.apply(op, &[unchanged(key, previous)?], &[write]).await {
+        match self.storage.apply(op, &[check_of_version(key, previous)?], &[write]).await {
             Ok(versions) => Ok(versions.first().map(|version| hex::encode(version.as_bytes()))),
             Err(error) if error.kind == ErrorKind::Conflict && !error.maybe_applied => Ok(None),
             Err(error) => Err(error),
@@ -114,10 +120,12 @@ impl Records for StoredRecords {
     }
 
     async fn delete(&self, op: Op, key: &str, version: &str) -> Result<bool> {
-        // Nobody competes for the lock of a test, whose entry must not stay.
+        // No other node competes for a test lock, so an unconditional deletion is safe. Each test
+        // has a new key, so free entries would accumulate.
         if key.starts_with(TEST_PREFIX) {
             return self.storage.delete(op, key).await.map(|()| true);
         }
+        // The real lock is freed with an empty owner, because that write can be conditional.
         Ok(self.write(op, key, Some(version), "", Duration::ZERO).await?.is_some())
     }
 

@@ -24,6 +24,8 @@ pub(crate) fn of_key(key: &str, access: Access) -> Tenant {
     let (namespace, key) = below.unwrap_or(("", key));
 
     let mut folders = key.split_inclusive('/').filter(|name| name.ends_with('/'));
+    // The local data of a mount is stored below `local/`, and has the same tenant as its other
+    // data.
     let first_folder = folders.find(|name| *name != "local/");
     let second_folder = folders.next();
 

@@ -5,7 +5,7 @@
 //! 1. To take over, a node stores a new ID, waits for [`TAKEOVER_WAIT`], and reads the ID back.
 //! 2. A read that shows its ID lets the node write for [`WINDOW`], counted from the start of that
 //!    read. The end of the window is the deadline of each write.
-//! 3. After a write without an answer, the node writes nothing until that one can no longer arrive.
+//! 3. A write without an answer is *in doubt*. Later writes wait until it can no longer arrive.
 //! 4. A node that stops writing, and has no write in doubt, swaps its ID for a mark. Whoever swaps
 //!    that mark for a new ID does not wait. Only a storage that can compare and swap allows this.
 //! 5. On such a storage, each put checks that its key is unchanged. So it cannot replace a newer
@@ -50,15 +50,17 @@ mod versions;
 
 /// Time for which one read of its ID lets a node write.
 const WINDOW: Duration = Duration::from_secs(4);
-/// Time after its deadline in which a write may still take effect: 5 s, and a tenth for the clocks.
+/// Time after its deadline in which a write may still take effect: 5 s, plus 10 % for clock drift.
 const DELAY_MAX: Duration = Duration::from_millis(5500);
-/// Time that a node waits for the writes of its predecessor: the window with a tenth, and the delay.
+/// Time that a node waits for its predecessor's writes: `WINDOW` plus 10 %, and `DELAY_MAX`.
 pub const TAKEOVER_WAIT: Duration = Duration::from_secs(10);
 /// Time between the starts of two reads of the ID.
 const READ_PERIOD: Duration = Duration::from_secs(1);
-/// Minimum time left in the window for a write to begin. A read of the ID gets the other time.
+/// Minimum time left in the window for a write to begin. The rest of the window is the time limit
+/// for reading the ID.
 const WRITE_TIME_MIN: Duration = Duration::from_secs(2);
-/// Time before the end of the window in which a provider reports its own, more exact error.
+/// Time by which the provider's deadline precedes the end of the window. The provider can then
+/// report its own error, which is more exact than the gate's timeout.
 const REPORT_TIME: Duration = Duration::from_millis(100);
 /// Time limit of each call with which a node takes over.
 const CALL_TIME_MAX: Duration = Duration::from_secs(30);
@@ -74,13 +76,13 @@ pub struct WriteGate {
     /// The same storage, for the calls of the gate itself.
     retrying: Retry,
     can_swap: bool,
-    /// Stays empty if the storage cannot compare and swap.
+    /// Versions for the checks of rule 5. Stays empty if the storage cannot compare and swap.
     versions: KnownVersions,
     activity: parking_lot::Mutex<Activity>,
     state: watch::Sender<GateState>,
-    /// The entry that this node has stored last. Opening and closing hold this mutex.
+    /// The entry with the ID that this node has stored last. Opening and closing hold this mutex.
     own: Mutex<Option<Entry>>,
-    /// Each write holds a read lock.
+    /// Each write holds a read lock, so that a handover can wait for all running writes.
     writing: RwLock<()>,
 }
 
@@ -97,7 +99,8 @@ struct GateState {
 #[derive(Clone, Copy)]
 enum Phase {
     Closed,
-    /// A read that began at this moment has shown the ID of this node.
+    /// A read that began at this moment has shown this node's ID, so the window starts there. A
+    /// `Moment` also counts the time for which the machine was suspended.
     Open(Moment),
     /// Another node has replaced the ID, and this node has not closed the gate yet.
     Taken,
@@ -172,8 +175,8 @@ impl WriteGate {
         Ok(())
     }
 
-    /// Deletes the entry that a former cluster has left, as rule 6 allows. `id` is random. The caller
-    /// is a single server, and writes past this gate.
+    /// Deletes the entry that a former cluster has left, as rule 6 allows. `id` is random. The
+    /// caller is a single server, whose other writes bypass this gate.
     pub async fn remove_entry(self: &Arc<Self>, id: String) -> Result<()> {
         if self.read(CALL_TIME_MAX).await?.is_none() {
             return Ok(());
@@ -246,7 +249,8 @@ impl WriteGate {
         read.unwrap_or_else(|_| Err(no_answer()))
     }
 
-    /// Replaces the entry that was found, or the mark that its node has stored in the meantime.
+    /// Replaces the entry `found` with this node's ID. If the previous writer has freed the gate
+    /// since that read, tries once more with its mark.
     async fn store_id(&self, found: Option<Entry>, id: Bytes) -> Result<Entry> {
         let error = match self.replace(found, id.clone()).await {
             Err(error) if is_gate_taken(&error) => error,
@@ -291,12 +295,13 @@ impl WriteGate {
         }
     }
 
-    /// Holds back all writes until `time`, or longer if an earlier call has asked for that.
+    /// Holds back all writes until `time`, unless they are already held back for longer.
     fn settle_at(&self, time: Instant) {
         self.state.send_modify(|state| state.settled_at = state.settled_at.max(time));
     }
 
-    /// Returns the time left in the window, or `None` if a write must wait for another one.
+    /// Returns the time left in the window. Returns `None` if a write must wait, because too little
+    /// time is left or an earlier write may still arrive. Fails if the gate is not open.
     fn window(&self) -> Result<Option<Duration>> {
         let state = self.state.borrow();
         let Phase::Open(start) = state.phase else { return Err(not_writer()) };
@@ -375,7 +380,8 @@ impl WriteGate {
 
         let op = Op { deadline: op.deadline.min((deadline - REPORT_TIME).into_std()) };
         let answer = timeout_at(deadline, self.inner.apply(op, checks, writes)).await.ok();
-        // A process that was paused finds the answer before the timeout.
+        // After a pause of the process, a late answer is found before the timeout. It counts as
+        // missing.
         let answer = answer.filter(|_| start.elapsed() <= rest);
         let result = answer.unwrap_or_else(|| Err(no_answer().maybe_applied()));
 
@@ -395,7 +401,7 @@ pub fn needs_write_gate(capabilities: Capabilities) -> bool {
     !(capabilities.atomic_batch() && capabilities.checks)
 }
 
-/// Reads the ID again and again, until another node has replaced it.
+/// Renews the window by reading the ID periodically, until another node has replaced the ID.
 async fn keep_open(gate: Weak<WriteGate>, own: Entry) {
     let mut next = Instant::now() + READ_PERIOD;
     loop {

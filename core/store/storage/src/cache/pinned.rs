@@ -6,7 +6,8 @@ use parking_lot::RwLock;
 use plugin_api::{Entry, Page};
 use tokio::sync::OnceCell;
 
-/// The pinned keys and folders. A write ends their pins before it is sent.
+/// The pinned keys and folders, each with the result of its first read. A write removes the pins of
+/// its key and of the key's folders before it is sent.
 #[derive(Default)]
 pub(super) struct Pins(RwLock<BTreeMap<&'static str, Arc<FirstRead>>>);
 
@@ -22,6 +23,7 @@ pub(super) struct FirstRead {
 pub struct PinGuard<'a>(&'a Pins);
 
 impl Pins {
+    /// Replaces all pins with these keys and folders, which have not been read yet.
     pub(super) fn set(&self, names: &[&'static str]) -> PinGuard<'_> {
         *self.0.write() = names.iter().map(|name| (*name, Arc::default())).collect();
         PinGuard(self)

@@ -21,7 +21,8 @@ const ENTRY_BYTES: usize = 200;
 /// Time during which a write with an unknown outcome may still take effect. It is longer than the
 /// deadline of any call.
 const LATE_WRITE_WINDOW: Duration = Duration::from_secs(120);
-/// Minimum number of writes that the cache tracks in [`ShardState::writes`] before it removes old ones.
+/// Minimum size of [`ShardState::writes`] at which a shard removes the writes that can no longer
+/// take effect.
 const WRITES_SWEEP: usize = 256;
 
 /// A part of the storage cache with its own lock.
@@ -130,7 +131,8 @@ impl Shard {
         large_bytes
     }
 
-    /// Removes the entries with a hash. Their stored values have not changed.
+    /// Removes the entries with this hash to free memory. The stored values have not changed, so
+    /// the version of the shard stays the same.
     pub(super) fn evict(&self, hash: u64) {
         let mut state = self.state.write();
         while let Some(at) = state.find_hash(hash) {
@@ -212,6 +214,8 @@ impl Shard {
         entry.value.len() > self.bytes_max / 4
     }
 
+    /// Caches an entry, and evicts others until it fits. Caches nothing if the entry does not fit
+    /// into an empty shard.
     fn insert(&self, state: &mut ShardState, hash: u64, key: &str, entry: Option<Entry>) {
         let is_large = entry.as_ref().is_some_and(|it| self.is_large(it));
         let slot = Slot { hash, key: key.into(), entry, used: AtomicBool::new(false), is_large };
@@ -245,6 +249,8 @@ impl ShardState {
         self.slots.get(at)?.as_ref()
     }
 
+    /// Reports whether a write of a key with this hash may still take effect. Stops tracking the
+    /// key otherwise.
     fn is_being_written(&mut self, hash: u64) -> bool {
         match self.writes.get(&hash) {
             None => false,
@@ -265,6 +271,7 @@ impl ShardState {
         }
     }
 
+    /// Stores an entry in a free or new slot. The caller has checked the limits.
     fn add(&mut self, slot: Slot) {
         let hash = slot.hash;
         let bytes = slot.bytes();
@@ -293,6 +300,7 @@ impl ShardState {
         }
     }
 
+    /// Removes the entry in the slot `at`, and makes the slot reusable.
     fn clear(&mut self, hash: u64, at: usize) {
         if let Ok(entry) = self.index.find_entry(hash, |&other| other == at) {
             entry.remove();
@@ -325,6 +333,8 @@ impl ShardState {
 // === impl Slot ===
 
 impl Slot {
+    /// Returns the size that counts against the limit of the shard. A large value counts against
+    /// the shared budget instead.
     fn bytes(&self) -> usize {
         let counted = self.entry.as_ref().filter(|_| !self.is_large);
         ENTRY_BYTES + self.key.len() + counted.map_or(0, |entry| entry.value.len())

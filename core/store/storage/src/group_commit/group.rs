@@ -1,6 +1,6 @@
 //! The batches of a group: which ones may be merged, and what the result means for each of them.
 //!
-//! The result is always one that the batches could have had one after the other. A batch therefore
+//! A group has the same effect as writing its batches one after the other. A batch therefore
 //! joins a group only if it checks no key that an earlier member writes. Several members may write
 //! the same key, for example the marker of a token that gets many children. Then the last write
 //! counts.
@@ -67,7 +67,7 @@ impl<'a> Group<'a> {
 
         for batch in waiting {
             let is_member =
-                group.len == 0 || (group.len < group_max && group.has_room(batch, limits));
+                group.len == 0 || (group.len < group_max && group.can_join(batch, limits));
             if is_member {
                 group.add(batch);
             }
@@ -103,7 +103,7 @@ impl<'a> Group<'a> {
     }
 
     /// Reports whether a write batch can join the group commit.
-    fn has_room(&self, batch: &impl GroupMember, limits: &Capabilities) -> bool {
+    fn can_join(&self, batch: &impl GroupMember, limits: &Capabilities) -> bool {
         let checks = batch.checks();
         let writes = batch.writes();
         let bytes: usize = writes.iter().map(Write::bytes).sum();
@@ -119,15 +119,18 @@ impl<'a> Group<'a> {
             return false;
         }
 
-        // The reserve of a full storage opens for a whole group, so all members must agree on it.
+        // A full storage keeps some space in reserve for batches that delete `RESERVE_KEY`. It
+        // would grant that space to the whole group, so either all members ask for it, or none.
         crate::uses_reserve(writes) == self.written.contains_key(crate::RESERVE_KEY)
     }
 
+    /// Appends the checks and writes of a batch. A check that the group already has is not
+    /// repeated.
     fn add(&mut self, batch: &'a impl GroupMember) {
         self.len += 1;
 
         for check in batch.checks() {
-            self.checked.entry(identity(check)).or_insert_with(|| {
+            self.checked.entry(key_and_version(check)).or_insert_with(|| {
                 self.checks.push(check.clone());
                 self.checks.len() - 1
             });
@@ -175,13 +178,16 @@ impl<'a> Group<'a> {
         }
 
         let error = result.as_ref().err().filter(|_| is_member)?;
-        // Any other error may come from one member alone. It must not fail the others.
+        // An unknown outcome or a temporary failure concerns all members. Any other error may come
+        // from one member alone, so the members are sent again in smaller groups.
         let is_common = error.maybe_applied || error.retryable || self.len == 1;
         is_common.then(|| error.clone())
     }
 
-    /// Returns the versions of the writes of one batch in a group commit. A value that a later
-    /// batch has replaced never had a version of its own, so it gets one that no check accepts.
+    /// Returns the versions of one member's writes, which have the positions `own` in the group.
+    ///
+    /// A value that a later member has replaced never had a version of its own. It gets
+    /// [`Version::NONE`], which no check accepts.
     fn versions(&self, versions: &[Version], own: Range<usize>) -> Vec<Version> {
         let own_writes = self.writes.iter().zip(versions).skip(own.start).take(own.len());
         own_writes
@@ -222,9 +228,10 @@ impl<'a> Group<'a> {
     /// Reports whether a batch's check holds immediately after a group commit. Returns `None` if
     /// the commit's result does not show this.
     fn holds(&self, check: &Check, result: &Result<Vec<Version>>) -> Option<bool> {
-        let position = self.checked.get(&identity(check)).copied();
+        let position = self.checked.get(&key_and_version(check)).copied();
         match result {
             Ok(versions) => match self.written.get(check.key()) {
+                // The group has not written the key. The check holds if the group has evaluated it.
                 None => position.map(|_| true),
                 Some(&write) => {
                     let version = versions.get(write)?;
@@ -232,7 +239,8 @@ impl<'a> Group<'a> {
                     Some(check.holds(present))
                 }
             },
-            // The storage reports the first check that does not hold.
+            // The storage reports the first check that fails. So the earlier checks hold, and
+            // nothing is known about the later ones.
             Err(error) => {
                 let failed = error.failed_check? as usize;
                 position.filter(|position| *position <= failed).map(|position| position < failed)
@@ -242,7 +250,7 @@ impl<'a> Group<'a> {
 }
 
 /// Returns the storage key and the expected version of a batch's check.
-fn identity(check: &Check) -> (&str, Option<Version>) {
+fn key_and_version(check: &Check) -> (&str, Option<Version>) {
     match check {
         Check::Absent(key) => (key, None),
         Check::VersionIs(key, version) => (key, Some(*version)),

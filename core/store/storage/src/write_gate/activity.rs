@@ -1,4 +1,5 @@
-//! What a node knows about changes of the data without a request, because clouds charge for each one.
+//! Tracks whether the data has changed, so that idle nodes send fewer requests. Cloud services
+//! charge for each request.
 //!
 //! All writes pass the gate of the active node. That node counts them in a *revision*, and sends the
 //! revision to its standbys. It also knows that an empty folder stays empty until it writes there.
@@ -20,20 +21,24 @@ const HEARD_AGE_MAX: Duration = Duration::from_secs(5);
 /// Maximum number of empty folders that a node remembers. Clients choose some of their names.
 const EMPTY_FOLDERS_MAX: usize = 16_384;
 
-/// The writes of this node, and those that the active node has reported.
+/// What this node knows about recent writes: its own, and those that the active node has reported.
 pub(super) struct Activity {
     /// Starts at random, so that the revisions of two nodes differ.
     revision: u64,
     changed_at: Instant,
+    /// Number of this node's storage calls that are writing.
     running: usize,
     empty_folders: HashSet<String>,
+    /// The revision that the active node has reported last, if this node is a standby.
     heard: Option<HeardRevision>,
 }
 
 /// The latest sequence of reports in which the active node has named the same revision.
 struct HeardRevision {
     revision: u64,
+    /// Time of the first report of this revision. The data has not changed since.
     first: Instant,
+    /// Time of the latest report of this revision.
     last: Instant,
 }
 
@@ -44,7 +49,8 @@ impl WriteGate {
     /// Returns a number that changes with each write. Returns `None` while a write is running or in
     /// doubt, or if no recent read shows that this node is the only writer.
     pub fn revision(&self) -> Option<u64> {
-        // A write that ends in doubt closes the window before it stops running.
+        // A write that ends in doubt holds back further writes before it stops counting as running.
+        // So one of the two conditions below always covers it.
         let activity = self.activity.lock();
         let has_window = matches!(self.window(), Ok(Some(_)));
         (has_window && activity.running == 0).then_some(activity.revision)
@@ -122,6 +128,7 @@ impl Activity {
 }
 
 impl<'a> RunningWrites<'a> {
+    /// Counts a call as running, and forgets that the folders of its keys are empty.
     pub(super) fn begin(shared: &'a Mutex<Activity>, writes: &[Write]) -> Self {
         let mut activity = shared.lock();
         activity.running += 1;

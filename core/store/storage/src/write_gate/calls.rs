@@ -8,7 +8,8 @@ use crate::HEARTBEAT_KEY;
 
 #[async_trait]
 impl Storage for WriteGate {
-    /// Hides the checks of a storage without batches, so that all writes take turns in the barrier.
+    /// Returns the capabilities of the storage without `checks`, which only the gate may use. The
+    /// barrier then makes all writes take turns, as on any storage without checks.
     fn capabilities(&self) -> Capabilities {
         let mut capabilities = self.inner.capabilities();
         capabilities.checks = false;
@@ -24,6 +25,8 @@ impl Storage for WriteGate {
     }
 
     async fn list(&self, op: Op, prefix: &str, after: &str, limit: usize) -> Result<Page> {
+        // A revision exists only while this node is the only writer and no write is running. Only
+        // then is a folder that was empty known to be still empty.
         let before = self.revision();
         if before.is_some() && self.activity.lock().is_empty_folder(prefix) {
             return Ok(Page::default());
@@ -54,7 +57,8 @@ impl Storage for WriteGate {
             return self.send_in_window(op, &[], writes).await;
         }
 
-        // `own_key_checks` covers only puts.
+        // Rule 5 of the gate. A storage that declares only `own_key_checks` cannot check a
+        // deletion.
         let takes_check =
             |write| matches!(write, &Write::Put(..)) || self.inner.capabilities().checks;
         let versions = match writes {

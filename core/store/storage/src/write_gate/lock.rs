@@ -13,7 +13,8 @@ use super::{Phase, WriteGate};
 pub(super) struct TiedLock {
     gate: Arc<WriteGate>,
     lock: Arc<dyn HaLock>,
-    /// The last owner that has got the lock. The late release of an earlier one leaves the gate open.
+    /// The owner that has acquired the lock last. Only its release closes the gate, so that a late
+    /// release by an earlier owner does not stop the current one.
     owner: Mutex<String>,
 }
 
@@ -46,6 +47,8 @@ impl HaLock for TiedLock {
         owner: &str,
         ttl: Duration,
     ) -> Result<Option<Duration>> {
+        // Another node has taken the gate, so this node must step down even if it still has the
+        // lock.
         if key == LOCK_KEY && matches!(self.gate.state.borrow().phase, Phase::Taken) {
             return Ok(None);
         }
@@ -53,8 +56,8 @@ impl HaLock for TiedLock {
     }
 
     async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()> {
-        // The gate is freed first, so that the next owner of the lock need not wait. The other half
-        // of the time remains for the release.
+        // The gate is freed before the lock, so that the next owner of the lock need not wait.
+        // Freeing the gate may use half of the time, which leaves the other half for the lock.
         let is_last_owner = *self.owner.lock() == owner;
         if is_last_owner
             && let Err(error) = self.gate.close_gate(Op::within(op.remaining() / 2)).await

@@ -1,5 +1,5 @@
-//! Notices a gate that passes no writes although its node is the only writer, and tests whether
-//! another node would do better.
+//! Detects a stalled gate, which passes no writes although its node is the only writer. Also tests
+//! whether a standby reaches the storage quickly enough to do better.
 
 use std::time::Duration;
 
@@ -19,8 +19,10 @@ impl WriteGate {
         let state = self.state.borrow();
         let Phase::Open(start) = state.phase else { return false };
 
+        // How long writes in doubt have held back other writes so far.
         let pause_end = state.settled_at.min(Instant::now());
         let in_doubt = state.doubt_start().map(|since| pause_end.duration_since(since));
+        // How long the window has been too short for a write to begin.
         let without_window = (start.elapsed() + WRITE_TIME_MIN).saturating_sub(WINDOW);
         without_window.max(in_doubt.unwrap_or_default()) > PAUSE_MAX
     }
@@ -32,8 +34,8 @@ impl WriteGate {
 }
 
 impl GateState {
-    /// Returns the start of the current series of writes in doubt. The series ends if no further
-    /// write follows the pause.
+    /// Returns the start of the current series of writes in doubt. The series ends with a
+    /// successful write, or [`DELAY_MAX`] after writes are allowed again.
     pub(super) fn doubt_start(&self) -> Option<Instant> {
         self.in_doubt_since.filter(|_| Instant::now() < self.settled_at + DELAY_MAX)
     }

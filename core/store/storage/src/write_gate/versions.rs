@@ -1,4 +1,5 @@
-//! The versions that a node has seen last. They become the conditions of its puts.
+//! The versions of the keys that this node has read or written. The gate makes each put conditional
+//! on the remembered version.
 
 use std::collections::HashMap;
 
@@ -8,8 +9,8 @@ use plugin_api::{Check, Version};
 /// Maximum number of keys whose version is remembered.
 const KEYS_MAX: usize = 100_000;
 
-/// The last known version of each key. A missing or outdated one costs two more calls, but does no
-/// harm.
+/// The last known version of each key. A missing or outdated version does no harm: the check fails,
+/// and the gate reads the key and writes again.
 #[derive(Default)]
 pub(super) struct KnownVersions(Mutex<HashMap<String, Version>>);
 
