@@ -18,7 +18,7 @@ use crate::{Error, LoadedPlugin, PluginSpec, ProviderKind, compat, declared};
 pub struct Catalog {
     providers: Vec<ListedProvider>,
     loaded: Vec<(PluginSpec, LoadedPlugin)>,
-    /// Names of the seals that are programs of their own.
+    /// Names of the seals that run as separate programs.
     programs: Vec<String>,
 }
 
@@ -47,7 +47,7 @@ impl Catalog {
         Self { providers: listed.collect(), ..Self::default() }
     }
 
-    /// Adds seals that are programs of their own. Each replaces a bundled seal of the same name.
+    /// Adds seals that run as separate programs. Each replaces a bundled seal of the same name.
     pub fn add_programs(&mut self, seals: Vec<Arc<dyn Provider>>) {
         for seal in seals {
             let name = seal.name().to_owned();
@@ -56,7 +56,8 @@ impl Catalog {
         }
     }
 
-    /// Returns how a provider is loaded unless it is a native or WASM plugin: `bundled` or `program`.
+    /// Returns `program` for a seal that runs as a separate program, and otherwise `bundled`. The
+    /// result does not apply to native and WASM plugins.
     pub fn origin(&self, kind: ProviderKind, name: &str) -> &'static str {
         if self.is_program(kind, name) { "program" } else { "bundled" }
     }
@@ -100,6 +101,8 @@ impl Catalog {
 
     /// Adds a plugin or replaces the provider of the same kind and name.
     pub(crate) fn replace(&mut self, spec: PluginSpec, loaded: LoadedPlugin) {
+        // A file of an earlier release may have no declaration. It then inherits that of the
+        // provider which it replaces.
         let replaced = self.declaration(spec.kind, &spec.name);
         let provider = compat::provider::complete(&loaded, &spec.name, replaced);
 
@@ -124,7 +127,7 @@ impl Catalog {
 
     /// Returns what a provider of any form declares, or the defaults if the label is unknown.
     pub fn declaration(&self, kind: ProviderKind, label: &str) -> Declaration {
-        // A linked provider may implement only `properties`.
+        // A bundled provider may override `properties` without overriding `declaration`.
         let declared = |it: &Arc<dyn Provider>| it.declaration().with_properties(it.properties());
         self.find(kind, label).map(declared).unwrap_or_default()
     }
@@ -195,8 +198,10 @@ impl Catalog {
         }
     }
 
-    /// Returns the kind under which a stanza's provider is listed. A storage serves `ha_storage` if
-    /// it is a plugin or other nodes can reach it, unless an HA lock has the same name.
+    /// Returns the kind under which the catalog lists the provider of a stanza.
+    ///
+    /// This differs from `kind` only for an `ha_storage` stanza whose label names no HA lock. Such
+    /// a stanza uses the storage of that name, if that is a plugin or other nodes can reach it.
     pub(crate) fn listed_kind(&self, kind: ProviderKind, label: &str) -> ProviderKind {
         if kind != ProviderKind::HaLock || self.labels(kind).iter().any(|it| it == label) {
             return kind;
@@ -221,8 +226,11 @@ impl Catalog {
 }
 
 impl config::Backends for Catalog {
+    /// Returns the labels of the clustered backends, including plugin files that are not loaded
+    /// yet.
     fn clustered(&self, plugins: &[PluginStanza], folder: Option<&Path>) -> Vec<String> {
-        // Loading the plugins reports an invalid stanza or file.
+        // Invalid stanzas and files are skipped here, because loading the plugins reports them
+        // later.
         let specs = plugins.iter().filter_map(|it| PluginSpec::from_stanza(it, folder).ok());
         let storages = specs.filter(|spec| spec.kind == ProviderKind::Storage);
 

@@ -26,6 +26,7 @@ pub(crate) fn ensure(holds: bool, reason: &str) -> Result<()> {
 
 /// Returns a plugin's error message as one line of limited length.
 pub(crate) fn message(bytes: &[u8]) -> String {
+    // `printable` searches only this part for secrets, so the rest is not even decoded.
     let start = bytes.get(..SEARCHED_BYTES_MAX).unwrap_or(bytes);
     printable(&String::from_utf8_lossy(start), MESSAGE_BYTES_MAX)
 }
@@ -113,10 +114,10 @@ pub(crate) fn secret(bytes: Vec<u8>) -> Result<Secret<Vec<u8>>> {
     Ok(secret)
 }
 
-/// Corrects the error of a batch with this number of checks.
+/// Corrects the error that a plugin has returned for a batch. `checks` is the number of checks.
 ///
-/// A conflict promises that nothing was written. A plugin that has repeated a batch may have met its
-/// own first attempt, so its conflict is an unknown outcome.
+/// A conflict promises that nothing was written. But a plugin that retries a batch may conflict
+/// with its own first attempt, and then sets `maybe_applied`. That error becomes `Unavailable`.
 pub(crate) fn batch_error(mut error: Error, checks: usize) -> Error {
     if error.kind == ErrorKind::Conflict && error.maybe_applied {
         error.kind = ErrorKind::Unavailable;

@@ -1,4 +1,5 @@
-//! The grant of one key in a cloud, and the interface through which the server signs its requests.
+//! Key grants, which let a WASM plugin use one key of a cloud KMS without seeing any credentials.
+//! The server signs the plugin's requests through [`CloudKey`].
 //!
 //! This crate decides which requests a plugin may send (`wasm/key_grant.rs`). It has no cloud SDK,
 //! so the server supplies the credentials with [`set_key_opener`].
@@ -101,8 +102,11 @@ impl KeyGrant {
     }
 }
 
-/// Returns an example of the key grant that a plugin declares with its setting `grant`. The help of
-/// this setting names the kind of the grant, and the default is the name of the grant.
+/// Returns an example `grant` block for the error about a missing grant, if the plugin expects a
+/// key grant.
+///
+/// Such a plugin declares a setting named `grant`. The help text of that setting names the kind of
+/// the grant, and its default is the name of the grant.
 #[cfg_attr(not(feature = "wasm"), expect(dead_code, reason = "only components have grants"))]
 pub(crate) fn declared_key_grant(manifest: &Manifest) -> Option<String> {
     let setting = manifest.declaration.as_ref()?.settings.iter().find(|it| it.name == "grant")?;

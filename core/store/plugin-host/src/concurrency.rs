@@ -1,4 +1,5 @@
-//! The limit `max_concurrent_calls` that a plugin file declares for all its instances together.
+//! Enforces `max_concurrent_calls`, the limit that a plugin file declares for all its instances
+//! together.
 
 use std::{sync::Arc, time::Instant};
 
@@ -60,6 +61,7 @@ impl ConcurrencyLimit {
         self.calls_max?;
 
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().ok()?;
+        // The argument `false` marks an ordinary call, which waits in the queue.
         runtime.block_on(self.permit(false, deadline)).ok()?
     }
 }

@@ -12,8 +12,10 @@ use plugin_api::{
 
 use crate::{LoadedPlugin, Loader, ProviderKind, Redaction, ha_enabled};
 
-/// The values of all secret settings that plugins have received. A library logs from its own
-/// threads, so a line belongs to no instance. Only a changed configuration adds values.
+/// The values of all secret settings that plugins have received, for redacting their messages.
+///
+/// The set is global, because a library logs from its own threads, so a log line cannot be traced
+/// to an instance. The set grows only when the configuration changes.
 pub(crate) static SECRETS: LazyLock<RwLock<Redaction>> = LazyLock::new(RwLock::default);
 
 /// What happens to secret settings in the errors and log lines of a plugin.
@@ -34,7 +36,8 @@ pub(crate) fn is_clustered(manifest: &Manifest) -> bool {
     manifest.declaration.as_ref().is_some_and(|declaration| declaration.is_clustered())
 }
 
-/// Removes the directory of a component: its setting names a grant, not a path of this machine.
+/// Adapts a declaration to the loader. A WASM component has no `directory_setting`, because its
+/// paths refer to its sandbox and not to this machine.
 pub(crate) fn for_loader(mut declaration: Declaration, loader: Loader) -> Declaration {
     if loader == Loader::Wasm {
         declaration.properties.directory_setting = None;
@@ -53,6 +56,8 @@ pub(crate) struct Declared {
 impl Declared {
     pub(crate) fn new(mut plugin: LoadedPlugin, kind: ProviderKind, secrets: Secrets) -> Self {
         let declaration = of(&plugin.manifest, plugin.loader).unwrap_or_default();
+        // Such a plugin relies on the server to reject unknown settings, so it would silently
+        // ignore `ha_enabled`.
         if declaration.reject_unknown_settings && declaration.setting(ha_enabled::NAME).is_none() {
             plugin.provider = Arc::new(ha_enabled::Undeclared(plugin.provider));
         }
@@ -60,7 +65,8 @@ impl Declared {
         Self { plugin, kind, declaration, secrets }
     }
 
-    /// Checks the settings against the declaration, and returns those that the plugin gets.
+    /// Checks the settings against the declaration, and returns those that the plugin gets. Also
+    /// adds the values of secret settings to [`SECRETS`].
     fn prepare(&self, settings: Settings) -> Result<Settings> {
         let settings = settings::apply(self.declaration, self.kind, settings)?;
 
@@ -86,8 +92,9 @@ impl Declared {
         Ok(settings)
     }
 
-    /// Returns the properties of the plugin if it implements no HA lock.
-    fn lockless(&self) -> Option<Properties> {
+    /// Returns the plugin's properties if it implements no HA lock. The server needs them to build
+    /// its own lock on the plugin's storage.
+    fn properties_if_lockless(&self) -> Option<Properties> {
         let is_lock = |kind: &String| ProviderKind::from_word(kind) == Some(ProviderKind::HaLock);
         let has_lock = self.plugin.manifest.kinds.iter().any(is_lock);
         (!has_lock).then_some(self.declaration.properties)
@@ -101,7 +108,7 @@ impl Provider for Declared {
     }
 
     fn account(&self, settings: Settings) -> Result<Option<Account>> {
-        ha_enabled::ask(|it| self.plugin.provider.account(it), self.prepare(settings)?)
+        ha_enabled::query(|it| self.plugin.provider.account(it), self.prepare(settings)?)
     }
 
     fn declaration(&self) -> Declaration {
@@ -115,7 +122,9 @@ impl Provider for Declared {
         match (self.kind, earlier_contract) {
             (ProviderKind::Seal, _) => provider.open(settings).await,
             (_, Some(contract)) => contract.open(provider.as_ref(), settings).await,
-            (_, None) => ha_enabled::open(provider.as_ref(), self.lockless(), settings).await,
+            (_, None) => {
+                ha_enabled::open(provider.as_ref(), self.properties_if_lockless(), settings).await
+            }
         }
     }
 
@@ -129,11 +138,12 @@ impl Provider for Declared {
         }
 
         let attempt = |it| self.plugin.provider.open_clustered(it, Arc::clone(&transport));
+        // A clustered backend has its own HA lock, so `None` tells the server to build none.
         ha_enabled::open_with(attempt, None, self.prepare(settings)?).await
     }
 
     fn inspect(&self, settings: Settings) -> Result<Option<Capabilities>> {
-        ha_enabled::ask(|it| self.plugin.provider.inspect(it), self.prepare(settings)?)
+        ha_enabled::query(|it| self.plugin.provider.inspect(it), self.prepare(settings)?)
     }
 
     async fn open_existing(&self, settings: Settings) -> Result<Existing> {
@@ -142,6 +152,6 @@ impl Provider for Declared {
         }
 
         let attempt = |it| self.plugin.provider.open_existing(it);
-        ha_enabled::open_with(attempt, self.lockless(), self.prepare(settings)?).await
+        ha_enabled::open_with(attempt, self.properties_if_lockless(), self.prepare(settings)?).await
     }
 }

@@ -33,8 +33,10 @@ pub(crate) fn with_lock(mut opened: Opened, properties: Properties, settings: &S
     opened
 }
 
-/// Opens a plugin, and applies `ha_enabled` on its behalf if it refuses the setting. `lockless` has
-/// the properties of a plugin that implements no HA lock.
+/// Opens a plugin, and applies `ha_enabled` on its behalf if it rejects the setting.
+///
+/// `lockless` is `Some` with the plugin's properties if the plugin implements no HA lock. The
+/// server then builds a lock on the plugin's storage, if the stanza asks for one.
 pub(crate) async fn open(
     plugin: &dyn Provider,
     lockless: Option<Properties>,
@@ -43,14 +45,15 @@ pub(crate) async fn open(
     open_with(|settings| plugin.open(settings), lockless, settings).await
 }
 
-/// Asks a plugin about its settings, without `ha_enabled` if it refuses the setting.
-pub(crate) fn ask<T>(
-    question: impl Fn(Settings) -> Result<T>,
+/// Calls a method that only examines settings, such as `inspect`. If the plugin rejects the
+/// settings, calls it again without `ha_enabled`.
+pub(crate) fn query<T>(
+    method: impl Fn(Settings) -> Result<T>,
     mut settings: Settings,
 ) -> Result<T> {
-    match question(settings.clone()) {
+    match method(settings.clone()) {
         Err(error) if error.kind == ErrorKind::ConfigInvalid && settings.take(NAME).is_some() => {
-            question(settings)
+            method(settings)
         }
         answer => answer,
     }
@@ -63,34 +66,35 @@ pub(crate) async fn open_with<T: OpenOutcome, F: Future<Output = Result<T>>>(
     mut settings: Settings,
 ) -> Result<T> {
     let given = settings.clone();
-    let complete = |outcome: T| add_server_lock(outcome, lockless, &given);
+    let with_server_lock = |outcome: T| add_server_lock(outcome, lockless, &given);
 
     // Some plugins need the setting, so the first attempt includes it.
-    let refused = match attempt(settings.clone()).await {
+    let first_error = match attempt(settings.clone()).await {
         Err(error) if error.kind == ErrorKind::ConfigInvalid => error,
-        result => return result.map(complete),
+        result => return result.map(with_server_lock),
     };
 
     // The second attempt leaves the setting out.
-    let Ok(Some(is_enabled)) = settings.take_bool(NAME) else { return Err(refused) };
+    let Ok(Some(is_enabled)) = settings.take_bool(NAME) else { return Err(first_error) };
     let mut outcome = match attempt(settings).await {
-        Ok(outcome) => complete(outcome),
+        Ok(outcome) => with_server_lock(outcome),
         // The first error was about `ha_enabled`, so the second one names the real problem.
-        Err(error) if is_about(&refused, NAME) => return Err(error),
+        Err(error) if is_about(&first_error, NAME) => return Err(error),
         // Only the first error describes the settings as the operator wrote them.
-        Err(error) if error.kind == ErrorKind::ConfigInvalid => return Err(refused),
+        Err(error) if error.kind == ErrorKind::ConfigInvalid => return Err(first_error),
         Err(error) => return Err(error),
     };
 
     // The plugin has not seen the setting, so the server applies it.
     match outcome.opened() {
         Some(opened) if !is_enabled => opened.ha_lock = None,
+        // The stanza asks for an HA lock, but neither the plugin nor the server provides one.
         Some(Opened { ha_lock: None, storage, .. }) => {
             if let Some(storage) = storage {
                 // The error about the settings is more useful than one from `close`.
                 let _ = storage.close().await;
             }
-            return Err(if lockless.is_some() { Error::config(NO_LOCK) } else { refused });
+            return Err(if lockless.is_some() { Error::config(NO_LOCK) } else { first_error });
         }
         _ => {}
     }

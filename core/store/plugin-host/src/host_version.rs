@@ -1,4 +1,7 @@
 //! The versions of the functions that the server offers to native plugins.
+//!
+//! The server always uses the current version. The others let tests of a plugin simulate an older
+//! or a newer server.
 
 #[cfg(all(feature = "native", target_os = "linux"))]
 use plugin_api::abi::{SrHost, struct_size};

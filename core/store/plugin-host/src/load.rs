@@ -61,7 +61,8 @@ pub fn check_file(spec: &PluginSpec) -> Vec<LoadError> {
 }
 
 fn load_file(spec: &PluginSpec, host: HostVersion) -> Result<LoadedPlugin, LoadError> {
-    // The digest is computed first, so that the next reload notices any later change of TLS files.
+    // The digest of the grants' TLS files is computed before the loader reads them. If a file
+    // changes in between, the next reload notices the difference.
     let tls_digest = spec.tls_digest();
 
     let file = PluginFile::read(&spec.path)?;

@@ -21,6 +21,8 @@
 //! `library.rs`, `arguments.rs` and `instance.rs` use each other on purpose. The library owns the
 //! arguments of pending calls, and the arguments keep their instance open. A dropped instance asks
 //! the library to close it.
+//!
+//! Rules such as R3 are those of the C header, `core/plugin-api/include/strongroom_plugin.h`.
 
 #![expect(unsafe_code, reason = "a C ABI consists of raw pointers and function tables")]
 
@@ -84,9 +86,11 @@ mod threads;
 /// POSIX does not define it.
 const RTLD_NODELETE: c_int = 0x1000;
 
-/// Maximum number of Go runtimes in the process. Each one passes a fault on to the one before it,
-/// which takes 272 bytes of the signal stack on x86-64. That stack has 32 KiB, so a nil pointer in
-/// the first of 110 runtimes would end the process.
+/// Maximum number of loaded libraries that contain a Go runtime.
+///
+/// The signal handler of each runtime forwards a fault to the previously loaded one. Each step
+/// takes 272 bytes of the 32 KiB signal stack on x86-64. With 110 runtimes, a nil pointer in the
+/// first one would overflow that stack and end the process.
 const GO_RUNTIMES_MAX: usize = 32;
 
 /// The only function that a plugin exports. It takes the server's table and returns the plugin's.
@@ -126,6 +130,7 @@ pub(crate) fn load(
         earlier_contract: library.earlier_contract,
         has_open_existing: library.channel.get().is_some(),
         report: None,
+        // `load_file` sets this field and `report`.
         tls_digest: [0; 32],
         instances: Arc::new(library),
     })
@@ -136,7 +141,8 @@ fn check_trust(spec: &PluginSpec) -> Result<(), LoadError> {
     if spec.trust_full { Ok(()) } else { Err(LoadError::NotTrusted) }
 }
 
-/// Refuses a grant that promises TLS or credentials. A library opens its connections without the server.
+/// Rejects grants for which the server would have to add TLS or credentials. A library opens its
+/// own connections, so the server cannot do that.
 fn check_grants(spec: &PluginSpec) -> Result<(), LoadError> {
     spec.grants.iter().try_for_each(|grant| match grant {
         SandboxGrant::Tcp { name, tls: Some(_), .. } => Err(LoadError::TlsForLibrary(name.clone())),
@@ -156,7 +162,7 @@ fn count_go_runtime() -> Result<(), LoadError> {
 
 /// Checks that a plugin file contains the kind of provider that its `plugin` stanza names.
 fn check_kind(wanted: ProviderKind, manifest: &Manifest) -> Result<(), LoadError> {
-    // A clustered lock is opened as a storage, also for `ha_storage`.
+    // A clustered backend must be loaded as a storage, even if only `ha_storage` uses it.
     if wanted != ProviderKind::Storage && crate::declared::is_clustered(manifest) {
         let found = vec![ProviderKind::Storage.to_string()];
         return Err(LoadError::WrongKind { found, wanted: wanted.to_string() });
@@ -196,7 +202,8 @@ fn link(spec: &PluginSpec, checked: &PluginFile) -> Result<EntryPoint, LoadError
 /// Returns a path of an open file that no earlier call has returned.
 ///
 /// The dynamic linker identifies libraries by path, and a later file may get the same descriptor. So
-/// the path spells a counter in binary, with two separators that both change nothing.
+/// the path encodes a counter in binary, with `./` for 0 and `/` for 1. Neither changes the file
+/// that the path leads to.
 fn unique_path(file: &impl AsRawFd) -> String {
     static COUNT: AtomicUsize = AtomicUsize::new(0);
     let digits = format!("{:b}", COUNT.fetch_add(1, Ordering::Relaxed));

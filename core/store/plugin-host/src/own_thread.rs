@@ -10,7 +10,7 @@ use std::{
 use parking_lot::Mutex;
 use tokio::{runtime::Handle, task::spawn_blocking};
 
-/// When dropped, waits for the current poll and forbids further ones.
+/// Guard that sets the stop flag of a future. Its drop waits for a poll that is in progress.
 struct StopOnDrop(Arc<Mutex<bool>>);
 
 impl Drop for StopOnDrop {
@@ -19,7 +19,8 @@ impl Drop for StopOnDrop {
     }
 }
 
-/// Runs a future until it ends or the async runtime shuts down, even if the caller stops waiting.
+/// Runs a future on a thread of the blocking pool until it ends or the async runtime shuts down.
+/// The future continues even if the caller stops waiting.
 pub async fn on_own_thread<T: Send + 'static>(
     future: impl Future<Output = T> + Send + 'static,
 ) -> T {
@@ -33,7 +34,8 @@ pub async fn on_own_thread<T: Send + 'static>(
         if *is_stopped { Poll::Ready(None) } else { future.as_mut().poll(task).map(Some) }
     });
 
-    // Timers panic after a shutdown, but the runtime drops its tasks before that.
+    // A timer panics if it is polled after the runtime has shut down. The runtime drops its tasks
+    // first, so dropping this task stops the future in time.
     let supervisor = tokio::spawn(async move {
         let _stop = stop;
         spawn_blocking(move || Handle::current().block_on(until_stopped)).await

@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
+/// Whether [`log_progress`] has been called.
 static HAS_LOG: AtomicBool = AtomicBool::new(false);
 
 /// Sends the progress of later loads to the log instead of standard error.
@@ -17,7 +18,7 @@ pub(crate) fn report(line: &str) {
     if HAS_LOG.load(Ordering::Relaxed) {
         tracing::info!("{line}");
     } else {
-        // The load continues without a reader.
+        // A closed standard error must not stop the load.
         drop(writeln!(stderr(), "{line}"));
     }
 }

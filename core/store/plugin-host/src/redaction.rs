@@ -26,7 +26,8 @@ impl Redaction {
         }
     }
 
-    /// Adds a text, its lines and its items between commas, each also with escaped characters.
+    /// Adds a text, and each of its lines and comma-separated items. Also adds them with the
+    /// escapes of Rust and of JSON, because a message may quote them in these forms.
     pub fn add_text(&mut self, text: &str) {
         let parts = text.split([',', '\n']).chain([text]).map(str::trim);
         for part in parts.filter(|part| part.len() >= REDACTED_BYTES_MIN) {

@@ -45,8 +45,10 @@ const SEAL_OPEN_WAIT: Duration = Duration::from_secs(10);
 pub struct Runtime {
     catalog: Mutex<Catalog>,
     open: Mutex<Vec<Arc<OpenProvider>>>,
-    /// The last file that a reload has loaded for each plugin, even if the reload was refused.
+    /// The last file that a reload has loaded for each plugin, even if the reload was refused. The
+    /// next reload reuses it, because a native library can never be unloaded.
     last_loaded: Mutex<Vec<(PluginSpec, LoadedPlugin)>>,
+    /// The credentials of seals that their KMS has rejected.
     rejections: Arc<Rejections>,
 }
 
@@ -220,9 +222,10 @@ impl Runtime {
         lock
     }
 
-    /// Opens the provider of a `seal` stanza anew, without putting it into service. If its KMS is down
-    /// or denies access, the seal's calls return that error. Returns the running instance of a
-    /// provider that allows only one.
+    /// Opens a new instance for a `seal` stanza, without putting it into service.
+    ///
+    /// Succeeds even if the KMS is down or denies access; the seal's calls then return that error.
+    /// If the provider allows only one instance, returns the running one.
     pub async fn seal(&self, label: &str, settings: Settings) -> Result<Arc<dyn Seal>, Error> {
         let source = Source::new(&self.catalog(), ProviderKind::Seal, label, settings)?;
         let opened = self.open_seal(&source).await;
@@ -236,8 +239,8 @@ impl Runtime {
         }
     }
 
-    /// Reports whether [`seal`](Self::seal) would send a PIN that was rejected with other settings.
-    /// For a stanza in use, only its own logins count.
+    /// Reports whether [`seal`](Self::seal) would send a PIN that was already rejected under other
+    /// settings. Returns `false` if a running seal has exactly these settings.
     pub fn would_repeat_pin(&self, label: &str, settings: Settings) -> bool {
         let source = Source::new(&self.catalog(), ProviderKind::Seal, label, settings);
         source.is_ok_and(|source| {
@@ -263,6 +266,7 @@ impl Runtime {
         self.catalog.lock().find(kind, label).map(drop)
     }
 
+    /// Opens a seal, and waits at most [`SEAL_OPEN_WAIT`] for the result.
     async fn open_seal(&self, source: &Source) -> plugin_api::Result<RetryingSeal> {
         let op = Op::within(SEAL_OPEN_WAIT);
         RetryingSeal::open(op, source.clone(), Arc::clone(&self.rejections)).await
@@ -273,6 +277,7 @@ impl Runtime {
         self.open.lock().clone()
     }
 
+    /// Finds an open provider by its kind and name.
     fn running(&self, kind: ProviderKind, name: &str) -> Option<Arc<OpenProvider>> {
         self.all().into_iter().find(|open| open.kind == kind && open.name == name)
     }

@@ -206,6 +206,7 @@ impl PluginLimits {
     }
 }
 
+/// Removes a mandatory setting from `values`, and returns it. An empty value counts as missing.
 fn require(values: &mut Values, name: &str) -> Result<String, String> {
     let value = values.remove(name).filter(|value| !value.is_empty());
     value.ok_or_else(|| format!("the setting \"{name}\" is missing"))
@@ -218,6 +219,7 @@ fn reject_unknown(values: &Values) -> Result<(), String> {
     }
 }
 
+/// Removes a limit from `values` and parses it. Returns `None` if the limit is not set.
 fn take_limit<T>(
     values: &mut Values,
     name: &str,
@@ -235,6 +237,7 @@ fn list(text: &str) -> Vec<String> {
     text.split(',').map(str::trim).filter(|word| !word.is_empty()).map(str::to_owned).collect()
 }
 
+/// Removes a Boolean setting from `values`, and parses it. The default is `false`.
 fn boolean(values: &mut Values, name: &str) -> Result<bool, String> {
     let value = values.remove(name).map_or(Some(false), |text| units::boolean(&text));
     value.ok_or_else(|| format!("the setting \"{name}\" must be true or false"))

@@ -11,8 +11,8 @@ use tracing::Level;
 
 use crate::declared::SECRETS;
 
-/// Length of the part of a plugin's text that is searched for secrets. It exceeds the part that is
-/// shown, which may end inside a secret.
+/// Number of bytes of a plugin's text that are searched for secrets. This is more than is ever
+/// shown, so that a secret is also found if the truncation would cut through it.
 pub(crate) const SEARCHED_BYTES_MAX: usize = 16 << 10;
 /// The maximum length of a plugin's log line in bytes. Longer lines are truncated.
 const LINE_BYTES_MAX: usize = 4 << 10;
@@ -28,6 +28,7 @@ pub(crate) struct PluginTelemetry {
     plugin: String,
     lines_per_second: u32,
     lines: Mutex<LineCount>,
+    /// The combinations of metric name and labels that the plugin has used so far.
     series: Mutex<BTreeSet<String>>,
 }
 

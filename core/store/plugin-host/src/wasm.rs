@@ -97,6 +97,7 @@ pub(crate) fn load(spec: &PluginSpec, file: PluginFile) -> Result<LoadedPlugin, 
         earlier_contract,
         has_open_existing,
         report: None,
+        // `load_file` sets this field and `report`.
         tls_digest: [0; 32],
         instances,
     })
@@ -118,8 +119,9 @@ pub(crate) fn check(spec: &PluginSpec, bytes: &[u8]) -> Vec<LoadError> {
     errors
 }
 
-/// Returns the error of the first grant that cannot be used.
+/// Prepares all grants as a load would, and returns the first error.
 fn check_grants(spec: &PluginSpec) -> Result<(), ComponentError> {
+    // A limit of 0 lines per second keeps this check out of the log.
     let telemetry = Arc::new(PluginTelemetry::new(&spec.name, 0));
 
     grants::Grants::new(spec)?;

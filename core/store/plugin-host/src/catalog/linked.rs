@@ -46,16 +46,19 @@ impl Catalog {
     }
 }
 
-/// A linked provider, with the additions of the host.
+/// Wraps a provider that is linked into the binary. The *strict* wrapper applies the provider's
+/// declaration to the settings. A *tolerant* wrapper around it turns unknown settings into
+/// warnings.
 pub(super) struct Linked {
     kind: ProviderKind,
     inner: Arc<dyn Provider>,
-    /// Warnings that are in the log, or `None` if unknown settings are errors. The server opens a
-    /// provider again and again while its service is down.
+    /// The warnings that were already logged, or `None` in a strict wrapper. Each is logged only
+    /// once, because the server opens a provider repeatedly while its service is down.
     logged: Option<Arc<Mutex<BTreeSet<String>>>>,
 }
 
 impl Linked {
+    /// Wraps a provider so that unknown settings remain errors.
     pub(super) fn strict(kind: ProviderKind, inner: Arc<dyn Provider>) -> Arc<dyn Provider> {
         Arc::new(Self { kind, inner, logged: None })
     }
@@ -71,7 +74,8 @@ impl Linked {
             (ProviderKind::Seal, _) => SEAL_KEYS,
             (_, Placement::Clustered) => CLUSTERED_KEYS,
             _ => {
-                // The server has read this key, and left it in the stanza for plugins.
+                // The server has already read this key, and left it in the stanza only for plugins.
+                // Removing it avoids a warning.
                 settings.take("advertise_addr");
                 STORAGE_KEYS
             }

@@ -10,14 +10,15 @@ const ENVELOPE_SEALS: [&str; 3] = ["awskms", "azurekeyvault", "gcpckms"];
 /// Returns the declaration of a file that has none. `replaced` is the declaration of the provider
 /// that had its name, or the default.
 pub(crate) fn inherited(name: &str, loader: Loader, mut replaced: Declaration) -> Declaration {
-    // Only its own declaration makes a file clustered.
+    // A file is clustered only if its own declaration says so.
     if replaced.properties.placement == Placement::Clustered {
         replaced.properties = Properties::default();
     }
 
-    // A file without a declaration is older than this property.
+    // A file without a declaration was built before `own_key_checks` existed.
     replaced.properties.own_key_checks = false;
-    // Only the bundled code is known not to repeat a wrong PIN.
+    // A bundled seal may allow retries because it is known not to resend a wrong PIN. That is not
+    // known of the file.
     replaced.retry_rejected_credentials = None;
 
     if ENVELOPE_SEALS.contains(&name) {

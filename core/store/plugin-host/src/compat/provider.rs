@@ -30,8 +30,8 @@ struct Database {
     value_bytes_max: usize,
 }
 
-/// Returns the provider of a plugin file, with whatever an earlier release has left out. `replaced` is
-/// the declaration of the provider that had its name.
+/// Returns the provider of a plugin file. Wraps it if the file lacks a declaration or
+/// `open_existing`. `replaced` is the declaration of the provider that had this name before.
 pub(crate) fn complete(
     loaded: &LoadedPlugin,
     name: &str,
@@ -45,7 +45,7 @@ pub(crate) fn complete(
     };
 
     let database = database_limits(name).filter(|_| !loaded.has_open_existing);
-    Arc::new(NamedPlugin { plugin, declaration, database })
+    Arc::new(CompletedPlugin { plugin, declaration, database })
 }
 
 /// Returns the limits of an entry, if the name is that of one of the [`DATABASES`].
@@ -54,8 +54,8 @@ fn database_limits(name: &str) -> Option<Capabilities> {
     Some(Capabilities::basic().with_entry_limits(known.key_bytes_max, known.value_bytes_max))
 }
 
-/// A plugin, with what the host knows about the provider of the same name.
-struct NamedPlugin {
+/// A plugin file, completed with what the host knows about the bundled provider of the same name.
+struct CompletedPlugin {
     plugin: Arc<dyn Provider>,
     declaration: Declaration,
     /// Limits of an entry, if the host supplies `open_existing` for one of the [`DATABASES`].
@@ -63,7 +63,7 @@ struct NamedPlugin {
 }
 
 #[async_trait]
-impl Provider for NamedPlugin {
+impl Provider for CompletedPlugin {
     fn name(&self) -> &str {
         self.plugin.name()
     }
@@ -92,9 +92,12 @@ impl Provider for NamedPlugin {
         self.plugin.inspect(settings)
     }
 
+    /// Emulates `open_existing` for a known database, by opening it with [`SKIP_CREATION`]. If the
+    /// stanza has that setting already, missing tables remain an error.
     async fn open_existing(&self, mut settings: Settings) -> Result<Existing> {
-        let creates = matches!(settings.clone().take_bool(SKIP_CREATION), Ok(None | Some(false)));
-        let Some(limits) = self.database.filter(|_| creates) else {
+        let would_create_tables =
+            matches!(settings.clone().take_bool(SKIP_CREATION), Ok(None | Some(false)));
+        let Some(limits) = self.database.filter(|_| would_create_tables) else {
             return self.plugin.open_existing(settings).await;
         };
 
@@ -131,7 +134,7 @@ mod tests {
 
     #[tokio::test]
     async fn only_the_server_creates_the_tables_of_a_known_database() {
-        let plugin = |name: &str| NamedPlugin {
+        let plugin = |name: &str| CompletedPlugin {
             plugin: Arc::new(NewDatabase),
             declaration: Declaration::default(),
             database: database_limits(name),

@@ -51,6 +51,7 @@ impl Storage for EarlierStorage {
         self.adapter.list(op, prefix, after, limit).await
     }
 
+    /// Applies a batch. After a conflict, reads the checked keys to find the check that has failed.
     async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {
         self.capabilities().check_batch(checks, writes)?;
 

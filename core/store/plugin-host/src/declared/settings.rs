@@ -41,6 +41,8 @@ fn reject_unknown(declaration: Declaration, kind: ProviderKind, given: &Settings
     let mut values = given.clone().into_values();
     values.retain(|name, _| !is_in_known_block(name) && !is_for_server(name));
 
+    // `finish` reports what is left after all declared names are taken, and suggests a similar
+    // name.
     let mut unknown = Settings::new(values);
     for setting in declaration.settings {
         unknown.take(&setting.name);
@@ -59,6 +61,7 @@ fn normalized_value(setting: &Setting, given: &str) -> Result<Option<String>> {
 
     match value_type.normalize(&text) {
         Ok(value) => Ok(Some(value)),
+        // The error must not quote a value that may be a secret.
         Err(problem) if setting.is_secret || setting.is_resolved => invalid(&setting.name, problem),
         Err(problem) => invalid(&setting.name, &format!("{problem}, not {text:?}")),
     }

@@ -8,12 +8,14 @@ use plugin_api::{
 
 use super::NAME;
 
-/// A plugin that does not know `ha_enabled`, and would ignore it. After the rejection,
-/// [`open`](super::open) applies the setting on the plugin's behalf.
+/// Wraps a plugin that does not declare `ha_enabled`, and would silently ignore it.
+///
+/// This wrapper rejects the setting. [`open`](super::open) reacts by opening the plugin without it,
+/// and applies the setting on the plugin's behalf.
 pub(crate) struct Undeclared(pub(crate) Arc<dyn Provider>);
 
 /// Fails if the settings contain `ha_enabled`.
-fn check(mut settings: Settings) -> Result<Settings> {
+fn reject_ha_enabled(mut settings: Settings) -> Result<Settings> {
     match settings.take_bool(NAME)? {
         Some(_) => plugin_api::settings::invalid(NAME, "is not known here; remove it"),
         None => Ok(settings),
@@ -31,7 +33,7 @@ impl Provider for Undeclared {
     }
 
     async fn open(&self, settings: Settings) -> Result<Opened> {
-        self.0.open(check(settings)?).await
+        self.0.open(reject_ha_enabled(settings)?).await
     }
 
     async fn open_clustered(
@@ -47,6 +49,6 @@ impl Provider for Undeclared {
     }
 
     async fn open_existing(&self, settings: Settings) -> Result<Existing> {
-        self.0.open_existing(check(settings)?).await
+        self.0.open_existing(reject_ha_enabled(settings)?).await
     }
 }

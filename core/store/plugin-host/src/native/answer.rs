@@ -191,6 +191,8 @@ fn open_result(library: &'static Library, opened: &SrOpened) -> Result<OpenResul
     Ok(OpenResult { instance, interfaces: opened.interfaces, capabilities, renews_in_any_order })
 }
 
+/// Converts the limits and flags that a plugin reports. A `max_batch_bytes` of 0 means no limit,
+/// and a `max_batch_ops` of 0 counts as 1.
 fn capabilities_of(opened: &SrOpened) -> Capabilities {
     let size = |number: u64| usize::try_from(number).unwrap_or(usize::MAX);
     let batch_ops = size(opened.max_batch_ops).max(1);

@@ -21,7 +21,8 @@ pub(super) struct Arguments {
     pub(super) handle: Handle,
     /// Guard that keeps the plugin instance open. `None` when an instance is opened or closed.
     pub(super) instance: Option<InstanceGuard>,
-    /// A call counts until it is completed and its function has returned, even after its deadline.
+    /// Counts the call against `max_concurrent_calls` until it is completed and its function has
+    /// returned, even after its deadline.
     _permit: CallPermit,
     pub(super) settings: Vec<SrSetting>,
     pub(super) batch: SrBatch,
@@ -35,6 +36,7 @@ pub(super) struct Arguments {
 }
 
 impl Arguments {
+    /// Builds the ABI structs that `call` needs. The fields for other kinds of calls stay empty.
     pub(super) fn new(
         call: NativeCall,
         context: SrCall,
@@ -99,8 +101,10 @@ pub(super) fn array_pointer<T>(items: &[T]) -> *const T {
     if items.is_empty() { ptr::null() } else { items.as_ptr() }
 }
 
-/// Borrows bytes as an argument for a plugin. Unlike [`SrBytes::of`], this gives an empty string a
-/// valid address (R4 of the header). Null would break released plugins: SQLite stores it as NULL.
+/// Borrows bytes as an argument for a plugin.
+///
+/// Unlike [`SrBytes::of`], this gives an empty string a valid address (R4 of the header). A null
+/// pointer would break released plugins, because SQLite stores it as NULL.
 pub(super) fn bytes_of(bytes: &[u8]) -> SrBytes {
     static ZERO: u64 = 0;
     let ptr = if bytes.is_empty() { (&raw const ZERO).cast() } else { bytes.as_ptr() };

@@ -12,6 +12,8 @@ use crate::native::instance::Instance;
 
 /// A function of a native plugin and its arguments. The arguments are owned, because the plugin may
 /// use them until it has completed the call, even if the caller no longer waits.
+///
+/// `OpenObject` gets an instance handle for a backend that a call through the channel has opened.
 pub(super) enum NativeCall {
     Open { settings: Vec<(String, String)> },
     OpenObject { object: RemoteBackend },

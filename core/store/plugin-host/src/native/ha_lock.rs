@@ -18,8 +18,8 @@ pub(super) struct NativeLock {
 }
 
 impl NativeLock {
-    /// Calls `acquire` or `renew` of the plugin's HA lock.
-    async fn granted(&self, op: Op, call: NativeCall, ttl: Duration) -> Result<Option<Duration>> {
+    /// Calls `acquire` or `renew`, and returns for how long the lock excludes other owners.
+    async fn request(&self, op: Op, call: NativeCall, ttl: Duration) -> Result<Option<Duration>> {
         match self.instance.call(op, call).await? {
             // The plugin got a time to live that was rounded up, so it may grant that much.
             Output::Granted(time) => Ok(time.map(|time| time.min(ttl))),
@@ -39,7 +39,7 @@ impl HaLock for NativeLock {
     ) -> Result<Option<Duration>> {
         let key = key.to_owned();
         let owner = owner.to_owned();
-        self.granted(op, NativeCall::Acquire { key, owner, ttl_ms: milliseconds(ttl) }, ttl).await
+        self.request(op, NativeCall::Acquire { key, owner, ttl_ms: milliseconds(ttl) }, ttl).await
     }
 
     async fn renew(
@@ -51,7 +51,7 @@ impl HaLock for NativeLock {
     ) -> Result<Option<Duration>> {
         let key = key.to_owned();
         let owner = owner.to_owned();
-        self.granted(op, NativeCall::Renew { key, owner, ttl_ms: milliseconds(ttl) }, ttl).await
+        self.request(op, NativeCall::Renew { key, owner, ttl_ms: milliseconds(ttl) }, ttl).await
     }
 
     async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()> {
@@ -60,7 +60,8 @@ impl HaLock for NativeLock {
         let is_clustered = self.instance.library.is_clustered;
 
         match self.instance.call(op, NativeCall::Release { key, owner }).await {
-            // The instance is closed, and the lock of a clustered storage ends with its node.
+            // `Cancelled` means that the instance is closed. A clustered backend loses its lock
+            // when it closes, so nothing is left to release.
             Err(error) if error.kind == ErrorKind::Cancelled && is_clustered => Ok(()),
             released => released.map(drop),
         }

@@ -1,4 +1,6 @@
 //! The functions that the server offers to a plugin.
+//!
+//! Rules such as R6 are those of the C header, `core/plugin-api/include/strongroom_plugin.h`.
 
 use std::{
     ffi::c_void,
@@ -35,6 +37,7 @@ struct HostTable {
 
 /// Creates the table of server functions for a native plugin. It is never freed.
 pub(super) fn table(library: &'static Library, host: HostVersion) -> *const SrHost {
+    // The suggested size of the plugin's runtime: one thread for each core, within these bounds.
     let threads = std::thread::available_parallelism().map_or(2, usize::from).clamp(2, 8);
     let version = library.abi();
     let table = SrHost {
@@ -61,7 +64,7 @@ pub(super) fn table(library: &'static Library, host: HostVersion) -> *const SrHo
 
 /// Runs a server function that a plugin has called. A panic must not reach the plugin (R6 of the
 /// header).
-fn guarded<T: Default>(body: impl FnOnce() -> T) -> T {
+fn catching_panics<T: Default>(body: impl FnOnce() -> T) -> T {
     catch_unwind(AssertUnwindSafe(body)).unwrap_or_default()
 }
 
@@ -77,7 +80,7 @@ unsafe fn library(ctx: *mut c_void) -> Option<&'static Library> {
 
 /// Completes a pending call with the plugin's answer.
 unsafe extern "C" fn done(ctx: *mut c_void, op_id: u64, answer: *const SrAnswer) {
-    guarded(|| {
+    catching_panics(|| {
         // SAFETY: the `ctx` of the host table.
         let Some(library) = (unsafe { library(ctx) }) else { return };
         let Some(call) = library.take_call(op_id) else {
@@ -100,7 +103,7 @@ unsafe extern "C" fn done(ctx: *mut c_void, op_id: u64, answer: *const SrAnswer)
 
 /// Returns 1 if the server logs lines of this level, and 0 otherwise.
 unsafe extern "C" fn log_enabled(_ctx: *mut c_void, level: u32) -> u32 {
-    guarded(|| {
+    catching_panics(|| {
         u32::from(match level_of(level) {
             Level::ERROR => tracing::enabled!(Level::ERROR),
             Level::WARN => tracing::enabled!(Level::WARN),
@@ -113,7 +116,7 @@ unsafe extern "C" fn log_enabled(_ctx: *mut c_void, level: u32) -> u32 {
 
 /// Writes a line of the plugin to the server's log.
 unsafe extern "C" fn log(ctx: *mut c_void, level: u32, target: SrBytes, message: SrBytes) {
-    guarded(|| {
+    catching_panics(|| {
         // SAFETY: the `ctx` of the host table, and texts that are valid during this function.
         let (library, target, message) = unsafe { (library(ctx), text(target), text(message)) };
         if !is_logged(&target, level_of(level)) {
@@ -130,6 +133,8 @@ unsafe extern "C" fn log(ctx: *mut c_void, level: u32, target: SrBytes, message:
 /// Reports whether the server's log filter accepts a line with this target and level. A library
 /// inside a plugin then logs as little as it would if it were linked into the server.
 fn is_logged(target: &str, level: Level) -> bool {
+    // `tracing` filters by metadata, which needs a static call site that has metadata itself. These
+    // two statics only serve as that call site.
     static CALLSITE: DefaultCallsite = DefaultCallsite::new(&ANY_LINE);
     static ANY_LINE: Metadata<'static> = line("plugin", Level::ERROR);
 
@@ -160,8 +165,9 @@ unsafe extern "C" fn metric(
     label_count: usize,
     value: f64,
 ) {
-    guarded(|| {
-        // One more than the limit, so that the limit is noticed.
+    catching_panics(|| {
+        // Reads one label more than the limit, so that the telemetry can tell that there are too
+        // many.
         let count = if labels.is_null() { 0 } else { label_count.min(LABELS_MAX + 1) };
         // SAFETY: the `ctx` of the host table, and labels and texts that are valid until this
         // function returns.
@@ -185,12 +191,12 @@ unsafe extern "C" fn metric(
 
 /// Returns the time of the clock that the deadlines of calls refer to.
 unsafe extern "C" fn now_ns(_ctx: *mut c_void) -> u64 {
-    guarded(|| clock_ns(Instant::now()))
+    catching_panics(|| clock_ns(Instant::now()))
 }
 
 /// Fills a buffer of the plugin with random bytes.
 unsafe extern "C" fn random(_ctx: *mut c_void, out: *mut u8, len: usize) {
-    guarded(|| {
+    catching_panics(|| {
         if out.is_null() || len == 0 {
             return;
         }

@@ -45,7 +45,8 @@ const CALLS_MAX: usize = 256;
 /// Number of further threads for renewals and releases of the HA lock, so that a slow storage under
 /// load cannot end the lock.
 const LOCK_CALLS_MAX: usize = 8;
-/// One thread for each call, and one for its `cancel` or for a `close`.
+/// Maximum number of the plugin's threads. Each call may need a second thread for its `cancel`, or
+/// for a `close`.
 const THREADS_MAX: usize = 2 * (CALLS_MAX + LOCK_CALLS_MAX);
 
 /// The origin of the clock that plugins share with the server.
@@ -54,6 +55,9 @@ static START: LazyLock<Instant> = LazyLock::new(Instant::now);
 type NativeResult = Result<Output>;
 
 /// The loaded shared library of a native plugin, with its threads and pending calls.
+///
+/// A call passes two limits. `concurrency` is the limit that the plugin declares. `permits` or
+/// `lock_permits` then reserves a thread, unless the plugin promises not to block.
 pub(super) struct Library {
     pub(super) name: String,
     pub(super) kind: ProviderKind,
@@ -75,7 +79,8 @@ pub(super) struct Library {
     pub(super) open: AtomicUsize,
     /// Function tables of the plugin. Set once its entry point has returned.
     pub(super) tables: OnceLock<Tables>,
-    /// The channel to the plugin, if it has one. Set with the tables.
+    /// The channel for methods that the function tables lack, if the plugin has one. Set with the
+    /// tables.
     pub(super) channel: OnceLock<&'static Channel>,
     /// Reason why the plugin is disabled. Not set while it is enabled.
     disabled: OnceLock<&'static str>,
@@ -132,7 +137,8 @@ impl Library {
         if self.earlier_contract.is_some() { abi_0_2::VERSION } else { AbiVersion::CURRENT }
     }
 
-    /// Disables a plugin that violates the rules of memory safety.
+    /// Disables a plugin that has broken a rule on which memory safety depends. All later calls
+    /// fail, and so do those that wait on the channel.
     pub(super) fn disable(&self, reason: &'static str) {
         if self.disabled.set(reason).is_ok() {
             let plugin = &self.name;
@@ -150,7 +156,7 @@ impl Library {
     }
 
     /// Calls the plugin and waits for the answer, but not longer than the deadline and `call_time`
-    /// allow.
+    /// allow. `instance` is `None` for a call that opens an instance.
     pub(super) async fn call(
         &'static self,
         op: Op,
@@ -168,11 +174,12 @@ impl Library {
         let start = Instant::now();
         let deadline = self.deadline(op, &call, start);
         if deadline <= start {
-            return Err(self.too_late(name));
+            return Err(self.not_started_error(name));
         }
 
-        let admitted = match call {
-            // This is the second half of a call through the channel.
+        let concurrency_permit = match call {
+            // This call only completes an opening that began through the channel, so it needs no
+            // second permit.
             NativeCall::OpenObject { .. } => None,
             _ => self.concurrency.permit(call.is_for_lock(), deadline).await?,
         };
@@ -183,7 +190,7 @@ impl Library {
         let plugin_deadline = plugin_deadline(&call, start, deadline);
         // The plugin may answer before its function returns, so the call is registered first.
         let RegisteredCall { arguments, answer } =
-            self.register(call, plugin_deadline, handle, instance, admitted);
+            self.register(call, plugin_deadline, handle, instance, concurrency_permit);
         let _cancel = CancelOnDrop { library: self, op_id: arguments.context.op_id };
 
         if runs_inline {
@@ -222,7 +229,7 @@ impl Library {
         Error::new(ErrorKind::Timeout, message)
     }
 
-    fn too_late(&self, function: &str) -> Error {
+    fn not_started_error(&self, function: &str) -> Error {
         let plugin = &self.name;
         let message =
             format!("the deadline passed before {function} of the plugin {plugin} was called");
@@ -235,11 +242,13 @@ impl Library {
         self.open.fetch_sub(1, Ordering::Relaxed);
 
         let deadline = Instant::now() + self.call_time;
+        // `close` needs neither a guard for the instance nor a permit yet. Its thread waits for the
+        // permit.
         let RegisteredCall { arguments, answer } =
             self.register(NativeCall::Close, deadline, handle, None, None);
 
         self.threads.run(move || {
-            let _admitted = self.concurrency.permit_blocking(deadline);
+            let _concurrency_permit = self.concurrency.permit_blocking(deadline);
             self.run(&arguments);
         });
         answer
@@ -259,7 +268,8 @@ impl Library {
     fn check_usable(&self) -> Result<()> {
         self.check_enabled()?;
 
-        // The first test spares ordinary calls the count of the abandoned ones.
+        // Counting the abandoned calls takes a pass over all pending ones. The length shows cheaply
+        // when they cannot reach the limit.
         let calls = &self.calls.lock().by_id;
         if calls.len() < CALLS_MAX {
             return Ok(());
@@ -312,7 +322,7 @@ impl Library {
         deadline: Instant,
         handle: Handle,
         instance: Option<InstanceGuard>,
-        admitted: CallPermit,
+        concurrency_permit: CallPermit,
     ) -> RegisteredCall {
         let (sender, receiver) = oneshot::channel();
 
@@ -322,7 +332,8 @@ impl Library {
 
         let deadline_ns = clock_ns(deadline);
         let context = SrCall { struct_size: struct_size::<SrCall>(), flags: 0, op_id, deadline_ns };
-        let arguments = Arc::new(Arguments::new(call, context, handle, instance, admitted));
+        let arguments =
+            Arc::new(Arguments::new(call, context, handle, instance, concurrency_permit));
 
         let pending = PendingCall { arguments: Arc::clone(&arguments), answer: sender };
         calls.by_id.insert(op_id, pending);
@@ -338,21 +349,24 @@ impl Library {
     /// Calls the requested function of the native plugin on this thread. Completes the call with an
     /// error if it cannot begin.
     fn run(&self, arguments: &Arguments) {
-        if let Err(error) = self.begin(arguments)
+        if let Err(error) = self.call_function(arguments)
             && let Some(call) = self.take_call(arguments.context.op_id)
         {
             let _ = call.answer.send(Err(error));
         }
     }
 
-    fn begin(&self, arguments: &Arguments) -> Result<()> {
+    /// Calls the plugin's function, unless the plugin is disabled or the call is an `apply` whose
+    /// deadline has passed. The answer arrives through the callback `done`.
+    fn call_function(&self, arguments: &Arguments) -> Result<()> {
         let Arguments { call, context, .. } = arguments;
 
-        // The call may have waited for this thread. A late write could undo that of another node.
+        // The call may have waited for this thread, so both conditions are checked again. A late
+        // write could overwrite a newer write of another node.
         self.check_enabled()?;
         let is_late = || clock_ns(Instant::now()) >= context.deadline_ns;
         if matches!(call, NativeCall::Apply { .. }) && is_late() {
-            return Err(self.too_late(call.name()));
+            return Err(self.not_started_error(call.name()));
         }
 
         let is_called = self.tables.get().is_some_and(|tables| tables.call(arguments));
@@ -363,7 +377,8 @@ impl Library {
 /// Returns the deadline that the plugin is told, for a call that the server awaits until `deadline`.
 fn plugin_deadline(call: &NativeCall, start: Instant, deadline: Instant) -> Instant {
     match call {
-        // `acquire` may wait until its deadline. The answer must still arrive before `deadline`.
+        // `acquire` may wait until the deadline that it is told. The last tenth of the time lets
+        // its answer arrive before the server stops waiting.
         NativeCall::Acquire { .. } => start + (deadline - start) / 10 * 9,
         _ => deadline,
     }

@@ -40,6 +40,7 @@ impl NativeProvider {
 }
 
 impl Drop for NativeProvider {
+    /// Lets the library's last idle thread end. The library itself is never unloaded.
     fn drop(&mut self) {
         self.library.threads.retire();
     }
@@ -86,12 +87,16 @@ impl Provider for NativeProvider {
         }
     }
 
+    /// Opens the backend through the channel. Falls back to `open` if the plugin cannot do that,
+    /// unless the backend is clustered.
     async fn open_existing(&self, settings: Settings) -> Result<Existing> {
         let library = self.library;
 
         if let Some(remote) = &self.remote {
             let time = if library.is_clustered { LOCAL_OPEN_MAX } else { library.call_time };
             let op = Op::within(time);
+            // The argument `false` marks an ordinary call. Only calls for the HA lock overtake
+            // others.
             let _admitted = library.concurrency.permit(false, op.deadline).await?;
 
             match remote.open_existing(op, settings.clone()).await {

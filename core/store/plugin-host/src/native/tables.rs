@@ -1,4 +1,6 @@
 //! The function tables of a native plugin.
+//!
+//! Rules such as R2 are those of the C header, `core/plugin-api/include/strongroom_plugin.h`.
 
 use std::{
     ffi::{CStr, c_void},
@@ -113,7 +115,8 @@ impl Tables {
                 tables.ha_lock = read(table(c"ha-lock").cast());
             }
 
-            // A plugin that is older than this table may return another one for an unknown name.
+            // Only the flag shows that the plugin has this table. An older plugin may return some
+            // other table for a name that it does not know.
             if tables.plugin.flags & abi::HAS_CHANNEL != 0 {
                 tables.channel = read(table(c"channel").cast());
             }
@@ -154,6 +157,7 @@ impl Tables {
     /// Connects a new channel to the plugin, if it has that table. Must be called only once.
     pub(super) fn connect(&self) -> Result<Option<&'static Channel>, LoadError> {
         let Some(connect) = self.channel.and_then(|table| table.connect) else { return Ok(None) };
+        // `check::message` shortens the plugin's error texts, and removes secrets from them.
         let channel = Channel::of_server(check::message);
 
         // SAFETY: the plugin's function. Both ports stay valid until the process ends.

@@ -1,8 +1,9 @@
 //! The threads that run the functions of a native plugin.
 //!
-//! Any call may block, so each queued job needs a thread that is not inside the plugin. Tokio's
-//! blocking pool wakes or starts one for every job, even while threads woken earlier have no job left.
-//! With short calls, it therefore grows to its limit and mostly switches between threads.
+//! Any call may block, so each queued job needs a thread that is not busy with another call.
+//! Tokio's blocking pool wakes or starts one for every job, even while threads woken earlier have
+//! no job left. With short calls, it therefore grows to its limit and mostly switches between
+//! threads.
 
 use std::{
     collections::VecDeque,
@@ -81,6 +82,7 @@ impl Threads {
         }
     }
 
+    /// Starts a thread, which counts as waking until it looks for its first job.
     fn start(&self, state: &mut State) -> io::Result<()> {
         let shared = Arc::clone(&self.state);
         thread::Builder::new().name(self.name.clone()).spawn(move || work(&shared))?;
@@ -110,14 +112,16 @@ fn work(state: &Mutex<State>) {
     }
 }
 
-/// Sleeps until [`Threads::run`] takes this thread from the idle ones, or the thread must end.
+/// Sleeps until [`Threads::run`] wakes this thread for a job. Returns `Break` if the thread has
+/// been idle for [`IDLE_MAX`] and must end.
 fn wait_for_job(state: &mut MutexGuard<'_, State>, woken: &Arc<Condvar>) -> ControlFlow<()> {
     state.idle.push(Arc::clone(woken));
 
     loop {
         let has_timed_out = woken.wait_for(state, IDLE_MAX).timed_out();
 
-        // Only the list tells whether there is a job, because a notification can follow a timeout.
+        // `run` removes a thread from the idle list when it has a job for it. Only that list is
+        // reliable, because the notification can arrive just after the timeout.
         let Some(position) = state.idle.iter().position(|it| Arc::ptr_eq(it, woken)) else {
             return ControlFlow::Continue(());
         };

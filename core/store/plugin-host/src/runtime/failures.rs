@@ -64,7 +64,7 @@ impl FailureLog {
         );
     }
 
-    /// Reports whether an error is no sign of a fault, or has its own line in the log.
+    /// Reports whether an error needs no log line, because it is no fault or is logged elsewhere.
     fn is_expected(&self, error: &Error) -> bool {
         match error.kind {
             // `Rejections::stop` has already logged that the server makes no further calls.
@@ -72,7 +72,8 @@ impl FailureLog {
             // The server has closed the provider, or has cancelled the call.
             ErrorKind::Cancelled => true,
             ErrorKind::Unauthenticated => false,
-            // Seals try the blobs of other seals. Only the caller knows whether a refusal is a fault.
+            // The server also offers a seal the blobs of other seals, so a failed `unwrap` can be
+            // normal. Only the caller knows whether it is a fault.
             _ => self.access == Access::Unwraps && !error.retryable,
         }
     }
@@ -85,6 +86,7 @@ impl FailureLog {
         }
     }
 
+    /// Returns the part of the log line that says what the failure means for the data.
     const fn consequence(&self, error: &Error) -> &'static str {
         match self.access {
             Access::Writes if error.maybe_applied => {

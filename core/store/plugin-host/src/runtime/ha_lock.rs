@@ -37,6 +37,7 @@ impl ReloadableHaLock {
         *self.current.write() = lock;
     }
 
+    /// Returns the lock of the current instance, whose calls are not measured.
     pub(super) fn plugin(&self) -> Option<Arc<dyn HaLock>> {
         self.current.read().clone()
     }

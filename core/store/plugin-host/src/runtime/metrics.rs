@@ -42,8 +42,10 @@ pub(super) struct OperationMetrics {
     failures: FailureLog,
 }
 
-/// Timer for one call to a provider. If the timer is dropped before `end`, the call counts as a
-/// timeout if it is a write, or if its deadline has passed. It is logged only after its deadline.
+/// Timer for one call to a provider.
+///
+/// Dropping the timer before `end` means that the caller has stopped waiting. After the deadline,
+/// this is counted and logged as a timeout. Before the deadline, it is counted only for a write.
 pub(super) struct CallTimer<'o> {
     operation: &'o OperationMetrics,
     start: Instant,

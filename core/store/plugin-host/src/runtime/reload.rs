@@ -1,8 +1,10 @@
 //! Replaces the providers whose code or settings have changed, stanza by stanza.
 //!
-//! The caller takes the steps of [`StagedProviders`] in the order of its methods. A new seal or HA
-//! lock is opened beside the old one, and goes into service with the commit. A storage that can be
-//! opened only once cannot be checked in advance, so its replacement is the last step that may fail.
+//! The caller uses [`StagedProviders`] in this order: `load`, `seal`, `backend`, `commit`.
+//!
+//! A new seal or HA lock is opened beside the old one, and goes into service with the commit. A
+//! storage that can be opened only once cannot be checked in advance, so its replacement is the
+//! last step that may fail.
 
 mod comparison;
 mod ha_lock;
@@ -47,7 +49,8 @@ pub struct StagedProviders<'r> {
     /// The running seals that must close before their replacements can open.
     handovers: Vec<StagedHandover>,
     ha_lock: Option<StagedLock>,
-    /// The running providers that this reload would replace.
+    /// The running providers that this reload would replace. Their status shows the reason if the
+    /// reload is dropped.
     outdated: Vec<Arc<OpenProvider>>,
 }
 
@@ -142,7 +145,8 @@ impl<'r> StagedProviders<'r> {
     ) -> Result<StagedSeal, Error> {
         let source = Source::new(&self.catalog, ProviderKind::Seal, label, settings)?;
 
-        // An instance cannot be kept if it closes for the replacement of an earlier stanza.
+        // An unchanged seal keeps its instance, unless that instance must close so that the new
+        // seal of an earlier stanza can open.
         if let Some(RunningSeal { provider, seal }) = self.runtime.running_seal(&source)
             && !self.handovers.iter().any(|handover| Arc::ptr_eq(&handover.running, &provider))
         {
@@ -153,7 +157,8 @@ impl<'r> StagedProviders<'r> {
         let old = self.runtime.running(ProviderKind::Seal, name);
         self.outdated.extend(old.clone());
 
-        // A health check may have tried the new credentials before the KMS knew them.
+        // A health check may have tried the new credentials before the KMS knew them. So the reload
+        // tries them once more, even if they were rejected.
         self.runtime.rejections.allow_retry(source.clone());
         let mut opened = self.runtime.open_seal(&source).await;
 
@@ -190,8 +195,11 @@ impl<'r> StagedProviders<'r> {
         Some(successor.seal)
     }
 
-    /// Checks the provider of the `ha_storage` stanza, or checks and replaces that of the `storage`
-    /// stanza. Fails if a new plugin file does not pass.
+    /// Applies the new settings of the `storage` or `ha_storage` stanza.
+    ///
+    /// A storage that passes the checks is replaced at once, and an HA lock with the commit. If the
+    /// checks fail, the old instance stays, and the result says why. That is an error only if the
+    /// plugin file has changed.
     pub async fn backend(
         &mut self,
         kind: ProviderKind,
@@ -236,6 +244,7 @@ impl<'r> StagedProviders<'r> {
 
     /// Puts the new providers into service. An old seal closes when its last user drops it.
     pub fn commit(self) {
+        // The storage was already replaced by `backend`, so only the HA lock and the seals remain.
         if let Some(StagedLock { running, source, new }) = self.ha_lock
             && let Contract::HaLock(lock) = &running.contract
         {
@@ -308,7 +317,8 @@ async fn check_tables_exist(new: &Source, service: Service) -> Result<(), Refusa
         return Ok(());
     }
 
-    // The service of a staged change may not run yet, and the new seals wait for this step.
+    // The new settings may name a service that does not run yet. The time limit keeps it from
+    // delaying the new seals, which wait for the commit.
     let opening = timeout(CHECK_TIME_MAX, new.provider.open_existing(new.settings.clone()));
     let late = |_| Err(plugin_api::Error::new(ErrorKind::Timeout, "its service does not respond"));
     match opening.await.unwrap_or_else(late) {
@@ -316,7 +326,8 @@ async fn check_tables_exist(new: &Source, service: Service) -> Result<(), Refusa
         Ok(Existing::Open(Opened { storage: Some(opened), .. })) => {
             storage::close(opened.as_ref()).await
         }
-        // A conflict means that another server uses the data, so closing the old instance is useless.
+        // The settings may select other data, so any error ends the attempt. Even a conflict does:
+        // it means that another server uses that data, and closing the old instance would not help.
         Err(error) if service == Service::MayDiffer => return Err(cannot_open(&error).into()),
         _ => (),
     }
@@ -361,12 +372,15 @@ impl Runtime {
 }
 
 impl OpenProvider {
+    /// Remembers why `source` has not replaced the instance, for the status and for later
+    /// comparisons.
     fn record_refusal(&self, source: &Source, why: &Refusal) {
         let mut state = self.state.lock();
         state.reload_error = Some(why.to_string());
         state.refused = Some(RefusedSource { source: source.clone(), why: why.clone() });
     }
 
+    /// Records and logs that an instance from `source` is now in service.
     fn record_replacement(&self, source: Source) {
         let mut state = self.state.lock();
         state.generation += 1;

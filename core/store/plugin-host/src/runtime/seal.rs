@@ -1,7 +1,7 @@
 //! Measures the calls of a seal that is in service.
 //!
-//! A call of the node passes `seal::AutoSeal`, [`MeasuredSeal`] and [`RetryingSeal`], which opens the
-//! provider on demand. A reload builds a new chain instead of changing the old one.
+//! A call from the node passes `seal::AutoSeal`, [`MeasuredSeal`] and [`RetryingSeal`], which opens
+//! the provider on demand. A reload builds a new chain instead of changing the old one.
 
 pub(super) mod logins;
 pub(super) mod retrying;

@@ -30,6 +30,8 @@ impl SeenEntries {
     /// Records the entries that a batch has stored. Forgets the keys that it has deleted, and
     /// those whose value is now unknown.
     pub(super) fn record_writes(&mut self, writes: &[Write], result: &Result<Vec<Version>>) {
+        // After an unknown outcome there are no versions, so the loop forgets all written keys. Any
+        // other error means that nothing was written.
         let versions = match result {
             Ok(versions) => versions.as_slice(),
             Err(error) if error.maybe_applied => &[],

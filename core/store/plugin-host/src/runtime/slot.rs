@@ -1,4 +1,4 @@
-//! Replacement of an open plugin while calls are running.
+//! Holds the open instance of a storage, and lets a reload replace it while calls are running.
 
 use std::{sync::Arc, time::Duration};
 
@@ -17,7 +17,8 @@ pub(super) struct Slot {
     filled: Notify,
 }
 
-/// One loaded version of a plugin. Each running call holds a reference.
+/// One open instance of the storage, until a reload replaces it. Each running call holds a
+/// reference.
 pub(super) struct Generation {
     pub(super) plugin: Arc<dyn Storage>,
     /// Sends nothing. Its channel closes when the last running call drops this generation.

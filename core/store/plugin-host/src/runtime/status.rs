@@ -62,12 +62,13 @@ fn status(
     fields
 }
 
+/// Adds the fields that describe a native or WASM file and its stanza.
 fn add_plugin_file(fields: &mut Map<String, Value>, spec: &PluginSpec, plugin: &LoadedPlugin) {
     add(fields, "path", json!(spec.path.display().to_string()));
     add(fields, "sha256", json!(hex::encode(plugin.digest)));
     add(fields, "manifest", json!(plugin.manifest));
-    add(fields, "grants", spec.grants.iter().map(grant).collect());
-    add(fields, "limits", limits(&spec.limits));
+    add(fields, "grants", spec.grants.iter().map(grant_json).collect());
+    add(fields, "limits", limits_json(&spec.limits));
 
     let now = plugin.instances.now();
     let instances = json!({ "open": now.open, "busy": now.busy, "restarts": now.restarts });
@@ -78,6 +79,7 @@ fn add_plugin_file(fields: &mut Map<String, Value>, spec: &PluginSpec, plugin: &
     }
 }
 
+/// Adds the fields that describe an open provider: its capabilities, its reloads and its calls.
 fn add_instance(
     fields: &mut Map<String, Value>,
     open: &OpenProvider,
@@ -97,16 +99,17 @@ fn add_instance(
     add(fields, "reload_error", json!(state.reload_error));
 
     let calls = open.metrics.calls();
-    let by_operation = calls.iter().map(|calls| (calls.operation.to_owned(), summary(calls)));
+    let by_operation = calls.iter().map(|calls| (calls.operation.to_owned(), calls_json(calls)));
     add(fields, "calls", by_operation.collect());
-    add(fields, "last_error", open.metrics.last_error().as_ref().map(error).unwrap_or_default());
+    let last_error = open.metrics.last_error().as_ref().map(error_json).unwrap_or_default();
+    add(fields, "last_error", last_error);
 }
 
 fn add(fields: &mut Map<String, Value>, name: &str, value: Value) {
     fields.insert(name.to_owned(), value);
 }
 
-fn summary(calls: &CallSummary) -> Value {
+fn calls_json(calls: &CallSummary) -> Value {
     json!({
         "count": calls.count,
         "errors": calls.errors,
@@ -120,7 +123,7 @@ fn microseconds(time: Duration) -> f64 {
     (time.as_secs_f64() * 1e7).round() / 10.0
 }
 
-fn error(last: &LastError) -> Value {
+fn error_json(last: &LastError) -> Value {
     json!({
         "operation": last.operation,
         "kind": format!("{:?}", last.error.kind),
@@ -129,7 +132,7 @@ fn error(last: &LastError) -> Value {
     })
 }
 
-fn grant(grant: &SandboxGrant) -> Value {
+fn grant_json(grant: &SandboxGrant) -> Value {
     match grant {
         SandboxGrant::Http { name, origins, methods, .. } => {
             json!({ "kind": "http", "name": name, "origins": origins, "methods": methods })
@@ -159,7 +162,7 @@ fn grant(grant: &SandboxGrant) -> Value {
     }
 }
 
-fn limits(limits: &PluginLimits) -> Value {
+fn limits_json(limits: &PluginLimits) -> Value {
     json!({
         "memory_bytes": limits.memory_bytes,
         "call_time_seconds": limits.call_time.as_secs_f64(),

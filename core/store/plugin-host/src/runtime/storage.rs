@@ -17,7 +17,7 @@ use crate::runtime::{
     slot::Slot,
 };
 
-/// Forwards the calls of a storage to the current generation of its plugin.
+/// Forwards the calls of a storage to the instance that is currently in its slot.
 pub(super) struct ReloadableStorage {
     pub(super) slot: Slot,
     /// The HA lock of the storage's plugin, if the stanza enabled the lock when the server started.
@@ -31,6 +31,7 @@ pub(super) struct ReloadableStorage {
     pub(super) probe: Mutex<Option<Entry>>,
     /// Entries that identify the data for a reload. Empty for a permanent storage.
     pub(super) seen: Mutex<SeenEntries>,
+    /// Statistics of `get`. Each of the following fields has those of another operation.
     get: Arc<OperationMetrics>,
     list: Arc<OperationMetrics>,
     list_page: Arc<OperationMetrics>,

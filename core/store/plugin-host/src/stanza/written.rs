@@ -55,6 +55,7 @@ impl SandboxGrant {
 }
 
 impl GrantTls {
+    /// Passes the name and the path of each configured TLS file to `set`.
     fn write(&self, set: &mut impl FnMut(&str, String)) {
         if let Some(path) = &self.ca_file {
             set("ca_file", text(path));

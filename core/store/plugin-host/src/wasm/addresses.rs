@@ -77,6 +77,7 @@ fn is_metadata(address: Ipv6Addr) -> bool {
 /// Returns the IPv4 address inside an IPv4-mapped or NAT64 address.
 fn embedded_v4(address: Ipv6Addr) -> Option<Ipv4Addr> {
     let [a, b, c, d, e, f, high, low] = address.segments();
+    // The two NAT64 prefixes (RFC 6052 and RFC 8215), and IPv4-translated addresses (RFC 2765).
     let is_translated = matches!(
         [a, b, c, d, e, f],
         [0x64, 0xff9b, 0, 0, 0, 0] | [0x64, 0xff9b, 1, _, _, _] | [0, 0, 0, 0, 0xffff, 0]

@@ -31,6 +31,7 @@ const ENTRIES_MAX: usize = 16;
 /// The compiled code of one WASM component.
 pub(crate) struct CacheEntry {
     folder: PathBuf,
+    /// Path of the file with the digest of the compiled code.
     digest: PathBuf,
     cache: Cache,
 }
@@ -38,7 +39,8 @@ pub(crate) struct CacheEntry {
 // === impl CacheEntry ===
 
 impl CacheEntry {
-    /// Opens the cache entry for the compiled code of a component, or creates an empty one.
+    /// Opens the cache entry for the compiled code of a component, or creates an empty one. Deletes
+    /// code that does not match its stored digest.
     pub(crate) fn open(root: &Path, engine: &Engine, component: &[u8]) -> Result<Self, String> {
         let root = private_folder(root)?;
         let name = entry_name(engine, component);

@@ -39,6 +39,8 @@ pub(crate) fn compile(name: &str, engine: &Engine, bytes: &[u8]) -> wasmtime::Re
     })
 }
 
+/// Compiles a component on a new thread pool. After each `period`, calls `report` with the number
+/// of functions that the compiler has begun, and their total.
 fn compile_reporting(
     engine: &Engine,
     bytes: &[u8],
@@ -63,7 +65,8 @@ fn compile_reporting(
         scope.spawn(move |_| drop(sender.send(Component::new(engine, bytes))));
         loop {
             match result.recv_timeout(period) {
-                // wasmtime also compiles a few functions of its own.
+                // The count can exceed the total, because wasmtime also compiles a few functions of
+                // its own.
                 Err(RecvTimeoutError::Timeout) => {
                     report(begun.load(Ordering::Relaxed).min(total), total);
                 }

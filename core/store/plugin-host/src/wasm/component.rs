@@ -33,11 +33,14 @@ pub(crate) struct CompiledComponent {
     pub(crate) limits: PluginLimits,
     pub(crate) concurrency: ConcurrencyLimit,
     pub(crate) grants: Grants,
+    /// The HTTP and key grants, or `None` if the stanza has none.
     pub(crate) http: Option<Arc<HttpGrants>>,
     tcp: Arc<TcpGrants>,
     pub(crate) telemetry: Arc<PluginTelemetry>,
     pub(crate) instances: Arc<Counters>,
+    /// The compiled code with its imports resolved, from which each instance starts.
     pub(crate) linked: InstancePre<HostState>,
+    /// The positions of the plugin interfaces among the component's exports.
     pub(crate) indices: Indices,
 }
 
@@ -92,7 +95,7 @@ impl CompiledComponent {
         })
     }
 
-    /// Returns the deadline for a WASM call that begins now.
+    /// Returns the time at which a call that begins now reaches the limit `call_time`.
     pub(crate) fn call_limit(&self) -> Instant {
         Instant::now() + self.limits.call_time
     }
@@ -162,7 +165,7 @@ fn type_mismatch(why: wasmtime::Error) -> ComponentError {
     ComponentError::TypeMismatch(one_line(&why))
 }
 
-/// Formats a wasmtime error and its causes as one line.
+/// Formats a wasmtime error and its causes as one line of at most 500 bytes.
 pub(crate) fn one_line(error: &wasmtime::Error) -> String {
     let causes: Vec<String> = error.chain().map(ToString::to_string).collect();
     let text = causes.join(": ").split_whitespace().collect::<Vec<_>>().join(" ");

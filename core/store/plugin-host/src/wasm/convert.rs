@@ -1,5 +1,8 @@
 //! Conversion between the Rust and WIT types of the plugin interfaces. Values from a WASM guest are
 //! checked.
+//!
+//! The guest is the running code of a component. The functions in the first part convert arguments
+//! for the guest, and those in the second part convert its results.
 
 use std::time::Duration;
 

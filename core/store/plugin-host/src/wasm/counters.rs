@@ -1,4 +1,7 @@
 //! Counters of a WASM component's instances and of their calls.
+//!
+//! The reference count of an `Arc` serves as a counter that also falls when a call is cancelled.
+//! The count is one too high, because `Counters` holds a reference itself.
 
 use std::sync::{
     Arc,

@@ -1,4 +1,7 @@
 //! The WASM engine of a plugin, and the timer thread that interrupts running guests.
+//!
+//! The timer advances the *epoch* of each engine. Compiled code checks the epoch regularly, and
+//! yields to the async runtime once it has advanced far enough.
 
 use std::{num::NonZeroUsize, sync::OnceLock, thread, time::Duration};
 
@@ -11,8 +14,8 @@ use crate::wasm::backtrace::FRAMES_MAX;
 const TICK: Duration = Duration::from_millis(5);
 /// Number of timer ticks after which a WASM guest yields, so that its time limit can be checked.
 ///
-/// The first tick can come at any moment. If it interrupted a short call, all concurrent requests
-/// would queue up for the instance.
+/// One tick would be too few, because the first one can come just after a call has begun.
+/// Interrupting a short call would make all concurrent requests queue up for the instance.
 pub(crate) const YIELD_TICKS: u64 = 2;
 /// The stack size of WASM code, in bytes.
 const STACK_BYTES: usize = 1 << 20;

@@ -1,5 +1,8 @@
 //! The exported interfaces of a component. Calls go to the current version of the interfaces, or to
 //! the adapter for an earlier one.
+//!
+//! [`Indices`] locates the exports once for a compiled component. [`Exports`] has the callable
+//! functions of one instance.
 
 use std::convert::identity;
 
@@ -89,6 +92,8 @@ impl Indices {
         }
     }
 
+    /// Reports whether the component exports `provider-extras`, the optional interface with
+    /// `account`, `inspect` and `open-existing`.
     pub(crate) fn has_extras(&self) -> bool {
         matches!(self, Self::Current(it) if it.extras.is_some())
     }

@@ -54,6 +54,7 @@ impl FolderLocks {
     }
 }
 
+/// Locks a folder, with up to [`TRIES`] attempts. The lock lasts until the returned file is closed.
 async fn lock(path: &Path) -> Result<File, TryLockError> {
     let file = File::open(path).map_err(TryLockError::Error)?;
     for _ in 1..TRIES {

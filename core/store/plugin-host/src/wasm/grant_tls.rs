@@ -12,9 +12,11 @@ use crate::GrantTls;
 pub(crate) fn client_config(grant: &GrantTls) -> Result<ClientConfig, String> {
     let trust = match &grant.ca_file {
         Some(path) => Trust::from_file(path).map_err(|error| unusable("ca_file", path, &error))?,
-        // On a system without authorities, a grant "http" can still have origins without TLS.
+        // The system's authorities are read only for the first TLS connection. So a grant with
+        // plain HTTP origins also works on a system that has none.
         None => Trust::system_on_demand(),
     };
+    // `watch` reads the client certificate again whenever one of its files changes.
     let identity = grant.client.clone().map(|(certificate, key)| {
         Identity::watch(move |files| read_identity(files, &certificate, &key))
     });
@@ -23,6 +25,7 @@ pub(crate) fn client_config(grant: &GrantTls) -> Result<ClientConfig, String> {
     config.map_err(|error| error.to_string())
 }
 
+/// Reads a client certificate and its key. `files` records the paths, so that changes are noticed.
 fn read_identity(files: &mut Files, certificate: &Path, key: &Path) -> Result<Identity, String> {
     let chain = load(files, "client_cert_file", certificate, tls::certificates)?;
     let private = load(files, "client_key_file", key, |pem| tls::private_key(pem, None))?;
@@ -33,6 +36,7 @@ fn read_identity(files: &mut Files, certificate: &Path, key: &Path) -> Result<Id
     })
 }
 
+/// Reads and parses one watched file. The error names the setting and the path.
 fn load<T>(
     files: &mut Files,
     setting: &str,

@@ -92,6 +92,8 @@ pub(crate) fn missing_imports(
     outline.imports.iter().filter_map(|import| check_import(import, outline, spec).err())
 }
 
+/// Checks that the server provides an imported interface, and that the stanza has the grant that it
+/// needs.
 fn check_import(import: &str, outline: &Outline, spec: &PluginSpec) -> Result<(), ComponentError> {
     let (name, version) = import.split_once('@').unwrap_or((import, ""));
     let not_provided = |advice| ComponentError::NotProvided { import: import.to_owned(), advice };
@@ -110,6 +112,7 @@ fn check_import(import: &str, outline: &Outline, spec: &PluginSpec) -> Result<()
         return Ok(());
     }
 
+    // The error shows an example of the missing grant: a key grant if the manifest expects one.
     let manifest = outline.manifest.as_ref().and_then(|section| Manifest::parse(section).ok());
     let grant = manifest.as_ref().and_then(declared_key_grant).unwrap_or_else(|| HTTP_GRANT.into());
     Err(ComponentError::NotGranted { import: import.to_owned(), grant })
@@ -201,8 +204,11 @@ impl Folder {
     }
 }
 
-/// Returns the time after which the kernel must not resend the data of a plugin's connections. A late
-/// request of a seal does no harm, so its connections outlast a short outage.
+/// Returns the time after which the kernel must stop retransmitting the data of a plugin's
+/// connections.
+///
+/// For a storage or an HA lock this time is short, because a late write could undo a newer one. A
+/// late request of a seal does no harm, so its connections may outlast a short outage.
 pub(crate) fn delay_max(spec: &PluginSpec) -> Duration {
     const FOR_SEALS: Duration = Duration::from_secs(40);
 

@@ -62,6 +62,7 @@ pub(crate) struct HttpGrants {
 /// content.
 struct CollectedBody {
     bytes: Vec<u8>,
+    /// The body's share of the plugin's memory budget. It is returned when the body is dropped.
     memory: Option<OwnedSemaphorePermit>,
 }
 
@@ -74,7 +75,8 @@ struct GrantedClient {
 /// The HTTP access of one WASM instance. Without a grant all requests are refused.
 pub(crate) struct HttpHooks {
     http: Option<Arc<HttpGrants>>,
-    /// Options of the HTTP request that the WASM guest is sending.
+    /// Options of the request that the guest is sending. `linker.rs` puts them here, instead of
+    /// passing them through wasmtime.
     pub(crate) options: Option<RequestOptions>,
     /// The deadline of the current call to the WASM plugin.
     pub(crate) deadline: Instant,
@@ -142,7 +144,8 @@ impl HttpGrants {
         Ok(Response::from_parts(parts, guest_body(body)))
     }
 
-    /// Returns the time limit of a request, which ends before the `left` time of the guest's call.
+    /// Returns the time limit of a request. `left` is the time until the deadline of the guest's
+    /// call. The request ends earlier, so that the guest can still handle a timeout.
     fn time_limit(&self, options: Option<RequestOptions>, left: Duration) -> Duration {
         let most = with_margin(left).min(self.timeout);
         let requested = options.and_then(|it| it.first_byte_timeout).map_or(most, with_margin);
@@ -168,7 +171,7 @@ impl HttpGrants {
         // The client sets this header itself, as HTTP/1 and HTTP/2 require.
         request.headers_mut().remove(HOST);
 
-        // The guest may have taken its time with the body.
+        // Waiting for the request body may have used up part of the call's time.
         let time_limit = time_limit.min(deadline.saturating_duration_since(Instant::now()));
         if time_limit.is_zero() {
             return Err(self.timed_out());
@@ -178,7 +181,8 @@ impl HttpGrants {
         exchanged.unwrap_or_else(|_elapsed| Err(self.timed_out()))
     }
 
-    /// Sends a request, and reads its response. Cancelling a write resets its connection.
+    /// Sends a request, and reads its response. Resends a request that the service has refused
+    /// without processing it. If the request is abandoned, the client resets its connection.
     async fn exchange(
         &self,
         client: &AbortingClient,
@@ -217,7 +221,10 @@ impl HttpGrants {
         Err(Error::HttpRequestDenied)
     }
 
-    /// Reads a complete HTTP body, if the plugin's memory limit allows it.
+    /// Reads a complete HTTP body into memory, and counts it against the plugin's memory budget.
+    ///
+    /// `too_large` builds the error for a body that exceeds a limit, and `failed` converts a read
+    /// error.
     async fn collect<B: BodyExt<Data = Bytes> + Unpin>(
         &self,
         mut body: B,
@@ -321,6 +328,7 @@ impl GrantedClient {
         tls.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
 
         let client = AbortingClient::new(ClientOptions {
+            // `resolve` filters out the addresses that no plugin may reach.
             addresses: Box::new(|host| Box::pin(resolve(host))),
             proxy: Box::new(|_| None),
             tls: Arc::new(tls),
@@ -343,8 +351,8 @@ fn with_margin(time: Duration) -> Duration {
 
 // === impl HttpHooks ===
 
-/// The response to a WASM plugin's HTTP request, and a future that continues until its body has
-/// been read.
+/// The response to a guest's request, and the future with which wasmtime would drive its connection
+/// until the body has been read.
 type ResponseWithDriver = (Response<WasiBody>, Box<dyn Future<Output = Result<(), Error>> + Send>);
 
 impl HttpHooks {

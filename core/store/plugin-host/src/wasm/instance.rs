@@ -68,6 +68,8 @@ pub(crate) enum CallError {
 }
 
 impl CallError {
+    /// Returns whether a request of the failed call may still be on its way, so that its
+    /// connections must be reset.
     fn outcome(&self) -> Outcome {
         match self {
             Self::Returned(error) if !error.maybe_applied && error.kind != ErrorKind::Timeout => {
@@ -107,8 +109,12 @@ impl Instance {
         let state = component.new_state(access, limit)?;
         let mut store = Store::new(component.linked.engine(), state);
         store.limiter(|state| &mut state.memory);
+        // This "fuel" limits the bytes that the guest passes to the host at once, not its computing
+        // time.
         store.set_hostcall_fuel(usize::try_from(component.limits.fuel).unwrap_or(usize::MAX));
         store.set_max_component_handles(RESOURCES_MAX);
+        // The guest yields after every few timer ticks (`engine.rs`), so that a timeout can stop
+        // it.
         store.set_epoch_deadline(YIELD_TICKS);
         store.epoch_deadline_async_yield_and_update(YIELD_TICKS);
 
@@ -131,10 +137,14 @@ impl Instance {
         self.store.data_mut().http_hooks.deadline = deadline;
 
         let op = convert::op(deadline.saturating_duration_since(Instant::now()));
+        // `current` tracks the TCP connections on which this call writes, and resets them at the
+        // deadline.
         let current = Arc::clone(&self.store.data().tcp_access.call);
         let ended = timeout_at(limit.into(), current.run(deadline, call(self, op))).await;
 
-        // The failures are also taken after a success, so that no later call reports them.
+        // The host records why TLS or a request for a granted key has failed, because the guest
+        // cannot know. These records are also taken after a success, so that no later call reports
+        // them.
         let tls_failure = self.store.data().tcp_access.take_tls_failure();
         let key_failure = self.store.data().http_hooks.take_key_failure();
         let mut failed = match ended {
@@ -147,7 +157,8 @@ impl Instance {
             Err(_elapsed) => CallError::Fatal(self.component.call_time_exceeded("answer")),
         };
 
-        // At the deadline, the guest has seen only that its connections broke.
+        // The host resets the guest's connections at the deadline. The guest reports that as
+        // `Unavailable`, but the cause is the timeout.
         if let CallError::Returned(error) = &mut failed
             && error.kind == ErrorKind::Unavailable
             && Instant::now() >= deadline
@@ -159,7 +170,7 @@ impl Instance {
         if let Some(failure) = key_failure
             && let CallError::Returned(error) = &mut failed
         {
-            failure.explain(error);
+            failure.add_cause_to(error);
         }
         // The guest has seen only a broken socket, so its own error cannot name the cause.
         if let Some(cause) = tls_failure {

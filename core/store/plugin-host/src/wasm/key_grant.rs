@@ -118,6 +118,8 @@ impl GrantedKey {
         self.reduce(&response?)
     }
 
+    /// Applies the rules that all services share, and then builds a new request by the rules of
+    /// this service. The error names the broken rule.
     fn rebuild(&self, request: &Request<Bytes>) -> Result<AllowedRequest, &'static str> {
         if request.body().len() > REQUEST_BYTES_MAX {
             return Err("the body may have at most 32 KiB");
@@ -138,7 +140,8 @@ impl GrantedKey {
         Error::new(ErrorKind::PermissionDenied, message)
     }
 
-    /// Returns the status with the known results or the error code, and no header.
+    /// Builds the response for the guest. It has the service's status, no headers, and only the
+    /// known results or the error code.
     fn reduce(&self, received: &Response<Bytes>) -> Result<KeyResponse> {
         let json = serde_json::from_slice::<Map<String, Value>>(received.body());
 
@@ -225,8 +228,9 @@ fn first_line(message: &str) -> String {
 // === impl KeyFailure ===
 
 impl KeyFailure {
-    /// Completes the error that the guest has returned after this failure.
-    pub(crate) fn explain(self, returned: &mut Error) {
+    /// Adds the cause of this failure to the error that the guest has returned. If the request got
+    /// no usable response, the server's error replaces that of the guest.
+    pub(crate) fn add_cause_to(self, returned: &mut Error) {
         match self {
             Self::Rejected(reason) => returned.message = format!("{}; {reason}", returned.message),
             // The guest has seen only a failed request, so it cannot tell whether a retry helps.

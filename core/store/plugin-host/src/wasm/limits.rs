@@ -18,6 +18,7 @@ pub(crate) struct MemoryLimiter {
     limit: usize,
     used: usize,
     table_elements: usize,
+    /// Whether the limiter has ever denied more memory. This explains a later trap.
     exhausted: bool,
 }
 

@@ -30,6 +30,7 @@ impl LogStream {
         Self { telemetry, level, line: Arc::default() }
     }
 
+    /// Appends output, and logs each completed line. Discards the end of an overlong line.
     fn push(&self, bytes: &[u8]) {
         let mut line = self.line.lock();
         for byte in bytes {
@@ -44,6 +45,7 @@ impl LogStream {
 }
 
 impl StdoutStream for LogStream {
+    /// Discards the output. Components of WASI 0.2 use `p2_stream` instead.
     fn async_stream(&self) -> Box<dyn AsyncWrite + Send + Sync> {
         Box::new(sink())
     }

@@ -54,6 +54,8 @@ pub(crate) struct Pool {
 struct PoolState {
     component: Arc<CompiledComponent>,
     opening: Opening,
+    /// Whether several instances may be open on the same data. Otherwise the only instance may keep
+    /// data in its memory, so it is replaced only after a failure.
     shareable: bool,
     /// Maximum number of WASM instances in the pool.
     max: usize,
@@ -90,6 +92,7 @@ pub(crate) struct Opening {
 pub(crate) enum OpenedPool {
     /// The new pool, and the answer of its first instance.
     Open(Pool, provider::Opened),
+    /// `open-existing` has found no tables. The storage will have these capabilities.
     NoTables(types::Capabilities),
 }
 
@@ -115,7 +118,7 @@ impl Pool {
             match FolderLocks::acquire(&component.grants.writable(), &component.telemetry).await {
                 Ok(folders) => folders,
                 Err(in_use) => {
-                    return Err(settings_error(&component, &opening).await.unwrap_or(in_use));
+                    return Err(find_settings_error(&component, &opening).await.unwrap_or(in_use));
                 }
             };
 
@@ -155,9 +158,10 @@ impl Pool {
 
         let left = op.remaining();
         if left.is_zero() {
-            return Err(self.shared.busy());
+            return Err(self.shared.busy_error());
         }
 
+        // Polls the call once on this task. It moves to a task of its own only if it has to wait.
         let mut running = Box::pin(Arc::clone(&self.shared).run(permit, op, effect, call));
         let first = poll_fn(|task| Poll::Ready(running.as_mut().poll(task))).await;
         match first {
@@ -225,7 +229,10 @@ fn instances_max(component: &CompiledComponent, is_shareable: bool) -> usize {
 
 /// Opens a plugin without write access when its folders are in use, and returns the error if its
 /// settings are invalid. An error about a wrong setting is more useful than one about the folders.
-async fn settings_error(component: &Arc<CompiledComponent>, opening: &Opening) -> Option<Error> {
+async fn find_settings_error(
+    component: &Arc<CompiledComponent>,
+    opening: &Opening,
+) -> Option<Error> {
     let refused = open_instance(component, opening, FolderAccess::ReadOnly).await.err()?;
     (refused.kind == ErrorKind::ConfigInvalid).then_some(refused)
 }
@@ -240,12 +247,14 @@ async fn open_instance(
     let call = opening.call();
 
     let starting = async move {
+        // The argument `false` marks an ordinary call. Only calls for the HA lock overtake others.
         let _admitted = component.concurrency.permit(false, component.call_limit()).await?;
         Instance::start_with(&component, access, call).await
     };
     worker::finish(Box::pin(starting)).await
 }
 
+/// Calls `close` of an instance that has left the pool.
 async fn close_instance(component: Arc<CompiledComponent>, pooled: PooledInstance) -> Result<()> {
     let _admitted = component.concurrency.permit(false, component.call_limit()).await?;
     worker::finish(Box::pin(pooled.instance.close())).await
@@ -269,6 +278,8 @@ impl PooledInstance {
         Self { instance: Box::new(instance), calls: 0, used: Instant::now() }
     }
 
+    /// Reports whether the instance has served many calls or uses much memory. WASM memory never
+    /// shrinks, so only a new instance frees it.
     fn needs_replacement(&self) -> bool {
         self.calls >= CALLS_MAX || self.instance.is_near_memory_limit()
     }
@@ -296,12 +307,12 @@ impl PoolState {
             None => Box::pin(self.take_or_start_instance()).await?,
         };
 
-        // The instance may have started too late. The caller does not expect a write after its
-        // deadline.
+        // Starting an instance may have taken until after the deadline. The call must not begin
+        // then, because the caller expects no write after its deadline.
         pooled.used = Instant::now();
         if pooled.used >= op.deadline {
             self.release(pooled);
-            return Err(self.busy());
+            return Err(self.busy_error());
         }
 
         let counted_as_busy = Arc::clone(&self.component.instances.busy);
@@ -331,8 +342,9 @@ impl PoolState {
 
     /// Waits for a permit to use a WASM instance of the pool, until the deadline of the call.
     async fn wait_for_permit(&self, op: Op, effect: Effect) -> Result<OwnedSemaphorePermit> {
-        // The semaphore reserves a free permit for the first waiting task, even before that task
-        // runs. If new calls joined the queue at once, it would never become empty under load.
+        // Yielding lets the calls that already wait run first. The semaphore reserves a free permit
+        // for the first waiting task, even before that task runs. If new calls joined the queue at
+        // once, it would never become empty under load.
         tokio::task::yield_now().await;
 
         let waiting = async {
@@ -343,8 +355,8 @@ impl PoolState {
             Arc::clone(&self.permits).acquire_owned().await
         };
         match tokio::time::timeout(op.remaining(), waiting).await {
-            Ok(permit) => permit.map_err(|_closed| self.closed()),
-            Err(_elapsed) => Err(self.busy()),
+            Ok(permit) => permit.map_err(|_closed| self.closed_error()),
+            Err(_elapsed) => Err(self.busy_error()),
         }
     }
 
@@ -377,7 +389,8 @@ impl PoolState {
             }
             Err(mut error) => {
                 self.failures.lock().add();
-                // `Conflict` from `open` means "in use", but the caller expects a failed check.
+                // From `open`, `Conflict` means that the data is in use. The caller of a storage
+                // call would mistake it for a failed check.
                 if error.kind == ErrorKind::Conflict {
                     error.kind = ErrorKind::Unavailable;
                 }
@@ -403,6 +416,8 @@ impl PoolState {
         }
     }
 
+    /// Waits for the running calls, closes all instances and unlocks the folders. Does nothing if
+    /// the pool is already closed.
     async fn close(&self) -> Result<()> {
         let all = u32::try_from(self.max).unwrap_or(u32::MAX);
         let Ok(_permits) = self.permits.acquire_many(all).await else { return Ok(()) };
@@ -419,11 +434,11 @@ impl PoolState {
         closed.into_iter().collect()
     }
 
-    fn closed(&self) -> Error {
+    fn closed_error(&self) -> Error {
         self.component.error(ErrorKind::Unavailable, "has been closed")
     }
 
-    fn busy(&self) -> Error {
+    fn busy_error(&self) -> Error {
         let what = "had no free instance before the deadline; raise \"instances\" in its limits if \
                     this happens often";
         self.component.error(ErrorKind::Timeout, what)

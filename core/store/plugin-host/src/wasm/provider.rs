@@ -57,6 +57,8 @@ impl WasmProvider {
         Ok(Existing::Open(answer))
     }
 
+    /// Asks the guest whether renewals of its HA lock may overlap. Returns `false` if it does not
+    /// export that function.
     async fn renews_in_any_order(&self, pool: &Pool) -> Result<bool> {
         if !self.component.indices.has_extras() {
             return Ok(false);
@@ -73,7 +75,7 @@ impl WasmProvider {
     ///
     /// The caller may be a task, whose thread cannot run a second runtime. So the call gets a thread
     /// of its own.
-    fn ask<T: Send>(&self, call: GuestCall<T>) -> Result<T> {
+    fn call_unopened<T: Send>(&self, call: GuestCall<T>) -> Result<T> {
         let failed = |why: &str| {
             self.component.error(ErrorKind::Internal, &format!("cannot be started: {why}"))
         };
@@ -128,7 +130,8 @@ impl Provider for WasmProvider {
         &self.component.name
     }
 
-    /// The account of a granted key comes first, because the guest never sees its credentials.
+    /// Returns the account of the granted key if there is one, because the guest never sees its
+    /// credentials. Otherwise asks the guest.
     fn account(&self, settings: Settings) -> Result<Option<Account>> {
         if let Some(account) = self.component.http.as_ref().and_then(|http| http.key_account()) {
             return account;
@@ -141,7 +144,7 @@ impl Provider for WasmProvider {
         let call = guest_call(move |Instance { store, exports, .. }, _op| {
             Box::pin(async move { exports.extras()?.call_account(store, &settings).await })
         });
-        Ok(self.ask(call)?.map(convert::account))
+        Ok(self.call_unopened(call)?.map(convert::account))
     }
 
     fn inspect(&self, settings: Settings) -> Result<Option<Capabilities>> {
@@ -153,7 +156,7 @@ impl Provider for WasmProvider {
         let call = guest_call(move |Instance { store, exports, .. }, _op| {
             Box::pin(async move { exports.extras()?.call_inspect(store, &settings).await })
         });
-        self.ask(call)?.map(convert::capabilities).transpose()
+        self.call_unopened(call)?.map(convert::capabilities).transpose()
     }
 
     async fn open(&self, settings: Settings) -> Result<Opened> {

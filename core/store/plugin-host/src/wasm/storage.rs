@@ -49,6 +49,7 @@ impl Storage for WasmStorage {
     }
 
     async fn get(&self, op: Op, key: &str) -> Result<Option<Entry>> {
+        // Calls for the entries of the server's HA lock and write gate overtake the waiting calls.
         let effect = if is_lock_entry(key) { Effect::Lock } else { Effect::Read };
         let key = key.to_owned();
         let call = guest_call(move |Instance { store, exports, .. }, op| {
@@ -93,7 +94,8 @@ impl Storage for WasmStorage {
             return Err(Error::unsupported("changes"));
         }
 
-        // The host repeats short polls, because a long one would occupy an instance.
+        // The host repeats short polls, because a long one would occupy an instance. It stops at
+        // nine tenths of the remaining time, so that the result arrives before the deadline.
         let end = Instant::now() + wait.min(op.remaining() / 10 * 9);
         let mut cursor = cursor.map(str::to_owned);
         loop {

@@ -52,7 +52,7 @@ use crate::{
 /// The granted hosts and ports of a plugin.
 pub(crate) struct TcpGrants {
     targets: Vec<Target>,
-    /// Time after which the kernel resends nothing any more.
+    /// Time after which the kernel stops retransmitting the data of a connection.
     delay_max: Duration,
     telemetry: Arc<PluginTelemetry>,
 }
@@ -70,6 +70,7 @@ struct Target {
 /// The TCP access of one WASM instance. Without a grant all connections are refused.
 pub(crate) struct TcpAccess {
     tcp: Arc<TcpGrants>,
+    /// The addresses that the guest has looked up, and may therefore connect to.
     found: Mutex<ResolvedAddresses>,
     pub(crate) call: Arc<CurrentCall>,
     tls_failure: LastFailure,
@@ -141,7 +142,8 @@ impl TcpGrants {
         Some(format!("a connection to {address} is not granted: a grant \"tcp\" may add it"))
     }
 
-    /// Returns the TCP grants that permit an address.
+    /// Returns the TCP grants that permit an address. The port must match, and the IP address must
+    /// be the grant's own or come from the last lookup of its host.
     fn permitting(
         &self,
         found: &ResolvedAddresses,
@@ -163,7 +165,9 @@ impl TcpGrants {
     ) -> Result<Option<Arc<TlsClient>>, ErrorCode> {
         let mut permitting = self.permitting(found, address);
         let Some(target) = permitting.next() else {
-            // A new lookup has replaced the address while the guest was connecting.
+            // No grant permits the address any more, because a new lookup has replaced it while the
+            // guest was connecting. If the grant may have had TLS, the connection ends instead of
+            // sending plaintext.
             let may_need_tls = |it: &Target| it.tls.is_some() && it.port == address.port();
             let could_leak = self.targets.iter().any(may_need_tls);
             return if could_leak { Err(ErrorCode::ConnectionAborted) } else { Ok(None) };
@@ -213,6 +217,7 @@ impl Target {
         ))
     }
 
+    /// Parses the `host:port` of a grant. Rejects an IP address that no plugin may reach.
     fn parse(name: &str, address: &str) -> Result<Self, String> {
         let parts = address.rsplit_once(':').filter(|(host, _)| {
             // An IPv6 address must be in brackets, or its last group would be read as the port.

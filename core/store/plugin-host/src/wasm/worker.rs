@@ -13,8 +13,10 @@ use crate::on_own_thread;
 /// thread. The guest can be moved only when it yields.
 const COMPUTING_MAX: Duration = Duration::from_millis(5);
 
-/// Runs a call of a WASM guest to its end. A guest that waits takes no thread. One that computes
-/// gets a thread of its own: a few of them would otherwise occupy all threads of the server.
+/// Runs a call of a WASM guest to its end.
+///
+/// The call stays on the server's threads while it mostly waits. If it computes for long, it moves
+/// to a thread of its own, because a few such calls would occupy all threads of the server.
 pub(crate) async fn finish<T: Send + 'static>(
     mut call: Pin<Box<dyn Future<Output = T> + Send>>,
 ) -> T {

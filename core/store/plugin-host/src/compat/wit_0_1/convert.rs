@@ -73,12 +73,15 @@ fn kind(kind: earlier::types::ErrorKind) -> types::ErrorKind {
         Earlier::RateLimited => Current::RateLimited,
         Earlier::Unsupported => Current::Unsupported,
         Earlier::Corrupt => Current::Corrupt,
-        // The adapter sends no fence, so only a faulty plugin refuses one.
+        // `Fenced` rejects an outdated fencing token. The adapter sends no such token, so only a
+        // faulty plugin returns this kind.
         Earlier::Internal | Earlier::Fenced => Current::Internal,
         Earlier::Panicked => Current::Panicked,
     }
 }
 
+/// Converts the result of `open`. Leaves out the HA lock and the changes, because a storage of WIT
+/// 0.1 serves only a single node.
 pub(crate) fn opened(opened: earlier::provider::Opened) -> provider::Opened {
     let storage = opened.storage.map(|caps| types::Capabilities {
         max_batch_ops: if caps.atomic_batch { caps.max_batch_ops.max(1) } else { 1 },
@@ -92,6 +95,7 @@ pub(crate) fn opened(opened: earlier::provider::Opened) -> provider::Opened {
     provider::Opened { storage, ha_lock: false, seal: opened.seal, shareable: opened.shareable }
 }
 
+/// Converts the result of `get`. WIT 0.1 has no versions, so the digest of the value serves as one.
 pub(crate) fn entry(value: Option<Vec<u8>>) -> Option<storage::Entry> {
     value.map(|value| storage::Entry { version: sha256(&value).to_vec(), value })
 }

@@ -15,7 +15,8 @@ use crate::{
     },
 };
 
-/// The positions of the interfaces that the plugin's stanza uses.
+/// The positions of the plugin's interfaces among the component's exports. They are looked up once,
+/// and apply to all instances.
 pub(crate) struct Indices {
     provider: earlier::provider::GuestIndices,
     pub(crate) storage: Option<earlier::storage::GuestIndices>,
@@ -73,10 +74,12 @@ impl Exports {
         checks: Vec<storage::Check>,
         writes: Vec<storage::Write>,
     ) -> GuestResult<Vec<Vec<u8>>> {
+        // WIT 0.1 returns no versions, so they are computed from the written values.
         let versions = writes.iter().map(convert::version).collect();
         let storage = self.storage()?;
         let op = op.into();
 
+        // The last argument of each function is a fencing token, which the adapter never sends.
         let answer = match (checks.as_slice(), writes.as_slice()) {
             ([], [storage::Write::Put((key, value))]) => {
                 storage.call_put(store, op, key, value, None).await?

@@ -63,6 +63,8 @@ pub(in crate::native) unsafe fn decode(
             return answer::decode(library, call, ptr::null());
         };
 
+        // ABI 0.2 does not report which check has failed, so `failed_check` is out of range. The
+        // adapter sends no fencing token, so `FENCED` can only be a bug of the plugin.
         let current = SrAnswer {
             struct_size: struct_size::<SrAnswer>(),
             kind: if kind == structs::FENCED { ErrorKind::Internal as i32 } else { kind },

@@ -31,8 +31,9 @@ impl StorageTable {
         Ok(SrStorage { struct_size, reserved: 0, get, list, apply: None, changes: None, health })
     }
 
-    /// Sends the batch of `arguments` to the plugin. Returns `false` if the plugin has no function
-    /// for it.
+    /// Sends the batch of `arguments` to the plugin. A single write without checks uses `put` or
+    /// `delete`, because `apply` is optional. Returns `false` if the plugin lacks the needed
+    /// function.
     pub(in crate::native) fn send_batch(
         &self,
         arguments: &Arguments,
@@ -42,6 +43,7 @@ impl StorageTable {
         let handle = arguments.handle.0;
         let context = ptr::from_ref(&arguments.context);
         let text = |text: &String| bytes_of(text.as_bytes());
+        // ABI 0.2 takes a fencing token with each write. The adapter never sends one.
         let no_fence = ptr::null();
 
         // SAFETY: the arguments have the types of the header. `arguments` owns them until the

@@ -13,7 +13,8 @@ pub(super) const CAP_CHECKS: u32 = 2;
 /// Pointer to an `sr_fence`. It is always null, because the adapter uses no HA lock.
 type Fence = *const c_void;
 
-/// `sr_buf`: bytes that the server must release with `drop`, or only borrows if there is none.
+/// `sr_buf`: bytes in an answer. If `drop` is set, the server must call it to release them.
+/// Otherwise the server only borrows them.
 #[derive(Clone, Copy)]
 #[repr(C)]
 pub(super) struct Buffer {
@@ -22,6 +23,7 @@ pub(super) struct Buffer {
     pub(super) drop: Option<unsafe extern "C" fn(*mut Self)>,
 }
 
+/// The answer to any call. `out` points to the call's result, such as one of the structs below.
 #[derive(Clone, Copy)]
 #[repr(C)]
 pub(in crate::native) struct Answer {
@@ -33,6 +35,7 @@ pub(in crate::native) struct Answer {
     pub(super) out: *const c_void,
 }
 
+/// The result of `get`. It has no version.
 #[derive(Clone, Copy)]
 #[repr(C)]
 pub(super) struct Value {
@@ -41,6 +44,7 @@ pub(super) struct Value {
     pub(super) value: Buffer,
 }
 
+/// The result of `list`.
 #[derive(Clone, Copy)]
 #[repr(C)]
 pub(super) struct Page {
@@ -60,6 +64,7 @@ pub(super) struct SealStatus {
     pub(super) detail: Buffer,
 }
 
+/// The result of `wrap`.
 #[derive(Clone, Copy)]
 #[repr(C)]
 pub(super) struct Wrapped {
@@ -71,6 +76,7 @@ pub(super) struct Wrapped {
     pub(super) key_id: Buffer,
 }
 
+/// The result of `unwrap` and `random`.
 #[derive(Clone, Copy)]
 #[repr(C)]
 pub(super) struct Secret {
@@ -93,7 +99,7 @@ impl Batch {
     }
 }
 
-/// `sr_storage`.
+/// `sr_storage`: the function table of a storage.
 #[derive(Clone, Copy)]
 #[repr(C)]
 pub(in crate::native) struct StorageTable {

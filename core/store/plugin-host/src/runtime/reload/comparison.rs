@@ -1,6 +1,7 @@
 //! Compares the settings of a stanza with the running storage or HA lock, and replaces nothing.
 //!
-//! The tests are those of a reload. They write, so callers compare only settings that are not in use.
+//! The comparison runs the same tests as a reload. These write test entries or acquire test locks,
+//! so callers first ask `is_in_use`, and skip settings that have not changed.
 
 use std::sync::Arc;
 
@@ -27,7 +28,8 @@ impl Runtime {
         let new = self.source_to_compare(ProviderKind::Storage, label, settings)?;
         let running = self.running_storage().ok_or("no storage is open")?;
 
-        // A reload waits for this reference before it closes the instance.
+        // This reference counts as a running call, so a reload waits for it before closing the
+        // instance.
         let old = running.slot.current(check_op()).await.map_err(|error| error.to_string())?;
         run_to_end(async move { compare_data(old.plugin.as_ref(), &new).await }).await
     }
@@ -44,8 +46,11 @@ impl Runtime {
         run_to_end(async move { compare_lock(old.as_ref(), &new).await }).await
     }
 
-    /// Returns why the last reload has refused these settings for one of these plugin files. Only a
-    /// reload opens a plugin file with new settings.
+    /// Returns why the last reload has refused these settings, if it tried them with one of the
+    /// files in `plugins`.
+    ///
+    /// Only a reload opens a plugin file with new settings, so its result stands in for a
+    /// comparison.
     pub fn refusal_of_plugin(
         &self,
         kind: ProviderKind,
@@ -94,11 +99,13 @@ async fn run_to_end(
     task.await.map_err(|error| error.to_string())?
 }
 
+/// Checks that the running storage and the new settings each read what the other writes.
 async fn compare_data(old: &dyn Storage, new: &Source) -> Result<(), Refusal> {
     check_reads(old, new).await?;
     let checked = check_writes(old, new).await;
 
-    // A read-only service fails with the errors of an outage, so only a second round tells them apart.
+    // A read-only replica rejects writes with the same errors as a service that is down. It counts
+    // as read-only if it still passes the read test, and then fails another write.
     if matches!(checked, Err(Refusal::Failed(_))) {
         check_reads(old, new).await?;
         try_write(new).await.map_err(|error| Refusal::ReadOnly(error.to_string()))?;
@@ -110,7 +117,7 @@ async fn compare_data(old: &dyn Storage, new: &Source) -> Result<(), Refusal> {
 /// them, because they may lead to other data.
 async fn check_reads(old: &dyn Storage, new: &Source) -> Result<(), Refusal> {
     let reader = open_existing(new, NEW_TABLES).await?.storage.ok_or(probe::LACKS_DATA)?;
-    let reached = check_reads_writes_of(old, reader.as_ref()).await;
+    let reached = check_probe_arrives(old, reader.as_ref()).await;
     close(reader.as_ref()).await;
     reached
 }
@@ -124,6 +131,7 @@ async fn check_writes(old: &dyn Storage, new: &Source) -> Result<(), Refusal> {
     checked
 }
 
+/// Writes and deletes one test entry with the new settings.
 async fn try_write(new: &Source) -> plugin_api::Result<()> {
     let Some(writer) = new.open().await?.storage else { return Ok(()) };
     let written = Probe::write(writer.as_ref()).await;
@@ -135,7 +143,8 @@ async fn try_write(new: &Source) -> plugin_api::Result<()> {
     written.map(drop)
 }
 
-async fn check_reads_writes_of(old: &dyn Storage, new: &dyn Storage) -> Result<(), Refusal> {
+/// Writes a test entry through `old`, and checks that `new` reads it.
+async fn check_probe_arrives(old: &dyn Storage, new: &dyn Storage) -> Result<(), Refusal> {
     let failed = |error| format!("a test write with the settings in use failed: {error}");
     let probe = Probe::write(old).await.map_err(failed)?;
 
@@ -144,6 +153,7 @@ async fn check_reads_writes_of(old: &dyn Storage, new: &dyn Storage) -> Result<(
     reached.map(drop)
 }
 
+/// Checks that the new settings lead to the same lock service as `old`.
 async fn compare_lock(old: &dyn HaLock, new: &Source) -> Result<(), Refusal> {
     let opened = open_existing(new, Refusal::OtherLock).await?;
     let checked = match &opened.ha_lock {
@@ -157,6 +167,8 @@ async fn compare_lock(old: &dyn HaLock, new: &Source) -> Result<(), Refusal> {
     checked
 }
 
+/// Opens the new settings without creating anything. Fails with `without_tables` if the database
+/// has no tables yet.
 async fn open_existing(new: &Source, without_tables: Refusal) -> Result<Opened, Refusal> {
     match new.provider.open_existing(new.settings.clone()).await {
         Ok(Existing::Open(opened)) => Ok(opened),

@@ -25,6 +25,7 @@ pub(super) async fn check(
     }
 }
 
+/// Acquires and releases a test lock under a random key.
 async fn check_grants_free_lock(new: &dyn HaLock) -> Result<(), String> {
     let owner = &crypto::random::uuid();
     let key = format!("core/check-{owner}");
@@ -44,13 +45,16 @@ pub(super) async fn check_is_shared(
 ) -> Result<(), Refusal> {
     let owner = &crypto::random::uuid();
     let key = &format!("core/check-{owner}");
+    // Without a working old instance there is nothing to compare. The reload continues only if it
+    // can be the repair of that instance.
     if let Err(error) = old.acquire(check_op(), key, owner, LOCK_TTL).await {
         return Ok(service.check_repair(&error)?);
     }
 
     let mut checked = check_sees_holder(new, key, owner, service).await;
 
-    // A slow service or its failover can end the lock for both versions.
+    // A slow service or its failover can end the test lock for both instances. The result proves
+    // another lock service only if the old instance still holds the lock.
     if checked == Err(Refusal::OtherLock)
         && !matches!(old.renew(check_op(), key, owner, LOCK_TTL).await, Ok(Some(_)))
     {
@@ -69,7 +73,8 @@ async fn check_sees_holder(
     owner: &str,
     service: Service,
 ) -> Result<(), Refusal> {
-    // A slow service also denies the lock, so only a renewal proves that it is the same one.
+    // A denied `acquire` proves nothing, because a slow service denies it too. Only a successful
+    // renewal shows that the new instance reaches the same service.
     if service == Service::MayDiffer {
         let renewed = new.renew(check_op(), key, owner, LOCK_TTL).await.map_err(failed)?;
         renewed.ok_or(Refusal::OtherLock)?;

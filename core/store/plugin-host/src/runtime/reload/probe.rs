@@ -44,7 +44,8 @@ impl Probe {
         }
     }
 
-    /// Returns the entry's version in `reader`, or `None` if only `writer` has the entry.
+    /// Returns the entry's version in `reader`, or `None` if `reader` lacks the entry. Fails if
+    /// `writer` is given and has lost the entry too, because the test then proves nothing.
     async fn find(
         &self,
         reader: &dyn Storage,
@@ -62,6 +63,7 @@ impl Probe {
         Ok(found)
     }
 
+    /// Returns the entry's version if `storage` has the entry with the expected value.
     async fn read(&self, storage: &dyn Storage) -> Result<Option<Version>, Refusal> {
         let read = storage.get(check_op(), &key(&self.0.value)).await;
         let found = read.map_err(|error| format!("a test read failed: {error}"))?;

@@ -6,8 +6,8 @@ use plugin_api::Declaration;
 
 use crate::runtime::{is_denial, source::Source};
 
-/// Settings that belong to a login, although they are not secret. This list and the next one apply
-/// only to a provider that marks no setting as a credential.
+/// Settings that belong to a login, although they are not secret. This list and [`CREDENTIALS`]
+/// apply only to a provider that marks no setting as a credential.
 const LOGIN: [&str; 5] =
     ["client_id", "credentials_file", "tls_cert_file", "tls_key_file", "username"];
 /// Endings of the names of secret settings that hold only a credential. Others may hold an address.
@@ -16,11 +16,12 @@ const CREDENTIALS: [&str; 5] = ["credentials", "key", "password", "secret", "tok
 /// What is known about the service of a new instance before it opens.
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(super) enum Service {
-    /// Only credentials have changed.
+    /// Only credentials have changed, so the service and the data are the same.
     Same,
     /// The settings may select a copy of the data, or another lock service.
     MayDiffer,
-    /// A plugin file need not declare its credentials, so any change may be a repair.
+    /// Both instances come from plugin files. These need not declare which settings are
+    /// credentials, so any change may be the repair of a broken login.
     OfPlugin,
 }
 
@@ -36,8 +37,10 @@ impl Service {
         }
     }
 
-    /// Fails unless the reload can be the repair of an old instance that has this error. Without
-    /// that instance, nothing distinguishes the data from a copy that was made for a migration.
+    /// Decides whether a reload may continue although the old instance fails with `error`.
+    ///
+    /// Without a working old instance, no test can tell the real data from a copy made for a
+    /// migration. So only rejected credentials may change, or any setting of a plugin file.
     pub(super) fn check_repair(self, error: &plugin_api::Error) -> Result<(), String> {
         if self == Self::OfPlugin || (self == Self::Same && is_denial(error)) {
             return Ok(());

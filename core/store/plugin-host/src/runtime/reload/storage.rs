@@ -3,6 +3,8 @@
 //! The new instance gets calls only if it is healthy and sees the same data. Some storages can be
 //! opened only once, for example because they lock a folder. Then the old instance is closed first,
 //! calls wait, and the old instance is opened again if the new one fails.
+//!
+//! A *probe* is a test entry that one instance writes and the other must read (`probe.rs`).
 
 use std::{sync::Arc, time::Duration};
 
@@ -29,6 +31,7 @@ pub(super) struct StorageReload<'r> {
     pub(super) storage: &'r ReloadableStorage,
     /// Whether other nodes may write to the storage.
     pub(super) is_shared: bool,
+    /// Whether the new settings may lead to another service.
     pub(super) service: Service,
 }
 
@@ -63,6 +66,7 @@ impl StorageReload<'_> {
             return self.check_or_close(opened, probe.as_ref(), None).await;
         };
 
+        // If the reload ends here, the new instance must not stay open.
         let probe = self.probe_of_old(old.as_ref()).await;
         if let (Err(_), Some(new)) = (&probe, &opened.storage) {
             close(new.as_ref()).await;
@@ -75,8 +79,10 @@ impl StorageReload<'_> {
         checked
     }
 
-    /// Sends the calls to a checked version, and closes the old one.
+    /// Sends all further calls to a checked instance. Closes the previous instance after its
+    /// running calls.
     async fn replace(&self, OpenedStorage { storage: new, ha_lock }: OpenedStorage) {
+        // Deletes the probe that was kept while no instance was open.
         let left_over = self.storage.probe.lock().take().map(Probe);
         remove(left_over.as_ref(), new.as_ref()).await;
 
@@ -130,7 +136,8 @@ impl StorageReload<'_> {
         }
     }
 
-    /// Takes the old instance out of service. Returns the test entry that it has written.
+    /// Takes the old instance out of service, and closes it. Returns the probe that it has written
+    /// before, or `None` if it was too broken to write one.
     async fn close_old(&self) -> Result<Option<Probe>, String> {
         let slot = &self.storage.slot;
         let old = slot.plugin().ok_or("another process uses the data")?;
@@ -141,7 +148,8 @@ impl StorageReload<'_> {
             return Err("calls of the old instance do not end, so it cannot be closed".to_owned());
         }
 
-        // An old instance that still works stays. A broken one must not prevent its repair.
+        // If closing fails and the old instance still works, it returns into service. A broken
+        // instance is given up, because it must not prevent its own repair.
         if let Err(error) = old.close().await
             && probe.is_some()
             && old.health(check_op()).await.is_ok()
@@ -170,7 +178,7 @@ impl StorageReload<'_> {
         }
     }
 
-    /// Writes a test entry with the old instance. Returns `None` if that version is broken and the
+    /// Writes a probe with the old instance. Returns `None` if that instance is broken and the
     /// reload may be the repair, for example after the old password was revoked.
     async fn probe_of_old(&self, old: &dyn Storage) -> Result<Option<Probe>, String> {
         match Probe::write(old).await {
@@ -210,7 +218,8 @@ impl StorageReload<'_> {
             return Err("the new instance provides no HA lock".into());
         }
 
-        // An old instance that has written no test entry is broken.
+        // The old instance takes part only if it is still open and has written a probe. Without a
+        // probe, the entries that it returned earlier identify the data.
         let old = probe.and_then(|_| self.storage.slot.plugin());
         let mut has_same_versions = true;
         match probe {
@@ -230,7 +239,7 @@ impl StorageReload<'_> {
         if new.capabilities() != self.storage.capabilities() {
             return Err(Refusal::NeedsRestart("has other capabilities"));
         }
-        // Commits check versions that were read with the old plugin.
+        // Later commits check versions that the old instance has reported, and would fail.
         if !has_same_versions {
             return Err(Refusal::NeedsRestart("reports other versions of the stored values"));
         }

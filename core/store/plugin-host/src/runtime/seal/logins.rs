@@ -1,4 +1,9 @@
-//! Remembers the credentials that a KMS has rejected, so that no check or reload locks an HSM.
+//! Remembers the credentials that a KMS has rejected, so that no health check or reload locks an
+//! HSM.
+//!
+//! A *PIN* here is any setting whose wrong value can lock the service after a few logins. A
+//! [`Login`] identifies one set of credentials. It changes with the stanza, and when a credential
+//! file is written, so either gives the operator a new attempt.
 
 use std::{
     path::{Path, PathBuf},
@@ -13,24 +18,28 @@ use crate::{SandboxGrant, quiet, runtime::source::Source};
 
 /// Maximum number of rejected logins that the server remembers.
 const REJECTIONS_MAX: usize = 32;
-/// End of the error with which the server answers in place of a provider.
+/// End of the error that the server returns instead of calling a provider with rejected
+/// credentials.
 const STOPPED: &str = "; the server has stopped using these credentials";
 
 /// Identifies the credentials with which a seal was opened.
 #[derive(Clone, PartialEq)]
 pub(super) struct Login {
     pub(super) source: Source,
-    /// The values of the settings with which wrong logins can lock the service.
+    /// The values of the settings that are PINs.
     pins: Vec<String>,
-    /// Modification times of the files that the PINs name, or without a PIN, that any setting names.
+    /// Modification times of the files that the PINs name. If there is no PIN, the files of all
+    /// settings count.
     files: Vec<SystemTime>,
 }
 
 /// The result of opening a seal.
 type OpenResult = Result<Arc<dyn Seal>>;
 
-/// The rejected logins, each with the result of its `open`. That result stands in for further
-/// attempts: a new instance would try the PIN again, and an HSM locks itself after a few wrong PINs.
+/// The rejected logins, each with the result that is returned instead of opening the seal again.
+///
+/// The result is an error if the server has stopped using the login. Otherwise it is the instance
+/// that was already open. A new instance would log in again, and could lock an HSM.
 #[derive(Default)]
 pub(crate) struct Rejections {
     logins: Mutex<Vec<(Login, OpenResult)>>,
@@ -38,7 +47,11 @@ pub(crate) struct Rejections {
     retried: Mutex<Vec<Login>>,
 }
 
-/// Reports whether wrong logins with a setting can lock the service.
+/// Reports whether a setting is a PIN. This depends on `retry_rejected_credentials`:
+///
+/// - `true`: the provider has no PINs.
+/// - `false`: its credentials are PINs, or its secrets if it marks no setting as a credential.
+/// - Not declared: in a plugin file, the name of the setting decides.
 fn is_pin(declaration: Declaration, is_plugin_file: bool, name: &str) -> bool {
     let marks_credentials = declaration.settings.iter().any(|setting| setting.is_credential);
     match (declaration.retry_rejected_credentials, declaration.setting(name)) {
@@ -58,7 +71,8 @@ pub(in crate::runtime) fn is_stop(error: &Error) -> bool {
 /// nothing about rejected credentials.
 pub(super) fn sounds_like_pin(name: &str) -> bool {
     let has = |word: &str| name.split('_').any(|part| part == word);
-    // A pinned certificate is no PIN, but the smart card of a client certificate or key has one.
+    // A name such as `tls_pin` means certificate pinning. But `tls_key_pin` and `client_cert_pin`
+    // are PINs of a smart card.
     let is_pinning =
         ["tls", "cert", "sha256"].into_iter().any(has) && !has("key") && !has("client");
     has("pin") && !is_pinning
@@ -114,8 +128,9 @@ impl Login {
         self.source.provider.declaration().retry_rejected_credentials == Some(true)
     }
 
-    /// Reports whether a rejection also ends the calls of the open instance.
-    pub(super) fn ends_calls(&self) -> bool {
+    /// Reports whether the server must stop calling even the open instance after a rejection,
+    /// because each call could send the PIN again.
+    pub(super) fn stops_after_rejection(&self) -> bool {
         let declared = self.source.provider.declaration().retry_rejected_credentials;
         declared == Some(false) || !self.pins.is_empty()
     }
@@ -134,7 +149,8 @@ impl Rejections {
             && self.logins.lock().iter().any(has_same_pin)
     }
 
-    /// Gives a rejected login a second attempt. It gets no third, because log rotation sends SIGHUP.
+    /// Gives a rejected login a second attempt, for a reload. It gets no third, because log
+    /// rotation also sends SIGHUP, and regular reloads would eventually lock the HSM.
     pub(in crate::runtime) fn allow_retry(&self, source: Source) {
         let login = Login::new(source);
         let mut retried = self.retried.lock();
@@ -180,8 +196,9 @@ impl Rejections {
         error
     }
 
-    /// Drops the rejected instances of a provider. Their logins stay rejected.
-    pub(super) fn close(&self, label: &str) {
+    /// Drops the rejected instances of a provider, so that a provider that allows only one instance
+    /// can open again. Their logins stay rejected.
+    pub(super) fn drop_instances(&self, label: &str) {
         let message = "the credentials were rejected; change the stanza, or a file that it names";
         for (login, opened) in self.logins.lock().iter_mut() {
             if login.source.label == label && opened.is_ok() {
@@ -191,7 +208,7 @@ impl Rejections {
     }
 
     /// Forgets the rejection of an instance, because a call of it has succeeded.
-    pub(super) fn accept(&self, seal: &Arc<dyn Seal>) {
+    pub(super) fn forget_rejection(&self, seal: &Arc<dyn Seal>) {
         let is_accepted =
             |opened: &OpenResult| opened.as_ref().is_ok_and(|known| Arc::ptr_eq(known, seal));
         self.logins.lock().retain(|(_, opened)| !is_accepted(opened));

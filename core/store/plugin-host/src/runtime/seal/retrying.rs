@@ -1,5 +1,8 @@
-//! Opens a seal. After a failure, each call tries again, but not with credentials that could lock
-//! its service.
+//! A seal that opens its provider on demand. After a failed attempt, the next call tries again, but
+//! not with credentials that could lock the service (`logins.rs`).
+//!
+//! An *exclusive* seal allows only one open instance. A reload must close it before its successor
+//! can open, which a [`Handover`] arranges.
 
 use std::{
     sync::{
@@ -23,7 +26,8 @@ use crate::runtime::{is_denial, source::Source};
 #[cfg(test)]
 mod tests;
 
-/// Number of further attempts after a conflict. A dropped instance closes in the background.
+/// Number of further attempts after a conflict. The conflict may come from an instance that was
+/// dropped, and is still closing in the background.
 const CONFLICT_RETRIES: u32 = 50;
 const CONFLICT_PAUSE: Duration = Duration::from_millis(100);
 
@@ -66,6 +70,7 @@ struct Instance {
     is_rejected: AtomicBool,
     /// Whether a call has succeeded. Until then, calls that could lock the service take turns.
     is_accepted: AtomicBool,
+    /// Lets only one call run at a time until `is_accepted` is set.
     turn: Mutex<()>,
 }
 
@@ -98,7 +103,8 @@ impl State {
 }
 
 impl RetryingSeal {
-    /// Makes the first attempt. Fails unless its error is one that the KMS can cause.
+    /// Makes the first attempt to open the seal. An outage of the KMS or a denied login is no error
+    /// here, because later calls report it. Other errors, such as a wrong setting, are returned.
     pub(in crate::runtime) async fn open(
         op: Op,
         source: Source,
@@ -161,10 +167,17 @@ impl RetryingSeal {
         }
     }
 
-    /// Waits until a call may use an instance. At the start, the health check and the unseal would
-    /// otherwise both send a wrong PIN.
-    async fn turn<'i>(&self, op: Op, instance: &'i Instance) -> Result<Option<MutexGuard<'i, ()>>> {
-        if instance.is_accepted.load(Ordering::Relaxed) || !instance.login.ends_calls() {
+    /// Waits until no other call is testing the credentials of an instance, and returns the lock
+    /// for this call. Returns `None` if the credentials are known to work, or cannot lock the
+    /// service.
+    ///
+    /// At startup, the health check and the unseal would otherwise both send a wrong PIN.
+    async fn wait_for_turn<'i>(
+        &self,
+        op: Op,
+        instance: &'i Instance,
+    ) -> Result<Option<MutexGuard<'i, ()>>> {
+        if instance.is_accepted.load(Ordering::Relaxed) || !instance.login.stops_after_rejection() {
             return Ok(None);
         }
 
@@ -181,7 +194,7 @@ impl RetryingSeal {
     fn note_login<T>(&self, instance: &Instance, result: Result<T>) -> Result<T> {
         let rejection = match result {
             Ok(value) => {
-                self.rejections.accept(&instance.seal);
+                self.rejections.forget_rejection(&instance.seal);
                 instance.is_accepted.store(true, Ordering::Relaxed);
                 return Ok(value);
             }
@@ -189,8 +202,9 @@ impl RetryingSeal {
             Err(error) => return Err(error),
         };
 
-        // An instance may renew a token, but it may also send its PIN with each call.
-        let error = if instance.login.ends_calls() {
+        // An instance that may send its PIN with each call gets no more calls. Any other instance
+        // stays in use, because it may recover, for example by renewing a token.
+        let error = if instance.login.stops_after_rejection() {
             self.rejections.stop(&instance.login, &rejection)
         } else {
             self.rejections.add(&instance.login, Ok(Arc::clone(&instance.seal)));
@@ -207,7 +221,9 @@ impl RetryingSeal {
 async fn reopen(source: Source, rejections: Arc<Rejections>) -> Result<Instance> {
     for _ in 0..CONFLICT_RETRIES {
         match attempt(source.clone(), Arc::clone(&rejections)).await {
-            Err(error) if error.kind == ErrorKind::Conflict => rejections.close(&source.label),
+            Err(error) if error.kind == ErrorKind::Conflict => {
+                rejections.drop_instances(&source.label)
+            }
             opened => return opened,
         }
         sleep(CONFLICT_PAUSE).await;
@@ -242,20 +258,21 @@ fn is_rejection(error: &Error) -> bool {
 impl Seal for RetryingSeal {
     async fn status(&self, op: Op) -> Result<SealStatus> {
         let instance = self.instance(op).await?;
-        let _turn = self.turn(op, &instance).await?;
-        // A status can succeed without a login.
+        let _turn = self.wait_for_turn(op, &instance).await?;
+        // A status can succeed without a login, so only its failure says something about the
+        // credentials.
         instance.seal.status(op).await.or_else(|error| self.note_login(&instance, Err(error)))
     }
 
     async fn wrap(&self, op: Op, plaintext: &Secret<Vec<u8>>, aad: &[u8]) -> Result<Blob> {
         let instance = self.instance(op).await?;
-        let _turn = self.turn(op, &instance).await?;
+        let _turn = self.wait_for_turn(op, &instance).await?;
         self.note_login(&instance, instance.seal.wrap(op, plaintext, aad).await)
     }
 
     async fn unwrap(&self, op: Op, blob: &Blob, aad: &[u8]) -> Result<Secret<Vec<u8>>> {
         let instance = self.instance(op).await?;
-        let _turn = self.turn(op, &instance).await?;
+        let _turn = self.wait_for_turn(op, &instance).await?;
         self.note_login(&instance, instance.seal.unwrap(op, blob, aad).await)
     }
 

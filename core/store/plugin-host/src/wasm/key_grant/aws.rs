@@ -34,6 +34,8 @@ struct Body {
     encryption_context: Option<BTreeMap<String, String>>,
 }
 
+/// Builds a new request for the granted key from the guest's request. The error names the rule that
+/// the guest has broken.
 fn rebuild(request: &Request<Bytes>, key_id: &str) -> Result<AllowedRequest, &'static str> {
     if request.method() != Method::POST || request.uri().path() != "/" {
         return Err("it must be a POST request for the path /");

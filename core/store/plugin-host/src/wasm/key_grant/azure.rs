@@ -31,6 +31,8 @@ struct Body {
     value: String,
 }
 
+/// Builds a new request for the granted key from the guest's request. The error names the rule that
+/// the guest has broken.
 fn rebuild(request: &Request<Bytes>, _key_name: &str) -> Result<AllowedRequest, &'static str> {
     let path = request.uri().path();
     let version = version_prefix(path);
@@ -56,6 +58,7 @@ fn version_prefix(path: &str) -> &str {
     if digits.bytes().all(|byte| byte.is_ascii_hexdigit()) { prefix } else { "" }
 }
 
+/// Builds the body for `wrapkey` or `unwrapkey`. Only `value` is copied from the guest.
 fn rebuild_body(bytes: &[u8]) -> Result<String, &'static str> {
     let body = serde_json::from_slice::<Body>(bytes).ok().filter(|body| body.alg == ALGORITHM);
     let body = body.ok_or("the body must have only \"value\", and \"alg\" with RSA-OAEP-256")?;

@@ -1,7 +1,7 @@
 //! Ties the data that a guest sends to its current call, so that nothing of an abandoned call
 //! arrives later.
 //!
-//! From a call's first write on a connection, closing that connection discards its data. This also
+//! Once a call has written on a connection, closing it discards any unacknowledged data. This also
 //! covers a trap, and the end of the process. An answered call makes its connections ordinary ones
 //! again. An abandoned call resets them, also those that the guest has already closed.
 
@@ -67,9 +67,10 @@ impl CurrentCall {
         }
     }
 
-    /// Notes that the guest is about to write. Fails if the deadline has passed.
+    /// Registers a connection with the current call before the guest writes on it. After the
+    /// deadline, resets the connection and fails.
     pub(super) fn admit_write(&self, connection: &Arc<Abortable>) -> io::Result<()> {
-        // Between two calls, the host only ends TLS sessions.
+        // Outside of a call, the only writes are the host's messages that end TLS sessions.
         let mut current = self.0.lock();
         let Some(call) = &mut *current else { return Ok(()) };
 
@@ -82,6 +83,8 @@ impl CurrentCall {
             return Ok(());
         }
 
+        // If this list has the only reference, the guest has closed the connection. Dropping that
+        // reference resets it.
         if call.written.len() >= CONNECTIONS_MAX
             && let Some(closed) = call.written.iter().position(|it| Arc::strong_count(it) == 1)
         {

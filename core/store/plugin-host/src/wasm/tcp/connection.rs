@@ -90,6 +90,8 @@ impl Connection {
         Poll::Ready(())
     }
 
+    /// Passes bytes to the socket without waiting. A task sends the part that the kernel does not
+    /// accept at once.
     fn send(&self, mut bytes: Bytes) -> io::Result<()> {
         self.call.admit_write(&self.socket)?;
 
@@ -105,7 +107,8 @@ impl Connection {
     }
 }
 
-/// The service sees the end at once, although the current call may keep the socket open.
+/// Ends the sending direction, so that the service sees the end of the stream at once. The current
+/// call may keep the socket itself open for longer.
 impl Drop for Connection {
     fn drop(&mut self) {
         self.close_sending();
@@ -175,6 +178,8 @@ impl Pollable for Input {
 
 #[async_trait]
 impl OutputStream for Output {
+    /// Returns how many bytes the next write may have. This is 0 while an earlier write is still
+    /// being sent.
     fn check_write(&mut self) -> StreamResult<usize> {
         if self.0.poll_sent(&mut no_task()).is_pending() {
             return Ok(0);

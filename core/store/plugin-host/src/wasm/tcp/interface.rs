@@ -32,11 +32,14 @@ const BUFFER_FACTOR: usize = if cfg!(target_os = "linux") { 2 } else { 1 };
 /// The guest's handle of a socket. Its entry in the resource table is a [`GuestSocket`].
 type Handle = Resource<TcpSocket>;
 
+/// Returns the key of a socket in the resource table. It has the number of the guest's handle, but
+/// the type that the table really stores.
 fn entry(handle: &Handle) -> Resource<GuestSocket> {
     Resource::new_borrow(handle.rep())
 }
 
 impl GuestNetwork<'_> {
+    /// Reads or sets an option or an address of the guest's socket `this`.
     fn with_socket<T>(
         &self,
         this: &Handle,
@@ -48,6 +51,8 @@ impl GuestNetwork<'_> {
     /// Changes the keep-alive probes, without switching them on.
     fn set_probes(&self, this: &Handle, probes: &TcpKeepalive) -> SocketResult<()> {
         self.with_socket(this, |socket| {
+            // `set_tcp_keepalive` also enables the probes, so the previous state is restored
+            // afterwards.
             let is_enabled = socket.keepalive()?;
             socket.set_tcp_keepalive(probes)?;
             socket.set_keepalive(is_enabled)
@@ -75,7 +80,8 @@ impl tcp_create_socket::Host for GuestNetwork<'_> {
 impl tcp::Host for GuestNetwork<'_> {}
 
 impl HostTcpSocket for GuestNetwork<'_> {
-    /// Allows only the address with which some libraries prepare a connection: any, and any port.
+    /// Allows binding only to the unspecified address with port 0, which some libraries do before
+    /// they connect.
     async fn start_bind(
         &mut self,
         this: Handle,
@@ -241,6 +247,7 @@ fn positive<T: Default + PartialEq>(value: T) -> SocketResult<T> {
     if value == T::default() { Err(ErrorCode::InvalidArgument.into()) } else { Ok(value) }
 }
 
+/// Converts a keep-alive time to whole seconds within the range that Linux accepts.
 fn probe_time(nanoseconds: u64) -> SocketResult<Duration> {
     let seconds = Duration::from_nanos(positive(nanoseconds)?).as_secs();
     Ok(Duration::from_secs(seconds.clamp(1, KEEP_ALIVE_SECONDS_MAX)))

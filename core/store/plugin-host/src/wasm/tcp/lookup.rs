@@ -87,11 +87,15 @@ impl ip_name_lookup::Host for GuestNetwork<'_> {
 }
 
 impl HostResolveAddressStream for GuestNetwork<'_> {
+    /// Returns the next address of a lookup without waiting. Fails with `WouldBlock` while the
+    /// lookup is running.
     fn resolve_next_address(
         &mut self,
         stream: Resource<ResolveAddressStream>,
     ) -> SocketResult<Option<IpAddress>> {
         let lookup: &mut Lookup = self.wasi.table.get_mut(&Resource::new_borrow(stream.rep()))?;
+        // Polls the lookup once, because the guest may call this function without waiting for it
+        // first.
         with_ambient_tokio_runtime(|| lookup.ready().now_or_never());
 
         let addresses = match &lookup.result {

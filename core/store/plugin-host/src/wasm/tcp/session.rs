@@ -24,7 +24,7 @@ use crate::{GrantTls, TcpTls, check, telemetry::PluginTelemetry, wasm::grant_tls
 /// Time after which an unfinished handshake is reported when the guest closes its socket. A service
 /// without TLS often stays silent, and nothing else would name this cause.
 const HANDSHAKE_PATIENCE: Duration = Duration::from_secs(1);
-/// The cause of a handshake that the guest or the deadline of its call has ended.
+/// The reported cause if the guest closes its socket, or its call times out, during the handshake.
 const SILENCE: &str = "the other side did not finish the handshake; check that the port uses TLS";
 
 /// The description of an instance's last TLS failure, for the error of the current call.
@@ -226,6 +226,7 @@ impl Session {
         self.state = State::Failed;
     }
 
+    /// Logs a TLS failure, and keeps its text for the error of the current call.
     fn report(&self, cause: &str) {
         let line = format!("TLS to {} failed: {cause}", self.client.label);
         let line = check::message(line.as_bytes());
@@ -248,7 +249,7 @@ impl Drop for Session {
     }
 }
 
-/// Returns the context for an attempt that does not wait.
+/// Returns a context whose waker does nothing, for polling once without waiting.
 pub(super) fn no_task() -> Context<'static> {
     Context::from_waker(Waker::noop())
 }

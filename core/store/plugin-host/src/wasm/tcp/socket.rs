@@ -121,6 +121,8 @@ impl GuestSocket {
 
     /// Returns the streams of the connection. They encrypt if the grant of the address has TLS.
     pub(super) fn finish_connect(&mut self, access: &TcpAccess) -> SocketResult<Streams> {
+        // Polls the attempt once, because the guest may call this function without waiting for it
+        // first.
         with_ambient_tokio_runtime(|| self.ready().now_or_never());
         let stream = match mem::replace(&mut self.state, State::Closed) {
             State::Attempted(result) => result?,
@@ -132,7 +134,8 @@ impl GuestSocket {
 
         let client = access.tls_client(&stream)?;
         let socket = Abortable::new(stream, access.tcp.delay_max)?;
-        // The first write of a call changes this until the call is answered.
+        // Closing normally delivers the remaining data. While a call that has written is
+        // unanswered, closing discards the data instead (`calls.rs`).
         socket.set_on_close(OnClose::Deliver)?;
 
         let connection = Arc::new(Connection::new(socket, Arc::clone(&access.call)));

@@ -1,4 +1,5 @@
-//! The streams of a WASI socket as a stream of tokio, on which TLS can run.
+//! Adapts the two streams of a WASI socket to tokio's `AsyncRead` and `AsyncWrite`, on which TLS
+//! can run.
 
 use std::{
     io::{self, IoSlice},
@@ -20,7 +21,8 @@ pub(super) struct Transport {
     permit: usize,
 }
 
-/// A WASI stream that can be polled. WASI offers only a future that borrows the stream.
+/// A WASI stream with a `poll` interface. WASI offers only a future that borrows the stream, so a
+/// waiting stream is moved into that future.
 enum Polled<S> {
     Idle(S),
     /// The future returns the stream when it is ready.
@@ -140,6 +142,8 @@ fn try_get_permit(output: &mut DynOutputStream) -> StreamResult<Option<usize>> {
     Ok((permit > 0).then_some(permit))
 }
 
+/// Converts the error of a WASI stream. Keeps the kind of an underlying I/O error, and otherwise
+/// reports a reset connection.
 fn io_error(error: &StreamError) -> io::Error {
     let cause = match error {
         StreamError::LastOperationFailed(cause) => cause.downcast_ref::<io::Error>(),
