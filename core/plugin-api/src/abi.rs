@@ -20,14 +20,19 @@ pub const ABI: &str = "0.4";
 /// Name of the entry point that a native plugin exports for the current major ABI version.
 pub const ENTRY: &str = "sr_plugin_entry_v0";
 
+// The `kind` of a successful answer. Other values are the numbers of `ErrorKind`.
 pub const OK: i32 = 0;
+// Flags of an error.
 pub const RETRYABLE: u32 = 1;
 pub const MAYBE_APPLIED: u32 = 2;
+// Flags of `SrPlugin`.
 pub const NONBLOCKING: u32 = 1;
 pub const HAS_CHANNEL: u32 = 2;
+// Bits of `SrOpened::interfaces`.
 pub const STORAGE: u32 = 1;
 pub const HA_LOCK: u32 = 2;
 pub const SEAL: u32 = 4;
+// Bits of `SrOpened::caps`.
 pub const CAP_CHECKS: u32 = 1;
 pub const CAP_CHANGES: u32 = 2;
 pub const CAP_RENEWS_IN_ANY_ORDER: u32 = 4;
@@ -36,13 +41,16 @@ pub const LOG_WARN: u32 = 2;
 pub const LOG_INFO: u32 = 3;
 pub const LOG_DEBUG: u32 = 4;
 pub const LOG_TRACE: u32 = 5;
+// Kinds of metrics.
 pub const COUNTER: u32 = 1;
 pub const GAUGE: u32 = 2;
 pub const HISTOGRAM: u32 = 3;
+// Kinds of `SrCheck` and `SrWrite`.
 pub const CHECK_ABSENT: u32 = 1;
 pub const CHECK_VERSION_IS: u32 = 2;
 pub const WRITE_PUT: u32 = 1;
 pub const WRITE_DELETE: u32 = 2;
+// Kinds of `SrMessage`.
 pub const CALL: u32 = 1;
 pub const ANSWER: u32 = 2;
 pub const CANCEL: u32 = 3;

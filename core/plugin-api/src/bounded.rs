@@ -23,7 +23,8 @@ pub fn read(input: impl Read, bytes_max: u64) -> Result<Vec<u8>> {
 pub fn read_file(path: impl AsRef<Path>, bytes_max: u64) -> Result<Vec<u8>> {
     let file = File::open(path)?;
 
-    // A buffer that grows would leave copies of a secret in freed memory.
+    // The buffer gets its final size at once, because growing would leave copies of a secret in
+    // freed memory. The additional byte leaves room for the read that finds the end.
     let size = usize::try_from(file.metadata()?.len().min(bytes_max)).unwrap_or_default();
     read_with_capacity(file, size + 1, bytes_max)
 }

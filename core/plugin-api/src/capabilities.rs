@@ -77,7 +77,7 @@ impl Capabilities {
     /// and pass 0.
     pub fn check_entry(&self, key: &str, value_bytes: usize) -> Result<()> {
         key::check_key(key)?;
-        // Clients of Vault look for these two sentences.
+        // Clients of Vault match these two error texts, so they must not change.
         check_limit("put failed due to key being too large", key.len(), self.max_key_bytes)?;
         check_limit("put failed due to value being too large", value_bytes, self.max_value_bytes)
     }

@@ -8,6 +8,9 @@
 //! - `message.rs`: arguments and results. `remote.rs`: an object of the other side, and its calls.
 //! - `provider.rs`, `clustered.rs`, `entries.rs`, `transport.rs`: for each interface, the proxy that
 //!   sends its calls, and the object that answers them. `runtime.rs`: the runtime of a plugin.
+//!
+//! A method is *immediate* if it answers before the delivery of its call returns. Such methods
+//! implement the trait methods that are not `async`.
 
 use std::{
     collections::HashMap,
@@ -46,7 +49,7 @@ const PROVIDER: u64 = 0;
 /// Longest timeout of a call. It keeps the sum with the present time in range.
 const TIMEOUT_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
 
-/// What one side delivers to the other.
+/// A message between the two sides. Calls and objects are identified by numbers.
 pub(crate) enum Frame {
     Call {
         call: u64,
@@ -93,13 +96,16 @@ trait Object: Send + Sync {
 enum Reply {
     /// An immediate method answers before the delivery of its call returns.
     Now(Message),
+    /// The method continues as a task, and answers when this future ends.
     Later(Pin<Box<dyn Future<Output = Result<Message>> + Send>>),
 }
 
 /// One side's end of the channel between the server and a plugin. It lives until the process ends.
 pub struct Channel {
+    /// The function that passes a frame to the other side. It is set when the sides connect.
     deliver: OnceLock<Box<dyn Fn(Frame) + Send + Sync>>,
-    /// The runtime of a plugin. Objects of the server use the runtime that has sent them.
+    /// The runtime on the plugin's side. On the server's side it is empty, and each object uses the
+    /// runtime of the task that has sent the object.
     runtime: Weak<PluginRuntime>,
     /// The error of all calls, once this side has closed the channel.
     closed: OnceLock<Error>,
@@ -112,6 +118,7 @@ pub struct Channel {
 struct State {
     /// The last number of an object or a call of this side.
     last_number: u64,
+    /// The objects of this side that the other side may call, by their numbers.
     objects: HashMap<u64, Exported>,
     /// Calls of this side that wait for their answers.
     waiting: HashMap<u64, oneshot::Sender<Result<Received>>>,
@@ -119,13 +126,15 @@ struct State {
     running: HashMap<u64, oneshot::Sender<()>>,
 }
 
+/// An object that the other side may call, with the runtime in which its methods run.
 #[derive(Clone)]
 struct Exported {
     object: Arc<dyn Object>,
     runtime: Option<Handle>,
 }
 
-/// A call of the other side. It is answered exactly once, with an error if its task ends early.
+/// A running call from the other side. Dropping this value sends the answer, so each call is
+/// answered exactly once. Without a result, as after a panic, the answer is an error.
 struct Running {
     channel: &'static Channel,
     call: u64,
@@ -241,6 +250,7 @@ impl Channel {
             Ok(Ok(Reply::Later(work))) => work,
             Ok(Ok(Reply::Now(message))) => return running.answer(Ok(message)),
             Ok(Err(error)) => return running.answer(Err(error)),
+            // Dropping `running` answers the call with an error.
             Err(_panic) => return,
         };
         let Some(runtime) = &runtime else {
@@ -265,6 +275,8 @@ impl Channel {
         found.ok_or_else(|| invalid("there is no such object"))
     }
 
+    /// Delivers a frame to the other side on this thread. Does nothing if the channel is closed or
+    /// not connected.
     pub(crate) fn send(&self, frame: Frame) {
         if self.closed.get().is_none()
             && let Some(deliver) = self.deliver.get()
@@ -273,7 +285,8 @@ impl Channel {
         }
     }
 
-    /// Gives the objects of a message their numbers.
+    /// Converts an outgoing message to a body. Registers each of its objects under a new number, by
+    /// which the other side can call the object.
     fn export(&self, message: Message) -> Body {
         let Message { json, blobs, objects } = message;
         if objects.is_empty() || self.closed.get().is_some() {
@@ -291,6 +304,7 @@ impl Channel {
         Body { json, blobs, objects: objects.into_iter().map(number_of).collect() }
     }
 
+    /// Converts an incoming body to a message, with a proxy for each of its objects.
     fn import(&'static self, body: Body) -> Received {
         let objects = body.objects.into_iter().map(|number| Remote::new(self, number));
         Received { json: body.json, blobs: body.blobs.into(), objects: objects.collect() }
@@ -323,6 +337,7 @@ impl Exported {
 // === impl Running ===
 
 impl Running {
+    /// Sends the answer, by storing the result and dropping `self`.
     fn answer(mut self, result: Result<Message>) {
         self.result = Some(result);
     }

@@ -93,6 +93,7 @@ fn split_digits(text: &str) -> (&str, &str) {
     text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()))
 }
 
+/// Returns the length of a unit in nanoseconds. `text` is the whole duration, for the error.
 fn nanoseconds(unit: &str, text: &str) -> Result<u128, DurationError> {
     Ok(match unit {
         "ns" => 1,

@@ -9,6 +9,8 @@
 //! - `answer.rs`: conversion of their results. `port.rs`: the messages of the channel.
 //! - `host.rs`: the functions of the server. `log.rs`: sends log events and panics to the server.
 //! - `in_process.rs`: lets tests export a provider without a library.
+//!
+//! Rules such as R3 are those of the C header, `include/strongroom_plugin.h`.
 
 #![expect(unsafe_code, reason = "a C ABI consists of raw pointers and function tables")]
 
@@ -61,6 +63,7 @@ static CHANNEL: SrChannel = SrChannel {
     open_object: Some(open_object),
 };
 
+/// The provider that a library exports, with its connections to the server.
 struct Plugin {
     host: Host,
     provider: &'static dyn Provider,
@@ -99,7 +102,8 @@ pub fn host() -> Option<&'static Host> {
     plugin().map(|plugin| &plugin.host)
 }
 
-/// Returns the plugin for a function that has no instance.
+/// Returns the plugin of this library, for the functions that get no instance handle. In the
+/// simulation, returns the plugin of the current machine.
 fn plugin() -> Option<&'static Plugin> {
     #[cfg(feature = "in-process")]
     if let Some(plugin) = in_process::plugin() {
@@ -125,6 +129,8 @@ fn function_table(manifest: &'static [u8]) -> *const SrPlugin {
 }
 
 impl Plugin {
+    /// Starts the plugin's runtime, and creates its end of the channel. Logs the cause and returns
+    /// `None` if the runtime cannot start.
     fn new(
         host: Host,
         provider: Box<dyn Provider>,
@@ -148,6 +154,7 @@ impl Plugin {
     }
 }
 
+/// Returns the function table with this name, or null if the name or the major version is unknown.
 unsafe extern "C" fn query(name: *const c_char, major: u32) -> *const c_void {
     if name.is_null() || major != u32::from(abi::ABI_MAJOR) {
         return ptr::null();
@@ -162,6 +169,8 @@ unsafe extern "C" fn query(name: *const c_char, major: u32) -> *const c_void {
     }
 }
 
+/// Opens the provider with the settings of a stanza, and answers with the handle of the new
+/// instance.
 unsafe extern "C" fn open(settings: *const SrSetting, n: usize, call: *const SrCall) {
     let Some(plugin) = plugin() else { return };
     // SAFETY: R3 of the header, the arguments are valid.
@@ -176,6 +185,7 @@ unsafe extern "C" fn open(settings: *const SrSetting, n: usize, call: *const SrC
     call.complete(&result);
 }
 
+/// Connects the channel to the server's port. Returns the plugin's port, or null on failure.
 unsafe extern "C" fn connect(server: *const SrPort) -> *const SrPort {
     match plugin() {
         // SAFETY: the server's port stays valid until the process ends.
@@ -184,6 +194,7 @@ unsafe extern "C" fn connect(server: *const SrPort) -> *const SrPort {
     }
 }
 
+/// Answers with an instance handle for a backend that a call through the channel has opened.
 unsafe extern "C" fn open_object(object: u64, call: *const SrCall) {
     let Some(plugin) = plugin() else { return };
     // SAFETY: R3 of the header, the arguments are valid.
@@ -196,6 +207,7 @@ unsafe extern "C" fn open_object(object: u64, call: *const SrCall) {
     call.complete(&result);
 }
 
+/// Closes the storage of an instance, if it has one, and frees the handle.
 unsafe extern "C" fn close(h: *mut c_void, call: *const SrCall) {
     // SAFETY: R7 of the header. `open` made the handle with `Arc::into_raw`, and the server does not
     // use it after this call.
@@ -213,6 +225,7 @@ unsafe extern "C" fn close(h: *mut c_void, call: *const SrCall) {
     call.complete(&result);
 }
 
+/// Cancels a running call of an instance. The call still completes, as R5 requires.
 unsafe extern "C" fn cancel(h: *mut c_void, op_id: u64) {
     // SAFETY: the server keeps the instance open during this call.
     if let Some(instance) = unsafe { h.cast::<Instance>().as_ref() } {

@@ -31,6 +31,7 @@ pub type EnvironmentLookup = Arc<dyn Fn(&str) -> Option<String> + Send + Sync>;
 #[derive(Clone, Default)]
 pub struct Settings {
     values: BTreeMap<String, String>,
+    /// The provider's declaration, which supplies defaults and help texts.
     declared: &'static [Setting],
     /// Names that the provider knows, but that the stanza does not set.
     unset: BTreeSet<String>,
@@ -91,7 +92,8 @@ impl Settings {
     pub fn take(&mut self, name: &str) -> Option<String> {
         let value = self.values.remove(name);
 
-        // If the provider needs this setting, it fails before `finish` can name the cause.
+        // Warns now about a key that differs only in case. If the setting is required, the provider
+        // fails before `finish` could point out the spelling.
         if let Some(warn) = &self.warn
             && let Some(written) = self.values.keys().find(|key| key.eq_ignore_ascii_case(name))
         {
@@ -170,6 +172,7 @@ impl Settings {
         }
 
         take(&mut defaults, name)?.ok_or_else(|| {
+            // A help text such as "The API token." becomes "set it to the API token".
             let meaning = declared.and_then(|setting| setting.help.strip_prefix("The "));
             let hint = meaning.map(|it| format!(" to the {}", it.trim_end_matches('.')));
             invalid_setting(name, &format!("is missing; set it{}", hint.unwrap_or_default()))

@@ -1,7 +1,7 @@
 //! Reads environment variables for providers and cloud clients.
 //!
 //! A value often ends with a line break, because `echo` has written its Kubernetes Secret or its
-//! file has CRLF line ends.
+//! file has CRLF line ends. So this module trims the values for which that is safe.
 
 use std::env;
 
@@ -53,6 +53,7 @@ fn without_prefix(name: &str) -> Option<&str> {
     VARIABLE_PREFIXES.iter().find_map(|prefix| name.strip_prefix(prefix))
 }
 
+/// Reports whether a variable begins with one of the names in [`TRIMMED`].
 fn is_of_provider(name: &str) -> bool {
     let name = without_prefix(name).unwrap_or(name);
     TRIMMED.split(' ').any(|start| name.starts_with(start))

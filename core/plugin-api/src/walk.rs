@@ -56,6 +56,8 @@ impl<'a, T: KeyTree + ?Sized> Walk<'a, T> {
 
     /// Continues an earlier walk over storage keys after `key`.
     pub fn after(tree: &'a T, root: impl Into<String>, key: &str) -> Self {
+        // Rebuilds the stack that the earlier walk had at `key`. For `a/b/c`, the root continues
+        // after `a/`, the folder `a/` after `b/`, and the folder `a/b/` after `c`.
         let mut frames = Vec::new();
         let mut folder = 0;
         for (slash, _) in key.match_indices('/') {
@@ -117,6 +119,7 @@ impl<'a, T: KeyTree + ?Sized> Walk<'a, T> {
 }
 
 impl Frame {
+    /// Returns a frame that lists `folder` from the first name after `last`.
     fn after(folder: &str, last: String) -> Self {
         Self { folder: folder.to_owned(), names: Vec::new().into_iter(), last, more: true }
     }

@@ -1,4 +1,7 @@
-//! [`ClusteredStorage`] through a channel.
+//! Carries the calls of [`ClusteredStorage`] through a channel.
+//!
+//! The server calls the proxy [`RemoteCluster`]. In the plugin, [`BackendObject`] passes each call
+//! to the backend. *Immediate* methods are those that are not `async`.
 
 use std::{
     collections::BTreeSet,
@@ -41,16 +44,19 @@ pub(super) struct RemoteCluster {
     instances: Arc<dyn Instances>,
     /// The immediate methods whose last call has failed.
     failed: sync::Mutex<BTreeSet<&'static str>>,
-    /// The last answer to `has_split_brain`. A failure must neither end an alarm nor raise one, whose
-    /// remedy deletes data.
+    /// The last successful answer to `has_split_brain`, which stands in after a failed call. A
+    /// failure must not hide a split brain. It must not report one either, because the remedy
+    /// deletes data.
     has_split_brain: AtomicBool,
 }
 
-/// An open backend. It has methods only if it is clustered.
+/// The plugin's side of an open backend. It has methods only if the backend is clustered.
 pub(super) struct BackendObject(pub(super) Opened);
 
+/// The server's side of the callback that describes its node.
 struct DescribeObject(Describe);
 
+/// The arguments of `add`.
 #[derive(Deserialize, Serialize)]
 struct Addition {
     node: NodeIdentity,
@@ -89,7 +95,8 @@ impl RemoteCluster {
         self.record(method, self.call_now(method, Message::default()))
     }
 
-    /// Calls an immediate method that a backend may lack. Returns `None` after a failure.
+    /// Calls an immediate method that a backend may lack, in which case the result is the default
+    /// value. Returns `None` after a failure.
     fn optional<T>(&self, method: &'static str, arguments: Message) -> Option<T>
     where
         T: Default + DeserializeOwned,
@@ -126,7 +133,8 @@ impl ClusteredStorage for RemoteCluster {
     }
 
     fn membership(&self) -> Membership {
-        // The other values would let the server initialize the node, or give it up.
+        // After a failure, `Member` is the safe answer. With `None` the server could initialize the
+        // node, and with `Removed` it would treat the node as removed.
         self.required("membership").unwrap_or(Membership::Member)
     }
 
@@ -234,7 +242,7 @@ impl BackendObject {
         cluster.ok_or_else(|| Error::unsupported("a cluster"))
     }
 
-    /// Runs a method that is not immediate.
+    /// Runs a method that is not immediate. Passes the methods that return a value on to [`query`].
     async fn run(&self, method: &str, op: Op, mut arguments: Received) -> Result<Message> {
         let cluster = self.cluster()?;
         let done = match method {

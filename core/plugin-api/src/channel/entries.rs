@@ -1,4 +1,5 @@
-//! [`EntryStream`] through a channel.
+//! Carries an [`EntryStream`] through a channel. A batch of entries travels as a list of byte
+//! strings, in which keys and values alternate.
 
 use std::sync::Arc;
 
@@ -12,8 +13,10 @@ use super::{
 };
 use crate::{Bytes, EntryStream, Error, Op, Result};
 
+/// The proxy for a stream of the other side.
 pub(super) struct RemoteEntries(pub(super) Remote);
 
+/// A stream of this side, which the other side reads with the method `next`.
 pub(super) struct EntriesObject(pub(super) Mutex<Box<dyn EntryStream>>);
 
 #[async_trait]

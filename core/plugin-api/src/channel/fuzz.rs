@@ -88,6 +88,7 @@ impl Session {
         Self { tested, peer, provider, lines: Mutex::default(), ledger: Mutex::default() }
     }
 
+    /// Resets the session for a new input. The tested channel then has only its provider object.
     fn start(&self, input: &[u8]) {
         *self.lines.lock().unwrap() = script::lines(input);
         *self.ledger.lock().unwrap() = Ledger::default();
@@ -96,6 +97,7 @@ impl Session {
         *self.tested.state() = State { objects: [(PROVIDER, provider)].into(), ..State::default() };
     }
 
+    /// Runs the steps of the script in their order.
     async fn run_script(&self) {
         let mut callers: Vec<JoinHandle<()>> = Vec::new();
 

@@ -25,7 +25,8 @@ pub(super) struct Received {
 
 impl Message {
     pub(super) fn of(value: impl Serialize) -> Self {
-        // The values of the contracts have only text as keys, so they cannot fail.
+        // Serialization fails only for maps whose keys are not strings, and the contracts have
+        // none. The JSON may contain secret settings, so its memory is wiped.
         let json = serde_json::to_vec(&value).unwrap_or_default();
         Self { json: Bytes::from_owner(Zeroizing::new(json)), ..Self::default() }
     }
@@ -46,7 +47,7 @@ impl Received {
     pub(super) fn value<T: DeserializeOwned>(&self) -> Result<T> {
         let json: &[u8] = if self.json.is_empty() { b"null" } else { &self.json };
 
-        // The error of the parser may quote a secret setting.
+        // The parser's error is dropped, because it may quote a secret setting.
         serde_json::from_slice(json).map_err(|_| invalid("its JSON value has the wrong form"))
     }
 

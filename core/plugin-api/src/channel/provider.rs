@@ -1,4 +1,11 @@
-//! The methods of [`Provider`] that have no function in the tables, through a channel.
+//! Carries the methods of [`Provider`] that the C function tables lack through a channel.
+//!
+//! The server calls the proxy [`RemoteProvider`]. In the plugin, [`ProviderObject`] passes each
+//! call to the provider.
+//!
+//! A method that opens a backend returns a *backend object*. The server passes its number to the C
+//! function `open_object`, and gets an ordinary instance for reads and writes. Only the cluster
+//! methods keep using the channel.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -35,11 +42,14 @@ pub struct RemoteProvider {
     instances: Arc<dyn Instances>,
 }
 
+/// The plugin's side of the provider. It keeps the plugin's runtime alive until the server releases
+/// the provider.
 pub(super) struct ProviderObject {
     pub(super) provider: &'static dyn Provider,
     pub(super) _runtime: Arc<PluginRuntime>,
 }
 
+/// The JSON arguments of all methods of the provider.
 #[derive(Deserialize, Serialize)]
 struct Arguments {
     settings: BTreeMap<String, String>,
@@ -48,7 +58,8 @@ struct Arguments {
     address: String,
 }
 
-/// A storage of the function tables, with the cluster of its object.
+/// A clustered storage. Its reads and writes use the function tables, and its cluster methods use
+/// the channel.
 struct WithCluster {
     storage: Arc<dyn Storage>,
     cluster: RemoteCluster,
@@ -88,6 +99,7 @@ impl RemoteProvider {
     /// Calls [`Provider::open_existing`].
     pub async fn open_existing(&self, op: Op, settings: Settings) -> Result<Existing> {
         let answer = self.object.call("open_existing", op, settings_message(settings)).await?;
+        // An answer without a backend object means that the tables do not exist yet.
         if answer.objects.is_empty() {
             return answer.value().map(Existing::NoTables);
         }

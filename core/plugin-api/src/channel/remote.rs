@@ -14,7 +14,8 @@ use super::{
 };
 use crate::{ErrorKind, Op, Result};
 
-/// Time after a deadline in which the callee's own error may still arrive. That one names the cause.
+/// Time for which a caller keeps waiting after the deadline. The other side's own error may arrive
+/// in that time, and names the cause better than a timeout.
 const GRACE: Duration = Duration::from_secs(1);
 
 /// An object of the other side. Dropping this value releases it.
@@ -55,12 +56,14 @@ impl Remote {
         self.send(method, TIMEOUT_MAX, arguments)
     }
 
-    /// Calls an immediate method.
+    /// Calls an immediate method, which must answer before the delivery of the call returns.
     pub(super) fn call_now(&self, method: &str, arguments: Message) -> Result<Received> {
         let answer = self.start(method, arguments).answer.try_recv();
         answer.map_err(|_| invalid(&format!("{method} must answer at once")))?
     }
 
+    /// Registers a call as waiting, and then delivers it. The answer may arrive during the
+    /// delivery.
     fn send(&self, method: &str, timeout: Duration, arguments: Message) -> Pending {
         let channel = self.channel;
         let (caller, answer) = oneshot::channel();

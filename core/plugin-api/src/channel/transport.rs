@@ -1,4 +1,8 @@
-//! [`Transport`], [`PeerService`] and [`Connection`] through a channel.
+//! Carries [`Transport`], [`PeerService`] and [`Connection`] through a channel.
+//!
+//! Each interface has two types. `Remote…` is the proxy that sends the calls, and `…Object` passes
+//! them to the implementation on the other side. The server implements the transport and the
+//! connections, and the plugin implements the service.
 
 use std::{
     sync::Arc,
@@ -20,6 +24,7 @@ use crate::{
     PeerService, Result, Secret, Transport,
 };
 
+/// The arguments of `connect`.
 #[derive(Deserialize, Serialize)]
 struct Destination {
     address: String,
@@ -117,7 +122,8 @@ impl Object for ServiceObject {
 struct RemoteSender {
     /// The running call. It outlives a dropped future, so that the messages keep their order.
     pending: Option<Pending>,
-    /// Whether a message may have been left out.
+    /// Whether a message was skipped, because its `send` failed or was cancelled while it waited
+    /// for the previous one. All later calls then fail, so that the other node sees no gap.
     is_broken: bool,
     object: Remote,
 }
@@ -132,12 +138,15 @@ struct RemoteReceiver {
 
 struct ReceiverObject(Mutex<Box<dyn MessageReceiver>>);
 
+/// Returns the message that passes a connection to the other side: the fingerprint of the peer, and
+/// an object for each half.
 fn connection_message(Connection { peer, sender, receiver }: Connection) -> Message {
     Message::of(peer)
         .with_object(SenderObject(Mutex::new(sender)))
         .with_object(ReceiverObject(Mutex::new(receiver)))
 }
 
+/// Builds the proxies for the connection in a [`connection_message`].
 fn take_connection(mut message: Received) -> Result<Connection> {
     let object = message.take_object()?;
     let sender = Box::new(RemoteSender { pending: None, is_broken: false, object });
@@ -152,6 +161,8 @@ impl MessageSender for RemoteSender {
             return Err(Error::new(ErrorKind::Unavailable, "an earlier message was not sent"));
         }
 
+        // A cancelled `send` may have left its call running, which must end first. The flag stays
+        // set if this wait fails or is cancelled, because `message` is then never sent.
         self.is_broken = true;
         self.finish().await?;
         self.is_broken = false;

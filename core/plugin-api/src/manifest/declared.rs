@@ -24,6 +24,7 @@ pub struct ManifestDeclaration {
     retry_rejected_credentials: Option<bool>,
 }
 
+/// The [`Properties`] in a manifest. A missing field gets the default for the placement.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 struct ManifestProperties {
     placement: Option<Placement>,
@@ -41,7 +42,7 @@ impl ManifestDeclaration {
         self.properties.placement == Some(Placement::Clustered)
     }
 
-    /// Returns the cause if the server cannot use the declaration.
+    /// Checks that the server can safely use the declaration. The error says what is wrong.
     pub(super) fn check(&self) -> Result<(), String> {
         let properties = &self.properties;
 
@@ -66,6 +67,8 @@ impl ManifestDeclaration {
         directories.chain(&properties.directory_setting).try_for_each(|name| check_name(name))
     }
 
+    /// Returns the declaration in the form that a linked provider has, with defaults for missing
+    /// fields.
     pub(super) fn to_declaration(&'static self, description: &'static str) -> Declaration {
         let declared = &self.properties;
         let default = declared.placement.map_or_else(Properties::default, Properties::new);
@@ -91,8 +94,11 @@ impl ManifestDeclaration {
     }
 }
 
-/// Fails if a default names a source. The setup wizard proposes defaults, so a sandboxed plugin could
-/// otherwise choose a file that the server reads for it.
+/// Fails if the default of a setting is an `env://` or `file://` reference that the server would
+/// resolve.
+///
+/// The setup wizard proposes defaults, so a sandboxed plugin could otherwise choose a file that the
+/// server reads for it.
 fn check_default(setting: &Setting) -> Result<(), String> {
     let default = setting.default.as_deref().unwrap_or_default().trim_start();
     if setting.is_resolved && ["env://", "file://"].iter().any(|it| default.starts_with(it)) {
@@ -102,6 +108,8 @@ fn check_default(setting: &Setting) -> Result<(), String> {
     Ok(())
 }
 
+/// Checks that the name of a setting or a directory needs no quoting, and cannot lead out of its
+/// parent directory.
 fn check_name(name: &str) -> Result<(), String> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
     if name.chars().all(is_plain) && !matches!(name, "" | "..") {

@@ -102,6 +102,7 @@ impl<const N: usize> Writer<N> {
         }
     }
 
+    /// Writes a JSON string. Control characters become spaces.
     const fn string(&mut self, value: &str) {
         self.raw("\"");
         let mut bytes = value.as_bytes();
@@ -117,6 +118,7 @@ impl<const N: usize> Writer<N> {
         self.raw("\"");
     }
 
+    /// Writes text without escaping it.
     const fn raw(&mut self, json: &str) {
         let mut bytes = json.as_bytes();
         while let [byte, rest @ ..] = bytes {
@@ -125,6 +127,7 @@ impl<const N: usize> Writer<N> {
         }
     }
 
+    /// Counts a byte, and stores it if it is among the first `N`.
     const fn push(&mut self, byte: u8) {
         if let Some((_, [next, ..])) = self.bytes.split_at_mut_checked(self.length) {
             *next = byte;

@@ -1,4 +1,7 @@
-//! Conversion of results to the structs of the ABI. The server copies them before `done` returns.
+//! Converts the results of a provider to the structs of the C ABI, and passes them to the server's
+//! callback `done`.
+//!
+//! The server copies an answer before `done` returns, so the structs may point to local variables.
 
 use std::{ptr, sync::Arc, time::Duration};
 

@@ -22,8 +22,8 @@ use crate::{
     },
 };
 
-/// Time after a call's deadline at which the plugin cancels the call, if the server has not done
-/// so. This ends calls whose cancellation arrived before they had begun.
+/// Time after a call's deadline at which the plugin cancels the call itself. A cancellation that
+/// arrives before its call has begun is lost, so that call would otherwise never end.
 const GRACE: Duration = Duration::from_secs(1);
 
 /// Whether a call to the plugin can change data. A write that ends with a panic may have taken

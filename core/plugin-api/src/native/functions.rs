@@ -1,5 +1,9 @@
 //! The function tables of a storage, an HA lock and a seal. Each function converts its arguments
 //! and runs the method of the same name.
+//!
+//! The shared function `run` finds the instance for the handle `h`, handles cancellation and
+//! panics, and sends the answer. `Reads` or `Writes` tells it whether an interrupted call may have
+//! changed data. R3 is a rule in `include/strongroom_plugin.h`.
 
 use std::{ffi::c_void, time::Duration};
 

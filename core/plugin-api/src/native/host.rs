@@ -77,11 +77,13 @@ impl Host {
         }
     }
 
+    /// Returns the time of the server's clock, to which the deadlines of calls refer.
     pub(super) fn now_ns(&self) -> u64 {
         // SAFETY: the server's function with its `ctx`.
         self.0.now_ns.map_or(0, |now| unsafe { now(self.0.ctx) })
     }
 
+    /// Returns the number of runtime threads that the server suggests, or 0 for an older server.
     pub(super) const fn worker_threads(&self) -> u32 {
         self.0.worker_threads
     }

@@ -48,6 +48,7 @@ pub unsafe fn enter(
     function_table(manifest)
 }
 
+/// Returns the plugin of the simulated machine on which the calling thread runs.
 pub(super) fn plugin() -> Option<&'static Plugin> {
     let machine = CURRENT_MACHINE.get()?();
     PLUGINS.lock().unwrap_or_else(PoisonError::into_inner).get(&machine).copied()

@@ -20,6 +20,7 @@ pub(super) struct Instance {
     pub(super) capabilities: Capabilities,
     /// Channels that cancel the provider's running calls, by `op_id`.
     running: Mutex<HashMap<u64, oneshot::Sender<()>>>,
+    /// Keeps the plugin's runtime alive while the instance is open.
     _runtime: Option<Arc<PluginRuntime>>,
 }
 

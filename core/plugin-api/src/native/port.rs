@@ -1,4 +1,8 @@
 //! Connects a [`Channel`] to the other side of the C ABI. The server uses this code too.
+//!
+//! A *port* is a C callback with its context pointer. Each side gives one to the other, and
+//! receives all frames through it. This module converts between a [`Frame`] and the C struct
+//! [`SrMessage`].
 
 use std::{
     ffi::c_void,
@@ -48,7 +52,7 @@ unsafe impl Send for Peer {}
 // SAFETY: as above.
 unsafe impl Sync for Peer {}
 
-/// Copies the parts of a message, up to the limit.
+/// Copies the parts of an incoming message. Fails once they exceed [`MESSAGE_BYTES_MAX`] in total.
 struct Reader {
     bytes_left: usize,
 }
@@ -122,6 +126,7 @@ impl Peer {
         }
     }
 
+    /// Sends `head` with pointers to the parts of `body`. An empty array gets a null pointer.
     fn send_with_body(&self, head: SrMessage, body: &Body) {
         let blobs: Vec<_> = body.blobs.iter().map(|blob| SrBytes::of(blob)).collect();
 
@@ -143,6 +148,7 @@ impl Peer {
 
 // === receiving ===
 
+/// Receives a message from the other side. This is the callback of this side's port.
 unsafe extern "C" fn deliver(ctx: *mut c_void, message: *const SrMessage) {
     // SAFETY: `ctx` comes from `Channel::port`, and channels are never freed.
     let Some(channel) = (unsafe { ctx.cast::<Channel>().as_ref() }) else { return };
@@ -219,6 +225,7 @@ impl Reader {
         }
     }
 
+    /// Reads an answer. In a failed answer, the field `json` contains the error text.
     unsafe fn result(&mut self, channel: &Channel, message: &SrMessage) -> Result<Body> {
         // SAFETY: the caller's promise.
         let body = unsafe { self.body(message) }.map_err(Error::maybe_applied)?;

@@ -14,6 +14,7 @@ pub fn nearest<'k>(name: &str, known: impl IntoIterator<Item = &'k str>) -> Opti
         return None;
     }
     let plain = name.to_ascii_lowercase().replace('-', "_");
+    // One typing error is allowed for every four characters.
     let allowed = (plain.len() / 4).clamp(1, ERRORS_MAX);
     let rated = known.into_iter().filter(|known| *known != name).filter_map(|known| {
         let errors = distance(plain.as_bytes(), known.as_bytes());
@@ -46,6 +47,8 @@ fn distance(one: &[u8], other: &[u8]) -> usize {
     for (i, a) in one.iter().enumerate() {
         let mut left = i + 1;
         let mut row = vec![left];
+        // A cell is the cheapest of three edits: an insertion after the cell to its left, a
+        // deletion after the cell above, or a replacement after the diagonal cell.
         let corners = above.iter().zip(above.iter().skip(1));
         for (j, (b, (diagonal, up))) in other.iter().zip(corners).enumerate() {
             left = (left + 1).min(up + 1).min(diagonal + usize::from(a != b));

@@ -28,6 +28,8 @@ type ExportResult<T> = std::result::Result<T, types::Error>;
 /// The open provider of this WASM component instance.
 static OPENED: OnceLock<Opened> = OnceLock::new();
 
+/// Returns one contract of the open provider. Fails if the provider is not open or lacks the
+/// contract.
 fn opened<T>(contract: impl FnOnce(&Opened) -> Option<T>) -> Result<T> {
     let opened = OPENED.get().ok_or_else(|| {
         Error::new(ErrorKind::InvalidArgument, "the provider has not been opened yet")

@@ -1,4 +1,5 @@
-//! The open calls and objects of both sides, as the frames show them.
+//! The fuzzer's record of the open calls and objects of both sides. It panics if the tested channel
+//! breaks a rule of the protocol.
 
 use crate::{
     Error, ErrorKind,
@@ -19,7 +20,7 @@ pub(super) struct Ledger {
 }
 
 impl Ledger {
-    /// Notes objects that the tested channel gets.
+    /// Records objects of the script that the tested channel receives, and must release later.
     pub(super) fn lend(&mut self, objects: &[u64]) {
         self.unreleased.extend(objects);
     }

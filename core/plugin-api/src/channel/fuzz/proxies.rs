@@ -1,4 +1,5 @@
-//! Calls of the real proxies, which parse the answers of the script.
+//! The fuzzer's calls of the real proxies. The script plays the other side, so these calls test how
+//! the proxies parse arbitrary answers.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -15,7 +16,8 @@ use crate::{
 pub(super) async fn call(channel: &'static Channel, object: Remote, method: String) {
     let _result = match method.as_str() {
         _ if object.number == PROVIDER => {
-            // The proxy makes its own reference to the provider, and releases it.
+            // `RemoteProvider` creates its own proxy for this object and releases it. Dropping
+            // `object` would release it a second time.
             std::mem::forget(object);
             call_provider(RemoteProvider::new(channel, Arc::new(Stub)), &method).await
         }
@@ -26,6 +28,7 @@ pub(super) async fn call(channel: &'static Channel, object: Remote, method: Stri
             let cluster = RemoteCluster::new(Arc::new(object), stub::node(), Arc::new(Stub));
             let result = call_cluster(&cluster, &method).await;
 
+            // `problem` reports failed immediate calls, so it runs after each method.
             cluster.problem();
             result
         }

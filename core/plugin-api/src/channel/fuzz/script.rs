@@ -46,6 +46,8 @@ pub(super) fn lines(input: &[u8]) -> VecDeque<Line> {
 // === impl Line ===
 
 impl Line {
+    /// Reports whether the line starts with `>`. Its frame is then sent during the delivery of a
+    /// call, like the answer of an immediate method.
     pub(super) fn is_immediate(&self) -> bool {
         self.0.starts_with(b">")
     }

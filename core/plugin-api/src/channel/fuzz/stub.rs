@@ -1,4 +1,5 @@
-//! The implementation behind all objects of the tested channel.
+//! A stub for all objects that the fuzzed channel serves. Its answers are constant, because the
+//! fuzzer tests only the channel.
 
 use std::{future::pending, sync::Arc};
 
