@@ -17,7 +17,7 @@ pub use self::plugin_copy::PluginCopy;
 pub const KEY_VAULT_CERTIFICATE_SETTINGS: &[Setting] = &[];
 
 /// Description of a linked provider that declares none.
-const ADDED: &str = "A custom provider of this binary.";
+const CUSTOM_DESCRIPTION: &str = "A custom provider of this binary.";
 /// Description of a clustered storage that serves only as the HA lock.
 const CLUSTERED_LOCK: &str =
     "The nodes elect the active one themselves. Failover needs three nodes.";
@@ -63,8 +63,10 @@ pub struct ProviderInfo {
     pub plugin_stanza: Option<String>,
 }
 
-/// Returns the bundled providers that keep their data, the Shamir seal, and the plugins in a folder.
-/// Runs no code of a plugin. Leaves out a plugin whose name is taken.
+/// Returns the bundled providers, the Shamir seal, and the plugins in a folder. Runs no code of a
+/// plugin.
+///
+/// The result omits in-memory storage backends, and each plugin whose name is taken.
 pub fn available_providers(
     catalog: &Catalog,
     plugin_directory: Option<&Path>,
@@ -83,6 +85,7 @@ pub fn available_providers(
     let rank = |name: &str| ORDER.iter().position(|it| *it == name).unwrap_or(usize::MAX);
     all.sort_by_key(|it| (it.kind as u8, rank(&it.name)));
 
+    // Some storage backends can also serve as the HA lock of another backend.
     let locks = all.iter().filter_map(ProviderInfo::as_lock).collect();
     add_new(&mut all, locks);
 
@@ -107,7 +110,8 @@ impl ProviderInfo {
     fn linked(catalog: &Catalog, kind: ProviderKind, name: String) -> Self {
         let Declaration { description, settings, properties, .. } =
             if name == seal::SHAMIR { SHAMIR } else { catalog.declaration(kind, &name) };
-        let description = if description.is_empty() { ADDED } else { description }.to_owned();
+        let description =
+            if description.is_empty() { CUSTOM_DESCRIPTION } else { description }.to_owned();
         let has_lock =
             properties.lock_by_default || catalog.labels(ProviderKind::HaLock).contains(&name);
 

@@ -12,6 +12,7 @@ pub(crate) fn open(service: KeyService, settings: Settings) -> Result<Box<dyn Cl
         KeyService::AzureKeyVault => ("azurekeyvault", "grant-azure"),
     };
 
+    // Environment variables add missing settings, as they do for the bundled seal of this cloud.
     let completed = config::complete_key_grant(seal, settings.into_values(), &variables::get);
     let settings = Settings::new(completed.map_err(Error::config)?);
 
@@ -49,6 +50,7 @@ mod aws {
     use plugin_host::CloudKey;
     use seal_awskms::GrantedKmsKey;
 
+    /// Adapter from the KMS client of the bundled seal to the interface of the plugin host.
     struct Key(GrantedKmsKey);
 
     pub(super) fn open(settings: Settings) -> Result<Box<dyn CloudKey>> {
@@ -84,6 +86,7 @@ mod azure {
     use plugin_host::CloudKey;
     use seal_azurekeyvault::GrantedVaultKey;
 
+    /// Adapter from the Key Vault client of the bundled seal to the interface of the plugin host.
     struct Key(GrantedVaultKey);
 
     pub(super) fn open(settings: Settings) -> Result<Box<dyn CloudKey>> {

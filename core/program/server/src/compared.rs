@@ -21,9 +21,9 @@ use logical::{LockoutRules, duration};
 use node::Node;
 use plugin_api::Capabilities;
 
-use crate::setup;
+use crate::lockout::lockout_defaults;
 
-/// Adds variables that have the names of their settings.
+/// Adds each listed variable to `$values`. The variable's name must be that of its setting.
 macro_rules! add {
     ($values:ident: $($name:ident),+) => { $($values.add(stringify!($name), $name);)+ };
 }
@@ -56,7 +56,7 @@ impl Values {
 
 /// Returns the effective values of the compared settings of a starting server, by name.
 pub(crate) fn at_start(config: &Config, storage: &Capabilities) -> BTreeMap<String, String> {
-    let mut all = settings(config);
+    let mut all = compared_settings(config);
     // The limits of a shared storage backend belong to its service, and not to a node.
     if config.has_clustered_storage() {
         all.insert("storage.max_entry_size".to_owned(), storage.max_value_bytes.to_string());
@@ -66,22 +66,26 @@ pub(crate) fn at_start(config: &Config, storage: &Capabilities) -> BTreeMap<Stri
 }
 
 /// Gives a node the values of the configuration that is in effect after a reload.
+///
+/// The `storage.` values keep what the start has stored, because they do not come from `in_effect`.
 pub(crate) fn update(node: &Node, in_effect: &Config) {
     let compared = &node.settings().compared;
     let mut all = BTreeMap::clone(&compared.load_full());
     all.retain(|name, _| name.starts_with("storage."));
-    all.extend(settings(in_effect));
+    all.extend(compared_settings(in_effect));
     compared.store(all.into());
 }
 
-fn settings(config: &Config) -> BTreeMap<String, String> {
+/// Returns the compared settings as text, by name. Several values of one setting are joined.
+fn compared_settings(config: &Config) -> BTreeMap<String, String> {
     let mut values = Values::default();
     values.add(PUBLIC_ACME, forbids_public_acme(&plugin_api::variables::get));
-    top_level(&mut values, config);
+    add_top_level(&mut values, config);
     let joined = |set: BTreeSet<String>| bounded(Vec::from_iter(set).join(" and "));
     values.all.into_iter().map(|(name, set)| (name, joined(set))).collect()
 }
 
+/// Shortens a text that exceeds [`VALUE_BYTES_MAX`]. The hash keeps different texts apart.
 fn bounded(text: String) -> String {
     if text.len() <= VALUE_BYTES_MAX {
         return text;
@@ -90,13 +94,15 @@ fn bounded(text: String) -> String {
     format!("{text:.80}... (hash {hash:.8})")
 }
 
+/// Reports whether the environment variable [`PUBLIC_ACME`] is set to true, with any known prefix.
 fn forbids_public_acme(variable: &dyn Fn(&str) -> Option<String>) -> bool {
     let read = |prefix| variable(&format!("{prefix}{PUBLIC_ACME}")).filter(|it| !it.is_empty());
     let value = client::settings::PREFIXES.into_iter().find_map(read);
     value.is_some_and(|value| !["0", "f", "false"].contains(&value.to_lowercase().as_str()))
 }
 
-fn top_level(values: &mut Values, config: &Config) {
+/// Adds the top-level settings, and then those of lockouts, listeners and external plugins.
+fn add_top_level(values: &mut Values, config: &Config) {
     #[rustfmt::skip]
     let Config {
         default_lease_ttl, max_lease_ttl, disable_server_identity_in_namespaces, disable_clustering,
@@ -131,15 +137,17 @@ fn top_level(values: &mut Values, config: &Config) {
     let retention = if *prometheus_metrics { "more than 0" } else { "0" };
     values.add("telemetry.prometheus_retention_time", retention);
 
-    lockout(values, user_lockout);
+    add_lockout(values, user_lockout);
     listeners.iter().for_each(|stanza| listener::add(values, stanza));
-    programs.iter().for_each(|stanza| external_plugin(values, stanza));
+    programs.iter().for_each(|stanza| add_external_plugin(values, stanza));
 }
 
-fn lockout(values: &mut Values, configured: &UserLockout) {
+/// Adds the effective rules of the user lockout, so that an explicit default equals a missing
+/// setting.
+fn add_lockout(values: &mut Values, configured: &UserLockout) {
     let UserLockout { by_kind: _, is_disabled } = configured;
     values.add("DISABLE_USER_LOCKOUT", is_disabled);
-    for (kind, rules) in setup::lockout_defaults(configured).by_kind {
+    for (kind, rules) in lockout_defaults(configured).by_kind {
         let LockoutRules { threshold, duration: time, counter_reset, is_disabled } = rules;
         values.prefix = format!("user_lockout.{kind}.");
         values.add("disable_lockout", is_disabled);
@@ -150,7 +158,7 @@ fn lockout(values: &mut Values, configured: &UserLockout) {
 }
 
 /// Adds the rights of an external plugin. A plugin that lacks a grant starts, and fails only later.
-fn external_plugin(values: &mut Values, stanza: &ProgramStanza) {
+fn add_external_plugin(values: &mut Values, stanza: &ProgramStanza) {
     #[rustfmt::skip]
     let ProgramStanza {
         kind, name, api_registration,

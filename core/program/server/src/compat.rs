@@ -1,7 +1,9 @@
-//! Support for the plugin files of releases up to 0.5.0, which cannot report their account.
+//! Finds the account, such as a database user, that an older plugin logs in with.
 //!
-//! Such a file is usually another build of the bundled provider whose name it has. The same holds for
-//! a KMS plugin of OpenBao, whose protocol has no such call.
+//! The server needs these accounts so that no secrets engine rotates their credentials
+//! (`storage_accounts.rs`). Plugin files of releases up to 0.5.0 cannot report an account, and
+//! neither can the KMS plugins of OpenBao. Such a plugin usually takes the same settings as the
+//! bundled provider of the same name, so this module asks that provider instead.
 
 use plugin_api::{Account, Provider, Result, Settings};
 
@@ -14,12 +16,13 @@ pub(crate) fn account(label: &str, settings: Settings) -> Option<Result<Option<A
         return None;
     }
 
+    // The plugin may have settings that the bundled provider does not know.
     let settings = settings.tolerating_unknown(&[], drop);
-    Some(original(label).map_or(Ok(None), |original| original.account(settings)))
+    Some(bundled_provider(label).map_or(Ok(None), |original| original.account(settings)))
 }
 
 /// Returns the bundled provider with this label, if an engine of this build can rotate its credential.
-fn original(label: &str) -> Option<Box<dyn Provider>> {
+fn bundled_provider(label: &str) -> Option<Box<dyn Provider>> {
     #[cfg(feature = "engine-aws")]
     let environment: plugin_api::EnvironmentLookup =
         std::sync::Arc::new(plugin_api::variables::get);

@@ -25,11 +25,11 @@ mod tests;
 const PERIOD: Duration = Duration::from_secs(2);
 /// Free space below which writes to the storage `file` begin to fail.
 const FULL_BYTES: u64 = 1 << 20;
-/// A certificate with a short life expires soon when it has only this part of it left.
-const LAST_PART: u32 = 5;
+/// A certificate with a short life counts as expiring in the last fifth of its validity period.
+const LAST_PART_DIVISOR: u32 = 5;
 
 /// The certificate of a listener, and what clients expect of it.
-struct Served {
+struct ServedCertificate {
     subject: String,
     identity: Identity,
     /// Host of `api_addr`, if this address leads to the listener.
@@ -50,8 +50,9 @@ pub(crate) async fn watch(
 ) -> Infallible {
     repeat(Duration::ZERO, async move || {
         let listeners = config.listeners.iter().zip(servers);
-        let served: Vec<Served> =
-            listeners.filter_map(|(stanza, server)| Served::new(config, stanza, server)).collect();
+        let served: Vec<ServedCertificate> = listeners
+            .filter_map(|(stanza, server)| ServedCertificate::new(config, stanza, server))
+            .collect();
         let folder = local_folder(&config.storage, storage).map(Path::to_owned);
         let is_clustered = config.has_clustered_storage();
 
@@ -61,7 +62,7 @@ pub(crate) async fn watch(
             disk.into_iter().chain(served.iter().flat_map(|it| it.conditions(now))).collect()
         };
 
-        // A disk may hang.
+        // The check runs on a thread that may block, because a disk may hang.
         if let Ok(found) = spawn_blocking(check).await {
             node.report("machine", found);
         }
@@ -91,7 +92,9 @@ fn of_space(folder: &Path, free_bytes: u64, is_clustered: bool) -> Option<Findin
     Some(fault.because(message))
 }
 
-impl Served {
+impl ServedCertificate {
+    /// Collects the facts about a listener's certificate. Returns `None` for a listener without
+    /// TLS.
     fn new(config: &Config, stanza: &ListenerStanza, server: &Server) -> Option<Self> {
         let identity = server.certificate()?;
         let host = advertised_host(config, stanza);
@@ -106,7 +109,9 @@ impl Served {
         Some(Self { subject, identity, host, ca_file, is_own })
     }
 
+    /// Returns the problems of the certificate. An unusable certificate gets only that finding.
     fn conditions(&self, now: SystemTime) -> Vec<Finding> {
+        // Without an authority and a host name, this call checks only the certificate itself.
         if let Err(rejection) = self.identity.verify_as_server(None, None) {
             return vec![Fault::CERTIFICATE.about(&self.subject, rejection.message)];
         }
@@ -116,7 +121,7 @@ impl Served {
         let mismatches = self.wrong_name().into_iter().chain(self.wrong_authority());
         let mut all: Vec<_> = mismatches.map(|why| mismatch.about(&self.subject, why)).collect();
 
-        // The renewal of an own certificate reports its delay.
+        // The task that renews a certificate of the cluster's authority reports delays itself.
         if !self.is_own
             && let Some(why) = self.expiry(now)
         {
@@ -125,11 +130,13 @@ impl Served {
         all
     }
 
+    /// Returns the reason why the certificate does not fit the host of `api_addr`, if there is one.
     fn wrong_name(&self) -> Option<String> {
         let host = self.host.as_ref()?.trim_matches(['[', ']']);
         self.identity.verify_as_server(None, Some(host)).err().map(|rejection| rejection.message)
     }
 
+    /// Returns the reason why clients that trust `ca_file` reject the certificate, if there is one.
     fn wrong_authority(&self) -> Option<String> {
         let file = self.ca_file.as_ref()?;
         let trust = authorities(file).ok()?;
@@ -146,7 +153,7 @@ impl Served {
         let key = self.identity.certified_key();
         let soon = key.cert.iter().filter_map(|der| tls::validity(der)).filter(|period| {
             let life = period.end.duration_since(period.start).unwrap_or_default();
-            period.end < now + VALIDITY_MIN.min(life / LAST_PART)
+            period.end < now + VALIDITY_MIN.min(life / LAST_PART_DIVISOR)
         });
         let end = Timestamp::try_from(soon.map(|period| period.end).min()?).ok()?;
         Some(format!("the certificate or its chain is valid only until {end}"))

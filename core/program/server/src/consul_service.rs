@@ -7,7 +7,7 @@ use node::HealthState;
 use plugin_api::{Result, async_trait};
 use storage_consul::{NodeState, Registration};
 
-use crate::registration::Registry;
+use crate::registry::Registry;
 
 /// The service of this node in its Consul agent.
 pub(crate) struct ConsulService(Registration);
@@ -35,8 +35,8 @@ impl ConsulService {
 
 #[async_trait]
 impl Registry for ConsulService {
-    const LATE: &'static str = "the Consul agent did not answer in time; the service may stay in \
-                                its catalog, where the check becomes critical";
+    const STOP_TIMEOUT_MESSAGE: &'static str = "the Consul agent did not answer in time; the \
+        service may stay in its catalog, where the check becomes critical";
 
     fn refresh_interval(&self) -> Duration {
         self.0.refresh_interval()

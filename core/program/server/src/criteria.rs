@@ -1,4 +1,5 @@
-//! What the conditions of a running server and the checks of a configuration have in common.
+//! Thresholds and helpers that the checks of a running server (`conditions.rs`) share with the
+//! offline checks of a configuration.
 
 use std::{path::Path, time::Duration};
 

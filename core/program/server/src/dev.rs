@@ -158,6 +158,7 @@ fn listener(address: &str, certificate: Option<&Certificate>) -> Map<String, Val
     listener
 }
 
+/// Returns the URL of a listener's address. An address without a host gives the loopback address.
 fn url(address: &str, has_tls: bool) -> String {
     let scheme = if has_tls { "https" } else { "http" };
     let host = if address.starts_with(':') { "127.0.0.1" } else { "" };
@@ -179,6 +180,7 @@ pub(crate) async fn prepare(
     }
 
     let has_auto_unseal = node.seal_status().recovery_seal;
+    // One key share is enough for development.
     let one = Some(1);
     let request = match has_auto_unseal {
         true => InitRequest { recovery_shares: one, recovery_threshold: one, ..<_>::default() },
@@ -195,6 +197,7 @@ pub(crate) async fn prepare(
     await_activation(node).await;
 
     let mut root_token = initialized.root_token;
+    // Initialization returns a random root token. A token with the requested ID replaces it.
     if let Some(id) = &options.root_token {
         write(node, &root_token, "auth/token/create", root_token_request(id)).await?;
         write(node, &root_token, "auth/token/revoke-self", json!({})).await?;
@@ -213,7 +216,8 @@ pub(crate) async fn prepare(
     Ok(DevServer { url, ca_file, is_in_memory, has_auto_unseal, unseal_key, root_token })
 }
 
-/// Waits until a node with an HA lock is active. After the time limit, its requests name the problem.
+/// Waits until a node with an HA lock is active. If the time limit ends first, the caller's
+/// next request fails with the cause.
 async fn await_activation(node: &Node) {
     let start = Instant::now();
     while node.health_state() == HealthState::Standby && start.elapsed() < ACTIVATION_TIMEOUT {

@@ -37,7 +37,8 @@ const REQUEST_KEYS: [&str; 6] = [
 /// `auto_join`.
 const AUTO_JOIN_KEYS: [&str; 2] = ["auto_join_scheme", "auto_join_port"];
 
-/// Returns how this server joins a cluster. Fails if a search is invalid.
+/// Returns the settings with which this server joins a cluster. Fails if the cloud search in an
+/// `auto_join` setting is invalid.
 pub fn settings(config: &Config) -> Result<JoinSettings, crate::Error> {
     let ha_storage_kind = config.ha_storage.as_ref().map(|stanza| stanza.label.clone());
     let mut settings =
@@ -46,15 +47,15 @@ pub fn settings(config: &Config) -> Result<JoinSettings, crate::Error> {
     settings.targets.extend(crate::peer::contact::target(config));
     if let Some(raft) = &config.raft {
         for block in &raft.retry_join {
-            let contact = Contact { search: search(block)?, block: block.clone() };
+            let contact = Contact { search: parse_search(block)?, block: block.clone() };
             settings.targets.push(target(contact, raft.retry_join_as_non_voter));
         }
     }
     Ok(settings)
 }
 
-/// Checks the search of a `retry_join` block, if the block has one.
-fn search(block: &RetryJoin) -> Result<Option<Search>, crate::Error> {
+/// Parses the cloud search in the `auto_join` setting of a `retry_join` block, if there is one.
+fn parse_search(block: &RetryJoin) -> Result<Option<Search>, crate::Error> {
     let RetryJoin { leader: JoinAddress::Search { text, .. }, location, .. } = block else {
         return Ok(None);
     };
@@ -98,11 +99,14 @@ struct Contact {
 }
 
 impl Contact {
-    /// Returns an API client for one node of the cluster to join. Reads the certificates again each
-    /// time, because they may have been replaced.
+    /// Returns an API client for one node of the cluster to join. The `path` of the planned request
+    /// selects the time limit.
+    ///
+    /// Each call reads the certificates again, because they may have been replaced.
     fn client(&self, node: &str, path: &str) -> Result<Client> {
         let RetryJoin { leader, leader_tls_servername, leader_ca_cert, leader_client_cert, .. } =
             &self.block;
+        // `nodes` turns a host name into IP addresses, but the certificate still has the name.
         let server_name = match (leader_tls_servername, leader) {
             (Some(name), _) | (None, JoinAddress::Host { name, .. }) => name.clone(),
             (None, JoinAddress::Api(_) | JoinAddress::Search { .. }) => String::new(),
@@ -129,8 +133,8 @@ impl Contact {
                 settings.client_key = Some(key.clone());
             }
             Some((certificate, key)) => {
-                let certificate = text(certificate, tls::certificates_pem)?;
-                let key = text(key, |pem| Ok(tls::private_key_pem(pem, None)?.to_string()))?;
+                let certificate = pem_text(certificate, tls::certificates_pem)?;
+                let key = pem_text(key, |pem| Ok(tls::private_key_pem(pem, None)?.to_string()))?;
                 settings.client_identity = Some(ClientIdentity::new(&certificate, &key));
             }
             None => {}
@@ -178,6 +182,8 @@ impl ClusterContact for Contact {
         Ok(reply.data().cloned().unwrap_or_default())
     }
 
+    /// Probes a node with a TCP connection. A server waits for the request, so the read times out.
+    /// A load balancer without nodes closes the connection instead.
     async fn is_listening(&self, node: &str) -> bool {
         let Some(address) = address_of(node) else { return false };
         let connected = dial::timeout(PROBE_TIME, dial::connect(&address.host, address.port)).await;
@@ -188,7 +194,7 @@ impl ClusterContact for Contact {
 }
 
 /// Returns PEM text. `convert` turns the content of a file into this text.
-fn text(pem: &Pem, convert: fn(&[u8]) -> tls::Result<String>) -> Result<String> {
+fn pem_text(pem: &Pem, convert: fn(&[u8]) -> tls::Result<String>) -> Result<String> {
     match pem {
         Pem::Text(text) => Ok(text.clone()),
         Pem::File(path) => tls::read(path).and_then(|content| convert(&content)).map_err(|error| {
@@ -197,8 +203,10 @@ fn text(pem: &Pem, convert: fn(&[u8]) -> tls::Result<String>) -> Result<String> 
     }
 }
 
-/// Converts the error of a request. `Sealed` and `NotFound` mean that no node is at the address, so
-/// they can let this node found a cluster. Any doubt must give `Upstream`.
+/// Converts the error of a request to another node.
+///
+/// The codes `Sealed` and `NotFound` tell the caller that no working node is at the address, which
+/// can let this node create a new cluster. So every doubtful error must get the code `Upstream`.
 fn failed(node: &str, error: &client::Error) -> Error {
     let is_absent =
         matches!(error.transport_kind(), Some(TransportKind::Refused | TransportKind::Closed));

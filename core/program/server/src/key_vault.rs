@@ -29,16 +29,17 @@ pub(crate) struct Renewals(Mutex<JoinSet<()>>);
 impl Renewals {
     /// Starts a task for each listener whose certificate is in Key Vault.
     pub(crate) fn start(config: &Config) -> Self {
-        Self(Mutex::new(sources(config).cloned().map(follow).collect()))
+        Self(Mutex::new(sources(config).cloned().map(renew_regularly).collect()))
     }
 
-    /// Downloads the certificates of a new configuration now, and follows them from now on.
+    /// Downloads the certificates of a new configuration now, and replaces the tasks that renew
+    /// them.
     pub(crate) async fn reload(&self, config: &Config) {
         let mut tasks = self.0.lock().await;
         tasks.shutdown().await;
         for source in sources(config) {
             renew(source).await;
-            tasks.spawn(follow(source.clone()));
+            tasks.spawn(renew_regularly(source.clone()));
         }
     }
 }
@@ -75,7 +76,8 @@ pub(crate) async fn download_all(config: &Config) -> Result {
     Ok(())
 }
 
-async fn follow(source: KeyVaultCertificate) {
+/// Downloads a certificate at its refresh interval, and sooner after a failure. Never returns.
+async fn renew_regularly(source: KeyVaultCertificate) {
     // The download before this task may have failed.
     let mut is_current = false;
     loop {
@@ -104,6 +106,7 @@ async fn refresh(source: &KeyVaultCertificate) -> plugin_api::Result<()> {
     stored.map_err(|problem| plugin_api::Error::new(ErrorKind::Unavailable, problem))
 }
 
+/// Writes a downloaded certificate to the cache file, unless the file has it already.
 fn store(source: &KeyVaultCertificate, pem: &Secret<String>) -> Result<(), String> {
     let path = &source.cache_file;
     let pem = pem.expose().as_bytes();

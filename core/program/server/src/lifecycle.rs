@@ -42,6 +42,7 @@ const ABANDONED_INTERVAL: Duration = Duration::from_millis(20);
 /// passes its keys to `on_dev_ready` once it serves requests.
 pub fn run(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Result {
     logging::queue_standard_error()?;
+    // A node of a development cluster also ends when the cluster's supervisor does.
     let Some(folder) = &options.dev_node else { return block_on(serve(options, on_dev_ready)) };
     let locks = NodeLocks::acquire(folder)?;
     block_on(async {
@@ -91,7 +92,8 @@ async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Re
 
     let plugins = plugins::load(&options.providers, &config)?;
     let Prepared { peers, programs, join } = Prepared::read(&config)?;
-    // A clustered storage needs its other nodes to open.
+    // A clustered storage backend cannot open until it reaches its other nodes, so its ports open
+    // before the node starts.
     let mut cluster_ports = match peers {
         Some(_) => listeners::open_cluster_ports(&config, &shared, peers.clone()).await?,
         None => Vec::new(),
@@ -104,6 +106,8 @@ async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Re
     };
     apply_start_flags(options, &config, &node);
 
+    // With any other backend, only the open storage shows whether the node has an HA lock, and so
+    // needs cluster ports.
     if peers.is_none() && node.has_ha() && !config.disable_clustering {
         cluster_ports = listeners::open_cluster_ports(&config, &shared, None).await?;
     }
@@ -112,7 +116,8 @@ async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Re
     let _pid_file = config.pid_file.as_deref().map(PidFile::create).transpose()?;
     let dev_server = prepare_dev(options, generated.as_ref(), &config, &node).await?;
     let mut servers = serve_listeners(listeners, &node);
-    // The server stops them in this order, so that standbys can forward requests until the end.
+    // The cluster ports come last, because `stop` closes the servers in this order. So standbys can
+    // forward requests until the end.
     servers.extend(cluster_ports.iter().map(|port| port.serve(Arc::clone(&node))));
     log_start(&config, options.commit);
     dev_server.iter().for_each(on_dev_ready);
@@ -225,6 +230,7 @@ async fn run_until_stop(
     let properties = setup::properties(reload.plugins, config);
     let check = StartCheck::new(reload.options, config, node, reload.plugins, &storages.data);
 
+    // The first four branches end the server. The last two are background checks that never return.
     let serving = async {
         tokio::select! {
             () = signals.wait_for_stop(reload, &check) => Ok(()),
@@ -262,6 +268,8 @@ fn serve_listeners(listeners: Vec<api::Listener>, node: &Arc<Node>) -> Vec<Serve
     servers
 }
 
+/// Stops the server. Requests end first, because they need the keys. The storage closes last,
+/// because sealing may still use it.
 async fn stop(
     servers: Vec<Server>,
     backlog: &Backlog,
@@ -279,6 +287,7 @@ async fn stop(
     }
 
     seal(node.seal(), STOP_TIMEOUT).await;
+    // The Raft library logs errors while it closes, although nothing is wrong.
     log.ignore_raft_library();
     storages.close().await;
 }

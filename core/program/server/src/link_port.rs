@@ -16,19 +16,21 @@ use tokio::sync::OnceCell;
 
 use crate::listeners::open_cluster_ports;
 
-/// The cluster ports of a server.
+/// The cluster ports through which replication links reach this server.
 pub(crate) struct Ports {
     node: Weak<Node>,
     config: Config,
     shared: SharedState,
     /// Addresses of the ports that the server has opened for the other nodes of its cluster.
     of_cluster: Vec<SocketAddr>,
+    /// The ports that replication has opened on demand, if `of_cluster` is empty.
     opened: OnceCell<Vec<ClusterPort>>,
     /// The servers of the ports in `opened`.
     servers: Mutex<Vec<Server>>,
 }
 
-/// Lets the node open its cluster ports, unless `ports` has them already.
+/// Gives the node's replication a way to get cluster ports. `ports` are those that are open
+/// already; replication opens its own only if there are none.
 pub(crate) fn install(
     node: &Arc<Node>,
     config: &Config,
@@ -66,6 +68,7 @@ impl Ports {
         servers
     }
 
+    /// Opens the cluster ports of the configuration, and starts to serve them.
     async fn bind(&self) -> Result<Vec<ClusterPort>> {
         let refuse =
             |why: &str| Error::invalid(format!("replication needs the cluster port: {why}"));

@@ -26,8 +26,9 @@ const ACTIVATION_MAX: Duration = Duration::from_secs(5);
 /// Creates the state that all listeners share. `open_files` is the limit of open files of the
 /// process.
 pub(crate) fn shared_state(config: &Config, open_files: u64) -> SharedState {
-    // A short time to live does not shorten the wait: the active node may have the default one, and
-    // all standbys may pause for as long after a step-down.
+    // A forwarded request waits for a failover, which takes the lock's time to live. A short
+    // configured time does not shorten this wait, because the active node may use the default.
+    // After a step-down, all standbys may also pause for the default time.
     let lock_ttl = config.ha_lock_ttl.max(config::HA_LOCK_TTL);
 
     let limits = config.listeners.iter().map(|listener| &listener.limits);
@@ -93,6 +94,7 @@ pub(crate) fn reload(
     config: Option<&Config>,
     in_effect: &mut [ListenerStanza],
 ) {
+    // Each running listener takes its stanza out of this list, so only new listeners remain.
     let mut stanzas: Vec<_> = config.iter().flat_map(|config| &config.listeners).collect();
     for server in servers {
         let Some(running) = server.settings() else { continue };

@@ -121,6 +121,7 @@ fn flush_file() {
 fn start_file(settings: LogFileSettings) -> Option<Queue> {
     settings.path.as_ref()?;
 
+    // The thread opens the file when it gets its first line, and discards that line.
     let mut file: Option<LogFile> = None;
     let started = Queue::start("the log file", move |line| {
         match &mut file {
@@ -133,7 +134,7 @@ fn start_file(settings: LogFileSettings) -> Option<Queue> {
     });
     let queue = started.inspect_err(|error| log_file_problem(&error.to_string())).ok()?;
 
-    // The first line only opens the file.
+    // This empty line makes the thread open the file now.
     queue.push(b"");
     Some(queue)
 }

@@ -63,6 +63,7 @@ impl Admission<'_> {
     }
 }
 
+/// The seals of a new node. They answer the cluster's challenge by decrypting it with the KMS key.
 struct Seals(Protection);
 
 #[async_trait]
@@ -86,8 +87,8 @@ impl From<enrollment::Error> for Error {
     }
 }
 
-/// Checks that the cluster would admit this node, and returns its settings. Spends nothing and
-/// writes no file.
+/// Checks that the cluster would admit this node, and returns the cluster's settings. Does not use
+/// up the credential, and writes no file.
 pub async fn preview(
     folder: &PeerFolder,
     admission: &Admission<'_>,
@@ -97,7 +98,8 @@ pub async fn preview(
     admission.with_proof(async |it| enrollment::preview(folder, it, witness, patience).await).await
 }
 
-/// Passes a question to the active node. Returns `None` if its release knows no questions.
+/// Passes a question to the active node, such as whether both nodes use the same storage. Returns
+/// `None` if the active node's release does not support such questions.
 pub async fn ask(
     folder: &PeerFolder,
     admission: &Admission<'_>,

@@ -8,7 +8,7 @@ use node::HealthState;
 use plugin_api::{Error, ErrorKind, Result, async_trait};
 use tokio::task::spawn_blocking;
 
-use crate::{listeners::VERSION, registration::Registry};
+use crate::{listeners::VERSION, registry::Registry};
 
 /// Time after which unchanged labels are set again, in case somebody else has changed them.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(60);
@@ -29,8 +29,8 @@ impl PodLabels {
 
 #[async_trait]
 impl Registry for PodLabels {
-    const LATE: &'static str = "the Kubernetes API server did not answer in time; the pod may keep \
-                                its labels until the next start";
+    const STOP_TIMEOUT_MESSAGE: &'static str = "the Kubernetes API server did not answer in time; \
+        the pod may keep its labels until the next start";
 
     fn refresh_interval(&self) -> Duration {
         REFRESH_INTERVAL
@@ -50,6 +50,7 @@ impl Registry for PodLabels {
 
     /// The labels ignore replication, because operators promote a DR secondary through its Service.
     async fn update(&mut self, state: HealthState, _is_dr_secondary: bool) -> Result<()> {
+        // The client is put back only after a success, so a failure leads to a new one.
         let client = match self.client.take() {
             Some(client) => client,
             None => spawn_blocking(|| {

@@ -69,6 +69,7 @@ fn raise_open_files() -> u64 {
             limit.current
         }
     };
+    // `None` means that there is no limit.
     current.unwrap_or(u64::MAX)
 }
 

@@ -40,6 +40,7 @@ const ONLY_IN_VAULT: [&str; 13] = [
     "zookeeper",
 ];
 
+/// A provider that is linked into the binary, with the kind of stanza that can select it.
 type Bundled = (ProviderKind, Arc<dyn Provider>);
 
 /// Returns all bundled providers. A storage that has an HA lock occurs twice, so that an
@@ -117,8 +118,10 @@ pub fn properties(catalog: &Catalog, stanza: &Stanza) -> Properties {
     catalog.properties(provider_name(&stanza.label))
 }
 
-/// Returns the `storage` stanza as a server opens it. A backend that can only compare and swap learns
-/// from `ha_enabled` that it serves a cluster, also if the HA lock is elsewhere.
+/// Returns the `storage` stanza as a server opens it.
+///
+/// A backend that can only compare and swap single keys must know that it serves a cluster. So it
+/// gets `ha_enabled` if an `ha_storage` stanza provides the HA lock.
 pub fn storage_stanza(catalog: &Catalog, config: &Config) -> Stanza {
     let mut stanza = config.storage.clone();
     if config.ha_storage.is_some() && properties(catalog, &stanza).own_key_checks {

@@ -8,14 +8,14 @@ use std::{sync::Arc, time::Duration};
 use backoff::Backoff;
 use config::Config;
 use node::{Health, HealthState, Node};
-use plugin_api::{Result, async_trait};
+use plugin_api::Result;
 use tokio::{
     sync::oneshot,
     task::JoinHandle,
     time::{Instant, timeout, timeout_at},
 };
 
-use crate::pod_labels::PodLabels;
+use crate::{pod_labels::PodLabels, registry::Registry};
 
 /// Time between two looks at the state of the node, which is in memory.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -25,26 +25,6 @@ const RETRY_PAUSE_MAX: Duration = Duration::from_secs(5);
 /// Time limit for the last requests when the server stops.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A service through which clients find the nodes.
-#[async_trait]
-pub(crate) trait Registry: Send + 'static {
-    /// Log line for a registry that does not answer when the server stops.
-    const LATE: &'static str;
-
-    /// Returns the time after which an unchanged state is sent again.
-    fn refresh_interval(&self) -> Duration;
-
-    /// Sends the state of the node. `is_dr_secondary` is false for a cluster that has moved, because
-    /// its nodes still serve clients.
-    async fn update(&mut self, state: HealthState, is_dr_secondary: bool) -> Result<()>;
-
-    /// Tells the service that the node stops. `last` is the state in which the node ends.
-    async fn leave(&mut self, last: HealthState) -> Result<()>;
-
-    /// Logs a new kind of failure, or the first success after a failure.
-    fn log(&self, error: Option<&str>);
-}
-
 /// The running tasks, one for each service.
 pub(crate) struct Registrations(Vec<Follower>);
 
@@ -53,8 +33,8 @@ struct Follower {
     /// Dropping this sender stops the task.
     _stop: oneshot::Sender<()>,
     task: JoinHandle<()>,
-    /// The [`Registry::LATE`] of the service.
-    late: &'static str,
+    /// The [`Registry::STOP_TIMEOUT_MESSAGE`] of the service.
+    timeout_message: &'static str,
 }
 
 impl Registrations {
@@ -77,17 +57,17 @@ impl Registrations {
         let Some(registry) = registry else { return };
         let (stop, stopped) = oneshot::channel();
         let task = tokio::spawn(follow(Arc::clone(node), registry, stopped));
-        self.0.push(Follower { _stop: stop, task, late: R::LATE });
+        self.0.push(Follower { _stop: stop, task, timeout_message: R::STOP_TIMEOUT_MESSAGE });
     }
 
     /// Tells all services that the node stops. Returns after [`STOP_TIMEOUT`] at the latest.
     pub(crate) async fn stop(self) {
         let deadline = Instant::now() + STOP_TIMEOUT;
-        // This drops all senders before the first wait.
-        let tasks: Vec<_> = self.0.into_iter().map(|it| (it.task, it.late)).collect();
-        for (task, late) in tasks {
+        // Dropping all senders first lets the tasks stop at the same time.
+        let tasks: Vec<_> = self.0.into_iter().map(|it| (it.task, it.timeout_message)).collect();
+        for (task, timeout_message) in tasks {
             if timeout_at(deadline, task).await.is_err() {
-                tracing::warn!("{late}");
+                tracing::warn!("{timeout_message}");
             }
         }
     }
@@ -105,7 +85,8 @@ async fn follow(node: Arc<Node>, mut registry: impl Registry, mut stopped: onesh
         let is_dr_secondary = roles.is_some_and(|it| it.is_dr_secondary() && !it.relays);
         if sent != Some((state, is_dr_secondary)) || due <= Instant::now() {
             sent = Some((state, is_dr_secondary));
-            // A stop does not cancel this request, which could then overtake the last one.
+            // A stop waits for this request. A cancelled request could still arrive after that of
+            // `leave`, and overwrite the final state.
             let result = registry.update(state, is_dr_secondary).await;
             let pause = if result.is_ok() {
                 backoff.reset();
@@ -117,6 +98,7 @@ async fn follow(node: Arc<Node>, mut registry: impl Registry, mut stopped: onesh
             log_change(&registry, &mut last_error, result);
         }
 
+        // The wait ends early only if the server stops.
         if timeout(POLL_INTERVAL, &mut stopped).await.is_ok() {
             break;
         }

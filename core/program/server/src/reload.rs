@@ -40,7 +40,8 @@ pub(crate) struct Reload<'s> {
     pub(crate) renewals: Renewals,
     /// Configuration with which the server has started.
     pub(crate) started_with: &'s Config,
-    /// The same configuration with the TLS settings and external plugins that reloads have applied.
+    /// The configuration of the start, with the TLS settings and external plugins that reloads have
+    /// applied.
     pub(crate) in_effect: parking_lot::Mutex<Config>,
 }
 
@@ -102,9 +103,11 @@ impl Reload<'_> {
         for warning in warnings {
             tracing::warn!("{warning}");
         }
-        changes_that_need_a_restart(self.started_with, config).into_iter().for_each(needs_restart);
+        changes_that_need_a_restart(self.started_with, config)
+            .into_iter()
+            .for_each(warn_needs_restart);
         if self.started_with.ha_storage.is_some() && config.ha_storage.is_none() {
-            keeps_backend("ha_storage", "the stanza is missing");
+            warn_backend_kept("ha_storage", "the stanza is missing");
         }
 
         let devices = config.audit.iter().map(setup::declared_device).collect();
@@ -129,13 +132,13 @@ impl Reload<'_> {
     }
 }
 
-fn needs_restart(key: &str) {
+fn warn_needs_restart(key: &str) {
     tracing::warn!("reload cannot change {key}; restart the server to apply the change");
 }
 
-/// Logs a change that may lead to other data or another HA lock. A restart of one node would then
-/// split the cluster.
-fn keeps_backend(key: &str, why: &str) {
+/// Warns that a reload ignores new settings that may lead to other data or to another HA lock. A
+/// restart of one node with these settings would split the cluster.
+fn warn_backend_kept(key: &str, why: &str) {
     tracing::warn!(
         "reload keeps the previous {key} settings: {why}; correct the stanza, or stop all nodes \
          before any of them uses it"

@@ -13,6 +13,7 @@ pub fn safety_folders(config: &Config, properties: Properties) -> SafetyFolders 
     let variable = |name: &str| env::var_os(name).filter(|value| !value.is_empty());
     let storage = local_folder(&config.storage, properties);
 
+    // systemd sets `STATE_DIRECTORY` to the persistent directories of the unit.
     let mut durable = Vec::from_iter(variable("STATE_DIRECTORY").iter().flat_map(env::split_paths));
     durable.extend(storage.zip(properties.spare_directory).map(|(folder, name)| folder.join(name)));
     durable.extend(config.peer_directory.clone());

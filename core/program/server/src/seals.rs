@@ -1,7 +1,8 @@
 //! Opens the seals of a configuration: for a check, at the start and on SIGHUP.
 //!
-//! Only an error in the configuration fails. A seal whose KMS is down opens with a later call.
-//! Only SIGHUP also requires that the changed seals work; `reload/providers.rs` has its steps.
+//! Opening fails only for an error in the configuration. A seal whose KMS is down opens with a
+//! later call. On SIGHUP, the changed seals must also work; `reload/providers.rs` lists those
+//! steps.
 
 use std::sync::Arc;
 
@@ -20,6 +21,7 @@ use crate::{
 /// Opens all seals anew, and leaves those of a running server alone. Disabled ones are needed for
 /// the migration to another seal.
 pub async fn open(plugins: &Runtime, config: &Config) -> Result<Vec<ConfiguredSeal>> {
+    // This call only checks that the names are valid and unique.
     names(config)?;
     let mut seals = Vec::new();
     for seal in &config.seals {
@@ -94,6 +96,9 @@ impl<'c> NewSeals<'c> {
     ///
     /// A removal needs no check here: [`seal::Protection::maintain`] keeps the record of a removed
     /// seal until a remaining seal can unseal.
+    ///
+    /// The probe of a seal wraps and unwraps a random secret. If the probe passes but the stored
+    /// key does not unwrap, the seal has another key.
     pub(crate) async fn check(&self, catalog: &Catalog, node: &Node) -> Result {
         for (seal, SealStanza { stanza, .. }) in self.all.iter().zip(self.stanzas) {
             let name = &seal.name;
@@ -163,7 +168,8 @@ fn reopen(plugins: Arc<Runtime>, stanza: SealStanza) -> Reopen {
     })
 }
 
-/// Reports whether checks may open a seal. A seal with its key in memory has no KMS to spare.
+/// Reports whether background checks may call a seal. They may if health checks are configured for
+/// it, or if its key is in memory, so that a check costs no KMS request.
 pub(crate) fn has_checks(plugins: &Runtime, seal: &SealStanza) -> bool {
     seal.health_checks.is_some() || has_key_in_memory(&plugins.catalog(), &seal.stanza.label)
 }
@@ -172,8 +178,8 @@ fn has_key_in_memory(catalog: &Catalog, label: &str) -> bool {
     catalog.declaration(ProviderKind::Seal, label).properties.placement == Placement::Memory
 }
 
-/// Opens the provider of a seal beside the running ones. Returns `None` if a check cannot do this
-/// without harm.
+/// Opens a second instance of a seal's provider for a check. Returns `None` for a Shamir seal, and
+/// if opening could do harm, such as locking an HSM.
 pub(crate) async fn open_again(
     plugins: &Runtime,
     seal: &SealStanza,
@@ -193,6 +199,7 @@ pub(crate) async fn open_again(
         return Ok(None);
     }
 
+    // A conflict means that the provider allows only one instance.
     match plugins.seal(label, Settings::new(settings)).await {
         Err(plugin_host::Error::Open { source, .. }) if source.kind == ErrorKind::Conflict => {
             Ok(None)
@@ -223,6 +230,7 @@ pub(crate) fn configured(
     provider: Option<Arc<dyn Seal>>,
 ) -> Result<ConfiguredSeal> {
     let label = &seal.stanza.label;
+    // An external KMS plugin encrypts the whole value itself.
     let wrapping = match catalog.declaration(ProviderKind::Seal, label).wrap_mode {
         _ if catalog.is_program(ProviderKind::Seal, label) => WrapMode::Whole,
         plugin_api::WrapMode::Envelope => WrapMode::Envelope,

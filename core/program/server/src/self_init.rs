@@ -1,7 +1,8 @@
 //! Initializes a new server with the requests of its `initialize` stanzas.
 //!
-//! The node makes the initialization atomic. This module repeats its attempts, `script` sends the
-//! requests, and `values` evaluates their expressions and keeps these out of the log.
+//! The node makes the initialization atomic. This module decides whether this node is the
+//! *founder*, the one node that creates the cluster, and repeats the attempts. `script` sends the
+//! requests, and `values` evaluates their expressions and keeps the results out of the log.
 
 mod script;
 mod values;
@@ -24,16 +25,16 @@ const RETRY_PAUSE: Duration = Duration::from_millis(500);
 /// Time for which the node of `initialize_first_node` looks for a cluster before it creates one.
 const SEARCH_TIME: Duration = Duration::from_secs(10);
 /// Time after which a node warns that the cluster of another node has not appeared.
-const PATIENCE: Duration = Duration::from_secs(20);
+const WARNING_DELAY: Duration = Duration::from_secs(20);
 const NOT_LISTED_FIRST: &str = "the first retry_join block may lead to another node";
 const NO_FOUNDER: &str = "if no node creates the cluster, set initialize_first_node to the same \
     node_id on all nodes, and restart them";
-const ALONE: &str = "this node has created a Raft cluster of its own, as does each node without \
-    retry_join and initialize_first_node; if it should join another node, stop it, delete its data, \
-    and set initialize_first_node to the node_id of that node";
+const CREATED_OWN_CLUSTER: &str = "this node has created a Raft cluster of its own, as does each \
+    node without retry_join and initialize_first_node; if it should join another node, stop it, \
+    delete its data, and set initialize_first_node to the node_id of that node";
 
-/// Reserves the initialization of a new server for the stanzas, even if they cannot run. Nobody
-/// watches such a server, so any client could otherwise take its root token.
+/// Makes a new server with `initialize` stanzas reject `sys/init`, even if the stanzas cannot run.
+/// Nobody watches such a server, so any client could otherwise take its root token.
 pub(crate) fn reserve(config: &Config, node: &Node) {
     if config.initialize.is_none() || node.is_initialized() {
         return;
@@ -59,6 +60,8 @@ fn usable_stanzas<'a>(config: &'a Config, node: &Node) -> Result<&'a [InitStanza
 }
 
 /// Returns the rule by which this node may create the cluster, or the reason why it only joins.
+///
+/// The rule tells the node what to require of the other nodes before it creates the cluster.
 async fn founder_rule(config: &Config, node: &Node) -> Result<FounderRule, String> {
     // Without Raft, the HA lock chooses the node.
     let Some(id) = node.storage_node_id() else { return Ok(FounderRule::Named) };
@@ -98,13 +101,14 @@ pub(crate) async fn run(node: &Node, config: &Config) -> Error {
 async fn initialize(node: &Node, config: &Config, stanzas: &[InitStanza]) -> Result<(), Error> {
     let script = Script::new(stanzas);
     let mut logged = String::new();
-    let mut started = Instant::now();
-    let patience_end = started + PATIENCE;
-    let mut warning_time = Some(patience_end);
+    let mut search_start = Instant::now();
+    let normal_wait_end = search_start + WARNING_DELAY;
+    let mut warning_time = Some(normal_wait_end);
 
     while !node.is_initialized() {
         let rule = match founder_rule(config, node).await {
-            Ok(FounderRule::Named) if started.elapsed() < SEARCH_TIME => FounderRule::Search,
+            // A named founder first only looks for an existing cluster.
+            Ok(FounderRule::Named) if search_start.elapsed() < SEARCH_TIME => FounderRule::Search,
             Ok(rule) => rule,
             Err(reason) => {
                 report_other_founder(node, &reason, &mut warning_time, &mut logged);
@@ -130,19 +134,24 @@ async fn initialize(node: &Node, config: &Config, stanzas: &[InitStanza]) -> Res
                 )));
             }
             Err(error) => {
+                // This code means that a cluster may exist which this node cannot ask. So the
+                // search starts again.
                 if error.code == Code::PreconditionFailed {
-                    started = Instant::now();
+                    search_start = Instant::now();
                 }
-                report_wait(node, &error, patience_end, &mut logged);
+                report_wait(node, &error, normal_wait_end, &mut logged);
             }
         }
 
+        // The random byte adds up to about one second.
         let [random] = crypto::random::bytes();
         sleep(RETRY_PAUSE + Duration::from_millis(4 * u64::from(random))).await;
     }
     Ok(())
 }
 
+/// Makes one attempt to initialize. If only the order of the `retry_join` blocks has chosen this
+/// node, the first block must name a single node.
 async fn attempt(
     node: &Node,
     config: &Config,
@@ -176,7 +185,7 @@ fn report_other_founder(
 fn report_success(config: &Config) {
     let has_no_peers = config.raft.as_ref().is_some_and(|raft| raft.retry_join.is_empty());
     if has_no_peers && config.initialize_first_node.is_none() {
-        tracing::warn!("{ALONE}");
+        tracing::warn!("{CREATED_OWN_CLUSTER}");
     }
     tracing::info!("the server has initialized itself, and has revoked the root token");
 }
@@ -184,13 +193,13 @@ fn report_success(config: &Config) {
 /// Reports why an attempt must be repeated. Only the log has the cause, because the status needs no
 /// token. One line is enough as long as the reason is the same.
 ///
-/// Until `patience_end`, it is normal that other nodes are still starting or initializing.
-fn report_wait(node: &Node, error: &logical::Error, patience_end: Instant, logged: &mut String) {
+/// Until `normal_wait_end`, it is normal that other nodes are still starting or initializing.
+fn report_wait(node: &Node, error: &logical::Error, normal_wait_end: Instant, logged: &mut String) {
     const WAITING: &str = "self-initialization is waiting, and retries";
     node.set_self_init_status(format!("{WAITING}: {}", error.public));
 
     let awaits_node = matches!(error.code, Code::Upstream | Code::NotFound | Code::Sealed);
-    let is_expected = awaits_node && Instant::now() < patience_end;
+    let is_expected = awaits_node && Instant::now() < normal_wait_end;
     let waiting = if is_expected { "self-initialization waits for other nodes" } else { WAITING };
     let line = format!("{waiting}: {}", error.with_cause());
     if line == *logged {
@@ -226,10 +235,15 @@ pub(crate) fn address_of(url: &str) -> Option<Address> {
         .ok()
 }
 
-/// Returns a rule if the first `retry_join` block leads straight to this node: to a listener's port
-/// at the host of `cluster_addr`, or at an IP address of this node. Raft needs a `cluster_addr` that
-/// leads to one node, whereas `api_addr` may be a load balancer. Any other host needs further blocks,
-/// because a name of several nodes may give one address at a time.
+/// Returns a rule if the first `retry_join` block leads straight to this node, which makes this
+/// node the founder.
+///
+/// The block must have the port of a listener, and one of these hosts:
+///
+/// - The host of `cluster_addr`. Raft needs that address to lead to one node, whereas `api_addr`
+///   may be a load balancer.
+/// - Another name or IP address of this node. This counts only if there are further blocks, because
+///   a name of several nodes may resolve to one address at a time.
 async fn rule_of_first_block(config: &Config) -> Option<FounderRule> {
     let first = listed_address(config, 0)?;
     let own = config.cluster_addr.as_deref().and_then(address_of)?;
@@ -250,7 +264,9 @@ async fn rule_of_first_block(config: &Config) -> Option<FounderRule> {
         return Some(FounderRule::ListedByAlias);
     }
 
-    // A name proves nothing, because each machine may resolve it to its own address.
+    // Any other name proves nothing, because each machine may resolve it to its own address. So
+    // only an IP address can still qualify: a listener must accept it, and no other machine may
+    // have it.
     let ip: IpAddr = first.host.parse().ok()?;
     let peer = resolve(&listed_address(config, 1)?.host).await?;
     let sources: Vec<_> = peer.into_iter().filter_map(source_address).collect();
@@ -263,14 +279,17 @@ async fn rule_of_first_block(config: &Config) -> Option<FounderRule> {
     (is_bound && is_unique(ip, &sources, &cluster)).then_some(FounderRule::ListedByAlias)
 }
 
-/// Reports whether no other machine of the cluster has the address `ip`. Several machines may have a
-/// virtual IP address, but not the `sources` to which another node sends its responses. `cluster` has
-/// the addresses of `cluster_addr`.
+/// Reports whether no other machine of the cluster can have the address `ip`.
+///
+/// Several machines may share a virtual IP address. They cannot share one of `sources`, the
+/// addresses from which this machine connects to another node. `cluster` has the addresses of
+/// `cluster_addr`.
 fn is_unique(ip: IpAddr, sources: &[IpAddr], cluster: &[IpAddr]) -> bool {
     // Each machine has the loopback addresses, so they name a node only in a cluster on one machine.
     if ip.is_loopback() { cluster.iter().all(IpAddr::is_loopback) } else { sources.contains(&ip) }
 }
 
+/// Returns the hosts of the TCP listeners with this port. An empty host means all interfaces.
 fn listener_hosts(config: &Config, port: u16) -> Vec<&str> {
     let hosts = config.listeners.iter().filter_map(|it| match &it.bind {
         Bind::Tcp(address) if address.port == port => Some(address.host.as_str()),
@@ -295,6 +314,7 @@ fn source_address(peer: IpAddr) -> Option<IpAddr> {
     let any: IpAddr =
         if peer.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
     let socket = UdpSocket::bind((any, 0)).ok()?;
+    // Connecting a UDP socket only selects a route, so the port does not matter.
     socket.connect((peer, 1)).ok()?;
     Some(socket.local_addr().ok()?.ip())
 }

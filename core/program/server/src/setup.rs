@@ -39,7 +39,7 @@ const OPEN_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// The storages of a server, which it must close when it stops.
 pub(crate) struct Storages {
     pub(crate) data: Arc<dyn Storage>,
-    /// A clustered storage that serves only as the HA lock.
+    /// A clustered storage backend that serves only as the HA lock, as with `ha_storage "raft"`.
     pub(crate) of_lock: Option<Arc<dyn Storage>>,
 }
 
@@ -65,8 +65,10 @@ pub(crate) async fn node(
     commit: &'static str,
 ) -> Result<(Arc<Node>, Storages)> {
     let transport = peers.map(|peers| peers as Arc<dyn Transport>);
-    let of_data = transport.clone().filter(|_| config.has_clustered_storage());
-    let OpenedStorage { storage, ha_lock } = open_storage(plugins, config, of_data).await?;
+    // The transport belongs to the clustered backend, which holds either the data or only the HA
+    // lock.
+    let data_transport = transport.clone().filter(|_| config.has_clustered_storage());
+    let OpenedStorage { storage, ha_lock } = open_storage(plugins, config, data_transport).await?;
     let mut storages = Storages { data: storage, of_lock: None };
 
     let described = crate::peer::in_use::describe(config, plugins, programs);
@@ -76,6 +78,7 @@ pub(crate) async fn node(
         programs: Some(Arc::new(programs.clone())),
         ..settings(config, plugins, metrics(config, telemetry))
     };
+    // The storage is open from here on, so each failure must close it.
     let started = async {
         let lock = open_lock(plugins, config, &mut storages, ha_lock, transport).await?;
         start(config, plugins, &mut storages, lock, settings).await
@@ -105,12 +108,14 @@ async fn start(
     let compared = crate::compared::at_start(config, &storages.data.capabilities());
     settings.compared.store(Arc::new(compared));
 
+    // Only a shared backend that cannot fence writes itself gets a write gate. The gate wraps the
+    // storage only if there is an HA lock, and releasing that lock closes the gate.
     let gate = WriteGate::new(&storages.data, properties);
     if let Some(gate) = gate.as_ref().filter(|_| lock.is_some()) {
         lock = lock.map(|lock| gate.tie_to(lock));
         storages.data = gate.clone();
     }
-    let stack = stack(Arc::clone(&storages.data), &layers(config, properties));
+    let stack = stack(Arc::clone(&storages.data), &layer_options(config, properties));
     storages.data = stack.storage();
 
     let components = NodeComponents {
@@ -173,8 +178,11 @@ where
     }
 }
 
-/// Returns the HA lock of the `ha_storage` stanza, or else the one of the storage. Without an HA
-/// lock, the storage must have no other server.
+/// Returns the HA lock of the `ha_storage` stanza, or else `own`, the lock that the storage backend
+/// offers. Without an HA lock, the storage must have no other server.
+///
+/// A clustered lock is added to `storages`. Warns if the configuration asks for a cluster that
+/// cannot work.
 async fn open_lock(
     plugins: &Runtime,
     config: &Config,
@@ -244,7 +252,7 @@ pub(crate) fn properties(plugins: &Runtime, config: &Config) -> Properties {
 
 /// Returns the settings of the storage layers, such as the cache. If the nodes store the data
 /// themselves, a cache miss costs only microseconds, so a smaller cache is enough.
-fn layers(config: &Config, properties: Properties) -> StackOptions {
+fn layer_options(config: &Config, properties: Properties) -> StackOptions {
     let is_local = properties.placement == Placement::Clustered;
     let cache = (!config.disable_cache).then(|| {
         let entries = usize::try_from(config.cache_size).unwrap_or(usize::MAX);
@@ -272,7 +280,7 @@ pub fn settings(config: &Config, plugins: &Arc<Runtime>, metrics: RenderMetrics)
         backend_types: catalog::backend_types,
         programs: Some(Arc::new(ExternalPlugins::default())),
         ttls: SystemTtls { default: config.default_lease_ttl, max: config.max_lease_ttl },
-        lockout: Arc::new(lockout_defaults(&config.user_lockout)),
+        lockout: Arc::new(crate::lockout::lockout_defaults(&config.user_lockout)),
         disable_server_identity_in_namespaces: config.disable_server_identity_in_namespaces,
         storage_kind: config.storage.label.clone(),
         storage_placement: properties(plugins, config).placement,
@@ -297,6 +305,7 @@ pub fn settings(config: &Config, plugins: &Arc<Runtime>, metrics: RenderMetrics)
     }
 }
 
+/// Returns the function that renders the response of `sys/metrics`.
 fn metrics(config: &Config, telemetry: &Telemetry) -> RenderMetrics {
     let telemetry = telemetry.clone();
     let enabled = config.prometheus_metrics;
@@ -305,19 +314,6 @@ fn metrics(config: &Config, telemetry: &Telemetry) -> RenderMetrics {
         MetricsFormat::Prometheus if enabled => raw(200, PROMETHEUS, telemetry.render()),
         MetricsFormat::Prometheus => raw(400, "text/plain", "prometheus is not enabled".into()),
     })
-}
-
-/// Completes the configured rules for locking out users with the default values.
-pub(crate) fn lockout_defaults(configured: &config::UserLockout) -> node::LockoutDefaults {
-    let default = logical::LockoutRules::default();
-    let rules = |stanza: &config::LockoutStanza| logical::LockoutRules {
-        threshold: stanza.threshold.unwrap_or(default.threshold),
-        duration: stanza.duration.unwrap_or(default.duration),
-        counter_reset: stanza.counter_reset.unwrap_or(default.counter_reset),
-        is_disabled: stanza.is_disabled.unwrap_or(default.is_disabled),
-    };
-    let by_kind = configured.by_kind.iter().map(|(kind, stanza)| (*kind, rules(stanza))).collect();
-    node::LockoutDefaults { by_kind, is_disabled: configured.is_disabled }
 }
 
 /// Returns the limits for audit devices that clients enable. Their files must not overwrite data of
@@ -405,6 +401,7 @@ pub fn raw(status: u16, content_type: &str, body: String) -> Raw {
     Raw { status, content_type: content_type.to_owned(), body: Bytes::from(body) }
 }
 
+/// Converts an `audit` stanza to the form in which the node takes it.
 pub(crate) fn declared_device(stanza: &config::AuditStanza) -> DeclaredDevice {
     DeclaredDevice {
         name: stanza.path.clone(),

@@ -48,6 +48,7 @@ impl Signals {
     pub(crate) async fn wait_for_stop(mut self, reload: &Reload<'_>, check: &StartCheck) {
         let mut after = After::Start;
         loop {
+            // The rehearsal of a start compares the files with the seals that are in use.
             let applied = reload.seal_config.lock().await.clone();
             tokio::select! {
                 never = check.watch(after, applied) => match never {},

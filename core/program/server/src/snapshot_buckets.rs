@@ -34,6 +34,7 @@ const UPLOAD: &str = "write the snapshot";
 
 /// The clients for the buckets of all clouds that this build supports.
 pub(crate) struct CloudBuckets {
+    /// The `storage` stanza, to detect a schedule that writes into the server's own storage.
     pub(crate) storage: config::Stanza,
 }
 
@@ -60,6 +61,7 @@ impl SnapshotBuckets for CloudBuckets {
             )
         })?;
         let folder = Folder { bucket: settings::open(schedule).await?, path };
+        // This call only checks that the prefix gives valid object names.
         folder.object(&schedule.file_prefix)?;
         Ok(Box::new(folder))
     }
@@ -69,23 +71,24 @@ impl SnapshotBuckets for CloudBuckets {
 impl SnapshotBucket for Folder {
     async fn upload(&self, name: &str, file: File) -> Result<String> {
         let path = self.object(name)?;
-        repeated(|| self.upload_once(&path, &file)).await?;
+        with_retries(|| self.upload_once(&path, &file)).await?;
         Ok(format!("{}/{path}", self.bucket.url()))
     }
 
     async fn names(&self) -> Result<Vec<String>> {
         let list = || self.bucket.store().list_with_delimiter(Some(&self.path));
-        let objects = repeated(|| self.request("list the snapshots", list())).await?.objects;
+        let objects = with_retries(|| self.request("list the snapshots", list())).await?.objects;
         Ok(objects.iter().filter_map(|it| it.location.filename().map(str::to_owned)).collect())
     }
 
     async fn delete(&self, name: &str) -> Result<()> {
         let path = self.object(name)?;
-        repeated(|| self.request("delete an old snapshot", self.bucket.delete(&path))).await
+        with_retries(|| self.request("delete an old snapshot", self.bucket.delete(&path))).await
     }
 }
 
 impl Folder {
+    /// Returns the path of the object with this name in the folder.
     fn object(&self, name: &str) -> Result<Path> {
         Path::parse(format!("{}/{name}", self.path)).map_err(|_malformed| {
             Error::invalid("file_prefix must be the beginning of a name without control characters")
@@ -113,6 +116,7 @@ impl Folder {
         }
 
         self.request(UPLOAD, upload.complete()).await?;
+        // The upload is complete, so the guard must not abort it.
         guard.0 = None;
         Ok(())
     }
@@ -143,8 +147,9 @@ impl Drop for UploadGuard {
     }
 }
 
-/// Repeats an attempt after temporary failures. A timeout has taken long enough to be reported.
-async fn repeated<T, F>(attempt: impl Fn() -> F) -> Result<T>
+/// Retries an attempt after temporary failures. A timeout is not retried, because it has already
+/// taken [`REQUEST_TIME_MAX`].
+async fn with_retries<T, F>(attempt: impl Fn() -> F) -> Result<T>
 where
     F: Future<Output = plugin_api::Result<T>>,
 {

@@ -1,7 +1,8 @@
-//! The steps of a start that have no effect, for the server, its health and `operator diagnose`.
+//! Checks whether a server could start, without starting one.
 //!
-//! A start gets what it only reads from [`Prepared`]. Each step with an effect, such as loading a
-//! plugin, has a [`Requirement`] that runs its code up to that effect.
+//! A real start, the health check of a running server (`health`) and `operator diagnose` share this
+//! code. [`Prepared`] has the steps that only read, which all three run. For each step with an
+//! effect, such as loading a plugin, a [`Requirement`] runs the step's code up to that effect.
 
 #![expect(
     clippy::result_large_err,
@@ -108,6 +109,8 @@ fn check_listeners(config: &Config) -> Result {
         let mut settings = ListenerSettings::from(stanza);
         let needs_download =
             stanza.key_vault.as_ref().is_some_and(|it| key_vault::cached(it).is_none());
+        // The check omits TLS if a start would first download the certificate, or if reading a file
+        // would use up a pipe.
         if needs_download || files::of_listener(stanza).iter().any(|it| files::is_pipe(it)) {
             settings.tls = None;
         }
@@ -120,6 +123,7 @@ fn check_listeners(config: &Config) -> Result {
 
 fn check_outputs(config: &Config) -> Result {
     if let Some(path) = &config.pid_file {
+        // A start creates only the PID file itself, but all missing directories of an audit file.
         check_writable("the pid_file", path, 1)?;
     }
 
@@ -133,7 +137,10 @@ fn check_outputs(config: &Config) -> Result {
     Ok(())
 }
 
-/// Fails unless a file can be written. The writer creates up to `levels` parts of its path.
+/// Fails unless a file can be written. `name` describes the file in the error.
+///
+/// `levels` is the number of path segments that the writer creates if they are missing; 1 means
+/// only the file. The nearest existing path within these levels must be writable.
 fn check_writable(name: &str, path: &Path, levels: usize) -> Result {
     let absolute = std::path::absolute(path).unwrap_or_default();
     let candidates = absolute.ancestors().take(levels.saturating_add(1));
@@ -149,7 +156,8 @@ fn check_writable(name: &str, path: &Path, levels: usize) -> Result {
     Err(Error::new(format!("cannot write {name} {}: {problem}", path.display())))
 }
 
-/// Fails if a listener could not bind its address after the end of the server that runs with `started`.
+/// Fails if a listener of `config` could not bind its address after a restart. `started` is the
+/// configuration of the running server.
 fn check_addresses(config: &Config, started: &Config, node: &Node) -> Result {
     if config.listeners.is_empty() && !started.listeners.is_empty() {
         return Err(Error::new("the configuration has no listener"));

@@ -1,4 +1,7 @@
-//! Asks the storage backend, the HA lock and the seals for their accounts, which no rotation may break.
+//! Asks the storage backend, the HA lock and the seals which accounts they log in with.
+//!
+//! A secrets engine must not rotate the credential of such an account, because the server could
+//! then no longer reach the provider.
 
 use std::sync::Arc;
 
@@ -44,6 +47,8 @@ impl ServerAccounts for ProviderAccounts {
     }
 }
 
+/// Returns the account of a provider. For a plugin that cannot report one, asks the bundled
+/// provider of the same name.
 fn account(label: &str, provider: &dyn Provider, settings: Settings) -> Result<Option<Account>> {
     match provider.account(settings.clone()) {
         Err(error) if error.kind == ErrorKind::Unsupported => {

@@ -31,15 +31,16 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// The node gets the result of each check.
 pub(crate) async fn wait_for_damage(storage: &dyn Storage, node: &Node, config: &Config) -> Error {
     let has_lock_in_storage = config.ha_storage.is_none();
-    let mut passed = None;
+    let mut last_passed = None;
     let mut last_read: Option<Instant> = None;
 
     repeat(INTERVAL, async move || {
+        // A shared backend is checked less often while it is idle.
         let is_shared = node.settings().storage_placement == Placement::Shared;
         let is_gated_standby = node.is_standby_behind_gate();
         let is_polled = is_gated_standby && has_lock_in_storage && !node.has_lock_failure();
         let interval = if is_polled { POLLED_INTERVAL } else { IDLE_INTERVAL };
-        if is_shared && passed.is_some_and(|at| node.is_storage_idle_since(at, interval)) {
+        if is_shared && last_passed.is_some_and(|at| node.is_storage_idle_since(at, interval)) {
             return Next::After(INTERVAL);
         }
 
@@ -48,7 +49,8 @@ pub(crate) async fn wait_for_damage(storage: &dyn Storage, node: &Node, config: 
             return Next::Stop(error);
         }
 
-        // A plugin may have no health check, or pass it while its reads hang.
+        // A plugin may have no health check, or pass it while its reads hang. So an unsealed node
+        // of a cluster also reads a key, unless other reads have recently succeeded.
         let has_failed = result.as_ref().is_err_and(|error| error.kind != ErrorKind::Unsupported);
         let is_idle = node.is_storage_idle_since(Instant::now(), IDLE_INTERVAL);
         let answers_reads = (is_idle && !is_gated_standby)
@@ -64,7 +66,7 @@ pub(crate) async fn wait_for_damage(storage: &dyn Storage, node: &Node, config: 
         }
 
         node.note_storage_health(&result);
-        passed = result.is_ok().then(Instant::now);
+        last_passed = result.is_ok().then(Instant::now);
         Next::After(INTERVAL)
     })
     .await

@@ -77,7 +77,8 @@ impl Telemetry {
 
     /// Returns all metrics in Prometheus' text format.
     pub(crate) fn render(&self) -> String {
-        // A gauge of a removed member or of a former leader must not keep its last value.
+        // The gauges of the cluster go into a new recorder for each call. So the gauge of a removed
+        // member or of a former leader does not keep its last value.
         let current = PrometheusBuilder::new().build_recorder();
         if let Some(node) = self.node() {
             metrics::with_local_recorder(&current, || node.set_cluster_gauges());

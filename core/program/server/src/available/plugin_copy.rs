@@ -1,7 +1,8 @@
 //! Finds this machine's copy of a plugin that a cluster uses.
 //!
-//! The cluster only selects among the files in the operator's folder. Its path is never opened, and
-//! the content of the file decides whether the stanza trusts it as native code.
+//! The cluster's description of the plugin only selects among the files in the operator's folder.
+//! The path in that description is never opened. The content of the local file, not the cluster,
+//! decides whether the stanza trusts the plugin as native code.
 
 use std::path::{Path, PathBuf};
 
@@ -32,8 +33,10 @@ impl PluginCopy {
         copies.min_by_key(|copy| copy.other_build.is_some())
     }
 
-    /// Returns `None` if the file is another plugin, or none.
+    /// Reads one file, and builds the stanza that loads it. Returns `None` if the file is neither
+    /// the cluster's plugin nor another build of that plugin.
     fn read(path: &Path, kind: ProviderKind, name: &str, plugin: &Plugin) -> Option<Self> {
+        // An external program has no manifest, so only its digest can identify it.
         let file = match plugin.kind.as_str() {
             Plugin::PROGRAM => None,
             _ => Some(plugin_host::describe(path).ok()?),
@@ -48,6 +51,8 @@ impl PluginCopy {
             return None;
         }
 
+        // The operator writes the grants beside the plugin. A native library has no sandbox, so
+        // grants do not apply to it.
         let grants_file = path.with_added_extension("grants");
         let is_native = file.as_ref().is_some_and(|file| file.loader == Loader::Native);
         let own_grants = plugin_files::grants(&grants_file).filter(|_| !is_native);

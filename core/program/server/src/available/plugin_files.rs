@@ -98,6 +98,7 @@ pub(super) fn grants(path: &Path) -> Option<String> {
     Some(text.lines().map(|line| format!("  {}\n", line.trim_end())).collect())
 }
 
+/// Reports whether a WASM plugin would be rejected if its stanza had no `grant` block.
 fn needs_grants(path: &Path, kind: ProviderKind, plugin: &PluginDescription) -> bool {
     let spec = PluginSpec {
         kind,

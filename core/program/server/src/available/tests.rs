@@ -26,7 +26,10 @@ fn every_bundled_provider_is_offered() {
             assert_eq!(is_offered, name != "inmem", "{kind} {name}");
         }
     }
-    assert!(all.iter().all(|it| it.description != ADDED), "each one needs a declaration");
+    assert!(
+        all.iter().all(|it| it.description != CUSTOM_DESCRIPTION),
+        "each one needs a declaration"
+    );
     let first = |kind| all.iter().find(|it| it.kind == kind).unwrap();
     assert_eq!(first(ProviderKind::Seal).name, "shamir");
 }

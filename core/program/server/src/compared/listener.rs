@@ -124,6 +124,7 @@ fn header_names(ResponseHeaders { status, headers }: &ResponseHeaders) -> Vec<St
     headers.iter().map(|(name, _)| name.to_lowercase() + &status).collect()
 }
 
+/// Returns the distinct items as a sorted list in brackets, or `missing` if there are none.
 fn sorted(items: impl Iterator<Item = String>) -> String {
     let items = Vec::from_iter(items.collect::<BTreeSet<_>>());
     if items.is_empty() { "missing".to_owned() } else { format!("[{}]", items.join(", ")) }

@@ -9,7 +9,7 @@ use std::{
 use testkit::authority::{AUTHORITY, Authority};
 use tls::Identity;
 
-use super::{Served, of_space};
+use super::{ServedCertificate, of_space};
 
 const DAY: Duration = Duration::from_hours(24);
 
@@ -32,7 +32,7 @@ fn a_certificate_needs_its_name_its_authority_and_time() {
             (authority.read("node.pem"), fs::read(authority.path("node.key")).unwrap());
         let identity = Identity::from_pem(chain.as_bytes(), &key, None).unwrap();
         let (host, ca_file) = (Some(host.to_owned()), Some(authority.path(ca)));
-        let served = Served { subject: String::new(), identity, host, ca_file, is_own };
+        let served = ServedCertificate { subject: String::new(), identity, host, ca_file, is_own };
         served.conditions(now).into_iter().map(|it| it.code).collect::<Vec<_>>()
     };
     let now = SystemTime::now();

@@ -70,9 +70,10 @@ impl Certificate {
             }
         };
 
-        let pem = pem([&names(address), more_names].concat()).map_err(|error| {
-            Error::new(format!("cannot issue a certificate for -dev-tls: {error}"))
-        })?;
+        let pem =
+            generate_pem([&subject_names(address), more_names].concat()).map_err(|error| {
+                Error::new(format!("cannot issue a certificate for -dev-tls: {error}"))
+            })?;
         write(&path, &pem).map_err(|error| {
             Error::new(format!(
                 "cannot write the certificate of -dev-tls to {}: {error}; name another \
@@ -101,7 +102,7 @@ fn temporary_folder() -> Result<TempDir> {
 
 /// Returns the host names and IP addresses for the certificate: those of this machine, and the host
 /// of the listener's address.
-fn names(address: &str) -> Vec<String> {
+fn subject_names(address: &str) -> Vec<String> {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
     let host = host.trim_start_matches('[').trim_end_matches(']').to_owned();
     let is_unspecified = host.parse::<IpAddr>().is_ok_and(|address| address.is_unspecified());
@@ -124,15 +125,16 @@ fn is_dns_name(name: &str) -> bool {
     !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-' || c == '.')
 }
 
-fn pem(names: Vec<String>) -> Result<Pem, rcgen::Error> {
-    let mut authority = params(Vec::new(), "Strongroom dev authority")?;
+/// Creates a certificate authority, and a server certificate for `names` that the authority signs.
+fn generate_pem(names: Vec<String>) -> Result<Pem, rcgen::Error> {
+    let mut authority = certificate_params(Vec::new(), "Strongroom dev authority")?;
     authority.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     authority.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     let authority_key = KeyPair::generate()?;
     let ca = authority.self_signed(&authority_key)?;
     let issuer = Issuer::new(authority, authority_key);
 
-    let mut server = params(names, "Strongroom dev server")?;
+    let mut server = certificate_params(names, "Strongroom dev server")?;
     server.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     server.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     server.use_authority_key_identifier_extension = true;
@@ -141,7 +143,8 @@ fn pem(names: Vec<String>) -> Result<Pem, rcgen::Error> {
     Ok(Pem { ca: ca.pem(), cert: cert.pem(), key: key.serialize_pem() })
 }
 
-fn params(names: Vec<String>, title: &str) -> Result<CertificateParams, rcgen::Error> {
+/// Returns the parameters that both certificates need: names, common name and validity period.
+fn certificate_params(names: Vec<String>, title: &str) -> Result<CertificateParams, rcgen::Error> {
     let mut params = CertificateParams::new(names)?;
     params.distinguished_name.push(DnType::CommonName, title);
 
@@ -158,6 +161,7 @@ fn params(names: Vec<String>, title: &str) -> Result<CertificateParams, rcgen::E
     Ok(params)
 }
 
+/// Writes the three PEM files. Only the user may read the private key.
 fn write(folder: &Path, pem: &Pem) -> io::Result<()> {
     fs::create_dir_all(folder)?;
     fs::write(folder.join(CA_FILE), &pem.ca)?;

@@ -1,6 +1,7 @@
 //! `-dev-plugin-dir`: registers the Vault plugins of a directory in a development server.
 //!
-//! The plugins are registered and not declared, so that a developer can register a new build.
+//! The plugins are registered through the API, and not pinned by a checksum in the configuration.
+//! So a developer can register a new build without a restart.
 
 use std::{fs, io, os::unix::fs::PermissionsExt, path::Path};
 
@@ -12,6 +13,7 @@ use serde_json::{Map, Value, json};
 
 use crate::error::{Error, Result};
 
+/// The types of plugin. A binary's type is unknown until it starts, so each type gets a stanza.
 const KINDS: [&str; 3] = ["secret", "auth", "database"];
 /// Maximum number of binaries in the directory.
 const PLUGINS_MAX: usize = 64;
@@ -65,7 +67,8 @@ pub(super) fn prefer_configured(config: &mut Config, generated: &str) {
     config.programs.retain(|it| &*it.location.file != generated || !names.contains(&it.name));
 }
 
-/// Registers each binary as the first type of plugin as which it starts. Logs those that never start.
+/// Registers each binary under the first plugin type with which it starts. Logs a binary that
+/// starts with no type.
 pub(super) async fn register(
     node: &Node,
     token: &Secret<String>,

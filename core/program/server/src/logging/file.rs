@@ -28,7 +28,9 @@ const TIME_DIGITS: usize = 19;
 pub(super) struct LogFile {
     path: PathBuf,
     settings: LogFileSettings,
+    /// The open file. It is `None` after a rotation, and after a failure to open the file.
     open: Option<OpenFile>,
+    /// Whether the last write or rotation has failed.
     is_failing: bool,
     /// Description of a failure that is not logged yet.
     problem: Option<String>,
@@ -38,6 +40,7 @@ struct OpenFile {
     file: File,
     /// Device and inode of the file.
     identity: (u64, u64),
+    /// Time at which the file was opened. The age for a rotation counts from here.
     since: Instant,
 }
 
@@ -63,6 +66,8 @@ impl LogFile {
         self.problem.take()
     }
 
+    /// Notes the result of a write. Only the first of consecutive failures becomes a problem to
+    /// log.
     fn record(&mut self, result: io::Result<()>) {
         if let (Err(error), false) = (&result, self.is_failing) {
             self.problem = Some(format!("{}: {error}", self.path.display()));
@@ -80,6 +85,7 @@ impl LogFile {
         self.open.insert(open).file.write_all(line)
     }
 
+    /// Renames the file if it is too old or too large. The next line then creates a new file.
     fn rotate_if_due(&mut self) -> io::Result<()> {
         let (Some(open), Ok(metadata)) = (&self.open, fs::symlink_metadata(&self.path)) else {
             return Ok(());
@@ -127,6 +133,7 @@ impl LogFile {
         let entries = fs::read_dir(self.path.with_file_name("."))?.flatten();
         let mut names: Vec<_> = entries.map(|entry| entry.file_name()).filter(is_rotated).collect();
         names.sort();
+        // The names sort by their time. A negative `log_rotate_max_files` keeps no file.
         let mut oldest = names.iter().rev().skip(usize::try_from(kept).unwrap_or(0));
         oldest.try_for_each(|name| fs::remove_file(self.path.with_file_name(name)))
     }

@@ -25,7 +25,8 @@ pub(super) struct Outputs {
 impl Outputs {
     pub(super) fn new(format: LogFormat, has_colours: bool) -> Self {
         let streams = |is_json| StreamWriter { is_json, level: Level::ERROR };
-        // Spans have their fields only in the format of the log file.
+        // These formatters omit the spans, because `on_new_span` stores their fields only in the
+        // format of the log file.
         let json = fmt::layer().json().with_current_span(false).with_span_list(false);
         Self {
             standard_error: formatter(format, has_colours, || LineWriter(standard_error::write)),
@@ -101,12 +102,15 @@ impl Layer<Registry> for Outputs {
     }
 
     fn on_event(&self, event: &Event<'_>, cx: Context<'_, Registry>) {
-        // The catalog warns only once of each unknown setting.
+        // A rehearsed start (`startup/rehearsal.rs`) runs quietly, and must not repeat the lines of
+        // the real start. The catalog is exempt, because it warns only once of each unknown
+        // setting.
         if plugin_host::is_quiet() && !event.metadata().target().starts_with("plugin_host::catalog")
         {
             return;
         }
 
+        // A task that sealing or a step-down has interrupted fails as expected.
         if *event.metadata().level() <= Level::WARN && node::is_interrupted() {
             return;
         }

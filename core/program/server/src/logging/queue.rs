@@ -41,11 +41,12 @@ struct State {
     lines: VecDeque<Vec<u8>>,
     /// Size of `lines`.
     bytes: usize,
-    /// Number of lines that were dropped after the last queued one. The gap lasts until half of
-    /// the queue is free, so that a slow reader gets few gaps.
+    /// Number of lines that were dropped after the last queued line. Dropping continues until half
+    /// of the queue is free, so that a slow reader sees few gaps in the log.
     dropped: u64,
     /// Whether a line waits or is being written.
     is_busy: bool,
+    /// Whether the [`Queue`] was dropped, so that the thread ends after the last line.
     is_closed: bool,
 }
 
@@ -101,7 +102,10 @@ impl Drop for Queue {
 }
 
 impl Shared {
-    /// Waits for the next line. Also returns the number of dropped lines if their gap ends now.
+    /// Waits for the next line. Returns `None` when the queue is closed and empty.
+    ///
+    /// The number is that of the dropped lines if the queue accepts lines again from now on, and
+    /// otherwise zero.
     fn next(&self) -> Option<(Vec<u8>, u64)> {
         let mut state = self.state.lock();
         if state.lines.is_empty() {

@@ -37,6 +37,7 @@ pub(super) struct Receiver {
     is_json: bool,
     lines: mpsc::Receiver<(u64, Bytes)>,
     dropped: Arc<AtomicU64>,
+    /// Whether the client has got the notice that its stream ends.
     has_ended: bool,
 }
 
@@ -58,6 +59,7 @@ impl Streams {
         Receiver { is_json: query.is_json, lines, dropped, has_ended: false }
     }
 
+    /// Removes the queue of a client. The counter that both ends share identifies the queue.
     pub(super) fn remove(&mut self, receiver: &Receiver) {
         self.0.retain(|sender| !Arc::ptr_eq(&sender.dropped, &receiver.dropped));
     }
@@ -90,12 +92,14 @@ impl Receiver {
         let (dropped, line) = match self.lines.poll_recv(context) {
             Poll::Ready(Some((0, line))) => return Poll::Ready(Some(line)),
             Poll::Ready(Some(queued)) => queued,
+            // Only `Streams::add` closes a queue, to make room for a new client.
             Poll::Ready(None) if self.has_ended => return Poll::Ready(None),
             Poll::Ready(None) => {
                 self.has_ended = true;
                 let text = format!("this stream ends, because {STREAMS_MAX} newer ones are open");
                 return Poll::Ready(Some(self.notice(&text).into()));
             }
+            // No later line may come to carry the count, so the drops are reported now.
             Poll::Pending => match self.dropped.swap(0, Ordering::Relaxed) {
                 0 => return Poll::Pending,
                 dropped => (dropped, Bytes::new()),

@@ -24,16 +24,19 @@ pub(crate) fn describe(
     move |seal: &str| {
         let catalog = runtime.catalog();
         ClusterPlugins {
-            storage: file(&catalog, ProviderKind::Storage, &storage),
-            ha_storage: lock.as_ref().and_then(|lock| file(&catalog, ProviderKind::HaLock, lock)),
-            seal: file(&catalog, ProviderKind::Seal, seal).or_else(|| program(&programs, seal)),
+            storage: describe_file(&catalog, ProviderKind::Storage, &storage),
+            ha_storage: lock
+                .as_ref()
+                .and_then(|lock| describe_file(&catalog, ProviderKind::HaLock, lock)),
+            seal: describe_file(&catalog, ProviderKind::Seal, seal)
+                .or_else(|| describe_program(&programs, seal)),
             ..ClusterPlugins::default()
         }
     }
 }
 
 /// Describes the native library or WASM component of a provider.
-fn file(catalog: &Catalog, kind: ProviderKind, label: &str) -> Option<Plugin> {
+fn describe_file(catalog: &Catalog, kind: ProviderKind, label: &str) -> Option<Plugin> {
     let (spec, loaded) = catalog.file_of(kind, label)?;
 
     Some(Plugin {
@@ -48,12 +51,13 @@ fn file(catalog: &Catalog, kind: ProviderKind, label: &str) -> Option<Plugin> {
 }
 
 /// Describes a KMS plugin by its file only, because its arguments and variables may be secrets.
-fn program(programs: &ExternalPlugins, label: &str) -> Option<Plugin> {
+fn describe_program(programs: &ExternalPlugins, label: &str) -> Option<Plugin> {
     let (path, sha256) = programs.file_of_seal(label)?;
     let path = path.display().to_string();
     Some(Plugin { kind: Plugin::PROGRAM.to_owned(), path, sha256, ..Plugin::default() })
 }
 
+/// Describes a grant of a sandboxed plugin. Of its secret settings, only the names remain.
 fn grant(grant: &SandboxGrant) -> Grant {
     let WrittenGrant { kind, name, mut settings } = grant.written();
 

@@ -38,7 +38,7 @@ pub(crate) async fn run(node: &Node, config: &Config, servers: &[Server]) -> Inf
 
     loop {
         let cluster = cluster_id(node);
-        let pause = match attempt(&folder, servers, &mut served).await {
+        let pause = match fetch_certificate(&folder, servers, &mut served).await {
             Ok(interval) => {
                 node.set_renewal_refused(false);
                 node.report(SOURCE, Vec::new());
@@ -55,7 +55,7 @@ pub(crate) async fn run(node: &Node, config: &Config, servers: &[Server]) -> Inf
 
         tokio::select! {
             () = sleep(pause) => {}
-            () = other_cluster(node, cluster) => {}
+            () = wait_for_other_cluster(node, cluster) => {}
             Some(()) = async { hangup.as_mut()?.recv().await } => {}
         }
     }
@@ -69,6 +69,7 @@ fn report_failure(node: &Node, failure: &Failure, pause: Duration, logged: &mut 
         node.set_renewal_refused(true);
     }
     let is_late = !is_refused && pause >= RETRY_MAX;
+    // A temporary failure counts as a problem only once the pause has grown to its maximum.
     node.report(SOURCE, Vec::from_iter(is_late.then(|| Fault::RENEWAL_LATE.finding())));
 
     // One line is enough as long as the reason is the same.
@@ -87,7 +88,7 @@ fn cluster_id(node: &Node) -> Option<String> {
 }
 
 /// Waits until the node is unsealed, and its cluster has another ID than `known`.
-async fn other_cluster(node: &Node, known: Option<String>) {
+async fn wait_for_other_cluster(node: &Node, known: Option<String>) {
     while cluster_id(node).is_none_or(|id| Some(&id) == known.as_ref()) {
         sleep(CLUSTER_POLL_PERIOD).await;
     }
@@ -95,7 +96,7 @@ async fn other_cluster(node: &Node, known: Option<String>) {
 
 /// Fetches the certificate, and returns the time until the next request. `served` is the certificate
 /// that the listeners have loaded last.
-async fn attempt(
+async fn fetch_certificate(
     folder: &PeerFolder,
     servers: &[Server],
     served: &mut Option<String>,

@@ -15,6 +15,8 @@ mod linux {
         },
     };
 
+    /// Marks the process as not dumpable, which also stops dumps that the kernel pipes to a
+    /// program.
     pub(crate) fn forbid_piped_dumps() -> io::Result<()> {
         set_dumpable_behavior(DumpableBehavior::NotDumpable)
     }

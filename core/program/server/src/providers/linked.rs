@@ -63,6 +63,7 @@ impl Providers {
     }
 }
 
+/// Returns the reason why a custom provider cannot have this name, if there is one.
 fn name_problem(kind: ProviderKind, name: &str, others: &[Bundled]) -> Option<String> {
     let is_valid = name.starts_with(|it: char| it.is_ascii_lowercase())
         && name.len() <= NAME_BYTES_MAX

@@ -16,7 +16,7 @@ use config::{Config, ProgramStanza};
 use plugin_api::Settings;
 use plugin_host::{Catalog, Change, ProviderKind, StagedProviders};
 
-use super::{Outcome, Reload, keeps_backend, needs_restart};
+use super::{Outcome, Reload, warn_backend_kept, warn_needs_restart};
 use crate::{
     error::{Error, Result},
     plugins,
@@ -41,6 +41,7 @@ impl Reload<'_> {
                 *used = config;
                 backends
             }
+            // The seal stanzas are unchanged, so the error concerns a plugin.
             Err(error) if used.seals == config.seals => {
                 tracing::error!(%error, "{PLUGIN_KEPT}");
                 Outcome::Refused
@@ -52,9 +53,12 @@ impl Reload<'_> {
         }
     }
 
-    /// Replaces the seals, and returns the outcome for the HA lock and the storage backend. So the
-    /// seals are replaced even with `Ok(Refused)`. After an error, all providers keep their settings
-    /// and code, but one that allows only one instance may have to open again.
+    /// Replaces the seals, and returns the outcome for the HA lock and the storage backend. `used`
+    /// is the configuration of the seals in use.
+    ///
+    /// The seals are replaced even if the result is `Ok(Refused)`. After an error, all providers
+    /// keep their settings and code. However, a provider that allows only one instance may have to
+    /// open again.
     async fn try_replace(&self, config: &Config, used: &Config) -> Result<Outcome> {
         let mut staged = StagedProviders::new(self.plugins, self.catalog(config, used)?);
         let fallible_steps = async {
@@ -102,8 +106,9 @@ impl Reload<'_> {
 }
 
 /// Stages the HA lock, and replaces the storage backend. Fails if a new plugin file does not work.
-/// New settings that do not work may be meant for a migration, so they do not keep the seals from
-/// changing. The restart check reports those that lead to other data.
+///
+/// New settings that do not work cause only a warning. They may be meant for a migration, and must
+/// not keep the seals from changing. The restart check reports settings that lead to other data.
 async fn replace_backends(staged: &mut StagedProviders<'_>, config: &Config) -> Result<Outcome> {
     let mut outcome = Outcome::Accepted;
     let storage = storage_stanza(staged.catalog(), config);
@@ -117,8 +122,8 @@ async fn replace_backends(staged: &mut StagedProviders<'_>, config: &Config) -> 
 
         match change.map_err(|error| open_error(stanza, &error))? {
             Change::None | Change::Replaced => (),
-            Change::NeedsRestart => needs_restart(key),
-            Change::Kept(why) => keeps_backend(key, &why),
+            Change::NeedsRestart => warn_needs_restart(key),
+            Change::Kept(why) => warn_backend_kept(key, &why),
             Change::Refused(error) => {
                 tracing::error!(%error, stanza = key, "{PLUGIN_KEPT}");
                 outcome = Outcome::Refused;

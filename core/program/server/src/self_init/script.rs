@@ -66,8 +66,8 @@ impl InitScript for Script<'_> {
     }
 }
 
-/// New recovery keys that exist only in a response. Nobody could replace such keys, because a rekey
-/// needs them.
+/// New recovery keys that exist only in a response, because no later request has passed them on.
+/// They would be lost, and nobody could replace them, because a rekey needs them.
 #[derive(Default)]
 struct UndeliveredShares(Vec<Share>);
 
@@ -80,7 +80,10 @@ struct Share {
 }
 
 impl UndeliveredShares {
-    /// Removes the keys that a successful request has passed on, and adds those of its response.
+    /// Updates the list after the successful request `name`.
+    ///
+    /// A request that creates recovery keys adds them, unless the server keeps a backup. Any other
+    /// request removes the keys that it contains, because it has passed them on.
     fn update(&mut self, name: &str, sent: &Value, received: &Value) {
         let path = sent.get("path").and_then(Value::as_str).unwrap_or_default();
         let data = |key: &str| received.get("data").and_then(|data| data.get(key));
@@ -115,7 +118,7 @@ async fn send(
     }
     let may_fail = values.flag("allow_failure", block.allow_failure.as_ref()).await? == Some(true);
 
-    let request = build(session, values, block).await?;
+    let request = build_request(session, values, block).await?;
     let sent = json!({
         "operation": request.operation.name(), "path": request.path, "data": request.data,
     });
@@ -125,7 +128,8 @@ async fn send(
     tracing::info!(stanza, request = name, "self-initialization sends a request");
     let result = timeout(REQUEST_TIMEOUT, session.send(request)).await;
     let result = result.map_err(|_| format!("it did not end within {REQUEST_TIMEOUT:?}"))?;
-    let result = result.map_err(|error| values.redact(&error.with_cause())).and_then(succeeded);
+    let result =
+        result.map_err(|error| values.redact(&error.with_cause())).and_then(require_success);
 
     let received = match result {
         Ok(response) => {
@@ -165,7 +169,7 @@ fn check_parameters(response: &Response) -> Result<(), String> {
 }
 
 /// Converts a response that reports a failure to an error.
-fn succeeded(response: Response) -> Result<Response, String> {
+fn require_success(response: Response) -> Result<Response, String> {
     match (response.outcome, response.raw.as_ref().map(|raw| raw.status)) {
         (Outcome::FailedItems(status), _) | (_, Some(status @ 400..)) => {
             Err(format!("its response has the status {status}"))
@@ -174,7 +178,8 @@ fn succeeded(response: Response) -> Result<Response, String> {
     }
 }
 
-async fn build(
+/// Evaluates the expressions of a `request` block, and builds the request from them.
+async fn build_request(
     session: &InitSession<'_>,
     values: &mut Values,
     block: &InitRequestBlock,
@@ -207,6 +212,8 @@ async fn build(
     Ok(request)
 }
 
+/// Adds a header with one value or a list of values. Of Vault's own headers, only the namespace is
+/// supported.
 fn add_header(request: &mut Request, name: &str, value: Value) -> Result<(), String> {
     let values = match value {
         Value::Array(values) => values,

@@ -21,7 +21,7 @@ const FILE_BYTES_MAX: u64 = 1 << 20;
 
 type Evaluation<'a> = Pin<Box<dyn Future<Output = Result<Value, String>> + Send + 'a>>;
 
-/// What the sources have given so far.
+/// The state of the evaluation. Expressions read *sources*: variables, files and earlier requests.
 #[derive(Default)]
 pub(super) struct Values {
     /// Each sent request with its response, by the names of its stanza and its block.
@@ -59,7 +59,7 @@ impl Values {
 
     /// Evaluates the key of a block as a string.
     pub(super) async fn text(&mut self, key: &str, given: &Expression) -> Result<String, String> {
-        let value = self.typed(key, Some(given), EvalType::Text).await?;
+        let value = self.evaluate_as(key, Some(given), EvalType::Text).await?;
         Ok(value.as_str().unwrap_or_default().to_owned())
     }
 
@@ -69,7 +69,7 @@ impl Values {
         key: &str,
         given: Option<&Expression>,
     ) -> Result<Option<bool>, String> {
-        Ok(self.typed(key, given, EvalType::Bool).await?.as_bool())
+        Ok(self.evaluate_as(key, given, EvalType::Bool).await?.as_bool())
     }
 
     /// Evaluates the key of a block as an object, which is empty for a missing key.
@@ -78,7 +78,7 @@ impl Values {
         key: &str,
         given: Option<&Expression>,
     ) -> Result<Data, String> {
-        let value = self.typed(key, given, EvalType::Object).await?;
+        let value = self.evaluate_as(key, given, EvalType::Object).await?;
         self.redaction.add(&value);
         match value {
             Value::Object(members) => Ok(members),
@@ -86,7 +86,8 @@ impl Values {
         }
     }
 
-    async fn typed(
+    /// Evaluates the key of a block, and converts its value to `kind`. A missing key gives `null`.
+    async fn evaluate_as(
         &mut self,
         key: &str,
         given: Option<&Expression>,
@@ -97,6 +98,7 @@ impl Values {
         convert(&value, kind).map_err(|problem| format!("{key} {problem}"))
     }
 
+    /// Evaluates an expression. The future is boxed, because lists and objects recurse.
     fn evaluate<'a>(&'a mut self, expression: &'a Expression) -> Evaluation<'a> {
         Box::pin(async move {
             Ok(match expression {
@@ -137,6 +139,7 @@ impl Values {
         convert(&value, kind).map_err(|problem| format!("the value of its source {problem}"))
     }
 
+    /// Returns the value of a variable, of a file, or of a field in an earlier request or response.
     async fn read(&mut self, source: &ValueSource) -> Result<Value, String> {
         match source {
             ValueSource::Variable { name, is_required } => match env::var(name) {
@@ -195,7 +198,8 @@ fn warn_of_line_break(source: &ValueSource, text: &str) {
     }
 }
 
-/// Converts a value as leniently as the parameter of a request. The error has no subject.
+/// Converts a value as leniently as the parameter of a request. The error is the end of a sentence,
+/// such as "must be a string".
 pub(super) fn convert(value: &Value, kind: EvalType) -> Result<Value, String> {
     let lenient = |kind: FieldType| kind.convert(value).ok();
     let (converted, expected) = match kind {

@@ -7,8 +7,10 @@ use plugin_api::settings::with_default_host;
 /// Domains in which a bucket's name means the same bucket at every endpoint, besides those of AWS.
 const CLOUD_DOMAINS: [&str; 2] = ["core.windows.net", "googleapis.com"];
 
-/// Reports whether the folder of a schedule is a part of the storage. Returns `None` if only the
-/// endpoints differ, which proves nothing.
+/// Reports whether the folder of a schedule is a part of the storage.
+///
+/// Returns `None` if bucket and folder match but the endpoints differ, because two endpoints can
+/// lead to the same service.
 pub(super) fn is_in_storage(schedule: &SnapshotSchedule, storage: &Stanza) -> Option<bool> {
     let setting = |name: &str| storage.settings.get(name).map_or("", String::as_str);
     let has = |name: &str, value: &Option<String>| value.as_deref() == Some(setting(name));

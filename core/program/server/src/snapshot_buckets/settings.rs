@@ -28,6 +28,7 @@ pub(super) async fn open(schedule: &SnapshotSchedule) -> Result<Bucket> {
         settings.iter().filter_map(|(name, _, it)| Some(((*name).to_owned(), it.clone()?)));
     let mut values = Settings::new(values.collect());
 
+    // The client's errors name its own settings, but the operator knows the schedule's parameters.
     Bucket::open(cloud, &mut values, environment(given)).await.map_err(|error| {
         let rename = |text: String, (name, parameter, _): &Setting| {
             text.replace(&format!("setting \"{name}\""), &format!("parameter {parameter}"))

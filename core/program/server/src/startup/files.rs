@@ -16,6 +16,7 @@ const ENTRIES_MAX: usize = 1024;
 /// The state of each existing file.
 pub(super) type Stamps = BTreeMap<PathBuf, Stamp>;
 
+/// The metadata of a file that shows whether the file has changed.
 #[derive(Eq, PartialEq)]
 pub(super) struct Stamp {
     inode: u64,
@@ -24,6 +25,7 @@ pub(super) struct Stamp {
     content: Option<(u64, i64, i64)>,
 }
 
+/// Returns the stamps of those paths that exist.
 pub(super) fn stamps(paths: Vec<PathBuf>) -> Stamps {
     let stamp = |path: PathBuf| {
         let found = fs::metadata(&path).ok()?;
@@ -91,6 +93,8 @@ pub(crate) fn can_open_again(stanza: &Stanza) -> bool {
     !of_stanza(stanza).iter().any(|path| is_pipe(path) || is_new_code(path))
 }
 
+/// Reports whether a file is an ELF library or program that this process has not loaded. Opening a
+/// provider with such a file would run new code.
 fn is_new_code(path: &Path) -> bool {
     let Ok(path) = path.canonicalize() else { return false };
     let mut magic = [0; 4];

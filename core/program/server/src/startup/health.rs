@@ -1,4 +1,7 @@
-//! Rehearses a start in the background: regularly, after a reload, and when a file has changed.
+//! Runs the `restart` health check, which tells whether this server could start again.
+//!
+//! The check rehearses a start in the background (`rehearsal.rs`): regularly, after a reload, and
+//! when a file has changed.
 
 use std::{convert::Infallible, future::pending, path::PathBuf, sync::Arc, time::Duration};
 
@@ -33,14 +36,18 @@ const CHANGES_MAX: u32 = 30;
 /// The check whether a running server could start again.
 pub(crate) struct StartCheck(Option<Arc<Rehearsal>>);
 
-/// The configuration, and the state of its files and of a seal migration.
+/// Everything whose change makes a new rehearsal necessary.
 struct Inputs {
     /// The configuration that was last readable.
     config: Config,
+    /// The finding to report while the configuration cannot be loaded.
     unreadable: Option<Finding>,
-    sources: Stamps,
-    of_seals: Stamps,
-    others: Stamps,
+    /// The state of the configuration files.
+    config_files: Stamps,
+    /// The state of the files that the seal stanzas name.
+    seal_files: Stamps,
+    /// The state of all other files that the configuration names.
+    other_files: Stamps,
     is_migrating: bool,
 }
 
@@ -84,6 +91,8 @@ impl StartCheck {
     /// Runs the check until the future is dropped. `applied` has the seals in use.
     pub(crate) async fn watch(&self, after: After, applied: Config) -> Infallible {
         let Some(rehearsal) = self.0.clone() else { return pending().await };
+        // The thread outlives this future. Dropping `_alive` with the future tells the thread to
+        // end.
         let (_alive, dropped) = oneshot::channel::<()>();
         let watching = async move {
             tokio::select! {
@@ -99,12 +108,14 @@ impl StartCheck {
     }
 }
 
+/// Repeats three steps: reports the last findings, waits until a rehearsal is due, and rehearses.
 async fn watch(rehearsal: Arc<Rehearsal>, after: After, applied: Config) -> Infallible {
     let mut inputs = Inputs::read(&rehearsal, &applied);
     let mut changes = 0;
     let mut period_end = Instant::now() + PERIOD;
 
     let mut found = Vec::new();
+    // A start has just shown that it works, so only a reload needs a rehearsal at once.
     if after == After::Reload {
         request_seal_proofs(&rehearsal, &applied);
         found = quietly(rehearsal.run(&inputs.config, &applied)).await;
@@ -115,12 +126,12 @@ async fn watch(rehearsal: Arc<Rehearsal>, after: After, applied: Config) -> Infa
 
         // The check pauses by itself, because a changed input ends the pause.
         let due = if found.is_empty() { period_end } else { Instant::now() + RETRY };
-        while Instant::now() < due && !inputs.has_new_sources(&rehearsal) {
+        while Instant::now() < due && !inputs.has_changed_config(&rehearsal) {
             sleep(POLL_PERIOD).await;
             if inputs.is_migrating != rehearsal.node.seal_status().migration {
                 break;
             }
-            if changes < CHANGES_MAX && inputs.has_new_files() {
+            if changes < CHANGES_MAX && inputs.has_changed_files() {
                 changes += 1;
                 break;
             }
@@ -130,7 +141,7 @@ async fn watch(rehearsal: Arc<Rehearsal>, after: After, applied: Config) -> Infa
             changes = 0;
         }
 
-        if inputs.of_seals != seal_stamps(&inputs.config) {
+        if inputs.seal_files != seal_stamps(&inputs.config) {
             request_seal_proofs(&rehearsal, &applied);
         }
         inputs = Inputs::read(&rehearsal, &inputs.config);
@@ -140,6 +151,8 @@ async fn watch(rehearsal: Arc<Rehearsal>, after: After, applied: Config) -> Infa
     .await
 }
 
+/// Makes the node test again whether the seals in use can unwrap the stored keys, unless no seal
+/// allows checks.
 fn request_seal_proofs(rehearsal: &Rehearsal, applied: &Config) {
     if applied.seals.iter().any(|seal| seals::has_checks(&rehearsal.plugins, seal)) {
         rehearsal.node.request_seal_proofs();
@@ -147,26 +160,28 @@ fn request_seal_proofs(rehearsal: &Rehearsal, applied: &Config) {
 }
 
 impl Inputs {
+    /// Reads the configuration and the state of its files. Keeps `previous` if the configuration
+    /// cannot be loaded.
     fn read(rehearsal: &Rehearsal, previous: &Config) -> Self {
-        let sources = files::stamps(files::of_sources(&rehearsal.paths));
+        let config_files = files::stamps(files::of_sources(&rehearsal.paths));
         let (config, unreadable) = match load(rehearsal, previous) {
             Ok(config) => (config, None),
             Err(finding) => (previous.clone(), Some(finding)),
         };
 
-        let of_seals = seal_stamps(&config);
-        let others = files::stamps(files::of_config(&config));
+        let seal_files = seal_stamps(&config);
+        let other_files = files::stamps(files::of_config(&config));
         let is_migrating = rehearsal.node.seal_status().migration;
-        Self { config, unreadable, sources, of_seals, others, is_migrating }
+        Self { config, unreadable, config_files, seal_files, other_files, is_migrating }
     }
 
-    fn has_new_sources(&self, rehearsal: &Rehearsal) -> bool {
-        self.sources != files::stamps(files::of_sources(&rehearsal.paths))
+    fn has_changed_config(&self, rehearsal: &Rehearsal) -> bool {
+        self.config_files != files::stamps(files::of_sources(&rehearsal.paths))
     }
 
-    fn has_new_files(&self) -> bool {
-        self.of_seals != seal_stamps(&self.config)
-            || self.others != files::stamps(files::of_config(&self.config))
+    fn has_changed_files(&self) -> bool {
+        self.seal_files != seal_stamps(&self.config)
+            || self.other_files != files::stamps(files::of_config(&self.config))
     }
 }
 
@@ -174,6 +189,8 @@ fn seal_stamps(config: &Config) -> Stamps {
     files::stamps(config.seals.iter().flat_map(|seal| files::of_stanza(&seal.stanza)).collect())
 }
 
+/// Loads the configuration as a start would. Returns `previous` if the configuration came from a
+/// pipe, which cannot be read twice.
 fn load(
     Rehearsal { paths, providers, .. }: &Rehearsal,
     previous: &Config,

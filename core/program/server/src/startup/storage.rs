@@ -1,6 +1,8 @@
-//! Checks that a start would open the storage and the HA lock, and find those that this node uses.
+//! Checks that a start would open the storage backend and the HA lock that this node uses now.
 //!
-//! Only a stanza that is not in use is compared, because the comparison writes.
+//! A changed stanza may lead to a copy or to other data, and a restart would then split the
+//! cluster. The comparison with the running backend writes to the storage, so it runs only for a
+//! stanza that is not in use.
 
 use std::{os::unix::fs::MetadataExt, path::PathBuf, time::Duration};
 
@@ -65,6 +67,7 @@ impl Directories {
 }
 
 impl Rehearsal {
+    /// Checks the `storage` stanza, and then the HA lock.
     pub(super) async fn try_storage(&self, config: &Config, applied: &Config) -> Step {
         let stanza = &storage_stanza(&self.plugins.catalog(), config);
         self.check_plugin(config, applied, ProviderKind::Storage, stanza)?;
@@ -97,7 +100,8 @@ impl Rehearsal {
             return self.try_ha_storage(config, applied, stanza).await;
         }
 
-        // The lock of the storage stanza must be the lock in use, also if that is from `ha_storage`.
+        // Without `ha_storage`, a restart would use the lock of the storage backend. That must be
+        // the lock in use, even if this server has started with `ha_storage`.
         let may_have_other_lock = self.started.ha_storage.is_some() || (is_open && is_changed);
         if !(self.node.has_ha() && may_have_other_lock) {
             return Ok(());
@@ -126,6 +130,7 @@ impl Rehearsal {
         Ok(())
     }
 
+    /// Checks that the `ha_storage` stanza opens, and leads to the HA lock in use.
     async fn try_ha_storage(&self, config: &Config, applied: &Config, stanza: &Stanza) -> Step {
         let kind = ProviderKind::HaLock;
         self.check_plugin(config, applied, kind, stanza)?;
@@ -175,7 +180,10 @@ impl Rehearsal {
         self.plugins.is_in_use(kind, name(stanza), &settings(stanza))
     }
 
-    /// Opens a second instance. The result is empty if there can be only the running one.
+    /// Opens a second instance of a provider, without creating anything.
+    ///
+    /// The result is empty if a second instance is unsafe or unnecessary. A changed stanza that
+    /// cannot be opened safely gives the finding "untested".
     async fn open_again(&self, kind: ProviderKind, stanza: &Stanza) -> Result<Opened, Finding> {
         let catalog = self.plugins.catalog();
         let name = name(stanza);
@@ -190,14 +198,17 @@ impl Rehearsal {
             return Err(not_applied(stanza));
         }
 
-        // A file without a declaration counts as shared, but may repair the data when it opens.
+        // A plugin without a declaration counts as shared by default. On a single server, it may
+        // really need exclusive access, and repair the data when it opens.
         let may_be_exclusive =
             is_plugin && provider.declaration().settings.is_empty() && !self.node.has_ha();
         if !can_open || may_be_exclusive {
             return Ok(Opened::default());
         }
 
-        // An inspection suffices, unless changed settings may select other data in a service.
+        // `inspect` checks the settings without opening the backend, if the provider supports that.
+        // For the stanza in use, only a shared backend without an inspection must be opened.
+        // Changed settings of a shared backend may select other data, so they always need it.
         let is_inspected = provider.inspect(settings(stanza)).map_err(failure)?.is_some();
         let is_shared = provider.properties().placement == Placement::Shared;
         let must_open =
@@ -208,10 +219,12 @@ impl Rehearsal {
 
         match provider.open_existing(settings(stanza)).await {
             Ok(Existing::Open(opened)) => Ok(opened),
+            // Missing tables show that a changed stanza does not lead to the backend in use.
             Ok(Existing::NoTables(_)) if is_in_use => Ok(Opened::default()),
             Ok(Existing::NoTables(_)) if kind == ProviderKind::Storage => Err(other_data(stanza)),
             Ok(Existing::NoTables(_)) if self.node.has_ha() => Err(other_lock(stanza)),
             Ok(Existing::NoTables(_)) => Ok(Opened::default()),
+            // The provider allows no second instance, or cannot open without creating data.
             Err(error) if matches!(error.kind, ErrorKind::Conflict | ErrorKind::Unsupported) => {
                 if is_in_use {
                     Ok(Opened::default())
@@ -243,6 +256,7 @@ impl Rehearsal {
         Err(Error::at(&stanza.location, error).into())
     }
 
+    /// Reports whether the running storage backend fails too.
     async fn has_outage(&self) -> bool {
         read(self.storage.as_ref()).await.is_err()
     }
@@ -260,6 +274,7 @@ fn settings(stanza: &Stanza) -> Settings {
     Settings::new(stanza.flat())
 }
 
+/// Returns the finding for a failed comparison with the backend or the HA lock in use.
 fn refused(stanza: &Stanza, why: &Refusal) -> Finding {
     match why {
         Refusal::OtherData(_) => other_data(stanza),

@@ -18,7 +18,9 @@ pub(super) struct Verdict(Mutex<State>);
 
 #[derive(Default)]
 struct State {
+    /// The stanzas that `fault` is about.
     subjects: Vec<Subject>,
+    /// The last proven reason why a restart would fail.
     fault: Option<Finding>,
 }
 
@@ -63,7 +65,8 @@ impl Verdict {
         self.0.lock().fault.clone().map_or(Ok(()), Err)
     }
 
-    /// Records a step, and returns the finding to report. An untested step keeps the last fault.
+    /// Records the result of a step, and returns the finding to report. A step that could not be
+    /// tested keeps the last fault.
     pub(super) fn settle(&self, step: Step) -> Option<Finding> {
         let found = step.err();
         let mut state = self.0.lock();

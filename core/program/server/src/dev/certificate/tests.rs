@@ -3,13 +3,13 @@
 
 use std::{fs, os::unix::fs::PermissionsExt};
 
-use super::{Certificate, names};
+use super::{Certificate, subject_names};
 use crate::options::DevTls;
 
 #[test]
 fn certificate_has_all_names_of_the_server() {
     let check = |address: &str, more: &[&str]| {
-        let names = names(address);
+        let names = subject_names(address);
         for name in ["localhost", "127.0.0.1", "::1"].iter().chain(more) {
             assert!(names.iter().any(|known| known == name), "{address}: {name} in {names:?}");
         }

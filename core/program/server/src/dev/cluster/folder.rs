@@ -64,6 +64,8 @@ impl Drop for ClusterFolder {
     fn drop(&mut self) {
         // If this call fails, the end of the process releases the lock.
         let _ = self.supervisor.unlock();
+        // The nodes see the released lock and end. This file can be locked exclusively once the
+        // last node has ended. `TempDir` then removes the folder.
         let start = Instant::now();
         while is_taken(self.nodes.try_lock()) && start.elapsed() < END_TIMEOUT {
             thread::sleep(PERIOD);
@@ -96,6 +98,7 @@ impl NodeLocks {
         let nodes = File::open(folder.join(NODES_LOCK))?;
 
         nodes.lock_shared()?;
+        // If this node can lock the supervisor's file, the supervisor no longer holds it.
         if !is_taken(supervisor.try_lock_shared()) {
             return Err(io::Error::other("the cluster has ended"));
         }
@@ -117,6 +120,7 @@ impl NodeLocks {
 
 impl Drop for NodeLocks {
     fn drop(&mut self) {
+        // The exclusive lock succeeds only for the last node.
         if self.has_supervisor() || self.nodes.unlock().is_err() || self.nodes.try_lock().is_err() {
             return;
         }

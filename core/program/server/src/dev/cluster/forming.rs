@@ -55,7 +55,8 @@ pub(super) async fn form(
     let all_vote = async || leader_if_all_vote(&root, nodes.len()).await;
     let active = wait(processes, "not all nodes vote", all_vote).await?;
 
-    // The leader lists a voter before the others know it. A later write commits this change too.
+    // The leader lists a voter before the other nodes know of that change. A committed write that
+    // follows the change shows that a majority has it.
     let commits = async || {
         root.write(PROBE_PATH, &json!({ "ready": true })).await.ok()?;
         root.delete(PROBE_PATH).await.ok()

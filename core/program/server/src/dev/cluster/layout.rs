@@ -128,6 +128,7 @@ pub(super) fn write(
         nodes.push(DevNode { folder: folder.join(&name), name, url });
     }
 
+    // All nodes share the key of a static seal, so each one unseals itself.
     let key = hex::encode(crypto::random::bytes::<32>());
     for (node, addresses) in nodes.iter().zip(addresses) {
         let others = nodes.iter().filter(|other| other.name != node.name);
@@ -157,6 +158,7 @@ pub(super) fn write(
     Ok(nodes)
 }
 
+/// Returns the `retry_join` block with which another node reaches `node`.
 fn retry_join(node: &DevNode, certificate: Option<&Certificate>) -> Value {
     match certificate {
         None => json!({ "leader_api_addr": node.url }),
