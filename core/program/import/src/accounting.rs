@@ -2,6 +2,9 @@
 //!
 //! The first pass finds damaged entries before any converter reads them. The second pass finds the
 //! entries for which no converter has accounted. `-skip` names both kinds by their storage keys.
+//!
+//! An entry is *accounted for*, or *covered*, once a converter has declared that it handles the
+//! entry's key or folder (`part.rs`).
 
 use std::{collections::HashMap, rc::Rc};
 
@@ -38,6 +41,8 @@ impl<'t> Owners<'t> {
         Self(paths)
     }
 
+    /// Returns the owner of a storage key. In a namespace that does not move, the namespace owns
+    /// all keys, also those of its mounts.
     fn find<'k>(&self, key: &'k str) -> Owner<'k, 't> {
         let (_, in_namespace) = Namespace::split_key(key);
         let namespace_folder = key.strip_suffix(in_namespace).unwrap_or_default();
@@ -149,8 +154,9 @@ pub(crate) fn find_unknown(run: &Run<'_>, tenants: &[Rc<Tenant<'_>>]) -> Result 
     Ok(())
 }
 
-/// Returns the highest folder of a key within its owner that has only unknown entries, or else the
-/// key. A wider `-skip` could also name items that can move.
+/// Returns the path that the report suggests for `-skip`: the highest folder of `key` below the
+/// folder `owner` that has only unknown entries, or else the key itself. A higher folder would also
+/// skip items that can move.
 fn unknown_path<'k>(run: &Run<'_>, key: &'k str, owner: &str) -> &'k str {
     folders_of(key)
         .find(|folder| folder.len() > owner.len() && !run.covers_part_of(folder))

@@ -34,11 +34,14 @@ pub async fn convert(
     Ok(run.finish())
 }
 
+/// Runs the steps of a conversion. The keys and the mount tables come first, because all other
+/// steps need them.
 async fn convert_all(run: &Run<'_>, source: &Scratch) -> Result {
     system::origin::check(run)?;
     keys::copy_inner_keys(run, source).await?;
 
     let tenants = tables::convert(run).await?;
+    // Some of these entries are not encrypted, so `find_damaged` would otherwise report them.
     for tenant in &tenants {
         system::leave_behind(tenant)?;
     }
@@ -64,7 +67,7 @@ async fn convert_mounts(tenant: &Tenant<'_>) -> Result {
     for mount in tenant.moved_mounts() {
         if let Some(kind) = mount.kind {
             let converted = kind.converter.convert(&mount.part).await;
-            stop_part_on_error(&mount.part, converted)?;
+            report_mount_error(&mount.part, converted)?;
         }
     }
     Ok(())
@@ -80,13 +83,14 @@ async fn convert_identity(tenant: &Tenant<'_>) -> Result {
     let methods = tenant.moved_mounts().filter(|mount| mount.class == MountClass::Auth);
     let accessors = methods.map(|mount| mount.record.accessor.clone()).collect();
     let converted = identity::convert(part, &accessors).await;
-    stop_part_on_error(part, converted)
+    report_mount_error(part, converted)
 }
 
 /// Reports an error that belongs to no single item as a problem of the whole mount.
-fn stop_part_on_error(part: &Part<'_>, converted: Result) -> Result {
+fn report_mount_error(part: &Part<'_>, converted: Result) -> Result {
     let Err(Error::Item(reason)) = converted else { return converted };
     part.run.report().add_problem(&part.path, ItemKind::Mount, part.path.clone(), reason);
+    // The problem stands for the whole mount, so its other entries must not appear as unknown.
     part.covered(&[""]);
     Ok(())
 }

@@ -14,7 +14,7 @@ mod signing_key;
 
 /// Converts all entries of the mount. `accessors` are those of the auth methods that move.
 pub(crate) async fn convert(part: &Part<'_>, accessors: &BTreeSet<String>) -> Result {
-    // This entry records that names differ only in case. Each such name is a problem of its own.
+    // This entry records that some names differ only in case. The report lists each such name.
     part.covered(&["casesensitivity"]);
 
     entities::convert(part, accessors).await?;

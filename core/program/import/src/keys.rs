@@ -71,6 +71,7 @@ fn count_enabled_seals(source: &Scratch) -> Result<usize> {
     Ok(seals.filter(|seal| seal.get("disabled") != Some(&Value::Bool(true))).count())
 }
 
+/// Reports whether a KMS has encrypted the stored root key, whatever the seal configuration says.
 fn is_root_key_sealed_by_kms(source: &Scratch) -> Result<bool> {
     let blob = source.get(SEALED_ROOT_KEY)?.and_then(|stored| Blob::decode(stored).ok());
     let key_info = blob.and_then(|blob| blob.key_info).unwrap_or_default();
@@ -135,6 +136,7 @@ fn failed_write(error: barrier::Error) -> Error {
     Error::fatal(format!("cannot write the keys: {error}"))
 }
 
+/// Returns the type in the stored seal configuration. A missing type means Shamir.
 fn seal_type(source: &Scratch) -> Result<String> {
     let config = plain_json(source, SEAL_CONFIG)?;
     let kind = config.get("type").and_then(Value::as_str).filter(|kind| !kind.is_empty());

@@ -6,6 +6,9 @@
 //! So a dry run does all the work of a real one, and a problem is found before the first write.
 //!
 //! Start with `convert.rs`, then read `part.rs` and a converter such as `auth/userpass.rs`.
+//!
+//! The code calls the data of Vault or OpenBao the *source*, and the new storage the *result*. An
+//! item *moves* if the result gets it. Otherwise the item *stays behind*, and the report says why.
 
 // Each group of modules uses only the groups above it.
 

@@ -17,7 +17,7 @@ const HIDDEN_MAX: usize = 1000;
 pub(crate) const SEAL_WRAPPED: &str = "is seal-wrapped by Vault Enterprise, and Strongroom cannot \
      unwrap it; migrate the source to a Shamir seal first";
 
-/// The copy of the source, with the keys that decrypt it.
+/// Read access to the source: its copy in a temporary file, with the keys that decrypt it.
 pub(crate) struct Old {
     scratch: Scratch,
     barrier: Barrier,
@@ -60,6 +60,8 @@ impl Old {
     }
 
     /// Decrypts a value that the source has encrypted for this key.
+    ///
+    /// If that fails, tries the keys that some storage backends turn into this key.
     pub(crate) fn decrypt(&self, key: &str, stored: &[u8]) -> Result<Bytes> {
         let mut decrypted = self.barrier.decrypt_entry(key, stored);
 
@@ -123,6 +125,7 @@ fn repeated_folder(key: &str) -> Option<&str> {
     if is_repeated { Some(folder) } else { None }
 }
 
+/// Returns the error for an entry that cannot be decrypted, with the likely cause.
 fn explain_failed_decryption(key: &str, stored: &[u8], error: &barrier::Error) -> Error {
     let problem = match error {
         _ if is_seal_wrapped(stored) => SEAL_WRAPPED.to_owned(),

@@ -1,4 +1,9 @@
-//! One line of the report: a mount, or an area of the server such as the policies of a namespace.
+//! The interface through which a converter reads the source and reports its items.
+//!
+//! A *part* is a mount, or an area of the server such as the policies of a namespace. Each part has
+//! one section in the report. An *item* is one thing that moves or stays behind, such as a role. In
+//! the methods, `key` is a storage key in the source and `at` is an API path. Both are relative to
+//! the part.
 //!
 //! A converter must account for every entry below its prefix: it converts the entry, declares it as
 //! covered, or names the reason why it stays behind. Any other entry stops the import.
@@ -11,7 +16,8 @@ use mount::translate;
 
 use crate::{Error, Result, record::Record, report::ItemKind, run::Run, target::Target};
 
-/// Kinds of items for which `a/b` does not belong to `a`.
+/// Kinds of items for which the item `a/b` does not belong to the item `a`. So `-skip=a` does not
+/// skip `a/b`.
 const INDEPENDENT: [ItemKind; 2] = [ItemKind::Secret, ItemKind::Policy];
 
 /// A part of the source, and its place in the result.
@@ -190,8 +196,11 @@ impl Part<'_> {
         self.item::<()>(at, kind, async |_| Err(error)).await.map(drop)
     }
 
-    /// Accounts for entries and folders that move with other entries, or that the server builds
-    /// again, such as an index.
+    /// Declares that the converter handles these entries and folders, so that they are not reported
+    /// as unknown. They may move with other entries, or the server builds them again, like an
+    /// index.
+    ///
+    /// The empty key stands for the whole part.
     pub(crate) fn covered(&self, keys: &[&str]) {
         for key in keys {
             self.run.cover(format!("{}{key}", self.from));

@@ -15,7 +15,7 @@ use crate::{
     shown,
 };
 
-/// The converter of all such mounts. An import runs no plugin.
+/// The converter of all mounts that an external plugin serves. An import runs no plugin.
 struct Plugin;
 
 /// The type of all mounts that an external plugin serves.
@@ -39,8 +39,11 @@ pub(crate) fn apply_pin(part: &Part<'_>, class: MountClass, record: &mut MountRe
     Ok(())
 }
 
-/// Gives a mount a program of the new configuration: that of its version, or else the one without a
-/// version, or else the latest. The error has the stanza that is missing.
+/// Selects the plugin of the new configuration that serves a mount, and stores its version in
+/// `record`.
+///
+/// A mount with a version needs exactly that version. Any other mount gets the plugin without a
+/// version, or else the latest. The error shows the stanza that is missing.
 pub(crate) fn choose(declared: &[Program], class: MountClass, record: &mut MountRecord) -> Result {
     let kind = ProgramKind::from(class);
     let wanted = Program::parse_version(&record.config.plugin_version).unwrap_or_default();

@@ -1,7 +1,8 @@
-//! A JSON record of the source, from which a converter takes each field.
+//! A JSON record of the source, from which a converter builds the parameters of an API request.
 //!
-//! A field that is left at the end, and that has a value, stops the item. So a setting of a newer
-//! version or of Vault Enterprise is never dropped silently.
+//! The converter takes each field out of the record. If a field with a value is left at the end,
+//! the item cannot move. So a setting of a newer version or of Vault Enterprise is never dropped
+//! silently.
 
 use logical::Data;
 use serde::de::DeserializeOwned;
@@ -10,6 +11,9 @@ use serde_json::Value;
 use crate::{Error, Result, shown};
 
 const NANOSECONDS_PER_SECOND: i64 = 1_000_000_000;
+
+/// Maximum number of unknown fields that an error names.
+const NAMED_FIELDS_MAX: usize = 10;
 
 /// The fields that are not converted yet, and the parameters that were made from the others.
 pub(crate) struct Record {
@@ -78,7 +82,7 @@ impl Record {
         }
     }
 
-    /// Makes parameters of fields with the same names.
+    /// Copies fields to parameters with the same names.
     pub(crate) fn keep(&mut self, names: &[&str]) -> &mut Self {
         for name in names {
             self.rename(name, name);
@@ -97,7 +101,7 @@ impl Record {
         Ok(())
     }
 
-    /// Makes a parameter of a field, unless the field is missing or `null`.
+    /// Copies a field to a parameter with another name, unless the field is missing or `null`.
     pub(crate) fn rename(&mut self, field: &str, parameter: &str) -> &mut Self {
         match self.fields.remove(field) {
             None | Some(Value::Null) => self,
@@ -105,7 +109,8 @@ impl Record {
         }
     }
 
-    /// Makes a parameter in seconds of a duration of Go, unless the field is missing.
+    /// Converts a field with a duration of Go to a parameter in seconds, unless the field is
+    /// missing.
     pub(crate) fn duration(&mut self, field: &str, parameter: &str) -> Result<&mut Self> {
         if self.fields.contains_key(field) {
             let seconds = self.take_seconds(field)?;
@@ -130,7 +135,7 @@ impl Record {
     /// Returns the parameters. Fails if a field with a value is left.
     pub(crate) fn finish(self) -> Result<Data> {
         let left = self.fields.iter().filter(|(_, value)| !is_unset(value));
-        let names: Vec<String> = left.map(|(name, _)| shown(name)).take(10).collect();
+        let names: Vec<String> = left.map(|(name, _)| shown(name)).take(NAMED_FIELDS_MAX).collect();
         if names.is_empty() {
             return Ok(self.parameters);
         }

@@ -26,7 +26,9 @@ pub struct Report {
     parts: BTreeMap<String, PartReport>,
     moved: u64,
     problems: usize,
+    /// The paths of `-skip` that name nothing in the source.
     unused_skips: Vec<String>,
+    /// The skipped items and the problems whose loss weakens security.
     weakening_skips: Findings,
     changed_policies: Findings,
 }
@@ -158,6 +160,7 @@ impl Report {
         write_skips(f, warning, &skips.weakening)
     }
 
+    /// Sorts the paths of all listed problems by whether skipping them weakens security.
     fn needed_skips(&self) -> NeededSkips<'_> {
         let mut harmless = BTreeSet::new();
         let mut weakening = BTreeSet::new();
@@ -271,6 +274,7 @@ fn quoted(path: &str) -> String {
         return format!("'{}'", path.replace('\'', r"'\''"));
     }
 
+    // Bash's form `$'…'` can express control characters.
     let escaped = path.bytes().map(|byte| match is_plain(byte) {
         true => char::from(byte).to_string(),
         false => format!("\\x{byte:02x}"),

@@ -37,6 +37,7 @@ pub struct Options<'a> {
 
 /// One conversion.
 pub(crate) struct Run<'a> {
+    /// The decrypted source.
     pub(crate) old: Old,
     /// The barrier of the result.
     pub(crate) new: Barrier,
@@ -80,6 +81,8 @@ impl<'a> Run<'a> {
     }
 
     /// Reports whether `-skip` names this path or a folder above it.
+    ///
+    /// Also marks each such `-skip` as used.
     pub(crate) fn skips(&self, path: &str) -> bool {
         let mut is_named = false;
         for has_matched in self.matching_skips(path) {
@@ -89,8 +92,11 @@ impl<'a> Run<'a> {
         is_named
     }
 
-    /// Like [`skips`](Self::skips), for an item that is independent of those below its path. Only a
-    /// path with a final slash names a folder of such items, and only one without names the item.
+    /// Like [`skips`](Self::skips), for an item such as a secret, where `a/b` does not belong to
+    /// `a`.
+    ///
+    /// A `-skip` with a final slash names only a folder of such items. One without a final slash
+    /// names only the item.
     pub(crate) fn skips_independent(&self, path: &str) -> bool {
         let mut is_named = false;
         for skip in self.options.skips.iter().filter(|skip| names_independent(skip, path)) {

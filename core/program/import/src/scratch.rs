@@ -87,8 +87,8 @@ impl Scratch {
     /// Creates an empty storage whose [`Storage::apply`] refuses longer keys and values. The limits
     /// are in bytes.
     pub fn with_limits(folder: &Path, key_bytes: usize, value_bytes: usize) -> Result<Self> {
-        let database =
-            create_database(folder).map_err(|error| Error::fatal(explain(folder, &error)))?;
+        let database = create_database(folder)
+            .map_err(|error| Error::fatal(io_error_message(folder, &error)))?;
         let unsaved = BTreeMap::new();
         let content = Content { saved: None, database, unsaved, unsaved_bytes: 0, failure: None };
 
@@ -135,7 +135,7 @@ impl Scratch {
 
         let result = call(&mut content);
         result.map_err(|error| {
-            let failure = explain(&self.folder, &error);
+            let failure = io_error_message(&self.folder, &error);
             content.failure = Some(failure.clone());
             Error::fatal(failure)
         })
@@ -272,6 +272,8 @@ impl Content {
         self.table()
     }
 
+    /// Returns the saved entries, without the waiting writes. The read transaction stays open until
+    /// the next save.
     fn table(&mut self) -> Result<&Table, redb::Error> {
         let table = match self.saved.take() {
             Some(table) => table,
@@ -284,6 +286,7 @@ impl Content {
         if self.unsaved_bytes > UNSAVED_BYTES_MAX { self.save() } else { Ok(()) }
     }
 
+    /// Writes all waiting writes to the database in one transaction.
     fn save(&mut self) -> Result<(), redb::Error> {
         // An open reader would keep the database from reusing pages.
         self.saved = None;
@@ -362,7 +365,8 @@ fn create_database(folder: &Path) -> Result<Database, redb::Error> {
     Ok(database)
 }
 
-fn explain(folder: &Path, error: &redb::Error) -> String {
+/// Returns the message for an I/O error of the temporary file in `folder`.
+fn io_error_message(folder: &Path, error: &redb::Error) -> String {
     format!(
         "cannot use a temporary file in {}: {error}. The import needs free space of about four \
          times the size of the data; set TMPDIR or -work-dir to a folder that has it",

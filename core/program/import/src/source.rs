@@ -58,6 +58,7 @@ pub struct Copied {
     pub bytes: u64,
     /// The checksums of a snapshot. The caller compares the sealed ones when it has the keys.
     pub snapshot: Option<snapshot::Summary>,
+    /// A digest of all keys and their versions, which shows later whether the source has changed.
     fingerprint: u128,
 }
 
@@ -89,7 +90,8 @@ impl Source {
         environment: EnvironmentLookup,
     ) -> Result<Self> {
         let storage = storage.into_backend(&environment)?;
-        // The lock of another type cannot be read. The other signs of a running server remain.
+        // An HA lock of an unsupported type is ignored. The probe of the listeners and the
+        // comparison after the copy still detect a running server.
         let ha_storage = ha_storage.filter(SourceStanza::has_readable_lock);
         let ha_storage = ha_storage.map(|it| it.into_backend(&environment)).transpose()?;
         Ok(Self(Location::Storage { storage, ha_storage, listeners }))
@@ -154,6 +156,7 @@ impl Source {
 
     /// Fails unless the copied entries are those of an initialized Vault or OpenBao.
     fn check_content(&self, scratch: &Scratch, entries: u64) -> Result {
+        // `Origin` finds keys that only Vault and OpenBao write.
         let mut origin = Origin::default();
         for key in scratch.keys("core/".to_owned()) {
             origin.add(&key?);

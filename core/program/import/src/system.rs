@@ -78,14 +78,15 @@ pub(crate) async fn convert(tenant: &Tenant<'_>, all: &[Rc<Tenant<'_>>]) -> Resu
     if tenant.parent.is_none() {
         audit::convert(part).await?;
         quotas::convert(part, all).await?;
-        cluster(part).await?;
-        cors(part).await?;
+        convert_cluster_identity(part).await?;
+        convert_cors(part).await?;
         ui_headers::convert(part).await?;
     }
     Ok(())
 }
 
-async fn cluster(part: &Part<'_>) -> Result {
+/// Converts the name and the ID of the cluster, which clients see in `sys/health`.
+async fn convert_cluster_identity(part: &Part<'_>) -> Result {
     part.each(CLUSTER, "health", ItemKind::Setting, async |entry, target| {
         let mut record = entry.record()?;
         let name: String = record.take("name")?;
@@ -96,7 +97,7 @@ async fn cluster(part: &Part<'_>) -> Result {
     .await
 }
 
-async fn cors(part: &Part<'_>) -> Result {
+async fn convert_cors(part: &Part<'_>) -> Result {
     part.each("sys/config/cors", "config/cors", ItemKind::Setting, async |entry, target| {
         let mut record = entry.record()?;
         if record.take::<u32>("enabled")? == 0 {

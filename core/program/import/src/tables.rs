@@ -32,7 +32,7 @@ const TABLES: [(MountClass, &str); 4] = [
 
 /// A namespace that moves, with all mounts that it has in the source.
 pub(crate) struct Tenant<'a> {
-    /// The whole namespace, without a backend.
+    /// The part that spans the whole namespace. It has no backend.
     pub(crate) system: Part<'a>,
     pub(crate) mounts: Vec<Mounted<'a>>,
     pub(crate) parent: Option<Rc<Self>>,
@@ -103,7 +103,7 @@ pub(crate) async fn convert<'a>(run: &'a Run<'a>) -> Result<Vec<Rc<Tenant<'a>>>>
 
     let mut tenants: Vec<Rc<Tenant<'a>>> = Vec::new();
     for MovedNamespace { namespace, parent_index } in namespaces {
-        let system = whole(run, &namespace);
+        let system = whole_namespace(run, &namespace);
         let own = listed.extract_if(.., |it| it.entry.namespace_id == *namespace.id).collect();
         let mounts = convert_mounts(&system, own).await?;
 
@@ -121,7 +121,7 @@ fn read_mount_tables<'a>(
     let mut listed = Vec::new();
     let mut uuids = HashSet::new();
     for moved in namespaces {
-        let system = whole(run, &moved.namespace);
+        let system = whole_namespace(run, &moved.namespace);
         for (class, key) in TABLES {
             for entry in entry::read_table(&system, key)? {
                 if uuids.insert(entry.uuid.clone()) {
@@ -151,7 +151,7 @@ async fn convert_mounts<'a>(
 }
 
 /// Returns the part that is a whole namespace.
-fn whole<'a>(run: &'a Run<'a>, namespace: &Namespace) -> Part<'a> {
+fn whole_namespace<'a>(run: &'a Run<'a>, namespace: &Namespace) -> Part<'a> {
     let default_ttl = run.ttls.default;
     let max_ttl = run.ttls.max;
     Part {
@@ -165,6 +165,7 @@ fn whole<'a>(run: &'a Run<'a>, namespace: &Namespace) -> Part<'a> {
     }
 }
 
+/// Implements [`Tenant::area`] for the part `system` of a whole namespace.
 fn area<'a>(system: &Part<'a>, path: &str, from: &str, to: &str) -> Part<'a> {
     let path = format!("{}{path}", system.path);
     let from = format!("{}{from}", system.from);
@@ -205,6 +206,7 @@ async fn convert_mount<'a>(
     run.report().add_part(&mount.part.path, &mount.record.kind);
     mount.state = move_mount(&mut mount, obstacle).await?;
     if mount.state != MountState::Moved {
+        // The entries of a mount that stays behind must not appear as unknown.
         mount.part.covered(&[""]);
     }
     Ok(mount)

@@ -59,7 +59,8 @@ impl Target<'_> {
             operation = Operation::Create;
         }
 
-        // The operator has shown the keys of the whole storage, so no policy applies.
+        // The backend needs a grant. The operator has shown the keys of the whole storage, so no
+        // policy applies, and the request is decided like one that needs no token.
         let access = AccessRequest {
             path,
             capability: Capability::Update,
@@ -88,7 +89,9 @@ impl Target<'_> {
         let call = Call { request, operation, path, mount, caller: None, view, grant, now, memo };
 
         let mut response = backend.handle(call).await?;
+        // A backend may return its data already encoded.
         response.decode()?;
+        // A refusal is an error that the handler returns together with its writes.
         match response.refusal.take() {
             Some(refusal) => Err(Error::Item(refusal.text)),
             None => Ok(response),

@@ -1,7 +1,8 @@
 //! Converts the tokens of a namespace, with their roles, leases and cubbyholes.
 //!
-//! Vault stores a token and its lease apart, and the record of a token has its text. So each record
-//! gets its new ID from this text, and all indexes are built again.
+//! Vault stores a token and its lease in separate records. The token's record contains the *text*
+//! of the token, which is the string that a client sends. The import derives the new ID of each
+//! record from this text, and builds all indexes again.
 
 mod cubbyholes;
 mod keys;

@@ -16,7 +16,8 @@ use crate::{
     target::Target,
 };
 
-const OLD: &[&str] = &["period", "policies"];
+/// The deprecated fields of a role that `token_*` parameters have replaced.
+const DEPRECATED_FIELDS: &[&str] = &["period", "policies"];
 
 /// The folders of the secret IDs of a role, and of their accessors, in the source.
 struct Folders {
@@ -24,7 +25,8 @@ struct Folders {
     accessors: &'static str,
 }
 
-/// The folders that all roles of one locality share in the source.
+/// The folders of the secret IDs and accessors in the source. Roles with `local_secret_ids` use
+/// [`LOCAL`], and all others use [`SHARED`].
 struct Locality {
     secret_ids: &'static str,
     accessors: &'static str,
@@ -47,14 +49,15 @@ impl Converter for AppRole {
 
         for name in part.names("role/") {
             let name = name?;
-            let converted = async |target: &Target<'_>| role(part, target, &name).await;
+            let converted = async |target: &Target<'_>| convert_role(part, target, &name).await;
             if let Some(folders) =
                 part.item(&format!("role/{name}"), ItemKind::Role, converted).await?
             {
-                secret_ids(part, &name, &folders).await?;
+                convert_secret_ids(part, &name, &folders).await?;
             }
         }
 
+        // `true` marks the name as a secret, because it is a role ID.
         lockouts::convert(part, |view, role_id, last| Lockout::lock(view, role_id, true, last))
             .await
     }
@@ -72,11 +75,11 @@ fn index_key(part: &Part<'_>, folder: &str, id: &str) -> Result<String> {
 }
 
 /// Converts a role, and returns where the source has its secret IDs.
-async fn role(part: &Part<'_>, target: &Target<'_>, name: &str) -> Result<Folders> {
+async fn convert_role(part: &Part<'_>, target: &Target<'_>, name: &str) -> Result<Folders> {
     check_name(name)?;
     let path = format!("role/{name}");
     let mut record = Record::parse(&part.get(&path)?.unwrap_or_default())?;
-    token_params::convert(&mut record, OLD)?;
+    token_params::convert(&mut record, DEPRECATED_FIELDS)?;
     take_networks(&mut record)?;
 
     let locality = match record.take::<String>("secret_id_prefix")?.as_str() {
@@ -104,6 +107,7 @@ async fn role(part: &Part<'_>, target: &Target<'_>, name: &str) -> Result<Folder
     import::role(target.view, name, &key, locality.is_local)?;
     target.write(&path, record.finish()?).await?;
 
+    // The source keeps the secret IDs in a folder whose name is the HMAC of the role's name.
     let folder = crypto::Hmac::new(key.as_bytes()).sign_hex(spelling.as_bytes());
     let secret_ids = format!("{}{folder}/", locality.secret_ids);
     Ok(Folders { secret_ids, accessors: locality.accessors })
@@ -125,7 +129,8 @@ fn take_networks(record: &mut Record) -> Result {
     Ok(())
 }
 
-async fn secret_ids(part: &Part<'_>, role: &str, folders: &Folders) -> Result {
+/// Converts the secret IDs of a role that the source still accepts.
+async fn convert_secret_ids(part: &Part<'_>, role: &str, folders: &Folders) -> Result {
     for hash in part.names(&folders.secret_ids) {
         match valid_secret_id(part, folders, hash?) {
             Ok(None) => {}
@@ -165,6 +170,7 @@ fn valid_secret_id(
         return Ok(None);
     }
 
+    // Old releases have stored the count under another name. Zero means no limit.
     let counts: [u32; 2] = [record.take("secret_id_num_uses")?, record.take("SecretIDNumUses")?];
     let created = record.take_time("creation_time")?.unwrap_or(now);
     let secret_id = import::SecretId {

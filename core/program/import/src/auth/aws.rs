@@ -14,7 +14,8 @@ use crate::{
     target::Target,
 };
 
-const OLD: &[&str] = &["max_ttl", "period", "policies", "ttl"];
+/// The deprecated fields of a role that `token_*` parameters have replaced.
+const DEPRECATED_FIELDS: &[&str] = &["max_ttl", "period", "policies", "ttl"];
 
 const CLIENT: &str = "config/client";
 
@@ -57,7 +58,7 @@ impl Converter for Aws {
         )
         .await?;
         part.each("role/", "role/", ItemKind::Role, async |entry, target| {
-            role(part, entry, target).await
+            convert_role(part, entry, target).await
         })
         .await?;
         convert_client(part).await
@@ -83,7 +84,7 @@ fn caller_fact<'a>(login: &'a OldLogin, name: &str) -> &'a str {
 async fn convert_client(part: &Part<'_>) -> Result {
     part.covered(&[CLIENT]);
     let loses_restriction = if part.has(CLIENT)? {
-        let convert = async |target: &Target<'_>| client(read_client(part)?, target).await;
+        let convert = async |target: &Target<'_>| write_client(read_client(part)?, target).await;
         let moved = part.item(CLIENT, ItemKind::Setting, convert).await?;
         moved.is_none() && may_restrict_logins(part)
     } else {
@@ -112,7 +113,8 @@ fn may_restrict_logins(part: &Part<'_>) -> bool {
     }
 }
 
-async fn client(mut record: Record, target: &Target<'_>) -> Result {
+/// Converts the record of `config/client`.
+async fn write_client(mut record: Record, target: &Target<'_>) -> Result {
     record.ignore(IDLE_ENTERPRISE_FIELDS).keep(&[
         "access_key",
         "allowed_sts_header_values",
@@ -128,6 +130,7 @@ async fn client(mut record: Record, target: &Target<'_>) -> Result {
     target.write(CLIENT, record.finish()?).await.map(drop)
 }
 
+/// Makes the parameters of `config/identity`, which selects the alias and the metadata of a login.
 fn identity(record: &mut Record) -> Result {
     for kind in ["ec2", "iam"] {
         record.keep_non_empty(&[&format!("{kind}_alias")])?;
@@ -141,14 +144,14 @@ fn identity(record: &mut Record) -> Result {
     Ok(())
 }
 
-async fn role(part: &Part<'_>, entry: Entry, target: &Target<'_>) -> Result {
+async fn convert_role(part: &Part<'_>, entry: Entry, target: &Target<'_>) -> Result {
     check_name(&entry.name)?;
     let mut record = entry.record()?;
     if record.take::<u32>("version")? != ROLE_VERSION {
         return Err(Error::item("its format version is unknown; write it again in the source"));
     }
 
-    token_params::convert(&mut record, OLD)?;
+    token_params::convert(&mut record, DEPRECATED_FIELDS)?;
     for name in LISTS {
         record.rename(&format!("{name}_list"), name);
     }
@@ -156,6 +159,8 @@ async fn role(part: &Part<'_>, entry: Entry, target: &Target<'_>) -> Result {
     let role_id = record.take("role_id")?;
     let principal_ids = record.take("bound_iam_principal_id_list")?;
     let binds_ids: bool = record.take("resolve_aws_unique_ids")?;
+    // The role is written with `resolve_aws_unique_ids` off, so that the backend does not call IAM.
+    // `import::identify` then adds the stored IDs and turns the setting on.
     let bound_ids = if binds_ids { Some(principal_ids) } else { None };
 
     // The key signs role tags, which only the login type `ec2` has.

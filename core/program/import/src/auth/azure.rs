@@ -13,7 +13,8 @@ use crate::{
     target::Target,
 };
 
-const OLD: &[&str] = &["max_ttl", "num_uses", "period", "policies", "ttl"];
+/// The deprecated fields of a role that `token_*` parameters have replaced.
+const DEPRECATED_FIELDS: &[&str] = &["max_ttl", "num_uses", "period", "policies", "ttl"];
 
 /// The fields of the configuration that only `rotate-root` uses.
 const ROTATION_FIELDS: &[&str] = &[
@@ -33,7 +34,7 @@ impl Converter for Azure {
         part.left_behind("wal/", note)?;
 
         part.each("config", "config", ItemKind::Setting, async |entry, target| {
-            config(part, &entry, target)
+            convert_config(part, &entry, target)
         })
         .await?;
         part.each("role/", "role/", ItemKind::Role, role).await
@@ -46,7 +47,7 @@ impl Converter for Azure {
     }
 }
 
-fn config(part: &Part<'_>, entry: &Entry, target: &Target<'_>) -> Result {
+fn convert_config(part: &Part<'_>, entry: &Entry, target: &Target<'_>) -> Result {
     let mut record = entry.record()?;
     record.keep(&[
         "client_id",
@@ -76,7 +77,7 @@ fn config(part: &Part<'_>, entry: &Entry, target: &Target<'_>) -> Result {
 async fn role(entry: Entry, target: &Target<'_>) -> Result {
     check_name(&entry.name)?;
     let mut record = entry.record()?;
-    token_params::convert(&mut record, OLD)?;
+    token_params::convert(&mut record, DEPRECATED_FIELDS)?;
     record.keep(&[
         "bound_group_ids",
         "bound_locations",

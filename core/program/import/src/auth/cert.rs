@@ -18,7 +18,8 @@ use crate::{
     target::Target,
 };
 
-const OLD: &[&str] = &["BoundCIDRs", "MaxTTL", "Period", "Policies", "TTL"];
+/// The deprecated fields of a role that `token_*` parameters have replaced.
+const DEPRECATED_FIELDS: &[&str] = &["BoundCIDRs", "MaxTTL", "Period", "Policies", "TTL"];
 
 /// The stored fields of a role, with their parameters.
 const ROLE_FIELDS: [(&str, &str); 17] = [
@@ -73,7 +74,7 @@ async fn convert_crls(part: &Part<'_>) -> Result {
         let key = format!("crls/{name}");
         let moved = part.item(&key, ItemKind::RevocationList, async |target| {
             let value = part.get(&key)?.unwrap_or_default();
-            crl(Entry { name, value }, target).await
+            convert_crl(Entry { name, value }, target).await
         });
         has_all_lists &= moved.await?.is_some();
     }
@@ -101,7 +102,7 @@ fn config(record: &mut Record) -> Result {
 async fn role(entry: Entry, target: &Target<'_>) -> Result {
     check_name(&entry.name)?;
     let mut record = entry.record()?;
-    token_params::convert(&mut record, OLD)?;
+    token_params::convert(&mut record, DEPRECATED_FIELDS)?;
     for (field, parameter) in ROLE_FIELDS {
         record.rename(field, parameter);
     }
@@ -109,11 +110,13 @@ async fn role(entry: Entry, target: &Target<'_>) -> Result {
     target.write(&format!("certs/{}", entry.name), record.finish()?).await.map(drop)
 }
 
-/// Converts a revocation list. The source has only its serial numbers, and not its issuer.
-async fn crl(entry: Entry, target: &Target<'_>) -> Result {
+/// Converts a revocation list. The source has stored only the revoked serial numbers, and not the
+/// list's issuer.
+async fn convert_crl(entry: Entry, target: &Target<'_>) -> Result {
     check_name(&entry.name)?;
     let mut record = entry.record()?;
     let serials: BTreeMap<String, IgnoredAny> = record.take("serials")?;
+    // `cdp` is the distribution point from which the source downloads the list.
     let mut source = record.take_record("cdp")?;
     let url: String = source.take("url")?;
     let next_update = source.take_time("valid_until")?;

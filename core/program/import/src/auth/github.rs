@@ -47,6 +47,7 @@ fn config(record: &mut Record) -> Result {
     Ok(())
 }
 
+/// Converts the policies of a team or user. `at` is the API path of the map.
 async fn mapping(at: &str, entry: Entry, target: &Target<'_>) -> Result {
     if entry.name.chars().any(char::is_uppercase) {
         return Err(Error::item("the source does not use a stored name with upper-case letters"));
@@ -54,6 +55,7 @@ async fn mapping(at: &str, entry: Entry, target: &Target<'_>) -> Result {
 
     // The source stores all parameters of a write, but only `value` has an effect.
     let fields = entry.record()?.into_fields();
+    // The storage key is in lower case. The field `key` has the spelling that the client has used.
     let written = text(&fields, "key");
     let name = if written.eq_ignore_ascii_case(&entry.name) { written } else { &entry.name };
     let parameters = Data::from_iter([("value".to_owned(), text(&fields, "value").into())]);

@@ -13,7 +13,9 @@ use crate::{
     target::Target,
 };
 
-const OLD: &[&str] = &["bound_cidrs", "max_ttl", "num_uses", "period", "policies", "ttl"];
+/// The deprecated fields of a role that `token_*` parameters have replaced.
+const DEPRECATED_FIELDS: &[&str] =
+    &["bound_cidrs", "max_ttl", "num_uses", "period", "policies", "ttl"];
 
 pub(crate) struct Jwt;
 
@@ -28,8 +30,8 @@ impl Converter for Jwt {
     }
 
     fn login(&self, _: &Part<'_>, login: &OldLogin) -> Result<Data> {
-        // A role in CEL stays behind. A role with its name must not renew its tokens, and no role
-        // has a colon in its name.
+        // Roles in CEL stay behind, and an ordinary role with the same name must not renew their
+        // tokens. No role has a colon in its name, so the prefix prevents that.
         let prefix = if text(&login.internal, "role_type") == "cel" { "cel:" } else { "" };
         Ok(import::session(&format!("{prefix}{}", text(&login.internal, "role")))?)
     }
@@ -64,7 +66,7 @@ async fn config(entry: Entry, target: &Target<'_>) -> Result {
 async fn role(entry: Entry, target: &Target<'_>) -> Result {
     check_name(&entry.name)?;
     let mut record = entry.record()?;
-    token_params::convert(&mut record, OLD)?;
+    token_params::convert(&mut record, DEPRECATED_FIELDS)?;
 
     if !matches!(record.take::<String>("callback_mode")?.as_str(), "" | "client") {
         return Err(Error::item(

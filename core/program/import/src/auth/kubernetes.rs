@@ -13,7 +13,9 @@ use crate::{
     target::Target,
 };
 
-const OLD: &[&str] = &["BoundCIDRs", "max_ttl", "num_uses", "period", "policies", "ttl"];
+/// The deprecated fields of a role that `token_*` parameters have replaced.
+const DEPRECATED_FIELDS: &[&str] =
+    &["BoundCIDRs", "max_ttl", "num_uses", "period", "policies", "ttl"];
 
 pub(crate) struct Kubernetes;
 
@@ -62,7 +64,7 @@ fn config(part: &Part<'_>, entry: &Entry, target: &Target<'_>) -> Result {
 async fn role(entry: Entry, target: &Target<'_>) -> Result {
     check_name(&entry.name)?;
     let mut record = entry.record()?;
-    token_params::convert(&mut record, OLD)?;
+    token_params::convert(&mut record, DEPRECATED_FIELDS)?;
     record.keep(&[
         "alias_name_source",
         "audience",

@@ -62,16 +62,18 @@ impl Converter for Ldap {
         lockouts::convert(part, import::lock).await
     }
 
-    /// The source stores the password of the user with the token. It does not move.
+    /// The source stores the user's password with the token. The result does not keep that
+    /// password.
     fn login(&self, _: &Part<'_>, login: &OldLogin) -> Result<Data> {
         Ok(import::session(text(&login.metadata, "username"), &login.groups, login.issued)?)
     }
 }
 
+/// Returns the parameters of the endpoint `config` for the stored configuration.
 fn config(part: &Part<'_>, mut record: Record) -> Result<Data> {
     token_params::convert(&mut record, &[])?;
 
-    // A configuration that is older than a switch keeps the behavior of its time.
+    // If a configuration predates one of these switches, the source treats the switch as on.
     for (field, parameter) in [
         ("CaseSensitiveNames", "case_sensitive_names"),
         ("use_pre111_group_cn_behavior", "use_pre111_group_cn_behavior"),

@@ -16,6 +16,7 @@ pub(super) async fn convert(
     part: &Part<'_>,
     lock: fn(&dyn View, &str, Timestamp) -> logical::Result<()>,
 ) -> Result {
+    // `locked` reads from the namespace's folder of locked users instead of the mount's folder.
     let (namespace, _) = part.from.rsplit_once("auth/").unwrap_or_default();
     let locked = Part { from: format!("{namespace}core/login/lockedUsers/"), ..part.clone() };
     let accessor = &part.mount.accessor;
@@ -27,7 +28,8 @@ pub(super) async fn convert(
             // The name stays out of the report: it may be a role ID, or a mistyped password.
             part.item("locked-users", ItemKind::LockedOutUser, async |target| {
                 let value = locked.get(&format!("{folder}{name}"))?.unwrap_or_default();
-                let last = time(&value).ok_or_else(|| Error::item("its time is not readable"))?;
+                let last =
+                    parse_time(&value).ok_or_else(|| Error::item("its time is not readable"))?;
                 Ok(lock(target.view, &name, last)?)
             })
             .await?;
@@ -36,8 +38,9 @@ pub(super) async fn convert(
     Ok(())
 }
 
-/// Parses the seconds since 1970, which follow the letter `G` in gzip.
-fn time(value: &[u8]) -> Option<Timestamp> {
+/// Parses the time of the last failed login: seconds since 1970, as text. A value that begins with
+/// `G` is compressed with gzip.
+fn parse_time(value: &[u8]) -> Option<Timestamp> {
     let mut text = String::new();
     let read = match value.strip_prefix(b"G") {
         Some(packed) => GzDecoder::new(packed).take(TEXT_BYTES_MAX).read_to_string(&mut text),

@@ -16,7 +16,7 @@ fn is_older_field(field: &str, parameter: &str) -> bool {
     field == parameter || field.eq_ignore_ascii_case(&parameter.replace('_', ""))
 }
 
-/// Makes the `token_*` parameters of a record. `old` names its older fields.
+/// Makes the `token_*` parameters of a record. `old` names the record's deprecated fields.
 pub(crate) fn convert(record: &mut Record, old: &[&str]) -> Result {
     convert_renamed(record, old)?;
 
@@ -28,7 +28,8 @@ pub(crate) fn convert(record: &mut Record, old: &[&str]) -> Result {
     Ok(())
 }
 
-/// Makes the parameters that have an older name.
+/// Makes the parameters in [`RENAMED`]. The value of a `token_*` field wins over that of its
+/// deprecated field.
 fn convert_renamed(record: &mut Record, old: &[&str]) -> Result {
     let mut max_ttl = None;
     for parameter in RENAMED {
@@ -67,7 +68,8 @@ fn token_type(stored: &Value) -> Result<&'static str> {
     }
 }
 
-/// Takes a field in the form of a parameter, unless it has its zero value.
+/// Takes `field`, and converts it to the type of `parameter`. Returns `None` for zero and for an
+/// empty list.
 fn take(record: &mut Record, field: &str, parameter: &str) -> Result<Option<Value>> {
     let number = match parameter {
         "bound_cidrs" | "policies" => {

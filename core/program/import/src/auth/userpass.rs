@@ -14,7 +14,8 @@ use crate::{
     target::Target,
 };
 
-const OLD: &[&str] = &["BoundCIDRs", "MaxTTL", "Policies", "TTL"];
+/// The deprecated fields of a user that `token_*` parameters have replaced.
+const DEPRECATED_FIELDS: &[&str] = &["BoundCIDRs", "MaxTTL", "Policies", "TTL"];
 
 pub(crate) struct Userpass;
 
@@ -22,6 +23,7 @@ pub(crate) struct Userpass;
 impl Converter for Userpass {
     async fn convert(&self, part: &Part<'_>) -> Result {
         part.each("user/", "users/", ItemKind::UserpassUser, user).await?;
+        // `false` means that a username is no secret.
         lockouts::convert(part, |view, name, last| Lockout::lock(view, name, false, last)).await
     }
 
@@ -33,7 +35,7 @@ impl Converter for Userpass {
 async fn user(entry: Entry, target: &Target<'_>) -> Result {
     check_name(&entry.name)?;
     let mut record = entry.record()?;
-    token_params::convert(&mut record, OLD)?;
+    token_params::convert(&mut record, DEPRECATED_FIELDS)?;
 
     let Base64(hash) = record.take("PasswordHash")?;
     if hash.is_empty() {

@@ -110,6 +110,7 @@ fn config(record: &mut Record) -> Result {
     Ok(())
 }
 
+/// Makes the parameters of `config/lease`.
 fn lifetimes(record: &mut Record) -> Result {
     for (field, parameter) in [("Lease", "lease"), ("LeaseMax", "lease_max")] {
         let seconds = record.take_seconds(field)?.max(0);
@@ -118,6 +119,7 @@ fn lifetimes(record: &mut Record) -> Result {
     Ok(())
 }
 
+/// Converts a role from before Vault 0.11, whose whole entry is an ARN or a policy document.
 async fn legacy_role(entry: Entry, target: &Target<'_>) -> Result {
     let text = str::from_utf8(&entry.value).map_err(|_| Error::item("it is no text"))?;
     let name = if text.starts_with("arn:") { "arn" } else { "policy" };
@@ -138,6 +140,7 @@ async fn role(entry: Entry, target: &Target<'_>) -> Result {
     Ok(import::store_role(target.view, &entry.name, record.finish()?, is_legacy)?)
 }
 
+/// Converts a static role with its current access key, which the source stores in another entry.
 async fn static_role(part: &Part<'_>, entry: Entry, target: &Target<'_>) -> Result {
     let mut role = entry.record()?;
     let key = part.record(&format!("static-creds/{}", entry.name))?;
@@ -151,6 +154,7 @@ async fn static_role(part: &Part<'_>, entry: Entry, target: &Target<'_>) -> Resu
         user_id: role.take("id")?,
         rotation_period: Seconds(period),
         key: (key.take("access_key")?, key.take("secret_key")?),
+        // The next rotation is at most one period away.
         due: key.take::<Option<Timestamp>>("expiration")?.map_or(next, |due| due.min(next)),
     };
 

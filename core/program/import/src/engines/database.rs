@@ -121,6 +121,7 @@ fn external_version(part: &Part<'_>, plugin: &OldPlugin) -> Result<Option<String
     })
 }
 
+/// Converts a connection without connecting to its database.
 async fn connection(
     part: &Part<'_>,
     entry: Entry,
@@ -137,6 +138,8 @@ async fn connection(
 
     // OpenBao does not store this setting.
     let verifies = config.take::<Option<bool>>("verify_connection")?.unwrap_or(true);
+    // The connection is written with `verify_connection` off, so that the backend does not connect.
+    // `complete_connection` then restores the setting.
     config
         .set("plugin_name", plugin.name)
         .set("plugin_version", external.clone().unwrap_or(plugin.version))
@@ -157,6 +160,7 @@ async fn connection(
     Ok(import::complete_connection(target.view, &entry.name, verifies, other_passwords).await?)
 }
 
+/// Returns the `connection_details` of a built-in plugin as parameters of the endpoint.
 fn built_in_details(mut details: Record) -> Result<Data> {
     if let Some(username) = details.take::<Option<String>>("username")? {
         details.set("username", username);
@@ -172,7 +176,8 @@ fn built_in_details(mut details: Record) -> Result<Data> {
     details.finish()
 }
 
-/// Fails if the source has this connection, and the connection stays behind.
+/// Fails if the source has this connection, and the connection stays behind. `remedy` ends the
+/// error.
 fn check_connection(part: &Part<'_>, name: &str, remedy: &str) -> Result {
     let key = format!("config/{name}");
     let Some(mut config) = part.record(&key)? else { return Ok(()) };
@@ -184,7 +189,7 @@ fn check_connection(part: &Part<'_>, name: &str, remedy: &str) -> Result {
 }
 
 /// Converts the fields that both kinds of roles have, with the statements of these `kinds`.
-fn role(part: &Part<'_>, entry: &Entry, kinds: &[(&str, &str)]) -> Result<Record> {
+fn common_role_fields(part: &Part<'_>, entry: &Entry, kinds: &[(&str, &str)]) -> Result<Record> {
     let mut role = entry.record()?;
     let db_name: String = role.take("db_name")?;
     check_connection(part, &db_name, "delete the role in the source")?;
@@ -228,18 +233,19 @@ fn convert_statements(role: &mut Record, kinds: &[(&str, &str)]) -> Result {
 }
 
 async fn dynamic_role(part: &Part<'_>, entry: Entry, target: &Target<'_>) -> Result {
-    let mut role = role(part, &entry, &DYNAMIC_STATEMENTS)?;
+    let mut role = common_role_fields(part, &entry, &DYNAMIC_STATEMENTS)?;
     role.duration("default_ttl", "default_ttl")?.duration("max_ttl", "max_ttl")?;
     target.write(&format!("roles/{}", entry.name), role.finish()?).await.map(drop)
 }
 
+/// Converts a static role with its password, and with the new password of an unfinished rotation.
 async fn static_role(
     part: &Part<'_>,
     entry: Entry,
     target: &Target<'_>,
     unfinished: &Unfinished,
 ) -> Result {
-    let mut role = role(part, &entry, &[("rotation", "rotation_statements")])?;
+    let mut role = common_role_fields(part, &entry, &[("rotation", "rotation_statements")])?;
     let mut account = role.take_record("static_account")?;
     let password: String = account.take("password")?;
     let Some(last_rotation) = time(&account.take::<String>("last_vault_rotation")?)? else {

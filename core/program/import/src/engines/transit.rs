@@ -84,6 +84,7 @@ async fn convert_wrapping_key(part: &Part<'_>) -> Result {
     moved.await.map(drop)
 }
 
+/// Reads a key and its archive of older versions.
 fn read_key(part: &Part<'_>, name: &str) -> Result<OldKey> {
     let mut key = Record::parse(&part.get(&format!("policy/{name}"))?.unwrap_or_default())?;
     let is_soft_deleted = key.take("soft_deleted")?;

@@ -8,7 +8,8 @@ use crate::{
     Error, Result, old::decompress, part::Part, protobuf::decode, report::ItemKind, target::Target,
 };
 
-/// The old server cannot start with such a bucket, so the import is the only way to the other data.
+/// The report's note about an unreadable bucket. The old server cannot start with such a bucket
+/// either, so the import is the only way to save the other data.
 const LOST_RESTRICTIONS: &str = "An unreadable bucket holds unknown entities, aliases or groups. \
      Without it, disabled users may log in again, and policies that deny may no longer apply.";
 
@@ -61,6 +62,7 @@ pub(super) async fn each(
     Ok(())
 }
 
+/// Calls `convert` for each item of the bucket at `key`.
 async fn convert_bucket(
     part: &Part<'_>,
     key: &str,
@@ -77,8 +79,8 @@ async fn convert_bucket(
     Ok(())
 }
 
-/// Reads from the items that have moved, without a line in the report.
-pub(super) async fn look<T>(
+/// Reads from the items that have moved so far. Writes nothing, and adds no line to the report.
+pub(super) async fn read_moved<T>(
     part: &Part<'_>,
     read: impl AsyncFnOnce(&dyn View) -> logical::Result<T>,
 ) -> Result<T> {

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use identity::import::{self, NewAlias, NewEntity};
 
 use super::{
-    buckets::{self, look},
+    buckets::{self, read_moved},
     messages::{Alias, Entity, LocalAliases},
 };
 use crate::{Error, Result, part::Part, protobuf::decode, report::ItemKind, shown, target::Target};
@@ -22,14 +22,15 @@ struct Entities<'a> {
 
 pub(super) async fn convert(part: &Part<'_>, accessors: &BTreeSet<String>) -> Result {
     let entities = Entities { part, accessors, disabled: RefCell::default() };
-    buckets::each(part, "packer/buckets/", async |_, record| entities.entity(record).await).await?;
+    buckets::each(part, "packer/buckets/", async |_, record| entities.convert_entity(record).await)
+        .await?;
 
     buckets::each(part, "packer/local-aliases/buckets/", async |entity, record| {
-        // Other items belong to a deleted entity, or they are a cache.
+        // An item for any other ID belongs to a deleted entity, or is a cache.
         if part.is_skipped(&format!("entity/id/{entity}"))
-            || look(part, async |view| import::has_entity(view, entity).await).await?
+            || read_moved(part, async |view| import::has_entity(view, entity).await).await?
         {
-            entities.aliases(entity, decode::<LocalAliases>(record)?.aliases).await?;
+            entities.convert_aliases(entity, decode::<LocalAliases>(record)?.aliases).await?;
         }
         Ok(())
     })
@@ -37,9 +38,11 @@ pub(super) async fn convert(part: &Part<'_>, accessors: &BTreeSet<String>) -> Re
 }
 
 impl Entities<'_> {
-    async fn entity(&self, record: Bytes) -> Result {
+    /// Converts an entity, and then its MFA keys and its aliases.
+    async fn convert_entity(&self, record: Bytes) -> Result {
         let part = self.part;
         let entity: Entity = decode(record.clone())?;
+        // An error here is reported below, as a problem of this item.
         let named = entity.named(part, &record);
         let Entity { id, aliases, metadata, merged_ids, policies, mfa_secrets, disabled, .. } =
             entity;
@@ -66,12 +69,13 @@ impl Entities<'_> {
 
         // The report counts the aliases of a skipped entity as skipped.
         if moved.is_some() || is_skipped {
-            self.aliases(&id, aliases).await?;
+            self.convert_aliases(&id, aliases).await?;
         }
         Ok(())
     }
 
-    async fn aliases(&self, entity: &str, records: Vec<Bytes>) -> Result {
+    /// Converts the aliases of the entity with the ID `entity`, or counts them as skipped with it.
+    async fn convert_aliases(&self, entity: &str, records: Vec<Bytes>) -> Result {
         let part = self.part;
         if part.is_skipped(&format!("entity/id/{entity}")) {
             let path = format!("{}entity/id/{entity}", part.path);

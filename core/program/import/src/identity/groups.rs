@@ -9,7 +9,7 @@ use identity::{
 };
 
 use super::{
-    buckets::{self, look},
+    buckets::{self, read_moved},
     messages::{Alias, Group},
 };
 use crate::{Error, Result, part::Part, protobuf::decode, report::ItemKind};
@@ -27,7 +27,7 @@ enum GroupMethod {
 pub(super) async fn convert(part: &Part<'_>, accessors: &BTreeSet<String>) -> Result {
     buckets::each(part, BUCKETS, async |_, record| convert_group(part, accessors, record).await)
         .await?;
-    // A group names its parents, which may be in a later bucket.
+    // Parents are linked in a second pass, because a group's parent may be in a later bucket.
     buckets::each(part, BUCKETS, async |_, record| {
         let group = decode(record)?;
         refuse_other_namespaces(part, &group).await?;
@@ -36,6 +36,7 @@ pub(super) async fn convert(part: &Part<'_>, accessors: &BTreeSet<String>) -> Re
     .await
 }
 
+/// Converts a group with its member entities, and the alias of an external group.
 async fn convert_group(part: &Part<'_>, accessors: &BTreeSet<String>, record: Bytes) -> Result {
     let group: Group = decode(record.clone())?;
     let named = group.named(part, &record);
@@ -89,7 +90,8 @@ async fn convert_alias(
     Ok(if accessors.contains(accessor) { GroupMethod::Moves } else { GroupMethod::Missing })
 }
 
-/// Stores each membership with the entity's alias.
+/// Adds the members of an external group. A member needs an alias in the group's auth method, and
+/// that method must move.
 async fn add_external_members(
     part: &Part<'_>,
     group: &str,
@@ -98,7 +100,7 @@ async fn add_external_members(
 ) -> Result {
     for id in entities {
         let member =
-            look(part, async |view| import::external_member(view, group, id).await).await?;
+            read_moved(part, async |view| import::external_member(view, group, id).await).await?;
 
         match member {
             Some(entity) if method == GroupMethod::Moves => {
@@ -121,7 +123,7 @@ async fn add_external_members(
 async fn refuse_other_namespaces(part: &Part<'_>, group: &Group) -> Result {
     for (relation, ids) in [("member", &group.entities), ("parent", &group.parents)] {
         for id in ids.iter().filter(|id| namespace_of(id) != namespace_of(&group.id)) {
-            let is_here = look(part, async |view| {
+            let is_here = read_moved(part, async |view| {
                 Ok(import::has_entity(view, id).await? || import::has_group(view, id).await?)
             });
             if is_here.await? {
@@ -145,10 +147,11 @@ fn namespace_of(id: &str) -> Option<&str> {
     id.split_once('.').map(|(_, namespace)| namespace)
 }
 
+/// Makes a group a member of each of its parents that has moved.
 async fn join_parents(part: &Part<'_>, group: &Group) -> Result {
     for parent in &group.parents {
         // The source keeps the ID of a deleted parent.
-        let both_moved = look(part, async |view| {
+        let both_moved = read_moved(part, async |view| {
             Ok(import::has_group(view, parent).await? && import::has_group(view, &group.id).await?)
         });
         if both_moved.await? {

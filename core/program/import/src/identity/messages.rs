@@ -109,6 +109,7 @@ pub(super) struct Group {
 impl Entity {
     /// Checks the record from which the entity was decoded, and returns ID, name and times.
     pub(super) fn named(&self, part: &Part<'_>, record: &[u8]) -> Result<Named> {
+        // 12 is the highest known field of an entity.
         check_fields(record, |number| number <= 12)?;
         check_namespace(part, &self.namespace)?;
         named(&self.id, &self.name, self.created, self.updated)
@@ -124,6 +125,7 @@ impl Alias {
                  without them in the source",
             ));
         }
+        // Fields above 14 belong to Vault Enterprise.
         check_fields(record, |number| number <= 14)?;
         named(&self.id, &self.name, self.created, self.updated)
     }
@@ -132,6 +134,7 @@ impl Alias {
 impl Group {
     /// Checks the record from which the group was decoded, and returns ID, name and times.
     pub(super) fn named(&self, part: &Part<'_>, record: &[u8]) -> Result<Named> {
+        // 13 is the highest known field of a group.
         check_fields(record, |number| number <= 13)?;
         check_namespace(part, &self.namespace)?;
         named(&self.id, &self.name, self.created, self.updated)

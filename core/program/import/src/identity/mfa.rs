@@ -24,6 +24,7 @@ const ENFORCEMENTS: &str = "sys/login-mfa/enforcement/";
 /// Folder with the secret of each method and entity. Vault keeps it when a key is destroyed.
 const SECRETS: &str = "sys/mfa/totpkeys/";
 
+/// An MFA method of any type. `totp` encodes both [`Totp`] and [`Enrolment`].
 #[derive(Message)]
 struct Method {
     #[prost(string, tag = "1")]
@@ -36,7 +37,7 @@ struct Method {
     namespace: String,
 }
 
-/// The settings of a method. The first five are also those of a key.
+/// The settings that a method and the key of an entity have in common.
 #[derive(Message)]
 struct Totp {
     #[prost(string, tag = "1")]
@@ -51,7 +52,7 @@ struct Totp {
     skew: u64,
 }
 
-/// The other settings of a method.
+/// The settings that only a method has. They are further fields of the same message as [`Totp`].
 #[derive(Message)]
 struct Enrolment {
     #[prost(uint64, tag = "6")]
@@ -64,6 +65,7 @@ struct Enrolment {
     by_user: bool,
 }
 
+/// The logins that must pass one of the listed MFA methods.
 #[derive(Message)]
 struct Enforcement {
     #[prost(string, tag = "1")]
@@ -93,6 +95,7 @@ struct OfEntity {
     secret: Option<Secret>,
 }
 
+/// The settings of an entity's key. The secret itself is in [`SECRETS`].
 #[derive(Message)]
 struct Secret {
     #[prost(message, optional, tag = "2")]
@@ -108,27 +111,30 @@ impl Totp {
 
 /// Converts the methods and enforcements of a namespace.
 pub(crate) async fn convert(tenant: &Tenant<'_>) -> Result {
+    // The records are in the namespace's folder `sys/`, but they move into the identity mount.
     let part =
         &Part { from: tenant.system.from.clone(), ..tenant.builtin("identity")?.part.clone() };
     part.covered(&[ENFORCEMENTS, "sys/mfa/"]);
 
     part.each(METHODS, "mfa/method/", ItemKind::MfaMethod, async |entry, target| {
-        method(part, entry.name, entry.value, target).await
+        convert_method(part, entry.name, entry.value, target).await
     })
     .await?;
 
     for id in part.names(ENFORCEMENTS) {
         let id = id?;
         let value = part.get(&format!("{ENFORCEMENTS}{id}"))?.unwrap_or_default();
+        // The report names an enforcement by its ID if its record is unreadable.
         let name = Enforcement::decode(value.clone()).map_or(id, |it| it.name);
-        let convert = async |target: &Target<'_>| enforcement(tenant, part, value, target).await;
+        let convert =
+            async |target: &Target<'_>| convert_enforcement(tenant, part, value, target).await;
         part.item(&format!("mfa/login-enforcement/{name}"), ItemKind::MfaEnforcement, convert)
             .await?;
     }
     Ok(())
 }
 
-async fn method(part: &Part<'_>, id: String, record: Bytes, target: &Target<'_>) -> Result {
+async fn convert_method(part: &Part<'_>, id: String, record: Bytes, target: &Target<'_>) -> Result {
     let Method { kind, name, totp, namespace } = decode(record)?;
     if kind != "totp" {
         return Err(Error::item(format!(
@@ -150,7 +156,8 @@ async fn method(part: &Part<'_>, id: String, record: Bytes, target: &Target<'_>)
     Ok(import::add_method(target.view, id, name, settings).await?)
 }
 
-async fn enforcement(
+/// Converts an enforcement with those of its methods that move. Fails if none moves.
+async fn convert_enforcement(
     tenant: &Tenant<'_>,
     part: &Part<'_>,
     record: Bytes,
@@ -162,7 +169,7 @@ async fn enforcement(
 
     let mut methods = Vec::new();
     for id in found.methods {
-        if moves(tenant, &id)? {
+        if method_moves(tenant, &id)? {
             methods.push(id);
         }
     }
@@ -187,7 +194,7 @@ async fn enforcement(
 }
 
 /// Reports whether the namespace or one above it has a TOTP method with this ID that is not skipped.
-fn moves(tenant: &Tenant<'_>, id: &str) -> Result<bool> {
+fn method_moves(tenant: &Tenant<'_>, id: &str) -> Result<bool> {
     for owner in iter::successors(Some(tenant), |it| it.parent.as_deref()) {
         if let Some(record) = owner.system.get(&format!("{METHODS}{id}"))? {
             let is_skipped =

@@ -64,6 +64,7 @@ impl ProviderObject {
 }
 
 pub(super) async fn convert(part: &Part<'_>) -> Result {
+    // The identity mount has no backend so far, but these items move through its endpoints.
     let engine = IdentityBackend::new(Arc::new(Identities::new(Arc::new(NoMounts))), "");
     let part = &Part { backend: Some(sdk::backend(engine)), ..part.clone() };
 
@@ -76,7 +77,7 @@ pub(super) async fn convert(part: &Part<'_>) -> Result {
     part.covered(&[PUBLIC_KEYS]);
     let kind = ItemKind::IdentityTokenKey;
     part.each("oidc_tokens/named_keys/", "oidc/key/", kind, async |entry, target| {
-        let key = named_key(part, entry.record()?)?;
+        let key = convert_named_key(part, entry.record()?)?;
         Ok(import::add_key(target.view, &entry.name, key).await?)
     })
     .await?;
@@ -102,7 +103,9 @@ async fn convert_issuer(entry: Entry, target: &Target<'_>) -> Result {
     target.write("oidc/config", config.finish()?).await.map(drop)
 }
 
-fn named_key(part: &Part<'_>, mut record: Record) -> Result<NewKey> {
+/// Converts a named key: its settings, its current and next key pair, and the retired public keys
+/// that are still valid.
+fn convert_named_key(part: &Part<'_>, mut record: Record) -> Result<NewKey> {
     let now = part.run.now;
     let verification_ttl = record.take_seconds("verification_ttl")?;
     let mut key = NewKey {
@@ -157,14 +160,20 @@ async fn convert_objects(part: &Part<'_>, object: ProviderObject) -> Result {
         match object {
             // Each server has this one.
             ProviderObject::Assignment if name == "allow_all" => Ok(()),
-            ProviderObject::Client => client(part, name, record, target).await,
+            ProviderObject::Client => convert_client(part, name, record, target).await,
             _ => target.write(&format!("{at}{name}"), record.finish()?).await.map(drop),
         }
     })
     .await
 }
 
-async fn client(part: &Part<'_>, name: &str, mut record: Record, target: &Target<'_>) -> Result {
+/// Converts a client of the OIDC provider, which keeps its ID and its secret.
+async fn convert_client(
+    part: &Part<'_>,
+    name: &str,
+    mut record: Record,
+    target: &Target<'_>,
+) -> Result {
     let id: String = record.take("client_id")?;
     let secret: String = record.take("client_secret")?;
     let kind = match record.take("type")? {

@@ -22,6 +22,7 @@ pub(super) fn take(record: &mut Record, field: &str) -> Result<Option<NewPair>> 
     Ok(Some(NewPair { id, pkcs8 }))
 }
 
+/// Takes the numbers of a private key. RFC 7518 and RFC 8037 define the names of the fields.
 fn components(jwk: &mut Record) -> Result<PrivateComponents> {
     let kind: String = jwk.take("kty")?;
     let curve: String = jwk.take("crv")?;

@@ -10,7 +10,7 @@ const SKIPS_MAX: usize = 20;
 /// Maximum number of policies that the report lists for one change.
 const POLICIES_MAX: usize = 1000;
 
-/// Items by the sentence that applies to them.
+/// A section of the report: lists of items, each under the sentence that applies to its items.
 #[derive(Debug, Default)]
 pub(super) struct Findings(BTreeMap<&'static str, Items>);
 

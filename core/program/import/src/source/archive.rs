@@ -19,7 +19,8 @@ use crate::{Error, Result};
 const GZIP: [u8; 2] = [0x1f, 0x8b];
 /// The first bytes of a snapshot after decompression: the name of its first file.
 const FIRST_NAME: [u8; 10] = *b"meta.json\0";
-const SAVE: &str = "with \"vault operator raft snapshot save\"";
+/// The end of a sentence that says how to get a snapshot.
+const HOW_TO_SAVE: &str = "with \"vault operator raft snapshot save\"";
 
 /// Reports whether a path is meant as a snapshot, and not as a configuration.
 pub fn is_snapshot(path: &Path) -> bool {
@@ -50,7 +51,7 @@ pub(super) async fn read(path: &Path, pass: &mut Pass<'_>) -> Result<Summary> {
             let found = Found { key, version: Vec::new(), value };
             add(found).map_err(|error| snapshot::Error::Io(io::Error::other(error)))
         });
-        read.map_err(|error| explain(error, has_entries))
+        read.map_err(|error| read_error(error, has_entries))
     })
     .await
 }
@@ -73,7 +74,7 @@ fn open(path: &Path) -> Result<File> {
     let content = MultiGzDecoder::new(File::open(path).map_err(cannot_open)?);
     if is_other_format || first_bytes(content).is_ok_and(|start| start != FIRST_NAME) {
         return Err(Error::fatal(format!(
-            "the file is not a snapshot of Vault or OpenBao; save one {SAVE}"
+            "the file is not a snapshot of Vault or OpenBao; save one {HOW_TO_SAVE}"
         )));
     }
     Ok(file)
@@ -89,8 +90,10 @@ fn first_bytes<const N: usize>(mut input: impl Read) -> io::Result<[u8; N]> {
     Ok(bytes)
 }
 
-fn explain(error: snapshot::Error, has_entries: bool) -> Error {
-    let mut remedy = format!("copy it again, or save a new snapshot {SAVE}");
+/// Returns the error for a snapshot that cannot be read, with a remedy. `has_entries` is whether
+/// any entry was read before the error.
+fn read_error(error: snapshot::Error, has_entries: bool) -> Error {
+    let mut remedy = format!("copy it again, or save a new snapshot {HOW_TO_SAVE}");
     if !has_entries {
         // A snapshot of Consul has the same files, with another content.
         remedy += ". Restore a snapshot of Consul into Consul, and import with -from=vault.hcl";

@@ -20,6 +20,7 @@ const REQUESTS_MAX: usize = 64;
 /// Time for which Vault's lock in GCS is valid after its last renewal.
 const LOCK_TIME: Duration = Duration::from_secs(15);
 
+/// A bucket or container of the source.
 pub(super) struct Objects {
     cloud: Cloud,
     settings: Settings,
@@ -63,8 +64,10 @@ impl Objects {
         Ok(bucket.map(|bucket| Reader::new(self.cloud, bucket))?)
     }
 
-    /// Returns the folders of `objects` as empty objects, each once. `last` is the name of the
-    /// preceding object of the listing.
+    /// Returns the folders above `objects` as empty objects, each once, so that the caller can read
+    /// an object that the listing has hidden.
+    ///
+    /// `last` is the name of the preceding object in the listing. The call updates it.
     fn folders(&self, objects: &[Listed], last: &mut String) -> Vec<Listed> {
         let mut folders = Vec::new();
         for object in objects {

@@ -71,6 +71,8 @@ impl Backend for Consul {
     }
 }
 
+/// Reads the values of some keys, and adds them to `pass`. A missing key means that the source has
+/// changed.
 async fn add_all(reader: &Reader, keys: Vec<String>, pass: &mut Pass<'_>) -> Result {
     let found = retried(|op| reader.get_all(op, &keys)).await?.ok_or_else(changed)?;
     for (key, Stored { value, index, .. }) in keys.into_iter().zip(found) {

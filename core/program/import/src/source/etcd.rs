@@ -58,6 +58,8 @@ impl Backend for Etcd {
         loop {
             let read = retried(|op| reader.read(op, &range)).await;
             let page = match read {
+                // A page that is too large is read again with fewer keys. After each success, the
+                // size doubles.
                 Err(error) if error.kind == ErrorKind::TooLarge && range.limit > 1 => {
                     range.limit = (range.limit / 8).max(1);
                     continue;

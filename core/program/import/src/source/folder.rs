@@ -26,6 +26,7 @@ const DEPTH_MAX: usize = 500;
 
 pub(super) struct Folder(PathBuf);
 
+/// The JSON object in the file of an entry. Its value is in base64.
 #[derive(Deserialize)]
 struct Content {
     #[serde(rename = "Value")]
@@ -140,6 +141,8 @@ fn read_value(path: &Path, metadata: &Metadata) -> Result<Bytes> {
     Ok(content.and_then(|text| STANDARD.decode(text).ok()).unwrap_or_default().into())
 }
 
+/// Returns the error for a file that cannot be read. A file that has disappeared means that the
+/// source has changed.
 fn failed(path: &Path, error: &io::Error) -> Error {
     match error.kind() {
         io::ErrorKind::NotFound if !path.is_symlink() => changed(),

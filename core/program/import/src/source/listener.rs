@@ -26,6 +26,7 @@ pub(super) async fn answers(address: &str) -> bool {
     timeout(RESPONSE_TIME, ask_listener(address)).await.unwrap_or(false)
 }
 
+/// Probes a Unix socket, or each address of `HOST:PORT` that belongs to this machine.
 async fn ask_listener(address: &str) -> bool {
     if address.contains('/') || !address.contains(':') {
         return ask(UnixStream::connect(address).await).await;
@@ -56,6 +57,7 @@ fn on_this_machine(listener: SocketAddr) -> Option<SocketAddr> {
     is_local.then(|| SocketAddr::new(ip, listener.port()))
 }
 
+/// Sends the request on a connection, and reports whether the response is one of Vault.
 async fn ask(stream: io::Result<impl AsyncRead + AsyncWrite + Unpin>) -> bool {
     let Ok(mut stream) = stream else { return false };
     let mut response = Vec::new();

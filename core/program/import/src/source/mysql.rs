@@ -59,11 +59,13 @@ impl Backend for Mysql {
 
     async fn scan(&self, pass: &mut Pass<'_>) -> Result {
         let mut reader = self.begin().await?;
+        // The start of a value is enough for the fingerprint.
         let value = match pass.needs_values() {
             true => "vault_value".to_owned(),
             false => format!("LEFT(vault_value, {HEAD_BYTES})"),
         };
 
+        // Each page continues after the last key of the previous page.
         let mut last = Vec::new();
         loop {
             let sql = format!(

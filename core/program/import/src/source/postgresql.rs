@@ -30,6 +30,7 @@ struct Tables {
     locks: &'static str,
 }
 
+/// A read-only transaction. All columns of its queries must have the type `bytea`.
 struct Transaction(Reader);
 
 impl Postgresql {
@@ -50,8 +51,11 @@ impl Postgresql {
         Ok(reader.map(Transaction)?)
     }
 
-    /// Returns the name of the table of entries, if the table exists. The configuration does not
-    /// tell whose default applies, and the destination may be in the other default table.
+    /// Returns the name of the table of entries, if the table exists.
+    ///
+    /// The configuration does not show whether the default of Vault or that of OpenBao applies.
+    /// Strongroom's own data may be in the other default table, so a table with data of the source
+    /// wins.
     async fn entry_table(&self, transaction: &Transaction) -> Result<Option<String>> {
         if let Some(table) = self.stanza.get("table") {
             return Ok(transaction.has_table(table).await?.then(|| table.to_owned()));
@@ -118,6 +122,7 @@ impl Backend for Postgresql {
         let transaction = self.begin().await?;
         let Some(table) = self.entry_table(&transaction).await? else { return Ok(()) };
 
+        // The start of a value is enough for the fingerprint.
         let value = match pass.needs_values() {
             true => "value".to_owned(),
             false => format!("substring(value FROM 1 FOR {HEAD_BYTES})"),

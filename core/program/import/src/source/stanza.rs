@@ -28,6 +28,7 @@ pub struct SourceStanza {
 }
 
 impl SourceStanza {
+    /// Reports whether the import can read the HA lock of this type of storage.
     pub(super) fn has_readable_lock(&self) -> bool {
         ["consul", "dynamodb", "etcd", "gcs", "mysql", "postgresql"].contains(&self.kind.as_str())
     }

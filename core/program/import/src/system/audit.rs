@@ -30,8 +30,10 @@ pub(super) async fn convert(part: &Part<'_>) -> Result {
     for table in ["core/audit", "core/local-audit"] {
         for entry in read_table(part, table)? {
             let at = format!("audit/{}", entry.path.trim_end_matches('/'));
-            part.item(&at, ItemKind::AuditDevice, async |target| device(part, entry, target).await)
-                .await?;
+            part.item(&at, ItemKind::AuditDevice, async |target| {
+                convert_device(part, entry, target).await
+            })
+            .await?;
         }
     }
 
@@ -49,8 +51,9 @@ async fn audited_headers(entry: Entry, target: &Target<'_>) -> Result {
     Ok(import::store_headers(target.view, &headers.collect())?)
 }
 
-/// Stores a device. If the new configuration declares its name, only the salt is needed.
-async fn device(part: &Part<'_>, entry: TableEntry, target: &Target<'_>) -> Result {
+/// Stores an audit device with its salt, so that hashes in the log stay the same. If the new
+/// configuration declares a device of this name, only the salt is stored.
+async fn convert_device(part: &Part<'_>, entry: TableEntry, target: &Target<'_>) -> Result {
     let options = part.run.options;
     let salt = part.get(&format!("audit/{}/salt", entry.uuid))?;
 

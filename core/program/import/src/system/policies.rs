@@ -18,7 +18,8 @@ use crate::{
 const POLICIES: &str = "sys/policy/";
 /// First bytes of a policy record of Vault. OpenBao has no field `Version`.
 const VAULT_RECORD_START: &[u8] = br#"{"Version":2,"#;
-/// Policies with templates that a plain Vault has.
+/// Built-in policies of Vault that have templates. The report does not warn of wildcards in their
+/// values.
 const OF_EVERY_SERVER: [&str; 2] = ["default", "default-ceiling"];
 /// Text of the policy `default` if that of the source does not move.
 const SKIPPED_DEFAULT: &str = "# The import has skipped this policy, so it has no rules.\n";
@@ -40,7 +41,7 @@ pub(super) async fn convert(part: &Part<'_>) -> Result {
             continue;
         }
         part.item(&format!("policies/acl/{name}"), ItemKind::Policy, async |target| {
-            acl_policy(part, &name, &key, target)
+            convert_acl_policy(part, &name, &key, target)
         })
         .await?;
     }
@@ -49,7 +50,8 @@ pub(super) async fn convert(part: &Part<'_>) -> Result {
     part.each(logical::PASSWORD_POLICIES, at, ItemKind::PasswordPolicy, password_policy).await
 }
 
-fn acl_policy(part: &Part<'_>, name: &str, key: &str, target: &Target<'_>) -> Result {
+/// Converts an ACL policy, and reports the rules whose meaning changes.
+fn convert_acl_policy(part: &Part<'_>, name: &str, key: &str, target: &Target<'_>) -> Result {
     let record = Record::parse(&part.get(key)?.unwrap_or_default())?;
     let policy = parse_policy(part, name, record)?;
 
@@ -89,6 +91,8 @@ async fn store_built_in(part: &Part<'_>) -> Result {
 
     // If `-skip` names the source's policy, ours could allow what an operator has removed from it.
     let key = format!("{POLICIES}default");
+    // If the source has a policy `default`, ours starts empty. Should `-skip` name the source's
+    // policy, our usual text could allow what an operator has removed from it.
     let has_own = part.names(&key).next().is_some() || part.has_damaged(&key);
     let default = if has_own { SKIPPED_DEFAULT } else { policy::DEFAULT };
 
@@ -132,6 +136,7 @@ fn parse_policy(part: &Part<'_>, name: &str, mut record: Record) -> Result<OldPo
 
     let is_templated: bool = record.take("Templated")?;
     let slashes: Option<bool> = record.take("AllowSlashesInIdentityTemplates")?;
+    // A record without that field comes from a server that inserts any value into a template.
     let wildcard_values = if slashes.is_none() && !OF_EVERY_SERVER.contains(&name) {
         WildcardValues::Inserted
     } else {
@@ -142,8 +147,8 @@ fn parse_policy(part: &Part<'_>, name: &str, mut record: Record) -> Result<OldPo
         name: name.to_owned(),
         text: record.take("Raw")?,
         version: record.take::<i64>("DataVersion")?.max(1),
-        modified: Some(time(&mut record, "Modified")?.unwrap_or(part.run.now)),
-        expiration: time(&mut record, "Expiration")?,
+        modified: Some(take_time(&mut record, "Modified")?.unwrap_or(part.run.now)),
+        expiration: take_time(&mut record, "Expiration")?,
         cas_required: record.take("CASRequired")?,
         wildcards: record.take("AllowWildcardsInIdentityTemplates")?,
         // Vault inserts values with slashes, such as the names of Kubernetes service accounts.
@@ -154,6 +159,6 @@ fn parse_policy(part: &Part<'_>, name: &str, mut record: Record) -> Result<OldPo
 }
 
 /// Takes a time. Go writes the year 1 for none.
-fn time(record: &mut Record, name: &str) -> Result<Option<Timestamp>> {
+fn take_time(record: &mut Record, name: &str) -> Result<Option<Timestamp>> {
     Ok(record.take::<Option<Timestamp>>(name)?.filter(|time| *time > Timestamp::UNIX_EPOCH))
 }

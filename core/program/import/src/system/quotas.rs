@@ -44,6 +44,7 @@ fn quota_record(tenants: &[Rc<Tenant<'_>>], mut record: Record) -> Result<Option
     Ok(Some(quota::Record { scope, inheritable, limit }))
 }
 
+/// Converts the settings that all quotas share.
 fn config(part: &Part<'_>, mut record: Record) -> Result<Config> {
     let mut config = Config {
         audits: record.take("enable_rate_limit_audit_logging")?,
@@ -60,6 +61,7 @@ fn config(part: &Part<'_>, mut record: Record) -> Result<Config> {
         *path = path.trim_start_matches('/').to_owned();
     }
 
+    // Each exempt path without `*` gets the meaning of a prefix.
     config.define(&config.entries_with(None), Meaning::Prefix);
     record.finish().map(|_| config)
 }

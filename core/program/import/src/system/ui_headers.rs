@@ -20,6 +20,7 @@ pub(super) async fn convert(part: &Part<'_>) -> Result {
     .await
 }
 
+/// Stores one header of the web UI. A header that the server rejects gets only a note.
 async fn header(part: &Part<'_>, name: &str, values: &[String], target: &Target<'_>) -> Result {
     match sys::import::ui_header(target.view, name, values).await {
         // Such a header protects nothing, so it does not stop the import.

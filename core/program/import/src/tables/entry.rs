@@ -18,6 +18,7 @@ pub(crate) struct TableEntry {
     pub(crate) local: bool,
     pub(crate) options: Option<BTreeMap<String, String>>,
     pub(crate) namespace_id: String,
+    /// The fields that only a mount has. [`Self::into_mount`] converts them.
     rest: Record,
 }
 
@@ -96,6 +97,8 @@ impl TableEntry {
         let mut rest = self.rest;
         let mut config = rest.take_record("config")?;
         let plugin_name: String = config.take("plugin_name")?;
+        // Old releases store a plugin's mount as `plugin`, and KV as `generic`. The built-in mounts
+        // of a namespace have the prefix `ns_`.
         let kind = match self.kind.as_str() {
             "plugin" => plugin_name.as_str(),
             "generic" => "kv",
@@ -144,6 +147,7 @@ fn check_rest(mut entry: Record, config: Record) -> Result {
 }
 
 fn mount_config(class: MountClass, config: &mut Record) -> Result<MountConfig> {
+    // The numbers are those of Vault's `TokenType`.
     let token_type = match config.take::<u8>("token_type")? {
         0 | 3 => IssuedTokens::DefaultService,
         1 => IssuedTokens::Service,

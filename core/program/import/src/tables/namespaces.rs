@@ -10,7 +10,7 @@ use crate::{
     report::ItemKind,
     run::Run,
     shown,
-    tables::{entry::is_uuid, whole},
+    tables::{entry::is_uuid, whole_namespace},
 };
 
 const RECORDS: &str = "core/namespaces/";
@@ -29,9 +29,10 @@ pub(super) struct MovedNamespace {
 /// Stores the records of the namespaces. Returns those that move, each after its parent.
 pub(super) async fn convert<'a>(run: &'a Run<'a>) -> Result<Vec<MovedNamespace>> {
     let mut moved = vec![MovedNamespace { namespace: Namespace::root(), parent_index: None }];
+    // This is a breadth-first search: `moved` is also the queue of the parents to visit.
     let mut index = 0;
     while let Some(parent) = moved.get(index) {
-        let parent = whole(run, &parent.namespace);
+        let parent = whole_namespace(run, &parent.namespace);
         parent.covered(&[RECORDS]);
 
         for name in parent.names(RECORDS) {
@@ -68,7 +69,7 @@ async fn convert_child(parent: &Part<'_>, key: &str) -> Result<Option<Namespace>
         return Err(Error::item("its record has an unknown format"));
     }
 
-    let child = whole(parent.run, &namespace);
+    let child = whole_namespace(parent.run, &namespace);
     parent.run.report().add_part(&child.path, "namespace");
     let stored = child.item("", ItemKind::Namespace, async |target| {
         check_state(&child, &mut record)?;
@@ -76,12 +77,14 @@ async fn convert_child(parent: &Part<'_>, key: &str) -> Result<Option<Namespace>
         let metadata = record.take("custom_metadata")?;
         record.finish()?;
 
+        // The record is written through the view of the root namespace, whose prefix is empty.
         let root = target.namespace.in_namespace("")?;
         Ok(sys::import::namespace(&*root, &parent.namespace, &namespace, metadata, &unlock_key)?)
     });
     Ok(stored.await?.map(|()| namespace))
 }
 
+/// Fails for a namespace that is incomplete, or that has its own seal.
 fn check_state(child: &Part<'_>, record: &mut Record) -> Result {
     if record.take("tainted")? {
         return Err(Error::item(

@@ -18,8 +18,8 @@ const WRAP_DETAILS: &str = "wrapinfo";
 pub(super) struct Cubbyholes<'l, 't, 'a> {
     lineage: &'l Lineage<'t, 'a>,
     part: &'t Part<'a>,
-    /// Number of entries that no token has claimed yet.
-    left: Cell<u64>,
+    /// Number of entries whose token has not been found yet. At zero, the search can end.
+    unclaimed: Cell<u64>,
 }
 
 /// The cubbyhole of one token.
@@ -37,7 +37,7 @@ impl<'l, 't, 'a> Cubbyholes<'l, 't, 'a> {
         let part = &lineage.own.tenant.builtin("cubbyhole")?.part;
         part.covered(&[""]);
         let count = part.count("")?;
-        Ok(Self { lineage, part, left: Cell::new(count) })
+        Ok(Self { lineage, part, unclaimed: Cell::new(count) })
     }
 
     /// Returns the cubbyhole that a token of `home` has in this namespace.
@@ -52,7 +52,7 @@ impl<'l, 't, 'a> Cubbyholes<'l, 't, 'a> {
 
     /// Converts the entries of one cubbyhole. Their paths in the report begin with the accessor.
     pub(super) async fn convert(&self, cubbyhole: &Cubbyhole) -> Result {
-        if self.left.get() == 0 {
+        if self.unclaimed.get() == 0 {
             return Ok(());
         }
 
@@ -60,7 +60,7 @@ impl<'l, 't, 'a> Cubbyholes<'l, 't, 'a> {
         let folder = format!("{folder}/");
         for name in self.part.names(&folder) {
             let name = name?;
-            self.left.set(self.left.get().saturating_sub(1));
+            self.unclaimed.set(self.unclaimed.get().saturating_sub(1));
 
             let at = format!("{accessor}/{name}");
             let moved = self.part.item(&at, ItemKind::CubbyholeEntry, async |target| {
@@ -80,10 +80,11 @@ impl<'l, 't, 'a> Cubbyholes<'l, 't, 'a> {
         Ok(())
     }
 
-    /// Converts the cubbyholes that tokens of ancestor namespaces have here, and counts the rest.
+    /// Converts the cubbyholes that tokens of ancestor namespaces have here. Then notes the
+    /// number of entries that stay behind.
     pub(super) async fn finish(&self) -> Result {
         for home in &self.lineage.ancestors {
-            for name in home.part.names(TOKENS).take_while(|_| self.left.get() > 0) {
+            for name in home.part.names(TOKENS).take_while(|_| self.unclaimed.get() > 0) {
                 match self.moving_token(home, &name?) {
                     Ok(Some(token)) => self.convert_foreign(home, &token).await?,
                     // The report names a damaged token in its own namespace.
@@ -93,7 +94,7 @@ impl<'l, 't, 'a> Cubbyholes<'l, 't, 'a> {
             }
         }
 
-        let count = self.left.get();
+        let count = self.unclaimed.get();
         if count > 0 {
             self.part.note(&format!("Entries that stay behind with their tokens: {count}."));
         }
@@ -116,6 +117,7 @@ impl<'l, 't, 'a> Cubbyholes<'l, 't, 'a> {
             return Ok(());
         }
 
+        // The index entry from `attach` lets the token's revocation delete the cubbyhole here.
         let attach =
             async |target: &Target<'_>| self.lineage.attach(target.namespace, token.text.expose());
         match self.part.item(&cubbyhole.accessor, ItemKind::AncestorToken, attach).await? {
@@ -135,6 +137,7 @@ fn folder_in(home: &Home<'_, '_>, token: &OldToken) -> Result<String> {
     Ok(salted(uuid, &home.weak_hash(token.text.expose())))
 }
 
+/// Converts the metadata of a wrapped response, which `sys/wrapping/lookup` returns.
 fn put_wrap_details(target: &Target<'_>, key: &str, mut record: Record) -> Result {
     let details = WrapDetails {
         creation_ttl: duration(&mut record, "creation_ttl")?,

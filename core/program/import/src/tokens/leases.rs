@@ -62,7 +62,7 @@ async fn convert_lease(lineage: &Lineage<'_, '_>, id: &str, lease: Result<OldLea
     match mount.state {
         MountState::Moved => {
             let at = path.strip_prefix(&part.mount.path).unwrap_or_default();
-            let put = async |target: &Target<'_>| put(lineage, mount, target, id, lease?);
+            let put = async |target: &Target<'_>| put_lease(lineage, mount, target, id, lease?);
             if part.item(at, ItemKind::Lease, put).await?.is_none() {
                 part.note(UNREVOKED);
             }
@@ -83,7 +83,8 @@ fn item_path(id: &str) -> String {
     format!("{folder}/{}", hex::encode([a, b, c, d]))
 }
 
-fn put(
+/// Converts the lease of a secret, and stores it with the token that owns it.
+fn put_lease(
     lineage: &Lineage<'_, '_>,
     mount: &Mounted<'_>,
     target: &Target<'_>,
@@ -115,6 +116,7 @@ fn put(
         revoked: false,
     };
 
+    // A client's token may be signed. `stored_text` returns the form that the token store knows.
     let mut token = import::stored_text(Secret::new(rest.take::<String>("client_token")?).expose());
     if rest.take::<u8>("token_type")? == BATCH {
         // The leases of a batch token belong to its parent.

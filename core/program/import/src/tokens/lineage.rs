@@ -1,7 +1,13 @@
-//! Finds tokens in the source by their text, and decides whether they move.
+//! Finds tokens in the source, and decides whether they move.
 //!
-//! A token can have its parent in an ancestor namespace, and so can a lease or a cubbyhole. A token
-//! moves only if all its ancestors do, so a revocation that Vault has not finished is complete here.
+//! A token moves only if all its ancestors do. So the import completes a revocation that Vault has
+//! not finished.
+//!
+//! The parent of a token can be in an ancestor namespace, and so can the token that owns a lease or
+//! a cubbyhole. A *lineage* therefore has the token stores of a namespace and of all its ancestors.
+//!
+//! The *text* of a token is the string that a client sends. Its *name* is the salted hash of the
+//! text, under which the source stores the record.
 
 use std::{cell::RefCell, collections::HashMap, iter};
 
@@ -43,18 +49,20 @@ pub(super) struct StoredToken {
     pub(super) lease: Option<OldLease>,
 }
 
-/// What one token decides about its own fate.
+/// The result of judging one token without its ancestors.
 enum Verdict {
     Final(Fate),
     /// The token moves if its parent does. This is the text of the parent.
     AsParent(Secret<String>),
 }
 
-/// The token store of one namespace, in the source and in the result.
+/// The token store of one namespace, in the source and in the result. It is the *home* of the
+/// tokens that were created in this namespace.
 pub(super) struct Home<'t, 'a> {
     pub(super) tenant: &'t Tenant<'a>,
-    /// The line `auth/token/` of the report. Its keys are those of the whole namespace.
+    /// The section `auth/token/` of the report. Its storage keys are relative to the namespace.
     pub(super) part: Part<'a>,
+    /// The token store in the result.
     pub(super) store: Store,
     salt: Secret<String>,
     hmac: Hmac,
@@ -180,7 +188,8 @@ impl<'t, 'a> Lineage<'t, 'a> {
         }
     }
 
-    /// Returns the fate of the token with a text.
+    /// Returns the fate of the token with this text. Follows the chain of parents until a token
+    /// decides or a cached result is found.
     pub(super) fn fate(&self, token: &str) -> Result<Fate> {
         let mut text = Secret::new(token.to_owned());
         // The hashes of the token and of the ancestors that were read. All have the same fate.
@@ -227,7 +236,10 @@ impl<'t, 'a> Lineage<'t, 'a> {
         })
     }
 
-    /// Returns the name by which the result knows a token that moves, as a parent or as an owner.
+    /// Returns the ID by which the result refers to a token as a parent or as an owner.
+    ///
+    /// For a token of an ancestor namespace, this also writes an index entry. Through that entry,
+    /// the token's revocation cleans up in this namespace.
     pub(super) fn attach(&self, view: &dyn logical::View, token: &str) -> Result<String> {
         let home =
             self.home(token).ok_or_else(|| Error::item("its token is in another namespace"))?;

@@ -110,11 +110,14 @@ impl OldLease {
         Ok(Self { issued, expires, renewed, rest: record })
     }
 
-    /// Adds the lease of a token to its entry. Returns what the lease knows about the login.
+    /// Adds the times, the alias and the groups in a token's lease to its `entry`. Returns what the
+    /// lease knows about the login.
     pub(super) fn complete(self, entry: &mut TokenEntry) -> Result<OldLogin> {
         let Self { issued, expires, renewed, mut rest } = self;
         let mut auth = rest.take_record("auth")?;
 
+        // Vault reads the clock once for the token and once for its lease. A lookup must keep
+        // showing the token's time.
         let token_second = entry.created.as_second();
         entry.creation_second =
             if token_second == issued.as_second() { None } else { Some(token_second) };
@@ -128,9 +131,9 @@ impl OldLease {
         entry.login_role = rest.take("login_role")?;
 
         let user: Data = auth.take("alias")?;
-        entry.alias = alias(user.clone())?;
+        entry.alias = convert_alias(user.clone())?;
         for group in auth.take::<Vec<Option<Data>>>("group_aliases")?.into_iter().flatten() {
-            entry.groups.extend(alias(group)?);
+            entry.groups.extend(convert_alias(group)?);
         }
 
         let login = OldLogin {
@@ -158,16 +161,17 @@ impl OldLease {
 
 /// Takes the fields of a token that its new record has.
 fn take_entry(record: &mut Record) -> Result<TokenEntry> {
-    let created = Timestamp::from_second(either(record, "creation_time", "CreationTime")?)
+    let created = Timestamp::from_second(take_either(record, "creation_time", "CreationTime")?)
         .map_err(|_| Error::item("its creation time is not valid"))?;
     let path = without_empty_segments(&record.take::<String>("path")?);
     let policies = record.take("policies")?;
-    let explicit_max = either(record, "explicit_max_ttl", "ExplicitMaxTTL")?;
+    let explicit_max = take_either(record, "explicit_max_ttl", "ExplicitMaxTTL")?;
+    // Old releases have stored the count under another name. Zero means no limit.
     let uses: [i64; 2] = [record.take("num_uses")?, record.take("NumUses")?];
 
     Ok(TokenEntry {
         accessor: record.take("accessor")?,
-        display_name: either(record, "display_name", "DisplayName")?,
+        display_name: take_either(record, "display_name", "DisplayName")?,
         meta: record.take("meta")?,
         ttl: duration(record, "ttl")?,
         explicit_max_ttl: Duration::from_secs(Duration::from_nanos(explicit_max).as_secs()),
@@ -193,7 +197,7 @@ pub(super) fn duration(record: &mut Record, name: &str) -> Result<Duration> {
 }
 
 /// Takes a field that old releases have stored under another name.
-fn either<T>(record: &mut Record, name: &str, older: &str) -> Result<T>
+fn take_either<T>(record: &mut Record, name: &str, older: &str) -> Result<T>
 where
     T: serde::de::DeserializeOwned + Default + PartialEq,
 {
@@ -203,7 +207,7 @@ where
 }
 
 /// Converts the alias of a user or a group. The identity store has its other fields.
-fn alias(fields: Data) -> Result<Option<Alias>> {
+fn convert_alias(fields: Data) -> Result<Option<Alias>> {
     let mut record = Record::new(fields);
     let name: String = record.take("name")?;
     let metadata: BTreeMap<String, String> = record.take("metadata")?;

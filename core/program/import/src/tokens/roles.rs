@@ -25,14 +25,15 @@ const POLICY_LISTS: [&str; 4] = [
 /// Converts the token roles of a namespace.
 pub(super) async fn convert(part: &Part<'_>) -> Result {
     part.each("sys/token/roles/", "roles/", ItemKind::Role, async |entry, target| {
-        role(part, &entry, target)
+        convert_role(part, &entry, target)
     })
     .await
 }
 
-fn role(part: &Part<'_>, entry: &Entry, target: &Target<'_>) -> Result {
+/// Converts a token role, and notes a setting whose meaning changes.
+fn convert_role(part: &Part<'_>, entry: &Entry, target: &Target<'_>) -> Result {
     let mut record = entry.record()?;
-    let older_names = renamed(&mut record)?;
+    let older_names = convert_renamed(&mut record)?;
     let kind = TOKEN_TYPES.get(record.take::<usize>("token_type")?);
     let kind = *kind.ok_or_else(|| Error::item("it has an unknown type of tokens"))?;
     let renewable: bool = record.take("renewable")?;
@@ -56,7 +57,7 @@ fn lists_policies(rules: &Data) -> bool {
 }
 
 /// Converts the settings that have two names. Returns the older names that a client has used.
-fn renamed(record: &mut Record) -> Result<Vec<String>> {
+fn convert_renamed(record: &mut Record) -> Result<Vec<String>> {
     let mut older_names = Vec::new();
     for older in ["explicit_max_ttl", "period"] {
         let name = format!("token_{older}");

@@ -61,14 +61,15 @@ async fn convert_token(
     let cubbyhole = cubbyholes.of(&lineage.own, &stored.token)?;
     let at = item_path(&stored.token);
 
-    let put = async |target: &Target<'_>| put(lineage, target, stored, cubbyhole.id.clone());
+    let put = async |target: &Target<'_>| put_token(lineage, target, stored, cubbyhole.id.clone());
     if lineage.own.part.item(&at, ItemKind::Token, put).await?.is_some() {
         cubbyholes.convert(&cubbyhole).await?;
     }
     Ok(())
 }
 
-fn put(
+/// Stores a token with its lease, its login data and its link to the parent.
+fn put_token(
     lineage: &Lineage<'_, '_>,
     target: &Target<'_>,
     StoredToken { token, lease }: StoredToken,

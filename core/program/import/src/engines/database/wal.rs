@@ -15,6 +15,7 @@ const PASSWORDS_MAX: usize = 16;
 #[derive(Default)]
 pub(super) struct Unfinished(BTreeMap<Owner, Vec<Rotation>>);
 
+/// The account whose password a rotation changes: the user of a connection, or a static role.
 #[derive(Eq, Ord, PartialEq, PartialOrd)]
 enum Owner {
     Connection { name: String, user: String },
@@ -35,6 +36,7 @@ struct LogEntry {
 }
 
 impl Unfinished {
+    /// Reads the write-ahead log of a mount. Nothing is written to the result here.
     pub(super) async fn read(part: &Part<'_>) -> Result<Self> {
         let all = RefCell::new(Self::default());
         part.each("wal/", "wal/", ItemKind::UnfinishedRotation, async |entry, _| {
@@ -46,6 +48,7 @@ impl Unfinished {
         Ok(all.into_inner())
     }
 
+    /// Adds a rotation, and keeps only the newest [`PASSWORDS_MAX`] rotations of its owner.
     fn add(&mut self, LogEntry { owner, rotation }: LogEntry) {
         let rotations = self.0.entry(owner).or_default();
         rotations.push(rotation);

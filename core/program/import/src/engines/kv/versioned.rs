@@ -46,10 +46,13 @@ struct FolderCount {
     is_versioned: bool,
 }
 
+/// Converts the settings and all secrets. Rejects a mount whose upgrade from version 1 is
+/// unfinished.
 pub(super) async fn convert(mount: &Part<'_>) -> Result {
     let layout = Layout::read(mount)?;
     let folder = layout.folder.as_deref().unwrap_or_default();
     let part = &Part { from: format!("{}{folder}", mount.from), ..mount.clone() };
+    // Entries outside the folder are secrets of version 1.
     if layout.entries > layout.versioned && !is_upgraded(part)? {
         mount.covered(&[""]);
         let reason = "its upgrade to KV version 2 is not finished; let the old server run until \
@@ -73,6 +76,7 @@ pub(super) async fn convert(mount: &Part<'_>) -> Result {
 }
 
 impl Layout {
+    /// Finds the folder of version 2 by the entries that only it has, and counts the entries.
     fn read(mount: &Part<'_>) -> Result<Self> {
         let mut layout = Self::default();
         // The keys are sorted, so the entries of one folder follow each other.
@@ -107,7 +111,9 @@ fn is_upgraded(part: &Part<'_>) -> Result<bool> {
     Ok(entry.is_some_and(|entry| decode::<Upgrade>(entry).is_ok_and(|upgrade| upgrade.done)))
 }
 
+/// Returns the parameters of the endpoint `config` for the stored settings.
 fn config(value: Bytes) -> Result<Data> {
+    // The numbers are the protobuf fields of `Config`.
     check_fields(&value, |number| matches!(number, 1..=3 | 400))?;
     let config: Config = decode(value)?;
     let after = config.delete_version_after.unwrap_or_default().seconds;
@@ -136,10 +142,11 @@ async fn convert_secrets(part: &Part<'_>) -> Result<u64> {
         };
         versions += metadata.versions.values().map(|it| u64::from(!it.destroyed)).sum::<u64>();
 
-        let path = cleaned(&metadata.path);
+        let path = without_empty_segments(&metadata.path);
         part.item(&format!("data/{path}"), ItemKind::Secret, async |target| {
+            // The numbers are the protobuf fields of `Metadata`.
             check_fields(&value, |number| matches!(number, 1..=11 | 400 | 401))?;
-            Ok(import::put(target.view, &path, history(part, &salt, metadata)?)?)
+            Ok(import::put(target.view, &path, read_history(part, &salt, metadata)?)?)
         })
         .await?;
     }
@@ -148,11 +155,12 @@ async fn convert_secrets(part: &Part<'_>) -> Result<u64> {
 
 /// Returns the path under which the source lists a secret. The metadata has the path of the first
 /// request, in which older versions of Vault allowed empty segments.
-fn cleaned(path: &str) -> String {
+fn without_empty_segments(path: &str) -> String {
     path.split('/').filter(|segment| !segment.is_empty()).collect::<Vec<_>>().join("/")
 }
 
-fn history(part: &Part<'_>, salt: &[u8], metadata: Metadata) -> Result<History> {
+/// Converts the metadata of a secret, and reads the data of each version that is not destroyed.
+fn read_history(part: &Part<'_>, salt: &[u8], metadata: Metadata) -> Result<History> {
     let mut versions = BTreeMap::new();
     for (&number, state) in &metadata.versions {
         let version = Version {
@@ -192,7 +200,7 @@ fn author(Attribution { actor, operation, entity_id, client_id }: Attribution) -
 
 /// Returns the JSON text of a version.
 fn read_version(part: &Part<'_>, salt: &[u8], path: &str, number: u64) -> Result<Bytes> {
-    for spelling in [path, &cleaned(path)] {
+    for spelling in [path, &without_empty_segments(path)] {
         if let Some(value) = part.get(&version_key(salt, spelling, number))? {
             return Ok(decode::<VersionData>(value)?.json);
         }
@@ -207,6 +215,7 @@ fn read_version(part: &Part<'_>, salt: &[u8], path: &str, number: u64) -> Result
 fn version_key(salt: &[u8], path: &str, number: u64) -> String {
     let named = format!("{path}|{number}");
     let mut hash = hex::encode(crypto::sha256(&[salt, named.as_bytes()].concat()));
+    // The source uses the first three digits as a folder.
     hash.insert(3, '/');
     format!("versions/{hash}")
 }

@@ -27,7 +27,7 @@ pub(super) async fn convert(part: &Part<'_>) -> Result {
     // The queue of validations belongs to open orders.
     part.covered(&[ACCOUNTS, "acme/account-thumbprints/", "acme/validations/"]);
     for name in part.names(ACCOUNTS) {
-        below_accounts(part, &name?).await?;
+        convert_account_entry(part, &name?).await?;
     }
     Ok(())
 }
@@ -49,7 +49,7 @@ fn config(part: &Part<'_>, record: &mut Record) -> Result {
 }
 
 /// Converts an account, or an entry that belongs to one.
-async fn below_accounts(part: &Part<'_>, name: &str) -> Result {
+async fn convert_account_entry(part: &Part<'_>, name: &str) -> Result {
     let at = format!("acme/mgmt/account/keyid/{name}");
     match *name.split('/').collect::<Vec<_>>().as_slice() {
         [id] => {
@@ -71,7 +71,7 @@ async fn below_accounts(part: &Part<'_>, name: &str) -> Result {
             })
             .await?;
         }
-        // An order has the same facts.
+        // These entries only repeat what the orders contain.
         [_, "authorizations" | "certs", _] => {}
         _ => {
             let error = Error::item("this entry is unknown");
@@ -99,11 +99,12 @@ fn account(id: &str, mut record: Record) -> Result<AcmeAccount> {
         created: record.take_time("account-created-date")?.unwrap_or_default(),
         ended: record.take_time("account-revoked-date")?,
     };
-    // The orders have the ends of the certificates.
+    // Each order has the expiry time of its certificate.
     record.ignore(&["account-max-cert-expiry"]);
     record.finish().map(|_| account)
 }
 
+/// Converts a key for external account binding (EAB), without its secret bytes.
 fn binding(mut record: Record) -> Result<AcmeBinding> {
     if record.take::<String>("key-type")? != "hs" {
         return Err(Error::item("its key for external account binding has an unknown type"));
@@ -113,7 +114,7 @@ fn binding(mut record: Record) -> Result<AcmeBinding> {
         directory: record.take("acme-directory")?,
         created: record.take_time("created-on")?.unwrap_or_default(),
     };
-    // An account keeps the key that it has used up.
+    // An account still has the bytes of the key that it has used up, which nothing needs.
     record.ignore(&["private-bytes"]);
     record.finish().map(|_| binding)
 }

@@ -25,9 +25,10 @@ const ISSUING: u64 = 2;
 const CRL_SIGNING: u64 = 4;
 const OCSP_SIGNING: u64 = 8;
 
-/// An issuer that has moved. Its chain and its revocation need the other issuers first.
-struct Moved {
+/// An issuer that has moved. Its chain and its revocation move later, when all issuers exist.
+struct MovedIssuer {
     id: String,
+    /// The parameters that were written to `issuer/<id>`.
     settings: Data,
     manual_chain: Vec<String>,
     /// The certificates in PEM.
@@ -44,7 +45,7 @@ pub(super) struct RevokedIssuer {
 /// Converts keys and issuers. Returns the revoked issuers, whose revocations have not moved yet.
 pub(super) async fn convert(part: &Part<'_>) -> Result<Vec<RevokedIssuer>> {
     part.each("config/key/", "key/", ItemKind::EngineKey, async |entry, target| {
-        key(part, &entry, target).await
+        convert_key(part, &entry, target).await
     })
     .await?;
 
@@ -66,20 +67,21 @@ pub(super) async fn convert(part: &Part<'_>) -> Result<Vec<RevokedIssuer>> {
     Ok(issuers.filter_map(|it| Some(RevokedIssuer { id: it.id, time: it.revoked? })).collect())
 }
 
-async fn convert_issuers(part: &Part<'_>) -> Result<Vec<Moved>> {
+async fn convert_issuers(part: &Part<'_>) -> Result<Vec<MovedIssuer>> {
     part.covered(&[ISSUERS]);
     let mut moved = Vec::new();
     for id in part.names(ISSUERS) {
         let id = id?;
-        let convert = async |target: &Target<'_>| issuer(part, &id, target).await;
+        let convert = async |target: &Target<'_>| convert_issuer(part, &id, target).await;
         moved.extend(part.item(&format!("issuer/{id}"), ItemKind::PkiIssuer, convert).await?);
     }
     Ok(moved)
 }
 
-async fn convert_chains(part: &Part<'_>, issuers: &[Moved]) -> Result {
+/// Converts the chains of those issuers that have parents or a `manual_chain`.
+async fn convert_chains(part: &Part<'_>, issuers: &[MovedIssuer]) -> Result {
     for issuer in issuers.iter().filter(|it| it.chain.len() > 1 || !it.manual_chain.is_empty()) {
-        let convert = async |target: &Target<'_>| chain(part, issuer, target).await;
+        let convert = async |target: &Target<'_>| convert_chain(part, issuer, target).await;
         part.item(&format!("issuer/{}/chain", issuer.id), ItemKind::Chain, convert).await?;
     }
     Ok(())
@@ -100,7 +102,7 @@ async fn convert_bundle(part: &Part<'_>) -> Result {
     }
 }
 
-async fn key(part: &Part<'_>, entry: &Entry, target: &Target<'_>) -> Result {
+async fn convert_key(part: &Part<'_>, entry: &Entry, target: &Target<'_>) -> Result {
     let mut record = entry.record()?;
     if record.take::<String>("private_key_type")? == "ManagedPrivateKey" {
         return Err(Error::item("it is a managed key, which Strongroom cannot use; replace it"));
@@ -113,7 +115,8 @@ async fn key(part: &Part<'_>, entry: &Entry, target: &Target<'_>) -> Result {
     Ok(import::add_key(target.view, &entry.name, &name, pem.expose(), part.run.now).await?)
 }
 
-async fn issuer(part: &Part<'_>, id: &str, target: &Target<'_>) -> Result<Moved> {
+/// Converts an issuer: stores its certificate, and then writes its settings through the endpoint.
+async fn convert_issuer(part: &Part<'_>, id: &str, target: &Target<'_>) -> Result<MovedIssuer> {
     let record = part.record(&format!("{ISSUERS}{id}"))?;
     let mut record = record.ok_or_else(|| Error::item("it is missing"))?;
     let version = record.take_version("version", 1)?;
@@ -123,6 +126,7 @@ async fn issuer(part: &Part<'_>, id: &str, target: &Target<'_>) -> Result<Moved>
     import::add_issuer(target.view, id, &pem, revoked, part.run.now).await?;
 
     let path = format!("issuer/{id}");
+    // Reading the new issuer shows whether it has found its key, and which usages it can have.
     let added = target.read(&path).await?;
     if !record.take::<String>("key_id")?.is_empty() && text(&added, "key_id").is_empty() {
         part.note("An issuer whose key has not moved cannot sign certificates or CRLs.");
@@ -144,11 +148,12 @@ async fn issuer(part: &Part<'_>, id: &str, target: &Target<'_>) -> Result<Moved>
     let mut settings = record.finish()?;
     settings.extend(urls.finish()?);
     target.write(&path, settings.clone()).await?;
-    Ok(Moved { id: id.to_owned(), settings, manual_chain, chain, revoked })
+    Ok(MovedIssuer { id: id.to_owned(), settings, manual_chain, chain, revoked })
 }
 
 /// Returns the names of the usages. `possible` has those that suit the certificate and its status.
 fn usage(mut bits: u64, version: u64, possible: &str) -> Result<Vec<&'static str>> {
+    // The lowest bit has no name here. Each issuer gets the usage `read-only` below.
     if bits > (ISSUING | CRL_SIGNING | OCSP_SIGNING | 1) {
         return Err(Error::item("it has an unknown usage; remove that usage in the source"));
     }
@@ -195,8 +200,9 @@ fn signature_algorithm(number: u64) -> Result<&'static str> {
     })
 }
 
-async fn chain(part: &Part<'_>, issuer: &Moved, target: &Target<'_>) -> Result {
-    let Moved { id, chain, .. } = issuer;
+/// Gives an issuer the chain that it has in the source. Adds a note if that is not possible.
+async fn convert_chain(part: &Part<'_>, issuer: &MovedIssuer, target: &Target<'_>) -> Result {
+    let MovedIssuer { id, chain, .. } = issuer;
     if !issuer.manual_chain.is_empty() {
         let mut settings = issuer.settings.clone();
         settings.insert("manual_chain".to_owned(), issuer.manual_chain.clone().into());
@@ -231,7 +237,7 @@ async fn default_key(part: &Part<'_>, entry: Entry, target: &Target<'_>) -> Resu
 
 async fn default_issuer(
     part: &Part<'_>,
-    issuers: &[Moved],
+    issuers: &[MovedIssuer],
     entry: Entry,
     target: &Target<'_>,
 ) -> Result {
@@ -247,8 +253,8 @@ async fn default_issuer(
     Ok(import::set_default_issuer(target.view, &id, follows_latest, part.run.now).await?)
 }
 
-/// Reports whether the source has made an issuer of the single CA of Vault 1.10 and earlier. It then
-/// keeps the old entry, also after that issuer is deleted.
+/// Reports whether the source has already converted the single CA of Vault 1.10 and earlier to an
+/// issuer. The source keeps the old entry, even after that issuer is deleted.
 fn is_bundle_migrated(part: &Part<'_>) -> Result<bool> {
     let log = part.record(MIGRATION_LOG)?;
     let Some(mut bundle) = part.record(BUNDLE)? else { return Ok(false) };
@@ -271,6 +277,7 @@ async fn bundle(entry: Entry, target: &Target<'_>) -> Result {
 
     let mut imported = Record::new(target.write("issuers/import/bundle", record.finish()?).await?);
     let mapping: Data = imported.take("mapping")?;
+    // The mapping has the key of each new issuer. Only the mount's own CA has a key.
     if let Some((id, key_id)) = mapping.into_iter().find(|(_, key_id)| key_id != "") {
         for (path, id) in [("config/issuers", Value::from(id)), ("config/keys", key_id)] {
             target.write(path, Data::from_iter([("default".to_owned(), id)])).await?;

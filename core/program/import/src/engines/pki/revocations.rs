@@ -19,6 +19,7 @@ const REVOKED: &str = "revoked/";
 
 /// Converts the revocations of issuers and certificates, and the number of the last CRL.
 pub(super) async fn convert(part: &Part<'_>, issuers: &[RevokedIssuer]) -> Result {
+    // The first item that needs the `Revoker` loads it, and all later items reuse it.
     let revoker = OnceCell::new();
     let mut has_all = !part.has_damaged(REVOKED);
 
@@ -33,10 +34,11 @@ pub(super) async fn convert(part: &Part<'_>, issuers: &[RevokedIssuer]) -> Resul
 
     part.covered(&[REVOKED]);
     for serial in part.names(REVOKED) {
-        // The path is not below `certs/`, so that no flag for certificates names a revocation.
+        // The path is not below `certs/`, so that a `-skip` of certificates never drops a
+        // revocation.
         let key = format!("{REVOKED}{}", serial?);
         let moved = part.item(&key, ItemKind::Revocation, async |target| {
-            revocation(part, &key, &revoker, target).await
+            convert_revocation(part, &key, &revoker, target).await
         });
         has_all &= moved.await?.is_some();
     }
@@ -47,12 +49,13 @@ pub(super) async fn convert(part: &Part<'_>, issuers: &[RevokedIssuer]) -> Resul
     // Each entry of `delta-wal/` is also in `revoked/`. Only Vault Enterprise serves unified CRLs.
     part.covered(&["crl", "delta-crl", "crls/", "delta-wal/", "unified-crls/"]);
     part.each("crls/config", "crl", ItemKind::CrlNumber, async |entry, target| {
-        crl_numbers(part, entry, target).await
+        convert_crl_numbers(part, entry, target).await
     })
     .await
 }
 
-async fn revocation(
+/// Converts the revocation that the source stores under `key`.
+async fn convert_revocation(
     part: &Part<'_>,
     key: &str,
     revoker: &OnceCell<Revoker>,
@@ -68,7 +71,8 @@ async fn revocation(
     Ok(revoker.revoke(target.view, &der.0, &issuer_id, time).await?)
 }
 
-async fn crl_numbers(part: &Part<'_>, entry: Entry, target: &Target<'_>) -> Result {
+/// Makes the server continue after the highest CRL number of all issuers.
+async fn convert_crl_numbers(part: &Part<'_>, entry: Entry, target: &Target<'_>) -> Result {
     // The other fields describe the stored CRLs.
     let numbers: BTreeMap<String, u64> = entry.record()?.take("crl_number_map")?;
     let last = numbers.into_values().max().unwrap_or_default();

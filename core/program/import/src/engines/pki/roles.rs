@@ -68,13 +68,15 @@ impl Network {
 }
 
 pub(super) async fn convert(part: &Part<'_>) -> Result {
-    part.write_each("role/", "roles/", ItemKind::Role, &|record| role(part, record)).await?;
+    part.write_each("role/", "roles/", ItemKind::Role, &|record| convert_role(part, record))
+        .await?;
 
     let reason = "Strongroom has no roles in CEL; replace it with an ordinary role";
     part.refuse("cel/role/", "cel/roles/", ItemKind::CelRole, reason).await
 }
 
-fn role(part: &Part<'_>, record: &mut Record) -> Result {
+/// Makes the parameters of a role, and notes the settings whose meaning changes.
+fn convert_role(part: &Part<'_>, record: &mut Record) -> Result {
     if record.take("allow_token_displayname")? {
         part.note(
             "A role had allow_token_displayname, which has no effect now. Use \
@@ -90,12 +92,13 @@ fn role(part: &Part<'_>, record: &mut Record) -> Result {
         );
     }
 
-    names(record)?;
-    lifetimes(record)?;
-    others(record)
+    convert_names(record)?;
+    convert_lifetimes(record)?;
+    convert_other_fields(record)
 }
 
-fn names(record: &mut Record) -> Result {
+/// Makes the parameters for the allowed domains and networks, from current and older fields.
+fn convert_names(record: &mut Record) -> Result {
     let mut domains = take_list(record, "allowed_domains")?;
     let base: String = record.take("allowed_base_domain")?;
     if !base.is_empty() && !domains.contains(&base) {
@@ -109,7 +112,9 @@ fn names(record: &mut Record) -> Result {
     Ok(())
 }
 
-fn lifetimes(record: &mut Record) -> Result {
+/// Makes the parameters for the validity period. A TTL can be in one of three fields; the newest
+/// one that is set wins.
+fn convert_lifetimes(record: &mut Record) -> Result {
     for (name, oldest) in [("ttl", "lease"), ("max_ttl", "lease_max")] {
         let seconds = record.take_seconds(&format!("{name}_duration"))?;
         let texts: [String; 2] = [record.take(name)?, record.take(oldest)?];
@@ -123,7 +128,8 @@ fn lifetimes(record: &mut Record) -> Result {
     record.duration("not_before_duration", "not_before_duration").map(drop)
 }
 
-fn others(record: &mut Record) -> Result {
+/// Makes all parameters that concern neither names nor lifetimes.
+fn convert_other_fields(record: &mut Record) -> Result {
     for name in SWITCHES {
         let is_set: bool = record.take(name)?;
         record.set(name, is_set);

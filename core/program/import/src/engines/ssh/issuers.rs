@@ -31,7 +31,7 @@ pub(super) async fn convert(part: &Part<'_>) -> Result {
         default_issuer(part, entry, target).await
     })
     .await?;
-    single_ca(part).await
+    convert_single_ca(part).await
 }
 
 async fn issuer(entry: Entry, target: &Target<'_>) -> Result {
@@ -61,9 +61,10 @@ async fn default_issuer(part: &Part<'_>, entry: Entry, target: &Target<'_>) -> R
     set_default(target, id).await
 }
 
-async fn single_ca(part: &Part<'_>) -> Result {
+/// Converts the single CA to the default issuer.
+async fn convert_single_ca(part: &Part<'_>) -> Result {
     part.covered(&[PUBLIC_KEY.as_slice(), &PRIVATE_KEY, &[MIGRATION_LOG]].concat());
-    let Some(keys) = single_keys(part).transpose() else { return Ok(()) };
+    let Some(keys) = read_single_ca(part).transpose() else { return Ok(()) };
 
     let moved = part.item("config/ca", ItemKind::SshIssuer, async |target| {
         let keys = keys?;
@@ -74,11 +75,11 @@ async fn single_ca(part: &Part<'_>) -> Result {
     moved.await.map(drop)
 }
 
-/// Returns the public and the private key of the single CA, unless OpenBao has made an issuer of
-/// them. It keeps the old entries, also after that issuer is deleted.
-fn single_keys(part: &Part<'_>) -> Result<Option<CaKeys>> {
-    let public = key(part, PUBLIC_KEY)?;
-    let private = key(part, PRIVATE_KEY)?;
+/// Returns the keys of the single CA. Returns `None` if there is no such CA, or if OpenBao has
+/// converted it to an issuer. OpenBao keeps the old entries, even after that issuer is deleted.
+fn read_single_ca(part: &Part<'_>) -> Result<Option<CaKeys>> {
+    let public = read_key(part, PUBLIC_KEY)?;
+    let private = read_key(part, PRIVATE_KEY)?;
     let migration_log = part.record(MIGRATION_LOG)?;
 
     let both = Zeroizing::new([public.expose(), private.expose()].concat());
@@ -94,7 +95,7 @@ fn single_keys(part: &Part<'_>) -> Result<Option<CaKeys>> {
 }
 
 /// Returns a key of the single CA, or an empty text.
-fn key(part: &Part<'_>, [current, oldest]: [&str; 2]) -> Result<Sensitive> {
+fn read_key(part: &Part<'_>, [current, oldest]: [&str; 2]) -> Result<Sensitive> {
     let Some(mut record) = part.record(current)? else {
         let bare_key = part.get(oldest)?.unwrap_or_default();
         return Ok(String::from_utf8_lossy(&bare_key).into_owned().into());

@@ -25,13 +25,16 @@ pub(super) async fn convert(part: &Part<'_>) -> Result {
     }
 
     let salt = part.get("salt")?.unwrap_or_default();
+    // `leases` reads from the namespace's folder of leases instead of the mount's folder.
     let namespace = part.from.rsplit_once("logical/").map_or("", |(folder, _)| folder);
     let from = format!("{namespace}sys/expire/id/{}", part.mount.path);
     let leases = Part { from, ..part.clone() };
 
     for name in leases.names("creds/") {
         let at = format!("creds/{}", name?);
-        let Some(found) = unused(part, &leases, &at, &salt).transpose() else { continue };
+        let Some(found) = read_unused_password(part, &leases, &at, &salt).transpose() else {
+            continue;
+        };
         without_lease = without_lease.saturating_sub(1);
         if found.as_ref().is_ok_and(|it| it.expires <= part.run.now) {
             continue;
@@ -51,7 +54,12 @@ pub(super) async fn convert(part: &Part<'_>) -> Result {
 }
 
 /// Returns the password of the lease `key`, or `None` if a host has used it up.
-fn unused(part: &Part<'_>, leases: &Part<'_>, key: &str, salt: &[u8]) -> Result<Option<Unused>> {
+fn read_unused_password(
+    part: &Part<'_>,
+    leases: &Part<'_>,
+    key: &str,
+    salt: &[u8],
+) -> Result<Option<Unused>> {
     let Some(mut lease) = leases.record(key)? else { return Ok(None) };
     let password = of_lease(lease.take_record("secret")?.take_record("internal_data")?)?;
 

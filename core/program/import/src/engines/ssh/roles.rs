@@ -15,6 +15,7 @@ const VERSION_MAX: u64 = 4;
 
 const ZERO_ADDRESS: &str = "config/zeroaddress";
 
+/// The fields of a role that have the names of their parameters.
 const UNCHANGED: [&str; 24] = [
     "algorithm_signer",
     "allow_bare_domains",
@@ -74,6 +75,7 @@ async fn zero_address(entry: Entry, target: &Target<'_>) -> Result {
     Ok(())
 }
 
+/// Returns the parameters of a role, and notes the settings whose meaning changes.
 fn role(part: &Part<'_>, mut record: Record) -> Result<Data> {
     let version = record.take_version("role_version", VERSION_MAX)?;
     let kind: String = record.take("key_type")?;

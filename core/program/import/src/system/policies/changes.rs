@@ -16,7 +16,7 @@ const PARAMETERS: &str = "Limits of parameters judge the values that the endpoin
 const MOUNT_ITSELF: &str = "A rule for sys/mounts/NAME/* does not apply to the mount itself.";
 const AUTH_TUNE: &str = "sys/mounts/auth/NAME/tune needs the capability sudo.";
 
-/// Folders whose endpoints have twins, or names in which the case does not count.
+/// Folders in which several paths lead to the same object, or in which names ignore the case.
 const WITH_SPELLINGS: [&str; 4] = ["sys/", "auth/", "identity/", "+/"];
 
 /// How the source treats a value with a wildcard in a template of a policy.
@@ -57,6 +57,8 @@ pub(super) fn of_rule(rule: &Rule, wildcard_values: WildcardValues) -> Vec<&'sta
 }
 
 /// Reports whether other paths may lead to the same objects as this path.
+///
+/// A path without a final `*` always has a second spelling, with or without a final slash.
 fn has_other_spellings(path: &str) -> bool {
     let Some(start) = path.strip_suffix('*') else { return true };
     WITH_SPELLINGS.iter().any(|area| start.starts_with(area) && start != *area)
