@@ -1,4 +1,5 @@
-//! Gets the token that enrolls a node in existing data: a given one, or that of a password login.
+//! Gets the token with which the wizard enrolls the first node in restored or imported data. The
+//! operator gives the token, or logs in with a password.
 //!
 //! Only the restored node can check these credentials. So a rejection leaves the node running, and
 //! the next run continues here with other credentials.
@@ -16,10 +17,10 @@ use super::{
     Wizard,
     answers::Answers,
     dialog::Dialog,
-    interview::sentence,
     layout,
     local_node::LocalNode,
     questions::{LOGIN_PASSWORD_FILE, LOGIN_PATH, LOGIN_USER, TOKEN_FILE, UNSEAL_KEYS_FILE},
+    wording::sentence,
 };
 
 /// Path of the auth method that `docs/start/first-administrator.md` enables.
@@ -52,7 +53,7 @@ pub type AskCode<'a> = &'a dyn Fn(&str) -> Outcome<String>;
 /// A function that logs in and returns the token. A rejection is a [`Failure::Remote`].
 pub type LogIn = fn(PasswordLogin<'_>) -> Outcome<Token>;
 
-/// A client with `sudo` in the existing data.
+/// A client whose token has `sudo` for the enrollment in the existing data.
 pub(super) struct Access<'w> {
     wizard: &'w Wizard,
     pub(super) client: Client,
@@ -118,7 +119,7 @@ fn check_password_source(answers: &Answers) -> Outcome {
 /// Returns access with the given credentials. Without any, it asks until the node accepts some.
 pub(super) fn obtain<'w>(wizard: &'w Wizard, node: &LocalNode<'_>) -> Outcome<Access<'w>> {
     let answers = &wizard.answers;
-    // A run that continues has had no interview.
+    // A run that continues an earlier one has had no interview, which would have checked this.
     check_answers(answers, wizard.dialog)?;
 
     if let Some(token) = given_token(answers)? {
@@ -178,6 +179,7 @@ fn with_typed_credentials<'w>(
     Ok(with_token(wizard, node, token)?.map_err(|problem| sentence(&problem)))
 }
 
+/// Checks that a token may enroll the node.
 fn with_token<'w>(wizard: &'w Wizard, node: &LocalNode<'_>, token: Token) -> Outcome<Verdict<'w>> {
     let client = node.client.with_token(Some(token));
     if is_permitted(wizard, node, &client)? {
@@ -189,13 +191,15 @@ fn with_token<'w>(wizard: &'w Wizard, node: &LocalNode<'_>, token: Token) -> Out
     Ok(Err(problem.to_owned()))
 }
 
+/// Logs in with a password, and checks that the user may enroll the node.
 fn with_login<'w>(
     wizard: &'w Wizard,
     node: &LocalNode<'_>,
     path: &str,
     username: &str,
 ) -> Outcome<Verdict<'w>> {
-    // A node that serves no request must not look like one that rejects a password.
+    // This request without a token fails if the node serves no requests at all. Such a node must
+    // not look like one that rejects a password.
     is_permitted(wizard, node, &node.client)?;
 
     let path = path.trim_matches('/');

@@ -31,10 +31,12 @@ use super::{
 pub(super) fn begin(wizard: &Wizard, record: Record) -> Outcome {
     let layout = &wizard.layout;
     let plan = &record.plan;
+    // Before this run, only the package can have installed a configuration. `undo` puts it back.
     let was_packaged = layout.config_file().exists();
 
-    let node = with_data(wizard, plan).inspect_err(|_| {
-        // The next run must know that a shared storage has data that nobody can use.
+    let node = start_with_data(wizard, plan).inspect_err(|_| {
+        // The run is undone unless it has left data that the next run must know about: a restored
+        // snapshot, or a shared storage that was initialized with the temporary key.
         let is_empty = matches!(keys::pending(layout), Ok(Pending::None));
         if (plan.storage.is_local() || is_empty) && !restored_file(layout).exists() {
             drop(keys::forget(layout));
@@ -52,7 +54,7 @@ pub(super) fn resume(wizard: &Wizard, record: Record) -> Outcome {
         Service::new(&wizard.layout).reload()?;
     }
 
-    finish(wizard, &record, &with_data(wizard, &record.plan)?)
+    finish(wizard, &record, &start_with_data(wizard, &record.plan)?)
 }
 
 /// Returns the file whose existence shows that the snapshot is restored.
@@ -60,17 +62,18 @@ fn restored_file(layout: &Layout) -> PathBuf {
     layout.setup_folder().join("restored")
 }
 
-/// Returns the running node, which has the data by then.
-fn with_data<'w>(wizard: &'w Wizard, plan: &Plan) -> Outcome<LocalNode<'w>> {
+/// Starts the node, and restores the snapshot unless an earlier run has. Fails if an import has
+/// left the storage empty.
+fn start_with_data<'w>(wizard: &'w Wizard, plan: &Plan) -> Outcome<LocalNode<'w>> {
     let layout = &wizard.layout;
     if plan.origin == Origin::Import {
         layout.hand_over_data()?;
     }
 
-    let (node, status) = first::started(wizard, plan)?;
+    let (node, status) = first::start_server(wizard, plan)?;
     match &plan.origin {
         Origin::Snapshot(path) if !restored_file(layout).exists() => {
-            let status = first::emptied(wizard, plan, &node, status)?;
+            let status = first::ensure_uninitialized(wizard, plan, &node, status)?;
             restore(wizard, &node, &status, path)?;
             files::write(&restored_file(layout), b"", Readers::Nobody)?;
             wizard.dialog.step("The snapshot is restored.");
@@ -99,6 +102,7 @@ fn restore(wizard: &Wizard, node: &LocalNode<'_>, status: &NodeSealStatus, path:
     let file = File::open(path).map_err(|error| files::failed("open", path, &error))?;
 
     keys::announce(&wizard.layout)?;
+    // The restore replaces the temporary key, so one share with a threshold of one is enough.
     let request = first::init_request(status, 1, 1);
     let temporary = wizard.runtime.block_on(node.client.init(&request)).map_err(failed)?;
     if !status.recovery_seal {
@@ -118,6 +122,7 @@ fn restore(wizard: &Wizard, node: &LocalNode<'_>, status: &NodeSealStatus, path:
 fn finish(wizard: &Wizard, record: &Record, node: &LocalNode<'_>) -> Outcome {
     let layout = &wizard.layout;
     let plan = &record.plan;
+    // Only the marker of the temporary initialization can be left.
     keys::forget(layout)?;
 
     unseal::if_possible(wizard, plan, node)?;
@@ -147,6 +152,7 @@ fn finish(wizard: &Wizard, record: &Record, node: &LocalNode<'_>) -> Outcome {
             layout.config_file().display()
         ));
     }
+    // `false`: this node is not the second one of a pair.
     report::node(wizard, plan, &node, false)
 }
 
@@ -171,12 +177,14 @@ fn bootstrap_lock(wizard: &Wizard, node: &LocalNode<'_>) -> Outcome {
     }
 }
 
-/// Prints why the cluster holds its work, as after the restore of a secondary or of a test copy.
+/// Warns of each reason why the cluster holds back its work on other systems, as after the restore
+/// of a secondary or of a test copy.
 fn warn_of_hold(wizard: &Wizard, root: &Client) {
-    // The token needs no access to this path, and the log has the reasons too.
+    // A failure is ignored: the token may lack access to this path, and the log has the reasons
+    // too.
     let Ok(Some(reply)) = wizard.runtime.block_on(root.read("sys/hold")) else { return };
     let reasons = reply.data().and_then(|data| data.get("reasons")?.as_array());
     for reason in reasons.into_iter().flatten().filter_map(Value::as_str) {
-        wizard.dialog.warn(&super::interview::sentence(reason));
+        wizard.dialog.warn(&super::wording::sentence(reason));
     }
 }

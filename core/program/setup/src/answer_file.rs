@@ -6,7 +6,7 @@ use hcl::{Body, Item, Value};
 use terminal::{Failure, FlagType, Outcome, durations, pairs};
 
 use super::{
-    answers::{AnswerValue, GivenAnswer},
+    answer_value::{AnswerValue, GivenAnswer},
     plan::Settings,
     questions::{self, Question},
 };
@@ -48,6 +48,7 @@ fn find(key: &str) -> Result<&'static Question, String> {
     })
 }
 
+/// Converts an item of the file to the type of value that its question takes.
 fn value(question: &Question, item: &Item) -> Result<AnswerValue, String> {
     if !item.labels.is_empty() {
         return Err(format!("must have no label; write {} = …", item.key));
@@ -80,6 +81,7 @@ fn check_scalar(kind: FlagType, text: &str) -> Result<(), String> {
     Err(format!("must be {expected}"))
 }
 
+/// Converts an object to settings. The elements of a list are joined with commas.
 fn settings(body: &Body) -> Result<Settings, String> {
     let mut settings = Settings::new();
     for item in &body.items {

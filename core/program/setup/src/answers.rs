@@ -6,6 +6,7 @@ use terminal::{Args, Failure, FlagType, Outcome, durations};
 
 use super::{
     answer_file,
+    answer_value::{AnswerValue, GivenAnswer},
     plan::Settings,
     questions::{
         self, FIRST, IMPORTED, JOIN, JOIN_ADDRESS, Question, RESTORE, UNSEAL_KEYS_FILE, WITNESS,
@@ -16,20 +17,6 @@ use super::{
 const ANSWER_BYTES_MAX: usize = 64 << 10;
 /// Maximum number of elements of a list or a map.
 const ELEMENTS_MAX: usize = 64;
-
-/// The value of an answer. Booleans, numbers and durations are text.
-pub(super) enum AnswerValue {
-    Text(String),
-    List(Vec<String>),
-    Map(Settings),
-}
-
-/// An answer, with its source.
-pub(super) struct GivenAnswer {
-    pub(super) value: AnswerValue,
-    /// The flag, or the file, line and key, for error messages.
-    pub(super) origin: String,
-}
 
 /// The given answers, by the name of their flag.
 pub(super) struct Answers(BTreeMap<&'static str, GivenAnswer>);

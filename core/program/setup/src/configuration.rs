@@ -105,6 +105,7 @@ pub(super) fn is_replaceable(layout: &Layout) -> Outcome<bool> {
 /// Returns the text of the configuration.
 pub(super) fn render(layout: &Layout, plan: &Plan) -> String {
     let mut parts = vec![HEADER.to_owned(), top_level(layout, plan)];
+    // One plugin can serve as the storage and as the HA lock, but may have only one stanza.
     let providers = [Some(&plan.storage), plan.ha_storage.as_ref(), plan.seal.as_ref()];
     for stanza in providers.into_iter().flatten().filter_map(plugin_stanza) {
         let stanza = format!("{}\n", stanza.trim_end());
@@ -178,6 +179,7 @@ pub(super) fn storage_settings(layout: &Layout, storage: &Selection, node_id: &s
     settings
 }
 
+/// Returns the lines of the configuration that are outside of all stanzas.
 fn top_level(layout: &Layout, plan: &Plan) -> String {
     let mut settings = map([
         ("api_addr", plan.url()),
@@ -201,6 +203,7 @@ fn top_level(layout: &Layout, plan: &Plan) -> String {
     assignments(&settings, 0) + SERVER_IDENTITY
 }
 
+/// Returns the body of the `listener` stanza, with the settings for the source of its certificate.
 fn listener(layout: &Layout, plan: &Plan) -> String {
     let source = &plan.tls.source;
     let peer = layout.peer_folder();

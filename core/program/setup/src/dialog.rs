@@ -40,7 +40,8 @@ pub(super) fn cancelled() -> Failure {
 }
 
 impl Dialog {
-    /// Begins the dialog. Fails if questions can neither be asked nor skipped.
+    /// Begins the dialog. `yes` is the flag `-yes`. Fails if questions can neither be asked nor
+    /// skipped.
     pub(super) fn open(yes: bool, is_dry_run: bool) -> Outcome<Self> {
         let is_dumb = env::var_os("TERM").is_some_and(|name| name == "dumb");
         let has_screen = stderr().is_terminal() && !is_dumb;
@@ -189,6 +190,7 @@ fn printable(text: &str) -> String {
     text.chars().filter(|letter| *letter == '\n' || !letter.is_control()).collect()
 }
 
+/// Counts a question as asked, and converts the error of its prompt.
 fn answer<T>(result: io::Result<T>) -> Outcome<T> {
     QUESTIONS_ASKED.fetch_add(1, Ordering::Relaxed);
     result.map_err(|error| match error.kind() {

@@ -10,9 +10,11 @@ use super::{
     questions::ADDRESS,
 };
 
-/// Takes over the storage, the HA lock and the seal after a migration. Also takes over a new
-/// `-address` if the configuration has it and the node `can_enroll`, because only an enrollment
-/// changes its certificate.
+/// Updates the plan with the storage, the HA lock and the seal in the configuration, which a
+/// migration may have changed.
+///
+/// A new `-address` is taken over only if the configuration has it too, and if the node
+/// `can_enroll`. Only a new enrollment changes the node's certificate.
 pub(super) fn follow(wizard: &Wizard, plan: &mut Plan, can_enroll: bool) {
     let path = configuration::node_file(&wizard.layout, plan).config;
     // The start of the server reports a configuration that does not load.
@@ -39,7 +41,7 @@ pub(super) fn follow(wizard: &Wizard, plan: &mut Plan, can_enroll: bool) {
     }
 
     let given = wizard.answers.text(ADDRESS).filter(|_| can_enroll);
-    if let Some(node) = given.and_then(|text| moved(&plan.node, text, &config)) {
+    if let Some(node) = given.and_then(|text| new_addresses(&plan.node, text, &config)) {
         plan.node = node;
     }
 
@@ -79,6 +81,8 @@ fn follow_stanza(selection: &mut Selection, stanza: &Stanza, properties: Propert
     }
 }
 
+/// Resets a selection if the configuration has another type of provider, because the recorded
+/// settings belong to the old type.
 fn replace_kind(selection: &mut Selection, kind: &str) {
     if selection.kind != kind {
         *selection = Selection { kind: kind.to_owned(), ..Selection::default() };
@@ -86,7 +90,7 @@ fn replace_kind(selection: &mut Selection, kind: &str) {
 }
 
 /// Returns the addresses in the configuration, if its `api_addr` is the `given` one and is new.
-fn moved(node: &NodeAddresses, given: &str, config: &Config) -> Option<NodeAddresses> {
+fn new_addresses(node: &NodeAddresses, given: &str, config: &Config) -> Option<NodeAddresses> {
     let api = addresses::parse(given, node.api.port).ok()?;
     let configured = addresses::parse(config.api_addr.as_deref()?, node.api.port).ok()?;
     let cluster = addresses::parse(config.cluster_addr.as_deref()?, node.cluster.port).ok()?;

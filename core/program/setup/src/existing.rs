@@ -21,7 +21,8 @@ use super::{
 };
 
 const FIRST_NODE: &str = "as the first node of a cluster";
-/// Keys that the wizard's configuration sets, and keys of an answer file.
+/// Keys that no other file in the configuration folder may have: those that the wizard's
+/// configuration sets, and those that reveal an answer file.
 const OWN_KEYS: [&str; 10] = [
     "storage",
     "backend",
@@ -173,6 +174,7 @@ impl Difference {
     }
 }
 
+/// Compares the role of the node, and the cluster of the credential.
 fn other_role(
     wizard: &Wizard,
     record: &Record,
@@ -216,6 +218,7 @@ fn other_data(wizard: &Wizard, plan: &Plan) -> Option<Difference> {
     Some(Difference::new(question, format!("with -{}={stored}", question.flag)))
 }
 
+/// Compares the addresses, the names, the types of the providers and the numbers of keys.
 fn other_value(wizard: &Wizard, plan: &Plan) -> Option<Difference> {
     let answers = &wizard.answers;
     for (question, endpoint) in [(ADDRESS, &plan.node.api), (CLUSTER_ADDRESS, &plan.node.cluster)] {
@@ -272,9 +275,11 @@ fn other_setting(wizard: &Wizard, plan: &Plan) -> Option<Difference> {
     None
 }
 
-/// Reports whether a given setting matches the recorded one.
+/// Reports whether a given setting matches the recorded one. The record has no secret values, so
+/// any value of a secret matches.
 fn has_setting(stored: &Selection, name: &String, value: &str) -> bool {
-    // The record does not say which settings are paths.
+    // The record has absolute paths, but does not say which settings are paths. So both readings of
+    // the value are tried.
     let is_stored = |is_file| {
         let value = interview::with_absolute_path(name, value, is_file);
         stored.settings.get(name) == Some(&value.unwrap_or_default())

@@ -49,6 +49,7 @@ pub(super) fn write(path: &Path, content: &[u8], readers: Readers) -> Outcome {
     written.map_err(|error| failed("write", path, &error))
 }
 
+/// Creates the temporary file. It gets its permissions before it gets any content.
 fn create_draft(path: &Path, readers: Readers) -> io::Result<Draft> {
     let draft = Draft::at(path, 0o600)?;
     let file = draft.file();
@@ -63,6 +64,7 @@ fn create_draft(path: &Path, readers: Readers) -> io::Result<Draft> {
     Ok(draft)
 }
 
+/// Makes the creation or removal of a file durable, by synchronizing its folder.
 fn sync_parent(path: &Path) -> io::Result<()> {
     path.parent().map_or(Ok(()), |folder| File::open(folder)?.sync_all())
 }

@@ -33,8 +33,10 @@ const SNAPSHOTS_KEPT: u32 = 7;
 
 /// Sets up a new node. A failure before the initialization leaves the machine as it was.
 pub(super) fn begin(wizard: &Wizard, record: Record) -> Outcome {
+    // Before this run, only the package can have installed a configuration. `undo` puts it back.
     let was_packaged = wizard.layout.config_file().exists();
-    let (node, keys) = initialized(wizard, &record.plan).inspect_err(|_| {
+    let (node, keys) = start_and_initialize(wizard, &record.plan).inspect_err(|_| {
+        // Once keys may exist, the data must stay for the next run.
         if matches!(keys::pending(&wizard.layout), Ok(Pending::None)) {
             undo(wizard, &record.plan, was_packaged);
         }
@@ -44,12 +46,12 @@ pub(super) fn begin(wizard: &Wizard, record: Record) -> Outcome {
 
 /// Finishes a node that an earlier run has begun.
 pub(super) fn resume(wizard: &Wizard, record: Record) -> Outcome {
-    let (node, keys) = initialized(wizard, &record.plan)?;
+    let (node, keys) = start_and_initialize(wizard, &record.plan)?;
     finish(wizard, &record, &node, &keys)
 }
 
 /// Writes the files of the node, and starts its server.
-pub(super) fn started<'w>(
+pub(super) fn start_server<'w>(
     wizard: &'w Wizard,
     plan: &Plan,
 ) -> Outcome<(LocalNode<'w>, NodeSealStatus)> {
@@ -69,19 +71,20 @@ pub(super) fn started<'w>(
 }
 
 /// Returns the running node and its keys, which are on disk by then.
-fn initialized<'w>(wizard: &'w Wizard, plan: &Plan) -> Outcome<(LocalNode<'w>, NewKeys)> {
-    let (node, status) = started(wizard, plan)?;
+fn start_and_initialize<'w>(wizard: &'w Wizard, plan: &Plan) -> Outcome<(LocalNode<'w>, NewKeys)> {
+    let (node, status) = start_server(wizard, plan)?;
     let keys = match keys::pending(&wizard.layout)? {
         Pending::Received(keys) => keys,
-        _ => initialize(wizard, plan, &node, &emptied(wizard, plan, &node, status)?)?,
+        _ => initialize(wizard, plan, &node, &ensure_uninitialized(wizard, plan, &node, status)?)?,
     };
     wizard.dialog.step("The node is initialized.");
     Ok((node, keys))
 }
 
-/// Returns the status of the node once it is uninitialized. Fails if it has data that is not left
-/// over from an interrupted run.
-pub(super) fn emptied(
+/// Makes sure that the node is uninitialized, and returns its status.
+///
+/// Data from an interrupted initialization is moved aside. Any other data is an error.
+pub(super) fn ensure_uninitialized(
     wizard: &Wizard,
     plan: &Plan,
     node: &LocalNode<'_>,
@@ -89,13 +92,14 @@ pub(super) fn emptied(
 ) -> Outcome<NodeSealStatus> {
     let Pending::Requested(time) = keys::pending(&wizard.layout)? else {
         return if status.initialized {
-            Err(initialized_by_another(wizard, plan))
+            Err(already_initialized_error(wizard, plan))
         } else {
             Ok(status)
         };
     };
 
-    // The server may still be working on the request of the killed run.
+    // The server may still be working on the request of the killed run. A restart settles the
+    // outcome.
     if node.service.is_running() && !status.initialized {
         node.service.stop()?;
         status = node.start()?;
@@ -189,7 +193,8 @@ fn set_data_aside(
     Ok(())
 }
 
-fn initialized_by_another(wizard: &Wizard, plan: &Plan) -> Failure {
+/// Returns the error for a node that somebody has initialized without the wizard.
+fn already_initialized_error(wizard: &Wizard, plan: &Plan) -> Failure {
     Failure::Local(match plan.storage.is_local() {
         true => format!(
             "Somebody has initialized this node without this command; use it as it is, or, {}.",
@@ -207,7 +212,7 @@ fn initialized_by_another(wizard: &Wizard, plan: &Plan) -> Failure {
 fn finish(wizard: &Wizard, record: &Record, node: &LocalNode<'_>, keys: &NewKeys) -> Outcome {
     let layout = &wizard.layout;
     let plan = &record.plan;
-    let credential = found(wizard, plan, node, keys).inspect_err(|_| {
+    let credential = found_cluster(wizard, plan, node, keys).inspect_err(|_| {
         let file = keys::pending_file(layout);
         wizard.dialog.warn(&format!("The keys are in {} until a run shows them.", file.display()));
     })?;
@@ -215,6 +220,7 @@ fn finish(wizard: &Wizard, record: &Record, node: &LocalNode<'_>, keys: &NewKeys
     let result = report::FirstNode { keys, credential, status: node.status().unwrap_or_default() };
     report::keys(wizard, plan, key_plan(plan)?, &result)?;
 
+    // The saved keys are deleted only after they are handed out and the record is finished.
     record.finish(layout)?;
     keys::forget(layout)?;
     report::after_keys(wizard, plan, &result);
@@ -223,7 +229,7 @@ fn finish(wizard: &Wizard, record: &Record, node: &LocalNode<'_>, keys: &NewKeys
 
 /// Makes the node active and stores the settings of the cluster. Returns a peer credential if other
 /// nodes can join.
-fn found(
+fn found_cluster(
     wizard: &Wizard,
     plan: &Plan,
     node: &LocalNode<'_>,
@@ -238,7 +244,8 @@ fn found(
     let root = node.client.with_token(Token::parse(&keys.root_token));
     store_settings(wizard, plan, &root, |problem| again(problem))?;
 
-    // Whoever encrypts the root token wants no secret in plain text.
+    // An operator who encrypts the root token wants no secret in plain text, so no credential is
+    // created.
     if !plan.has_lock() || key_plan(plan)?.root_token_pgp_key.is_some() {
         return Ok(None);
     }
@@ -289,6 +296,7 @@ fn schedule_snapshots(wizard: &Wizard, root: &Client) -> client::Result<()> {
     Ok(())
 }
 
+/// Returns the error for a step that the next run can repeat.
 pub(super) fn again(problem: impl std::fmt::Display) -> Failure {
     Failure::Remote(format!("The setup is not finished: {problem}; run the same command again."))
 }
@@ -297,8 +305,11 @@ fn key_plan(plan: &Plan) -> Outcome<&KeyPlan> {
     plan.keys.as_ref().ok_or_else(|| Failure::local("The record of the first node has no keys."))
 }
 
-/// Removes what this run has created. Unless it may hold an import, the data folder was empty before
-/// the run, and has nothing that anybody needs.
+/// Removes what this run has created. `was_packaged` is whether the configuration of the package
+/// must be put back.
+///
+/// The data folder is removed too, because it was empty before the run. It stays only if it may
+/// hold an import.
 pub(super) fn undo(wizard: &Wizard, plan: &Plan, was_packaged: bool) {
     let layout = &wizard.layout;
     if Service::new(layout).stop().is_err() {

@@ -42,6 +42,7 @@ pub(super) fn watch() -> Outcome {
     thread::Builder::new().spawn(wait).map(drop).map_err(failed)
 }
 
+/// Ends the process, after any [`uninterrupted`] work has finished.
 #[expect(clippy::exit, reason = "the main thread is blocked, and a later run finishes each step")]
 fn end() {
     let _busy = BUSY.lock().unwrap_or_else(PoisonError::into_inner);

@@ -31,6 +31,7 @@ use super::{
     },
     sharing::{self, Source},
     unseal,
+    wording::sentence,
 };
 use terminal::{Failure, Outcome};
 
@@ -51,6 +52,7 @@ const SIZES: [Choice<'static>; 3] = [
     Choice { value: "2", label: "Two", hint: "the next question offers three options" },
     Choice { value: "1", label: "One", hint: "no failover; you can add nodes later" },
 ];
+/// The ways in which a cluster of two machines can fail over.
 const PAIRS: [Choice<'static>; 3] = [
     Choice { value: "witness", label: "With a witness", hint: "a small third machine; automatic" },
     Choice {
@@ -111,6 +113,7 @@ fn readable_folder(layout: &Layout, text: &str) -> Result<PathBuf, String> {
 }
 
 impl Interview<'_> {
+    /// Returns the role that the flags imply, or asks for it.
     fn role(&self) -> Outcome<Role> {
         if self.answers.has(FIRST) {
             return Ok(Role::First);
@@ -135,6 +138,7 @@ impl Interview<'_> {
         })
     }
 
+    /// Asks the questions for the first node of a cluster, and returns its plan.
     fn first(&self) -> Outcome<Plan> {
         let problem = "only a node that joins has this answer; remove it";
         self.answers.forbid(&[JOIN_TIMEOUT], problem)?;
@@ -162,6 +166,7 @@ impl Interview<'_> {
             origin,
             duties,
         };
+        // The selected storage may not allow the topology that was asked for.
         if !plan.has_lock() {
             plan.topology = Some(Topology::Single);
         } else if !plan.storage.is_clustered() && topology == Topology::PairWithWitness {
@@ -196,6 +201,7 @@ impl Interview<'_> {
         Ok(())
     }
 
+    /// Asks the questions for a node that joins. The cluster provides most of the answers.
     fn joining(&self, role: Role) -> Outcome<(Plan, Invitation)> {
         self.refuse_unused_answers(role)?;
         unseal::check_file(self.answers)?;
@@ -210,7 +216,8 @@ impl Interview<'_> {
         let ha_storage = self.inherited_lock(ha_storage.as_ref(), &plugins, &node.id)?;
         self.check_space(&storage, ha_storage.as_ref())?;
 
-        // The seal that has proved the key may have another form than the cluster's plugin.
+        // A seal that has proved the cluster's key is kept, unless the cluster loads its seal from
+        // a plugin. The node then needs that plugin too.
         let inherits_seal = proven_seal.is_none() || plugins.seal.is_some();
         let seal = match seal {
             Some(seal) if inherits_seal && role != Role::Witness => {
@@ -237,6 +244,7 @@ impl Interview<'_> {
         Ok((plan, invitation))
     }
 
+    /// Returns the intended cluster, from the number of machines and the failover of a pair.
     fn topology(&self) -> Outcome<Topology> {
         let count = match self.answers.text(NODES) {
             Some(given) => given.to_owned(),
@@ -263,6 +271,7 @@ impl Interview<'_> {
         self.report(outcome).map_err(|problem| Failure::Local(sentence(&problem)))
     }
 
+    /// Fails if a clustered storage or HA lock would lack the disk space for its start.
     fn check_space(&self, storage: &Selection, lock: Option<&Selection>) -> Outcome {
         let clustered = lock.into_iter().chain([storage]).find(|it| it.is_clustered());
         let Some(storage) = clustered else { return Ok(()) };
@@ -296,9 +305,11 @@ impl Interview<'_> {
         Ok(())
     }
 
-    /// Returns the value that `check` makes of the given answer, the typed one, or the default. A
-    /// typed answer that fails is asked again.
-    fn settle<T>(
+    /// Returns the answer to a question, as `check` parses it. The answer is the given one, a typed
+    /// one, or the default.
+    ///
+    /// If `check` rejects a typed answer, the question is asked again.
+    fn checked_answer<T>(
         &self,
         question: &Question,
         default: &str,
@@ -339,16 +350,4 @@ impl Interview<'_> {
         let problem = format!("{value:?} is not possible here; give one of: {}", values.join(", "));
         Err(self.answers.refuse(question, problem))
     }
-}
-
-/// Returns a message as a sentence, with a capital letter and a full stop. A message that begins
-/// with a path, an address or the name of a setting keeps its first letter.
-pub(super) fn sentence(message: &str) -> String {
-    let first_word = message.split(' ').next().unwrap_or_default();
-    let mut letters = message.trim_end_matches('.').chars();
-    let first = match first_word.chars().all(|letter| letter.is_ascii_alphabetic()) {
-        true => letters.next().map(|letter| letter.to_ascii_uppercase()),
-        false => None,
-    };
-    first.into_iter().chain(letters).chain(['.']).collect()
 }

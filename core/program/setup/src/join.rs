@@ -10,12 +10,12 @@ use terminal::{Failure, Outcome};
 
 use super::{
     Wizard, configuration, files,
-    interview::sentence,
     local_node::{LocalNode, STEP_TIMEOUT},
     plan::{Plan, Role},
     questions::JOIN_TIMEOUT,
     record::{self, Record},
     report, unseal,
+    wording::sentence,
 };
 
 /// Default time to wait for a cluster that has just issued a credential.
@@ -24,7 +24,7 @@ pub(super) const CREDENTIAL_TIMEOUT: Duration = Duration::from_secs(30);
 const CLOCK_TIMEOUT: Duration = Duration::from_secs(3);
 const CLOCK_OFFSET_SECONDS_MAX: i64 = 5;
 
-/// The way of a node into a cluster.
+/// What a node needs to join a cluster: its proof, and a time limit.
 pub(super) struct Invitation {
     pub(super) proof: Proof,
     /// Time to wait for a cluster that does not respond.
@@ -71,7 +71,8 @@ impl Invitation {
         }
     }
 
-    /// Returns the settings of the cluster, if it would admit the node. Spends nothing.
+    /// Returns the settings of the cluster, if it would admit the node. Does not use up the
+    /// credential.
     pub(super) fn preview(&self, wizard: &Wizard, role: Role) -> server::Result<EnrollResponse> {
         let folder = wizard.layout.peer_folder();
         let admission = self.admission(wizard);
@@ -95,7 +96,8 @@ impl Invitation {
 
 /// Asks the cluster to admit the node, and then sets it up.
 pub(super) fn begin(wizard: &Wizard, record: Record, invitation: &Invitation) -> Outcome {
-    // The node's key stays: if the cluster has spent the credential, only this key can repeat.
+    // After a failure, only the record is discarded. The node's private key stays: if the cluster
+    // has used up the credential, only this key can repeat the enrollment.
     enroll(wizard, &record.plan, invitation).inspect_err(|_| record::discard(&wizard.layout))?;
     finish(wizard, record)
 }
@@ -169,6 +171,7 @@ pub(super) fn finish(wizard: &Wizard, record: Record) -> Outcome {
     }
     record.finish(layout)?;
 
+    // The report warns if this node makes a Raft cluster of exactly two.
     let is_other = |address: &&String| **address != plan.url();
     let others = layout.enrollment()?.map(|it| it.addresses.iter().filter(is_other).count());
     let is_second =
@@ -187,6 +190,7 @@ fn wait_for_data(wizard: &Wizard, plan: &Plan, node: &LocalNode<'_>) -> Outcome 
 
     node.wait_with_advice("receive the data", &advice, limit, |node| match plan.role {
         Role::Witness => node.health().is_some_and(|reply| reply.status.is_success()),
+        // A node knows the threshold `t` of the unseal keys only once it has the data.
         Role::First | Role::Member => node.status().is_some_and(|status| status.t > 0),
     })?;
     wizard.dialog.step("The node has the data of the cluster.");

@@ -81,7 +81,8 @@ pub(super) fn forget(layout: &Layout) -> Outcome {
     let path = pending_file(layout);
     let opened = File::options().write(true).open(&path);
     files::remove(&path)?;
-    // Only now, so that a kill leaves no damaged file.
+    // The content is overwritten only after the removal, through the open file. So a kill never
+    // leaves a damaged file.
     drop(opened.and_then(|mut file| {
         let length = usize::try_from(file.metadata()?.len()).unwrap_or_default();
         file.write_all(&vec![0; length])?;

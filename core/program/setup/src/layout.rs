@@ -66,7 +66,8 @@ impl Layout {
         Ok(Self { config_folder: folder.clone(), state_folder: folder, service_user: None })
     }
 
-    /// Returns the folders of the package. The error is the start of a sentence, before its last remedy.
+    /// Returns the folders of the package. The error is an unfinished sentence, to which the caller
+    /// adds a remedy.
     fn of_package() -> Result<Self, &'static str> {
         if !Path::new("/run/systemd/system").is_dir() {
             return Err("The unit of the package needs systemd, which does not run here; ");
@@ -137,7 +138,8 @@ impl Layout {
         self.state_folder.join("data")
     }
 
-    /// Returns the folder of a local storage. It is another one than the wizard's after a migration.
+    /// Returns the folder with the data of a local storage. After a migration, it can differ from
+    /// [`Self::data_folder`].
     pub(super) fn storage_folder(&self, storage: &Selection) -> PathBuf {
         let edited = storage.directory_setting().and_then(|name| storage.settings.get(name));
         let mut folder = edited.map_or_else(|| self.data_folder(), |it| self.state_folder.join(it));
@@ -190,6 +192,7 @@ impl Layout {
 
         let target = file.canonicalize().unwrap_or_else(|_| file.to_owned());
         let is_hidden = |folder: &&str| file.starts_with(folder) || target.starts_with(folder);
+        // `setpriv` runs the test as the server's user. Its exit code 1 means "not readable".
         let mut test = Command::new("setpriv");
         test.args(["--reuid", SERVICE, "--regid", SERVICE, "--init-groups", "test", "-r"]);
         let status = test.arg(file).stderr(Stdio::null()).status();

@@ -8,6 +8,7 @@
 mod access;
 mod adopt;
 mod answer_file;
+mod answer_value;
 mod answers;
 mod configuration;
 mod dialog;
@@ -31,6 +32,7 @@ mod service;
 mod sharing;
 mod theme;
 mod unseal;
+mod wording;
 
 use terminal::{Args, Arguments, Command, Failure, Flag, Format, Globals, Outcome, globals};
 use tokio::runtime::{self, Runtime};
@@ -120,7 +122,10 @@ fn new_runtime() -> Outcome<Runtime> {
     built.map_err(|error| Failure::Local(format!("cannot start the runtime: {error}")))
 }
 
+/// Continues an earlier run, or interviews the operator and sets up a new node.
 fn run(wizard: &Wizard) -> Outcome {
+    // A new node has no folder to lock yet. It is created only after the interview, which changes
+    // nothing.
     let lock = record::lock_existing(&wizard.layout)?;
     if let Some(record) = Record::load(&wizard.layout)? {
         return resume(wizard, record);
@@ -153,6 +158,7 @@ fn run(wizard: &Wizard) -> Outcome {
 
 /// Continues with a node that an earlier run has set up, completely or in part.
 fn resume(wizard: &Wizard, mut record: Record) -> Outcome {
+    // The record does not store the properties of providers.
     record.plan.storage.properties = edited::recorded_properties(wizard, &record.plan.storage);
     if let Some(lock) = &mut record.plan.ha_storage {
         lock.properties = edited::recorded_properties(wizard, lock);
@@ -164,6 +170,7 @@ fn resume(wizard: &Wizard, mut record: Record) -> Outcome {
         edited::follow(wizard, &mut record.plan, credential.is_some());
     }
     let has_moved = record.plan.url() != former_url;
+    // A credential for a finished node may mean that the node must enroll again.
     let rejoin = match &credential {
         Some(credential) if record.is_finished => {
             Rejoin::needed(wizard, &record, credential, has_moved)?
@@ -198,6 +205,7 @@ fn resume(wizard: &Wizard, mut record: Record) -> Outcome {
 /// Starts the server of a finished node, unless it runs.
 fn start_again(wizard: &Wizard, plan: &Plan) -> Outcome {
     wizard.dialog.step(&format!("The node {} is already set up.", plan.node_name()));
+    // An earlier run may have ended before it deleted the saved keys.
     keys::forget(&wizard.layout)?;
     configuration::install_node_file(&wizard.layout, plan)?;
     let node = local_node::LocalNode::new(wizard, plan)?;
@@ -208,5 +216,6 @@ fn start_again(wizard: &Wizard, plan: &Plan) -> Outcome {
     if node.is_unsealed() && join::is_about_to_join_lock(wizard, plan, &node)? {
         join::wait_for_lock(wizard, plan, &node)?;
     }
+    // `false`: this run has not added the second node of a pair.
     report::node(wizard, plan, &node, false)
 }

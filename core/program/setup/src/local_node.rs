@@ -41,6 +41,7 @@ pub(super) fn certificate_name(plan: &Plan) -> String {
     if plan.tls.is_own() {
         return "localhost".to_owned();
     }
+    // A wildcard in a name is replaced by an arbitrary label.
     plan.tls.names.first().unwrap_or(&plan.node.api.host).replace('*', SERVICE)
 }
 
@@ -114,6 +115,7 @@ impl<'w> LocalNode<'w> {
     /// Returns the response of `sys/health`. Its status is 200 for a witness that has the data.
     pub(super) fn health(&self) -> Option<Reply> {
         let request = ApiRequest::get("sys/health").query("witnesscode", "200");
+        // This parameter asks for the field `voter`.
         let request = request.query("voter", "true");
         let request = async { timeout(POLL_TIMEOUT, self.client.send(&request)).await };
         self.wizard.runtime.block_on(request).ok()?.ok()

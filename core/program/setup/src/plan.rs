@@ -21,8 +21,6 @@ pub(super) const SHAMIR: &str = "shamir";
 pub(super) const OWN_AUTHORITY: &str = "own";
 /// The source of certificates that the server downloads.
 pub(super) const KEY_VAULT: &str = "azurekeyvault";
-/// The placeholder for a secret.
-pub(super) const HIDDEN: &str = "(secret)";
 
 /// The node to set up. It has no `Debug`, because settings may be secrets.
 #[derive(Clone, Deserialize, Serialize)]
@@ -55,7 +53,7 @@ pub(super) enum Origin {
     Import,
 }
 
-/// The audit log and the backups of a node.
+/// The optional features that a node sets up: the audit log and daily snapshots.
 #[derive(Clone, Copy, Default, Deserialize, Serialize)]
 pub(super) struct Duties {
     pub(super) audit_log: bool,
@@ -220,7 +218,7 @@ impl Plan {
         let optional = plan.ha_storage.iter_mut().chain(&mut plan.seal);
         for selection in optional.chain([&mut plan.storage, &mut plan.tls.source]) {
             for name in &selection.secret_names {
-                selection.settings.insert(name.clone(), HIDDEN.to_owned());
+                selection.settings.insert(name.clone(), plugin_secrets::HIDDEN.to_owned());
             }
             selection.plugin_stanza = selection.plugin_stanza.as_deref().map(plugin_secrets::hide);
         }
@@ -255,6 +253,8 @@ impl Selection {
         settings.into_iter().partition(|(name, _)| is_granted(name))
     }
 
+    /// Returns the selection as the cluster stores it for other nodes: with only the names of its
+    /// secrets.
     fn shared(&self) -> Provider {
         let mut settings = self.settings.clone();
         settings.retain(|name, _| !self.secret_names.contains(name));

@@ -3,7 +3,10 @@
 use hcl::{Body, Item, Value};
 use server::{hcl_string, key_grant_settings};
 
-use super::{configuration, plan::HIDDEN};
+use super::configuration;
+
+/// The placeholder for a secret.
+pub(super) const HIDDEN: &str = "(secret)";
 
 /// Returns a stanza with a placeholder for each secret. A stanza with secrets loses its comments.
 pub(super) fn hide(stanza: &str) -> String {
@@ -16,6 +19,7 @@ pub(super) fn hide(stanza: &str) -> String {
     if hidden == written { stanza.to_owned() } else { body_text(&hidden, 0) }
 }
 
+/// Replaces each secret in a value, at any depth. `key` is the name of the value.
 fn hide_value(key: &str, value: &mut Value) {
     match value {
         Value::Object(body) => {
@@ -34,6 +38,7 @@ fn is_secret(key: &str) -> bool {
     secrets.chain(["args", "env"]).any(|name| name.eq_ignore_ascii_case(key))
 }
 
+/// Writes parsed HCL as text again. `depth` is the level of indentation.
 fn body_text(body: &Body, depth: usize) -> String {
     body.items.iter().map(|item| item_text(item, depth)).collect()
 }

@@ -6,17 +6,18 @@ use terminal::{Failure, Outcome};
 
 use super::{
     Wizard, configuration, files,
-    interview::sentence,
     join::{self, CREDENTIAL_TIMEOUT, Invitation, Proof},
     local_node::LocalNode,
     plan::{OWN_AUTHORITY, Plan, Role},
     record::Record,
     service::Service,
     sharing::{self, Source},
+    wording::sentence,
 };
 
 /// The state of a finished node that cannot go on with its present enrollment.
 pub(super) struct Rejoin {
+    /// What the cluster thinks of the node's present enrollment.
     standing: Standing,
     /// The status of the server, if it responds.
     status: Option<NodeSealStatus>,
@@ -24,7 +25,10 @@ pub(super) struct Rejoin {
 }
 
 impl Rejoin {
-    /// Finds out whether the node needs the credential, and belongs to its cluster. Changes nothing.
+    /// Returns the node's state if it must enroll again with this credential. Changes nothing.
+    ///
+    /// Returns `None` if the enrollment still works, or if the credential is for another cluster.
+    /// `has_moved` is whether the node has a new address.
     pub(super) fn needed(
         wizard: &Wizard,
         record: &Record,
@@ -45,6 +49,8 @@ impl Rejoin {
         let found = Self { standing, status: node.status(), is_voter: node.is_voter() };
 
         let known = enrollment.as_ref().map(|it| &it.cluster_id).or(record.cluster_id.as_ref());
+        // The first branch is for a credential of the node's own cluster. The other two decide
+        // whether a credential with another cluster ID is for this cluster after a restore.
         let is_needed = if known.is_some_and(|id| id == credential.cluster_id()) {
             // A restore can bring back the address from before a move.
             has_moved
@@ -65,6 +71,7 @@ impl Rejoin {
         Ok(is_needed.then_some(found))
     }
 
+    /// Reports whether the node has lost the files of its clustered storage or HA lock.
     fn has_empty_storage(&self, wizard: &Wizard, plan: &Plan) -> bool {
         let storage = plan.node_storage();
         let folder = wizard.layout.storage_folder(storage);
@@ -74,6 +81,8 @@ impl Rejoin {
         storage.is_clustered() && (lacks_files || is_uninitialized)
     }
 
+    /// Reports whether the node runs, but has not received the cluster's data. Without the data, it
+    /// does not know the threshold `t` of the unseal keys.
     fn waits_for_data(&self, plan: &Plan) -> bool {
         plan.storage.is_clustered()
             && plan.role != Role::Witness
@@ -87,7 +96,8 @@ impl Rejoin {
         let id = &plan.node.id;
         let is_empty = self.has_empty_storage(wizard, plan);
 
-        // The cluster replaces a member of an HA lock by itself, because that has no data.
+        // A member that has lost the data must be removed first. The cluster replaces a member of
+        // an HA lock by itself, because such a member has no data.
         if is_empty && plan.storage.is_clustered() && self.standing == Standing::Member {
             return Err(Failure::Remote(format!(
                 "The cluster still counts on the lost data of this node; run \"strongroom operator \

@@ -112,7 +112,8 @@ pub(super) fn dry_run_again(wizard: &Wizard, record: &Record) -> Outcome {
     print(wizard, &summary(&wizard.layout, &record.plan), &fields)
 }
 
-/// Hands out the keys and the root token. Fails unless they have arrived.
+/// Hands out the keys and the root token, in the keys file or on standard output. Fails if the
+/// output cannot be written, or if the user does not confirm it.
 pub(super) fn keys(
     wizard: &Wizard,
     plan: &Plan,
@@ -122,6 +123,7 @@ pub(super) fn keys(
     let (keys, root_token) = encrypted(key_plan, result.keys)?;
     let kind = if plan.has_shamir_seal() { "Unseal" } else { "Recovery" };
 
+    // `public` has no secret, and is printed if the keys go to a file.
     let mut public = fields(&wizard.layout, plan);
     public.extend([
         ("cluster_id".into(), json!(result.status.cluster_id)),
@@ -328,7 +330,7 @@ impl NodeState {
 }
 
 /// Prints the result for a node that has joined, or that was set up before. `is_second` is whether
-/// the node has just made a pair of a Raft cluster.
+/// the node has just joined as the second node of a Raft cluster, which needs a warning.
 pub(super) fn node(wizard: &Wizard, plan: &Plan, node: &LocalNode<'_>, is_second: bool) -> Outcome {
     let state = NodeState::of(plan, node);
     let awaits_vote = plan.clustered_lock().is_some() && !node.is_voter();
@@ -388,7 +390,8 @@ fn fields(layout: &Layout, plan: &Plan) -> Map<String, Value> {
     fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
-/// Prints the result, and fails at once unless it has arrived. The saved keys then remain.
+/// Prints the result as `table`, or as `fields` in another format. Fails if standard output has not
+/// taken it, so that the caller keeps the saved keys.
 fn print(wizard: &Wizard, table: &str, fields: &Map<String, Value>) -> Outcome {
     match wizard.format {
         Format::Table => out::line(table),

@@ -72,8 +72,9 @@ impl<'l> Service<'l> {
 
     /// Starts the background process.
     ///
-    /// Its standard input is a locked file with its ID. The lock lasts exactly as long as the process, so
-    /// a later run recognizes a server that has no PID file yet, and a PID file without a server.
+    /// Its standard input is a locked file that contains its process ID. The lock lasts exactly as
+    /// long as the process. So a later run recognizes a server that has no PID file yet, and a PID
+    /// file without a server.
     fn spawn(&self) -> io::Result<()> {
         let open =
             |path| File::options().read(true).append(true).create(true).mode(0o600).open(path);
@@ -83,7 +84,8 @@ impl<'l> Service<'l> {
         lock.set_len(0)?;
 
         let mut command = Command::new(env::current_exe()?);
-        // The flag takes a list, so an absolute path must not contain a comma.
+        // `-config` splits its value at commas, which an absolute path could contain. So the path
+        // is relative to the working directory.
         command.args(["server", "-config=strongroom.hcl"]).current_dir(&self.layout.config_folder);
         command
             .stdin(lock.try_clone()?)
@@ -166,6 +168,8 @@ impl<'l> Service<'l> {
         self.last_line(|line| is_warning(line) || line.contains(" ERROR "))
     }
 
+    /// Returns the last matching line at the end of the server's log, from the journal or the log
+    /// file.
     fn last_line(&self, matches: impl Fn(&str) -> bool) -> Option<String> {
         let log = match self.layout.is_packaged() {
             true => layout::output("journalctl", &["--output=cat", "-n20", "-t", SERVICE]),

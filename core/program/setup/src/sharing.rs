@@ -12,10 +12,10 @@ use terminal::{Failure, Outcome};
 
 use super::{
     Wizard, configuration,
-    interview::sentence,
     join::Invitation,
     plan::Plan,
     questions::{HA_STORAGE_SETTING, STORAGE_SETTING},
+    wording::sentence,
 };
 
 /// Where the server of a node gets its storage and its HA lock.
@@ -27,7 +27,8 @@ pub(super) enum Source {
     Configuration,
 }
 
-/// Fails if the node would use another storage or HA lock than the active node. Spends nothing.
+/// Fails if the node would use another storage or HA lock than the active node. Does not use up the
+/// credential.
 pub(super) fn check(
     wizard: &Wizard,
     plan: &Plan,
@@ -38,6 +39,8 @@ pub(super) fn check(
         return Ok(());
     }
 
+    // The comparison sends its questions through `ask`, which cannot return an error. So the first
+    // error is kept here.
     let failure = OnceCell::new();
     let ask = async |question| {
         let answer = invitation.ask(wizard, question).await;
@@ -80,6 +83,7 @@ pub(super) fn check(
     )))
 }
 
+/// Loads the configuration that the node's server would have.
 fn load(wizard: &Wizard, plan: &Plan, source: Source) -> Result<LoadedConfig, String> {
     let variables = &plugin_api::variables::get;
     match source {

@@ -13,11 +13,11 @@ use terminal::{Outcome, pairs, pasted};
 use super::{
     Wizard,
     answers::Answers,
-    interview::sentence,
     layout,
     local_node::LocalNode,
     plan::{Plan, Role},
     questions::UNSEAL_KEYS_FILE,
+    wording::sentence,
 };
 
 /// Fields with unseal keys in the JSON output of this command and of `operator init`.
@@ -69,6 +69,7 @@ pub(super) fn with_keys(
     let mut threshold = 0;
     for key in keys {
         match send(wizard, node, key)? {
+            // The progress returns to zero when the node has enough keys.
             status if status.progress == 0 => return Ok(()),
             status => threshold = status.t,
         }
@@ -108,6 +109,7 @@ fn reset(wizard: &Wizard, node: &LocalNode<'_>) {
     drop(wizard.runtime.block_on(node.client.write("sys/unseal", &json!({ "reset": true }))));
 }
 
+/// Sends one unseal key. Retries while the node responds that it is not ready.
 fn send(wizard: &Wizard, node: &LocalNode<'_>, key: &str) -> Result<NodeSealStatus, String> {
     let begin = Instant::now();
     loop {

@@ -40,29 +40,31 @@ impl Interview<'_> {
         let is_local = |text: &String| {
             parse(&text.replace("http://", ""), API_PORT).is_ok_and(|it| is_loopback(&it.host))
         };
+        // Nodes on other machines cannot reach a loopback address.
         let is_remote = !others.is_empty() && !others.iter().any(is_local);
-        let checked = |endpoint: Endpoint| match is_remote && is_loopback(&endpoint.host) {
+        let check_endpoint = |endpoint: Endpoint| match is_remote && is_loopback(&endpoint.host) {
             true => Err(format!(
                 "the cluster cannot reach {}; give an address of this machine in its network",
                 endpoint.host
             )),
-            false => checked(endpoint),
+            false => check_bindable(endpoint),
         };
 
-        let api = self.settle(ADDRESS, &default_address(), |it| checked(parse(it, API_PORT)?))?;
+        let api = self.checked_answer(ADDRESS, &default_address(), |it| {
+            check_endpoint(parse(it, API_PORT)?)
+        })?;
 
         let next = next_free_port(&api);
-        let cluster =
-            self.settle(CLUSTER_ADDRESS, &with_port(&api, next), |text| {
-                match parse(text, next)? {
-                    same if same.port == api.port => {
-                        Err("the port is that of the clients; choose another one".to_owned())
-                    }
-                    endpoint => checked(endpoint),
+        let cluster = self.checked_answer(CLUSTER_ADDRESS, &with_port(&api, next), |text| {
+            match parse(text, next)? {
+                same if same.port == api.port => {
+                    Err("the port is that of the clients; choose another one".to_owned())
                 }
-            })?;
+                endpoint => check_endpoint(endpoint),
+            }
+        })?;
 
-        let id = self.settle(NODE_ID, &default_id(&api), parse_node_id)?;
+        let id = self.checked_answer(NODE_ID, &default_id(&api), parse_node_id)?;
         Ok(NodeAddresses { id, api, cluster })
     }
 }
@@ -91,6 +93,7 @@ pub(crate) fn parse(text: &str, default_port: u16) -> Result<Endpoint, String> {
         return Err("other machines need a fixed port; give one from 1 to 65535".to_owned());
     }
 
+    // A listener on all interfaces advertises the private IP address of the machine.
     let mut host = bind.host.clone();
     if host.is_empty() || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_unspecified()) {
         let problem =
@@ -115,11 +118,12 @@ fn private_ip() -> Option<String> {
 }
 
 /// Checks that the address belongs to this machine, and that its port is free.
-fn checked(endpoint: Endpoint) -> Result<Endpoint, String> {
+fn check_bindable(endpoint: Endpoint) -> Result<Endpoint, String> {
     let outcome = checks::address(&endpoint.bind);
     if outcome.is_failure() { Err(outcome.message()) } else { Ok(endpoint) }
 }
 
+/// Returns the address on which `endpoint` listens, with another port.
 fn with_port(endpoint: &Endpoint, port: u16) -> String {
     format!("{}:{port}", endpoint.bind.rsplit_once(':').unwrap_or_default().0)
 }
@@ -136,6 +140,7 @@ fn next_free_port(api: &Endpoint) -> u16 {
 fn default_id(api: &Endpoint) -> String {
     let mut id = match api.host.parse::<IpAddr>() {
         Ok(_) => format!("node-{}", api.host.replace(['.', ':'], "-")),
+        // Six bytes remain for a dash and a port.
         Err(_) => api.host.chars().filter(|it| is_plain(*it)).take(NODE_ID_BYTES_MAX - 6).collect(),
     };
     if api.port != API_PORT {

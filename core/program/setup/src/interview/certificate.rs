@@ -88,9 +88,12 @@ impl Interview<'_> {
         Ok(Tls { source, names, ca_pem: String::new() })
     }
 
-    /// Returns the source: the given one, the one whose answers are given, that of the cluster, or
-    /// the selected one.
+    /// Returns the source of the certificate.
+    ///
+    /// In order of precedence, that is the answer to `-tls`, the source whose own answers are
+    /// given, the cluster's source, or the one that the user selects.
     fn source(&self, of_cluster: Option<&str>) -> Outcome<String> {
+        // A node that joins can use the cluster's own authority only if the cluster has one.
         let has_authority = of_cluster.is_none_or(|kind| kind == OWN_AUTHORITY);
         let choices = SOURCES.into_iter().map(|(choice, _)| choice);
         let choices: Vec<_> =
@@ -112,6 +115,7 @@ impl Interview<'_> {
         Ok(kind)
     }
 
+    /// Asks for the files or settings of a source. The values of the cluster are the defaults.
     fn source_settings(&self, kind: String, inherited: Option<&Provider>) -> Outcome<Selection> {
         let mut source = Selection { kind, ..Selection::default() };
         let files: &[&Question] = match source.kind.as_str() {
@@ -121,7 +125,8 @@ impl Interview<'_> {
         };
         for question in files {
             let default = inherited.and_then(|shared| shared.settings.get(&question.key()));
-            let path = self.settle(question, default.map_or("", String::as_str), existing_file)?;
+            let path =
+                self.checked_answer(question, default.map_or("", String::as_str), existing_file)?;
             source.settings.insert(question.key(), path.display().to_string());
         }
 
@@ -150,20 +155,20 @@ impl Interview<'_> {
         if let Some(shared) = inherited.filter(|_| !self.answers.has(TLS_CA_FILE)) {
             return Ok(shared.ca_pem.clone());
         }
-        self.settle(TLS_CA_FILE, "", |text| match text {
+        self.checked_answer(TLS_CA_FILE, "", |text| match text {
             "" => Ok(String::new()),
             path => read_authority(path),
         })
     }
 
+    /// Returns the further names of the certificate: the given ones, the cluster's, or typed ones.
     fn names(&self, shared: Option<&SharedSettings>) -> Outcome<Vec<String>> {
         let given = self.answers.list(TLS_NAME);
         match shared.filter(|shared| !shared.tls.kind.is_empty()) {
-            _ if !given.is_empty() => {
-                names(&given.join(",")).map_err(|problem| self.answers.refuse(TLS_NAME, problem))
-            }
+            _ if !given.is_empty() => parse_names(&given.join(","))
+                .map_err(|problem| self.answers.refuse(TLS_NAME, problem)),
             Some(shared) => Ok(shared.tls_names.clone()),
-            None => self.settle(TLS_NAME, "", names),
+            None => self.checked_answer(TLS_NAME, "", parse_names),
         }
     }
 
@@ -226,7 +231,7 @@ fn existing_file(text: &str) -> Result<PathBuf, String> {
 }
 
 /// Parses a list of host names and IP addresses.
-fn names(text: &str) -> Result<Vec<String>, String> {
+fn parse_names(text: &str) -> Result<Vec<String>, String> {
     text.split([',', ' ']).filter(|name| !name.is_empty()).map(parse_name).collect()
 }
 
@@ -242,5 +247,6 @@ fn parse_name(name: &str) -> Result<String, String> {
 /// Reports whether a text can be a part of a host name, between two dots.
 fn is_label(label: &str) -> bool {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_".contains(letter);
+    // DNS limits a label to 63 bytes.
     (1..=63).contains(&label.len()) && label.chars().all(is_plain)
 }

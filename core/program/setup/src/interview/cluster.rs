@@ -6,13 +6,14 @@ use config::Config;
 use server::peer::{ClusterPlugins, Credential, EnrollResponse, Provider, SharedSettings};
 use terminal::{Failure, Outcome, pairs};
 
-use super::{Interview, certificate, sentence};
+use super::{Interview, certificate};
 use crate::{
     answers::Answers,
     configuration,
     join::{CREDENTIAL_TIMEOUT, Invitation, Proof},
     plan::{Role, SHAMIR, Selection},
     questions::{DRY_RUN, JOIN, JOIN_ADDRESS, JOIN_TIMEOUT, SEAL, SEAL_SETTING, TLS_CA_FILE},
+    wording::sentence,
 };
 
 /// Default time to wait for a cluster whose first machine may still be booting.
@@ -45,7 +46,8 @@ pub(super) struct FirstContact {
 }
 
 impl Interview<'_> {
-    /// Finds a way into the cluster that the cluster accepts. Spends no credential.
+    /// Makes the first contact with the cluster, with the KMS key or with a credential. Does not
+    /// use up the credential.
     pub(super) fn invitation(&self, role: Role) -> Outcome<FirstContact> {
         if self.answers.has(JOIN_ADDRESS) {
             self.contact_with_seal(role)
@@ -101,6 +103,7 @@ impl Interview<'_> {
         }
     }
 
+    /// Asks the cluster whether it would admit this node, and shows the result.
     fn preview(&self, invitation: &Invitation, role: Role) -> Result<EnrollResponse, String> {
         let preview = invitation.preview(self.wizard, role).map_err(|error| error.to_string())?;
         let shared = &preview.settings;
@@ -166,6 +169,7 @@ impl Interview<'_> {
         })
     }
 
+    /// Builds the proof of the KMS key for a selected seal.
     fn proof_of_seal(
         &self,
         seal: &Selection,
@@ -183,6 +187,7 @@ impl Interview<'_> {
     }
 }
 
+/// Returns a problem of the cluster as the command's error.
 fn remote(problem: String) -> Failure {
     Failure::Remote(sentence(&problem))
 }

@@ -93,6 +93,7 @@ impl Interview<'_> {
         }
     }
 
+    /// Asks whether the first node keeps an audit log and daily snapshots.
     pub(super) fn duties(&self) -> Outcome<Duties> {
         Ok(Duties {
             audit_log: self.offer(AUDIT_LOG)?,
@@ -100,7 +101,8 @@ impl Interview<'_> {
         })
     }
 
-    /// Returns the duties of a node that joins.
+    /// Returns the audit and snapshot settings of a node that joins. Warns if the node lacks the
+    /// cluster's snapshot folder.
     pub(super) fn inherited_duties(&self, role: Role, shared: &SharedSettings) -> Duties {
         if role == Role::Witness {
             return Duties::default();
@@ -117,7 +119,8 @@ impl Interview<'_> {
         Duties { audit_log: shared.audit_log, daily_snapshots }
     }
 
-    /// Returns the answer to an offer. A script gets only what it asks for.
+    /// Returns the answer to a question for an optional feature. The default is yes in a prompt,
+    /// but no without prompts, so that a script gets only what it asks for.
     fn offer(&self, question: &Question) -> Outcome<bool> {
         match self.answers.text(question) {
             None if self.dialog.asks() => self.dialog.confirm(question.prompt, question.help, true),

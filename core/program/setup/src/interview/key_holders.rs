@@ -13,6 +13,8 @@ use crate::{
 };
 
 impl Interview<'_> {
+    /// Asks for the number of key shares and the threshold, and reads the PGP keys of the key
+    /// holders.
     pub(super) fn key_holders(&self) -> Outcome<KeyPlan> {
         let files = self.answers.list(PGP_KEYS).iter();
         let pgp_keys =
@@ -22,14 +24,19 @@ impl Interview<'_> {
             0 => SHARES_DEFAULT.to_string(),
             count => count.to_string(),
         };
-        let shares = self.settle(KEY_SHARES, &default, |text| match number(text, 1, u8::MAX)? {
-            shares if pgp_keys.is_empty() || pgp_keys.len() == usize::from(shares) => Ok(shares),
-            _ => Err(format!("the number must be that of the PGP keys, which is {default}")),
-        })?;
+        let shares =
+            self.checked_answer(KEY_SHARES, &default, |text| match number(text, 1, u8::MAX)? {
+                shares if pgp_keys.is_empty() || pgp_keys.len() == usize::from(shares) => {
+                    Ok(shares)
+                }
+                _ => Err(format!("the number must be that of the PGP keys, which is {default}")),
+            })?;
 
         let threshold = match shares {
             1 if !self.answers.has(KEY_THRESHOLD) => 1,
-            _ => self.settle(KEY_THRESHOLD, &(shares / 2 + 1).to_string(), |text| {
+            // The default is a majority of the shares. With several shares, the threshold must be
+            // at least 2.
+            _ => self.checked_answer(KEY_THRESHOLD, &(shares / 2 + 1).to_string(), |text| {
                 number(text, shares.min(2), shares)
             })?,
         };
@@ -46,6 +53,7 @@ impl Interview<'_> {
         Ok(key)
     }
 
+    /// Returns the path of `-keys-file`, if it is given. The file must not exist yet.
     fn keys_file(&self) -> Outcome<Option<PathBuf>> {
         let Some(text) = self.answers.text(KEYS_FILE) else { return Ok(None) };
         let refuse = |problem| self.answers.refuse(KEYS_FILE, problem);

@@ -8,7 +8,7 @@ use offline::checks;
 use server::{Placement, ProviderInfo, ProviderKind, Setting, SettingType, peer::Provider};
 use terminal::{Failure, Outcome};
 
-use super::{Interview, sentence};
+use super::Interview;
 use crate::{
     configuration,
     dialog::Choice,
@@ -18,6 +18,7 @@ use crate::{
         HA_STORAGE, HA_STORAGE_SETTING, NODES, PAIR, Question, SEAL, SEAL_SETTING, STORAGE,
         STORAGE_SETTING,
     },
+    wording::sentence,
 };
 
 /// Answer to the question for the HA lock that selects the lock of the storage.
@@ -28,6 +29,7 @@ const HA_ENABLED: &str = "ha_enabled";
 /// What a provider has to do with the HA lock.
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum LockRole {
+    /// The provider has nothing to do with the lock, as with a seal.
     None,
     /// The provider offers its own lock, if it has one.
     Own,
@@ -84,14 +86,16 @@ impl Interview<'_> {
         topology: Topology,
         node_id: &str,
     ) -> Outcome<(Selection, Option<Selection>)> {
-        // A given storage overrides the default number of machines, but not a given one.
-        let is_counted = self.answers.has(NODES) || self.answers.has(PAIR);
-        let is_open = self.answers.has(STORAGE) && !is_counted;
-        // The server's lock slows down each start, so only those who ask for several nodes get it.
-        let wants_cluster = topology != Topology::Single && (is_counted || self.dialog.asks());
+        // `-storage` alone may name any backend. With `-nodes` or `-pair`, the backend must fit
+        // that topology.
+        let is_size_given = self.answers.has(NODES) || self.answers.has(PAIR);
+        let allows_any_storage = self.answers.has(STORAGE) && !is_size_given;
+        // A lock that the server builds on the backend slows down each start. So only an operator
+        // who asks for several nodes gets one.
+        let wants_cluster = topology != Topology::Single && (is_size_given || self.dialog.asks());
 
         let fits = |storage: &ProviderInfo| match topology {
-            _ if is_open => true,
+            _ if allows_any_storage => true,
             Topology::Single => true,
             Topology::PairWithWitness | Topology::PairWithTakeOver => {
                 storage.properties.placement == Placement::Clustered
@@ -124,7 +128,8 @@ impl Interview<'_> {
         storage.is_some_and(|it| it.properties.placement == Placement::Shared)
     }
 
-    /// Returns the provider of the HA lock, unless the storage has its own or serves one node.
+    /// Returns the provider for `ha_storage`. Returns `None` if the cluster uses the lock of its
+    /// storage backend, or needs no lock.
     fn lock_of(
         &self,
         storage: &ProviderInfo,
@@ -171,6 +176,9 @@ impl Interview<'_> {
 
     /// Repeats questions until their answers pass the check. `attempt` returns `None` after it has
     /// shown a problem that other typed answers can solve.
+    ///
+    /// If an attempt has asked no question, a repetition would fail in the same way, so the call
+    /// fails.
     pub(super) fn until_accepted<T>(
         &self,
         question: &Question,
@@ -213,7 +221,8 @@ impl Interview<'_> {
         found.ok_or_else(|| self.answers.refuse(slot.question, "this machine has no such provider"))
     }
 
-    /// Completes the settings of a provider, and checks that it works with them.
+    /// Completes the settings of a provider, and checks that it works with them. Returns `None` if
+    /// the questions must be repeated; see [`Self::until_accepted`].
     fn configure(&self, slot: Slot<'_>, provider: &ProviderInfo) -> Outcome<Option<Selection>> {
         let mut selection = Selection {
             kind: provider.name.clone(),
@@ -225,6 +234,7 @@ impl Interview<'_> {
         };
 
         let is_local = slot.kind != ProviderKind::Seal && selection.is_local();
+        // The wizard sets the directory and the node ID of a local storage itself.
         let given = self.answers.map(slot.settings);
         let mut of_node = selection.directory_setting().into_iter().chain(["node_id"]);
         if let Some(name) = of_node.find(|it| is_local && given.contains_key(*it)) {
@@ -253,6 +263,7 @@ impl Interview<'_> {
             }
             self.check(slot, provider, &selection)
         });
+        // For a local storage, only a failure is shown.
         if (!is_local || outcome.is_failure())
             && let Err(problem) = self.report(outcome)
         {
@@ -316,7 +327,8 @@ impl Interview<'_> {
         let mut settings = inherited.map(|shared| shared.settings.clone()).unwrap_or_default();
         settings.extend(self.answers.map(question));
 
-        if let Some(shared) = inherited.filter(|shared| !is_bare(shared)) {
+        // A node that joins lacks only the cluster's secrets. Any other node asks for its settings.
+        if let Some(shared) = inherited.filter(|shared| !has_only_type(shared)) {
             for name in &shared.secret_names {
                 if !settings.contains_key(name) {
                     settings.insert(name.clone(), self.missing_secret(question, known, name)?);
@@ -421,7 +433,7 @@ fn names_file(known: &[Setting], name: &str) -> bool {
 }
 
 /// Reports whether a cluster has told only the type of a provider, as it does without stored settings.
-fn is_bare(shared: &Provider) -> bool {
+fn has_only_type(shared: &Provider) -> bool {
     shared.settings.is_empty() && shared.secret_names.is_empty()
 }
 

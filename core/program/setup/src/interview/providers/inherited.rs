@@ -9,9 +9,10 @@ use terminal::{Failure, Outcome};
 use super::{LOCK_SLOT, LockRole, SEAL_SLOT, STORAGE_SLOT, Slot};
 use crate::{
     configuration,
-    interview::{Interview, sentence},
+    interview::Interview,
     plan::{KeyGrant, Selection},
     questions::{HA_STORAGE, HA_STORAGE_SETTING},
+    wording::sentence,
 };
 
 /// A provider of this machine, with the settings that it inherits.
@@ -22,6 +23,7 @@ struct Inheritance {
 }
 
 impl Interview<'_> {
+    /// Returns the cluster's storage backend, with the settings for this node.
     pub(in crate::interview) fn inherited_storage(
         &self,
         shared: &Provider,
@@ -56,6 +58,8 @@ impl Interview<'_> {
         self.inherited(Slot { proven, ..SEAL_SLOT }, shared, plugins.seal.as_ref())
     }
 
+    /// Finds this machine's form of a provider of the cluster, and completes its settings. `plugin`
+    /// is the file from which the active node loads the provider, if it uses one.
     fn inherited(
         &self,
         slot: Slot<'_>,
@@ -80,6 +84,8 @@ impl Interview<'_> {
             shared.secret_names.clear();
         }
 
+        // If the bundled seal has proved the key, its settings for the key must not reach the
+        // plugin's stanza.
         let is_bundled_proof = slot.proven.is_some_and(|proven| proven.plugin_stanza.is_none());
         let proof_names = match plugin {
             Some(plugin) if is_bundled_proof && key_grant.is_none() => {
@@ -179,6 +185,7 @@ impl Interview<'_> {
         Ok(inheritance)
     }
 
+    /// Returns this machine's copy of a plugin, or an error that says how to provide one.
     fn copy_of(&self, kind: ProviderKind, name: &str, plugin: &Plugin) -> Outcome<PluginCopy> {
         let folder = self.plugin_directory.as_deref();
         if let Some(copy) = folder.and_then(|folder| PluginCopy::find(folder, kind, name, plugin)) {
@@ -202,7 +209,8 @@ impl Interview<'_> {
 }
 
 impl Inheritance {
-    /// Drops the stored settings that a key grant replaces. They date from the bundled seal.
+    /// Drops the cluster's stored settings that a key grant replaces. They date from the time when
+    /// the cluster used the bundled seal.
     fn forget_stored_key(&mut self, grants: &[Grant]) {
         let replaced = key_setting_names(grants);
         self.shared.settings.retain(|name, _| !replaced.contains(name));
@@ -225,6 +233,7 @@ impl Inheritance {
         let setting_names = names.chain(settings.keys().cloned()).collect();
         self.key_grant = Some(KeyGrant { kind, name, setting_names });
 
+        // The list must be `'static`. The leak is small, and the wizard is a short-lived process.
         self.provider.settings = [declared, self.provider.settings].concat().leak();
         self.shared.settings.extend(settings);
         self.shared.secret_names.extend(secret_names);
