@@ -47,8 +47,8 @@ mod tree;
 
 pub(crate) use crate::engine::layout::KEY_BYTES_MAX;
 
-/// Whether this is a WASM component. It syncs one file at a time, and must finish a commit or a
-/// replay of the journal within `call_time`, so its limits are lower.
+/// Whether this is a WASM component. A component syncs one file at a time, and must finish a commit
+/// or a replay of the journal within the server's time limit `call_time`. So its limits are lower.
 pub(crate) const IS_COMPONENT: bool = cfg!(target_family = "wasm");
 /// Size of the journal that triggers a checkpoint, in bytes.
 const JOURNAL_BYTES_MAX: u64 = if IS_COMPONENT { 512 << 10 } else { 4 << 20 };
@@ -85,6 +85,7 @@ enum Health {
 /// The part of the file storage's state that only commits use.
 struct Writer {
     journal: Journal,
+    /// The file that holds disk space for revocations.
     reserve: Reserve,
     /// Files and folders that have changed since the file storage's last checkpoint.
     unsynced: BTreeSet<PathBuf>,
@@ -98,6 +99,7 @@ struct PendingBatch {
     op: Op,
     checks: Vec<Check>,
     writes: Vec<Write>,
+    /// The slot in which the thread that commits the batch leaves its result.
     result: Arc<Mutex<Option<Result<()>>>>,
 }
 
@@ -146,7 +148,8 @@ impl Engine {
         checks: Vec<Check>,
         writes: Vec<Write>,
     ) -> Result<Vec<Version>> {
-        // The digests are computed here and not by the thread that commits the group.
+        // The digests are computed before the lock is taken, so they do not delay the commit of the
+        // group.
         let versions = writes.iter().map(version).collect();
 
         let result = Arc::new(Mutex::new(None));
@@ -188,7 +191,8 @@ impl Engine {
         done
     }
 
-    /// Takes the next batches from the queue. Either all of them may use the reserve, or none.
+    /// Takes the next batches from the queue. Either all of them may use the reserved disk space,
+    /// or none, because the space is released for the whole group.
     fn next_group(&self) -> Vec<PendingBatch> {
         let mut queue = self.queue.lock();
         let first_uses_reserve = queue.front().map(PendingBatch::uses_reserve);
@@ -230,7 +234,8 @@ impl Engine {
             writer.reserve.release();
         }
         let outcome = self.apply(writer, &changes);
-        // A closed storage accepts no batch, and must not touch its folder.
+        // A closed storage accepts no batch. So this condition also keeps it from writing to its
+        // folder.
         if !accepted.is_empty() {
             writer.reserve.refill();
         }
@@ -312,6 +317,8 @@ fn version(write: &Write) -> Version {
 // === impl PendingBatch ===
 
 impl PendingBatch {
+    /// Reports whether the server has marked this batch as one that may use the reserved disk
+    /// space.
     fn uses_reserve(&self) -> bool {
         self.writes.iter().any(|write| write.key() == RESERVE_KEY)
     }
@@ -342,6 +349,7 @@ impl Writer {
         let files: Vec<&Path> = self.unsynced.iter().map(PathBuf::as_path).collect();
         sync_each(&files)?;
 
+        // A new or deleted name is durable only after its folder is synced.
         let folders = files.iter().flat_map(|path| {
             path.ancestors().skip(1).take_while(|it| it.starts_with(folder.root()))
         });

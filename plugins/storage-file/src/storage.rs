@@ -59,6 +59,8 @@ impl Provider for FileProvider {
             return Err(Error::config(problem));
         }
 
+        // These are files of keys that `engine/origin.rs` describes. Only Vault and OpenBao write
+        // `core/mounts`, and only this server writes `core/mount-generation`.
         let has = |name: &str| folder.join(name).exists();
         let has_foreign_files = has("core/_mounts") && !has("core/_mount-generation");
         if has_foreign_files || (has("vault.db") && !has("core/_keyring")) {

@@ -9,8 +9,9 @@ use record_lock::{Record, Records};
 
 /// Key of the lock for which the nodes compete. Its Lease has exactly the configured name.
 pub(crate) const SERVER_LOCK: &str = "core/lock";
-/// Annotation with the version that a write has replaced. Kubernetes keeps the version of an
-/// unchanged object, and `renewTime` does not change if the clock stands still.
+/// Annotation with the version that a write has replaced. It makes each write change the object,
+/// because Kubernetes keeps the version of an unchanged object. `renewTime` alone would not change
+/// if the clock stood still.
 const REPLACES: &str = "strongroom-replaces";
 /// Number of hexadecimal digits that distinguish the Leases of other locks.
 const SUFFIX_LENGTH: usize = 16;
@@ -39,6 +40,7 @@ impl Records for Leases {
         let name = self.name_of(key);
         let Some(lease) = self.client.lease(op, namespace, &name).await? else { return Ok(None) };
 
+        // Every Lease that this server writes has the annotation.
         if !lease.holder.is_empty() && !lease.annotations.contains_key(REPLACES) {
             let text = format!(
                 "the Lease {name} in the namespace {namespace} belongs to another program; set \

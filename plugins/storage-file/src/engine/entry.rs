@@ -23,6 +23,7 @@ pub(crate) fn encode(value: &[u8]) -> Vec<u8> {
 
 /// Decodes the file of a storage entry. Returns the value, or the reason why it cannot be decoded.
 pub(crate) fn decode(content: &[u8]) -> Result<Bytes, &'static str> {
+    // Files that `encode` has written need no JSON parser.
     let plain = content.strip_prefix(HEAD).and_then(|rest| rest.strip_suffix(TAIL));
     if let Some(value) = plain.and_then(|text| STANDARD.decode(text).ok()) {
         return Ok(value.into());

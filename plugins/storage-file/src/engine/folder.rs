@@ -36,7 +36,7 @@ const LOCK_TRIES: u32 = 25;
 const LOCK_PAUSE: Duration = Duration::from_millis(20);
 /// Maximum number of threads that sync the files of a checkpoint.
 const SYNC_THREADS_MAX: usize = 16;
-/// Number of syncs for which another thread is worth its start.
+/// Minimum number of syncs for each thread. Fewer syncs do not justify starting a thread.
 const SYNCS_PER_THREAD_MIN: usize = 16;
 
 /// The reason why a file or folder could not be synced.
@@ -183,6 +183,7 @@ pub(crate) fn sync_each(paths: &[&Path]) -> Result<(), SyncError> {
 
     let size = paths.len().div_ceil(SYNC_THREADS_MAX).max(SYNCS_PER_THREAD_MIN);
     let errors: Vec<SyncError> = thread::scope(|scope| {
+        // If a thread cannot be started, this thread syncs its part.
         let start =
             |part| thread::Builder::new().spawn_scoped(scope, move || run(part)).or(Err(part));
         let threads: Vec<_> = paths.chunks(size).map(start).collect();
@@ -193,7 +194,8 @@ pub(crate) fn sync_each(paths: &[&Path]) -> Result<(), SyncError> {
         results.filter_map(Result::err).collect()
     });
 
-    // A failed fsync must not be repeated, so it counts more than a path that was not opened.
+    // A failed fsync must not be repeated, so that error takes precedence over a path that could
+    // not be opened.
     errors.into_iter().max_by_key(|error| matches!(error, SyncError::Sync(_))).map_or(Ok(()), Err)
 }
 
@@ -209,6 +211,7 @@ pub(crate) fn sync(path: &Path) -> Result<(), SyncError> {
     }
 }
 
+/// Opens or creates the lock file at `path`, and locks it. `root` names the storage in errors.
 fn lock(root: &Path, path: &Path) -> Result<File, FileError> {
     let file = private_file_options().truncate(false).open(path);
     lock_file(root, path, file.map_err(|error| FileError::io("open", path, error))?)
@@ -226,6 +229,7 @@ pub(crate) fn lock_unchanged(root: &Path) -> Result<Vec<File>, FileError> {
     Ok(locks)
 }
 
+/// Locks an open lock file. Fails if another process holds the lock.
 fn lock_file(root: &Path, path: &Path, file: File) -> Result<File, FileError> {
     match lock_with_retries(&file) {
         Ok(()) => Ok(file),

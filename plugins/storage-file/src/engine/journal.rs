@@ -40,6 +40,7 @@ const MAGIC: &[u8; 8] = b"SRJOURN1";
 const BLOCK: usize = 4_096;
 const RECORDS_OFFSET: usize = 2 * BLOCK;
 const DIGEST: usize = 32;
+/// Length of a record's header: three numbers of 8 bytes, and two digests.
 const RECORD_HEADER: usize = 24 + 2 * DIGEST;
 
 /// The file storage's journal, open for appending.
@@ -82,6 +83,8 @@ impl Journal {
         }
     }
 
+    /// Reads all complete records of the current generation. The returned journal appends after
+    /// them.
     fn read(mut file: File, path: &Path) -> Result<(Self, Vec<Changes>), FileError> {
         let failed = |error| FileError::io("read", path, error);
         let mut content = Vec::new();
@@ -141,6 +144,7 @@ impl Journal {
     /// Removes all journal records. The caller must first sync the files that the records change.
     pub(crate) fn clear(&mut self) -> Result<(), FileError> {
         let generation = self.generation + 1;
+        // The two headers alternate, so a crash during this write leaves the previous one intact.
         let at = (generation as usize % 2 * BLOCK) as u64;
         self.write_at(at, &header(generation)).map_err(|error| self.failed("write", error))?;
         self.sync()?;
@@ -217,6 +221,7 @@ fn create(path: &Path) -> Result<(), FileError> {
     fs::rename(&new, path).map_err(|error| FileError::io("make", path, error))
 }
 
+/// Encodes a header of the file.
 fn header(generation: u64) -> Vec<u8> {
     let mut header = MAGIC.to_vec();
     header.put_u64(generation);
@@ -253,6 +258,7 @@ fn record_header(bytes: &[u8], generation: u64) -> Option<RecordHeader> {
 
 /// Reports whether the rest of the journal contains a record with a number greater than `number`.
 fn has_later_record(rest: &[u8], generation: u64, number: u64) -> bool {
+    // Each record begins with its generation, so only these places can start a record.
     let mark = generation.to_be_bytes();
     let mut headers = memchr::memmem::find_iter(rest, &mark)
         .filter_map(|at| record_header(rest.get(at..)?, generation));

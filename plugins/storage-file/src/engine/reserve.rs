@@ -35,6 +35,7 @@ impl Reserve {
         self.is_complete = self.is_complete || self.extend().is_ok();
     }
 
+    /// Appends bytes until the file has its full size.
     fn extend(&self) -> io::Result<u64> {
         let mut file = private_file_options().truncate(false).append(true).open(&self.path)?;
         let missing = RESERVE_BYTES.saturating_sub(file.metadata()?.len());

@@ -79,6 +79,8 @@ impl StagedChanges {
         Ok(deletes.into_iter().chain(puts.into_iter().map(|put| put.path)).collect())
     }
 
+    /// Writes the content for `path` to a temporary file. The file goes into a staged folder if its
+    /// final folder does not exist yet.
     fn put(
         &mut self,
         folder: &folder::Folder,
@@ -112,6 +114,7 @@ impl NewFolders {
     /// Returns the temporary path for a file whose final folder does not exist yet, and creates the
     /// temporary folder. Returns `None` if the final folder exists.
     fn stage(&mut self, root: &Path, path: &Path) -> Result<Option<PathBuf>, FileError> {
+        // The outermost missing folder is later moved into place, with everything below it.
         let missing = path.ancestors().skip(1).take_while(|folder| !folder.is_dir()).last();
         let Some(top) = missing else { return Ok(None) };
         let Some(new_top) = self.staged_path(root, top) else { return Ok(None) };

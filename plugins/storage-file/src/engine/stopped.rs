@@ -59,6 +59,7 @@ impl Storage for StoppedFolder {
         let limit = if limit == 0 { PAGE_MAX } else { limit.min(PAGE_MAX) };
         let Page { mut keys, more } = tree::list(&self.root, prefix, after, limit)?;
 
+        // The journal may have keys that the files lack.
         let later = self.journal.range::<str, _>((Bound::Included(prefix), Bound::Unbounded));
         let inside = later.map_while(|(key, _)| key.strip_prefix(prefix));
         let children = inside.filter_map(|rest| rest.split_inclusive('/').next());

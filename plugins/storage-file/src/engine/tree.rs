@@ -139,8 +139,10 @@ fn is_wasi(error: &io::Error, number: i32) -> bool {
     cfg!(target_os = "wasi") && error.raw_os_error() == Some(number)
 }
 
-/// Passes the storage key names in a folder on disk to `take`. `prefix` is the beginning of a split
-/// key segment.
+/// Passes the names of the storage keys in a folder on disk to `take`.
+///
+/// A segment that is too long for a file name is split over nested folders (see `layout.rs`). The
+/// function descends into those, and `prefix` is the part of the segment so far.
 fn list_folder(path: &Path, prefix: &str, take: &mut impl FnMut(String)) -> Result<(), FileError> {
     let mut parts: Vec<(PathBuf, String)> = Vec::new();
     for_each_name(path, |name, is_folder| match layout::name_of(name, is_folder) {
@@ -152,6 +154,7 @@ fn list_folder(path: &Path, prefix: &str, take: &mut impl FnMut(String)) -> Resu
     parts.iter().try_for_each(|(path, prefix)| list_folder(path, prefix, &mut *take))
 }
 
+/// Calls `visit` with each name in a folder, and whether it is a folder. A missing folder is empty.
 fn for_each_name(path: &Path, mut visit: impl FnMut(&str, bool)) -> Result<(), FileError> {
     let failed = |error| FileError::io("list", path, error);
     let entries = match fs::read_dir(path) {
