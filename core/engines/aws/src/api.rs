@@ -18,10 +18,10 @@ use crate::{
 };
 
 /// The remedy for a mount that cannot use the credentials of the server.
-const OWN_KEY: &str = "set access_key and secret_key at config/root";
+const SET_KEY_REMEDY: &str = "set access_key and secret_key at config/root";
 const DEFAULT_REGION: &str = "us-east-1";
 /// Error code for an object that does not exist, or that IAM does not show yet.
-pub(crate) const MISSING: &str = "NoSuchEntity";
+pub(crate) const NO_SUCH_ENTITY: &str = "NoSuchEntity";
 /// Maximum number of pages of one list of IAM.
 const PAGES_MAX: usize = 100;
 
@@ -32,11 +32,11 @@ pub(crate) type Parameters<'a> = &'a [(&'a str, &'a str)];
 #[derive(Default)]
 pub(crate) struct Connection {
     http: OnceCell<Http>,
-    /// The credentials of the machine or pod.
-    own: OnceCell<Cache<Credentials>>,
+    /// The server's own AWS credentials, from its machine or pod.
+    server_credentials: OnceCell<Cache<Credentials>>,
 }
 
-/// A client with the settings of a mount.
+/// A client of IAM and STS, with the settings of one mount.
 pub(crate) struct Api<'a> {
     connection: &'a Connection,
     mount: &'a MountInfo,
@@ -81,8 +81,8 @@ impl Service {
 }
 
 impl<'a> Api<'a> {
-    /// Returns the client of a mount. The commit does not check the settings, so that a change of
-    /// them repeats no call.
+    /// Returns the client of a mount. The commit does not check this read of the settings, so a
+    /// concurrent change of the settings does not repeat a call to AWS.
     pub(crate) async fn of(
         engine: &'a AwsEngine,
         mount: &'a MountInfo,
@@ -97,6 +97,7 @@ impl<'a> Api<'a> {
         self.send(&self.iam_target()?, action, with).await
     }
 
+    /// Returns the configured IAM endpoint, or else that of the region's partition.
     fn iam_target(&self) -> Result<Target> {
         let region = self.region();
         if let Some(url) = endpoint(&self.config.iam_endpoint, "iam_endpoint")? {
@@ -108,9 +109,9 @@ impl<'a> Api<'a> {
         Ok(Target { service: Service::Iam, region: region.to_owned(), url })
     }
 
-    /// Calls IAM about objects that may be new. Repeats the call for some seconds while it fails
-    /// with one of the `codes`.
-    pub(crate) async fn iam_despite(
+    /// Calls IAM, and retries for some seconds while the call fails with one of the error `codes`.
+    /// IAM is eventually consistent, so it may not show a new object yet.
+    pub(crate) async fn iam_retrying(
         &self,
         codes: &[&str],
         action: &'static str,
@@ -126,8 +127,8 @@ impl<'a> Api<'a> {
         }
     }
 
-    /// Returns the texts at `path` in all pages of a list of IAM, or `None` if the user or group
-    /// does not exist.
+    /// Reads all pages of an IAM list, and returns the texts of the XML elements at `path`. `owner`
+    /// is the parameter that names the user or group. Returns `None` if that owner does not exist.
     pub(crate) async fn list(
         &self,
         action: &'static str,
@@ -152,8 +153,8 @@ impl<'a> Api<'a> {
         Err(Error::new(Code::Upstream, format!("{text}; check iam_endpoint")))
     }
 
-    /// Calls STS, and returns a successful response. Tries the fallback endpoints after a failure
-    /// that is no refusal.
+    /// Calls STS, and returns a successful response. Tries the fallback endpoints in order, but not
+    /// after STS has rejected the request.
     pub(crate) async fn sts(&self, action: &'static str, with: Parameters<'_>) -> Result<Answer> {
         let Config {
             sts_endpoint, sts_region, sts_fallback_endpoints, sts_fallback_regions, ..
@@ -182,6 +183,7 @@ impl<'a> Api<'a> {
         self.send(&Target { service: Service::Sts, region, url }, action, with).await?.ok()
     }
 
+    /// Returns the configured region, or else that of the environment, or else the default.
     fn region(&self) -> String {
         let variables = ["AWS_REGION", "AWS_DEFAULT_REGION"].map(plugin_api::variables::get);
         let mut regions = [Some(self.config.region.clone())].into_iter().chain(variables).flatten();
@@ -204,15 +206,17 @@ impl<'a> Api<'a> {
             return Ok(Credentials::new(access_key, secret, None, None, "config/root"));
         }
 
-        self.mount.check_server_identity(OWN_KEY)?;
+        self.mount.check_server_identity(SET_KEY_REMEDY)?;
+        // As in `max_retries`, -1 selects the default number of retries.
         let http = self.http().await?.with_retries(aws::retries(-1));
         let region = self.region();
+        // The cache loads the credentials again when the AWS profile files change.
         let cache = async {
             let changes = aws::profile_changes(cloud::process_variables());
-            let fetch = move || own_credentials(http.clone(), region.clone());
+            let fetch = move || load_server_credentials(http.clone(), region.clone());
             Cache::following(move || changes.version(), fetch)
         };
-        let found = self.connection.own.get_or_init(|| cache).await.get().await;
+        let found = self.connection.server_credentials.get_or_init(|| cache).await.get().await;
         Ok(Credentials::clone(&*found.map_err(upstream)?))
     }
 
@@ -252,7 +256,7 @@ impl<'a> Api<'a> {
             // Unless the call was throttled, each repetition could create a key.
             retries.count = 0;
         } else if *service == Service::Sts && !self.config.sts_fallback_endpoints.is_empty() {
-            // The other endpoints need the time.
+            // A throttled call gets no extra retries, which leaves time for the fallback endpoints.
             retries.throttled_count = retries.count;
         }
 
@@ -261,10 +265,11 @@ impl<'a> Api<'a> {
 
         let status = response.status().as_u16();
         let is_temporary = is_temporary(&response);
+        // The next call renews the server's credentials if AWS has rejected them.
         if matches!(status, 401 | 403)
-            && let Some(own) = self.connection.own.get()
+            && let Some(server_credentials) = self.connection.server_credentials.get()
         {
-            own.note_rejection();
+            server_credentials.note_rejection();
         }
         Ok(Answer { action, status, is_temporary, body: response.into_body() })
     }
@@ -279,6 +284,7 @@ impl Answer {
     /// Fails unless the call has succeeded. A refusal has the code `InvalidRequest`.
     pub(crate) fn ok(self) -> Result<Self> {
         let (code, remedy) = match self.status {
+            // The empty path only checks that the body can be parsed.
             200 => return self.texts("").map(|_| self),
             _ if self.is_temporary => (Code::Upstream, "try again later"),
             401 | 403 => {
@@ -297,7 +303,7 @@ impl Answer {
 
     /// Works like [`ok`](Self::ok), but returns `None` if the object does not exist.
     pub(crate) fn found(self) -> Result<Option<Self>> {
-        if self.is_error(MISSING) { Ok(None) } else { self.ok().map(Some) }
+        if self.is_error(NO_SUCH_ENTITY) { Ok(None) } else { self.ok().map(Some) }
     }
 
     /// Returns the texts of all elements with this path in the result.
@@ -325,19 +331,20 @@ fn form_body(service: Service, action: &str, with: Parameters<'_>) -> String {
         .extend_pairs([("Action", action), ("Version", service.api_version())])
         .extend_pairs(with)
         .finish();
-    // Some emulations encode the form again as the SDKs do, and check the signature of that text.
+    // Some AWS emulators encode the form again as the AWS SDKs do, and check the signature against
+    // that text. So these two characters must be encoded in the same way.
     form.replace('*', "%2A").replace("%7E", "~")
 }
 
 /// Returns the credentials that the server finds in its environment.
-async fn own_credentials(
+async fn load_server_credentials(
     http: Http,
     region: String,
 ) -> plugin_api::Result<cloud::cache::Expiring<Credentials>> {
     let mut variables = cloud::process_variables();
-    // The SDK would ask the instance for a region.
+    // Without a region, the AWS SDK would ask the instance metadata service for one.
     variables.entry("AWS_REGION".to_owned()).or_insert(region);
-    let credentials = Environment::load(&http, variables).await.credentials(OWN_KEY).await?;
+    let credentials = Environment::load(&http, variables).await.credentials(SET_KEY_REMEDY).await?;
     let expiry = credentials.expiry();
     Ok((credentials, expiry))
 }

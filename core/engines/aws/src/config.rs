@@ -10,9 +10,11 @@ use sdk::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{AwsEngine, root::ROTATION};
+use crate::AwsEngine;
 
 pub(crate) const CONFIG: Item<Config> = Item::new("config/root");
+/// The unfinished rotation of the key in [`CONFIG`], which `root` carries out.
+pub(crate) const ROTATION: Item<Rotation> = Item::new("config/rotation");
 const LEASE: Item<Lifetimes> = Item::new("config/lease");
 
 /// The template that gives the same names as Vault. IAM policies often allow only `user/vault-*`.
@@ -68,6 +70,13 @@ impl Default for Config {
     }
 }
 
+#[derive(Deserialize, Serialize)]
+pub(crate) struct Rotation {
+    pub(crate) username: String,
+    /// ID of the key that is replaced. It was the only key of the user when the rotation began.
+    pub(crate) old_key: String,
+}
+
 /// The values from which the template makes a name.
 #[derive(Clone, Copy)]
 pub(crate) struct NameInputs<'a> {
@@ -98,7 +107,7 @@ impl Config {
         let name = usernames::generate(&self.username_template, inputs)
             .map_err(|why| Error::invalid(format!("invalid username_template: {why}")))?;
 
-        if name.len() > bytes_max || !name.chars().all(is_in_names) {
+        if name.len() > bytes_max || !name.chars().all(is_name_character) {
             return Err(Error::invalid(format!(
                 "username_template gives the name {name:?} for the type {kind}; AWS takes at most \
                  {bytes_max} letters, digits and characters of \"+=,.@_-\""
@@ -116,6 +125,7 @@ impl Config {
         if self.username_template.trim().is_empty() {
             DEFAULT_TEMPLATE.clone_into(&mut self.username_template);
         }
+        // Generating one name with sample values checks the template.
         let now = Timestamp::UNIX_EPOCH;
         let inputs = NameInputs { is_federated: false, display_name: "a", role: "a", now };
         self.new_name(inputs).map(drop)
@@ -160,10 +170,11 @@ impl Config {
 /// Replaces each character that AWS refuses in the name of a user or a session.
 pub(crate) fn normalized(name: &str) -> String {
     let kept = name.chars().take(usernames::NAME_BYTES_MAX / 2);
-    kept.map(|it| if is_in_names(it) { it } else { '_' }).collect()
+    kept.map(|it| if is_name_character(it) { it } else { '_' }).collect()
 }
 
-pub(crate) fn is_in_names(letter: char) -> bool {
+/// Reports whether AWS allows a character in the name of a user or a session.
+pub(crate) fn is_name_character(letter: char) -> bool {
     letter.is_ascii_alphanumeric() || "+=,.@_-".contains(letter)
 }
 
@@ -212,6 +223,7 @@ pub(crate) fn routes(routes: &mut Routes<AwsEngine>) {
         .write(write_lease);
 }
 
+/// Reports whether `config/root` is stored. A corrupt record counts as stored.
 async fn exists(_: &AwsEngine, target: WriteTarget<'_>, _: Nothing) -> Result<bool> {
     Ok(Error::unless_damaged(CONFIG.get(target.view).await)?.is_none_or(|it| it.is_some()))
 }
@@ -226,6 +238,7 @@ async fn read(
 
 async fn write(_: &AwsEngine, cx: Context<'_>, changes: Changes<Config>) -> Result<Reply> {
     let reply = sdk::refuse_automation(&cx.request.data)?;
+    // A write must be able to replace a corrupt record.
     let before = Error::unless_damaged(CONFIG.get(cx.view).await)?.flatten();
     let mut config = changes.apply(before.as_ref())?;
     // An empty `access_key` removes the whole key.

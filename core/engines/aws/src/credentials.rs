@@ -1,50 +1,14 @@
 //! The endpoints `creds` and `sts`, which serve all types of credentials.
 
-use sdk::{Context, Error, JsonSchema, Reply, Result, Routes, Seconds, Writes};
-use serde::{Deserialize, Serialize};
+use sdk::{Context, Error, Reply, Result, Routes, Writes};
 
 use crate::{
     AwsEngine,
     api::Api,
+    order::{Issued, Order},
     roles::{CredentialType, IssuingPath, ROLES},
     sts, users,
 };
-
-#[derive(Deserialize, JsonSchema)]
-pub(crate) struct Order {
-    /// Name of the role.
-    pub(crate) name: String,
-    /// TTL of temporary credentials. The default is `default_sts_ttl`, or one hour.
-    pub(crate) ttl: Option<Seconds>,
-    /// ARN of the IAM role to assume. It is required if the role has several `role_arns`.
-    #[serde(default)]
-    pub(crate) role_arn: String,
-    /// Session name for an assumed role. The default comes from `username_template`.
-    #[serde(default)]
-    pub(crate) role_session_name: String,
-    /// Code from the MFA device, for a session token.
-    #[serde(default)]
-    pub(crate) mfa_code: String,
-}
-
-#[derive(Default, JsonSchema, Serialize)]
-pub(crate) struct Issued {
-    /// Access key ID.
-    pub(crate) access_key: String,
-    /// Secret access key.
-    pub(crate) secret_key: String,
-    /// Session token for temporary credentials; null for an IAM user.
-    pub(crate) session_token: Option<String>,
-    /// Older name of `session_token`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) security_token: Option<String>,
-    /// ARN of the assumed-role session.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) arn: Option<String>,
-    /// Remaining TTL of temporary credentials.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) ttl: Option<Seconds>,
-}
 
 pub(crate) fn routes(routes: &mut Routes<AwsEngine>) {
     for (pattern, help) in [
@@ -53,7 +17,7 @@ pub(crate) fn routes(routes: &mut Routes<AwsEngine>) {
     ] {
         let endpoint = routes.at(pattern, help);
         endpoint
-            .survives_revocation(sts::SURVIVOR)
+            .survives_revocation(sts::REVOCATION_WARNING)
             .read(issue)
             .writes(Writes::Local)
             .write(issue)
@@ -63,6 +27,11 @@ pub(crate) fn routes(routes: &mut Routes<AwsEngine>) {
     routes.lease::<sts::Session>();
 }
 
+/// Issues the type of credentials that the role specifies.
+///
+/// For an IAM user, the node calls this handler twice. The first call stores the lease and the task
+/// that creates the user. The second call is *detached* (no conflict repeats it), and creates the
+/// access key.
 async fn issue(engine: &AwsEngine, cx: Context<'_>, order: Order) -> Result<Reply<Issued>> {
     let api = Api::of(engine, cx.mount, cx.view).await?;
     if cx.memo.is_detached() {

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use sdk::{Result, Sensitive};
 use serde::{Deserialize, Serialize};
 
-use crate::api::{Api, MISSING};
+use crate::api::{Api, NO_SUCH_ENTITY};
 
 /// Number of access keys that IAM allows for a user.
 pub(crate) const KEYS_MAX: usize = 2;
@@ -20,15 +20,16 @@ pub(crate) struct AccessKey {
 /// A user as IAM describes it.
 pub(crate) struct Account {
     pub(crate) name: String,
-    /// ID of the user, which a later one with the same name does not get.
+    /// Unique ID of the user. A later user with the same name gets another ID.
     pub(crate) id: String,
     /// IDs of the access keys, the oldest first.
     pub(crate) keys: Vec<String>,
 }
 
-/// The place that a new key takes among the [`KEYS_MAX`] keys of its user.
+/// How a user has room for a new key, within the limit of [`KEYS_MAX`].
 #[derive(Clone, Copy)]
 pub(crate) enum KeySlot {
+    /// The user had fewer keys than the limit.
     Free,
     /// The new key replaces a deleted one, which IAM may still count.
     JustFreed,
@@ -43,15 +44,16 @@ impl Api<'_> {
         is_expected: impl Fn(&[String]) -> bool,
     ) -> Result<Account> {
         let parameters = Vec::from_iter(username.map(|name| ("UserName", name)));
-        let user = self.iam_despite(&[MISSING], "GetUser", &parameters).await?.ok()?;
+        let user = self.iam_retrying(&[NO_SUCH_ENTITY], "GetUser", &parameters).await?.ok()?;
         let name = user.text("User/UserName")?;
         let id = user.text("User/UserId")?;
         let keys = self.keys(&name, is_expected).await?;
         Ok(Account { name, id, keys })
     }
 
-    /// Returns the IDs of the access keys of a user, the oldest first. A list may be outdated, so
-    /// the call waits some seconds for one that `is_expected`. Then it returns the last one.
+    /// Returns the IDs of the access keys of a user, the oldest first. IAM may return an outdated
+    /// list, so this retries for some seconds until `is_expected` accepts the list. After that
+    /// time, it returns the last list anyway.
     pub(crate) async fn keys(
         &self,
         username: &str,
@@ -68,7 +70,7 @@ impl Api<'_> {
 
     async fn list_keys(&self, username: &str) -> Result<Vec<String>> {
         let user = &[("UserName", username)];
-        let list = self.iam_despite(&[MISSING], "ListAccessKeys", user).await?.ok()?;
+        let list = self.iam_retrying(&[NO_SUCH_ENTITY], "ListAccessKeys", user).await?.ok()?;
         let times = list.texts("AccessKeyMetadata/member/CreateDate")?;
         let ids = list.texts("AccessKeyMetadata/member/AccessKeyId")?;
         if times.len() != ids.len() {
@@ -84,11 +86,11 @@ impl Api<'_> {
     /// Creates an access key.
     pub(crate) async fn create_key(&self, username: &str, slot: KeySlot) -> Result<AccessKey> {
         let codes: &[&str] = match slot {
-            KeySlot::Free => &[MISSING],
-            KeySlot::JustFreed => &[MISSING, "LimitExceeded"],
+            KeySlot::Free => &[NO_SUCH_ENTITY],
+            KeySlot::JustFreed => &[NO_SUCH_ENTITY, "LimitExceeded"],
         };
         let key =
-            self.iam_despite(codes, "CreateAccessKey", &[("UserName", username)]).await?.ok()?;
+            self.iam_retrying(codes, "CreateAccessKey", &[("UserName", username)]).await?.ok()?;
         let secret = key.text("AccessKey/SecretAccessKey")?.into();
         Ok(AccessKey { id: key.text("AccessKey/AccessKeyId")?, secret })
     }
@@ -96,6 +98,10 @@ impl Api<'_> {
     /// Deletes an access key. Returns false if IAM does not show it.
     pub(crate) async fn delete_key(&self, username: &str, id: &str) -> Result<bool> {
         let parameters = &[("UserName", username), ("AccessKeyId", id)];
-        Ok(self.iam_despite(&[MISSING], "DeleteAccessKey", parameters).await?.found()?.is_some())
+        Ok(self
+            .iam_retrying(&[NO_SUCH_ENTITY], "DeleteAccessKey", parameters)
+            .await?
+            .found()?
+            .is_some())
     }
 }

@@ -1,11 +1,11 @@
-//! Stores what `operator import` brings, where an endpoint would have to call AWS.
+//! Stores records for `operator import`. Unlike the endpoints, these functions never call AWS.
 
 use jiff::Timestamp;
 use sdk::{Changes, Data, Error, Result, Seconds, Sensitive, View, add_task};
 
 use crate::{
     Task, check_name,
-    config::is_in_names,
+    config::is_name_character,
     iam::AccessKey,
     roles::{ROLES, Role, Settings},
     static_roles::StaticRole,
@@ -65,7 +65,7 @@ pub fn session_lease() -> Result<Data> {
 }
 
 fn check_username(username: &str) -> Result<()> {
-    if username.is_empty() || !username.chars().all(is_in_names) {
+    if username.is_empty() || !username.chars().all(is_name_character) {
         return Err(Error::invalid("it names no IAM user"));
     }
     Ok(())

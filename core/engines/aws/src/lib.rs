@@ -10,7 +10,9 @@ mod config;
 mod credentials;
 mod iam;
 pub mod import;
+mod order;
 mod policies;
+mod policy_document;
 mod roles;
 mod root;
 mod rotation;
@@ -117,6 +119,7 @@ impl Engine for AwsEngine {
     }
 }
 
+/// Runs a stored task. The node repeats a task until it succeeds.
 async fn run(engine: &AwsEngine, call: BackgroundCall<'_>, task: Task) -> Result<()> {
     let api = api::Api::of(engine, call.mount, call.view).await?;
     match task {

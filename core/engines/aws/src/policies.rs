@@ -1,45 +1,14 @@
-//! IAM policies in JSON, and the session policy that limits temporary credentials.
+//! The session policy that limits temporary credentials.
 
 use percent_encoding::percent_decode_str;
-use sdk::{Error, Result, check_size};
-use serde::de::IgnoredAny;
+use sdk::{Error, Result};
 use serde_json::{Value, json};
 
 use crate::{
     api::Api,
+    policy_document::not_json,
     roles::{Settings, items},
 };
-
-/// Maximum size of a policy. AWS has smaller limits, which depend on the use of the policy.
-const POLICY_BYTES_MAX: usize = 128 << 10;
-
-/// Checks the syntax of a policy, and removes the white space between its tokens.
-pub(crate) fn compact(policy: &str) -> Result<String> {
-    check_size("policy_document", policy.len(), POLICY_BYTES_MAX, "bytes")?;
-    let policy = policy.trim_start_matches('\u{feff}').trim();
-    if !policy.is_empty() {
-        serde_json::from_str::<IgnoredAny>(policy).map_err(not_json)?;
-    }
-
-    let mut compacted = String::new();
-    let mut is_in_string = false;
-    let mut is_escaped = false;
-    for letter in policy.chars() {
-        if letter == '"' && !is_escaped {
-            is_in_string = !is_in_string;
-        }
-        is_escaped = letter == '\\' && !is_escaped;
-
-        if is_in_string || !letter.is_ascii_whitespace() {
-            compacted.push(letter);
-        }
-    }
-    Ok(compacted)
-}
-
-fn not_json(error: serde_json::Error) -> Error {
-    Error::invalid(format!("cannot parse the policy document as JSON: {error}"))
-}
 
 /// Returns the parameters of STS that limit a session to the policies of a role and of its groups.
 pub(crate) async fn of_session(api: &Api<'_>, role: &Settings) -> Result<Vec<(String, String)>> {
@@ -102,7 +71,7 @@ fn session_document(mut documents: Vec<String>, of_role: &str) -> Result<String>
     combined(&documents)
 }
 
-/// Decodes a policy that IAM has returned in the encoding of URLs. Emulations return plain JSON.
+/// Decodes a percent-encoded policy from IAM. AWS emulators return plain JSON instead.
 fn decoded(policy: String) -> String {
     if policy.starts_with('{') {
         return policy;

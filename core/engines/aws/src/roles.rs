@@ -9,7 +9,7 @@ use sdk::{
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::{AwsEngine, Named, check_name, policies};
+use crate::{AwsEngine, Named, check_name, policy_document};
 
 pub(crate) const ROLES: Collection<Role> = Collection::new("role/");
 
@@ -19,7 +19,8 @@ const ITEMS_MAX: usize = 1000;
 const TEXT_BYTES_MAX: usize = 2048;
 /// Maximum length of `user_path`, as in IAM.
 const PATH_BYTES_MAX: usize = 512;
-/// The `credential_type` of a role with the old parameter `policy`. The path of a request chooses.
+/// The `credential_type` of a role that was written with the deprecated parameter `policy`. Such a
+/// role creates an IAM user at `creds/`, and a federation token at `sts/`.
 const EITHER_TYPE: &str = "iam_user,federation_token";
 
 #[derive(Clone, Copy, Eq, PartialEq)]
@@ -101,7 +102,7 @@ impl Role {
     pub(crate) fn credential_type(&self, requested: IssuingPath) -> Result<CredentialType> {
         let kind = match self.settings.credential_type.as_str() {
             EITHER_TYPE if requested == IssuingPath::Sts => CredentialType::FederationToken,
-            _ => self.settings.first_type()?,
+            _ => self.settings.parse_type()?,
         };
 
         let legacy_path =
@@ -117,7 +118,7 @@ impl Role {
     }
 }
 
-/// Returns the parameters that the old parameter `policy` sets.
+/// Returns the parameters that the deprecated parameter `policy` stands for.
 fn split_policy(policy: &Value) -> Option<Implied> {
     if policy == "" {
         return None;
@@ -125,7 +126,7 @@ fn split_policy(policy: &Value) -> Option<Implied> {
     Some(vec![("policy_document", policy.clone()), ("credential_type", EITHER_TYPE.into())])
 }
 
-/// Returns the parameters that the old parameter `arn` sets.
+/// Returns the parameters that the deprecated parameter `arn` stands for.
 fn split_arn(arn: &Value) -> Option<Implied> {
     let (name, kind) = match iam_resource(arn.as_str()?)? {
         "role" => ("role_arns", "assumed_role"),
@@ -136,7 +137,8 @@ fn split_arn(arn: &Value) -> Option<Implied> {
 }
 
 impl Settings {
-    fn first_type(&self) -> Result<CredentialType> {
+    /// Parses `credential_type`. [`EITHER_TYPE`] counts as `iam_user`.
+    fn parse_type(&self) -> Result<CredentialType> {
         Ok(match self.credential_type.as_str() {
             "iam_user" | EITHER_TYPE => CredentialType::IamUser,
             "assumed_role" => CredentialType::AssumedRole,
@@ -152,7 +154,7 @@ impl Settings {
     }
 
     pub(crate) fn validate(&mut self) -> Result<()> {
-        self.policy_document = policies::compact(&self.policy_document)?;
+        self.policy_document = policy_document::compact(&self.policy_document)?;
         self.check_sizes()?;
         self.check_type()?;
 
@@ -172,7 +174,7 @@ impl Settings {
 
     /// Refuses the parameters that the type of the credentials would ignore.
     fn check_type(&self) -> Result<()> {
-        let Some(name) = self.ignored_parameter(self.first_type()?) else { return Ok(()) };
+        let Some(name) = self.ignored_parameter(self.parse_type()?) else { return Ok(()) };
         Err(Error::invalid(format!(
             "{name} is not valid with the credential_type {}; set it to an empty value",
             self.credential_type
@@ -260,10 +262,12 @@ pub(crate) fn routes(routes: &mut Routes<AwsEngine>) {
     routes.at("roles", "Lists the roles.").list_records(Resource::new(ROLES));
     routes
         .at("roles/:name", "Manages a role.")
+        // Policies also check the parameters that `arn` and `policy` stand for.
         .splitting(&[("arn", split_arn), ("policy", split_policy)])
         .read(read)
         .write(write)
         .delete_record(Resource::new(ROLES))
+        // The deletion warns that the role's credentials stay valid.
         .revoking_nothing();
 }
 
@@ -271,8 +275,10 @@ async fn read(_: &AwsEngine, cx: Context<'_>, input: Named) -> Result<Reply<Sett
     Reply::found(ROLES.get(cx.view, &input.name).await?.map(|role| role.settings))
 }
 
-/// Returns the settings for the old parameter `policy` or `arn`. They replace all of `before`, so the
-/// caller's policies must allow an empty value for each setting that is lost.
+/// Returns the settings for the deprecated parameter `policy` or `arn`.
+///
+/// These settings replace all of `before`. So this fails if the write would clear a setting for
+/// which the caller's policies forbid an empty value.
 fn legacy_settings(
     cx: &Context<'_>,
     before: &Settings,
@@ -312,7 +318,8 @@ async fn write(_: &AwsEngine, cx: Context<'_>, input: Write) -> Result<Reply> {
         let before = before.map(|role| role.settings);
         Role { settings: changes.apply(before.as_ref())?, is_legacy: false }
     } else if changes.apply(None)? == Settings::default() {
-        // A legacy role has one grant and no restriction, so replacing it lifts no limit.
+        // A legacy role has only one policy or ARN and no restrictions. Replacing it cannot remove
+        // a protected setting, so its settings need no check.
         let before = before.filter(|role| !role.is_legacy).map(|role| role.settings);
         let settings = legacy_settings(&cx, &before.unwrap_or_default(), policy, arn)?;
         Role { settings, is_legacy: true }

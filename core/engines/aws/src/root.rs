@@ -3,30 +3,20 @@
 //! A task creates the new key and commits it. Only then, a second task deletes the old key. A crash
 //! before that commit leaves a key whose secret is lost, which the operator must delete.
 
-use sdk::{Context, Error, Item, JsonSchema, Nothing, Reply, Result, Routes, View, add_task};
-use serde::{Deserialize, Serialize};
+use sdk::{Context, Error, JsonSchema, Nothing, Reply, Result, Routes, View, add_task};
+use serde::Serialize;
 
 use crate::{
     AwsEngine, Task,
     api::Api,
-    config::CONFIG,
+    config::{CONFIG, ROTATION, Rotation},
     iam::KEYS_MAX,
     rotation::{NewKeys, UserKeys},
 };
 
-/// The unfinished rotation.
-pub(crate) const ROTATION: Item<Rotation> = Item::new("config/rotation");
-
 const TASK: &str = "root";
-/// Number of calls, of some seconds each, in which IAM should accept a new key.
+/// Maximum number of calls that wait until IAM accepts a new key. Each retries for some seconds.
 const ACCEPTANCE_CALLS_MAX: usize = 5;
-
-#[derive(Deserialize, Serialize)]
-pub(crate) struct Rotation {
-    username: String,
-    /// ID of the key that is replaced. It was the only key of the user when the rotation began.
-    pub(crate) old_key: String,
-}
 
 #[derive(JsonSchema, Serialize)]
 struct Rotated {
@@ -38,6 +28,8 @@ pub(crate) fn routes(routes: &mut Routes<AwsEngine>) {
     routes.at("config/rotate-root", "Rotates the access key in config/root.").write(start);
 }
 
+/// Stores the rotation and its first task. After that task, the node calls this handler again (a
+/// *detached* call), which returns the ID of the new key.
 async fn start(engine: &AwsEngine, cx: Context<'_>, _: Nothing) -> Result<Reply<Rotated>> {
     let access_key = CONFIG.get_or_default(cx.view).await?.access_key;
     if cx.memo.is_detached() {
@@ -57,6 +49,7 @@ async fn start(engine: &AwsEngine, cx: Context<'_>, _: Nothing) -> Result<Reply<
                 rotation.old_key
             )));
         }
+        // An earlier rotation has not stored its new key yet, so this request continues it.
         Some(_) => {}
         None => {
             let username = own_user(engine, cx).await?;
@@ -72,6 +65,7 @@ async fn start(engine: &AwsEngine, cx: Context<'_>, _: Nothing) -> Result<Reply<
 async fn own_user(engine: &AwsEngine, cx: Context<'_>) -> Result<String> {
     let api = Api::of(engine, cx.mount, cx.view).await?;
     let lookup = api.account(None, |ids| ids.len() < KEYS_MAX);
+    // `once` keeps the result if a conflict reruns this handler.
     let account = cx.once(api.config.clone(), lookup).await?;
 
     if account.keys.len() >= KEYS_MAX {
@@ -89,11 +83,14 @@ pub(crate) async fn create_key(api: &Api<'_>, new_keys: &NewKeys, view: &dyn Vie
     let mut config = CONFIG.get_or_default(view).await?;
     let rotation = ROTATION.get(view).await?.filter(|it| it.old_key == config.access_key);
     let Some(Rotation { username, old_key }) = rotation else {
+        // The rotation was cancelled, or its key is stored already. Keys that earlier attempts have
+        // left behind must still be deleted.
         return new_keys.finish(view, TASK, Some(config.access_key.as_str()));
     };
 
     let listed = api.keys(&username, |ids| ids.contains(&old_key)).await?;
-    let keys = UserKeys { username: &username, listed: &listed, kept: Some(&old_key), old: &[] };
+    let keys =
+        UserKeys { username: &username, listed: &listed, kept: Some(&old_key), deletable: &[] };
     let key = new_keys.obtain(api, TASK, &keys).await?;
 
     config.access_key = key.id;
@@ -107,7 +104,8 @@ pub(crate) async fn create_key(api: &Api<'_>, new_keys: &NewKeys, view: &dyn Vie
 pub(crate) async fn delete_old_key(api: &Api<'_>, view: &dyn View) -> Result<()> {
     let rotation = ROTATION.get(view).await?.filter(|it| it.old_key != api.config.access_key);
     let Some(Rotation { username, old_key }) = rotation else { return Ok(()) };
-    // The settings of the client may be older than the rotation that was read.
+    // `api` has read its settings earlier and without a commit check, so read them again. The old
+    // key must stay while `config/root` uses it.
     if CONFIG.get(view).await?.is_none_or(|config| config.access_key == old_key) {
         return Ok(());
     }

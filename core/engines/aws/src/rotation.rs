@@ -1,9 +1,11 @@
 //! Creates the next access key of a user, for `root` and `static_roles`.
 //!
-//! IAM does not show who has created a key. So a rotation deletes only keys whose IDs the mount
-//! knows or that a static role has taken over, and fails if another key takes the place that it
-//! needs. A new key stays in memory until its task commits. So a task that runs again after a
-//! conflict can store or delete that key.
+//! IAM does not show who has created a key. So a rotation deletes only keys that the mount has
+//! created, or that a static role has taken over. It fails if an unknown key leaves no room for the
+//! new one.
+//!
+//! A new key stays in memory until its task commits. So a task that runs again after a conflict can
+//! still store or delete that key.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -35,7 +37,7 @@ pub(crate) struct UserKeys<'a> {
     /// The key that is in use.
     pub(crate) kept: Option<&'a String>,
     /// The keys that the rotation may delete, unless they are `kept`.
-    pub(crate) old: &'a [String],
+    pub(crate) deletable: &'a [String],
 }
 
 impl NewKeys {
@@ -46,7 +48,7 @@ impl NewKeys {
         task: &str,
         keys: &UserKeys<'_>,
     ) -> Result<AccessKey> {
-        let earlier = self.of(task).into_iter().rfind(|it| it.username == keys.username);
+        let earlier = self.created_by(task).into_iter().rfind(|it| it.username == keys.username);
         if let Some(NewKey { key, .. }) = earlier {
             let listed = api.keys(keys.username, |ids| ids.contains(&key.id)).await?;
             if listed.contains(&key.id) {
@@ -54,7 +56,7 @@ impl NewKeys {
             }
         }
 
-        let slot = match keys.surplus()? {
+        let slot = match keys.key_to_delete()? {
             Some(id) => {
                 api.delete_key(keys.username, id).await?;
                 KeySlot::JustFreed
@@ -69,10 +71,12 @@ impl NewKeys {
         Ok(key)
     }
 
-    /// Adds the deletion of each new key of a task, except the key with the ID `stored`. Each
-    /// successful attempt of the task must end with this call.
+    /// Adds a deletion task for each key that `task` has created, except the key with the ID
+    /// `stored`. The commit then removes the task's keys from memory. Each successful attempt of
+    /// the task must end with this call.
     pub(crate) fn finish(&self, view: &dyn View, task: &str, stored: Option<&str>) -> Result<()> {
-        for new in self.of(task).into_iter().filter(|it| Some(it.key.id.as_str()) != stored) {
+        for new in self.created_by(task).into_iter().filter(|it| Some(it.key.id.as_str()) != stored)
+        {
             add_deletion(view, new.username, new.key.id, None)?;
         }
 
@@ -82,7 +86,7 @@ impl NewKeys {
         Ok(())
     }
 
-    fn of(&self, task: &str) -> Vec<NewKey> {
+    fn created_by(&self, task: &str) -> Vec<NewKey> {
         self.lock().iter().filter(|it| it.task == task).cloned().collect()
     }
 
@@ -93,12 +97,12 @@ impl NewKeys {
 
 impl UserKeys<'_> {
     /// Returns the key that must be deleted before IAM allows a new one.
-    fn surplus(&self) -> Result<Option<&String>> {
+    fn key_to_delete(&self) -> Result<Option<&String>> {
         if self.listed.len() < KEYS_MAX {
             return Ok(None);
         }
         let others: Vec<&String> = self.listed.iter().filter(|id| Some(*id) != self.kept).collect();
-        match others.iter().copied().find(|id| self.old.contains(id)) {
+        match others.iter().copied().find(|id| self.deletable.contains(id)) {
             Some(id) => Ok(Some(id)),
             None => Err(Error::invalid(format!(
                 "IAM allows no further key for the user {:?}, and this mount does not know the \
@@ -110,7 +114,8 @@ impl UserKeys<'_> {
     }
 }
 
-/// Adds a task that deletes a key, and returns the name of the task.
+/// Adds a task that deletes a key, and returns the name of the task. Until `recent_until`, IAM may
+/// not show the key yet, so the task keeps looking for it.
 pub(crate) fn add_deletion(
     view: &dyn View,
     username: String,
@@ -131,7 +136,7 @@ pub(crate) async fn delete_key(
     id: &str,
     recent_until: Option<Timestamp>,
 ) -> Result<()> {
-    // The operator has copied the key of the static role to `config/root`.
+    // If the operator has copied this key to `config/root`, the mount needs it.
     if id == api.config.access_key {
         return Ok(());
     }

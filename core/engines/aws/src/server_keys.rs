@@ -2,18 +2,21 @@
 
 use sdk::{Account, Error, Result, RotationCheck, RotationWarnings};
 
-use crate::{root::ROTATION, static_roles::STATIC_ROLES};
+use crate::{config::ROTATION, static_roles::STATIC_ROLES};
 
-/// Fails if a task would delete the access key of a provider.
+/// Fails if a task would delete the access key of the server's storage backend or seal.
 pub(crate) async fn check_rotation(check: RotationCheck<'_>) -> Result<RotationWarnings> {
     let RotationCheck { task, view, server, .. } = check;
     let mut warnings = RotationWarnings::default();
+    // The names of the tasks are `root`, `root-cleanup`, `role-<name>` and `key-<ID>`.
     let deleted: Vec<String> = match task.split_once('-').unwrap_or((task, "")) {
         ("root", _) => ROTATION.get(view).await?.map(|it| it.old_key).into_iter().collect(),
         ("role", name) => {
+            // Only a role without a due time has a rotation in progress.
             let role = STATIC_ROLES.get(view, name).await?.filter(|role| role.due.is_none());
             let Some(role) = role else { return Ok(warnings) };
-            // An imported role knows no older key, so only its present key shows the user.
+            // An imported role has no record of older keys. Its current key is compared instead,
+            // because that key belongs to the same IAM user.
             role.old_keys.unwrap_or_else(|| role.key.map(|key| key.id).into_iter().collect())
         }
         ("key", id) => vec![id.to_owned()],
@@ -23,6 +26,8 @@ pub(crate) async fn check_rotation(check: RotationCheck<'_>) -> Result<RotationW
         return Ok(warnings);
     }
 
+    // These are the accounts with which the providers log in. If some cannot be read, the call adds
+    // a warning to `unchecked`.
     for account in server.read(&mut warnings.unchecked).await {
         if matches!(account, Account::AwsAccessKey(id) if deleted.contains(&id)) {
             return Err(Error::invalid(

@@ -14,19 +14,19 @@ use crate::{
     AwsEngine, Named, Task, after,
     api::Api,
     check_name,
-    config::is_in_names,
+    config::is_name_character,
     iam::{AccessKey, Account},
     rotation::{NewKeys, UserKeys, add_deletion},
     users::RECENT_TIME,
 };
 
 /// Warning of a revocation that cannot end the keys of static roles.
-const SURVIVOR: &str = "The access keys of static roles have no lease. They stay valid until they \
+const REVOCATION_WARNING: &str = "The access keys of static roles have no lease. They stay valid until they \
     are rotated or deleted.";
 
 pub(crate) const STATIC_ROLES: Collection<StaticRole> = Collection::new("static-role/");
 /// The names of the roles, by the names of their users in lower case.
-const OWNERS: Collection<String> = Collection::new("static-user/");
+const ROLE_BY_USER: Collection<String> = Collection::new("static-user/");
 /// Folder with one key `<Unix time>-<role>` for each planned rotation.
 const DUE: &str = "due/";
 
@@ -52,7 +52,7 @@ pub(crate) struct StaticRole {
     /// had before the role. `None` if they are unknown, as after an import.
     #[serde(default)]
     pub(crate) old_keys: Option<Vec<String>>,
-    /// Time of the next rotation; `None` while its task is open.
+    /// Time of the next rotation; `None` while a rotation is in progress.
     pub(crate) due: Option<Timestamp>,
 }
 
@@ -102,7 +102,7 @@ impl StaticRole {
 
     pub(crate) fn validate(&self) -> Result<()> {
         let name = &self.username;
-        if !(1..=USERNAME_BYTES_MAX).contains(&name.len()) || !name.chars().all(is_in_names) {
+        if !(1..=USERNAME_BYTES_MAX).contains(&name.len()) || !name.chars().all(is_name_character) {
             return Err(Error::invalid(
                 "username must be the name of an IAM user, without its path",
             ));
@@ -113,13 +113,14 @@ impl StaticRole {
         Ok(())
     }
 
-    /// Notes that this role has the user. Two roles would delete each other's keys.
+    /// Records that the role `name` rotates this IAM user. Fails if another role does, because two
+    /// roles would delete each other's keys.
     pub(crate) async fn claim_user(&self, view: &dyn View, name: &str) -> Result<()> {
-        match OWNERS.get(view, &self.owner_key()).await?.filter(|owner| owner != name) {
+        match ROLE_BY_USER.get(view, &self.owner_key()).await?.filter(|owner| owner != name) {
             Some(owner) => Err(Error::invalid(format!(
                 "the static role {owner:?} already rotates the keys of this user; use that role"
             ))),
-            None => OWNERS.put(view, &self.owner_key(), &name.to_owned()),
+            None => ROLE_BY_USER.put(view, &self.owner_key(), &name.to_owned()),
         }
     }
 
@@ -162,6 +163,7 @@ impl StaticRole {
     }
 }
 
+/// Returns the key in [`DUE`]. The time is padded, so that a listing has the earliest first.
 fn due_key(name: &str, due: Timestamp) -> String {
     format!("{DUE}{:012}-{name}", due.as_second().max(0))
 }
@@ -179,7 +181,7 @@ pub(crate) fn routes(routes: &mut Routes<AwsEngine>) {
         .delete(delete);
     routes
         .at("static-creds/:name", "Returns the access key of a static role.")
-        .survives_revocation(SURVIVOR)
+        .survives_revocation(REVOCATION_WARNING)
         .read(credentials);
 }
 
@@ -205,7 +207,7 @@ async fn write(engine: &AwsEngine, cx: Context<'_>, input: Write) -> Result<Repl
     role.rotation_period = input.rotation_period.unwrap_or(role.rotation_period);
     role.validate()?;
     let start = last.unwrap_or(cx.now).min(cx.now);
-    // A role without a time keeps its open rotation, or begins its first one.
+    // A role without a due time continues its rotation in progress, or begins its first one.
     let due =
         if role.due.is_some() { Some(after(start, role.rotation_period.into())) } else { None };
     role.store(cx.view, &input.name, due)?;
@@ -213,9 +215,11 @@ async fn write(engine: &AwsEngine, cx: Context<'_>, input: Write) -> Result<Repl
     let has_key = role.key.is_some();
     let task = task_name(&input.name);
     let reply = Reply::new(&role.shown(input.name))?;
+    // A role without a key is useless, so the response waits for its first rotation.
     Ok(if has_key { reply } else { reply.awaiting(task) })
 }
 
+/// Returns a new role for an existing IAM user, and reserves that user for the role.
 async fn new_role(engine: &AwsEngine, cx: Context<'_>, input: &Write) -> Result<StaticRole> {
     let username = input.username.clone().ok_or_else(|| Error::invalid("missing username"))?;
     let period = input.rotation_period.ok_or_else(|| Error::invalid("missing rotation_period"))?;
@@ -224,6 +228,8 @@ async fn new_role(engine: &AwsEngine, cx: Context<'_>, input: &Write) -> Result<
     role.claim_user(cx.view, &input.name).await?;
 
     let api = Api::of(engine, cx.mount, cx.view).await?;
+    // Any list of keys is acceptable here. `once` keeps the result if a conflict reruns the
+    // handler.
     let account = cx.once(api.config.clone(), api.account(Some(&role.username), |_| true)).await?;
     check_not_own(&api, &account.keys).await?;
 
@@ -246,16 +252,19 @@ async fn check_not_own(api: &Api<'_>, keys: &[String]) -> Result<()> {
     }))
 }
 
+/// Deletes a role and the keys that it has created. The response waits for the deletion of the
+/// current key.
 async fn delete(_: &AwsEngine, cx: Context<'_>, input: Named) -> Result<Reply> {
     let role = Error::unless_damaged(STATIC_ROLES.get(cx.view, &input.name).await)?.flatten();
     STATIC_ROLES.delete(cx.view, &input.name)?;
     let Some(role) = role else { return Ok(Reply::none()) };
 
-    OWNERS.delete(cx.view, &role.owner_key())?;
+    ROLE_BY_USER.delete(cx.view, &role.owner_key())?;
     role.unschedule(cx.view, &input.name)?;
 
     let created = role.last_rotation().unwrap_or(cx.now);
     let Some(key) = role.key else { return Ok(Reply::none()) };
+    // The previous key is deleted only if the role is known to have created it.
     let reply = match (role.previous_key, role.old_keys) {
         (Some(id), _) => {
             let text = format!("The previous key {id} is being deleted in the background.");
@@ -312,8 +321,10 @@ pub(crate) async fn start_due(call: BackgroundCall<'_>) -> Result<()> {
             Some(Some(mut role)) if role.due.is_some_and(|due| due_key(name, due) == key) => {
                 role.store(view, name, None)?;
             }
+            // The role is deleted, or has another due time now.
             Some(_) => view.delete(&key)?,
-            // The task reports the damaged record, and does not delay the other roles.
+            // The role's record is corrupt. Its task reports that, so the other roles are not
+            // delayed.
             None => {
                 view.delete(&key)?;
                 add_task(view, &task_name(name), &Task::RotateRole(name.to_owned()))?;
@@ -334,6 +345,8 @@ pub(crate) async fn rotate(
     let mut role = match STATIC_ROLES.get(call.view, name).await? {
         Some(role) if role.due.is_none() => role,
         role => {
+            // The role is deleted, or its rotation is finished. Keys that earlier attempts have
+            // left behind must still be deleted.
             let stored = role.and_then(|role| role.key).map(|key| key.id);
             return new_keys.finish(call.view, &task, stored.as_deref());
         }
@@ -355,19 +368,22 @@ pub(crate) async fn rotate(
         role.take_over_keys(&account);
     }
 
+    // The key that clients have now survives this rotation.
     role.previous_key = role.key.take().map(|key| key.id);
     let kept = role.previous_key.clone().or(role.foreign_key.take());
-    // Without a record, the previous key is the one that is older than the role's key.
+    // If `old_keys` is unknown, as after an import, only keys older than the kept key may be
+    // deleted.
     let old = role.old_keys.take().unwrap_or_else(|| older_keys(&account, kept.as_ref()));
     let keys = UserKeys {
         username: &role.username,
         listed: &account.keys,
         kept: kept.as_ref(),
-        old: &old,
+        deletable: &old,
     };
     let key = new_keys.obtain(api, &task, &keys).await?;
     new_keys.finish(call.view, &task, Some(key.id.as_str()))?;
 
+    // Record the keys that the next rotation may delete.
     let known = account.keys.into_iter().filter(|id| old.contains(id) || Some(id) == kept.as_ref());
     // If IAM has only failed to list the role's key, the next rotation deletes it.
     let unlisted = present.filter(|id| Some(id) != kept.as_ref());

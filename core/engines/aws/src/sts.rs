@@ -8,13 +8,13 @@ use crate::{
     AwsEngine,
     api::{Answer, Api, borrowed, tag_parameters},
     config::{NameInputs, normalized},
-    credentials::{Issued, Order},
+    order::{Issued, Order},
     policies,
     roles::{CredentialType, Settings, items},
 };
 
-/// Warning of a revocation that cannot end temporary credentials.
-pub(crate) const SURVIVOR: &str = "STS credentials cannot be revoked, and stay valid until they \
+/// The warning for a client that revokes temporary credentials.
+pub(crate) const REVOCATION_WARNING: &str = "STS credentials cannot be revoked, and stay valid until they \
     expire. To block them, add a deny policy in IAM.";
 
 const DEFAULT_TTL: Seconds = Seconds(3600);
@@ -29,7 +29,7 @@ impl Leased for Session {
     type Engine = AwsEngine;
 
     const KIND: &'static str = "sts";
-    const SURVIVOR: Option<&'static str> = Some(SURVIVOR);
+    const SURVIVOR: Option<&'static str> = Some(REVOCATION_WARNING);
 
     async fn revoke(self, _: &AwsEngine, _: LeaseCall<'_>) -> Result<()> {
         Ok(())
@@ -61,11 +61,13 @@ pub(crate) async fn issue(
 ) -> Result<Reply<Issued>> {
     let ttl = requested_ttl(role, order, cx.mount.max_ttl.into());
     let asking = request(api, NameInputs::of(&cx, &order.name), kind, role, order, ttl);
+    // If a conflict reruns the handler with the same inputs, it reuses this answer.
     let answer = cx.once_at("sts", (role.clone(), api.config.clone(), ttl), asking).await?;
 
     let field = |name| answer.text(&format!("Credentials/{name}"));
     let expiry: Timestamp = field("Expiration")?.parse().map_err(|_| answer.unexpected())?;
-    // The clock of AWS may differ, and a TTL of zero would mean the default of the mount.
+    // The clock of AWS may differ from ours. If the expiry seems to have passed, the lease gets the
+    // requested TTL, because zero would select the mount's default.
     let left = u64::try_from(expiry.duration_since(cx.now).as_secs()).ok().filter(|it| *it > 0);
     let left = left.map_or(ttl, |left| ttl.min(Seconds(left)));
 
@@ -94,6 +96,7 @@ fn requested_ttl(role: &Settings, order: &Order, mount_max: Seconds) -> Seconds 
     ttl.min(if role.max_sts_ttl.0 > 0 { role.max_sts_ttl } else { mount_max })
 }
 
+/// Asks STS for temporary credentials of this `kind`.
 async fn request(
     api: &Api<'_>,
     names: NameInputs<'_>,

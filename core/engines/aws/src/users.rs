@@ -1,14 +1,17 @@
 //! IAM users that end with their lease.
 //!
 //! One commit stores the lease and the task that creates the user. So no user exists without a
-//! lease. AWS chooses the access key, so a detached call creates it after the task. A revocation
-//! deletes the user before it removes the lease.
+//! lease. AWS chooses the access key, so the node calls the handler again after the task to create
+//! the key. No conflict repeats that *detached* call. A revocation deletes the user before it
+//! removes the lease.
 //!
-//! Without a random part, a name does not show which lease has created the user. Such a user gets a
-//! tag in the call that creates it, and a lease changes only the user with its own tag.
+//! If the name template has no random part, two leases can get the same user name. Such a user gets
+//! a *mark*: a tag with the ID of the request that has created it. A lease changes only the user
+//! with its own mark.
 //!
-//! IAM is eventually consistent, so its lists prove nothing about a recent user. A successful
-//! `DeleteUser` does, because IAM refuses that call while the user has a key.
+//! IAM is eventually consistent, so its lists may miss a new user or its keys. Only a successful
+//! `DeleteUser` proves that access has ended, because IAM rejects that call while the user has a
+//! key.
 
 use std::{
     collections::HashMap,
@@ -27,25 +30,28 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     AwsEngine, Task, after,
-    api::{Api, MISSING, borrowed, tag_parameters},
+    api::{Api, NO_SUCH_ENTITY, borrowed, tag_parameters},
     config::{NameInputs, lease_terms},
-    credentials::Issued,
     iam::KeySlot,
+    order::Issued,
     roles::{Settings, items},
 };
 
-/// For each user, the time until which its creation may still run. This is local data.
-/// A finished creation removes the record with the name of its task. A user with a mark has a second
-/// record, which reserves its name.
+/// The deadlines of user creations, in the local data.
+///
+/// Each creation has a record with the name of its task, which it removes when it finishes. A user
+/// with a mark has a second record, which reserves the user name until the deadline.
 const RESERVED: Collection<Timestamp> = Collection::new("users/");
-/// Time after which no request waits for a creation, and its lease has ended.
+/// Time limit for the creation of a user. After this time, no request waits for the user, and its
+/// lease has ended.
 const CREATION_TIME: Duration = Duration::from_secs(120);
-/// Age of a lease up to which IAM may miss its user.
+/// Time after the creation of a user or key during which IAM may not show it yet.
 pub(crate) const RECENT_TIME: Duration = Duration::from_secs(180);
 /// Key of the tag whose value is [`User::mark`].
 const MARK_TAG: &str = "strongroom-request";
 
-/// What IAM demands to be removed before a user. The keys come first to end the access.
+/// The objects that must be removed before IAM deletes a user. The keys come first, to end the
+/// access early.
 const BELONGINGS: [Belonging; 4] = [
     Belonging {
         list_action: "ListAccessKeys",
@@ -98,13 +104,17 @@ pub(crate) struct User {
     /// ID of the request that has created the user; `None` if the name is random or imported.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     mark: Option<String>,
-    /// Time until which a task looks for the user, which the revocation has not found.
+    /// Set if the revocation has not found the user. A task then looks for the user until this
+    /// time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     search_until: Option<Timestamp>,
 }
 
-/// The task names of the recent users that this node has deleted, each with the end of its
-/// [`RECENT_TIME`]. A revocation that runs again after a conflict no longer finds its user.
+/// The new users that this node has deleted, by task name, each with the end of its
+/// [`RECENT_TIME`].
+///
+/// A revocation that runs again after a conflict no longer finds its user. This list shows that the
+/// user is deleted, and not just invisible in IAM.
 #[derive(Default)]
 pub(crate) struct DeletedUsers(Mutex<HashMap<String, Timestamp>>);
 
@@ -149,7 +159,8 @@ pub(crate) struct Creation {
 #[derive(PartialEq)]
 struct ChosenUser;
 
-/// Returns the name of a user's record, and of its tasks if it has no mark.
+/// Returns the name of a user's record in [`RESERVED`]. Without a mark, its tasks have this name
+/// too.
 pub(crate) fn task_name(username: &str) -> String {
     // IAM ignores the case of names.
     format!("user-{}", username.to_ascii_lowercase())
@@ -161,7 +172,8 @@ impl User {
         Self { username, mark: None, search_until: None }
     }
 
-    /// Returns the name of the lease's tasks. So a revocation replaces its own open creation.
+    /// Returns the name that all tasks of the lease share. So the task of a revocation replaces an
+    /// unfinished creation.
     fn task_name(&self) -> String {
         match &self.mark {
             Some(mark) => format!("mark-{mark}"),
@@ -169,8 +181,8 @@ impl User {
         }
     }
 
-    /// Reports whether IAM has a user with this name that the lease may change. Without a mark, the
-    /// function asks nobody and returns true.
+    /// Reports whether IAM has a user with this name and with the mark of the lease. Without a
+    /// mark, this returns true and does not call IAM.
     async fn is_own(&self, api: &Api<'_>) -> Result<bool> {
         let Some(mark) = &self.mark else { return Ok(true) };
         let answer = api.iam("GetUser", &[("UserName", self.username.as_str())]).await?;
@@ -185,6 +197,7 @@ impl User {
         Ok(user.texts("User/Tags/member/Value")?.contains(mark))
     }
 
+    /// Fails unless [`is_own`](Self::is_own) becomes true within some seconds.
     async fn check_own(&self, api: &Api<'_>) -> Result<()> {
         let mut propagation = Propagation::default();
         while !self.is_own(api).await? {
@@ -207,6 +220,8 @@ impl Leased for User {
         Ok(LeaseTerms { ttl: ttl.unwrap_or(call.mount.default_ttl), ..terms })
     }
 
+    /// Deletes the user. A new user that IAM does not show may still have a valid key. The
+    /// revocation then fails, unless the creation was never finished.
     async fn revoke(mut self, engine: &AwsEngine, call: LeaseCall<'_>) -> Result<()> {
         let api = Api::of(engine, call.mount, call.view).await?;
         let recent_until = Some(after(call.issued, RECENT_TIME)).filter(|end| call.now < *end);
@@ -235,6 +250,7 @@ impl Leased for User {
 
         RESERVED.delete(&local, &task)?;
         RESERVED.delete(&local, &task_name(&self.username))?;
+        // A creation may still reach IAM later, so a task deletes the user again.
         add_task(&local, &task, &Task::DeleteLeasedUser(self))
     }
 }
@@ -272,6 +288,7 @@ pub(crate) async fn begin(
 fn choose_user(api: &Api<'_>, cx: Context<'_>, role_name: &str) -> Result<User> {
     let inputs = NameInputs::of(&cx, role_name);
     let name = api.config.new_name(inputs)?;
+    // The template is random if a second call gives another name.
     let is_random = api.config.new_name(inputs)? != name;
 
     // All attempts of a request use one name, because the detached call must know it.
@@ -293,7 +310,8 @@ async fn check_unused(api: &Api<'_>, cx: Context<'_>, user: &User) -> Result<()>
     let reserved = RESERVED.get(&cx.view.local(), &task_name(name)).await?;
     let lookup = async {
         let answer = api.iam("GetUser", &[("UserName", name)]).await?;
-        // A permission for the users below a path does not cover the lookup of a missing user.
+        // A permission that is limited to an IAM path gives `AccessDenied` for a missing user. So
+        // that error leaves open whether the user exists.
         if answer.is_error("AccessDenied") { Ok(None) } else { Ok(Some(answer.found()?.is_some())) }
     };
 
@@ -342,7 +360,7 @@ async fn create_bare_user(api: &Api<'_>, leased: &User, role: &Settings) -> Resu
             .extend([("Tags.member.1.Key", MARK_TAG), ("Tags.member.1.Value", mark.as_str())]);
     }
 
-    let created = api.iam_despite(&[MISSING], "CreateUser", &parameters).await?;
+    let created = api.iam_retrying(&[NO_SUCH_ENTITY], "CreateUser", &parameters).await?;
     if created.is_error("EntityAlreadyExists") {
         return leased.check_own(api).await;
     }
@@ -355,14 +373,18 @@ async fn grant_permissions(api: &Api<'_>, creation: &Creation) -> Result<()> {
     let user = ("UserName", creation.user.username.as_str());
 
     for arn in items(&role.policy_arns) {
-        api.iam_despite(&[MISSING], "AttachUserPolicy", &[user, ("PolicyArn", arn)]).await?.ok()?;
+        api.iam_retrying(&[NO_SUCH_ENTITY], "AttachUserPolicy", &[user, ("PolicyArn", arn)])
+            .await?
+            .ok()?;
     }
     if !role.policy_document.is_empty() {
         let policy = &[user, ("PolicyName", role_name), ("PolicyDocument", &role.policy_document)];
-        api.iam_despite(&[MISSING], "PutUserPolicy", policy).await?.ok()?;
+        api.iam_retrying(&[NO_SUCH_ENTITY], "PutUserPolicy", policy).await?.ok()?;
     }
     for group in items(&role.iam_groups) {
-        api.iam_despite(&[MISSING], "AddUserToGroup", &[user, ("GroupName", group)]).await?.ok()?;
+        api.iam_retrying(&[NO_SUCH_ENTITY], "AddUserToGroup", &[user, ("GroupName", group)])
+            .await?
+            .ok()?;
     }
     Ok(())
 }
@@ -377,7 +399,7 @@ async fn add_tags(api: &Api<'_>, leased: &User, role: &Settings) -> Result<()> {
 
     let mut parameters = vec![("UserName", leased.username.as_str())];
     parameters.extend(borrowed(&tags));
-    api.iam_despite(&[MISSING], "TagUser", &parameters).await?.ok().map(drop)
+    api.iam_retrying(&[NO_SUCH_ENTITY], "TagUser", &parameters).await?.ok().map(drop)
 }
 
 /// Creates the access key of the user whose lease the request has stored.
@@ -407,6 +429,7 @@ async fn delete(api: &Api<'_>, leased: &User, if_missing: IfMissing) -> Result<b
     }
 }
 
+/// Removes the [`BELONGINGS`] of a user, and then the user.
 async fn try_delete(api: &Api<'_>, leased: &User) -> Result<Deletion> {
     if !leased.is_own(api).await? {
         return Ok(Deletion::Missing);
@@ -423,8 +446,8 @@ async fn try_delete(api: &Api<'_>, leased: &User) -> Result<Deletion> {
     }
 
     let answer = api.iam("DeleteUser", &[user]).await?;
-    // A permission for the users below a path does not cover a missing user.
-    if answer.is_error(MISSING) || (!is_shown && answer.is_error("AccessDenied")) {
+    // A permission that is limited to an IAM path gives `AccessDenied` for a missing user.
+    if answer.is_error(NO_SUCH_ENTITY) || (!is_shown && answer.is_error("AccessDenied")) {
         return Ok(Deletion::Missing);
     }
 
@@ -438,7 +461,7 @@ async fn try_delete(api: &Api<'_>, leased: &User) -> Result<Deletion> {
 /// Deletes a user that IAM shows only after the revocation, or whose creation was never finished.
 pub(crate) async fn delete_leftover(api: &Api<'_>, now: Timestamp, user: &User) -> Result<()> {
     let answer = api.iam("ListAccessKeys", &[("UserName", user.username.as_str())]).await?;
-    // A permission for the users below a path does not cover a missing user.
+    // A permission that is limited to an IAM path gives `AccessDenied` for a missing user.
     let is_shown = !answer.is_error("AccessDenied") && answer.found()?.is_some();
     if is_shown && delete(api, user, IfMissing::Stop).await? {
         return Ok(());

@@ -17,16 +17,16 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 /// Maximum number of connections, and of static roles, that are compared in each mount.
 const RECORDS_MAX: usize = 1000;
 
-const OF_STORAGE: &str = "the storage backend of this server logs in as this database user, so the \
+const STORAGE_USER_ERROR: &str = "the storage backend of this server logs in as this database user, so the \
     server could not start again after a rotation; nothing was changed; create a separate \
     database user for the secrets engine";
-const NEAR_STORAGE: &str = "The storage backend logs in with the same user name at another port of \
+const OTHER_PORT_WARNING: &str = "The storage backend logs in with the same user name at another port of \
     this host. If both ports lead to one database, set the previous password again before the \
     server restarts.";
-const MAYBE_STORAGE: &str = "The server could not check whether its storage backend logs in as this \
+const UNKNOWN_HOST_WARNING: &str = "The server could not check whether its storage backend logs in as this \
     database user, because it cannot compare the hosts. If so, set the previous password again \
     before the server restarts.";
-const INCOMPLETE: &str = "The server could not check all other connections and static roles. The \
+const INCOMPLETE_WARNING: &str = "The server could not check all other connections and static roles. The \
     password of those with the same database user no longer works.";
 
 /// A user of a database server.
@@ -127,6 +127,7 @@ impl Endpoints {
     }
 }
 
+/// Returns an IP address as text. All spellings of the local machine become `localhost`.
 fn host_name(address: IpAddr) -> String {
     let text = address.to_canonical().to_string();
     match text.as_str() {
@@ -135,11 +136,12 @@ fn host_name(address: IpAddr) -> String {
     }
 }
 
-/// Fails if a task would rotate the password of a storage backend.
+/// Fails if a task would rotate the password with which the server's storage backend logs in.
 ///
 /// Other connections only cause a warning, so that no namespace can block the rotations of another.
 pub(crate) async fn check_rotation(check: RotationCheck<'_>) -> Result<RotationWarnings> {
     let mut warnings = RotationWarnings::default();
+    // The tasks of rotations are named `root-<connection>` and `role-<static role>`.
     let path = match check.task.split_once('-') {
         Some(("root", name)) => format!("config/{name}"),
         Some(("role", name)) => format!("static-roles/{name}"),
@@ -147,12 +149,14 @@ pub(crate) async fn check_rotation(check: RotationCheck<'_>) -> Result<RotationW
     };
     let Some(account) = Account::read(check.view, &path).await? else { return Ok(warnings) };
 
+    // These are the accounts with which the providers log in. If some cannot be read, the call adds
+    // a warning to `unchecked`.
     for provider in check.server.read(&mut warnings.unchecked).await {
         let Some(provider) = Account::of_provider(provider) else { continue };
         match account.overlap(&provider).await {
-            Overlap::HostAndPort => return Err(Error::invalid(OF_STORAGE)),
-            Overlap::Host => warnings.effects.push(NEAR_STORAGE.to_owned()),
-            Overlap::Unknown => warnings.unchecked.push(MAYBE_STORAGE.to_owned()),
+            Overlap::HostAndPort => return Err(Error::invalid(STORAGE_USER_ERROR)),
+            Overlap::Host => warnings.effects.push(OTHER_PORT_WARNING.to_owned()),
+            Overlap::Unknown => warnings.unchecked.push(UNKNOWN_HOST_WARNING.to_owned()),
             Overlap::Nothing => {}
         }
     }
@@ -161,9 +165,9 @@ pub(crate) async fn check_rotation(check: RotationCheck<'_>) -> Result<RotationW
 
     let rotated = format!("{}{path}", check.path);
     let mut others = Vec::new();
-    let search = find_users(&account, &rotated, check.mounts, &mut others);
+    let search = find_records_using(&account, &rotated, check.mounts, &mut others);
     if timeout(WAIT_MAX, search).await != Ok(true) {
-        warnings.unchecked.push(INCOMPLETE.to_owned());
+        warnings.unchecked.push(INCOMPLETE_WARNING.to_owned());
     }
     if !others.is_empty() {
         tracing::warn!(
@@ -172,7 +176,7 @@ pub(crate) async fn check_rotation(check: RotationCheck<'_>) -> Result<RotationW
             "a rotation replaces a database password that other connections or static roles have; \
              give each its own user"
         );
-        // The token may not be allowed to read the paths.
+        // The warning has only the number, because the caller may not be allowed to see the paths.
         warnings.effects.push(format!(
             "Other connections or static roles (at least {}) have the same database user, and \
              their password no longer works. The server log names them. Give each its own user.",
@@ -182,9 +186,9 @@ pub(crate) async fn check_rotation(check: RotationCheck<'_>) -> Result<RotationW
     Ok(warnings)
 }
 
-/// Adds the paths of the other connections and static roles of an account. Reports whether it could
-/// compare all records.
-async fn find_users(
+/// Adds to `found` the paths of the connections and static roles that use `account`, except the
+/// path `rotated`. Reports whether it could compare all records.
+async fn find_records_using(
     account: &Account,
     rotated: &str,
     mounts: &[(&str, &dyn View)],

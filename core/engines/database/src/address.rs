@@ -1,4 +1,4 @@
-//! Parsers of `connection_url`, in the notations of libpq and of the MySQL driver of Go.
+//! Parsers of `connection_url`, in the notations of libpq and of Go's MySQL driver.
 //!
 //! The placeholders are filled after parsing, so a user name or password needs no escaping. No
 //! error quotes the text, because any part of a malformed one may belong to a password.
@@ -10,7 +10,7 @@ use sdk::{Error, Result, Sensitive};
 use sql::notation::{Pair, is_name, pairs, split_hosts, split_port};
 use zeroize::Zeroizing;
 
-use crate::connection::{Details, given};
+use crate::details::{Details, given};
 
 const USERNAME: &str = "{{username}}";
 const PASSWORD: &str = "{{password}}";
@@ -124,12 +124,15 @@ impl Address {
         }
     }
 
+    /// Reads a PostgreSQL URL after its `://`. Like all `read_` methods, this also builds
+    /// `redacted`, and returns `None` for a malformed text.
     fn read_url(&mut self, scheme: &str, url: &str) -> Option<()> {
         let (path, query) = url.split_once('?').unwrap_or((url, ""));
         let (authority, database) = path.split_once('/').unwrap_or((path, ""));
         let (login, hosts) = authority.rsplit_once('@').unwrap_or(("", authority));
         let (user, password) = login.split_once(':').unwrap_or((login, ""));
-        // A "/" in a password has ended the hosts too early.
+        // An "@" here means that an unescaped "/" in the password has ended the authority too
+        // early.
         if database.contains('@') {
             return None;
         }
@@ -159,6 +162,7 @@ impl Address {
         Some(())
     }
 
+    /// Reads the notation `name=value name=value` of libpq.
     fn read_pairs(&mut self, text: &str) -> Option<()> {
         for Pair { name, value, written, gap } in pairs(text)? {
             self.add_parameter(name, written, value)?;
@@ -167,6 +171,7 @@ impl Address {
         Some(())
     }
 
+    /// Stores the decoded `value` of a parameter, and appends its `written` form to `redacted`.
     fn add_parameter(&mut self, name: &str, written: &str, value: String) -> Option<()> {
         let shown = if name.ends_with("password") { redact(written) } else { written };
         self.redacted.push_str(&format!("{name}={shown}"));
@@ -176,6 +181,7 @@ impl Address {
         if is_name(name) { Some(()) } else { None }
     }
 
+    /// Moves the user, password, database, timeout and hosts from `parameters` to their fields.
     fn take_postgresql_parameters(&mut self) -> Option<()> {
         self.user = self.take_parameter("user");
         self.password = self.take_parameter("password").into();
@@ -201,6 +207,7 @@ impl Address {
         self.parameters.remove(name).unwrap_or_default()
     }
 
+    /// Reads a data source name (DSN) of Go's MySQL driver.
     fn read_source_name(&mut self, text: &str) -> Option<()> {
         let (server, path) = text.rsplit_once('/')?;
         let (login, network) = server.rsplit_once('@').unwrap_or(("", server));
@@ -226,11 +233,12 @@ impl Address {
     }
 
     fn checked(self, form: &str) -> Result<Self> {
-        // Anywhere else, the database could repeat the password in an error.
-        let is_misplaced = |text: &String| text.contains(PASSWORD);
+        // `{{password}}` may stand only for the password. In any other part, the database could
+        // repeat the value in an error.
+        let has_placeholder = |text: &String| text.contains(PASSWORD);
         if self.hosts.len() > HOSTS_MAX
-            || self.hosts.iter().any(|host| is_misplaced(&host.name))
-            || self.parameters.values().chain([&self.user, &self.database]).any(is_misplaced)
+            || self.hosts.iter().any(|host| has_placeholder(&host.name))
+            || self.parameters.values().chain([&self.user, &self.database]).any(has_placeholder)
         {
             return Err(malformed(form));
         }
@@ -291,6 +299,7 @@ fn decode(text: &str) -> Option<String> {
     percent_decode_str(text).decode_utf8().ok().map(String::from)
 }
 
+/// Hides a password, unless it is empty or the placeholder.
 fn redact(password: &str) -> &str {
     if matches!(password.trim_matches('\''), "" | PASSWORD) { password } else { "xxxxx" }
 }

@@ -1,13 +1,17 @@
 //! The stored record of a connection: the address of a database, and the account of the engine.
 
-use std::time::Duration;
-
-use sdk::{
-    Collection, Data, DurationText, Error, JsonSchema, MountInfo, Result, Sensitive, View, glob,
-};
+use sdk::{Collection, Data, Error, JsonSchema, MountInfo, Result, Sensitive, View, glob};
 use serde::{Deserialize, Serialize};
 
-use crate::{address::Address, mysql, postgresql, statements::Statements, trim, username};
+use crate::{
+    address::Address,
+    details::{Details, given},
+    mysql,
+    plugin::Plugin,
+    postgresql,
+    statements::Statements,
+    trim, username,
+};
 
 pub(crate) const CONNECTIONS: Collection<Connection> = Collection::new("config/");
 
@@ -21,8 +25,8 @@ pub(crate) struct Connection {
     /// The password of an unfinished rotation.
     #[serde(default)]
     pub(crate) next_password: Option<Sensitive>,
-    /// The latest passwords that rotations have sent to the database, the newest first. A command
-    /// that arrives late can make one of them valid again.
+    /// The latest passwords that rotations have sent to the database, the newest first. A delayed
+    /// SQL statement can make one of them valid again.
     #[serde(default)]
     pub(crate) sent_passwords: Vec<Sensitive>,
     /// The further parameters of an external plugin. `None` if a built-in one serves the connection.
@@ -54,82 +58,6 @@ pub(crate) struct Settings {
     pub(crate) password_policy: String,
 }
 
-/// The parameters that Vault passes to its plugins. A response has only those that were written.
-#[derive(Clone, Default, Deserialize, JsonSchema, PartialEq, Serialize)]
-#[serde(default)]
-pub(crate) struct Details {
-    /// Connection string, with optional {{username}} and {{password}} placeholders.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    #[schemars(extend("x-ignores-null" = true))]
-    pub(crate) connection_url: String,
-    /// Root username, used to manage database users.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(extend("x-ignores-null" = true))]
-    pub(crate) username: Option<String>,
-    /// Password for the root user.
-    #[serde(skip_serializing_if = "is_unset")]
-    pub(crate) password: Sensitive,
-    /// Template for dynamic usernames.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(extend("x-ignores-null" = true))]
-    pub(crate) username_template: Option<String>,
-    /// Maximum number of open connections. 0 means 4.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) max_open_connections: Option<i64>,
-    /// Maximum number of idle connections. 0 means all, and a negative number means none.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) max_idle_connections: Option<i64>,
-    /// Maximum time a connection may be reused. 0 means no limit.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) max_connection_lifetime: Option<DurationText>,
-    /// Has no effect, because the username and the password never need escaping.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) disable_escaping: Option<bool>,
-    /// With "scram-sha-256", new passwords are hashed before they are sent to PostgreSQL. The
-    /// default is "password".
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(extend("x-ignores-null" = true))]
-    pub(crate) password_authentication: Option<String>,
-    /// CA certificates used to verify the database server, in PEM format.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(extend("x-ignores-null" = true))]
-    pub(crate) tls_ca: Option<String>,
-    /// Client certificate, in PEM format.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(extend("x-ignores-null" = true))]
-    pub(crate) tls_certificate: Option<String>,
-    /// Private key of tls_certificate, in PEM format.
-    #[serde(skip_serializing_if = "is_unset")]
-    #[schemars(extend("x-ignores-null" = true))]
-    pub(crate) private_key: Sensitive,
-    /// Client certificate and its private key combined, in PEM format.
-    #[serde(skip_serializing_if = "is_unset")]
-    #[schemars(extend("x-ignores-null" = true))]
-    pub(crate) tls_certificate_key: Sensitive,
-    /// Name to verify in the MySQL server's certificate, instead of the host.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(extend("x-ignores-null" = true))]
-    pub(crate) tls_server_name: Option<String>,
-    /// Whether to skip verification of the MySQL server's certificate.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) tls_skip_verify: Option<bool>,
-}
-
-/// The texts in PEM format that contain a client certificate and its key.
-pub(crate) struct IdentityPem<'a> {
-    pub(crate) chain: &'a str,
-    key: &'a str,
-}
-
-/// The type of a database.
-#[derive(Clone, Copy, Eq, PartialEq)]
-pub(crate) enum Plugin {
-    Postgresql,
-    Mysql,
-    /// MySQL with user names of at most 16 characters.
-    MysqlLegacy,
-}
-
 // === impl Connection ===
 
 impl Connection {
@@ -153,8 +81,9 @@ impl Connection {
         )))
     }
 
-    /// Fails for a Unix socket if the mount must not use the server's identity, because a database
-    /// can admit the server's user there without a password. Work for existing users skips this.
+    /// Fails for a Unix socket if the mount must not use the server's identity. On a socket, a
+    /// database can admit the server's system user without a password. Renewals and revocations
+    /// skip this check.
     pub(crate) fn check_socket(&self, mount: &MountInfo) -> Result<()> {
         if mount.denies_server_identity
             && !self.is_external()
@@ -211,7 +140,7 @@ impl Connection {
     }
 
     /// Returns the connection with only its current password.
-    pub(crate) fn alone(&self) -> Self {
+    pub(crate) fn with_current_password_only(&self) -> Self {
         Self { next_password: None, sent_passwords: Vec::new(), ..self.clone() }
     }
 
@@ -242,6 +171,7 @@ impl Connection {
             return Err(Error::invalid("the connection has no user; set username"));
         }
 
+        // Each of these getters fails for an invalid setting.
         details.lifetime()?;
         details.hashes_passwords()?;
         details.authorities()?;
@@ -256,77 +186,12 @@ impl Connection {
     }
 }
 
-// === impl Details ===
-
-impl Details {
-    /// Returns `max_connection_lifetime`.
-    pub(crate) fn lifetime(&self) -> Result<Duration> {
-        let seconds = match &self.max_connection_lifetime {
-            Some(DurationText(text)) if !text.is_empty() => logical::duration::seconds(text)
-                .map_err(|_| {
-                    Error::invalid("max_connection_lifetime must be a duration like 30m")
-                })?,
-            _ => 0,
-        };
-        Ok(if seconds > 0 { Duration::from_secs(seconds.unsigned_abs()) } else { Duration::MAX })
-    }
-
-    /// Reports whether PostgreSQL gets hashes instead of passwords.
-    pub(crate) fn hashes_passwords(&self) -> Result<bool> {
-        match given(&self.password_authentication) {
-            None | Some("password") => Ok(false),
-            Some("scram-sha-256") => Ok(true),
-            Some(_) => Err(Error::invalid(
-                "password_authentication must be \"password\" or \"scram-sha-256\"",
-            )),
-        }
-    }
-
-    /// Returns the certificates of `tls_ca`.
-    pub(crate) fn authorities(&self) -> Result<Option<tls::Trust>> {
-        let trust = given(&self.tls_ca).map(|pem| tls::Trust::from_pem(pem.as_bytes()));
-        trust.transpose().map_err(|error| Error::invalid(format!("cannot use tls_ca: {error}")))
-    }
-
-    /// Returns the texts that contain the client certificate and its key.
-    pub(crate) fn identity_pem(&self) -> Option<IdentityPem<'_>> {
-        let both = trim(self.tls_certificate_key.expose());
-        let key = trim(self.private_key.expose());
-
-        match given(&self.tls_certificate) {
-            Some(chain) => Some(IdentityPem { chain, key }),
-            None if !key.is_empty() => Some(IdentityPem { chain: "", key }),
-            None if !both.is_empty() => Some(IdentityPem { chain: both, key: both }),
-            None => None,
-        }
-    }
-
-    /// Returns the client certificate with its key.
-    pub(crate) fn identity(&self) -> Result<Option<tls::Identity>> {
-        let Some(IdentityPem { chain, key }) = self.identity_pem() else { return Ok(None) };
-        tls::Identity::from_pem(chain.as_bytes(), key.as_bytes(), None).map(Some).map_err(|error| {
-            Error::invalid(format!(
-                "cannot use tls_certificate with private_key, or tls_certificate_key: {error}"
-            ))
-        })
-    }
-}
-
-/// Returns the text of a parameter, unless it is missing or empty.
-pub(crate) fn given(text: &Option<String>) -> Option<&str> {
-    text.as_deref().map(trim).filter(|text| !text.is_empty())
-}
-
 fn check_text(name: &str, text: &str) -> Result<()> {
     if text.len() > TEXT_BYTES_MAX || text.contains('\0') {
         let text = format!("{name} must have at most {TEXT_BYTES_MAX} bytes, and no zero byte");
         return Err(Error::invalid(text));
     }
     Ok(())
-}
-
-fn is_unset(secret: &Sensitive) -> bool {
-    secret.expose().is_empty()
 }
 
 fn yes() -> bool {

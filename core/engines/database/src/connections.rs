@@ -8,10 +8,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     DatabaseEngine, Named,
-    connection::{CONNECTIONS, Connection, Details, Settings},
+    connection::{CONNECTIONS, Connection, Settings},
+    details::Details,
     external::{LoginSettings, Verification},
-    pool::plugin_in_time,
     statements::Statements,
+    time_limit::plugin_in_time,
     warnings,
 };
 
@@ -85,6 +86,7 @@ pub(crate) fn routes(routes: &mut Routes<DatabaseEngine>) {
     routes.at("config", "Lists the connections.").list_records(Resource::new(CONNECTIONS));
     routes
         .at("config/:name", "Reads, writes and deletes the connection to a database.")
+        // Policies for `tls_certificate` and `private_key` also apply to the combined parameter.
         .splitting(&[("tls_certificate_key", |both| {
             let parts = ["tls_certificate", "private_key"].map(|name| (name, both.clone()));
             (both != "").then(|| parts.into())
@@ -92,11 +94,14 @@ pub(crate) fn routes(routes: &mut Routes<DatabaseEngine>) {
         .read(read)
         .write(write)
         .delete(delete)
+        // The deletion warns that the users of the connection stay valid.
         .revoking_nothing()
         .record_exists(Resource::new(CONNECTIONS))
+        // A write or a deletion makes the node check its readiness again.
         .changing_dependencies();
 
-    // The sessions belong to the active node of each cluster.
+    // Each cluster has its own sessions. `Writes::Local` runs these two handlers on its active
+    // node.
     routes
         .at("reset/:name", "Closes a database connection and reconnects.")
         .write(reset)
@@ -157,12 +162,15 @@ async fn write(engine: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result
     connection.validate()?;
     connection.check_socket(cx.mount)?;
 
-    // A password of the request is verified alone, without those of earlier rotations.
-    let alone = has_password.then(|| connection.clone());
+    // A password from the request must work by itself. So copy the connection for the verification
+    // before it gets the passwords of earlier rotations.
+    let with_given_password = has_password.then(|| connection.clone());
     if let Some(before) = before {
         keep_rotation(&mut connection, before, has_password)?;
     }
-    if let Some(parameters) = try_out(engine, cx, alone.as_ref().unwrap_or(&connection)).await? {
+    if let Some(parameters) =
+        verify_settings(engine, cx, with_given_password.as_ref().unwrap_or(&connection)).await?
+    {
         connection.set_parameters(parameters)?;
     }
 
@@ -193,7 +201,7 @@ async fn external_version(
 
 /// Logs in if `verify_connection` is set. An external plugin checks its parameters in any case, and
 /// this function returns them as the plugin wants them stored.
-async fn try_out(
+async fn verify_settings(
     engine: &DatabaseEngine,
     cx: Context<'_>,
     connection: &Connection,
@@ -209,7 +217,8 @@ async fn try_out(
         Ok(None)
     };
 
-    // The path has its own limit, so that an operator can repair a connection that hangs.
+    // `once_at` limits the waiting requests by destination. With the path as the destination, an
+    // operator can repair a connection even while its other requests hang.
     let tried = cx.once_at(cx.path, (LoginSettings::of(connection)?, verify), trial).await;
     tried.map(|stored| Option::clone(&stored)).map_err(|error| {
         let step = if connection.is_external() { "" } else { "error verifying connection: " };
@@ -222,14 +231,15 @@ async fn try_plugin(engine: &DatabaseEngine, connection: &Connection) -> Result<
     let verify = connection.settings.verify_connection;
     let verification = if verify { Verification::Always } else { Verification::IfAmbiguous };
     // Without a login, the current password is enough.
-    let tried = if verify { connection.clone() } else { connection.alone() };
+    let tried = if verify { connection.clone() } else { connection.with_current_password_only() };
 
     let connecting = engine.pools.external.connect(&tried, verification);
     let connected = plugin_in_time(connecting, "cannot verify the connection").await?;
     Ok(Some(connected.parameters).filter(|it| !it.is_empty()))
 }
 
-/// Keeps the passwords of rotations, unless the connection now uses another account.
+/// Copies the passwords of earlier rotations from `before`, unless the connection now uses another
+/// account. `has_password` says that the request sets the password.
 fn keep_rotation(
     connection: &mut Connection,
     before: Connection,
@@ -245,8 +255,9 @@ fn keep_rotation(
 
     connection.sent_passwords = before.sent_passwords;
     match before.next_password {
-        // The rotation ends here, but the database may have its password already.
-        Some(next) if has_password => crate::root::remember(connection, next),
+        // The new password cancels the unfinished rotation, but the database may already have the
+        // password of that rotation.
+        Some(next) if has_password => crate::root::remember_sent_password(connection, next),
         next => connection.next_password = next,
     }
     Ok(())

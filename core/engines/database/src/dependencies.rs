@@ -1,7 +1,8 @@
 //! Checks that a node reaches the databases of a mount.
 //!
-//! No check sends a password. It is the same on all nodes, and a secondary may still have the one from
-//! before a rotation, with which it could lock the account.
+//! No check sends a password. The password is the same on all nodes, so it says nothing about this
+//! node. Also, a secondary may still have the password from before a rotation, and could lock the
+//! account with it.
 
 use std::time::Duration;
 
@@ -12,9 +13,11 @@ use sql::notation::split_port;
 
 use crate::{
     address::{HOSTS_MAX, Host},
-    connection::{CONNECTIONS, Connection, Plugin},
-    mysql, postgresql,
-    session::{Answer, Failure},
+    connection::{CONNECTIONS, Connection},
+    failure::{Answer, Failure},
+    mysql,
+    plugin::Plugin,
+    postgresql,
 };
 
 /// Time for the answer of one host.
@@ -114,8 +117,8 @@ fn parse_hosts(list: &str, default_port: u16) -> Option<Vec<Host>> {
 fn url_hosts(url: &str) -> Option<Vec<Host>> {
     let (scheme, rest) = url.split_once("://")?;
     let (authority, tail) = rest.split_once(['/', '?', ';', '#']).unwrap_or((rest, ""));
-    // An unescaped password may have ended the authority. MySQL blocks a client after several
-    // connections without a handshake.
+    // With an "@" in the tail, an unescaped password may have ended the authority too early. MySQL
+    // is skipped, because it blocks a client after several connections without a handshake.
     if tail.contains('@') || matches!(scheme, "mysql" | "mariadb") {
         return None;
     }
@@ -130,6 +133,7 @@ fn url_hosts(url: &str) -> Option<Vec<Host>> {
     parse_hosts(authority.rsplit('@').next()?, default_port)
 }
 
+/// Succeeds if one of the hosts answers. The error has the cause for each host.
 async fn reach_any(connection: &Connection, hosts: &[Host]) -> Result<()> {
     let attempts = hosts.iter().map(|host| reach(connection, host)).collect();
     let late = || Failure::unavailable(format!("no answer within {HOST_TIME_MAX:?}"));
@@ -143,6 +147,7 @@ async fn reach_any(connection: &Connection, hosts: &[Host]) -> Result<()> {
     Err(Failure::unavailable(text).into_error("cannot reach the database"))
 }
 
+/// Checks one host. For an external plugin, this only opens a TCP connection.
 async fn reach(connection: &Connection, host: &Host) -> Answer<()> {
     if connection.is_external() {
         let connected = dial::connect(&host.name, host.port).await;

@@ -1,7 +1,8 @@
 //! The connections that an external plugin serves.
 //!
-//! The plugin replaces only the sessions. It chooses the names of new users itself, so their creation
-//! is no task, but a detached call (`users`).
+//! The plugin replaces only the SQL sessions of the engine. It chooses the names of new users
+//! itself, so the engine cannot store a creation as a task first. `users` creates them in a handler
+//! call that no conflict repeats.
 
 mod parameters;
 
@@ -19,9 +20,10 @@ use parking_lot::Mutex;
 use sdk::{Code, Data, Destinations, Error, Result, View};
 
 use crate::{
+    change::{Action, Change},
     connection::{CONNECTIONS, Connection, Settings},
-    pool::plugin_in_time,
-    session::{Action, Change, Failure},
+    failure::Failure,
+    time_limit::plugin_in_time,
 };
 
 /// Time for which calls get the error of a failed set-up, instead of starting further processes.
@@ -29,16 +31,17 @@ const FAILURE_TIME: Duration = Duration::from_secs(1);
 /// Time between two searches for the plugins that the connections use.
 const SEARCH_PERIOD: Duration = Duration::from_secs(60);
 
-/// The plugins of a mount, by the name of their connection.
+/// The running plugins of a mount.
 #[derive(Default)]
 pub(crate) struct Plugins {
     /// `None` if the node runs no external plugins.
     available: Option<Arc<dyn DatabasePlugins>>,
+    /// The slots, by the name of their connection.
     open: Mutex<BTreeMap<String, Arc<Slot>>>,
-    /// The requests that wait for a new user.
+    /// Limits the number of requests that wait for a new user, for each connection.
     creations: Destinations,
     /// The time of the last search for the used plugins.
-    searched: Mutex<Option<Instant>>,
+    last_search: Mutex<Option<Instant>>,
 }
 
 /// The latest set-up of a connection's plugin, with the settings for which it was made.
@@ -105,7 +108,7 @@ impl Plugins {
         choose(name, &settings.plugin_version, versions)
     }
 
-    /// Sets a plugin up anew, with the first password that works.
+    /// Sets up a new instance of a plugin, with the first password that works.
     pub(crate) async fn connect(
         &self,
         connection: &Connection,
@@ -129,7 +132,7 @@ impl Plugins {
         }
 
         let context = format!("the plugin {name} cannot connect");
-        Err(cleaned(refusal.unwrap_or_else(missing), connection, "", &context))
+        Err(without_passwords(refusal.unwrap_or_else(missing), connection, "", &context))
     }
 
     /// Creates a user, and returns its name. The call must not be repeated.
@@ -144,7 +147,7 @@ impl Plugins {
         let plugin = plugin_in_time(self.plugin(name, connection), context).await?;
         plugin.create_user(user).await.map_err(|error| {
             self.close_if_ambiguous(name, connection);
-            cleaned(error, connection, user.password, context)
+            without_passwords(error, connection, user.password, context)
         })
     }
 
@@ -159,7 +162,7 @@ impl Plugins {
             Action::Renew(time) => UserChange::Expiration(time),
             Action::SetPassword(password) => UserChange::Password(password.expose()),
             Action::Drop => UserChange::Drop,
-            // The next two tasks are from a time when a built-in plugin served the connection.
+            // These two tasks remain from a time when a built-in plugin served the connection.
             Action::DropIfExists => return Ok(()),
             Action::Create { .. } => {
                 let text = format!("config/{name} now has an external plugin; try again");
@@ -169,22 +172,25 @@ impl Plugins {
 
         let plugin = self.plugin(name, connection).await?;
         let changed = plugin.change_user(change.user, order, &change.statements.0).await;
+        // The valid password of the connection's own user may have changed.
         if changed.is_err() || connection.details.username.as_deref() == Some(change.user) {
             self.close_if_ambiguous(name, connection);
         }
 
         let password = change.password().unwrap_or_default();
-        changed.map_err(|error| cleaned(error, connection, password, &change.failed()))
+        changed.map_err(|error| {
+            without_passwords(error, connection, password, &change.error_context())
+        })
     }
 
     /// Finds out which plugins this node lacks, before a request or a revocation needs them.
     pub(crate) async fn look_up(&self, view: &dyn View) {
         let Some(available) = &self.available else { return };
-        let is_due = self.searched.lock().is_none_or(|time| time.elapsed() >= SEARCH_PERIOD);
+        let is_due = self.last_search.lock().is_none_or(|time| time.elapsed() >= SEARCH_PERIOD);
         // A failed search is repeated with the next call, and must not stop the rotations.
         if is_due && let Ok(used) = used_plugins(&PeekView(view)).await {
             available.set_used(used);
-            *self.searched.lock() = Some(Instant::now());
+            *self.last_search.lock() = Some(Instant::now());
         }
         available.look_up().await;
     }
@@ -193,7 +199,7 @@ impl Plugins {
         self.available.as_ref().map(|available| available.states()).unwrap_or_default()
     }
 
-    /// Ends the plugin of a connection after its calls.
+    /// Stops the plugin of a connection after its running calls have ended.
     pub(crate) fn close(&self, name: &str) {
         self.open.lock().remove(name);
     }
@@ -202,6 +208,8 @@ impl Plugins {
         self.open.lock().clear();
     }
 
+    /// Returns the running plugin of a connection. Sets it up again if the settings or the plugin
+    /// have changed.
     async fn plugin(&self, name: &str, connection: &Connection) -> Result<Arc<dyn DatabasePlugin>> {
         let slot = Arc::clone(self.open.lock().entry(name.to_owned()).or_default());
         let settings = LoginSettings::of(connection)?;
@@ -253,16 +261,18 @@ async fn used_plugins(view: &dyn View) -> Result<BTreeSet<(String, String)>> {
     Ok(used)
 }
 
-/// Chooses among the `versions` of an external plugin, whose latest comes last. `None` stands for the
-/// built-in plugin. As in Vault, a connection without a version gets the plugin without one, or else
-/// the built-in one, or else the latest.
+/// Chooses among the `versions` of an external plugin, whose latest comes last. `None` stands for
+/// the built-in plugin.
+///
+/// As in Vault, an empty `wanted` selects the unversioned external plugin, or else the built-in
+/// one, or else the latest version.
 pub fn choose(name: &str, wanted: &str, mut versions: Vec<String>) -> Result<Option<String>> {
     let is_built_in = BUILT_IN_DATABASES.contains(&name);
     if is_built_in && (wanted.contains("+builtin") || (versions.is_empty() && wanted.is_empty())) {
         return Ok(None);
     }
 
-    // Tools repeat the version of Vault's built-in plugin.
+    // Tools send back the version of Vault's built-in plugin, which counts as no version.
     let wanted = Program::parse_version(if wanted.contains("+builtin") { "" } else { wanted })?;
     if versions.contains(&wanted) {
         return Ok(Some(wanted));
@@ -283,14 +293,20 @@ pub fn choose(name: &str, wanted: &str, mut versions: Vec<String>) -> Result<Opt
 }
 
 /// Removes the passwords from the error of a plugin, and limits its length.
-fn cleaned(error: Error, connection: &Connection, password: &str, context: &str) -> Error {
+fn without_passwords(
+    error: Error,
+    connection: &Connection,
+    password: &str,
+    context: &str,
+) -> Error {
     let code = error.code;
     if !matches!(code, Code::Upstream | Code::Unconfirmed) {
         return error;
     }
 
     let mut failure = Failure::from(error).without(password);
-    // People choose these passwords, so a part of one may be a word of the error.
+    // Only whole occurrences of these passwords are replaced. People choose them, so a part of one
+    // may be an ordinary word of the error.
     for own in connection.passwords().iter().map(|it| it.expose()).filter(|it| !it.is_empty()) {
         failure.text = failure.text.replace(own, "[password]");
     }

@@ -1,4 +1,5 @@
-//! Stores what `operator import` brings, where an endpoint would have to call the database.
+//! Stores records for `operator import`. Unlike the endpoints, these functions never call the
+//! database.
 
 use jiff::Timestamp;
 use sdk::{Data, Error, Result, Sensitive, View, check_name};
@@ -54,7 +55,7 @@ pub async fn complete_connection(
     let mut connection = Connection::named(view, name).await?;
     connection.settings.verify_connection = verify_connection;
     for password in other_passwords {
-        root::remember(&mut connection, password);
+        root::remember_sent_password(&mut connection, password);
     }
     CONNECTIONS.put(view, name, &connection)
 }
@@ -71,6 +72,7 @@ pub async fn store_static_role(
     let mut role = StaticRole::default();
     role.settings = serde_json::from_value(parameters.into())
         .map_err(|_| Error::invalid("one of its settings has an unknown format"))?;
+    // The role is new, so it has no former user.
     static_roles::validate(&mut role.settings, "")?;
 
     if let Some(connection) = CONNECTIONS.get(view, &role.settings.db_name).await? {

@@ -8,13 +8,18 @@
 
 mod accounts;
 mod address;
+mod change;
 mod connection;
 mod connections;
+mod credential;
 mod dependencies;
+mod details;
 mod external;
+mod failure;
 pub mod import;
 mod mysql;
 mod password;
+mod plugin;
 mod pool;
 mod postgresql;
 mod roles;
@@ -25,6 +30,7 @@ mod session;
 mod sql;
 mod statements;
 mod static_roles;
+mod time_limit;
 mod username;
 mod users;
 mod warnings;
@@ -64,8 +70,9 @@ pub fn open_with_plugins(plugins: Arc<dyn DatabasePlugins>) -> Arc<dyn Backend> 
 #[derive(Default)]
 struct DatabaseEngine {
     pools: pool::Pools,
-    /// The last entry that the search for rotations from a wrong clock has read.
-    searched: Arc<parking_lot::Mutex<String>>,
+    /// The last entry of `due/` that `rotation::correct_plans` has read. Its next call continues
+    /// there.
+    plan_cursor: Arc<parking_lot::Mutex<String>>,
 }
 
 /// A stored change of a database.

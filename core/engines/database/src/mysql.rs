@@ -9,13 +9,15 @@ use mysql_async::{Conn, Row, from_row_opt, prelude::Queryable};
 
 pub(crate) use self::options::{Options, WITHOUT_EFFECT};
 use crate::{
-    session::{Action, Answer, Change, Failure, FailureKind, log_step},
+    change::{Action, Change},
+    failure::{Answer, Failure, FailureKind, log_step},
     sql::Dialect,
 };
 
 const DROP: &str = "DROP USER '{{name}}'@'%'";
 const SET_PASSWORD: &str = "ALTER USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'";
-/// Lets a blocked revocation fail while its call still has the time to lock the user out.
+/// Limits the wait for table locks. A blocked revocation then fails early enough to lock the user
+/// out before the call times out.
 const LIMIT_WAITS: &str =
     "SET @strongroom_wait = @@SESSION.lock_wait_timeout, SESSION lock_wait_timeout = 5";
 const RESTORE_WAITS: &str = "SET SESSION lock_wait_timeout = @strongroom_wait";
@@ -41,7 +43,9 @@ impl Session {
         self.execute_accepting(sql, &[]).await
     }
 
+    /// Reports whether a user exists. `None` means that the session may not read `mysql.user`.
     pub(crate) async fn has_user(&mut self, user: &str) -> Answer<Option<bool>> {
+        // A hexadecimal literal needs no escaping.
         let name = hex::encode(user);
         match self.value(&format!("SELECT 1 FROM mysql.user WHERE user = x'{name}'")).await {
             Ok(found) => Ok(Some(found.is_some())),
@@ -50,6 +54,7 @@ impl Session {
         }
     }
 
+    /// Carries out a change while it holds the named lock of the user.
     pub(crate) async fn apply(&mut self, change: &Change<'_>) -> Answer<()> {
         // The hash keeps the name within the limit of 64 characters.
         let lock =
@@ -79,7 +84,8 @@ impl Session {
     /// Drops a user and ends its sessions. MySQL refuses to drop the definer of a view or routine,
     /// so the user loses its access separately.
     async fn revoke(&mut self, change: &Change<'_>) -> Answer<()> {
-        // The statements of an operator may keep the user on purpose.
+        // The statements of an operator may keep the user on purpose. So the user is locked out
+        // first only with the default statement, and otherwise only after a failure.
         let is_default = change.statements.is_empty();
         if is_default {
             self.lock_out(change.user).await;
@@ -136,11 +142,12 @@ impl Session {
     }
 
     async fn kill_sessions(&mut self, user: &str) -> Answer<()> {
-        // A proxy such as MaxScale numbers sessions itself, so `KILL` would end those of other users.
-        // Its greeting then has another number than the low 32 bits of that in the database.
-        let greeted = self.0.id();
+        // A proxy such as MaxScale numbers sessions itself, so `KILL` would end those of other
+        // users. Behind a proxy, the session ID from the handshake differs from the low 32 bits of
+        // `CONNECTION_ID()`. The query then returns 0 instead of each ID.
+        let handshake_id = self.0.id();
         let query = format!(
-            "SELECT IF(CONNECTION_ID() % 4294967296 = {greeted}, id, 0) \
+            "SELECT IF(CONNECTION_ID() % 4294967296 = {handshake_id}, id, 0) \
              FROM information_schema.processlist \
              WHERE CAST(user AS BINARY) = x'{}' AND id <> CONNECTION_ID()",
             hex::encode(user)
@@ -180,9 +187,11 @@ impl Session {
         Ok(())
     }
 
-    /// Waits for the changes of a user by all nodes. So a revocation cannot overtake a creation
-    /// that the database has begun. The timeout ends the session of a node that has stopped.
-    /// Returns `false` if another session keeps the lock.
+    /// Takes the named lock of a user, which orders the changes of all nodes. So a revocation
+    /// cannot overtake a creation that the database has begun. Returns `false` if another session
+    /// keeps the lock.
+    ///
+    /// The short `wait_timeout` ends the session, and so frees the lock, if this node stops.
     async fn lock(&mut self, name: &str) -> Answer<bool> {
         self.execute("SET SESSION wait_timeout = 20").await?;
         match self.value(&format!("SELECT GET_LOCK({name}, 5)")).await {

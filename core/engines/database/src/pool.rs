@@ -1,4 +1,4 @@
-//! The open sessions of each connection, and the time limit of all calls of a database.
+//! The open sessions of each connection. A call goes to one of them, or to an external plugin.
 
 use std::{
     collections::BTreeMap,
@@ -16,13 +16,15 @@ use tokio::{
 };
 
 use crate::{
-    connection::{Connection, Details},
+    change::{Action, Change},
+    connection::Connection,
+    details::Details,
     external::{Plugins, Verification},
-    session::{Action, Answer, Change, Failure, FailureKind, Session},
+    failure::{Answer, Failure, FailureKind},
+    session::Session,
+    time_limit::{in_time, plugin_in_time},
 };
 
-/// Maximum duration of a call, including the wait for a session. The SDK cancels calls after 30 s.
-const CALL_TIME_MAX: Duration = Duration::from_secs(25);
 /// Time in which an idle session must answer. A firewall may have dropped it silently.
 const PING_TIME: Duration = Duration::from_secs(2);
 /// Time for a login that only tries a password.
@@ -30,7 +32,7 @@ const TRIAL_TIME: Duration = Duration::from_secs(5);
 const SESSIONS_DEFAULT: usize = 4;
 pub(crate) const SESSIONS_MAX: usize = 64;
 
-/// The pools of a mount, by the name of their connection.
+/// The sessions and external plugins of a mount, by the name of their connection.
 #[derive(Default)]
 pub(crate) struct Pools {
     built_in: Mutex<BTreeMap<String, Arc<Pool>>>,
@@ -108,7 +110,7 @@ impl Pools {
     ) -> Result<()> {
         if connection.is_external() {
             let applied = self.external.apply(name, connection, change);
-            return plugin_in_time(applied, &change.failed()).await;
+            return plugin_in_time(applied, &change.error_context()).await;
         }
 
         let pool = self.pool(name, connection);
@@ -123,10 +125,11 @@ impl Pools {
             pool.give_back(borrowed);
             Ok(())
         };
-        in_time(call).await.map_err(|failure| failure.into_error(&change.failed()))
+        in_time(call).await.map_err(|failure| failure.into_error(&change.error_context()))
     }
 
-    /// Logs in with a new session, and returns the password that the database has accepted.
+    /// Logs in with a new session, and returns the password that the database has accepted. During
+    /// a rotation, several passwords are possible.
     pub(crate) async fn working_password(&self, connection: &Connection) -> Result<Sensitive> {
         let context = "the connection fails";
         if connection.is_external() {
@@ -156,7 +159,7 @@ impl Pools {
                 password: password.clone(),
                 ..Details::default()
             };
-            let other = Connection { details, ..connection.alone() };
+            let other = Connection { details, ..connection.with_current_password_only() };
             self.external.connect(&other, Verification::Always).await.is_ok()
         });
         timeout(TRIAL_TIME, trial).await.unwrap_or(false)
@@ -173,6 +176,7 @@ impl Pools {
         self.external.close_all();
     }
 
+    /// Returns the pool of a connection. Replaces the pool if the settings have changed.
     fn pool(&self, name: &str, connection: &Connection) -> Arc<Pool> {
         let mut pools = self.built_in.lock();
         if let Some(pool) = pools.get(name).filter(|pool| pool.details == connection.details) {
@@ -189,6 +193,7 @@ impl Pools {
 
 impl Pool {
     fn new(details: Details) -> Self {
+        // A negative setting selects the maximum here, and no idle sessions below.
         let open_max = match details.max_open_connections.unwrap_or(0) {
             0 => SESSIONS_DEFAULT,
             count => usize::try_from(count).unwrap_or(SESSIONS_MAX).min(SESSIONS_MAX),
@@ -205,6 +210,7 @@ impl Pool {
         }
     }
 
+    /// Waits in `queue` for a permit, and returns a live idle session or a new one.
     async fn borrow(&self, queue: &Queue, connection: &Connection) -> Answer<Borrowed<'_>> {
         let first = queue.lock().await;
         let permit = self.permits.acquire().await.map_err(Error::internal)?;
@@ -240,21 +246,4 @@ async fn log_in(connection: &Connection) -> Answer<Login> {
         }
     }
     Err(refusal.unwrap_or_else(|| Failure::unavailable("the connection has no password")))
-}
-
-/// Limits the call of a plugin, whose own errors stay as they are.
-pub(crate) async fn plugin_in_time<T>(
-    call: impl Future<Output = Result<T>>,
-    context: &str,
-) -> Result<T> {
-    in_time(async { Ok(call.await) }).await.map_err(|failure| failure.into_error(context))?
-}
-
-async fn in_time<T>(call: impl Future<Output = Answer<T>>) -> Answer<T> {
-    timeout(CALL_TIME_MAX, Box::pin(call)).await.unwrap_or_else(|_| {
-        Err(Failure::unavailable(format!(
-            "the database did not answer within {} s; check its load and its locks",
-            CALL_TIME_MAX.as_secs()
-        )))
-    })
 }

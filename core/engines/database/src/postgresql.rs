@@ -12,7 +12,8 @@ use zeroize::Zeroizing;
 pub(crate) use self::options::{Options, WITHOUT_EFFECT};
 use self::skipped::Skipped;
 use crate::{
-    session::{Action, Answer, Change, Failure, FailureKind, log_step},
+    change::{Action, Change},
+    failure::{Answer, Failure, FailureKind, log_step},
     sql::{Dialect, Filler},
     statements::Statements,
 };
@@ -22,8 +23,9 @@ const BEGIN: &str = "BEGIN ISOLATION LEVEL READ COMMITTED;
     SET LOCAL standard_conforming_strings = on;
     SET LOCAL statement_timeout = '20s';
     SET LOCAL idle_in_transaction_session_timeout = '20s'";
-/// Waits for the other changes of all nodes. So a revocation cannot overtake a creation that the
-/// database has begun. Concurrent grants on one table would also fail.
+/// Takes the engine's advisory lock, whose key is a fixed arbitrary number. The lock orders the
+/// changes of all nodes, so a revocation cannot overtake a creation that the database has begun.
+/// Concurrent grants on one table would also fail.
 const LOCK: &str = "SAVEPOINT locking;
     SET LOCAL lock_timeout = '5s';
     SELECT pg_catalog.pg_advisory_xact_lock(1937011311, 1);
@@ -32,7 +34,7 @@ const LOCK: &str = "SAVEPOINT locking;
 const RENEW: &str = r#"ALTER ROLE "{{name}}" VALID UNTIL '{{expiration}}'"#;
 const SET_PASSWORD: &str = r#"ALTER ROLE "{{name}}" WITH PASSWORD '{{password}}'"#;
 /// Lists the objects of this database on which a role has privileges. The identities are quoted.
-const GRANTED: &str = "
+const GRANTED_OBJECTS: &str = "
     SELECT DISTINCT CASE
         WHEN d.classid = 'pg_catalog.pg_class'::regclass THEN 'TABLE'
         WHEN d.classid = 'pg_catalog.pg_proc'::regclass THEN 'ROUTINE'
@@ -53,8 +55,8 @@ const MEMBERSHIPS: &str = "
 const END_SESSIONS: &str = "
     SELECT pg_catalog.pg_terminate_backend(pid) FROM pg_catalog.pg_stat_activity
     WHERE pid <> pg_catalog.pg_backend_pid() AND usesysid = ";
-/// Classes of SQLSTATE for passing problems, such as a lack of resources, a lock or a standby.
-const PASSING: [&str; 8] = ["08", "25", "40", "53", "55", "57", "58", "XX"];
+/// Classes of SQLSTATE for transient problems, such as a lack of resources, a lock or a standby.
+const TRANSIENT_CLASSES: [&str; 8] = ["08", "25", "40", "53", "55", "57", "58", "XX"];
 
 /// An open connection to PostgreSQL.
 pub(crate) struct Session {
@@ -96,12 +98,12 @@ impl Session {
         }
 
         let dropped = self.commit(change).await;
-        let remains = dropped.is_err() && self.execute("ROLLBACK").await.is_ok();
-        if remains {
+        let user_remains = dropped.is_err() && self.execute("ROLLBACK").await.is_ok();
+        if user_remains {
             self.forbid_login(user).await;
         }
         self.end_sessions(user, &oid).await;
-        if remains {
+        if user_remains {
             log_step(self.commit_revoked_privileges(user).await, "revoke the privileges of", user);
         }
         dropped
@@ -125,6 +127,7 @@ impl Session {
         log_step(self.execute(&sql).await, "lock", user);
     }
 
+    /// Runs a change in one transaction, under the engine's lock.
     async fn commit(&self, change: &Change<'_>) -> Answer<()> {
         let mut filler = change.filler(Dialect::Postgresql);
         let hash = match filler.password {
@@ -143,7 +146,8 @@ impl Session {
         self.execute("COMMIT").await?;
 
         let warnings = self.skipped.take();
-        // A dropped user has no privileges left, whatever was skipped.
+        // Skipped statements matter only while the user exists. A dropped user has no privileges
+        // left.
         if !warnings.is_empty() && self.has_user(change.user).await.unwrap_or(true) {
             skipped::report(&warnings, change.user, secrets);
         }
@@ -172,6 +176,7 @@ impl Session {
         match action {
             Action::Create { .. } if exists => Ok(()),
             Action::Create { limits_validity, .. } => {
+                // A creation has no default statement.
                 self.run(statements, "", filler).await?;
                 if limits_validity {
                     self.limit_validity(user, filler).await?;
@@ -189,7 +194,8 @@ impl Session {
                 }
             }
             Action::Drop | Action::DropIfExists => match self.run(statements, "", filler).await {
-                // The commit of the failed transaction rolls it back.
+                // The user is gone, so a rejected statement counts as success. The later `COMMIT`
+                // rolls the failed transaction back.
                 Err(failure) if !exists && failure.kind == FailureKind::Statement => Ok(()),
                 other => other,
             },
@@ -204,7 +210,7 @@ impl Session {
         }
 
         for limit in filler.fill(&[RENEW.to_owned()]).map_err(Failure::unavailable)? {
-            self.attempt(&limit).await?;
+            self.try_execute(&limit).await?;
         }
         Ok(())
     }
@@ -217,11 +223,11 @@ impl Session {
     /// Revokes the roles of a user, and its privileges in this database.
     async fn revoke_privileges(&self, user: &str) -> Answer<()> {
         let role = escape_identifier(user);
-        for object in self.column(GRANTED, user).await? {
-            self.attempt(&format!("REVOKE ALL ON {object} FROM {role} CASCADE")).await?;
+        for object in self.column(GRANTED_OBJECTS, user).await? {
+            self.try_execute(&format!("REVOKE ALL ON {object} FROM {role} CASCADE")).await?;
         }
         for group in self.column(MEMBERSHIPS, user).await? {
-            self.attempt(&format!("REVOKE {group} FROM {role}")).await?;
+            self.try_execute(&format!("REVOKE {group} FROM {role}")).await?;
         }
         Ok(())
     }
@@ -240,8 +246,8 @@ impl Session {
         Ok(())
     }
 
-    /// Runs a statement whose refusal does not end the transaction.
-    async fn attempt(&self, sql: &str) -> Answer<()> {
+    /// Runs a statement in a savepoint, and ignores its rejection. The transaction stays usable.
+    async fn try_execute(&self, sql: &str) -> Answer<()> {
         match self.execute(&format!("SAVEPOINT attempt; {sql}; RELEASE attempt")).await {
             Err(refusal) if refusal.kind == FailureKind::Statement => {
                 self.execute("ROLLBACK TO attempt").await
@@ -250,8 +256,8 @@ impl Session {
         }
     }
 
-    /// Returns the first column of a query whose text ends before the name of a user. The query is
-    /// not prepared, because connection poolers may not support that.
+    /// Appends `user` to `query` as a quoted literal, and returns the first column of the result.
+    /// The query is not prepared, because connection poolers may not support that.
     async fn column(&self, query: &str, user: &str) -> Answer<Vec<String>> {
         let query = format!("{query}{}", escape_literal(user));
         let messages = self.client.simple_query(&query).await.map_err(|error| failure(&error))?;
@@ -266,7 +272,8 @@ fn first_value(message: &SimpleQueryMessage) -> Option<String> {
 
 impl Drop for Session {
     fn drop(&mut self) {
-        // An idle session says goodbye by itself, but an outstanding answer may never come.
+        // The task of an idle session closes the connection cleanly by itself. A task that waits
+        // for an answer may never end, so it is aborted after a short delay.
         let task = self.task.clone();
         if let Ok(runtime) = tokio::runtime::Handle::try_current() {
             runtime.spawn(async move {
@@ -287,7 +294,7 @@ async fn hash(password: &str) -> Answer<String> {
 fn failure(error: &tokio_postgres::Error) -> Failure {
     let Some(refusal) = error.as_db_error() else { return Failure::of_transport(error) };
     let code = refusal.code().code();
-    let is_passing = PASSING.iter().any(|class| code.starts_with(class));
-    let kind = if is_passing { FailureKind::Unavailable } else { FailureKind::Statement };
+    let is_transient = TRANSIENT_CLASSES.iter().any(|class| code.starts_with(class));
+    let kind = if is_transient { FailureKind::Unavailable } else { FailureKind::Statement };
     Failure { kind, text: format!("SQLSTATE {code}: {}", refusal.message()) }
 }

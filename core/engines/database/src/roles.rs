@@ -1,7 +1,5 @@
 //! The endpoints `roles`: how dynamic users are created, renewed and dropped.
 
-use std::collections::BTreeMap;
-
 use sdk::{
     Changes, Collection, Context, Error, JsonSchema, Reply, Resource, Result, Routes, Seconds,
     check_name,
@@ -11,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     DatabaseEngine,
     connection::{CONNECTIONS, Connection},
+    credential::Credential,
     rotation::STATIC_ROLES,
     statements::Statements,
 };
@@ -44,17 +43,6 @@ pub(crate) struct Role {
     pub(crate) credential: Credential,
 }
 
-/// The settings for new passwords, which both kinds of roles have.
-#[derive(Clone, Default, Deserialize, JsonSchema, Serialize)]
-#[serde(default)]
-pub(crate) struct Credential {
-    /// Credential type. Only "password" is supported.
-    credential_type: String,
-    /// Credential settings. "password_policy" overrides the connection's password policy.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    credential_config: BTreeMap<String, String>,
-}
-
 #[derive(Deserialize, JsonSchema)]
 struct Write {
     /// Name of the role.
@@ -79,29 +67,6 @@ impl Role {
     }
 }
 
-impl Credential {
-    /// Checks the settings, and adds the default type.
-    pub(crate) fn validate(&mut self) -> Result<()> {
-        if !matches!(self.credential_type.as_str(), "" | "password") {
-            return Err(Error::invalid(
-                "unsupported credential_type; this server supports only \"password\"",
-            ));
-        }
-        "password".clone_into(&mut self.credential_type);
-
-        if self.credential_config.keys().any(|key| key != "password_policy") {
-            return Err(Error::invalid("credential_config can have only \"password_policy\""));
-        }
-        Ok(())
-    }
-
-    /// Returns the name of the password policy, or an empty text.
-    pub(crate) fn policy<'a>(&'a self, connection: &'a Connection) -> &'a str {
-        let own = self.credential_config.get("password_policy").filter(|name| !name.is_empty());
-        own.unwrap_or(&connection.settings.password_policy)
-    }
-}
-
 pub(crate) fn routes(routes: &mut Routes<DatabaseEngine>) {
     routes.at("roles", "Lists the roles for dynamic credentials.").list_records(RESOURCE);
     routes
@@ -109,6 +74,7 @@ pub(crate) fn routes(routes: &mut Routes<DatabaseEngine>) {
         .read_record(RESOURCE)
         .write(write)
         .delete_record(RESOURCE)
+        // The deletion warns that the role's users stay valid.
         .revoking_nothing()
         .record_exists(RESOURCE);
 }

@@ -1,16 +1,17 @@
 //! The rotation of the password with which the engine logs in. Afterwards, nobody else knows it.
 //!
 //! The new password is stored before a task sets it. Logins try each password that the database may
-//! have, so neither a crash nor a late command can lose the account.
+//! have. So neither a crash nor a delayed SQL statement can lock the engine out.
 
 use sdk::{BackgroundCall, Code, Context, Error, Reply, Result, Routes, Sensitive, add_task};
 
 use crate::{
     DatabaseEngine, Named, Task,
-    connection::{CONNECTIONS, Connection, given},
+    change::{Action, Change},
+    connection::{CONNECTIONS, Connection},
+    details::given,
     external::LoginSettings,
     password,
-    session::{Action, Change},
 };
 
 /// Maximum number of stored passwords that rotations have sent to the database.
@@ -20,18 +21,21 @@ pub(crate) fn routes(routes: &mut Routes<DatabaseEngine>) {
     routes.at("rotate-root/:name", "Rotates a connection's root credentials.").write(start);
 }
 
+/// Stores a new password and the task that sets it. The response waits for that task.
 async fn start(engine: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result<Reply> {
     let mut connection = Connection::named(cx.view, &input.name).await?;
+    // This fails if the connection's password cannot be rotated.
     own_user(&connection)?;
 
+    // Find the password that the database has now. A rerun of the handler reuses the result.
     let login = engine.pools.working_password(&connection);
     let working = cx.once_at(cx.path, LoginSettings::of(&connection)?, login).await?;
     if let Some(unfinished) = connection.next_password.take() {
-        remember(&mut connection, unfinished);
+        remember_sent_password(&mut connection, unfinished);
     }
     // Many failed rotations must not push the valid password out of the list.
     if *working != connection.details.password {
-        remember(&mut connection, Sensitive::clone(&working));
+        remember_sent_password(&mut connection, Sensitive::clone(&working));
     }
 
     let next = password::generate(cx.view, &connection.settings.password_policy).await?;
@@ -51,7 +55,8 @@ pub(crate) async fn finish(
 ) -> Result<()> {
     let Some(mut connection) = CONNECTIONS.get(call.view, name).await? else { return Ok(()) };
     let current = &connection.details.password;
-    // After a failover, the task runs again to undo a late command of the previous active node.
+    // After a failover, the task runs again and sets the same password. This undoes a delayed
+    // statement of the previous active node.
     let rotated = connection.sent_passwords.iter().find(|sent| *sent == current);
     let Some(next) = connection.next_password.as_ref().or(rotated).cloned() else { return Ok(()) };
     let Ok(user) = own_user(&connection) else { return Ok(()) };
@@ -64,7 +69,8 @@ pub(crate) async fn finish(
     }
 
     connection.details.password = next.clone();
-    engine.pools.working_password(&connection.alone()).await.map_err(|error| {
+    // The new password must work by itself, because the operator's statements may not have set it.
+    engine.pools.working_password(&connection.with_current_password_only()).await.map_err(|error| {
         let text = format!(
             "the new password of config/{name} does not work, so the previous one is kept; check \
              root_rotation_statements: {error}"
@@ -72,12 +78,12 @@ pub(crate) async fn finish(
         Error::new(Code::Upstream, text)
     })?;
 
-    remember(&mut connection, next);
+    remember_sent_password(&mut connection, next);
     CONNECTIONS.put(call.view, name, &connection)
 }
 
 /// Records a password that the database may have received.
-pub(crate) fn remember(connection: &mut Connection, password: Sensitive) {
+pub(crate) fn remember_sent_password(connection: &mut Connection, password: Sensitive) {
     connection.sent_passwords.retain(|sent| *sent != password);
     connection.sent_passwords.insert(0, password);
     connection.sent_passwords.truncate(SENT_MAX);
@@ -91,13 +97,13 @@ fn own_user(connection: &Connection) -> Result<&str> {
         return Err(refuse("no password in configuration; set username and password"));
     }
 
-    let is_fixed = if connection.is_external() {
+    let has_fixed_login = if connection.is_external() {
         connection.ignores_password()
     } else {
         let address = connection.address()?;
         address.has_own_password() || address.has_other_user(user)
     };
-    if is_fixed {
+    if has_fixed_login {
         return Err(refuse("connection_url must log in with {{username}} and {{password}}"));
     }
     Ok(user)

@@ -15,12 +15,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     DatabaseEngine, Task, after,
-    connection::{Connection, given},
+    change::{Action, Change},
+    connection::Connection,
+    credential::Credential,
+    details::given,
     password,
     pool::Pools,
-    roles::Credential,
     schedule::Schedule,
-    session::{Action, Change},
     statements::Statements,
 };
 
@@ -83,7 +84,8 @@ pub(crate) struct Timing {
 // === impl Settings ===
 
 impl Settings {
-    /// Fails if the connection logs in as the user of the role. A write of either can cause that.
+    /// Fails if the connection logs in as the user of the role. A later write of the connection can
+    /// cause that too, so each rotation checks it.
     pub(crate) fn check_user(&self, connection: &Connection) -> Result<()> {
         let user = self.username.as_str();
         if connection.user()? == user || given(&connection.details.username) == Some(user) {
@@ -105,6 +107,8 @@ impl StaticRole {
         self.set_due(view, name, self.next_rotation)
     }
 
+    /// Returns the first time after `start` at which the period or the schedule asks for a
+    /// rotation.
     fn first_after(&self, start: Timestamp) -> Result<Option<Timestamp>> {
         let timing = &self.settings.timing;
         Ok(match timing.rotation_schedule.as_str() {
@@ -113,7 +117,7 @@ impl StaticRole {
         })
     }
 
-    /// Reports whether the next rotation is later than the settings allow.
+    /// Reports whether the next rotation is later than the settings allow, as after a wrong clock.
     fn is_planned_too_late(&self, now: Timestamp) -> bool {
         let latest = self.first_after(after(now, AHEAD_MAX.unsigned_abs())).ok().flatten();
         self.due.zip(latest).is_some_and(|(due, latest)| due > latest)
@@ -132,10 +136,14 @@ impl StaticRole {
         put_due(view, name, due)
     }
 
-    /// Returns the time from which to plan again, if a rotation that is due must not start: a clock
-    /// that was behind has planned it too early, or its window is over.
-    fn later_start(&self, now: Timestamp) -> Option<Timestamp> {
-        // Without a jump of the clock, it is the time of the last rotation that was wrong.
+    /// Returns the time from which to plan again, if a due rotation must not start now.
+    ///
+    /// There are two such cases. A clock that was behind has planned the rotation too early, or the
+    /// `rotation_window` is over.
+    fn replan_from(&self, now: Timestamp) -> Option<Timestamp> {
+        // A rotation that is long overdue suggests a jump of the clock. Without a jump, the
+        // rotation starts even if `last_rotation` suggests a later time, because that stored time
+        // may be wrong.
         let has_jumped = self.due.is_some_and(|due| is_ahead(now, due));
         if has_jumped
             && let Some(last) = self.last_rotation
@@ -187,7 +195,8 @@ pub(crate) async fn finish(
     name: &str,
 ) -> Result<()> {
     let Some(mut role) = STATIC_ROLES.get(call.view, name).await? else { return Ok(()) };
-    // After a failover, the task runs again to undo a late command of the previous active node.
+    // After a failover, the task runs again and sets the same password. This undoes a delayed
+    // statement of the previous active node.
     let Some(password) = role.next_password.as_ref().or(role.password.as_ref()) else {
         return Ok(());
     };
@@ -261,6 +270,7 @@ pub(crate) async fn start_due(engine: &DatabaseEngine, call: BackgroundCall<'_>)
             Some(Some(role)) if role.due.is_some_and(|due| due.as_second() == seconds) => {
                 start_if_due(call, name, role).await?;
             }
+            // The role is deleted, or has another due time now.
             Some(role) => move_entry(view, &key, name, role.and_then(|role| role.due))?,
             // A damaged role must not stop the rotations of the others.
             None => {
@@ -279,7 +289,7 @@ async fn start_if_due(call: BackgroundCall<'_>, name: &str, mut role: StaticRole
         return Ok(());
     }
 
-    if let Some(start) = role.later_start(call.now) {
+    if let Some(start) = role.replan_from(call.now) {
         role.plan(call.view, name, start)?;
         return STATIC_ROLES.put(call.view, name, &role);
     }
@@ -298,22 +308,25 @@ fn put_due(view: &dyn View, name: &str, due: Option<Timestamp>) -> Result<()> {
     view.put(&due_key(name, due), "{}".into())
 }
 
-/// Plans rotations again that a clock has put too far ahead. Each call looks at the next `count` roles.
+/// Plans rotations again that a wrong clock has put too far ahead. Each call examines the next
+/// `count` roles.
 async fn correct_plans(
     engine: &DatabaseEngine,
     call: BackgroundCall<'_>,
     count: usize,
 ) -> Result<()> {
     let BackgroundCall { view, now, .. } = call;
-    let searched = engine.searched.lock().clone();
-    let keys = view.list(DUE, &searched, count).await?.keys;
+    let plan_cursor = engine.plan_cursor.lock().clone();
+    let keys = view.list(DUE, &plan_cursor, count).await?.keys;
 
     // After a page that is not full, the next search begins at the first entry again.
-    let cursor = engine.searched.clone();
+    let cursor = engine.plan_cursor.clone();
     let last = keys.get(count - 1).cloned();
     view.on_commit(Box::new(move || *cursor.lock() = last.unwrap_or_default()));
 
     for (_, name) in keys.iter().filter_map(|key| key.split_once('-')) {
+        // A commit can check only a few reads. So peek first, and read only the roles that will
+        // change.
         let seen = STATIC_ROLES.get(&PeekView(view), name).await.ok().flatten();
         if seen.is_some_and(|role| role.is_planned_too_late(now))
             && let Some(mut role) = STATIC_ROLES.get(view, name).await?
@@ -358,6 +371,7 @@ fn retry_time(call: BackgroundCall<'_>, name: &str, error: &str) -> Timestamp {
     after(call.now, RETRY_TIME)
 }
 
+/// Returns the key in [`DUE`]. The time is padded, so that a listing has the earliest first.
 fn due_key(name: &str, time: Timestamp) -> String {
     format!("{DUE}{:012}-{name}", time.as_second())
 }

@@ -4,7 +4,7 @@ use jiff::{Timestamp, ToSpan, civil::Date, tz::TimeZone};
 use sdk::{Error, Result};
 
 const SCHEDULE_BYTES_MAX: usize = 512;
-/// Number of days in which each possible schedule has a time. 29 February can be 8 years away.
+/// Number of days to search for the next time of a schedule. 29 February can be 8 years away.
 const DAYS_MAX: usize = 8 * 366;
 const MONTHS: [&str; 12] =
     ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
@@ -31,12 +31,14 @@ pub(crate) struct Schedule {
     days: Vec<i8>,
     months: Vec<i8>,
     weekdays: Vec<i8>,
-    /// Whether both kinds of days are restricted. A date then has to match only one of them.
+    /// Whether both the day of the month and the weekday are restricted. As in cron, a date then
+    /// has to match only one of them.
     is_either_day: bool,
 }
 
 impl Schedule {
     pub(crate) fn parse(text: &str) -> Result<Self> {
+        // A sixth field is enough to detect that there are too many.
         let fields: Vec<&str> = crate::trim(text).split_whitespace().take(6).collect();
         let [minute, hour, day, month, weekday] = match <[&str; 5]>::try_from(fields) {
             Ok(fields) if text.len() <= SCHEDULE_BYTES_MAX => fields,

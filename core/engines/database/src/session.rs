@@ -1,22 +1,15 @@
-//! What the engine asks of a database, and how that can fail.
+//! A session of either built-in type of database.
 
-use jiff::Timestamp;
-use sdk::{Code, Error, Sensitive};
+use sdk::Sensitive;
 
 use crate::{
-    connection::{Connection, Plugin},
-    mysql, postgresql,
-    sql::{Dialect, Filler},
-    statements::Statements,
+    change::Change,
+    connection::Connection,
+    failure::{Answer, Failure, FailureKind},
+    mysql,
+    plugin::Plugin,
+    postgresql,
 };
-
-/// Number of characters of a password from which an error text counts as revealing it.
-const REVEALING_CHARS: usize = 6;
-/// Maximum number of characters of a database's error text that are passed on.
-const MESSAGE_CHARS_MAX: usize = 500;
-
-/// The result of a call of a database.
-pub(crate) type Answer<T> = Result<T, Failure>;
 
 /// An open connection to a database. Dropping it closes it, and rolls its transaction back.
 pub(crate) enum Session {
@@ -32,45 +25,6 @@ enum Purpose {
     /// The login only tries the password of another user.
     Trial,
 }
-
-/// A change of one user. Each change can be repeated.
-pub(crate) struct Change<'a> {
-    pub(crate) action: Action<'a>,
-    pub(crate) user: &'a str,
-    /// The statements of the operator. Without any, the default ones run.
-    pub(crate) statements: &'a Statements,
-}
-
-#[derive(Clone, Copy)]
-pub(crate) enum Action<'a> {
-    Create {
-        password: &'a Sensitive,
-        expiration: Timestamp,
-        limits_validity: bool,
-    },
-    Renew(Timestamp),
-    SetPassword(&'a Sensitive),
-    /// Runs the statements in any case, because they may remove more than the user.
-    Drop,
-    DropIfExists,
-}
-
-pub(crate) struct Failure {
-    pub(crate) kind: FailureKind,
-    pub(crate) text: String,
-}
-
-#[derive(Clone, Copy, Eq, PartialEq)]
-pub(crate) enum FailureKind {
-    /// The database refuses the user or the password.
-    Login,
-    /// The database refuses a statement, and would do so again.
-    Statement,
-    /// The database cannot be reached, or has a passing problem.
-    Unavailable,
-}
-
-// === impl Session ===
 
 impl Session {
     /// Logs in with one password, at the first host that accepts it.
@@ -123,7 +77,8 @@ impl Session {
 
         let mut failure = Failure::unavailable("connection_url has no host");
         for (host, Failure { kind, text }) in address.hosts.iter().zip(failures) {
-            // The caller tries another password after a refused login.
+            // Report the last failure, but prefer a rejected login, after which the caller tries
+            // another password.
             if failure.kind != FailureKind::Login {
                 failure = Failure { kind, text: format!("cannot log in at {host}: {text}") };
             }
@@ -153,99 +108,5 @@ impl Session {
             Self::Mysql(session) => session.apply(change).await,
         };
         applied.map_err(|failure| failure.without(change.password().unwrap_or_default()))
-    }
-}
-
-// === impl Change ===
-
-impl<'a> Change<'a> {
-    /// Returns the values of the placeholders.
-    pub(crate) fn filler(&self, dialect: Dialect) -> Filler<'a> {
-        let expiration = match self.action {
-            Action::Create { expiration, .. } | Action::Renew(expiration) => {
-                Some(expiration.strftime("%Y-%m-%d %H:%M:%S+0000").to_string())
-            }
-            Action::SetPassword(_) | Action::Drop | Action::DropIfExists => None,
-        };
-        Filler { dialect, user: self.user, password: self.password(), expiration }
-    }
-
-    pub(crate) fn password(&self) -> Option<&'a str> {
-        match self.action {
-            Action::Create { password, .. } | Action::SetPassword(password) => {
-                Some(password.expose())
-            }
-            Action::Renew(_) | Action::Drop | Action::DropIfExists => None,
-        }
-    }
-
-    pub(crate) fn is_drop(&self) -> bool {
-        matches!(self.action, Action::Drop | Action::DropIfExists)
-    }
-
-    /// Fails unless this change may run while another session keeps the engine's lock. Each user
-    /// of the database can take that lock, and must not be able to prevent its own revocation.
-    pub(crate) fn check_without_lock(&self) -> Answer<()> {
-        let text = "another session keeps the lock for changes of users; try again, or end it";
-        if self.is_drop() { Ok(()) } else { Err(Failure::unavailable(text)) }
-    }
-
-    /// Returns the start of a sentence about a failure of this change.
-    pub(crate) fn failed(&self) -> String {
-        let verb = match self.action {
-            Action::Create { .. } => "create",
-            Action::Renew(_) => "renew",
-            Action::SetPassword(_) => "set the password of",
-            Action::Drop | Action::DropIfExists => "drop",
-        };
-        format!("cannot {verb} the database user {:?}", self.user)
-    }
-}
-
-// === impl Failure ===
-
-impl Failure {
-    pub(crate) fn unavailable(text: impl Into<String>) -> Self {
-        Self { kind: FailureKind::Unavailable, text: text.into() }
-    }
-
-    /// Describes a failure of the network or of TLS by its innermost cause.
-    pub(crate) fn of_transport(error: &(dyn std::error::Error + 'static)) -> Self {
-        let causes = std::iter::successors(Some(error), |error| error.source());
-        let innermost = || causes.last().unwrap_or(error).to_string();
-        Self::unavailable(tls::explain(error).unwrap_or_else(innermost))
-    }
-
-    /// Cuts the text where it quotes a secret. Databases quote parts of a wrong statement.
-    pub(crate) fn without(mut self, secret: &str) -> Self {
-        let letters: Vec<char> = secret.chars().collect();
-        let parts = letters.windows(letters.len().clamp(1, REVEALING_CHARS));
-        let starts = parts.filter_map(|part| self.text.find(&String::from_iter(part)));
-        if let Some(start) = starts.min() {
-            self.text.replace_range(start.., "[password]");
-        }
-        self
-    }
-
-    /// Returns the error for the client and the log. `context` says what has failed.
-    pub(crate) fn into_error(self, context: &str) -> Error {
-        let letters = self.text.chars().take(MESSAGE_CHARS_MAX);
-        let text: String = letters.map(|it| if it.is_control() { ' ' } else { it }).collect();
-        Error::new(Code::Upstream, format!("{context}: {text}"))
-    }
-}
-
-impl From<Error> for Failure {
-    fn from(error: Error) -> Self {
-        Self::unavailable(error.public)
-    }
-}
-
-/// Logs a failed step of a revocation, which goes on with its other steps. `verb` follows "cannot".
-pub(crate) fn log_step(result: Answer<()>, verb: &str, user: &str) {
-    if let Err(failure) = result {
-        let error =
-            failure.into_error(&format!("cannot {verb} the revoked database user {user:?}"));
-        tracing::warn!("{error}; check the privileges of the connection's user");
     }
 }

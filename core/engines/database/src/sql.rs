@@ -59,7 +59,7 @@ impl Filler<'_> {
             let mut rest = text.as_str();
             while !rest.is_empty() {
                 let start = all.len();
-                rest = self.code(rest, 0, &mut all)?;
+                rest = self.fill_code(rest, 0, &mut all)?;
                 let command = all.split_at(start).1;
                 if !command.trim().is_empty() {
                     commands.push(command.to_owned().into());
@@ -69,8 +69,14 @@ impl Filler<'_> {
         Ok(commands)
     }
 
-    /// Appends one command to `out`, and returns the text after it.
-    fn code<'t>(&'t self, mut text: &'t str, depth: usize, out: &mut String) -> Filled<&'t str> {
+    /// Appends one command to `out` with its placeholders filled, and returns the text after it.
+    /// `depth` is the number of dollar quotes around the text.
+    fn fill_code<'t>(
+        &'t self,
+        mut text: &'t str,
+        depth: usize,
+        out: &mut String,
+    ) -> Filled<&'t str> {
         while let Some(first) = text.chars().next() {
             if let Some(rest) = self.dialect.skip_comment(text)? {
                 out.push(' ');
@@ -82,9 +88,9 @@ impl Filler<'_> {
             } else if let Some((quote, start)) = self.dialect.quote(text) {
                 let (opening, rest) = text.split_at(start);
                 out.push_str(opening);
-                text = self.quoted(rest, quote, out)?;
+                text = self.fill_quoted(rest, quote, out)?;
             } else if let Some(tag) = self.dialect.dollar_tag(text) {
-                text = self.dollar_quoted(text, tag, depth, out)?;
+                text = self.fill_dollar_quoted(text, tag, depth, out)?;
             } else {
                 // A whole word is copied, because "E" or "$" at its end starts no string.
                 let word = text.find(|it| !is_word(it) && it != '$').unwrap_or(text.len());
@@ -114,9 +120,10 @@ impl Filler<'_> {
     }
 
     /// Appends the rest of a string or quoted name, and returns the text after its closing quote.
-    fn quoted<'t>(&'t self, text: &'t str, quote: Quote, out: &mut String) -> Filled<&'t str> {
+    fn fill_quoted<'t>(&'t self, text: &'t str, quote: Quote, out: &mut String) -> Filled<&'t str> {
         let (mut body, rest) = quote.split(text).ok_or("a statement lacks a closing quote")?;
-        // Such a string may be SQL for EXECUTE, which one level of escapes does not protect.
+        // A string with quotes or backslashes in it may be SQL for `EXECUTE`. One level of escapes
+        // does not protect a value there.
         let is_nested = body.contains(is_special);
 
         while let Some(first) = body.chars().next() {
@@ -143,7 +150,7 @@ impl Filler<'_> {
 
     /// Appends a string like `$tag$…$tag$`, and returns the text after it. Its content counts as
     /// code, unless it is a single placeholder.
-    fn dollar_quoted<'t>(
+    fn fill_dollar_quoted<'t>(
         &'t self,
         text: &'t str,
         tag: &str,
@@ -159,18 +166,20 @@ impl Filler<'_> {
         let start = out.len();
         match self.placeholder(body) {
             Some(Placeholder { value, rest: "", .. }) => out.push_str(value),
-            _ if body.contains("{{") => _ = self.code(body, depth + 1, out)?,
+            _ if body.contains("{{") => _ = self.fill_code(body, depth + 1, out)?,
             _ => out.push_str(body),
         }
         let length = out.len() - start;
         out.push_str(tag);
 
+        // The first tag after `start` must be the closing one. An earlier tag comes from a value.
         if out.split_at(start).1.find(tag) != Some(length) {
             return Err(format!("a value would end the quote {tag}; use a longer tag"));
         }
         Ok(rest)
     }
 
+    /// Returns the placeholder at the start of a text, if this change has a value for it.
     fn placeholder<'t>(&'t self, text: &'t str) -> Option<Placeholder<'t>> {
         let all = [
             ("{{name}}", Some(self.user)),
@@ -190,6 +199,7 @@ impl Dialect {
     /// Returns the text after a comment at its start.
     fn skip_comment(self, text: &str) -> Filled<Option<&str>> {
         let is_postgresql = self == Self::Postgresql;
+        // In MySQL, "--" starts a comment only before white space or a control character.
         let dashes = text.strip_prefix("--");
         if dashes.is_some_and(|rest| is_postgresql || !rest.starts_with(|it| it > ' '))
             || (!is_postgresql && text.starts_with('#'))
@@ -290,6 +300,7 @@ fn is_word(letter: char) -> bool {
     letter.is_ascii_alphanumeric() || letter == '_' || !letter.is_ascii()
 }
 
+/// Reports whether a character is a quote or a backslash.
 fn is_special(letter: char) -> bool {
     QUOTES.contains(&letter) || letter == '\\'
 }

@@ -15,8 +15,8 @@ use crate::{
     username,
 };
 
-/// Warning of a revocation that cannot end the passwords of static roles.
-const SURVIVOR: &str = "The passwords of static roles have no lease. They stay valid until they \
+/// The warning for a client that revokes the leases of this path or mount.
+const REVOCATION_WARNING: &str = "The passwords of static roles have no lease. They stay valid until they \
     are changed.";
 
 /// The shortest `rotation_period`. The node looks for due rotations at this interval.
@@ -63,11 +63,12 @@ pub(crate) fn routes(routes: &mut Routes<DatabaseEngine>) {
         .read(read)
         .write(write)
         .delete(delete)
+        // The deletion warns that the role's password stays valid.
         .revoking_nothing()
         .record_exists(RESOURCE);
     routes
         .at("static-creds/:name", "Returns a static role's current credentials.")
-        .survives_revocation(SURVIVOR)
+        .survives_revocation(REVOCATION_WARNING)
         .read(credentials);
     routes.at("rotate-role/:name", "Rotates a static role's password.").write(rotate);
 }
@@ -97,7 +98,8 @@ async fn write(engine: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result
     let has_new_timing = settings.timing != role.settings.timing;
     let has_moved = settings.db_name != role.settings.db_name;
     role.settings = settings;
-    // A write also repeats a rotation that has failed, for example because of a wrong statement.
+    // A new role, or one with another connection, needs a password first. A write also repeats a
+    // rotation that has failed, for example because of a wrong statement.
     if has_moved || role.next_password.is_some() {
         return start_rotation(engine, cx, &name, role, &connection).await;
     }
@@ -197,6 +199,7 @@ async fn credentials(
 ) -> Result<Reply<Credentials>> {
     let role = STATIC_ROLES.get(cx.view, &input.name).await?;
     let role = role.ok_or_else(|| roles::unknown(&input.name))?;
+    // This fails if the connection no longer allows the role.
     Connection::for_role(cx.view, &role.settings.db_name, &input.name).await?;
     let (Some(password), Some(last)) = (role.password, role.last_rotation) else {
         let text = "the first rotation of this role is not finished; the server log has the cause";
@@ -205,6 +208,7 @@ async fn credentials(
 
     let is_rotating = role.next_password.is_some();
     let next = if is_rotating { cx.now } else { role.next_rotation.unwrap_or(cx.now) };
+    // The TTL is rounded to the nearest second.
     let milliseconds = next.as_millisecond() - cx.now.as_millisecond();
     Reply::new(&Credentials {
         username: role.settings.username,

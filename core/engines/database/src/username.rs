@@ -4,7 +4,7 @@ use jiff::Timestamp;
 pub(crate) use usernames::check;
 use usernames::{Evaluated, NAME_BYTES_MAX};
 
-use crate::connection::Plugin;
+use crate::plugin::Plugin;
 
 /// The values that a template can use.
 #[derive(Clone, Copy)]

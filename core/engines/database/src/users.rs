@@ -3,7 +3,8 @@
 //! One commit stores the lease and the task that creates the user. So no user exists without a
 //! lease. A revocation drops the user before it removes the lease.
 //!
-//! An external plugin chooses the name itself. So it creates the user first, in a detached call.
+//! An external plugin chooses the name itself, so it creates the user before the lease is stored.
+//! That happens in a second, *detached* call of the handler, which no conflict repeats.
 
 use std::time::Duration;
 
@@ -17,10 +18,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     DatabaseEngine, Named, Task, after,
+    change::{Action, Change},
     connection::{CONNECTIONS, Connection},
     password,
     roles::{self, ROLES, Role},
-    session::{Action, Change},
     statements::Statements,
     username::Inputs,
 };
@@ -28,7 +29,8 @@ use crate::{
 /// For each user, the time until which its creation may still run. This is local data.
 const RESERVED: Collection<Timestamp> = Collection::new("users/");
 
-/// Time after which no request waits for a creation, and its lease has ended.
+/// Time limit for the creation of a user. After this time, no request waits for the user, and its
+/// lease has ended.
 const CREATION_TIME: Duration = Duration::from_secs(120);
 
 /// Time by which a user outlives its lease, because the clock of the database may differ.
@@ -83,7 +85,8 @@ impl User {
         }
     }
 
-    /// Returns the name of the user's record and tasks. So a revocation replaces an open creation.
+    /// Returns the name of the user's record in [`RESERVED`], which its tasks share. So the task of
+    /// a revocation replaces an unfinished creation.
     fn key(&self) -> String {
         let name = format!("{}/{}", self.db_name, self.username);
         format!("user-{}", hex::encode(crypto::hash::sha256(name.as_bytes())))
@@ -182,6 +185,7 @@ async fn issue(engine: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result
     if connection.is_external() {
         return issue_by_plugin(engine, cx, &input.name, &role, &connection).await;
     }
+    // A detached call means that an external plugin served the connection in the first call.
     if cx.memo.is_detached() {
         return Err(Error::new(Code::Upstream, "the connection has changed; retry the request"));
     }
@@ -220,6 +224,7 @@ async fn issue(engine: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result
     Reply::new(&issued)?.awaiting(key).with_lease(&user, terms(&role, role.default_ttl.into()))
 }
 
+/// Lets an external plugin create a user. The first call only asks the node for the detached call.
 async fn issue_by_plugin(
     engine: &DatabaseEngine,
     cx: Context<'_>,
@@ -243,6 +248,8 @@ async fn issue_by_plugin(
     };
 
     let created = engine.pools.external.create(&role.db_name, connection, order).await;
+    // The plugin may still create the user after this call has failed. The node then waits for the
+    // name, and revokes that user.
     if let Some(name) = cx.memo.take_late::<String>() {
         let unnamed = User::new(String::new(), role_name, role);
         cx.memo.set_late::<LateSecret>(Box::pin(async move {
@@ -263,7 +270,8 @@ fn first_expiration(cx: Context<'_>, role: &Role) -> Timestamp {
     after(after(cx.now, ttl.min(max_ttl(role, cx.mount.max_ttl))), GRACE_TIME)
 }
 
-/// Fails if a user of this name exists or is being created. The revocation would drop that user.
+/// Fails if a user of this name exists or is being created, because the revocation of the new lease
+/// would drop that user.
 async fn check_unused(
     engine: &DatabaseEngine,
     cx: Context<'_>,

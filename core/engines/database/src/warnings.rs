@@ -4,8 +4,10 @@ use sdk::{Reply, Result};
 
 use crate::{
     address::{Address, Host},
-    connection::{Connection, Details, Plugin, given},
+    connection::Connection,
+    details::{Details, given},
     mysql,
+    plugin::Plugin,
     pool::SESSIONS_MAX,
     postgresql,
 };
@@ -45,7 +47,7 @@ pub(crate) fn of_connection(connection: &Connection) -> Result<Reply> {
     let ignored = tuning.iter().filter(|name| address.parameters.contains_key(**name));
     warnings.extend(ignored.map(|name| format!("{name} in connection_url has no effect.")));
 
-    // Vault also sends this warning in a body.
+    // Vault sends this warning in a response body. The other warnings keep status 204.
     let reply =
         if address.has_own_password() { Reply::warning(OWN_PASSWORD) } else { Reply::none() };
     Ok(reply.with_warnings(warnings))

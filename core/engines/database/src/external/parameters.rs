@@ -4,14 +4,14 @@
 use sdk::{Data, Error, Result, Sensitive};
 use serde_json::Value;
 
-use crate::connection::{Connection, Details};
+use crate::{connection::Connection, details::Details};
 
 /// Maximum size of the parameters, as JSON.
 const PARAMETERS_BYTES_MAX: usize = 128 << 10;
 const PASSWORD: &str = "{{password}}";
 
 /// The parameters of `config/<name>` that the plugin does not get, or gets from [`Details`].
-const OWN: [&str; 15] = [
+const ENGINE_PARAMETERS: [&str; 15] = [
     "allowed_roles",
     "disable_automated_rotation",
     "name",
@@ -58,10 +58,12 @@ impl Connection {
 
     /// Replaces the parameters, apart from the user name and the password.
     pub(crate) fn set_parameters(&mut self, mut parameters: Data) -> Result<()> {
-        parameters.retain(|name, _| !OWN.contains(&name.as_str()));
-        // A plugin reads names in any case, and could prefer such a value to the rotated password.
-        let is_twin = |name: &&String| ["username", "password"].contains(&&*name.to_lowercase());
-        if let Some(name) = parameters.keys().find(is_twin) {
+        parameters.retain(|name, _| !ENGINE_PARAMETERS.contains(&name.as_str()));
+        // A plugin ignores the case of names. It could prefer a parameter `Password` to the rotated
+        // password.
+        let is_other_spelling =
+            |name: &&String| ["username", "password"].contains(&&*name.to_lowercase());
+        if let Some(name) = parameters.keys().find(is_other_spelling) {
             return Err(Error::invalid(format!("write the parameter {name} in lower case")));
         }
         if serde_json::to_vec(&parameters).map_err(Error::internal)?.len() > PARAMETERS_BYTES_MAX {
@@ -97,6 +99,7 @@ impl Connection {
     }
 }
 
+/// Returns an object without its secret members, and without the passwords in its addresses.
 fn shown_members(members: &Data) -> Data {
     let mut visible = Data::new();
     for (name, value) in members {

@@ -1,4 +1,4 @@
-//! Opens sessions of MySQL and MariaDB, with the parameters of the driver of Go.
+//! Opens sessions of MySQL and MariaDB, with the parameters of Go's MySQL driver.
 
 use std::panic::AssertUnwindSafe;
 
@@ -12,8 +12,8 @@ use tokio::task::spawn_blocking;
 use super::Session;
 use crate::{
     address::{Address, Host},
-    connection::{Details, given},
-    session::{Answer, Failure, FailureKind},
+    details::{Details, given},
+    failure::{Answer, Failure, FailureKind},
 };
 
 /// Parameters that only tune the driver of Vault. Sessions always use UTF-8.
@@ -98,14 +98,15 @@ impl Options {
         self.tls.is_some()
     }
 
-    /// Leaves out the database and the variables, which another user may not be allowed to use.
+    /// Returns the options for a login that only tries a password. They omit the database and the
+    /// variables, which another user may not be allowed to use.
     pub(crate) fn for_trial(self) -> Self {
         Self { builder: self.builder.db_name(None::<String>), setup: Vec::new(), ..self }
     }
 
     pub(crate) async fn open(mut self, host: &Host, user: &str, password: &str) -> Answer<Session> {
         self.builder = self.builder.user(Some(user)).pass(Some(password));
-        // The library panics for some plugins.
+        // `mysql_async` panics for some authentication plugins.
         let login = AssertUnwindSafe(self.log_in(host).boxed()).catch_unwind();
         login.await.unwrap_or_else(|_panic| {
             Err(Failure::unavailable(
@@ -114,8 +115,9 @@ impl Options {
         })
     }
 
-    /// Checks that the server lets this node try a login. A connection without one would count towards
-    /// `max_connect_errors`.
+    /// Checks that the server lets this node try a login. A rejected login counts as success. A
+    /// plain TCP connection would count towards `max_connect_errors`, and could get the node
+    /// blocked.
     pub(crate) async fn reach(mut self, host: &Host) -> Answer<()> {
         self.builder = self.builder.user(Some(CHECK_USER));
         let login = AssertUnwindSafe(self.connect(host).boxed()).catch_unwind();
@@ -139,6 +141,8 @@ impl Options {
         }
     }
 
+    /// Connects and logs in. The outer error is a problem with the TLS settings, and the inner
+    /// result is that of the driver.
     async fn connect(self, host: &Host) -> Answer<mysql_async::Result<Conn>> {
         let name = host.name.clone();
         let tls = if host.is_socket() { None } else { self.tls };

@@ -21,8 +21,8 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 use super::{Session, Skipped};
 use crate::{
     address::{Address, Host},
-    connection::{Details, given},
-    session::{Answer, Failure, FailureKind},
+    details::{Details, given},
+    failure::{Answer, Failure, FailureKind},
 };
 
 /// Parameters that only tune the driver of Vault.
@@ -39,7 +39,8 @@ pub(crate) const WITHOUT_EFFECT: [&str; 11] = [
     "statement_cache_capacity",
     "statement_cache_mode",
 ];
-/// Starts of the other parameters of libpq. They name secret files, or ask for unavailable checks.
+/// Prefixes of the unsupported parameters of libpq. They name secret files, or ask for unavailable
+/// checks.
 const UNSUPPORTED: [&str; 7] = ["ssl", "gss", "krb", "require", "passfile", "service", "hostaddr"];
 
 /// The checked settings of a connection.
@@ -90,6 +91,7 @@ impl Options {
                          tls_certificate and private_key"
                     )));
                 }
+                // Any other parameter is a session variable, such as `search_path`.
                 (name, value) => {
                     let name = escape_literal(name);
                     let value = escape_literal(value);
@@ -102,7 +104,8 @@ impl Options {
         Ok(Self { config, encryption, setup, hashes_passwords: details.hashes_passwords()? })
     }
 
-    /// Leaves out the variables, which another user may not be allowed to set.
+    /// Returns the options for a login that only tries a password. They omit the variables, which
+    /// another user may not be allowed to set.
     pub(crate) fn for_trial(self) -> Self {
         Self { setup: String::new(), ..self }
     }
@@ -162,6 +165,7 @@ impl Encryption {
         let authorities = details.authorities()?;
         let identity = details.identity()?;
         let file = parameter("sslrootcert").map(String::as_str);
+        // The source of the trusted certificates affects the effective `sslmode`.
         let named = match file {
             Some(SYSTEM) => Authorities::System,
             None if authorities.is_none() => Authorities::Unnamed,
@@ -196,7 +200,8 @@ impl Encryption {
     fn connector(self) -> Result<MakeRustlsConnect> {
         let trust = || match (self.authorities, self.authorities_file) {
             (Some(trust), _) => Ok(trust),
-            // One text for all causes tells the owner of a mount nothing about other files.
+            // All causes get the same error, so the owner of a mount learns nothing about the
+            // server's files.
             (None, Some(file)) => read_authorities(&file)
                 .ok_or_else(|| Error::invalid("sslrootcert is no readable file of certificates")),
             (None, None) => Trust::system().map_err(unusable),

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use sql::postgresql::Driver;
 use tokio_postgres::{AsyncMessage, error::SqlState};
 
-use crate::session::Failure;
+use crate::failure::Failure;
 
 /// Maximum number of warnings that are reported for one change.
 const WARNINGS_MAX: usize = 3;
