@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use self::{
     journal::{issuer_revocation_time, revocation},
-    ocsp::OcspPlaces,
+    ocsp::OcspPermits,
     publish::Cache,
     revoke::{revoke, revoke_leased},
     tidy::{AcmeCounts, CountGauges, step as tidy_step},

@@ -1,4 +1,4 @@
-//! Stores what `operator import` brings from another server, and what no endpoint can write.
+//! Stores records from another server for `operator import`. No endpoint can write these records.
 //!
 //! Each `view` is the view of the mount. The functions write shared and local data, and may block
 //! the thread, so no request may call them. Keys come first, then issuers, and then revocations.
@@ -20,6 +20,7 @@ use crate::{
 
 /// Stores an issued certificate, which is given in DER.
 pub fn add_certificate(view: &dyn View, der: &[u8]) -> Result<()> {
+    // The ID of the issuer is unknown, so it stays empty.
     store::put(view, &Certificate::from_der(der)?, "")
 }
 

@@ -47,6 +47,8 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
     signing_routes(routes);
 }
 
+/// Declares the endpoints that change or delete issuers. `revoking_nothing` makes a deletion warn
+/// that certificates stay valid.
 fn management_routes(routes: &mut Routes<Pki>) {
     routes
         .at("issuer/:issuer_ref", "Manages an issuer's name, usages, chain and URLs.")
@@ -62,6 +64,8 @@ fn management_routes(routes: &mut Routes<Pki>) {
 
     routes
         .at("root/replace", "Makes another issuer the default.")
+        // With `part_of`, a `deny` for the listed paths also blocks this endpoint, unless a rule
+        // allows it explicitly.
         .part_of(&["config/issuers"])
         .write(defaults::replace_root);
     routes
@@ -76,7 +80,7 @@ fn signing_routes(routes: &mut Routes<Pki>) {
     routes
         .at("root/sign-intermediate", "Signs an intermediate CA's CSR.")
         .also_at("issuer/:issuer_ref/sign-intermediate")
-        .survives_revocation(crate::leaves::SURVIVOR)
+        .survives_revocation(crate::REVOCATION_WARNING)
         .write(intermediate::sign)
         .writes(Writes::Local);
 
@@ -113,6 +117,7 @@ fn public_routes(routes: &mut Routes<Pki>) {
     routes.at("issuer/:issuer_ref/pem", help).read(fetch::pem).auth(open);
 }
 
+/// Declares the endpoints that generate or import issuers.
 fn creation_routes(routes: &mut Routes<Pki>) {
     routes
         .at("root/generate/:exported", "Generates a self-signed root CA.")
@@ -148,6 +153,7 @@ fn key_routes(routes: &mut Routes<Pki>) {
     routes.at("keys", "Lists the keys.").list(keys::list);
     routes
         .at("keys/generate/internal", "Generates a key. Only `exported` returns the private key.")
+        // The three paths act differently, so a `deny` for one does not block the others.
         .distinct()
         .also_at("keys/generate/exported")
         .also_at("keys/generate/kms")

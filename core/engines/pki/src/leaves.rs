@@ -17,16 +17,12 @@ use self::{
     validity::Validity,
 };
 use crate::{
-    Pki,
+    Pki, REVOCATION_WARNING,
     issuers::{Issuers, Overrun, Signer, Usage},
     output::{Format, KeyFormat},
     roles::{self, Requester, Role},
     x509::{AltNames, Certificate, Constraints, Csr, Key, KeySpec, KeyType, Scheme, Template, oid},
 };
-
-/// Warning of a revocation that cannot end certificates.
-pub(crate) const SURVIVOR: &str = "Only certificates with a lease (generate_lease) are revoked. \
-    All certificates stay valid for clients that get no new CRL or OCSP response from the mount.";
 
 /// The parameters of all three endpoints.
 #[derive(Default, Deserialize, JsonSchema)]
@@ -73,8 +69,9 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
     routes
         .at("issue/:role", "Generates a private key and a certificate that the role allows.")
         .also_at("issuer/:issuer_ref/issue/:role")
+        // A `deny` for all paths with an issuer does not block the path without one.
         .closing_alone("issuer/:issuer_ref/issue/:role")
-        .survives_revocation(SURVIVOR)
+        .survives_revocation(REVOCATION_WARNING)
         .write(issue)
         .writes(Writes::Local);
 
@@ -82,7 +79,7 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
         .at("sign/:role", "Signs a CSR, subject to the role's restrictions.")
         .also_at("issuer/:issuer_ref/sign/:role")
         .closing_alone("issuer/:issuer_ref/sign/:role")
-        .survives_revocation(SURVIVOR)
+        .survives_revocation(REVOCATION_WARNING)
         .write(sign)
         .writes(Writes::Local);
 
@@ -91,7 +88,7 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
         .also_at("sign-verbatim/:role")
         .also_at("issuer/:issuer_ref/sign-verbatim")
         .also_at("issuer/:issuer_ref/sign-verbatim/:role")
-        .survives_revocation(SURVIVOR)
+        .survives_revocation(REVOCATION_WARNING)
         .write(verbatim::sign)
         .writes(Writes::Local);
 
@@ -113,9 +110,11 @@ pub(crate) async fn sign_verified(
     let identity = Identity { common_name: names.common_name, alt_names, ..Identity::default() };
     identity.check(role, Requester::default())?;
 
+    // An ACME client sends neither `ttl` nor `not_after`, and gets no warnings.
     let validity = Validity::requested(cx, role, Seconds(0), "", &mut Vec::new())?;
     let wanted = validity.not_after.min(not_after_max);
-    // ACME clients cannot ask for a shorter time, so `err` shortens the certificate, as it does a CA.
+    // ACME clients cannot ask for a shorter time. So a certificate that would outlive its issuer is
+    // shortened, even if `leaf_not_after_behavior` is `err`.
     let not_after = signer.issuer.limit_not_after(wanted, Overrun::Truncate)?;
     let validity = Validity { not_after, ..validity }.checked(cx, role, signer)?;
 
@@ -146,8 +145,8 @@ async fn issue(_: &Pki, cx: Context<'_>, order: Order) -> Result<Reply<Issued>> 
     let certificate = signer.issue(&cx, template, scheme(&role)?).await?;
 
     let issued = Issued::new(&order, &signer, &certificate, Some(&*key))?;
-    warnings.extend(order.unused_issuer(&cx, &role));
-    issued.deliver(&cx, &role, &signer, &certificate, warnings)
+    warnings.extend(order.unused_issuer_warning(&cx, &role));
+    issued.store_and_reply(&cx, &role, &signer, &certificate, warnings)
 }
 
 async fn sign(_: &Pki, cx: Context<'_>, input: Sign) -> Result<Reply<Issued>> {
@@ -173,8 +172,8 @@ async fn sign(_: &Pki, cx: Context<'_>, input: Sign) -> Result<Reply<Issued>> {
     let certificate = signer.issue(&cx, template, scheme(&role)?).await?;
 
     let issued = Issued::new(order, &signer, &certificate, None)?;
-    warnings.extend(order.unused_issuer(&cx, &role));
-    let reply = issued.deliver(&cx, &role, &signer, &certificate, warnings)?;
+    warnings.extend(order.unused_issuer_warning(&cx, &role));
+    let reply = issued.store_and_reply(&cx, &role, &signer, &certificate, warnings)?;
     let unused: &[&str] = if role.use_csr_sans { &["ip_sans", "uri_sans"] } else { &[] };
     Ok(reply.ignoring(&cx.request.data, unused, "the role has use_csr_sans"))
 }
@@ -188,7 +187,8 @@ impl Order {
         let reference = if is_in_path { &self.issuer_ref } else { &role.issuer_ref };
         let issuers = Issuers::load(cx.view).await?;
 
-        // Without a role, Vault obeys the parameter, so its clients rely on getting this issuer.
+        // Without a role, Vault obeys the parameter `issuer_ref`. Its clients expect that issuer,
+        // so fail rather than sign with another one.
         if self.role.is_empty() && !self.issuer_ref.is_empty() {
             let wanted = issuers.get(&self.issuer_ref)?;
             if !issuers.find(reference).is_some_and(|it| Arc::ptr_eq(it, wanted)) {
@@ -199,8 +199,9 @@ impl Order {
             }
         }
 
-        // The author of a role may choose an issuer that the caller may not choose. But no role limits
-        // what `sign-verbatim` signs.
+        // A role may use an issuer that the caller's policies deny, because the role's author has
+        // chosen it. But no role limits what `sign-verbatim` signs, so there the denial always
+        // applies.
         if is_in_path || cx.path.starts_with("sign-verbatim") {
             issuers.check_denials(cx, reference)?;
         }
@@ -208,7 +209,7 @@ impl Order {
     }
 
     /// Returns a warning if a parameter names another issuer than the role.
-    fn unused_issuer(&self, cx: &Context<'_>, role: &Role) -> Option<String> {
+    fn unused_issuer_warning(&self, cx: &Context<'_>, role: &Role) -> Option<String> {
         let is_other = !self.issuer_ref.is_empty() && self.issuer_ref != role.issuer_ref;
         if !is_other || cx.path.starts_with("issuer/") {
             return None;

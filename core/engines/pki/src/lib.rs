@@ -19,12 +19,16 @@ use serde::{Deserialize, Serialize};
 
 pub use crate::{acme::AddressRules, issuers::expiring_issuers};
 
+/// The warning for a client that revokes the leases of an issuing path, or of the mount.
+const REVOCATION_WARNING: &str = "Only certificates with a lease (generate_lease) are revoked. \
+    All certificates stay valid for clients that get no new CRL or OCSP response from the mount.";
+
 /// The engine of one mount.
 #[derive(Default)]
 pub struct Pki {
     acme: acme::State,
     crls: crl::Cache,
-    ocsp_places: crl::OcspPlaces,
+    ocsp_permits: crl::OcspPermits,
     counts: crl::CountGauges,
     expiry: issuers::ExpiryGauges,
 }
@@ -72,6 +76,8 @@ impl Engine for Pki {
         routes.internal_task(run);
     }
 
+    /// Reports whether a path uses an issuer or key, which a policy may deny under another
+    /// reference.
     fn has_other_names(path: &str) -> bool {
         ["issuer/", "key/", "root/sign-", "sign-verbatim"]
             .into_iter()

@@ -23,7 +23,8 @@ use crate::{Pki, issuers::Issuers};
 pub(crate) const ROLES: Collection<Role> = Collection::new("role/");
 /// The roles, as clients name them.
 const RESOURCE: Resource<Role> = Resource::new(ROLES);
-/// The fields whose default can allow more than another value.
+/// The fields that can restrict a role. A write that resets one of them to its default gets a
+/// warning.
 const RESTRICTIONS: &[&str] = &[
     "issuer_ref",
     "ttl",
@@ -61,6 +62,7 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
         .write(write)
         .patch(patch)
         .delete_record(RESOURCE)
+        // The deletion warns that the role's certificates stay valid.
         .revoking_nothing();
 }
 
@@ -87,7 +89,8 @@ async fn patch(_: &Pki, cx: Context<'_>, mut input: Write) -> Result<Reply<Role>
     save(cx, &input.name, input.changes.patch(&before, &cx.request.data)?, None).await
 }
 
-/// Rejects a `no_store` that turns `generate_lease` off against the caller's policies.
+/// Fails if `no_store` would turn `generate_lease` off, although the caller's policies forbid the
+/// value false for it.
 fn check_lease_is_kept(cx: &Context<'_>, role: &Role) -> Result<()> {
     let path = format!("{}{}", cx.mount.path, cx.path);
     let forbids = |value: Value| cx.grant.forbids(&path, "generate_lease", &value);
@@ -112,11 +115,13 @@ async fn save(
     warnings.extend(replaced.and_then(|before| reset_warning(&cx, &before, &json!(role))));
     warnings.extend(unbounded_end_warning(&cx, name, &role)?);
 
+    // The users of a role sign with its issuer. So the caller must not choose an issuer that its
+    // own policies deny.
     if cx.grant.has_denials() && role.issuer_ref != "default" {
         let before = ROLES.get(cx.view, name).await?;
         if before.is_none_or(|it| it.issuer_ref != role.issuer_ref) {
             let records = crate::issuers::Records::load(cx.view).await?;
-            records.check_choice(&cx, &role.issuer_ref, Some(name))?;
+            records.check_may_choose_issuer(&cx, &role.issuer_ref, Some(name))?;
         }
     }
 
@@ -154,7 +159,7 @@ fn unbounded_end_warning(cx: &Context<'_>, name: &str, role: &Role) -> Result<Op
 /// Names the restrictions that a write has reset.
 fn reset_warning(cx: &Context<'_>, before: &Value, after: &Value) -> Option<String> {
     let changed = |name: &str| before.get(name) != after.get(name);
-    // The default size follows the type.
+    // A new `key_type` also changes the default of `key_bits`, which needs no warning of its own.
     let names = RESTRICTIONS.iter().filter(|&&name| name != "key_bits" || !changed("key_type"));
     let text = sdk::reset_warning(&cx.request.data, names.map(|&name| (name, changed(name))))?;
     Some(format!(

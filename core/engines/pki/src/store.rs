@@ -114,6 +114,7 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
     routes.at("certs", "Lists the serial numbers of the stored certificates.").list(list);
     routes
         .at("certs/detailed", "Lists the stored certificates with their names and expiry.")
+        // A `deny` for `certs` or for `cert/<serial>` also applies to the same data in this list.
         .reaches(&["certs"])
         .reaches_from("certs/detailed/:serial", &["cert/:serial"])
         .list(list_detailed);
@@ -181,6 +182,7 @@ async fn list(_: &Pki, cx: Context<'_>, paging: Paging) -> Result<Reply<Keys>> {
 }
 
 async fn list_detailed(_: &Pki, cx: Context<'_>, paging: Paging) -> Result<Reply<Detailed>> {
+    // Without a usable limit, one extra serial number shows that the list is cut off.
     let is_limited = (1..=DETAILS_MAX).contains(&paging.limit());
     let limit = if is_limited { paging.limit() } else { DETAILS_MAX + 1 };
     let listed = serials(cx.view, &paging.after, limit).await?;

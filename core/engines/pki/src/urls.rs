@@ -60,7 +60,8 @@ impl UrlSettings {
         self.fill("id", &Cluster { path: example.clone(), aia_path: example }).map(drop)
     }
 
-    /// Returns the URLs for the certificates of an issuer.
+    /// Returns the URLs for the certificates of an issuer, with the templates filled for this
+    /// cluster.
     pub(crate) async fn resolve(&self, view: &dyn View, issuer_id: &str) -> Result<Urls> {
         match self.enable_templating {
             true => self.fill(issuer_id, &Cluster::load(view).await?),
@@ -158,7 +159,7 @@ async fn write_urls(
     let mut records = Records::load(cx.view).await?;
     records.urls = changes.apply(Some(&records.urls))?;
     records.urls.validate()?;
-    records.publish(engine, &cx)?;
+    records.save_with_metrics(engine, &cx)?;
     records.urls.warn(cx.view, Reply::new(&records.urls)?).await
 }
 

@@ -88,6 +88,7 @@ pub(crate) fn is_signed_by(signed: &[u8], public_key: &[u8]) -> bool {
     keypair::x509::verify(&key, &algorithm, signed.data, signed.signature)
 }
 
+/// Returns bytes in hexadecimal, with a separator between them.
 fn hex_with(separator: char, bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len() * 3);
     for byte in bytes {
@@ -110,6 +111,7 @@ const fn field_tag(number: u32) -> Tag {
     Tag::ContextSpecific { constructed: true, number: TagNumber(number) }
 }
 
+/// Converts a text to an ASCII string of ASN.1. `what` begins the error.
 fn ia5(what: &str, text: &str) -> Result<Ia5String> {
     Ia5String::new(text)
         .map_err(|_| Error::invalid(format!("{what} {text:?} must consist of ASCII characters")))

@@ -108,6 +108,7 @@ impl Account {
         ACCOUNTS.delete(&view.local(), &self.id)
     }
 
+    /// Stores the account, and the entry that finds it by its key.
     pub(super) fn save_with_index(&self, view: &dyn View) -> sdk::Result<()> {
         BY_KEY.put(&view.local(), &index_name(&self.directory, &self.key.0), &self.id)?;
         self.save(view)
@@ -149,7 +150,7 @@ pub(super) async fn create(request: &Signed<'_>) -> Result<Reply> {
         return Cause::AccountDoesNotExist.fail("an account with this key does not exist");
     }
 
-    let contacts = checked(payload.contact.unwrap_or_default())?;
+    let contacts = checked_contacts(payload.contact.unwrap_or_default())?;
     let binding = match &payload.external_account_binding {
         Some(proof) => Some(eab::redeem(request, proof).await?),
         None if directory.config.eab_policy == EabPolicy::NotRequired => None,
@@ -191,7 +192,7 @@ pub(super) fn update(request: &Signed<'_>, id: &str) -> Result<Reply> {
     if !request.message.is_read() {
         let payload: Payload = request.message.payload()?;
         if let Some(contacts) = payload.contact {
-            account.contacts = checked(contacts)?;
+            account.contacts = checked_contacts(contacts)?;
         }
         if payload.status.as_deref() == Some("deactivated") {
             account.status = AccountStatus::Deactivated;
@@ -226,6 +227,7 @@ pub(super) async fn change_key(request: &Signed<'_>) -> Result<Reply> {
         return Ok(reply.with_header("Location", directory.url(&format!("account/{}", owner.id))));
     }
 
+    // This removes the index entry of the old key. The account itself is stored again at once.
     account.delete(request.cx.view)?;
     let account = Account { key: Base64(key.der().to_vec()), ..account.clone() };
     account.save_with_index(request.cx.view)?;
@@ -246,11 +248,13 @@ fn index_name(directory: &str, key: &[u8]) -> String {
     hex::encode(sha256(&[&sha256(key), directory.as_bytes()].concat()))
 }
 
+/// Returns the account ID, which is the last segment of an account's URL.
 fn id_in(url: &str) -> &str {
     url.rsplit('/').next().unwrap_or(url)
 }
 
-fn checked(contacts: Vec<String>) -> Result<Vec<String>> {
+/// Returns the contacts if their number and their form are within the limits.
+fn checked_contacts(contacts: Vec<String>) -> Result<Vec<String>> {
     let is_valid = |it: &String| it.len() <= CONTACT_BYTES_MAX && !it.contains(char::is_control);
     if contacts.len() <= CONTACTS_MAX && contacts.iter().all(is_valid) {
         return Ok(contacts);

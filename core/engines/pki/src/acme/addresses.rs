@@ -1,6 +1,7 @@
 //! The addresses to which the challenge `http-01` may connect.
 //!
-//! Anybody can make a name point to any address, so the server must not ask its own machine.
+//! Anybody can point a DNS name at any address. So by default the server must not connect to its
+//! own machine, or to a cloud metadata service.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -51,6 +52,8 @@ fn embedded(address: IpAddr) -> IpAddr {
     }
 }
 
+/// Reports whether an address leads to this machine, its link or a metadata service, or to no
+/// single host.
 fn is_local(address: IpAddr) -> bool {
     let is_special = match address {
         IpAddr::V4(it) => it.is_link_local() || it.is_broadcast() || matches!(it.octets(), [0, ..]),

@@ -44,7 +44,7 @@ impl Authorization {
         Self { identifier, token, attempt: None, is_deactivated: false }
     }
 
-    /// Returns an authorization that another server has verified at `time`.
+    /// Returns an imported authorization, which another server has verified at `time`.
     pub(super) fn verified(identifier: Identifier, time: i64) -> Self {
         let method = if identifier.is_wildcard() { Method::Dns } else { Method::Http };
         Self { attempt: Some(Attempt { method, time, problem: None }), ..Self::new(identifier) }
@@ -112,6 +112,7 @@ pub(super) async fn authorization(request: &Signed<'_>, id: &str) -> Result<Repl
         found.is_deactivated = true;
     }
 
+    // After an attempt, the response shows only the attempted challenge.
     let is_shown = |method: &&Method| found.attempt.as_ref().is_none_or(|it| it.method == **method);
     let methods = found.methods().iter().filter(is_shown);
     let body = json!({
@@ -140,6 +141,7 @@ pub(super) async fn challenge(request: &Signed<'_>, id: &str, name: &str) -> Res
 
     let starts = !request.message.is_read() && found.status(is_expired) == Status::Pending;
     if starts {
+        // The payload must be a JSON object, but its content has no meaning.
         request.message.payload::<Data>()?;
         let problem = verify(request, found, method).await?;
         found.attempt = Some(Attempt { method, time: request.now(), problem });
@@ -170,18 +172,22 @@ async fn verify(
         addresses: config.address_rules()?,
     };
 
+    // The inner `Err` is a rate limit. The inner `Ok` has the problem of a failed challenge.
     let running = async {
         match request.state.validations.admit(token, request.cx.request.peer.address.ip()) {
             Ok(_permit) => Ok(Ok(validation.run(method).await.err())),
             Err(reason) => Ok(Err(reason)),
         }
     };
+    // `once` keeps the result, so a rerun of the handler does not contact the client's server
+    // again.
     match &*request.cx.once(validation.key_authorization.clone(), running).await? {
         Ok(problem) => Ok(problem.clone()),
         Err(reason) => Cause::RateLimited.fail(format!("{reason}; try again later")),
     }
 }
 
+/// Reads the order of the authorization with the ID `<order ID>.<index>`.
 async fn load_order(request: &Signed<'_>, id: &str) -> Result<Order> {
     Order::load(request, id.split_once('.').map_or(id, |(order_id, _)| order_id)).await
 }

@@ -154,7 +154,7 @@ impl Config {
         (!is_false && self.eab_policy != EabPolicy::AlwaysRequired).then_some(name)
     }
 
-    /// Checks all that needs no other record.
+    /// Checks the settings that do not refer to roles or issuers.
     fn check_forms(&self) -> Result<()> {
         let names =
             [("allowed_roles", &self.allowed_roles), ("allowed_issuers", &self.allowed_issuers)];

@@ -38,7 +38,8 @@ pub(super) fn add<'a>(
     others.into_iter().fold(routes.at(first, help), Endpoint::also_at)
 }
 
-/// The parts of a request path. Parameters cannot choose the role or the issuer.
+/// The parts of a request path. The role and the issuer come only from the path, never from
+/// parameters.
 #[derive(Clone, Copy)]
 pub(super) struct Location<'a> {
     issuer: Option<&'a str>,
@@ -88,11 +89,11 @@ impl Directory {
             return Cause::Malformed.fail(NO_CLUSTER_PATH);
         }
 
-        let blame = |error| Cause::Malformed.blame(error);
+        let malformed = |error| Cause::Malformed.for_invalid_input(error);
         let role = match at.role.map_or(config.default_policy()?, DefaultPolicy::Role) {
             DefaultPolicy::SignVerbatim => Arc::new(Role::verbatim()),
             DefaultPolicy::Role(name) if config.allows_role(name) => {
-                usable_role(view, name).await.map_err(blame)?
+                usable_role(view, name).await.map_err(malformed)?
             }
             DefaultPolicy::Role(_) => {
                 return Cause::Unauthorized
@@ -108,7 +109,7 @@ impl Directory {
         let issuers = Issuers::load(view).await?;
         let reference = at.issuer.unwrap_or(&role.issuer_ref);
         let signer = Signer::load(view, &issuers, reference, Usage::IssuingCertificates).await;
-        let signer = signer.map_err(blame)?;
+        let signer = signer.map_err(malformed)?;
         if !config.allows_issuer(&issuers, &signer.issuer.record.id) {
             return Cause::Unauthorized
                 .fail("specified issuer not allowed by ACME policy; see allowed_issuers");

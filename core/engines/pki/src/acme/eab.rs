@@ -22,7 +22,8 @@ use crate::{Pki, x509::format_time};
 /// The unused keys by ID, in the local data.
 const KEYS: Collection<Unused> = Collection::new(EAB_FOLDER);
 pub(crate) const EAB_FOLDER: &str = "acme/eab/";
-/// Start of each key. Secret scanners know it, and no key looks like a flag on a command line.
+/// Prefix of each key. Secret scanners know it, and it keeps a key from starting with "-" like a
+/// command-line flag.
 const PREFIX: &str = "vault-eab-0-";
 /// The API's name for keys of HMAC.
 pub(super) const KEY_TYPE: &str = "hs";
@@ -107,8 +108,11 @@ pub(super) fn routes(routes: &mut Routes<Pki>) {
         patterns!("new-eab"),
         "Creates an external account binding (EAB) key for one ACME client.",
     )
-    // A key for the directory of a role gives no access to a directory without a role.
+    // A `deny` for one pattern also applies to the other patterns of the same group. The
+    // directories with a role and those without one are separate groups, because a key for one
+    // gives no access to the other.
     .acting_on(|pattern| if pattern.contains("roles/") { "role" } else { "issuer" })
+    // A `deny` for all paths of one of these patterns blocks only that pattern.
     .closing_alone("issuer/:issuer_ref/acme/new-eab")
     .closing_alone("issuer/:issuer_ref/roles/:role/acme/new-eab")
     .write(create)

@@ -48,7 +48,7 @@ pub(super) async fn sign(request: &Signed<'_>, id: &str) -> Result<Reply> {
     let names = verified_names(&order, &csr, &role)?;
     let end = request.now().saturating_add_unsigned(directory.config.max_ttl.0);
     let certificate = leaves::sign_verified(cx, &role, signer, &csr, names, end).await;
-    let certificate = certificate.map_err(|error| Cause::BadCsr.blame(error))?;
+    let certificate = certificate.map_err(|error| Cause::BadCsr.for_invalid_input(error))?;
 
     let serial = certificate.serial.key();
     let issuer_id = signer.issuer.record.id.clone();
@@ -62,7 +62,7 @@ pub(super) async fn sign(request: &Signed<'_>, id: &str) -> Result<Reply> {
 /// Returns the CSR of a request, unless it has the key of the account or asks for a CA.
 fn checked_csr(request: &Signed<'_>) -> Result<Csr> {
     let der = decode_field("csr", &request.message.payload::<Payload>()?.csr)?;
-    let csr = Csr::from_der("csr", &der).map_err(|error| Cause::BadCsr.blame(error))?;
+    let csr = Csr::from_der("csr", &der).map_err(|error| Cause::BadCsr.for_invalid_input(error))?;
     if jose::PublicKey::from_der(&csr.public_key).is_ok_and(|it| it.der() == request.key.der()) {
         return Cause::BadCsr.fail("certificate public key must not match account key");
     }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::problem::{Cause, Result};
 use crate::roles::{Requester, Role, is_host_name};
 
-/// An identifier in its only spelling. Its JSON is that of RFC 8555 and RFC 8738.
+/// An identifier in its canonical spelling. Its JSON is that of RFC 8555 and RFC 8738.
 #[derive(Clone, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
 #[serde(tag = "type", content = "value", rename_all = "snake_case")]
 pub(super) enum Identifier {
@@ -86,7 +86,8 @@ impl fmt::Display for Identifier {
     }
 }
 
-/// Reports whether a name is a host name that means the same in a URL. There, `10.1` is an address.
+/// Reports whether a name is a host name that a URL parser also reads as a name. For example, a URL
+/// parser reads `10.1` as an IP address.
 fn is_domain(name: &str) -> bool {
     let base = name.strip_prefix("*.").unwrap_or(name);
     is_host_name(name)

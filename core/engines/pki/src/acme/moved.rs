@@ -1,4 +1,5 @@
-//! Accounts, completed orders and keys of ACME that move in from another server.
+//! Stores the ACME accounts, completed orders and binding keys that `operator import` brings from
+//! another server.
 
 use jiff::Timestamp;
 use jose::Jwk;
@@ -70,7 +71,7 @@ impl From<AcmeBinding> for Binding {
     }
 }
 
-/// Stores an account. Tidy counts it as used at `now`, because its open orders do not move.
+/// Stores an account. Tidy counts it as used at `now`, because its open orders are not imported.
 pub fn add_acme_account(view: &dyn View, account: AcmeAccount, now: Timestamp) -> Result<()> {
     check_id(&account.id)?;
     let key = serde_json::from_slice::<Jwk>(&account.jwk).ok().and_then(|it| it.public_key());

@@ -20,6 +20,7 @@ pub(super) struct Nonces {
     window: Mutex<Window>,
 }
 
+/// The state of the latest nonces, in the order of their numbers.
 #[derive(Default)]
 struct Window {
     /// Number of the oldest nonce in `is_unused`.
@@ -62,6 +63,8 @@ impl Nonces {
         is_valid
     }
 
+    /// Marks a nonce as used, and returns whether it was unused. Returns `None` if the nonce is
+    /// forged or too old.
     fn take(&self, nonce: &str) -> Option<bool> {
         let bytes = decode(nonce)?;
         let (number, tag) = bytes.split_first_chunk::<8>()?;

@@ -8,8 +8,8 @@ pub(super) type Result<T> = std::result::Result<T, Failure>;
 
 /// The reason for which a request of an ACME client fails.
 pub(super) enum Failure {
-    /// The client gets this problem as an ordinary reply, which commits. So a handler must write
-    /// nothing before its last check.
+    /// The client gets this problem as an ordinary reply, so the node commits the handler's writes.
+    /// A handler must therefore write nothing before its last check.
     Problem(Problem),
     /// An error that the node handles, such as a conflict in the storage.
     Node(sdk::Error),
@@ -60,8 +60,9 @@ impl Cause {
         Err(self.problem(detail).into())
     }
 
-    /// Converts an error that the input has caused into a problem of this type.
-    pub(super) fn blame(self, error: sdk::Error) -> Failure {
+    /// Converts an error that the input has caused into a problem of this type. Other errors go to
+    /// the node.
+    pub(super) fn for_invalid_input(self, error: sdk::Error) -> Failure {
         match error.code {
             sdk::Code::InvalidRequest => self.problem(error.public).into(),
             _ => error.into(),

@@ -67,7 +67,8 @@ pub(super) fn document(status: u16, body: &Value) -> Reply {
     Reply::raw(status, "application/json", body.to_string())
 }
 
-/// Adds the endpoints. Only the active node knows the nonces, so all that use one declare writes.
+/// Adds the endpoints. Only the active node knows the nonces. So each endpoint that issues or uses
+/// a nonce declares local writes, which makes a standby forward its requests.
 pub(super) fn routes(routes: &mut Routes<Pki>) {
     add(routes, patterns!("directory"), "Returns the URLs of an ACME directory.")
         .auth(PathAuth::None)
@@ -86,6 +87,8 @@ pub(super) fn routes(routes: &mut Routes<Pki>) {
         .auth(PathAuth::None)
         .write(post)
         .writes(Writes::Local)
+        // A revocation must work even if the storage backend is full, so it may use the reserved
+        // space.
         .using_reserve();
 }
 
@@ -102,6 +105,7 @@ async fn new_nonce(engine: &Pki, cx: Context<'_>, _: Nothing) -> sdk::Result<Rep
     Ok(with_headers(Reply::raw(status, "", ""), &engine.acme, &directory))
 }
 
+/// Handles all signed requests. Each reply has the next nonce, also after a problem.
 async fn post(engine: &Pki, cx: Context<'_>, message: Jws) -> sdk::Result<Reply> {
     let directory = match open(&cx).await {
         Ok(directory) => directory,
@@ -123,6 +127,7 @@ async fn open(cx: &Context<'_>) -> Result<Directory> {
     Directory::open(cx.view, config, Location::of(cx.path)).await
 }
 
+/// Checks the URL, the signature and the nonce of a message, and the state of its account.
 async fn authenticate<'a>(
     cx: Context<'a>,
     state: &'a State,
@@ -135,7 +140,8 @@ async fn authenticate<'a>(
         None => None,
     };
 
-    // The client chooses the key, and so the cost of checking its signature.
+    // The client chooses the key, so the signature check may be slow. It counts as large work in
+    // the task's CPU budget.
     logical::budget::spend(logical::budget::LARGE).await;
     let key = match &account {
         Some(account) => account.public_key()?,
@@ -172,6 +178,7 @@ async fn dispatch(request: &Signed<'_>) -> Result<Reply> {
     }
 }
 
+/// Turns a failure into the response that ACME clients expect.
 fn reply(result: Result<Reply>) -> sdk::Result<Reply> {
     result.or_else(|failure| match failure {
         Failure::Problem(it) => {

@@ -18,7 +18,8 @@ struct Payload {
     reason: Option<i64>,
 }
 
-/// Handles `revoke-cert`. The account that has ordered the certificate signs it, or the certificate's key.
+/// Handles `revoke-cert`. The request must be signed by the account that has ordered the
+/// certificate, or with the certificate's key.
 pub(super) async fn revoke(request: &Signed<'_>) -> Result<Reply> {
     let view = request.cx.view;
     let payload = request.message.payload::<Payload>()?;
@@ -26,12 +27,13 @@ pub(super) async fn revoke(request: &Signed<'_>) -> Result<Reply> {
         return Cause::BadRevocationReason.fail("CRLs have no reasons; send 0 or no reason");
     }
 
-    let blame = |error| Cause::Malformed.blame(error);
+    let malformed = |error| Cause::Malformed.for_invalid_input(error);
     let der = decode_field("certificate", &payload.certificate)?;
-    let certificate = Certificate::from_der(&der).map_err(blame)?;
+    let certificate = Certificate::from_der(&der).map_err(malformed)?;
     let serial = &certificate.serial;
-    // Anybody can make a certificate with a known serial number and their own key.
-    if store::get(view, serial).await.map_err(blame)?.is_none_or(|it| it.certificate.0 != der) {
+    // Anybody can make a certificate with a known serial number and their own key. So the whole
+    // certificate must equal the stored one.
+    if store::get(view, serial).await.map_err(malformed)?.is_none_or(|it| it.certificate.0 != der) {
         return Cause::Malformed.fail("this cluster has not stored the certificate");
     }
 
@@ -51,7 +53,7 @@ pub(super) async fn revoke(request: &Signed<'_>) -> Result<Reply> {
     if crl::revocation(view, &certificate).await?.is_some() {
         return Cause::AlreadyRevoked.fail("the certificate is revoked already");
     }
-    match crl::revoke(view, request.cx.now, &certificate).await.map_err(blame)? {
+    match crl::revoke(view, request.cx.now, &certificate).await.map_err(malformed)? {
         // acme.sh takes any body for an error.
         Some(_) => Ok(Reply::raw(200, "", "")),
         None => Cause::Malformed.fail("refusing to revoke expired certificate"),

@@ -6,19 +6,21 @@ use sdk::{KeyedLimiter, Ticket};
 
 /// Maximum number of challenges that a mount verifies at the same time.
 const VALIDATIONS_MAX: usize = 64;
-/// The share of one client. Clients need no token, so one of them must not take all permits.
+/// Maximum number for one client. Clients need no token, so one of them must not take all permits.
 const CLIENT_VALIDATIONS_MAX: usize = 16;
 
 /// The running validations.
 #[derive(Default)]
 pub(super) struct Running {
-    /// By the token of their authorization.
+    /// The validations by the token of their authorization, which can have only one at a time.
     tokens: KeyedLimiter,
+    /// The validations by the address of their client.
     clients: KeyedLimiter,
 }
 
 impl Running {
-    /// Returns the tickets that a validation keeps, or the reason for which the client must wait.
+    /// Admits a validation, which counts as running until the returned tickets are dropped. The
+    /// error says why the client must wait.
     pub(super) fn admit(&self, token: &str, address: IpAddr) -> Result<[Ticket; 2], &'static str> {
         let token = self.tokens.try_acquire(token);
         let token = token.ok_or("a challenge of this authorization is already being verified")?;

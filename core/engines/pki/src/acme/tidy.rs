@@ -11,9 +11,10 @@ use super::{
 };
 use crate::crl::AcmeCounts;
 
-/// Start of a cursor in the accounts. Any other cursor is the name of an order.
+/// Prefix of the cursor once all orders are done, and the accounts follow. Any other cursor is the
+/// name of an order.
 const IN_ACCOUNTS: &str = "accounts/";
-/// Number of keys in a commit that the caller may use.
+/// Number of writes in each commit that are left for the caller.
 const RESERVED_KEYS: usize = 4;
 /// Number of keys that one order or account can change.
 const KEYS_PER_RECORD: usize = 3;
@@ -43,6 +44,7 @@ pub(crate) async fn tidy(
     Ok(Some(names.pop().unwrap_or_else(|| IN_ACCOUNTS.to_owned())))
 }
 
+/// Deletes an order after its certificate has expired, or after the order has expired without one.
 async fn tidy_order(call: BackgroundCall<'_>, name: &str, counts: &mut AcmeCounts) -> Result<()> {
     let local = call.view.local();
     let Some(order) = ORDERS.get(&local, name).await? else { return Ok(()) };
@@ -62,6 +64,8 @@ async fn tidy_order(call: BackgroundCall<'_>, name: &str, counts: &mut AcmeCount
     ORDERS.delete(&local, name)
 }
 
+/// Revokes an account that has no orders and was idle for `buffer`. Deletes it instead if it has
+/// ended already.
 async fn tidy_account(
     call: BackgroundCall<'_>,
     id: &str,

@@ -1,4 +1,4 @@
-//! The questions to DNS servers and web servers that verify a challenge (RFC 8555, section 8).
+//! The DNS queries and HTTP requests that verify a challenge (RFC 8555, section 8).
 //!
 //! No problem quotes the content of an answer, because the client may not be allowed to read it.
 
@@ -120,7 +120,7 @@ impl Validation<'_> {
     }
 
     async fn check_dns(&self, resolver: &TokioResolver) -> Result<()> {
-        // The final dot keeps the search domains of the system out of the question.
+        // The final dot keeps the resolver from appending the search domains of the system.
         let name = format!("_acme-challenge.{}.", self.identifier);
         let found = resolver.txt_lookup(name.as_str()).await;
         let found = found.map_err(|error| lookup_failed("TXT record", &name, &error))?;
@@ -161,8 +161,9 @@ impl Validation<'_> {
         Err(wrong(&format!("has more than {REDIRECTS_MAX} redirects")))
     }
 
-    /// Sends one request, without a proxy. The client gets the checked addresses and resolves
-    /// nothing itself, so a second answer of the DNS server cannot lead it elsewhere.
+    /// Sends one request, without a proxy. The HTTP client gets the checked addresses and resolves
+    /// nothing itself. So a second DNS answer cannot lead it to a forbidden address (DNS
+    /// rebinding).
     async fn get(&self, resolver: &TokioResolver, url: &Url) -> Result<Response<Bytes>> {
         let host = url.host_str().unwrap_or_default();
         let mut addresses = match url.host() {
@@ -188,7 +189,8 @@ impl Validation<'_> {
         let request = request.map_err(|_| Cause::Connection.problem("the URL is not valid"))?;
 
         let sending = async {
-            // A server that asks for its first certificate has no valid one.
+            // TLS is not verified, because a server that asks for its first certificate has no
+            // valid one.
             let builder = outbound::builder_with(Verification::Off, None)?;
             let builder = builder.dial_addresses(move |_| std::future::ready(Ok(sockets.clone())));
             let proxies = Proxies::from_environment(&|_| None)?;

@@ -148,6 +148,7 @@ async fn write(_: &Pki, cx: Context<'_>, changes: Changes<Config>) -> Result<Rep
     config.validate()?;
 
     CONFIG.put(cx.view, &config)?;
+    // Saving raises the version of the shared journal, which gives all CRLs a new number.
     Journal::load(cx.view).await?.save(cx.view, cx.now)?;
 
     let why = "a delta CRL contains each revocation at once";

@@ -43,7 +43,7 @@ pub(super) struct Draft {
 }
 
 impl Draft {
-    /// Returns the signed CRL in DER. Call it in `cx.compute`.
+    /// Returns the signed CRL in DER. Signing can be slow, so call this in `cx.compute`.
     pub(super) fn sign(&self) -> Result<Vec<u8>> {
         let issuer = &self.signer.issuer;
         let revoked: Vec<_> = self.revoked.iter().map(Revoked::encode).collect::<Result<_>>()?;
@@ -56,7 +56,7 @@ impl Draft {
             revoked_certificates: (!revoked.is_empty()).then_some(revoked),
             crl_extensions: Some(self.all_extensions()?),
         };
-        self.signer.seal(issuer.revocation_scheme(), &x509::encode(&list)?)
+        self.signer.sign_and_wrap(issuer.revocation_scheme(), &x509::encode(&list)?)
     }
 
     fn all_extensions(&self) -> Result<Vec<Extension>> {
@@ -70,6 +70,7 @@ impl Draft {
             authority_cert_serial_number: None,
         };
 
+        // Of these extensions, only the delta CRL indicator is critical (`true`).
         let mut extensions = vec![
             x509::extension(x509::oid::AUTHORITY_KEY_ID, false, &authority)?,
             x509::extension(CRL_NUMBER, false, &self.number)?,
@@ -92,8 +93,8 @@ impl Revoked {
     }
 }
 
-/// Converts a serial number for a CRL. Other CAs issue 20 bytes with the highest bit set, which
-/// `SerialNumber` accepts only when it decodes.
+/// Converts a serial number for a CRL. Other CAs issue 20 bytes with the highest bit set.
+/// `SerialNumber::new` rejects those, but decoding them from DER works.
 pub(super) fn serial_number(serial: &Serial) -> Result<SerialNumber> {
     let integer = x509::encode(&Uint::new(serial.as_bytes()).map_err(Error::internal)?)?;
     SerialNumber::from_der(&integer)

@@ -6,8 +6,9 @@
 //! | `crl/entries/<name>` | nothing; the name is an [`Entry`], so a CRL needs only a listing |
 //! | `crl/journal` | the [`Journal`], which counts the changes |
 //!
-//! These keys exist twice. The local ones have the certificates that this cluster has revoked. The
-//! shared ones have the revoked issuers, and their journal also counts changes of `config/crl`.
+//! These keys exist both in the local and in the shared data. The local keys have the certificates
+//! that this cluster has revoked. The shared keys have the revoked issuers, and the shared journal
+//! also counts changes of `config/crl`.
 
 use jiff::Timestamp;
 use sdk::{Base64, Collection, Error, Item, Nothing, Result, View};
@@ -39,8 +40,8 @@ pub(crate) struct Revocation {
     pub(super) not_after: i64,
     /// Name of the [`Entry`]. A root has none, because it is not on its own CRL.
     entry: Option<String>,
-    /// Earlier revocations of other certificates with this serial number, which is unique only within
-    /// one CA. Their own lists are empty.
+    /// Earlier revocations of other certificates with this serial number, which is unique only
+    /// within one CA. The `earlier` list of each is empty.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     earlier: Vec<Self>,
 }
@@ -51,7 +52,8 @@ impl Revocation {
         std::iter::once(self).chain(&self.earlier)
     }
 
-    /// Reports whether the revoked certificate belongs to an authority.
+    /// Reports whether `authority` has issued the revoked certificate. A root counts as its own
+    /// issuer.
     pub(super) fn belongs_to(&self, authority: Authority) -> Result<bool> {
         match &self.entry {
             Some(name) => Ok(authority.covers(Entry::parse(name)?.authority)),
@@ -94,8 +96,8 @@ pub(crate) async fn issuer_revocation_time(
     Ok(all.iter().find(|it| of.is_same(&it.certificate.0)).map(|it| it.time))
 }
 
-/// Short hashes of the name and the key of a CA. Issuers with equal hashes have the same CRL, also
-/// after one was deleted and imported again.
+/// Identifies a CA by short hashes of its name and its key. Issuers with equal hashes have the same
+/// CRL, also after one was deleted and imported again.
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(super) struct Authority {
     name: u64,
@@ -183,7 +185,7 @@ impl Journal {
         JOURNAL.get_or_default(view).await
     }
 
-    /// Reports whether `other` is this state or a later one.
+    /// Reports whether `other` is the same state as this one, or a later state.
     pub(super) fn leads_to(&self, other: &Self) -> bool {
         self.version <= other.version && self.changed <= other.changed
     }
@@ -211,6 +213,7 @@ impl Journal {
             )));
         }
 
+        // A self-signed certificate gets no entry, because a root is not on its own CRL.
         let authority = match issuer {
             Some(issuer) => Some(Authority::of(&issuer.certificate)?),
             None if certificate.is_signed_by(certificate) => None,
@@ -237,8 +240,8 @@ impl Journal {
         Ok(revocation)
     }
 
-    /// Deletes a record with one write, and one for each of its revocations. The caller then saves the
-    /// journal.
+    /// Deletes the record `name` and the CRL entries of all its revocations, with one write each.
+    /// The caller then saves the journal.
     pub(super) fn remove(&mut self, view: &dyn View, name: &str, it: &Revocation) -> Result<()> {
         for entry in it.all().filter_map(|it| it.entry.as_ref()) {
             ENTRIES.delete(view, entry)?;

@@ -1,4 +1,5 @@
-//! Revocations that move in from another server, and keep their times.
+//! Stores the revocations that `operator import` brings from another server, with their original
+//! times.
 
 use std::sync::Arc;
 
@@ -14,7 +15,7 @@ use crate::{issuers::Issuers, x509::Certificate};
 /// Highest CRL number of another server. It leaves room for all later numbers.
 const CRL_NUMBER_MAX: u64 = 1 << 60;
 
-/// Stores the revocations of a mount whose issuers no longer change.
+/// Stores imported revocations. It reads the issuers once, so they must be imported first.
 pub struct Revoker(Arc<Issuers>);
 
 impl Revoker {

@@ -29,10 +29,10 @@ const SERIAL_BYTES_MAX: usize = 21;
 /// must leave most of the mount's queue for slow work to other requests.
 const WAITING_MAX: usize = 32;
 
-/// The places for OCSP requests that wait for a slow signature.
-pub(crate) struct OcspPlaces(Semaphore);
+/// Limits the number of OCSP requests that wait for a slow signature.
+pub(crate) struct OcspPermits(Semaphore);
 
-impl Default for OcspPlaces {
+impl Default for OcspPermits {
     fn default() -> Self {
         Self(Semaphore::new(WAITING_MAX))
     }
@@ -92,7 +92,7 @@ async fn respond(engine: &Pki, cx: &Context<'_>, request: &[u8]) -> Result<Reply
 
     let signer = Signer::load(cx.view, &issuers, &issuer.record.id, Usage::OcspSigning).await?;
     let signed = if signer.is_slow() {
-        let Ok(_place) = engine.ocsp_places.0.try_acquire() else {
+        let Ok(_permit) = engine.ocsp_permits.0.try_acquire() else {
             return Ok(failed(Failure::TryLater));
         };
         cx.compute((signer, data), sign).await?.to_vec()
@@ -102,6 +102,7 @@ async fn respond(engine: &Pki, cx: &Context<'_>, request: &[u8]) -> Result<Reply
     Ok(Reply::raw(200, RESPONSE_TYPE, ocsp::successful(&signed)))
 }
 
+/// Parses a request. Returns `None` if it is malformed or exceeds a limit.
 fn parse(der: &[u8]) -> Option<Request> {
     if der.len() > REQUEST_BYTES_MAX {
         return None;
@@ -113,7 +114,7 @@ fn parse(der: &[u8]) -> Option<Request> {
 }
 
 /// Reports whether a request asks about a certificate of this issuer.
-fn names(id: &CertId, issuer: &Issuer) -> bool {
+fn is_issued_by(id: &CertId, issuer: &Issuer) -> bool {
     let certificate = &issuer.certificate;
     x509::encode(&certificate.subject).is_ok_and(|it| id.has_issuer(&it, &certificate.public_key))
 }
@@ -124,7 +125,7 @@ fn responder<'a>(issuers: &'a Issuers, request: &Request) -> Option<&'a Issuer> 
     let id = request.ids.first()?;
     let has_key = |issuer: &&Issuer| !issuer.record.key_id.is_empty();
     let all = issuers.all.iter().map(AsRef::as_ref);
-    let mut named: Vec<&Issuer> = all.filter(has_key).filter(|it| names(id, it)).collect();
+    let mut named: Vec<&Issuer> = all.filter(has_key).filter(|it| is_issued_by(id, it)).collect();
     if named.is_empty() {
         named.extend(issuers.find("default").map(AsRef::as_ref).filter(has_key));
     }
@@ -134,7 +135,7 @@ fn responder<'a>(issuers: &'a Issuers, request: &Request) -> Option<&'a Issuer> 
 /// Returns the status of a certificate. One that the mount has not stored is good, as in Vault,
 /// because a role with `no_store` may have issued it.
 async fn status(view: &dyn View, id: &CertId, issuer: &Issuer) -> Result<Status> {
-    if !names(id, issuer) || id.serial.len() > SERIAL_BYTES_MAX {
+    if !is_issued_by(id, issuer) || id.serial.len() > SERIAL_BYTES_MAX {
         return Ok(Status::Unknown);
     }
 
@@ -144,12 +145,13 @@ async fn status(view: &dyn View, id: &CertId, issuer: &Issuer) -> Result<Status>
             return Ok(Status::Revoked(found.time.as_second()));
         }
     }
+    // If only another CA has revoked this serial number, the status is unknown.
     Ok(if all.is_empty() { Status::Good } else { Status::Unknown })
 }
 
 /// Signs a response. Go's OCSP client cannot verify RSA-PSS, so only an RSA-PSS key uses it.
 fn sign((signer, data): &(Signer, Vec<u8>)) -> Result<Vec<u8>> {
-    signer.seal(Scheme { use_pss: false, ..signer.issuer.revocation_scheme() }, data)
+    signer.sign_and_wrap(Scheme { use_pss: false, ..signer.issuer.revocation_scheme() }, data)
 }
 
 fn failed(failure: Failure) -> Reply {

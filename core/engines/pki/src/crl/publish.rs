@@ -24,6 +24,7 @@ use crate::{
     x509::{self, Extension},
 };
 
+/// Whether a CRL lists all revocations, or only those since its base CRL.
 #[derive(Clone, Copy, Eq, Hash, PartialEq)]
 pub(super) enum Scope {
     Complete,
@@ -33,9 +34,10 @@ pub(super) enum Scope {
 /// The last signed CRLs, by the ID of their issuer. A CRL is reused only after its inputs have been
 /// read from the storage again.
 #[derive(Default)]
-pub(crate) struct Cache(Mutex<HashMap<(String, Scope), Signed>>);
+pub(crate) struct Cache(Mutex<HashMap<(String, Scope), CachedCrl>>);
 
-struct Signed {
+/// A signed CRL, with the state from which it was built.
+struct CachedCrl {
     inputs: Inputs,
     local: Journal,
     this_update: i64,
@@ -58,8 +60,9 @@ struct Inputs {
 struct Edition {
     local: Journal,
     shared: Journal,
-    /// Time of the last renewal or the last shared change, in Unix seconds. It never decreases, also
-    /// if the interval of the renewals changes, unless a wrong clock is corrected.
+    /// Time of the last periodic renewal, or of the last shared change if that is later, in Unix
+    /// seconds. It never decreases, even after a change of the renewal interval, unless a wrong
+    /// clock is corrected.
     renewed: i64,
 }
 
@@ -68,7 +71,9 @@ impl Edition {
         let local = Journal::load(&view.local()).await?;
         let shared = Journal::load(view).await?;
 
+        // Renewals are at multiples of the interval, so all nodes agree on them without a write.
         let due = now.as_second() - now.as_second().rem_euclid(config.renewal_interval()?);
+        // A time far in the future comes from a wrong clock, and is ignored.
         let changed = if is_ahead(shared.changed, now) { 0 } else { shared.changed.as_second() };
         Ok(Self { local, shared, renewed: due.max(changed) })
     }
@@ -113,7 +118,8 @@ impl Crl {
         };
         let signer = Signer::load(cx.view, &issuers, &signing.record.id, Usage::CrlSigning).await?;
 
-        // After a `get`, the transaction would return the same journal to `signed` again.
+        // Peek here, because `signed` reads the local journal again. After a `get`, the transaction
+        // would return the old value.
         let edition = Edition::load(&PeekView(cx.view), &config, cx.now).await?;
         Ok(Self { config, issuers, signer, edition, scope })
     }
@@ -134,7 +140,8 @@ impl Crl {
         let key = (self.signer.issuer.record.id.clone(), self.scope);
         let inputs = self.inputs()?;
 
-        // Anybody can read a CRL. With the lock, a mount builds only one at a time.
+        // Clients need no token to read a CRL. The lock limits a mount to building one CRL at a
+        // time.
         let mut cache = cache.0.lock().await;
         let latest = cx.now.as_second() + AHEAD_MAX.as_secs();
         let cached = cache
@@ -144,7 +151,9 @@ impl Crl {
             return Ok(Arc::clone(&signed.der));
         }
 
-        // A build uses the newest journal, so that its CRL serves all requests that wait for the lock.
+        // A build uses the newest journal, so that its CRL serves all requests that wait for the
+        // lock. A cached CRL is good enough if its journal lies between that of `load` and the
+        // newest.
         let newest = Journal::load(&PeekView(cx.view).local()).await?;
         let is_current = |it: &Journal| self.edition.local.leads_to(it) && it.leads_to(&newest);
         if let Some(signed) = cached.filter(|signed| is_current(&signed.local)) {
@@ -153,7 +162,8 @@ impl Crl {
 
         self.edition.local = newest;
         let entries = self.entries(cx.view).await?;
-        // A listing is no snapshot: tidy may have deleted entries since the journal was read.
+        // A listing is no snapshot: tidy may have deleted entries since the journal was read. A CRL
+        // with missing entries is returned, but not cached.
         let is_exact = self.scope == Scope::Delta
             || self.config.disable
             || entries.len() as u64 == self.edition.local.entries + self.edition.shared.entries;
@@ -162,7 +172,10 @@ impl Crl {
         cache.retain(|(id, _), _| self.issuers.find(id).is_some());
         if is_exact {
             let this_update = self.this_update(cx.now);
-            cache.insert(key, Signed { inputs, local: newest, this_update, der: Arc::clone(&der) });
+            cache.insert(
+                key,
+                CachedCrl { inputs, local: newest, this_update, der: Arc::clone(&der) },
+            );
         }
         Ok(der)
     }
@@ -180,6 +193,7 @@ impl Crl {
     /// Lists the entries of all issuers. A delta CRL repeats the revoked issuers, which are few.
     async fn entries(&self, view: &dyn View) -> Result<Vec<Entry>> {
         let Edition { local, shared, .. } = &self.edition;
+        // A disabled CRL is empty, and so is a delta CRL without `enable_delta`.
         let after = match self.scope {
             _ if self.config.disable => return Ok(Vec::new()),
             Scope::Complete => 0,
@@ -257,6 +271,7 @@ pub(super) async fn advance_delta_base(call: BackgroundCall<'_>) -> Result<()> {
 
     let edition = Edition::load(call.view, &config, call.now).await?;
     let age = call.now.as_second() - edition.local.delta_base.time;
+    // A base from the future comes from a wrong clock, and is replaced too.
     if age >= config.renewal_interval()? || age < -AHEAD_MAX.as_secs() {
         edition.rotate(call.view, call.now)?;
     }

@@ -183,6 +183,7 @@ async fn rotate_delta(_: &Pki, cx: Context<'_>, _: Nothing) -> Result<Reply<Rota
     }
 
     let local = cx.view.local();
+    // Saving raises the version of the journal, which gives the CRLs a new number.
     Journal::load(&local).await?.save(&local, cx.now)?;
     Ok(reply)
 }

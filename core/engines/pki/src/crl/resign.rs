@@ -245,6 +245,7 @@ fn text(value: &Value) -> String {
 
 fn serial(value: &Value) -> Result<Serial> {
     let bytes = hex::decode(text(value).replace([':', '-', '.', ' '], "")).ok();
+    // A serial number of 20 bytes may have a further byte for its sign.
     let bytes = bytes.filter(|bytes| (1..=21).contains(&bytes.len())).ok_or_else(|| {
         Error::invalid("a serial_number in revoked_certs must have 1 to 20 bytes in hexadecimal")
     })?;

@@ -60,6 +60,8 @@ pub(super) fn routes(routes: &mut Routes<Pki>) {
         .at("revoke", "Revokes a certificate.")
         .write(revoke_any)
         .writes(Writes::Local)
+        // Revocations must work even if the storage backend is full, so they may use the reserved
+        // space.
         .using_reserve();
     routes
         .at(
@@ -106,7 +108,8 @@ pub(crate) async fn revoke(
 
 /// Revokes the certificate of a lease. It may have expired, or have become an issuer.
 pub(crate) async fn revoke_leased(view: &dyn View, now: Timestamp, serial: &Serial) -> Result<()> {
-    // One commit revokes several leases, and Consul checks only 32 keys. A certificate never changes.
+    // One commit revokes several leases, and Consul checks only 32 keys in a commit. A stored
+    // certificate never changes, so an unchecked read is safe.
     let Some(stored) = store::get(&PeekView(view), serial).await? else { return Ok(()) };
     let certificate = stored.parse()?;
     if Issuers::load(view).await?.by_certificate(&certificate).is_none() {
@@ -157,11 +160,12 @@ async fn revoke_with_key(_: &Pki, cx: Context<'_>, input: TargetWithKey) -> Resu
 }
 
 /// Reports whether the caller's `denied_parameters` list a serial number, in any usual spelling.
-fn is_protected(cx: &Context<'_>, serial: &Serial) -> bool {
+fn is_denied_serial(cx: &Context<'_>, serial: &Serial) -> bool {
     let path = format!("{}{}", cx.mount.path, cx.path);
     let forbids = |value: Value| cx.grant.forbids(&path, "serial_number", &value);
-    // No list has null, so the rule allows only some values or none. Such a rule may intend that
-    // clients present the certificate.
+    // No deny list contains null. So if the rule forbids null, it allows only some serial numbers
+    // or none. Such a rule may intend that clients present the certificate, so it protects nothing
+    // here.
     if forbids(Value::Null) {
         return false;
     }
@@ -170,8 +174,9 @@ fn is_protected(cx: &Context<'_>, serial: &Serial) -> bool {
     spellings.into_iter().any(|text| forbids(text.to_uppercase().into()) || forbids(text.into()))
 }
 
+/// Revokes a certificate for a client, and returns the reply.
 async fn respond(cx: &Context<'_>, certificate: &Certificate) -> Result<Reply<Revoked>> {
-    if is_protected(cx, &certificate.serial) {
+    if is_denied_serial(cx, &certificate.serial) {
         return Err(Error::denied());
     }
 
@@ -182,7 +187,8 @@ async fn respond(cx: &Context<'_>, certificate: &Certificate) -> Result<Reply<Re
         )));
     };
 
-    // The serial number must keep its meaning, if it names another certificate or an issuer.
+    // Store a presented certificate, unless its serial number already names another certificate or
+    // an issuer.
     if store::get(cx.view, &certificate.serial).await?.is_none()
         && Issuers::load(cx.view).await?.by_serial(&certificate.serial).is_none()
     {
@@ -242,6 +248,8 @@ fn unknown_serial(text: &str) -> Error {
     Error::invalid(format!("certificate with serial {shown} not found."))
 }
 
+/// Returns a certificate from a request if the mount has stored it, or one of its issuers has
+/// signed it.
 async fn check_presented(view: &dyn View, certificate: Certificate) -> Result<Certificate> {
     let issuers = Issuers::load(view).await?;
     match store::get(view, &certificate.serial).await? {
@@ -266,7 +274,7 @@ async fn revoke_issuer(_: &Pki, cx: Context<'_>, path: IssuerPath) -> Result<Rep
     let id = &issuer.record.id;
     let certificate = &issuer.certificate;
     let parent = issuer_of(&issuers, certificate);
-    // Another issuer may have this certificate with another signature.
+    // Another issuer may have the same certificate with another signature, and be revoked already.
     let time = match issuer_revocation_time(cx.view, certificate).await? {
         Some(time) => time,
         None => record(cx.view, certificate, parent, cx.now).await?.time,

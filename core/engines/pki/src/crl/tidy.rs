@@ -91,6 +91,7 @@ pub(super) fn routes(routes: &mut Routes<Pki>) {
         .at("tidy", "Starts a tidy operation, which deletes expired data.")
         .write(start)
         .writes(Writes::Local)
+        // Tidy frees space, so it may use the space that a full storage backend keeps in reserve.
         .using_reserve();
     routes.at("tidy-status", "Returns the state of the last tidy operation.").read(status);
     routes
@@ -117,6 +118,7 @@ async fn start(_: &Pki, cx: Context<'_>, mut settings: Settings) -> Result<Reply
         format!("Manual tidy requested but no tidy operations were set. Set {OPERATIONS}.")
     };
     let mut run = Run::new(settings, last, cx.now);
+    // The request may write only local data, so its first step runs as on a secondary.
     let call = BackgroundCall { mount: cx.mount, view: cx.view, now: cx.now, is_primary: false };
     run.begin(call).await?;
     run.save(cx.view)?;
@@ -150,7 +152,8 @@ async fn cancel(_: &Pki, cx: Context<'_>, _: Nothing) -> Result<Reply<Report>> {
 }
 
 async fn status(_: &Pki, cx: Context<'_>, _: Nothing) -> Result<Reply<Report>> {
-    // The progress changes too often for a standby to confirm it.
+    // The progress changes with each step. A standby would have to rerun a checked read each time,
+    // so this read is unchecked.
     let mut report = report(&cx, Run::load(&logical::PeekView(cx.view)).await?)?;
     if AUTO_TIDY.get(cx.view).await?.is_some_and(|it| it.maintain_stored_certificate_counts) {
         report.status.current_cert_store_count = Some(count(cx.view, CERTS).await?);

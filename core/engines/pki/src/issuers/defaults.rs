@@ -49,14 +49,15 @@ pub(super) async fn write_issuer(
     let issuer = records.issuer(explicit("issuer", &input.default.unwrap_or_default())?)?;
     let has_key = !issuer.key_id.is_empty();
     if issuer.id != records.default_issuer {
-        records.check_choice(&cx, &issuer.id, None)?;
+        // `None` stands for all roles, because any role can use the default issuer.
+        records.check_may_choose_issuer(&cx, &issuer.id, None)?;
     }
 
     records.default_issuer = issuer.id.clone();
     if let Some(follows) = input.default_follows_latest_issuer {
         records.default_follows_latest_issuer = follows;
     }
-    records.publish(engine, &cx)?;
+    records.save_with_metrics(engine, &cx)?;
 
     let reply = issuer_reply(&records)?;
     Ok(if has_key { reply } else { reply.with_warning(KEYLESS_DEFAULT) })
@@ -83,10 +84,11 @@ pub(super) async fn write_key(
     let mut records = Records::load(cx.view).await?;
     records.check_key_denials(&cx, &input.default)?;
     records.default_key = records.key(explicit("key", &input.default)?)?.id.clone();
-    records.publish(engine, &cx)?;
+    records.save_with_metrics(engine, &cx)?;
     Reply::new(&KeyChoice { default: records.default_key })
 }
 
+/// Returns a reference, unless it is empty or `default`, which cannot name a new default.
 fn explicit<'a>(kind: &str, reference: &'a str) -> Result<&'a str> {
     match reference {
         "" | DEFAULT => Err(Error::invalid(format!(

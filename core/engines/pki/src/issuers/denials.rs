@@ -19,37 +19,43 @@ pub(crate) async fn check_path(call: Call<'_>) -> Result<()> {
 }
 
 impl Records {
-    /// Fails if a policy denies an issuer by a reference, at a path whose end `counts` selects. The end
-    /// is empty for the path of the issuer itself.
+    /// Fails if a policy denies a relevant path of an issuer, under any reference of that issuer.
+    ///
+    /// `is_relevant` gets the part of each denied path after `issuer/<reference>/`, such as
+    /// `sign/web`. That part is empty for the path of the issuer itself.
     pub(super) fn check_issuer_denials(
         &self,
         call: &Call<'_>,
         reference: &str,
-        counts: impl Fn(&str) -> bool,
+        is_relevant: impl Fn(&str) -> bool,
     ) -> Result<()> {
         let names = match self.issuer(reference) {
             Ok(issuer) => references(&issuer.id, &issuer.name, &self.default_issuer),
             Err(_) => vec![reference],
         };
 
-        let ends = call.grant.denied_below(&format!("{}issuer/", call.mount.path), &names);
-        if ends.iter().any(|it| counts(it.as_str())) { Err(Error::denied()) } else { Ok(()) }
+        let suffixes = call.grant.denied_below(&format!("{}issuer/", call.mount.path), &names);
+        if suffixes.iter().any(|it| is_relevant(it.as_str())) {
+            Err(Error::denied())
+        } else {
+            Ok(())
+        }
     }
 
     /// Fails if the caller may not choose an issuer for a role, or for all roles as the default. The
     /// users of a role sign with its issuer, even if their policies deny that issuer.
-    pub(crate) fn check_choice(
+    pub(crate) fn check_may_choose_issuer(
         &self,
         call: &Call<'_>,
         reference: &str,
         role: Option<&str>,
     ) -> Result<()> {
-        self.check_issuer_denials(call, reference, |end| {
-            let (operation, name) = end.split_once('/').unwrap_or((end, "*"));
+        self.check_issuer_denials(call, reference, |suffix| {
+            let (operation, name) = suffix.split_once('/').unwrap_or((suffix, "*"));
             let signs = ["issue", "sign"].into_iter().any(|it| segment_matches(operation, it));
             match role {
                 Some(role) => signs && segment_matches(name, role),
-                None => signs || end.is_empty(),
+                None => signs || suffix.is_empty(),
             }
         })
     }
@@ -60,7 +66,8 @@ impl Records {
         let names = references(&key.id, &key.name, &self.default_key);
         let folder = format!("{}key/", call.mount.path);
 
-        // No rule has judged the reference itself yet, if it comes from a parameter.
+        // The first call checks the reference itself, which may come from a parameter that no path
+        // rule has seen. The second call checks the other names of the key.
         let is_denied = call.grant.denies_other_name(&folder, "", &[reference], "")
             || call.grant.denies_other_name(&folder, reference, &names, "");
         if is_denied { Err(Error::denied()) } else { Ok(()) }
@@ -77,19 +84,22 @@ impl Issuers {
         let names = references(&issuer.record.id, &issuer.record.name, &self.default_id);
 
         let path = call.path.trim_end_matches('/');
+        // Find the operation that the request would have below `issuer/<reference>/`. For example,
+        // `root/sign-intermediate` becomes `sign-intermediate`.
         let rest = match path.strip_prefix("issuer/") {
             Some(below) => below.split_once('/').map_or("", |(_, rest)| rest),
             None => path.trim_start_matches("root/"),
         };
         let folder = format!("{}issuer/", call.mount.path);
 
-        // No rule has judged the reference itself yet, if it comes from a role.
+        // A reference from a role is not in the path, so no rule has checked it yet.
         let is_from_role = path.starts_with("sign-verbatim") && reference != DEFAULT;
         let denies = |rest: &str| {
             (is_from_role && call.grant.denies_other_name(&folder, "", &[reference], rest))
                 || call.grant.denies_other_name(&folder, reference, &names, rest)
         };
 
+        // A `deny` for `sign-verbatim` also applies to `sign-verbatim/<role>`.
         let is_denied =
             denies(rest) || (rest.starts_with("sign-verbatim/") && denies("sign-verbatim"));
         if is_denied { Err(Error::denied()) } else { Ok(()) }

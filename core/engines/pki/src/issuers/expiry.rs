@@ -11,8 +11,8 @@ use crate::x509::format_time;
 
 /// Time before its expiry from which an issuer is reported.
 const NOTICE_SECONDS: i64 = 30 * 86_400;
-/// An issuer with a short life is reported when it has only this part of it left.
-const LAST_PART: i64 = 5;
+/// An issuer with a short lifetime is reported only in the last fifth of that lifetime.
+const LIFETIME_DIVISOR: i64 = 5;
 
 /// Returns a message for each issuer that may issue certificates, and expires soon or has expired.
 pub async fn expiring_issuers(call: BackgroundCall<'_>) -> Result<Vec<String>> {
@@ -26,9 +26,10 @@ pub async fn expiring_issuers(call: BackgroundCall<'_>) -> Result<Vec<String>> {
 
         let issues =
             !record.key_id.is_empty() && record.usage.contains(&Usage::IssuingCertificates);
-        // Mounts keep the issuers of earlier rotations for years.
+        // Mounts keep the issuers of earlier rotations for years. An issuer that expired long ago
+        // is therefore reported only if it is the default.
         let is_replaced = left < -NOTICE_SECONDS && record.id != issuers.default_id;
-        let expires_soon = left < NOTICE_SECONDS.min(life / LAST_PART);
+        let expires_soon = left < NOTICE_SECONDS.min(life / LIFETIME_DIVISOR);
 
         if issues && !is_replaced && expires_soon {
             let name = if record.name.is_empty() { &record.id } else { &record.name };
@@ -71,7 +72,8 @@ impl ExpiryGauges {
     }
 }
 
-/// A recorder cannot remove a gauge. But the server leaves out a gauge that is not a number.
+/// Hides the gauges. The metrics library cannot remove a gauge, but the server leaves out one that
+/// is not a number.
 fn withdraw(gauges: &mut Vec<Gauge>) {
     gauges.drain(..).for_each(|it| it.set(f64::NAN));
 }

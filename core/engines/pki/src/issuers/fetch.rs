@@ -114,6 +114,7 @@ pub(super) async fn chain_pem(_: &Pki, cx: Context<'_>, _: Nothing) -> Result<Re
     default_file(cx, DER, |it| it.chain.join("\n").into_bytes()).await
 }
 
+/// Returns the file that `body` makes of the default issuer, or status 204 without such an issuer.
 async fn default_file(
     cx: Context<'_>,
     media_type: &str,
@@ -123,7 +124,8 @@ async fn default_file(
     let Some(issuer) = issuers.find(DEFAULT) else {
         return Ok(Reply::raw(204, media_type, Vec::new()));
     };
-    Ok(unchanged(&cx, &issuers).unwrap_or_else(|| Reply::raw(200, media_type, body(issuer))))
+    Ok(not_modified_reply(&cx, &issuers)
+        .unwrap_or_else(|| Reply::raw(200, media_type, body(issuer))))
 }
 
 pub(super) async fn default_issuer(
@@ -133,7 +135,7 @@ pub(super) async fn default_issuer(
 ) -> Result<Reply<DefaultIssuer>> {
     let issuers = Issuers::load(cx.view).await?;
     let issuer = issuers.get(DEFAULT)?;
-    if let Some(reply) = unchanged(&cx, &issuers) {
+    if let Some(reply) = not_modified_reply(&cx, &issuers) {
         return Ok(reply);
     }
 
@@ -151,7 +153,7 @@ pub(super) async fn default_issuer(
 pub(super) async fn json(_: &Pki, cx: Context<'_>, input: IssuerRef) -> Result<Reply<Public>> {
     let issuers = Issuers::load(cx.view).await?;
     let issuer = issuers.get(&input.issuer_ref).map_err(not_found)?;
-    match unchanged(&cx, &issuers) {
+    match not_modified_reply(&cx, &issuers) {
         Some(reply) => Ok(reply),
         None => Reply::new(&Public::of(issuer)),
     }
@@ -160,19 +162,20 @@ pub(super) async fn json(_: &Pki, cx: Context<'_>, input: IssuerRef) -> Result<R
 pub(super) async fn der(_: &Pki, cx: Context<'_>, input: IssuerRef) -> Result<Reply> {
     let issuers = Issuers::load(cx.view).await?;
     let der = &issuers.get(&input.issuer_ref).map_err(not_found)?.certificate.der;
-    Ok(unchanged(&cx, &issuers).unwrap_or_else(|| Reply::raw(200, DER, der.clone())))
+    Ok(not_modified_reply(&cx, &issuers).unwrap_or_else(|| Reply::raw(200, DER, der.clone())))
 }
 
 pub(super) async fn pem(_: &Pki, cx: Context<'_>, input: IssuerRef) -> Result<Reply> {
     let issuers = Issuers::load(cx.view).await?;
     let issuer = find_for_client(&issuers, &input.issuer_ref)?;
     let file = || Reply::raw(200, PEM, format!("{}\n", issuer.pem));
-    Ok(unchanged(&cx, &issuers).unwrap_or_else(file))
+    Ok(not_modified_reply(&cx, &issuers).unwrap_or_else(file))
 }
 
 /// Returns an issuer, or Vault's status 500 for an unknown ID. Terraform's provider creates a deleted
 /// root again only after this status, and hvac expects it.
 pub(super) fn find_for_client<'a>(issuers: &'a Issuers, reference: &str) -> Result<&'a Issuer> {
+    // An ID has the form of a UUID.
     let is_id = reference.split('-').map(str::len).eq([8, 4, 4, 4, 12]);
     let code = if is_id { Code::Internal } else { Code::NotFound };
     Ok(issuers.get(reference).map_err(|error| Error::new(code, error.public))?)
@@ -184,7 +187,7 @@ pub(super) fn not_found(error: Error) -> Error {
 }
 
 /// Returns status 304 if no issuer has changed since the time in `If-Modified-Since`.
-fn unchanged<T>(cx: &Context<'_>, issuers: &Issuers) -> Option<Reply<T>> {
+fn not_modified_reply<T>(cx: &Context<'_>, issuers: &Issuers) -> Option<Reply<T>> {
     let header = cx.request.header("if-modified-since")?;
     let since = DateTimeParser::new().parse_timestamp(header).ok()?;
     let modified = issuers.modified?;

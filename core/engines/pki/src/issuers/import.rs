@@ -128,12 +128,14 @@ impl Bundle {
     }
 }
 
+/// Parses a certificate, and checks that it can be an issuer.
 pub(super) fn ca_certificate(der: &[u8]) -> Result<Certificate> {
     let certificate = Certificate::from_der(der)?;
     if !certificate.is_ca() {
         return Err(Error::invalid("Refusing to import non-CA certificate; remove it"));
     }
     certificate.check_form()?;
+    // Malformed constraints would later fail the loading of all issuers.
     certificate.name_constraints()?;
     Ok(certificate)
 }
@@ -161,6 +163,7 @@ async fn import(
     let mut records = Records::load(cx.view).await?;
     let first_new = records.issuers.len();
     let imported = add(&cx, &bundle, &mut records)?;
+    // Find out which issuers have signed which, for their chains.
     records.link(&cx, first_new).await?;
     let mut reply = Reply::new(&imported)?;
 
@@ -168,7 +171,8 @@ async fn import(
     let mut revoked = Vec::new();
     for issuer in records.issuers.iter().skip(first_new) {
         let certificate = Certificate::from_der(&issuer.certificate.0)?;
-        // A commit cannot check a key for each certificate. But a revocation also changes the records.
+        // A commit cannot check one read for each certificate. The unchecked read is safe, because
+        // a concurrent revocation also changes `records`, which the commit checks.
         if let Some(time) = crl::issuer_revocation_time(&PeekView(cx.view), &certificate).await? {
             revoked.push((issuer.id.clone(), time));
         }
@@ -179,6 +183,7 @@ async fn import(
             reply.with_warning(format!("the issuer {id} is revoked, and issues no certificates"));
     }
 
+    // Warn of each certificate whose key has parameters with which the engine cannot sign.
     for Certificate { serial, public_key, .. } in &bundle.certificates {
         if let Err(error) = Scheme::default().for_issuer(public_key) {
             reply = reply.with_warning(format!("certificate {serial}: {}", error.public));
@@ -200,7 +205,7 @@ async fn import(
         reply = reply.with_warning(KEYLESS_DEFAULT);
     }
 
-    records.publish(engine, &cx)?;
+    records.save_with_metrics(engine, &cx)?;
     Ok(if records.urls.is_empty() { reply.with_warning(NO_URLS) } else { reply })
 }
 

@@ -91,12 +91,13 @@ pub(super) async fn generate(
 ) -> Result<Reply<Request>> {
     let subject = input.names.subject()?;
     let alt_names = input.names.alt_names()?;
+    // This endpoint has no parameter `use_pss`.
     let scheme = Scheme::new(input.signature_bits, false)?;
     let extensions = input.extensions()?;
 
     let mut records = Records::load(cx.view).await?;
     let CaKey { record, key } = input.key.obtain(&cx, &mut records).await?;
-    records.publish(engine, &cx)?;
+    records.save_with_metrics(engine, &cx)?;
 
     let exported = input.key.export(&key, input.format)?;
     let csr = Csr { subject, public_key: key.public_key().to_vec(), alt_names, extensions };
@@ -187,6 +188,8 @@ pub(super) async fn sign(_: &Pki, cx: Context<'_>, input: Sign) -> Result<Reply<
 }
 
 impl Sign {
+    /// Returns the content of the new CA certificate, within the path length and the lifetime of
+    /// `issuer`.
     fn template(
         mut self,
         cx: &Context<'_>,
@@ -207,7 +210,7 @@ impl Sign {
         template.subject_key_id = parse_key_id(&self.skid)?;
         template.public_key.clone_from(&csr.public_key);
         if self.use_csr_values {
-            take_values(&mut template, csr);
+            copy_csr_values(&mut template, csr);
         }
 
         let wanted = template.not_after;
@@ -223,25 +226,28 @@ impl Sign {
     }
 }
 
-/// Copies the names and extensions of a request. What the operator's parameters set stays.
-fn take_values(template: &mut Template, csr: Csr) {
-    let mut kept: Vec<_> = template.extensions.iter().map(|it| it.extn_id).collect();
-    kept.push(oid::BASIC_CONSTRAINTS);
+/// Copies the names and extensions of a CSR into the template, for `use_csr_values`. Extensions
+/// that the operator's parameters have set take precedence.
+fn copy_csr_values(template: &mut Template, csr: Csr) {
+    let mut own_extensions: Vec<_> = template.extensions.iter().map(|it| it.extn_id).collect();
+    own_extensions.push(oid::BASIC_CONSTRAINTS);
     if !template.subject_key_id.is_empty() {
-        kept.push(oid::SUBJECT_KEY_ID);
+        own_extensions.push(oid::SUBJECT_KEY_ID);
     }
     if !template.ext_key_usage.is_empty() {
-        kept.push(oid::EXT_KEY_USAGE);
+        own_extensions.push(oid::EXT_KEY_USAGE);
     }
     let others = std::mem::take(&mut template.alt_names.others);
     if !others.is_empty() {
-        kept.push(oid::SUBJECT_ALT_NAME);
+        own_extensions.push(oid::SUBJECT_ALT_NAME);
     }
 
     template.subject = csr.subject;
     template.alt_names = csr.alt_names;
     template.alt_names.others.extend(others);
-    template.extensions.extend(csr.extensions.into_iter().filter(|it| !kept.contains(&it.extn_id)));
+    template
+        .extensions
+        .extend(csr.extensions.into_iter().filter(|it| !own_extensions.contains(&it.extn_id)));
 }
 
 /// Returns the path length that remains for a CA below an issuer.
@@ -287,6 +293,8 @@ pub(super) struct CrossSigned {
     issuing_ca: String,
 }
 
+/// Signs the certificate of another root CA with an issuer of this mount (cross-signing). The
+/// serial number, the subject and the validity stay.
 pub(super) async fn sign_self_issued(
     _: &Pki,
     cx: Context<'_>,
@@ -310,6 +318,7 @@ pub(super) async fn sign_self_issued(
         ));
     }
 
+    // The URLs of the signing issuer replace those of the given certificate.
     let mut extensions = given.extensions;
     let urls = [oid::AUTHORITY_INFO_ACCESS, oid::CRL_DISTRIBUTION_POINTS, oid::FRESHEST_CRL];
     extensions.retain(|it| !urls.contains(&it.extn_id));

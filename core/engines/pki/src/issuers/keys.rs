@@ -55,6 +55,7 @@ impl NewKey {
     /// Generates the key, and adds it to the records.
     pub(super) async fn generate(&self, cx: &Context<'_>, records: &mut Records) -> Result<CaKey> {
         let name = self.key_name.trim();
+        // The key has no ID yet, so no existing key may have this name.
         records.check_key_name("", name)?;
 
         let kind = self.key_type.as_deref().unwrap_or("rsa");
@@ -143,7 +144,7 @@ pub(super) async fn generate(
 
     let mut records = Records::load(cx.view).await?;
     let CaKey { record, key } = input.generate(&cx, &mut records).await?;
-    records.publish(engine, &cx)?;
+    records.save_with_metrics(engine, &cx)?;
 
     let pem = if kind == "exported" { Some(key.to_pem(KeyStructure::Traditional)?) } else { None };
     Reply::new(&Details { private_key: pem.as_deref().cloned(), ..Details::of(&record)? })
@@ -159,7 +160,7 @@ pub(super) async fn import(engine: &Pki, cx: Context<'_>, input: Import) -> Resu
         return Ok(reply.with_warning("the mount has this key already; rename it under key/"));
     }
 
-    records.publish(engine, &cx)?;
+    records.save_with_metrics(engine, &cx)?;
     Ok(reply)
 }
 
@@ -189,7 +190,7 @@ pub(super) async fn rename(engine: &Pki, cx: Context<'_>, input: Rename) -> Resu
     for key in records.keys.iter_mut().filter(|it| it.id == record.id) {
         key.clone_from(&record);
     }
-    records.publish(engine, &cx)?;
+    records.save_with_metrics(engine, &cx)?;
 
     let reply = Reply::new(&Details::of(&record)?)?;
     Ok(match record.name.is_empty() {
@@ -219,13 +220,13 @@ pub(super) async fn delete(engine: &Pki, cx: Context<'_>, input: KeyRef) -> Resu
         let text = format!("the deleted key {id} was the default; select another in config/keys");
         reply = Reply::warning(text);
     }
-    records.publish(engine, &cx)?;
+    records.save_with_metrics(engine, &cx)?;
     Ok(reply)
 }
 
 /// Deletes private keys that the records no longer name. A task continues if one commit is too small.
 pub(crate) fn delete_keys(view: &dyn View, mut ids: Vec<String>) -> Result<()> {
-    // The commit also changes the records and the tasks.
+    // Four writes stay free, because the commit also changes the records and the tasks.
     let rest = ids.split_off(ids.len().min(view.writes_max().saturating_sub(4)));
     ids.iter().try_for_each(|id| PRIVATE_KEYS.delete(view, id))?;
 

@@ -40,7 +40,8 @@ pub(crate) struct Issuer {
     pub(super) name_constraints: Vec<NameConstraints>,
 }
 
-/// What the `leaf_not_after_behavior` `err` does to a certificate that would outlive its issuer.
+/// What happens to a certificate that would outlive its issuer, if `leaf_not_after_behavior` is
+/// `err`.
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(crate) enum Overrun {
     /// The rule for leaves.
@@ -88,12 +89,12 @@ impl Issuers {
 
 /// A record with its parsed certificate.
 #[derive(Clone)]
-struct Member {
+struct ParsedRecord {
     record: IssuerRecord,
     certificate: Certificate,
 }
 
-impl Member {
+impl ParsedRecord {
     fn parse(record: IssuerRecord) -> Result<Self> {
         let certificate = Certificate::from_der(&record.certificate.0).map_err(Error::internal)?;
         Ok(Self { record, certificate })
@@ -104,8 +105,9 @@ impl TryFrom<Records> for Issuers {
     type Error = Error;
 
     fn try_from(records: Records) -> Result<Self> {
-        let members = records.issuers.into_iter().map(Member::parse).collect::<Result<Vec<_>>>()?;
-        let all = members.iter().map(|it| Issuer::new(it, &members).map(Arc::new));
+        let parsed =
+            records.issuers.into_iter().map(ParsedRecord::parse).collect::<Result<Vec<_>>>()?;
+        let all = parsed.iter().map(|it| Issuer::new(it, &parsed).map(Arc::new));
         Ok(Self {
             all: all.collect::<Result<_>>()?,
             default_id: records.default_issuer,
@@ -116,11 +118,11 @@ impl TryFrom<Records> for Issuers {
 }
 
 impl Issuer {
-    fn new(member: &Member, all: &[Member]) -> Result<Self> {
-        let Member { record, certificate } = member.clone();
-        let chain = chain(member, all);
+    fn new(parsed: &ParsedRecord, all: &[ParsedRecord]) -> Result<Self> {
+        let ParsedRecord { record, certificate } = parsed.clone();
+        let chain = chain(parsed, all);
         let constraints =
-            only_path(member, all).into_iter().map(|it| it.certificate.name_constraints());
+            unambiguous_path(parsed, all).into_iter().map(|it| it.certificate.name_constraints());
 
         Ok(Self {
             pem: certificate.pem(),
@@ -172,21 +174,25 @@ impl Issuer {
     }
 }
 
-fn members<'a>(ids: &'a [String], all: &'a [Member]) -> impl Iterator<Item = &'a Member> {
+/// Returns the issuers with these IDs, in the order of the IDs.
+fn with_ids<'a>(
+    ids: &'a [String],
+    all: &'a [ParsedRecord],
+) -> impl Iterator<Item = &'a ParsedRecord> {
     ids.iter().filter_map(|id| all.iter().find(|it| it.record.id == *id))
 }
 
 /// Returns the manual chain, or else the issuer and all its ancestors, the nearest first.
 /// Cross-signed issuers form cycles, so each issuer appears once.
-fn chain<'a>(start: &'a Member, all: &'a [Member]) -> Vec<&'a Member> {
+fn chain<'a>(start: &'a ParsedRecord, all: &'a [ParsedRecord]) -> Vec<&'a ParsedRecord> {
     if !start.record.manual_chain.is_empty() {
-        return members(&start.record.manual_chain, all).collect();
+        return with_ids(&start.record.manual_chain, all).collect();
     }
 
     let mut chain = vec![start];
     let mut next = 0;
     while let Some(child) = chain.get(next).copied() {
-        for parent in members(&child.record.signed_by, all) {
+        for parent in with_ids(&child.record.signed_by, all) {
             if chain.iter().all(|known| known.record.id != parent.record.id) {
                 chain.push(parent);
             }
@@ -196,12 +202,13 @@ fn chain<'a>(start: &'a Member, all: &'a [Member]) -> Vec<&'a Member> {
     chain
 }
 
-/// Returns the issuer and its ancestors, as far as each has exactly one parent.
-fn only_path<'a>(start: &'a Member, all: &'a [Member]) -> Vec<&'a Member> {
+/// Returns the issuer and its ancestors, as far as each has exactly one parent. Every chain to a
+/// root contains these issuers, so their name constraints always apply.
+fn unambiguous_path<'a>(start: &'a ParsedRecord, all: &'a [ParsedRecord]) -> Vec<&'a ParsedRecord> {
     let mut path = vec![start];
     let mut last = start;
     while last.record.signed_by.len() == 1
-        && let Some(parent) = members(&last.record.signed_by, all).next()
+        && let Some(parent) = with_ids(&last.record.signed_by, all).next()
         && path.iter().all(|known| known.record.id != parent.record.id)
     {
         path.push(parent);

@@ -1,4 +1,5 @@
-//! Keys and issuers that move in from another server, and keep their IDs.
+//! Stores the keys and issuers that `operator import` brings from another server, with their
+//! original IDs.
 
 use jiff::Timestamp;
 use sdk::{Result, View};
@@ -31,6 +32,7 @@ pub async fn add_issuer(
     let certificate = ca_certificate(&Certificate::from_pem("certificate", pem)?.der)?;
     let mut records = Records::load(view).await?;
 
+    // `add_issuer` may choose a default, but the import sets the default separately.
     let default = records.default_issuer.clone();
     records.add_issuer(id, &certificate);
     records.default_issuer = default;

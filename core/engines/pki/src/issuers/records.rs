@@ -152,8 +152,8 @@ impl Records {
         RECORDS.put(view, self)
     }
 
-    /// Stores the change of a request, and updates the metrics after the commit.
-    pub(crate) fn publish(&mut self, engine: &Pki, cx: &Context<'_>) -> Result<()> {
+    /// Stores the records within their size limit, and updates the expiry metrics after the commit.
+    pub(crate) fn save_with_metrics(&mut self, engine: &Pki, cx: &Context<'_>) -> Result<()> {
         self.save_within_limit(cx.view, cx.now)?;
 
         let gauges = engine.expiry.clone();
@@ -163,7 +163,8 @@ impl Records {
         Ok(())
     }
 
-    /// Stores the records, unless they have grown beyond their limit.
+    /// Stores the records, unless they have grown beyond their limit. Records that exceed the limit
+    /// already may still shrink.
     pub(super) fn save_within_limit(&mut self, view: &dyn View, now: Timestamp) -> Result<()> {
         self.modified = self.modified.max(Some(now));
         let value = sdk::encode(RECORDS_KEY, self)?;
@@ -174,6 +175,7 @@ impl Records {
                 RECORDS_BYTES_MAX >> 10
             )));
         }
+        // `recode` lets the view keep the fields that a newer release has stored.
         view.put_encoded(RECORDS_KEY, value, sdk::recode::<Self>)
     }
 
@@ -311,7 +313,8 @@ impl Records {
     }
 }
 
-/// Returns, for each certificate, the positions of its parents that are not known yet.
+/// Returns, for each certificate, the positions of the certificates that have signed it. Links
+/// between two certificates before `first_new` are known already, and are left out.
 fn links(all: &[Base64], first_new: usize) -> Result<Vec<Vec<usize>>> {
     let all = all.iter().map(|it| Certificate::from_der(&it.0)).collect::<Result<Vec<_>>>()?;
 
@@ -350,6 +353,7 @@ pub(super) fn unknown(kind: &str, reference: &str) -> Error {
     })
 }
 
+/// Checks the name of an issuer or a key, as `kind` says.
 fn check_name(kind: &str, name: &str, is_taken: bool) -> Result<()> {
     let problem = match name {
         "" => return Ok(()),

@@ -236,7 +236,8 @@ impl CaFields {
         x509::Scheme::new(self.signature_bits, self.use_pss)
     }
 
-    /// Returns the certificate without its key. `path_length_max` is what the issuer leaves.
+    /// Returns the content of the certificate, without its key. `path_length_max` is the longest
+    /// path that the signing issuer allows, or `None` for no limit.
     pub(super) fn template(
         &self,
         cx: &Context<'_>,
@@ -343,7 +344,8 @@ pub(super) struct ExportedKey {
 }
 
 impl ExportedKey {
-    /// Returns a certificate or a request, after the key if the format is a bundle.
+    /// Returns the text of a certificate or a CSR. In the format `pem_bundle`, an exported key
+    /// comes first.
     pub(super) fn bundle(&self, format: Format, text: String) -> String {
         match &self.private_key {
             Some(key) if format == Format::PemBundle => format!("{key}\n{text}"),
@@ -385,6 +387,7 @@ impl KeySource {
         Some(Warning::from(text).with_reason(Reason::UnusedKeyParameter))
     }
 
+    /// Returns the private key for the response, if the path ends in `exported`.
     pub(super) fn export(&self, key: &Key, format: Format) -> Result<ExportedKey> {
         if self.exported != "exported" {
             return Ok(ExportedKey::default());

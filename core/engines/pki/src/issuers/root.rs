@@ -51,6 +51,7 @@ pub(super) async fn generate(engine: &Pki, cx: Context<'_>, input: Input) -> Res
     records.check_issuer_name(&id, &name)?;
 
     let mut warnings = Vec::new();
+    // A root has no parent that limits its path length.
     let mut template = input.fields.template(&cx, None, &mut warnings)?;
     let scheme = input.fields.scheme()?;
     let urls = records.urls.resolve(cx.view, &id).await?;
@@ -68,8 +69,9 @@ pub(super) async fn generate(engine: &Pki, cx: Context<'_>, input: Input) -> Res
     if records.default_follows_latest_issuer {
         records.default_issuer.clone_from(&id);
     }
+    // Find out which issuers have signed which, for their chains.
     records.link(&cx, first_new).await?;
-    records.publish(engine, &cx)?;
+    records.save_with_metrics(engine, &cx)?;
 
     if certificate.subject.is_empty() {
         warnings.push("the issuer has no subject, so clients refuse it; set common_name".into());
@@ -101,6 +103,7 @@ fn self_sign((template, key, urls, scheme): &(Template, Key, Urls, Scheme)) -> R
     template.sign(Serial::random(), &parent, *scheme)
 }
 
+/// Generates a root like [`generate`]. An unnamed root gets the name [`NEXT`], if that is free.
 pub(super) async fn rotate(engine: &Pki, cx: Context<'_>, mut input: Input) -> Result<Reply<Root>> {
     if input.issuer_name.is_empty() && Records::load(cx.view).await?.issuer(NEXT).is_err() {
         NEXT.clone_into(&mut input.issuer_name);
@@ -110,6 +113,8 @@ pub(super) async fn rotate(engine: &Pki, cx: Context<'_>, mut input: Input) -> R
 
 pub(super) async fn delete(engine: &Pki, cx: Context<'_>, _: Nothing) -> Result<Reply> {
     let mut records = Records::load(cx.view).await?;
+    // The caller must not delete an issuer or key whose own path a policy denies. `str::is_empty`
+    // selects that path, and not the paths below it.
     for issuer in &records.issuers {
         records.check_issuer_denials(&cx, &issuer.id, str::is_empty)?;
     }
@@ -121,6 +126,6 @@ pub(super) async fn delete(engine: &Pki, cx: Context<'_>, _: Nothing) -> Result<
     records.issuers.clear();
     records.default_issuer.clear();
     records.default_key.clear();
-    records.publish(engine, &cx)?;
+    records.save_with_metrics(engine, &cx)?;
     Ok(Reply::warning("all issuers and keys are deleted; issuer/ and key/ delete single ones"))
 }

@@ -61,6 +61,7 @@ pub(super) fn signature_algorithm(name: &str) -> Option<Algorithm> {
 /// Returns the name of the algorithm with which a key signs a certificate.
 pub(super) fn algorithm_name(key: KeySpec, scheme: Scheme) -> String {
     let is_rsa = key.kind == KeyType::Rsa;
+    // The digest of ECDSA follows the curve, and P-521 uses SHA-512.
     let digest_bits = if is_rsa { scheme.bits.max(256) } else { key.bits.min(512) };
     let use_pss = is_rsa && scheme.use_pss;
 
@@ -133,6 +134,7 @@ impl Settings {
     }
 }
 
+/// Returns the standard spelling of an algorithm's name, if the algorithm suits the issuer's key.
 fn checked_algorithm(name: &str, certificate: &Certificate) -> Result<&'static str> {
     if name.is_empty() {
         return Ok("");
@@ -153,6 +155,7 @@ fn checked_algorithm(name: &str, certificate: &Certificate) -> Result<&'static s
     )))
 }
 
+/// Returns the IDs of the issuers in `manual_chain`, whose first must be the issuer itself.
 fn manual_chain(references: &[String], own_id: &str, records: &Records) -> Result<Vec<String>> {
     if references.len() > CHAIN_MAX {
         let text = format!("manual_chain has more than {CHAIN_MAX} issuers; remove some");
@@ -281,6 +284,7 @@ pub(super) async fn write(engine: &Pki, cx: Context<'_>, input: Update) -> Resul
     };
     let after = settings.apply(&before, &records)?;
 
+    // A caller must not escape a policy rule for the issuer's name by renaming the issuer.
     let folder = format!("{}issuer/", cx.mount.path);
     if after.name != before.name && cx.grant.depends_on_name(&folder, &before.name) {
         return Err(Error::denied());
@@ -289,7 +293,7 @@ pub(super) async fn write(engine: &Pki, cx: Context<'_>, input: Update) -> Resul
     for issuer in records.issuers.iter_mut().filter(|it| it.id == before.id) {
         issuer.clone_from(&after);
     }
-    records.publish(engine, &cx)?;
+    records.save_with_metrics(engine, &cx)?;
 
     let mut reply = Reply::new(&Details::of(Issuers::try_from(records)?.get(&before.id)?))?;
     if after.name != before.name {
@@ -322,7 +326,7 @@ pub(super) async fn delete(engine: &Pki, cx: Context<'_>, input: IssuerRef) -> R
             issuer.id
         ));
     }
-    records.publish(engine, &cx)?;
+    records.save_with_metrics(engine, &cx)?;
     warn_of_roles(&cx, &[&issuer.id, &issuer.name], reply).await
 }
 

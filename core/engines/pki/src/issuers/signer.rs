@@ -91,6 +91,7 @@ impl Signer {
         .await
     }
 
+    /// Signs a certificate on this thread, and checks it against the name constraints of the chain.
     fn certify(
         &self,
         template: &Template,
@@ -112,7 +113,8 @@ impl Signer {
         Ok(certificate)
     }
 
-    /// Reports whether signatures belong into `cx.compute`.
+    /// Reports whether a signature takes so long that it must run on another thread, with
+    /// `cx.compute`.
     pub(crate) fn is_slow(&self) -> bool {
         self.key.spec().is_slow()
     }
@@ -121,9 +123,10 @@ impl Signer {
         self.key.algorithm(scheme.for_issuer(&self.issuer.certificate.public_key)?)
     }
 
-    /// Returns the sequence of `content`, the algorithm and the signature, as in a CRL.
-    pub(crate) fn seal(&self, scheme: Scheme, content: &[u8]) -> Result<Vec<u8>> {
-        self.key.seal(scheme.for_issuer(&self.issuer.certificate.public_key)?, content)
+    /// Signs `content`, and returns the DER sequence of the content, the algorithm and the
+    /// signature, as in a CRL.
+    pub(crate) fn sign_and_wrap(&self, scheme: Scheme, content: &[u8]) -> Result<Vec<u8>> {
+        self.key.sign_and_wrap(scheme.for_issuer(&self.issuer.certificate.public_key)?, content)
     }
 }
 

@@ -102,6 +102,7 @@ impl Names {
         }
     }
 
+    /// Returns the attributes of the subject, each from the parameters or from the CSR.
     fn subject(&self, role: &Role, csr: Option<&Csr>) -> Identity {
         let of_csr = csr.map(|csr| Subject::of(&csr.subject)).unwrap_or_default();
         let has_csr_name = role.use_csr_common_name && !of_csr.common_name.is_empty();
@@ -199,7 +200,7 @@ impl Identity {
     /// Adds the common name to the alternative names, if it has the form of one.
     fn add_common_name(&mut self) {
         match to_ascii(&self.common_name) {
-            Some(name) if is_address(&name) => self.alt_names.emails.push(name.into_owned()),
+            Some(name) if is_email_address(&name) => self.alt_names.emails.push(name.into_owned()),
             Some(name) if name != "*" && is_host_name(&name) => {
                 self.alt_names.dns.push(name.into_owned());
             }
@@ -208,7 +209,7 @@ impl Identity {
     }
 
     /// Checks the limits, and that each name has the form of its type. Without this, the rule for
-    /// addresses would allow the DNS name `other.org@example.com`.
+    /// email addresses would allow the DNS name `other.org@example.com`.
     fn check_forms(&self) -> Result<()> {
         let AltNames { dns, emails, uris, ips, others, .. } = &self.alt_names;
         let count = dns.len() + emails.len() + uris.len() + ips.len() + others.len();
@@ -224,12 +225,13 @@ impl Identity {
         check_texts("alt_names", dns)?;
         check_texts("alt_names", emails)?;
 
-        let wrong_dns = dns.iter().find(|name| !is_word(name) || name.contains('@'));
-        if let Some(name) = wrong_dns.or_else(|| emails.iter().find(|name| !is_address(name))) {
+        let wrong_dns = dns.iter().find(|name| !is_visible_ascii(name) || name.contains('@'));
+        if let Some(name) = wrong_dns.or_else(|| emails.iter().find(|name| !is_email_address(name)))
+        {
             return Err(not_a_name(name));
         }
 
-        if !uris.iter().all(|uri| is_word(uri) && uri.len() <= TEXT_BYTES_MAX) {
+        if !uris.iter().all(|uri| is_visible_ascii(uri) && uri.len() <= TEXT_BYTES_MAX) {
             return Err(Error::invalid(format!(
                 "a URI must have 1 to {TEXT_BYTES_MAX} visible ASCII characters; write other \
                  characters with percent signs"
@@ -240,12 +242,12 @@ impl Identity {
 }
 
 /// Reports whether a text is not empty, and has only visible ASCII characters.
-fn is_word(text: &str) -> bool {
+fn is_visible_ascii(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_graphic())
 }
 
-fn is_address(text: &str) -> bool {
-    is_word(text) && text.contains('@')
+fn is_email_address(text: &str) -> bool {
+    is_visible_ascii(text) && text.contains('@')
 }
 
 fn refuse(kind: &str, name: &dyn std::fmt::Display) -> Result<()> {

@@ -84,8 +84,9 @@ impl Issued {
         })
     }
 
-    /// Stores the certificate and gives it a lease, as far as the role asks for these.
-    pub(super) fn deliver(
+    /// Returns the reply. Stores the certificate unless the role has `no_store`, and adds a lease
+    /// if the role has `generate_lease`.
+    pub(super) fn store_and_reply(
         self,
         cx: &Context<'_>,
         role: &Role,

@@ -35,6 +35,7 @@ impl Validity {
         let now = cx.now.as_second();
         let not_before = start(role, now)?;
 
+        // A fixed end in the role overrides the parameter.
         let end = if role.not_after.is_empty() { not_after } else { role.not_after.as_str() };
         if ttl.0 > 0 && !end.is_empty() {
             return Err(Error::invalid(
@@ -43,8 +44,8 @@ impl Validity {
             ));
         }
 
-        let ttl = or(ttl, or(role.ttl, cx.mount.default_ttl));
-        let max_ttl = or(role.max_ttl, cx.mount.max_ttl);
+        let ttl = or_default(ttl, or_default(role.ttl, cx.mount.default_ttl));
+        let max_ttl = or_default(role.max_ttl, cx.mount.max_ttl);
         let end_of_ttl = now.saturating_add(seconds(ttl.min(max_ttl))).min(TIME_MAX);
         if end.is_empty() {
             if ttl > max_ttl {
@@ -59,6 +60,7 @@ impl Validity {
 
         let not_after = x509::parse_time("not_after", end)?;
         match role.end_bound()? {
+            // The bound limits only what a request asks for.
             _ if !role.not_after.is_empty() => Ok(Self { not_before, not_after }),
             NotAfterBound::Forbid => Err(Error::invalid("the role forbids not_after; use ttl")),
             NotAfterBound::TtlLimited if not_after > end_of_ttl => Err(too_late(end_of_ttl)),
@@ -97,12 +99,12 @@ fn start(role: &Role, now: i64) -> Result<i64> {
         return x509::parse_time("not_before", &role.not_before);
     }
 
-    let backdating = seconds(or(role.not_before_duration, BACKDATING));
+    let backdating = seconds(or_default(role.not_before_duration, BACKDATING));
     Ok(now.saturating_sub(backdating).max(0))
 }
 
 /// Returns a duration, or the default if it is zero.
-fn or(duration: Seconds, default: Duration) -> Duration {
+fn or_default(duration: Seconds, default: Duration) -> Duration {
     if duration.0 == 0 { default } else { duration.into() }
 }
 

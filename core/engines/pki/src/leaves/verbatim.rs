@@ -34,7 +34,8 @@ pub(super) struct Verbatim {
 
 pub(super) async fn sign(_: &Pki, cx: Context<'_>, input: Verbatim) -> Result<Reply<Issued>> {
     let order = &input.sign.order;
-    // Policies control the path, so a parameter cannot choose a role and its issuer.
+    // Policies control the path, so a parameter cannot choose a role and its issuer. The paths with
+    // a role have two or four segments, and the others have one or three.
     let has_role = cx.path.split('/').count().is_multiple_of(2);
     let named = match order.role.as_str() {
         "" => Role::default().into(),
@@ -59,6 +60,8 @@ pub(super) async fn sign(_: &Pki, cx: Context<'_>, input: Verbatim) -> Result<Re
     let unused = overridden_parameters(&csr);
     let Csr { subject, public_key, mut alt_names, mut extensions } = csr;
     let others = order.names.other_names()?;
+    // The server writes these two extensions itself. With `other_sans`, it also builds the
+    // alternative names again.
     let replaced = [oid::BASIC_CONSTRAINTS, oid::AUTHORITY_KEY_ID];
     extensions.retain(|extension| !replaced.contains(&extension.extn_id));
     if !others.is_empty() {
@@ -71,8 +74,8 @@ pub(super) async fn sign(_: &Pki, cx: Context<'_>, input: Verbatim) -> Result<Re
     let certificate = signer.issue(&cx, template, scheme(&role)?).await?;
 
     let issued = Issued::new(order, &signer, &certificate, None)?;
-    warnings.extend(order.unused_issuer(&cx, &role));
-    let reply = issued.deliver(&cx, &role, &signer, &certificate, warnings)?;
+    warnings.extend(order.unused_issuer_warning(&cx, &role));
+    let reply = issued.store_and_reply(&cx, &role, &signer, &certificate, warnings)?;
     Ok(reply.ignoring(&cx.request.data, &unused, "sign-verbatim takes this value from the CSR"))
 }
 

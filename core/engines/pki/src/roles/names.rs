@@ -51,7 +51,7 @@ impl Role {
             && (networks.is_empty() || networks.iter().any(|it| it.contains(address)))
     }
 
-    /// Reports whether the role allows an other name.
+    /// Reports whether the role allows an alternative name of the type `otherName`.
     pub(crate) fn allows_other_name(&self, name: &OtherName) -> bool {
         if self.allowed_other_sans == ["*"] {
             return true;
@@ -167,7 +167,8 @@ fn fill_uri<'a>(
         return Some(filled);
     }
 
-    // A value must neither end the host early, nor lead into another folder.
+    // A value from a template must neither end the host early, for example with "/", nor lead into
+    // another folder with "..".
     let keeps_host = host.is_none_or(|host| authority(&filled) == Some(host.as_str()));
     if keeps_host && !leaves_folder(&filled) { Some(filled) } else { None }
 }
@@ -203,11 +204,12 @@ impl<'a> Parts<'a> {
         is_host_name(if self.wildcard.is_some() { self.whole } else { self.base })
     }
 
-    /// Reports whether this is the domain itself, or an address in it.
+    /// Reports whether this is the domain itself, or an email address in it.
     fn is(&self, domain: &str) -> bool {
         self.whole == domain || (self.wildcard.is_none() && self.base == domain)
     }
 
+    /// Reports whether this is a subdomain of `domain`, or a wildcard such as `*.domain`.
     fn is_below(&self, domain: &str) -> bool {
         let labels = self.base.strip_suffix(domain).and_then(|rest| rest.strip_suffix('.'));
         labels.is_some_and(|labels| !labels.is_empty())

@@ -51,6 +51,7 @@ impl Role {
         self.check_times()?;
         self.check_name_rules()?;
         self.normalize_cn_validations()?;
+        // Building these parts of a certificate shows that their settings are valid.
         self.extended_key_usages()?;
         self.policies()?;
         self.subject().to_name()?;

@@ -11,6 +11,7 @@ use x509_cert::{
 
 use super::{Extension, Oid, extension, find_extension, ia5, oid, parse_oid};
 
+/// The DER tag of a `UTF8String`.
 const UTF8_STRING: u8 = 0x0c;
 
 /// The subject alternative names of a certificate or a signing request.

@@ -83,6 +83,7 @@ impl Certificate {
     }
 
     pub(crate) fn constraints(&self) -> Constraints {
+        // The pair has the flag `cA` and the maximum path length.
         match self.parsed.basic_constraints() {
             Some((true, length)) => {
                 Constraints::Ca { path_length: length.map(|it| it.try_into().unwrap_or(u8::MAX)) }
@@ -149,7 +150,8 @@ impl Certificate {
         self.normalized_key().is_some_and(|own| own == public_key)
     }
 
-    /// Returns the public key of the private key with which this CA can sign, if there can be one.
+    /// Returns the public key in the encoding of [`Key::public_key`](super::Key::public_key), to
+    /// find the private key of this CA. Returns `None` if the engine cannot sign with such a key.
     pub(crate) fn signing_key(&self) -> Option<Vec<u8>> {
         Scheme::default().for_issuer(&self.public_key).ok()?;
         self.normalized_key()

@@ -63,6 +63,7 @@ impl Csr {
     pub(crate) fn sign(&self, key: &Key, scheme: Scheme) -> Result<Vec<u8>> {
         let mut extensions = self.extensions.clone();
         if !self.alt_names.is_empty() {
+            // The extension is critical if it alone names the subject (RFC 5280, 4.2.1.6).
             extensions.insert(0, self.alt_names.to_extension(self.subject.is_empty())?);
         }
 
@@ -78,7 +79,7 @@ impl Csr {
         let content = wrap(Tag::Sequence, &fields)?;
         check_size("the signing request", content.len(), DER_BYTES_MAX)?;
 
-        key.seal(scheme, &content)
+        key.sign_and_wrap(scheme, &content)
     }
 }
 

@@ -67,7 +67,8 @@ impl KeySpec {
         }
     }
 
-    /// Reports whether the private operations of such a key belong on a separate thread.
+    /// Reports whether generating such a key, or signing with it, must run on another thread. That
+    /// holds for RSA, P-384 and P-521.
     pub(crate) fn is_slow(self) -> bool {
         self.bits > 256
     }
@@ -157,6 +158,7 @@ impl Scheme {
         Ok(Self { bits, use_pss: true, ..self })
     }
 
+    /// Returns the digest and the padding with which a key of this kind signs.
     fn for_key(self, kind: KeyKind) -> keypair::Scheme {
         let is_rsa = matches!(kind, KeyKind::Rsa(_));
         let bits = if is_rsa || self.overrides_curve { self.bits } else { 0 };
@@ -250,9 +252,9 @@ impl Key {
         keypair::x509::algorithm(kind, scheme.for_key(kind)).map_err(Error::internal)
     }
 
-    /// Returns the sequence of `content`, the algorithm and the signature, as in a certificate.
-    /// Blocks the thread if the key is slow.
-    pub(crate) fn seal(&self, scheme: Scheme, content: &[u8]) -> Result<Vec<u8>> {
+    /// Signs `content`, and returns the DER sequence of the content, the algorithm and the
+    /// signature, as in a certificate. Blocks the thread if the key is slow.
+    pub(crate) fn sign_and_wrap(&self, scheme: Scheme, content: &[u8]) -> Result<Vec<u8>> {
         let signature =
             self.0.sign(scheme.for_key(self.0.kind()), content).map_err(Error::internal)?;
         let signature = encode(&BitStringRef::from_bytes(&signature).map_err(Error::internal)?)?;

@@ -56,6 +56,7 @@ impl NameLimits {
         if value.permitted_subtrees.is_none() && value.excluded_subtrees.is_none() {
             return Ok(None);
         }
+        // RFC 5280 demands that this extension is critical (`true`).
         extension(oid::NAME_CONSTRAINTS, true, &value).map(Some)
     }
 }

@@ -19,6 +19,8 @@ impl Serial {
     pub(crate) fn random() -> Self {
         let mut bytes = crypto::random::bytes::<20>();
         let [first, ..] = &mut bytes;
+        // The top bit is clear, so the number is positive. The next bit is set, so it always has 20
+        // bytes.
         *first = *first & 0x3f | 0x40;
         Self(bytes.to_vec())
     }

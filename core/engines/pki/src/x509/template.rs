@@ -114,6 +114,7 @@ impl Template {
         }
 
         let extensions = self.all_extensions(parent)?;
+        // These are the fields of `TBSCertificate`, in the order of RFC 5280, section 4.1.
         let fields: [&[u8]; 8] = [
             &wrap(field_tag(0), &[&encode(&x509_cert::Version::V3)?])?,
             &encode(&serial.to_number()?)?,
@@ -126,9 +127,11 @@ impl Template {
         ];
         let content = wrap(Tag::Sequence, &fields)?;
 
-        Certificate::from_der(&parent.key.seal(scheme, &content)?)
+        Certificate::from_der(&parent.key.sign_and_wrap(scheme, &content)?)
     }
 
+    /// Returns the generated extensions, and then those of the field `extensions`. The boolean
+    /// argument of `extension` says whether an extension is critical.
     fn all_extensions(&self, parent: &Parent<'_>) -> Result<Vec<Extension>> {
         let mut all = Vec::with_capacity(8);
         if !self.key_usage.is_empty() {

@@ -15,6 +15,7 @@ use x509_cert::{
 /// Parses a time in the form of RFC 3339, between the years 1970 and 9999.
 pub(crate) fn parse_time(field: &str, text: &str) -> Result<i64> {
     let text = text.trim();
+    // `jiff` ends shortly before the end of the year 9999, so another parser reads such times.
     let last_day = || text.parse::<DateTime>().ok()?.unix_duration().as_secs().try_into().ok();
     let seconds = text.parse::<Timestamp>().ok().map(Timestamp::as_second).or_else(last_day);
     seconds.filter(|it| *it >= 0).ok_or_else(|| {

@@ -24,11 +24,12 @@ const RUN: Item<Run> = Item::new("tidy/run");
 
 /// Maximum number of records that one step reads.
 const STEP_RECORDS_MAX: usize = 256;
-/// With a pause, a step examines as many records as this time allows, and at least one.
+/// Total pause of one step. With a `pause_duration`, a step examines as many records as fit into
+/// this time, and at least one.
 const STEP_TIME: Duration = Duration::from_secs(1);
 /// Longest pause. The node cancels a step after a minute.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
-/// Writes of a step for the task, the progress and the journal.
+/// Number of writes that each step keeps free for the task, the progress and the journal.
 const OWN_WRITES: usize = 4;
 
 #[derive(Clone, Copy, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
@@ -156,8 +157,9 @@ impl Run {
     /// Does the local work of one step.
     async fn advance(&mut self, call: BackgroundCall<'_>) -> Result<()> {
         let next = match self.phase {
-            Phase::Certificates => self.certificates(call).await?,
-            Phase::Revocations => self.revocations(call).await?,
+            Phase::Certificates => self.tidy_certificates(call).await?,
+            Phase::Revocations => self.tidy_revocations(call).await?,
+            // Issuers are shared data, so `step` removes them in a commit of their own.
             Phase::Issuers => None,
             Phase::Acme => {
                 let buffer = self.settings.acme_account_safety_buffer.into();
@@ -172,6 +174,7 @@ impl Run {
         Ok(())
     }
 
+    /// Returns the size of the next step, and the sum of the pauses for its records.
     fn pace(&self) -> Result<Pace> {
         let records_max = self.settings.page_size.min(STEP_RECORDS_MAX);
         let pause = self.settings.pause()?;
@@ -184,7 +187,7 @@ impl Run {
     }
 
     /// Deletes expired certificates. Returns the name after which the next step continues.
-    async fn certificates(&mut self, call: BackgroundCall<'_>) -> Result<Option<String>> {
+    async fn tidy_certificates(&mut self, call: BackgroundCall<'_>) -> Result<Option<String>> {
         let local = &call.view.local();
         let page = CERTS.page(local, &self.after, self.pace()?.records).await?;
         let due = sdk::read_each(&page.keys, |name| {
@@ -206,7 +209,8 @@ impl Run {
     }
 
     /// Deletes the revocations of expired certificates, and corrects the issuer IDs of the others.
-    async fn revocations(&mut self, call: BackgroundCall<'_>) -> Result<Option<String>> {
+    /// Returns the name after which the next step continues.
+    async fn tidy_revocations(&mut self, call: BackgroundCall<'_>) -> Result<Option<String>> {
         let local = call.view.local();
         let settings = &self.settings;
         let issuers = Issuers::load(call.view).await?;
@@ -217,7 +221,8 @@ impl Run {
         });
 
         let mut next = if page.more { page.keys.last().cloned() } else { None };
-        // A deletion has at most three writes for each revocation. The last record may have several.
+        // A deletion takes at most three writes for each revocation. The last record may exceed the
+        // count, because it can hold up to `SAME_SERIAL_MAX` revocations.
         let mut changes_left =
             call.view.writes_max().saturating_sub(OWN_WRITES + SAME_SERIAL_MAX) / 3;
         let mut expired = Vec::new();
@@ -241,7 +246,7 @@ impl Run {
             }
         }
 
-        // The journal is read last, because each revocation changes it.
+        // Each new revocation changes the journal. Reading it last makes a conflict less likely.
         if !expired.is_empty() {
             let mut journal = Journal::load(&local).await?;
             for (name, revocation) in expired {
@@ -334,8 +339,8 @@ pub(crate) async fn step(call: BackgroundCall<'_>) -> Result<()> {
         tokio::time::sleep(pause).await;
     }
 
-    // Issuers are shared, so this commit leaves the local progress and the task as they were. The
-    // next step finds no expired issuer and continues.
+    // Issuers are shared data, so this commit leaves the local progress and the task as they were.
+    // The next step finds no expired issuer and continues.
     if run.phase == Phase::Issuers
         && call.is_primary
         && remove_issuers(call, run.settings.issuer_safety_buffer).await?
