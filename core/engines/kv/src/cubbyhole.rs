@@ -34,6 +34,8 @@ impl Engine for Cubbyhole {
             .at(":path*", "Stores data that only the token that wrote it can read.")
             .read(read)
             .write(write)
+            // This tells the node that the write stores data in the cubbyhole of the caller's
+            // token.
             .filling_cubbyhole()
             .delete(delete)
             .list(list)

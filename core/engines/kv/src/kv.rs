@@ -22,6 +22,7 @@ pub const TYPE: &str = "kv";
 /// Storage folders of a mount that together have one key for each secret.
 pub const SECRET_FOLDERS: [&str; 2] = [v2::RECORDS, v1::PREFIX];
 
+/// The warning for a deletion that has changed nothing.
 const NO_SECRET: &str = "No secret has this path, so nothing was deleted. Check the spelling. A \
     deletion applies to one secret, not to a folder or a wildcard.";
 

@@ -41,10 +41,12 @@ pub(crate) async fn keys(
     after: &str,
     limit: usize,
 ) -> Result<Vec<String>> {
+    // One key more than the maximum shows that there are too many.
     let limit = if limit == 0 { KEYS_MAX + 1 } else { limit.min(KEYS_MAX + 1) };
 
     let mut keys = Vec::new();
-    // A client may send any text as `after`, but a storage lists only valid folders.
+    // First finish the depth of `after`, with a walk that starts at that key. A client may send any
+    // text as `after`, but the storage lists only valid folders.
     if plugin_api::key::check_key(&format!("{top}{after}")).is_ok() {
         keys = rest_of_level(tree, top, after, limit).await?;
     }

@@ -55,6 +55,7 @@ pub(crate) fn from_nanoseconds(nanoseconds: i64) -> Result<Timestamp, jiff::Erro
     Timestamp::new(nanoseconds.div_euclid(SECOND), rest)
 }
 
+/// Parses nanoseconds since 1970. Only a number beyond 64 bits takes the slower path.
 fn read<E: Error>(number: &RawValue) -> Result<Timestamp, E> {
     let text = number.get();
     if let Ok(short) = text.parse::<i64>() {

@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Ssh,
-    role::{Networks, ROLES, Role},
-    roles,
+    role::{self, Networks, ROLES, Role},
 };
 
+/// The roles that issue passwords for any address. The name refers to the network `0.0.0.0/0`.
 pub(crate) const ZERO_ADDRESS: Item<ZeroAddress> = Item::new("config/zeroaddress");
 
 /// Maximum number of roles in `config/zeroaddress`.
@@ -102,7 +102,7 @@ async fn lookup(_: &Ssh, cx: Context<'_>, input: Lookup) -> Result<Reply<Found>>
     let zero_address = ZERO_ADDRESS.get_or_default(cx.view).await?;
 
     let mut names = Vec::new();
-    for (name, role) in roles::page(cx.view, &Paging::default()).await? {
+    for (name, role) in role::page(cx.view, &Paging::default()).await? {
         if zero_address.allows(&name, &role, ip)? {
             names.push(name);
         }

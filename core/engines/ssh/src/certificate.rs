@@ -77,6 +77,7 @@ impl Signer {
         })
     }
 
+    /// Encodes all fields of a certificate that come before its signature, in their fixed order.
     fn signed_part(&self, draft: &Draft, serial: u64) -> encoding::Result<Vec<u8>> {
         let algorithm = draft.key.algorithm();
         let mut bytes = Vec::new();

@@ -1,4 +1,4 @@
-//! Stores what `operator import` brings from another server, and what no endpoint can write.
+//! Stores records from another server for `operator import`. No endpoint can write these records.
 //!
 //! Each `view` is the view of the mount.
 

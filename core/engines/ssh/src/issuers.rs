@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Ssh,
     issuer::{DEFAULT, Issuer, Issuers},
-    private_key, public_key, roles,
+    private_key, public_key, role,
 };
 
 #[derive(Default, Deserialize, JsonSchema)]
@@ -83,6 +83,10 @@ struct ListedIssuer {
     is_default: bool,
 }
 
+/// Adds the endpoints.
+///
+/// Policies for Vault know only `config/ca`. So `reaches` makes a `deny` for that path apply to the
+/// other paths too. `revoking_nothing` makes a deletion warn that certificates stay valid.
 pub(crate) fn routes(routes: &mut Routes<Ssh>) {
     routes
         .at("config/ca", "Creates or shows the default issuer, or deletes all issuers.")
@@ -108,6 +112,7 @@ pub(crate) fn routes(routes: &mut Routes<Ssh>) {
     routes
         .at("issuers/import", "Generates or imports an additional issuer.")
         .reaches(&["config/ca", "config/issuers"])
+        // A `deny` for all paths of this pattern does not block `issuers/import` itself.
         .closing_alone("issuers/import/:issuer_name")
         .also_at("issuers/import/:issuer_name")
         .write(import);
@@ -125,7 +130,7 @@ pub(crate) fn routes(routes: &mut Routes<Ssh>) {
 }
 
 async fn read_ca(_: &Ssh, cx: Context<'_>, _: Nothing) -> Result<Reply<Issuer>> {
-    // Terraform compares the whole text.
+    // Terraform compares the whole text of this error.
     let missing = || Error::invalid("keys haven't been configured yet");
     Reply::new(Issuers::load(cx.view).await?.find(DEFAULT).ok_or_else(missing)?)
 }
@@ -142,7 +147,7 @@ async fn write_ca(ssh: &Ssh, cx: Context<'_>, key: NewKey) -> Result<Reply<Issue
 async fn delete_all(_: &Ssh, cx: Context<'_>, _: Nothing) -> Result<Reply> {
     let mut issuers = Issuers::load(cx.view).await?;
     for issuer in &issuers.all {
-        check_issuer(&cx, &issuers, &issuer.issuer_id)?;
+        check_issuer_denials(&cx, &issuers, &issuer.issuer_id)?;
     }
     for issuer in issuers.all.clone() {
         issuers.remove(cx.view, &issuer.issuer_id)?;
@@ -171,9 +176,9 @@ async fn set_default(
     cx: Context<'_>,
     input: DefaultIssuer,
 ) -> Result<Reply<DefaultIssuer>> {
-    check_control(&cx)?;
+    check_may_change_issuers(&cx)?;
     let mut issuers = Issuers::load(cx.view).await?;
-    check_issuer(&cx, &issuers, &input.default)?;
+    check_issuer_denials(&cx, &issuers, &input.default)?;
     let default = issuers.get(&input.default)?.issuer_id.clone();
     issuers.default = Some(default.clone());
     issuers.store(cx.view)?;
@@ -196,8 +201,10 @@ async fn list(_: &Ssh, cx: Context<'_>, paging: Paging) -> Result<Reply<Listed>>
     Reply::found(Some(listed).filter(|listed| !listed.keys.is_empty()))
 }
 
+/// Generates or imports a key, and adds an issuer for it. A key that the mount has already keeps
+/// its issuer.
 async fn import(_: &Ssh, cx: Context<'_>, input: Import) -> Result<Reply<Issuer>> {
-    check_control(&cx)?;
+    check_may_change_issuers(&cx)?;
     let key = input.key.obtain(cx).await?;
     let public = public_key::of_pair(&key)?;
 
@@ -231,7 +238,7 @@ async fn read(_: &Ssh, cx: Context<'_>, input: Reference) -> Result<Reply<Issuer
 }
 
 async fn rename(_: &Ssh, cx: Context<'_>, input: Rename) -> Result<Reply<Issuer>> {
-    check_control(&cx)?;
+    check_may_change_issuers(&cx)?;
     let mut issuers = Issuers::load(cx.view).await?;
     let id = issuers.get(&input.issuer_ref)?.issuer_id.clone();
     if let Some(name) = input.issuer_name {
@@ -242,7 +249,7 @@ async fn rename(_: &Ssh, cx: Context<'_>, input: Rename) -> Result<Reply<Issuer>
 }
 
 async fn delete(_: &Ssh, cx: Context<'_>, input: Reference) -> Result<Reply> {
-    check_control(&cx)?;
+    check_may_change_issuers(&cx)?;
     let mut issuers = Issuers::load(cx.view).await?;
     let Some(issuer) = issuers.find(&input.issuer_ref).cloned() else {
         return Ok(Reply::unmatched("issuer"));
@@ -252,9 +259,9 @@ async fn delete(_: &Ssh, cx: Context<'_>, input: Reference) -> Result<Reply> {
     warn_about_roles(cx, &issuers, Reply::none()).await
 }
 
-/// Fails if a broad rule allows the request, but the caller may not change `config/ca`. Policies for
-/// Vault protect the issuers at that path alone.
-fn check_control(cx: &Context<'_>) -> Result<()> {
+/// Fails if only a wildcard rule allows the request, and the caller may not change `config/ca`.
+/// Policies for Vault protect the issuers at that path alone.
+fn check_may_change_issuers(cx: &Context<'_>) -> Result<()> {
     let text = "permission denied: this changes the issuers, so it needs the same rights on config/ca, or a \
                 rule for its own path";
     if cx.grant.controls_twins() {
@@ -270,11 +277,11 @@ pub(crate) async fn check_denials(call: logical::Call<'_>) -> Result<()> {
     let path = call.path.trim_end_matches('/');
     let Some(reference) = path.strip_prefix("issuer/") else { return Ok(()) };
     let issuers = Issuers::load(call.view).await?;
-    check_issuer(&call, &issuers, reference)
+    check_issuer_denials(&call, &issuers, reference)
 }
 
 /// Fails if a policy denies the path of an issuer under any of its references.
-pub(crate) fn check_issuer(
+pub(crate) fn check_issuer_denials(
     call: &logical::Call<'_>,
     issuers: &Issuers,
     reference: &str,
@@ -284,7 +291,8 @@ pub(crate) fn check_issuer(
     let mut names = vec![issuer.issuer_id.as_str(), issuer.issuer_name.as_str(), default];
     names.retain(|name| !name.is_empty());
     let folder = format!("{}issuer/", call.mount.path);
-    // No rule has judged the reference itself yet, unless it comes from the path.
+    // The first call checks the reference itself, which may come from a parameter that no path rule
+    // has seen. The second call checks the other names of the issuer.
     let is_denied = call.grant.denies_other_name(&folder, "", &[reference], "")
         || call.grant.denies_other_name(&folder, reference, &names, "");
     match is_denied {
@@ -299,7 +307,7 @@ async fn warn_about_roles<T>(
     issuers: &Issuers,
     reply: Reply<T>,
 ) -> Result<Reply<T>> {
-    let mut roles = roles::page(cx.view, &Paging::default()).await?;
+    let mut roles = role::page(cx.view, &Paging::default()).await?;
     roles.retain(|_, role| role.is_ca() && issuers.find(&role.ca.issuer_ref).is_none());
     Ok(match roles.keys().next() {
         Some(name) => reply.with_warning(Warning::in_body(format!(

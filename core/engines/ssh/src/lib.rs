@@ -16,6 +16,7 @@ pub mod import;
 mod issuer;
 mod issuers;
 mod key_lengths;
+mod limits;
 mod otp;
 mod permissions;
 mod principals;
@@ -54,7 +55,8 @@ impl Engine for Ssh {
                                 check them at verify.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
 
-    // A used one-time password would be valid again.
+    // A recovery from a snapshot skips all local data, because a used one-time password would be
+    // valid again.
     const RECOVERY: RecoveryRules =
         RecoveryRules { skipped_local_data: &[""], ..RecoveryRules::DEFAULT };
 
@@ -66,6 +68,7 @@ impl Engine for Ssh {
         addresses::routes(routes);
     }
 
+    /// Reports whether a path names an issuer, which a policy may deny under another reference.
     fn has_other_names(path: &str) -> bool {
         path.starts_with("issuer/")
     }

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Ssh,
     addresses::{ZERO_ADDRESS, parse_ip},
-    permissions::check_text,
+    limits::check_text,
     role::{ROLES, Role, items},
 };
 
@@ -110,7 +110,8 @@ async fn create(_: &Ssh, cx: Context<'_>, input: Create) -> Result<Reply<Created
         return Err(Error::invalid("Error validating IP: IP does not belong to role"));
     }
 
-    // A lease cannot last longer than the mount allows.
+    // A requested lifetime of 0 selects the role's default. A lease cannot last longer than the
+    // mount allows.
     let ttl = Duration::from_secs(role.lifetime(Seconds(0), cx.mount)?).min(cx.mount.max_ttl);
     let key = crypto::random::uuid();
     let ip = ip.to_string();
@@ -123,6 +124,8 @@ async fn create(_: &Ssh, cx: Context<'_>, input: Create) -> Result<Reply<Created
     Reply::new(&created)?.with_lease(&lease, LeaseTerms { ttl, ..LeaseTerms::default() })
 }
 
+/// Returns the user for a password: the requested one if the role allows it, or else the default
+/// for an empty request.
 fn username(role: &Role, requested: String) -> Result<String> {
     if requested.is_empty() || requested == role.default_user {
         return Ok(role.default_user.clone());

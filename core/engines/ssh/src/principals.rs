@@ -7,7 +7,7 @@ use sdk::{Error, Result, Templates};
 use ssh_key::certificate::CertType;
 
 use crate::{
-    permissions::check_text,
+    limits::check_text,
     role::{Role, items},
 };
 
@@ -84,7 +84,7 @@ fn check_allowed(
     names: &BTreeSet<String>,
 ) -> Result<()> {
     let list = AllowList::of(role, cert_type);
-    // Only the role itself can allow all names, and the value of a template cannot.
+    // Only a literal "*" in the role allows all names. The value of a template cannot.
     if list.text == "*" {
         return Ok(());
     }

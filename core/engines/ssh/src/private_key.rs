@@ -75,6 +75,7 @@ fn components(pair: &KeypairData) -> Option<PrivateComponents> {
             d: secret(pair.private().d()),
             p: secret(pair.private().p()),
             q: secret(pair.private().q()),
+            // OpenSSH does not store `dp` and `dq`, so the CRT parameters stay empty.
             dp: Zeroizing::default(),
             dq: Zeroizing::default(),
             qinv: Zeroizing::default(),

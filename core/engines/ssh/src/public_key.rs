@@ -47,6 +47,7 @@ pub(crate) fn parse(text: &str) -> Result<KeyData> {
     }
 }
 
+/// Returns the base64 of the first key in a line of OpenSSH, or in a file of RFC 4716.
 fn base64_part(text: &str) -> Option<String> {
     let Some((_, block)) = text.split_once(RFC_4716_BEGIN) else {
         let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
@@ -80,6 +81,7 @@ pub(crate) struct EcdsaPoint {
 /// Splits an uncompressed point into its coordinates.
 pub(crate) fn ecdsa_point(curve: EcdsaCurve, sec1: &[u8]) -> Option<EcdsaPoint> {
     let curve = self::curve(curve);
+    // In SEC 1, the byte 4 marks an uncompressed point.
     let (x, y) = sec1.strip_prefix(&[4])?.split_at_checked(curve.coordinate_bytes())?;
     Some(EcdsaPoint { curve, x: x.to_vec(), y: y.to_vec() })
 }

@@ -1,12 +1,14 @@
 //! The stored role, and the checks of its fields.
 
+use std::collections::BTreeMap;
+
 use keypair::Digest;
 use logical::{MountInfo, network::IpNet};
 pub(crate) use sdk::comma_separated as items;
-use sdk::{Collection, Data, Error, JsonSchema, Result, Seconds};
+use sdk::{Collection, Data, Error, JsonSchema, Paging, Result, Seconds, View};
 use serde::{Deserialize, Serialize};
 
-use crate::{certificate::Options, issuer::DEFAULT, key_lengths::KeyLengths, permissions};
+use crate::{certificate::Options, issuer::DEFAULT, key_lengths::KeyLengths, limits};
 
 pub(crate) const ROLES: Collection<Role> = Collection::new("roles/");
 
@@ -125,10 +127,12 @@ impl Role {
                 return Err(Error::invalid("missing default user; set default_user"));
             }
             "otp" => {
-                permissions::check_text("default_user", &self.default_user)?;
+                limits::check_text("default_user", &self.default_user)?;
                 self.otp.port = if self.otp.port == 0 { 22 } else { self.otp.port };
                 self.ca = CaSettings::default();
             }
+            // Networks would have no effect on certificates. Only a network that restricts nothing,
+            // such as `0.0.0.0/0`, is accepted.
             "ca" if !excluded.is_empty() || included.iter().any(|it| it.prefix_len() > 0) => {
                 return Err(Error::invalid(
                     "cidr_list and exclude_cidr_list do not restrict certificates; leave them \
@@ -201,9 +205,9 @@ impl CaSettings {
         }
         self.not_before_duration.get_or_insert(Seconds(30));
         self.rsa_digest()?;
-        permissions::check_text("key_id_format", &self.key_id_format)?;
-        permissions::check_options("default_critical_options", &self.default_critical_options)?;
-        permissions::check_options("default_extensions", &self.default_extensions)
+        limits::check_text("key_id_format", &self.key_id_format)?;
+        limits::check_options("default_critical_options", &self.default_critical_options)?;
+        limits::check_options("default_extensions", &self.default_extensions)
     }
 
     /// Returns the hash algorithm with which an RSA issuer signs.
@@ -217,4 +221,9 @@ impl CaSettings {
             )),
         }
     }
+}
+
+/// Reads a page of the roles. The commit does not check them, because their number has no limit.
+pub(crate) async fn page(view: &dyn View, paging: &Paging) -> Result<BTreeMap<String, Role>> {
+    Ok(BTreeMap::from_iter(ROLES.records(view, &paging.after, paging.limit()).await?))
 }

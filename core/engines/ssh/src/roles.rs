@@ -2,18 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use sdk::{Context, JsonSchema, Nothing, Paging, Reply, Result, Routes, Seconds, View};
+use sdk::{Context, JsonSchema, Nothing, Paging, Reply, Result, Routes, Seconds};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::{
     Ssh, addresses,
     issuer::{DEFAULT, Issuers},
-    issuers::check_issuer,
-    role::{CaSettings, OtpSettings, ROLES, Role},
+    issuers::check_issuer_denials,
+    role::{CaSettings, OtpSettings, ROLES, Role, page},
 };
 
-/// The fields whose default can allow more than another value.
+/// The fields that can restrict a role. A write that resets one of them to its default gets a
+/// warning.
 const RESTRICTIONS: &[&str] = &[
     "issuer_ref",
     "ttl",
@@ -82,15 +83,11 @@ pub(crate) fn routes(routes: &mut Routes<Ssh>) {
         .read(read)
         .write(write)
         .delete(delete)
+        // The deletion warns that the role's certificates and passwords stay valid.
         .revoking_nothing();
     routes
         .at("tidy/dynamic-keys", "Has no effect: dynamic key roles no longer exist.")
         .delete(tidy);
-}
-
-/// Reads a page of the roles. The commit does not check them, because their number has no limit.
-pub(crate) async fn page(view: &dyn View, paging: &Paging) -> Result<BTreeMap<String, Role>> {
-    Ok(BTreeMap::from_iter(ROLES.records(view, &paging.after, paging.limit()).await?))
 }
 
 async fn list(_: &Ssh, cx: Context<'_>, paging: Paging) -> Result<Reply<Listed>> {
@@ -116,7 +113,8 @@ async fn read(_: &Ssh, cx: Context<'_>, input: Named) -> Result<Reply<Shown>> {
 
 async fn write(_: &Ssh, cx: Context<'_>, mut input: Write) -> Result<Reply> {
     sdk::check_name("apart from \"@\", a role name", &input.role.replace('@', "."))?;
-    // hvac sends the default port with each role.
+    // hvac sends the default port with each role, so that value gets no warning. Read it before
+    // `validate` clears it.
     let has_default_port = input.fields.otp.port == 22;
     input.fields.validate()?;
     let role = &input.fields;
@@ -159,7 +157,7 @@ async fn check_issuer_choice(cx: &Context<'_>, name: &str, role: &Role) -> Resul
     }
 
     let issuers = Issuers::load(cx.view).await?;
-    check_issuer(cx, &issuers, reference)
+    check_issuer_denials(cx, &issuers, reference)
 }
 
 /// Adds a warning for each setting of certificates in the request for an OTP role.

@@ -12,12 +12,12 @@ use crate::{
     certificate::{Certificate, Draft, Options, Signer, Terms},
     issuer::Issuers,
     key_lengths::KeyShape,
-    permissions, principals, private_key, public_key,
+    limits, permissions, principals, private_key, public_key,
     role::{ROLES, Role},
 };
 
-/// Warning of a revocation that cannot end certificates.
-const SURVIVOR: &str = "SSH certificates cannot be revoked. They stay valid until they expire, or \
+/// The warning for a client that revokes the leases of these paths or of the mount.
+const REVOCATION_WARNING: &str = "SSH certificates cannot be revoked. They stay valid until they expire, or \
     until the hosts stop trusting their CA.";
 
 /// The parameters that `sign` and `issue` share.
@@ -98,12 +98,12 @@ struct Approved {
 pub(crate) fn routes(routes: &mut Routes<Ssh>) {
     routes
         .at("sign/:role", "Signs a public key.")
-        .survives_revocation(SURVIVOR)
+        .survives_revocation(REVOCATION_WARNING)
         .write(sign)
         .writes(Writes::Nothing);
     routes
         .at("issue/:role", "Generates a key pair, and signs its public key.")
-        .survives_revocation(SURVIVOR)
+        .survives_revocation(REVOCATION_WARNING)
         .write(issue)
         .writes(Writes::Nothing);
 }
@@ -127,6 +127,8 @@ async fn issue(_: &Ssh, cx: Context<'_>, input: Issue) -> Result<Reply<Issued>> 
     approved.reply(cx, public_key::of_pair(&key)?, issued).await
 }
 
+/// Checks a request against its role, and loads the issuer. This needs only the type and size of
+/// the key, so a rejected request generates no key.
 async fn approve(
     cx: Context<'_>,
     role_name: String,
@@ -143,7 +145,7 @@ async fn approve(
     if !wanted.key_id.is_empty() && !role.ca.allow_user_key_ids {
         return Err(Error::invalid("setting key_id is not allowed by role"));
     }
-    permissions::check_text("key_id", &wanted.key_id)?;
+    limits::check_text("key_id", &wanted.key_id)?;
     let terms = terms(cx, &role, &wanted)?;
     let lacks_extensions =
         wanted.extensions.is_empty() && terms.extensions.len() < role.ca.default_extensions.len();
@@ -187,6 +189,8 @@ impl Approved {
         let rsa_digest = self.role.ca.rsa_digest()?;
         let draft = Draft { key, key_id, terms: self.terms, rsa_digest };
 
+        // RSA is slow, so it signs on another thread. The large curves sign here, but count against
+        // the task's CPU budget.
         let certificate = match self.signer.private.kind() {
             KeyKind::Rsa(_) => {
                 let signing =
@@ -206,6 +210,7 @@ impl Approved {
         Ok(if self.lacks_extensions { reply.with_warning(warning) } else { reply })
     }
 
+    /// Returns the key ID of the request, or else fills in the role's `key_id_format`.
     fn key_id(&self, cx: Context<'_>, key: &KeyData) -> Result<String> {
         if !self.key_id.is_empty() {
             return Ok(self.key_id.clone());
@@ -220,14 +225,15 @@ impl Approved {
         };
 
         let hash = hex::encode(crypto::sha256(&key.encode_vec().map_err(Error::internal)?));
-        // The format can repeat the name. A shortened name is still too long for the check below.
-        let name: String = name.chars().take(permissions::TEXT_BYTES_MAX + 1).collect();
+        // The format can repeat the name, so cut the name to limit the memory. One extra character
+        // keeps a long name too long for the check below.
+        let name: String = name.chars().take(limits::TEXT_BYTES_MAX + 1).collect();
         // The display name comes last, so that braces in it stay text.
         let key_id = format
             .replace("{{public_key_hash}}", &hash)
             .replace("{{role_name}}", &self.role_name)
             .replace("{{token_display_name}}", &name.replace(char::is_control, "?"));
-        permissions::check_text("the key ID that key_id_format of the role gives", &key_id)?;
+        limits::check_text("the key ID that key_id_format of the role gives", &key_id)?;
         Ok(key_id)
     }
 }

@@ -69,6 +69,7 @@ async fn verify(_: &Totp, cx: Context<'_>, input: Verify) -> Result<Reply<Verifi
     if code.is_empty() {
         return Err(Error::invalid("the code value is required"));
     }
+    // A step is the number of a period. The code is wrong if it belongs to no step near `now`.
     let Some(step) = key.step_of(code, now)? else { return Reply::new(&Verified { valid: false }) };
 
     let mut used = USED.get(cx.view, &input.name).await?.unwrap_or_default();

@@ -47,6 +47,7 @@ pub(crate) fn routes(routes: &mut Routes<Totp>) {
     routes.at("keys", "Lists the keys.").list_records(Resource::new(KEYS));
     routes
         .at("keys/:name", "Generates, imports or deletes a key, or shows its settings.")
+        // Policies also check the settings inside `url`, as if they were parameters.
         .splitting(&[("url", |url| split_url(url.as_str()?))])
         .read(read)
         .write(write)
@@ -87,6 +88,7 @@ async fn write(_: &Totp, cx: Context<'_>, mut input: Write) -> Result<Reply<Expo
     Reply::new(&Exported::new(cx, &key, size).await?)
 }
 
+/// Checks the settings for a generated key, and returns a random key in base32.
 fn generate(input: &mut Write) -> Result<Sensitive> {
     for (field, value) in [("key", &input.key), ("url", &input.url)] {
         if !value.expose().is_empty() {
@@ -131,6 +133,7 @@ fn split_url(url: &str) -> Option<Implied> {
     Some(implied)
 }
 
+/// Returns the given key in normalized base32. A URL also replaces the settings in `input`.
 fn import(input: &mut Write) -> Result<Sensitive> {
     if !input.url.expose().is_empty() {
         input.key = otpauth::parse(input.url.expose(), &mut input.settings)?;

@@ -7,7 +7,7 @@ pub(crate) const USED: Collection<Vec<UsedCode>> = Collection::new("used/");
 /// The used codes of deleted keys. They have their own folder, so that [`tidy`] reads no others.
 const RETIRED: Collection<Vec<UsedCode>> = Collection::new("retired/");
 
-/// Number of final digits that the short and the long code of a period have in common.
+/// Number of final digits that the 6-digit and the 8-digit code of a period have in common.
 const COMMON_DIGITS: usize = 6;
 
 #[derive(Deserialize, Serialize)]

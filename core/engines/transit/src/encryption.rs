@@ -13,8 +13,8 @@ use crate::{
     key::Key,
     keys::Name,
     kind::KeyType,
+    new_version,
     record::{KEYS, Material, Record},
-    rotation,
 };
 
 mod items;
@@ -166,7 +166,7 @@ async fn encrypt(_: &Transit, cx: Context<'_>, input: Encrypt) -> Result<Reply<R
     }
     record.derived = items.has_context();
     record.convergent = input.convergent_encryption;
-    Box::pin(rotation::add_version(&cx, &name, &mut record)).await?;
+    Box::pin(new_version::add_version(&cx, &name, &mut record)).await?;
 
     let key = Key(Arc::new(record));
     let ItemsReply { reply, has_success } = Box::pin(items.run(&cx, key.clone())).await?;

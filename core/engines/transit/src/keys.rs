@@ -12,8 +12,8 @@ use crate::{
     Transit, batch, export,
     key::PRIVATE_KEY_UNITS,
     kind::KeyType,
+    new_version,
     record::{self, Event, KEYS, Record, Version},
-    rotation,
 };
 
 /// Parameters for managed and post-quantum keys of Vault Enterprise.
@@ -233,7 +233,7 @@ async fn create(_: &Transit, cx: Context<'_>, input: Create) -> Result<Reply<Key
     key.allow_plaintext_backup = input.allow_plaintext_backup;
     key.auto_rotate_period = input.auto_rotate_period;
 
-    rotation::add_version(&cx, &input.name, &mut key).await?;
+    new_version::add_version(&cx, &input.name, &mut key).await?;
     key.store(cx.view, &input.name)?;
     describe(&input.name, &key, &[]).await
 }

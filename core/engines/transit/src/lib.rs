@@ -17,6 +17,7 @@ mod key;
 mod keys;
 mod kind;
 pub mod migration;
+mod new_version;
 mod record;
 mod rotation;
 mod signing;

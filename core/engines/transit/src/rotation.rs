@@ -1,7 +1,6 @@
 //! New versions of keys: on request, and when `auto_rotate_period` has passed.
 
 use jiff::Timestamp;
-use keypair::KeyKind;
 use logical::{PeekView, is_ahead};
 use sdk::{BackgroundCall, Code, Context, Error, Reply, Result, Routes};
 use serde::{Deserialize, Serialize};
@@ -9,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Transit,
     keys::{self, KeyInfo, Name},
-    kind::KeyType,
+    new_version::add_version,
     record::{self, Record, SCHEDULE, Version, unix},
 };
 
@@ -31,21 +30,6 @@ enum Task {
 pub(crate) fn routes(routes: &mut Routes<Transit>) {
     routes.at("keys/:name/rotate", "Rotates a key by adding a new version.").write(rotate);
     routes.internal_task(run_task);
-}
-
-/// Checks a key's settings, and then adds a random version. The caller stores the key.
-pub(crate) async fn add_version(cx: &Context<'_>, name: &str, key: &mut Record) -> Result<()> {
-    key.check(name)?;
-    let generate = |kind: &KeyType| Version::generate(*kind, 0, Timestamp::UNIX_EPOCH);
-    let mut version = match key.kind.pair() {
-        Some(KeyKind::Rsa(_)) => Version::clone(&*cx.generate_rsa(key.kind, generate).await?),
-        Some(_) => Version::clone(&*cx.compute(key.kind, generate).await?),
-        None => Version::generate(key.kind, key.key_size, cx.now)?,
-    };
-
-    version.created = cx.now;
-    key.imported = false;
-    key.push(version).map(drop)
 }
 
 async fn rotate(_: &Transit, cx: Context<'_>, Name { name }: Name) -> Result<Reply<KeyInfo>> {

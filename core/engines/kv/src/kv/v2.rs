@@ -56,6 +56,7 @@ impl Engine for Kv2 {
         subkeys::routes(routes);
 
         let unknown = routes.at(":path*", "Unknown path. Secrets are under data/ and metadata/.");
+        // This endpoint matches last. It accepts any parameters, and is left out of the help.
         unknown.free_form().hidden();
         for (operation, _) in COMMANDS {
             unknown.on(operation, unknown_path).writes(Writes::Nothing);
@@ -68,6 +69,8 @@ impl Engine for Kv2 {
         if call.is_primary { background::upgrade(&self.store, call.view).await } else { Ok(()) }
     }
 
+    /// Answers "not found" for a path such as `data/` that names no secret, unless the request
+    /// lists.
     fn intercept(call: &Call<'_>) -> Option<Result<Reply>> {
         if call.operation.lists() || !is_root(call.path) {
             return None;

@@ -17,8 +17,8 @@ use crate::kv::v2::{
     store::{Store, version_key},
 };
 
-/// Size in bytes from which a version may get its copy in an earlier commit. A smaller version fits
-/// into the part of a commit that [`View::value_bytes_max`] leaves free.
+/// Size in bytes from which a version may need its copy in an earlier commit. A smaller version
+/// always fits, because [`View::value_bytes_max`] leaves that much of a commit free.
 const LARGE_BYTES: usize = 4 << 10;
 /// Length in bytes from which a path may be too long for the key of a version.
 const LONG_PATH_BYTES: usize = 128;
@@ -28,8 +28,8 @@ struct Archival {
     path: String,
 }
 
-/// The memo key by which a handler remembers that it has asked for a copy. Only then is the copy
-/// worth a read.
+/// The key in the request's memo that records that an earlier attempt has asked for a copy. Without
+/// it, the handler does not look for a copy.
 #[derive(PartialEq)]
 struct Requested;
 
@@ -49,7 +49,10 @@ impl EarlyWrite for Archival {
 }
 
 /// Writes the data of the current version to its own entry, unless an earlier commit has done so.
-/// Reports whether an earlier commit could make this write unnecessary.
+/// If the key of that entry would be too long, the data stays inside the record.
+///
+/// Returns true if this has written large data, which an [`Archival`] could move to an earlier
+/// commit.
 pub(super) async fn keep_current(
     call: &Call<'_>,
     path: &str,
@@ -74,7 +77,8 @@ pub(super) async fn keep_current(
     Ok(is_large(record))
 }
 
-/// Asks the node for an [`Archival`]. The handler must fail with the returned error.
+/// Returns the error that makes the node commit an [`Archival`], and then run the handler again.
+/// The handler must fail with this error.
 pub(super) fn request(call: &Call<'_>, path: &str) -> Error {
     call.memo.insert(Requested, ());
     let copy: Arc<dyn EarlyWrite> = Arc::new(Archival { path: path.to_owned() });

@@ -1,5 +1,5 @@
-//! Background work of a version 2 mount. It needs more writes than a storage accepts in the commit
-//! of one request.
+//! Background work of a version 2 mount, for changes that do not fit into the commit of one
+//! request. An [`Intent`] is a stored task, which the node runs until it succeeds.
 //!
 //! - **Removing versions**: the request removes the data of some versions, and an intent the rest.
 //! - **Upgrade from version 1**: an intent converts all secrets. The mount serves them meanwhile.
@@ -40,7 +40,8 @@ pub(super) enum Intent {
 
 /// Removes the data of versions that the metadata record of a KV secret no longer contains.
 pub(super) fn remove(view: &dyn View, path: &str, mut versions: Vec<u64>) -> Result<()> {
-    // Each key has the path, and the log of a primary repeats the keys.
+    // Each key contains the path, and the replication log repeats the keys. So the keys together
+    // may use only a quarter of the size of a commit.
     let fitting = (view.value_bytes_max() / 4 / path.len().max(1)).clamp(1, REMOVED_MAX);
     let rest = versions.split_off(versions.len().min(fitting).min(view.writes_max()));
     for number in versions {

@@ -20,7 +20,8 @@ pub(super) const MAGIC: &[u8] = b"\x1f\x8b";
 /// Maximum size of a compressed record before its compression, in bytes.
 const RECORD_BYTES_MAX: usize = 128 << 20;
 
-/// Returns the compressed form of an encoded record.
+/// Returns the compressed form of an encoded record. A record that [`expand`] would cut off stays
+/// uncompressed.
 pub(super) fn compress(json: Bytes) -> Result<Bytes> {
     if json.len() > RECORD_BYTES_MAX {
         return Ok(json);

@@ -157,14 +157,14 @@ async fn add_version(
     data: Box<RawValue>,
     config: &Config,
 ) -> Result<()> {
-    let whole_room = cx.view.value_room();
-    let is_separable = archival::keep_current(cx, path, record).await?;
+    let room_before = cx.view.value_room();
+    let can_copy_earlier = archival::keep_current(cx, path, record).await?;
     let dropped_versions = record.push(data, config, cx.now, Author::of(cx));
     background::remove(cx.view, path, dropped_versions)?;
 
     // If the record does not fit beside the copy of the old data, the copy gets an earlier commit.
     let room = cx.view.value_room();
-    if is_separable && room < whole_room && sdk::encode(path, &*record)?.len() > room {
+    if can_copy_earlier && room < room_before && sdk::encode(path, &*record)?.len() > room {
         return Err(archival::request(cx, path));
     }
     kv.store.save(cx.view, path, record)

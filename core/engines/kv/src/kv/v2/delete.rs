@@ -38,6 +38,8 @@ pub(super) fn routes(routes: &mut Routes<Kv2>) {
     routes
         .at("delete/:path*", "Soft-deletes versions of a secret. They can be restored.")
         .write(delete)
+        // Like any deletion, this write may use the space that a full storage backend keeps in
+        // reserve.
         .using_reserve();
     routes.at("undelete/:path*", "Restores deleted versions of a secret.").write(undelete);
     routes
@@ -69,6 +71,7 @@ async fn destroy(kv: &Kv2, cx: Context<'_>, input: Versions) -> Result<Reply> {
     change(kv, cx, input, Change::Destroy).await
 }
 
+/// Applies one kind of change to the listed versions of a secret.
 async fn change(kv: &Kv2, cx: Context<'_>, input: Versions, change_kind: Change) -> Result<Reply> {
     let path = path::writable(&input.path)?;
     if input.versions.is_empty() {
@@ -90,6 +93,7 @@ async fn change(kv: &Kv2, cx: Context<'_>, input: Versions, change_kind: Change)
         match change_kind {
             Change::Delete => mark_deleted(&mut record, number, &cx),
             Change::Undelete => restore(&mut record, number, &config, &cx),
+            // The data of the current version is in the record, but may also have a copy.
             Change::Destroy if number == record.current => {
                 destroyed.extend(archival::possible_copy(cx.view, path, &record).await);
                 record.destroy(number);
@@ -99,7 +103,7 @@ async fn change(kv: &Kv2, cx: Context<'_>, input: Versions, change_kind: Change)
         }
     }
 
-    // As in Vault, the request counts even if it has changed no version.
+    // As in Vault, the caller becomes the last author even if no version has changed.
     match change_kind {
         Change::Delete => record.updated_by = record.add_author(Author::of(&cx)),
         Change::Undelete => {

@@ -1,4 +1,4 @@
-//! Writes a secret with its past, for the import from another server.
+//! Writes a secret with all its versions, for the import from another server.
 
 use std::collections::BTreeMap;
 
@@ -103,7 +103,8 @@ fn add_metadata(record: &mut Record<Box<RawValue>>, number: u64, version: &mut V
     };
     record.versions.insert(number, stored);
 
-    // The record must refer to the first author by now, or the second one would replace it.
+    // The version must be in the record before this call. Otherwise `add_author` would take the
+    // index of `created_by` for unused, and reuse it.
     let deleted_by = record.add_author(version.deleted_by.take());
     record.versions.entry(number).and_modify(|stored| stored.deleted_by = deleted_by);
 }

@@ -56,6 +56,7 @@ impl KeyTree for SecretTree<'_> {
 pub(super) fn routes(routes: &mut Routes<Kv2>) {
     routes
         .at("detailed-metadata/:path*", "Lists secrets together with their metadata.")
+        // A `deny` for `metadata/` also applies here, because this endpoint returns the same data.
         .reaches(&["metadata/:path*"])
         .list(list_detailed)
         .scan(list_detailed);

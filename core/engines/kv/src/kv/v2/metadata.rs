@@ -79,7 +79,7 @@ impl Write {
     }
 }
 
-/// Reader of the settings that a request gives.
+/// Reads the settings of a request, and notes whether the request gives any.
 struct Given {
     /// Whether a setting had a new value.
     any: bool,
@@ -137,7 +137,8 @@ async fn write(kv: &Kv2, cx: Context<'_>, input: Write) -> Result<Reply> {
     };
     let config = Config::load(cx.view).await?;
 
-    // The check uses the old settings, but a request without settings does not need it.
+    // The check-and-set must see the record before `apply` changes it. Its result counts only if
+    // the request changes a setting.
     let checked = cas::check_metadata(input.metadata_cas, &config, &record);
     if input.apply(&mut record, cx.operation)? {
         checked?;

@@ -164,9 +164,11 @@ impl Record<Box<RawValue>> {
         dropped.filter(|(_, it)| it.has_entry()).map(|(number, _)| number).collect()
     }
 
-    /// Encodes the record. Leaves out authors, those of the oldest versions first, while it does not
-    /// fit into the commit. So authors are never the reason why the storage refuses a record. Nor is
-    /// other metadata, for which compression makes room.
+    /// Encodes the record, and keeps the fields that a newer release has stored.
+    ///
+    /// Metadata must never be the reason why the storage rejects a secret. So a record that does
+    /// not fit into the commit loses authors, those of the oldest versions first. If it is still
+    /// too large, it is compressed.
     pub(super) fn encode(&self, key: &str, view: &dyn sdk::View) -> sdk::Result<Bytes> {
         let room = view.value_room();
         let stored = if self.knows_all_fields { None } else { view.seen(key) };
@@ -184,7 +186,9 @@ impl Record<Box<RawValue>> {
             }
         }
 
-        // The data must fit uncompressed, because the next version moves it to an entry of its own.
+        // Compression must not admit data that is too large by itself, because the next version
+        // moves the data uncompressed to an entry of its own. Data that has not grown is known to
+        // fit.
         let bytes = self.data.get().len();
         let data_fits = self.replaced_bytes.is_none_or(|replaced| bytes <= replaced)
             || (self.current > 1 && bytes <= room);
@@ -209,6 +213,7 @@ impl Record<Box<RawValue>> {
     /// Returns the deletion time of a secret version that is created now. If both mount and secret
     /// set `delete_version_after`, the shorter time applies.
     pub(super) fn deletion(&self, config: &Config, now: Timestamp) -> Option<Timestamp> {
+        // A negative setting of the mount turns automatic deletion off.
         let mount = u64::try_from(config.delete_version_after.0).ok()?;
         let after = match (mount, self.delete_version_after) {
             (0, 0) => return None,
@@ -315,7 +320,8 @@ impl<D> Record<D> {
         self.authors.iter().map(|it| serde_json::to_vec(it).map_or(0, |json| json.len())).sum()
     }
 
-    /// Returns the record for another path, which has no KV version 1 entry.
+    /// Returns the record for a write to another path. That path has no KV version 1 entry to
+    /// delete.
     pub(super) fn detached(self) -> Self {
         Self { origin: Origin::Copy, knows_all_fields: false, ..self }
     }

@@ -51,7 +51,8 @@ struct EncodedVersion {
     number: u64,
     version: Version,
     data: Encoded<SecretVersion>,
-    /// Units of work for a response with this data, which audit devices and wrapping parse.
+    /// The cost of a response with this data, in units of the task's CPU budget. Audit devices and
+    /// wrapping parse the data.
     units: usize,
 }
 

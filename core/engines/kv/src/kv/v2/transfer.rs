@@ -105,6 +105,8 @@ impl<'a> Secrets<'a> {
         let config = Config::load(self.view).await?;
         let end = secret.record.deletion(&config, now);
         let Some(end) = end else { return Ok(false) };
+        // Only a setting of the mount limits the versions. The secret's own setting has applied
+        // already.
         if config.delete_version_after.0 <= 0 {
             return Ok(false);
         }
@@ -208,7 +210,8 @@ impl Secret {
         deleted.map(|(&number, _)| number).collect()
     }
 
-    /// Returns the number of keys that [`Secrets::remove`] changes.
+    /// Returns the number of keys that [`Secrets::remove`] changes: the record, and perhaps a task
+    /// that removes the entries of versions.
     pub fn writes_to_remove(&self) -> usize {
         1 + usize::from(
             !self.older_versions().is_empty() || super::archival::is_large(&self.record),

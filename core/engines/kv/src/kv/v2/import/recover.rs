@@ -1,9 +1,12 @@
 //! Writes secrets from a snapshot into a mount, in steps of one commit each.
 //!
-//! The secrets wait in a staging area under their original keys. `plan/<number>` lists them. A step
-//! writes the record of a secret with as many versions as fit, and further steps add the others. The
-//! record comes first, because a pending task deletes the versions that no record refers to. It is
-//! marked as incomplete until a last step, so that nobody reads versions of the replaced secret.
+//! The secrets wait in a staging area under their original keys, and the entries `plan/<number>`
+//! list them.
+//!
+//! The first step for a secret writes its record with as many versions as fit. Further steps add
+//! the other versions. The record comes first, because a pending task deletes the versions that no
+//! record refers to. A last step removes the record's mark `incomplete_below`. Until then, that
+//! mark keeps clients from reading versions of the replaced secret.
 
 use bytes::Bytes;
 use jiff::Timestamp;
@@ -108,6 +111,7 @@ impl RecoveryProgress {
                 let secrets = Secrets::of_version(view, version);
                 self.version = replace(view, &secrets, staged, path, secret).await?;
             }
+            // A client has changed the secret since the plan was made, so it stays as it is.
             None => self.changed += 1,
             Some(ALL_COPIED) => {
                 mark_complete(view, path, &secret).await?;
@@ -131,7 +135,8 @@ impl RecoveryProgress {
         secret: &Secret,
         next: u64,
     ) -> Result<()> {
-        // A client may have destroyed versions, or replaced the secret.
+        // A client may have destroyed versions, or replaced the secret. So copy only the versions
+        // that the live record still has, with the same creation time.
         let live = load(view, path).await?;
         let saved = load(staged, path).await?;
         if live.is_none() {
@@ -205,7 +210,8 @@ fn missing() -> Error {
     Error::internal("a staged secret of a recovery is missing")
 }
 
-/// Copies as many versions as fit beside `used` bytes. Returns the first version that is left.
+/// Copies as many versions as fit into this step, which has written `used` bytes already. Returns
+/// the first version that is left. An empty step copies at least one version.
 async fn copy_versions(
     view: &dyn View,
     staged: &dyn View,
