@@ -8,23 +8,25 @@ const VALUES_BYTES_MAX: usize = 160 << 20;
 
 /// Memory for a value or a key in a container that grows, including what a command derives from it.
 const VALUE_BYTES: usize = 160;
-/// Memory that the first member of an object allocates. It has places for [`OBJECT_PLACES`] keys
-/// and values.
+/// Memory that the first member of an object allocates.
 const OBJECT_BYTES: usize = 640;
+/// Number of keys and values, counted separately, that fit into an object's first allocation.
 const OBJECT_PLACES: usize = 22;
-/// Memory for a value or a key that has its place: the smallest allocation for its text.
+/// Memory for a key or value that fits into its object's first allocation. Only its text needs
+/// more.
 const TEXT_BYTES: usize = 32;
 
 /// The estimated memory of the values so far. Each method fails if the values exceed the limit.
 #[derive(Debug, Default)]
 pub struct Budget {
     bytes: usize,
+    /// Whether the count restarts after each object that is a member of the outermost object.
     is_per_member: bool,
 }
 
 impl Budget {
-    /// Returns a budget that starts again after each object in the outermost one. Such a text may be
-    /// a folder, whose secrets are separate requests.
+    /// Returns a budget that limits each object within the outermost object separately. Such a text
+    /// may be a folder of secrets, each of which becomes its own request.
     pub fn per_member() -> Self {
         Self { bytes: 0, is_per_member: true }
     }
@@ -35,8 +37,12 @@ impl Budget {
     }
 
     /// Counts the values of a JSON text. Call it before the parser, which also checks the syntax.
+    ///
+    /// The scan builds no values. It counts the brackets, commas and colons outside strings,
+    /// because each of them begins a key or a value.
     pub fn add_json(&mut self, text: &str) -> Result<(), String> {
         let mut is_in_string = false;
+        // The number of keys and values that still fit into the current object's first allocation.
         let mut free_places = 0;
         let mut depth = 0_usize;
         let mut bytes = text.bytes();

@@ -4,7 +4,8 @@ use std::env;
 
 use client::settings::PREFIXES;
 
-/// Prefix of the exported variables. It is the weakest, so that a later `VAULT_ADDR` takes effect.
+/// Prefix of the exported variables. It has the lowest precedence, so a `VAULT_ADDR` that the user
+/// sets later takes effect.
 const EXPORTED: &str = "VAULT_";
 /// The settings that belong to one server.
 const OF_A_SERVER: [&str; 8] = [
@@ -21,18 +22,19 @@ const OF_A_SERVER: [&str; 8] = [
 /// Returns the commands for any POSIX shell, each on a line after `margin`. `settings` has names
 /// without a prefix, and values that are quoted for a shell.
 ///
-/// The first command removes the variables that would take precedence over the exported ones, and
-/// those that this process has for another server.
+/// The first command unsets the variables that would take precedence over the exported ones. It
+/// also unsets the variables of this process that belong to another server.
 pub fn commands(margin: &str, settings: &[(&str, String)]) -> String {
     let mut removed = Vec::new();
     for (name, _) in settings {
         let prefixes = PREFIXES.into_iter().filter(|prefix| *prefix != EXPORTED);
         removed.extend(prefixes.map(|prefix| format!("{prefix}{name}")));
     }
-    removed.extend(variables("AGENT_ADDR"));
+    // The address of an agent would take precedence over that of the server.
+    removed.extend(variable_names("AGENT_ADDR"));
 
     let others = OF_A_SERVER.into_iter().filter(|name| settings.iter().all(|it| it.0 != *name));
-    removed.extend(others.flat_map(variables).filter(|it| env::var_os(it).is_some()));
+    removed.extend(others.flat_map(variable_names).filter(|it| env::var_os(it).is_some()));
 
     let mut text = format!("{margin}unset {}", removed.join(" "));
     for (name, value) in settings {
@@ -41,6 +43,7 @@ pub fn commands(margin: &str, settings: &[(&str, String)]) -> String {
     text
 }
 
-fn variables(name: &str) -> impl Iterator<Item = String> {
+/// Returns the names of a setting's environment variables, one for each prefix.
+fn variable_names(name: &str) -> impl Iterator<Item = String> {
     PREFIXES.into_iter().map(move |prefix| format!("{prefix}{name}"))
 }

@@ -131,7 +131,8 @@ impl FlagValues {
         self.values.iter().rev().find(|(given, _)| *given == name).map(|(_, text)| text.as_str())
     }
 
-    /// Returns the last value of a flag, unless it is empty. Scripts pass unset variables in this way.
+    /// Returns the last value of a flag, unless it is empty. A script that passes an unset shell
+    /// variable gives an empty value.
     pub fn non_empty(&self, name: &str) -> Option<&str> {
         self.text(name).filter(|text| !text.is_empty())
     }
@@ -187,6 +188,7 @@ pub fn parse(
 
         let flag = known.iter().flat_map(|flags| flags.iter()).find(|f| f.is_named(name));
         let Some(flag) = flag else {
+            // Before the first argument, an unknown flag is an error. Later, it is an argument.
             if arguments.is_empty() {
                 let hint = suggestion(known, name);
                 return Err(format!("flag provided but not defined: -{name}{hint}"));
@@ -213,8 +215,9 @@ pub fn parse(
 
 /// Returns the flag or command in `known` that a misspelled name resembles most.
 pub fn nearest<'k>(name: &str, known: impl Iterator<Item = &'k str>) -> Option<&'k str> {
-    // Each letter resembles a one-letter name. `hcl::nearest` expects keys with underscores.
+    // One-letter names are left out, because every other letter would resemble them.
     let known = known.filter(|name| name.len() > 1);
+    // `hcl::nearest` is made for configuration keys, which have underscores instead of hyphens.
     let keys: Vec<(String, &str)> = known.map(|name| (name.replace('-', "_"), name)).collect();
     let found = hcl::nearest(&name.replace('_', "-"), keys.iter().map(|(key, _)| key.as_str()))?;
     keys.iter().find(|(key, _)| key == found).map(|(_, name)| *name)

@@ -10,7 +10,8 @@ use crate::{
     pairs, pasted,
 };
 
-/// The file of the package's node. Other users cannot open `/etc/strongroom`, so it lies beside it.
+/// Path of the file for a node that was installed from a package. The file is outside
+/// `/etc/strongroom`, because other users cannot open that directory.
 pub const PACKAGED: &str = "/etc/strongroom-node.json";
 
 /// The address and the files of a node. It has no secret.

@@ -1,7 +1,8 @@
-//! Prints to standard output and standard error. Only `progress.rs` does so, too.
+//! Prints to standard output and standard error. All commands print through this module, apart from
+//! the progress bars of the CLI.
 //!
-//! Only the write errors of [`stdout`] decide the exit code. A script must not repeat a successful
-//! command because a warning was lost.
+//! Only the write errors of [`stdout`] decide the exit code. Errors of standard error are ignored,
+//! because a script must not repeat a successful command only for a lost warning.
 
 use std::{
     env,

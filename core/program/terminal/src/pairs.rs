@@ -54,12 +54,14 @@ pub fn parse_with(
                 "Failed to parse K=V data: invalid key/value pair {word:?}: {why}"
             ))
         };
-        let named = word.split_once('=').map_or(word.as_str(), |(_, value)| value);
-        if named == "-" && std::mem::replace(&mut has_read_stdin, true) {
+        let value_or_word = word.split_once('=').map_or(word.as_str(), |(_, value)| value);
+        // Standard input can be read only once.
+        if value_or_word == "-" && std::mem::replace(&mut has_read_stdin, true) {
             return Err(invalid("stdin already consumed".to_owned()));
         }
 
-        // In `@type=x`, the key begins with `@`.
+        // A word with `=` is a pair, such as `@type=x` with the key `@type`, unless it names a file
+        // that exists.
         let is_file = || word.strip_prefix('@').is_some_and(|path| Path::new(path).exists());
         if let Some(source) = source(word)
             && (!word.contains('=') || is_file())
@@ -76,7 +78,7 @@ pub fn parse_with(
             )));
         };
         let value = read(value).map_err(invalid)?;
-        add(&mut data, key, Value::String(value));
+        insert_or_append(&mut data, key, Value::String(value));
     }
 
     warn_of_newlines(&data);
@@ -118,6 +120,7 @@ enum Source<'a> {
     Stdin,
 }
 
+/// Returns the source that a word names, or `None` if the word is a plain value.
 fn source(word: &str) -> Option<Source<'_>> {
     match word.strip_prefix('@') {
         Some(path) => Some(Source::File(path)),
@@ -166,6 +169,7 @@ pub(crate) fn file_bytes(path: &str) -> Result<Vec<u8>, String> {
 pub fn cause(error: &std::io::Error) -> String {
     let text = error.to_string();
     let (start, end) = text.split_once(" (os error").unwrap_or((&text, ""));
+    // Our own errors may have advice after the error number, which is kept.
     let remedy = end.split_once("); ").map(|(_, remedy)| format!("; {remedy}")).unwrap_or_default();
 
     let mut letters = start.chars().chain(remedy.chars());
@@ -181,7 +185,8 @@ fn decode(bytes: &[u8]) -> Result<String, String> {
     hcl::text::decode(bytes).map(String::from).map_err(|error| error.to_string())
 }
 
-fn add(data: &mut Map<String, Value>, key: &str, value: Value) {
+/// Inserts a value. A key that exists already gets a list of all its values.
+fn insert_or_append(data: &mut Map<String, Value>, key: &str, value: Value) {
     match data.get_mut(key) {
         None => {
             data.insert(key.to_owned(), value);

@@ -23,6 +23,7 @@ pub fn read(path: &str) -> Outcome<String> {
     let path = path.trim_start_matches('@');
     let key = pairs::file_bytes(path)
         .map_err(|why| Failure::Local(format!("Error reading PGP key: {why}")))?;
+    // A text file is converted to UTF-8. A file that is no text stays as it is.
     let key = hcl::text::decode(&key).map_or_else(|_| key.clone(), |text| text.as_bytes().to_vec());
 
     // The first bit of a binary key is set. A text begins with an ASCII character.
@@ -32,6 +33,7 @@ pub fn read(path: &str) -> Outcome<String> {
     Ok(without_armor(&String::from_utf8_lossy(&key)))
 }
 
+/// Returns the base64 of a key without the ASCII armor and without white space.
 fn without_armor(text: &str) -> String {
     let text = text.trim();
     if !text.starts_with("-----BEGIN PGP") {
@@ -42,7 +44,10 @@ fn without_armor(text: &str) -> String {
     body.take_while(|line| !line.starts_with('=') && !line.starts_with("-----END")).collect()
 }
 
-/// Reads the keys that a flag lists. An unset variable must not lead to unseal keys in plain text.
+/// Reads the keys in the files that a flag lists.
+///
+/// An empty flag is an error. Otherwise an unset shell variable would make the command print the
+/// unseal keys unencrypted.
 pub fn of_flag(flags: &crate::flags::FlagValues, name: &str) -> Outcome<Vec<String>> {
     let paths = flags.list(name);
     if flags.has(name) && paths.is_empty() {

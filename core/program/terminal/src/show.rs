@@ -29,6 +29,8 @@ pub fn document(format: Format, document: &Document) {
     out::line(&serialized(format, document));
 
     if let Some(Value::Array(shown)) = document.value().get("warnings") {
+        // The document has shown these warnings, so they are not printed again when the command
+        // ends.
         warnings::discard(|warning| shown.iter().any(|it| it == warning));
     }
 }
@@ -131,6 +133,8 @@ fn no_field(field: &str) -> Failure {
 }
 
 /// Prints the names of a listing; with `-detailed`, a table with the information about each name.
+///
+/// `found` is `None` if the path has no entries. The command then fails with the exit code 2.
 pub fn listing(args: &Args, path: &str, found: Option<&Secret>) -> Outcome {
     if let Some(wrapped) = found.filter(|secret| secret.wrap_info().is_some()) {
         return secret(args, wrapped);
@@ -154,17 +158,25 @@ pub fn listing(args: &Args, path: &str, found: Option<&Secret>) -> Outcome {
             let details = if detailed { secret.data().get("key_info") } else { None };
             out::line(&key_table(keys, details));
         }
-        // Scripts for Vault read `data`, and those for earlier releases read the top level.
+        // With `-detailed`, the fields of `data` also appear at the top level. Scripts for Vault
+        // read `data`, and scripts for our earlier releases read the top level.
         (form, true) => document(form, &secret.document().with_defaults(secret.data())),
         (form, false) => document(form, &Document::Leaf(Value::Array(keys.clone()))),
     }
     Ok(())
 }
 
+/// Formats the sorted keys as a table. `details` maps each key to an object, and each field of
+/// these objects becomes a column.
 fn key_table(keys: &[Value], details: Option<&Value>) -> String {
-    let of = |key: &Value| details.and_then(|all| all.get(key.as_str().unwrap_or_default()));
-    let mut columns: Vec<&String> =
-        keys.iter().filter_map(of).filter_map(Value::as_object).flat_map(Map::keys).collect();
+    let details_of =
+        |key: &Value| details.and_then(|all| all.get(key.as_str().unwrap_or_default()));
+    let mut columns: Vec<&String> = keys
+        .iter()
+        .filter_map(details_of)
+        .filter_map(Value::as_object)
+        .flat_map(Map::keys)
+        .collect();
     columns.sort();
     columns.dedup();
 
@@ -174,7 +186,7 @@ fn key_table(keys: &[Value], details: Option<&Value>) -> String {
     let mut keys: Vec<&Value> = keys.iter().collect();
     keys.sort_by_key(|key| key.as_str());
     let rows = keys.into_iter().map(|key| {
-        let cell = |column: &&String| of(key).and_then(|info| info.get(column.as_str()));
+        let cell = |column: &&String| details_of(key).and_then(|info| info.get(column.as_str()));
         let mut row = vec![text::of(key)];
         row.extend(columns.iter().map(|c| cell(c).map(text::of).unwrap_or_default()));
         row

@@ -3,6 +3,8 @@
 //! Printing never stops a command halfway. This module remembers the first error, and [`finish`]
 //! reports it when the command ends. A command whose output cannot be requested again calls
 //! [`check`] before its request.
+//!
+//! The harm of a failed write depends on the [`Content`], which a command names with [`declare`].
 
 mod descriptor;
 mod offer;
@@ -40,8 +42,10 @@ pub enum Content {
 #[derive(Default)]
 struct State {
     content: Content,
-    /// All printed text that is an only copy.
-    kept: String,
+    /// All text that was printed as `OnlyCopy` or `Keys`. [`finish`] offers it on the terminal
+    /// after a failure.
+    only_copy: String,
+    /// The first write error.
     error: Option<io::Error>,
     is_non_interactive: bool,
     /// Whether [`finish`] has reported an error.
@@ -54,13 +58,14 @@ impl Content {
         if self == Self::Keys { 32 << 10 } else { 1 << 10 }
     }
 
-    /// Returns how long the reader of a pipe is watched. Some programs read only after the exit.
+    /// Returns how long to wait for the reader of a pipe to read. The wait is limited, because some
+    /// programs read only after this process has ended.
     fn reader_time(self) -> Duration {
         Duration::from_millis(if self == Self::Keys { 2000 } else { 100 })
     }
 
-    /// Returns the message for a result, unless nothing is lost.
-    fn judge(self, result: io::Result<()>) -> Result<(), String> {
+    /// Converts a write error to its message. A closed pipe is no error for repeatable output.
+    fn describe_loss(self, result: io::Result<()>) -> Result<(), String> {
         let Err(error) = result else { return Ok(()) };
         if self == Self::Repeatable && error.kind() == ErrorKind::BrokenPipe {
             return Ok(());
@@ -71,17 +76,21 @@ impl Content {
 }
 
 impl State {
+    /// Returns a message if a write has failed. For an only copy, a successful write is not enough,
+    /// so this also checks that the text has reached the disk or the reader.
     fn confirm(&mut self) -> Result<(), String> {
         let written = match self.error.take() {
             Some(error) => Err(error),
             None => Ok(()),
         };
-        if self.kept.is_empty() {
-            return self.content.judge(written);
+        if self.only_copy.is_empty() {
+            return self.content.describe_loss(written);
         }
 
-        let settle = |()| descriptor::settle(self.kept.len() as u64, self.content.reader_time());
-        self.content.judge(written.and_then(settle))
+        let await_delivery = |()| {
+            descriptor::await_delivery(self.only_copy.len() as u64, self.content.reader_time())
+        };
+        self.content.describe_loss(written.and_then(await_delivery))
     }
 }
 
@@ -93,7 +102,7 @@ fn state() -> MutexGuard<'static, State> {
 pub(crate) fn write(text: &str) {
     let mut state = state();
     if state.content >= Content::OnlyCopy {
-        state.kept.push_str(text);
+        state.only_copy.push_str(text);
     }
 
     let mut rest = text.as_bytes();
@@ -101,7 +110,8 @@ pub(crate) fn write(text: &str) {
         state.error = descriptor::write_all(&mut rest).err();
     }
 
-    // From here on, the reader decides how much it needs, as `grep -q` does.
+    // The reader has taken a part of the secret. It may now close the pipe early, as `grep -q`
+    // does, without causing a failure.
     if state.content == Content::Secret && rest.len() < text.len() {
         state.content = Content::Repeatable;
     }
@@ -131,7 +141,7 @@ pub fn check(args: &Args, content: Content) -> Outcome {
         Some(error) => Err(error),
         None => descriptor::probe(content.space()),
     };
-    content.judge(tested).map_err(|problem| {
+    content.describe_loss(tested).map_err(|problem| {
         Failure::Local(format!(
             "{problem}. Nothing was changed. Send the output elsewhere, and run the command again."
         ))
@@ -147,8 +157,8 @@ pub fn confirm() -> Result<(), String> {
     mem::take(&mut *state()).confirm()
 }
 
-/// Works like [`confirm`], but prints the error, and offers the only copy of a secret. After a
-/// failure, all later calls fail too.
+/// Works like [`confirm`], but prints the error, and offers the only copy of a secret on the
+/// terminal. After a failure, all later calls fail too.
 pub fn finish() -> Outcome {
     let mut ended = mem::take(&mut *state());
     if let Err(problem) = ended.confirm() {
@@ -156,7 +166,8 @@ pub fn finish() -> Outcome {
             "{problem}. The output is incomplete, but any change has taken effect."
         ));
 
-        if !ended.kept.is_empty() && (ended.is_non_interactive || !offer::on_terminal(&ended.kept))
+        if !ended.only_copy.is_empty()
+            && (ended.is_non_interactive || !offer::on_terminal(&ended.only_copy))
         {
             out::error("The output contains keys or secrets, which nobody has received.");
         }

@@ -23,14 +23,15 @@ pub fn collect(reply: &Reply) {
             print();
         }
 
+        // A repeated warning is printed only once.
         discard(|earlier| earlier == warning);
         PENDING.with_borrow_mut(|pending| pending.push((reason, warning.to_owned())));
     }
 }
 
 /// Forgets the warnings that the command has shown in another way.
-pub fn discard(is_settled: impl Fn(&str) -> bool) {
-    PENDING.with_borrow_mut(|pending| pending.retain(|(_, text)| !is_settled(text)));
+pub fn discard(is_shown: impl Fn(&str) -> bool) {
+    PENDING.with_borrow_mut(|pending| pending.retain(|(_, text)| !is_shown(text)));
 }
 
 /// Keeps only the warnings whose code still applies.

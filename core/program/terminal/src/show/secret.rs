@@ -8,6 +8,7 @@ use crate::{
     show::{Document, text},
 };
 
+/// Fields of the *envelope*: the JSON object that most endpoints put around their data.
 const ENVELOPE: [&str; 8] = [
     "request_id",
     "lease_id",

@@ -52,7 +52,8 @@ fn line(row: &[String], widths: &[usize]) -> String {
     line
 }
 
-/// Formats a title between equals signs that fill `total` columns.
+/// Formats a title between equals signs that fill `total` columns. If the title leaves no room,
+/// each side gets two signs.
 pub fn title(title: &str, total: usize) -> String {
     let signs = match total.saturating_sub(width(title) + 2) {
         0 => 2,

@@ -74,6 +74,7 @@ pub(super) fn probe(bytes: u64) -> io::Result<()> {
             reserve(fstat(stdout())?.st_size.unsigned_abs(), bytes)
         }
         FileType::RegularFile => reserve(tell(stdout()).unwrap_or_default(), bytes),
+        // An empty write prints nothing, but lets the device report an error.
         FileType::CharacterDevice => match write(stdout(), &[]) {
             Ok(_) | Err(Errno::AGAIN) => Ok(()),
             Err(error) => Err(error.into()),
@@ -104,9 +105,11 @@ fn reserve(offset: u64, bytes: u64) -> io::Result<()> {
     }
 }
 
-/// Finds the errors that follow a successful write of `bytes`. A network file system reports a full
-/// disk late, and the reader of a pipe may end within `reader_time` without having read anything.
-pub(super) fn settle(bytes: u64, reader_time: Duration) -> io::Result<()> {
+/// Returns the errors that appear only after a successful write of `bytes`.
+///
+/// A file is synced, because a network file system reports a full disk late. A pipe is watched for
+/// up to `reader_time`, because its reader may end without having read anything.
+pub(super) fn await_delivery(bytes: u64, reader_time: Duration) -> io::Result<()> {
     if file_type() == FileType::RegularFile {
         return match fsync(stdout()) {
             Ok(()) | Err(Errno::INVAL | Errno::NOTSUP) => Ok(()),

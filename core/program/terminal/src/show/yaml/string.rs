@@ -8,12 +8,15 @@ use serde_json::Value;
 /// Matches the plain scalars to which YAML 1.1, YAML 1.2 or Go's parser gives another type.
 static OTHER_TYPE: LazyLock<Option<Regex>> = LazyLock::new(|| {
     let forms = [
+        // The empty text, null, booleans, special keys, infinity and NaN.
         r"|~|null|y|n|yes|no|on|off|true|false|<<|=|[-+]?\.inf|\.nan",
-        // Go ignores the underscores anywhere in a number.
+        // Binary, octal and hexadecimal numbers, and then decimal ones. Go ignores underscores
+        // anywhere in a number.
         r"[-+]?0_*(b[01_]+|o[0-7_]+|x[\da-f_]+)",
         r"([-+]_*)?(\.[\d_]+|\d[\d_]*(\.[\d_]*)?)(e_*[-+]?[\d_]+)?",
         // Base 60.
         r"[-+]?\d[\d_]*(:[0-5]?\d)+(\.[\d_]*)?",
+        // Dates, with an optional time.
         r"\d{4}-\d\d?-\d\d?((t| +)\d\d?:\d\d?:\d\d?([.,]\d*)?( *(z|[-+]\d\d?(:\d\d)?))?)?",
     ];
     Regex::new(&format!("(?i)^({})$", forms.join("|"))).ok()
@@ -40,6 +43,7 @@ pub(super) fn in_one_line(text: &str) -> String {
 pub(super) fn literal(text: &str, indent: usize) -> Option<String> {
     let lines = text.strip_suffix('\n').unwrap_or(text);
     let is_safe = |line: &str| !line.ends_with(' ') && !line.contains(needs_escape);
+    // An empty text, leading white space or a second final line end would need further indicators.
     let has_margin = lines.is_empty() || lines.starts_with([' ', '\n']) || lines.ends_with('\n');
     if !text.contains('\n') || has_margin || !lines.split('\n').all(is_safe) {
         return None;
@@ -70,7 +74,8 @@ fn needs_escape(character: char) -> bool {
         || matches!(character, '\u{2028}' | '\u{2029}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}')
 }
 
-/// Formats a string with the escapes of JSON, which leaves some of the forbidden characters.
+/// Formats a string in double quotes with the escapes of JSON. Also escapes the characters that
+/// JSON allows but YAML does not.
 fn double_quoted(text: &str) -> String {
     let mut quoted = String::new();
     for character in Value::from(text).to_string().chars() {
