@@ -36,8 +36,10 @@ pub struct CallTimes {
 #[derive(Debug)]
 pub struct Latencies(Histogram<u64>);
 
+/// The amount of work in a benchmark.
 #[derive(Clone, Copy)]
 struct Load {
+    /// Number of calls of each kind.
     count: usize,
     /// Size of each value that a storage benchmark writes, in bytes.
     size: usize,
@@ -89,6 +91,7 @@ pub fn bench(target: &Target, count: usize, size: usize) -> crate::Result<Vec<Ca
     })
 }
 
+/// Measures each contract that the provider implements: storage, HA lock and seal.
 async fn measure_provider(subject: &Subject, load: Load) -> Result<Vec<CallTimes>> {
     let opened = subject.open(&[]).await?;
 
@@ -113,6 +116,7 @@ async fn measure_provider(subject: &Subject, load: Load) -> Result<Vec<CallTimes
 }
 
 async fn measure_storage(storage: &Arc<dyn Storage>, load: Load) -> Result<[Measured; 4]> {
+    // The keys are spread over 10 folders.
     let key = |n: usize| format!("{PREFIX}{}/{n}", n % 10);
     let value = Bytes::from(vec![b'x'; load.size.min(storage.capabilities().max_value_bytes)]);
     let [mut put, mut get, mut list, mut delete] = std::array::from_fn(|_| Latencies::new());
@@ -175,6 +179,7 @@ fn without_comparison(Measured { call, times }: Measured) -> CallTimes {
     CallTimes { call, times, inmem_times: None }
 }
 
+/// Returns the deadline for one call.
 fn op() -> Op {
     Op::within(CALL_TIMEOUT)
 }

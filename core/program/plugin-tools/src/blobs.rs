@@ -1,4 +1,7 @@
 //! The directory of `-blobs`: a file of wrapped test secrets for each version of a seal.
+//!
+//! A *blob* is a secret that the seal has encrypted. The suite checks that a new version of the
+//! seal still decrypts the blobs of earlier versions, which it calls `Golden`.
 
 use std::{fs, io, path::Path};
 

@@ -57,21 +57,21 @@ type Report<'r> = &'r dyn Fn(&str);
 /// `target` applies to Rust: `native` for a library, `wasm` for a component. `report` receives the
 /// command lines of the programs that are started, and warnings.
 pub fn build(folder: &Path, target: &str, report: &dyn Fn(&str)) -> Result<BuiltPlugin> {
-    let language = language(folder)?;
+    let language = detect_language(folder)?;
     if let Some(warning) = sdk_version::warning(folder, language) {
         report(&warning);
     }
 
     let built = match language {
-        Language::Rust => rust(folder, target, report)?,
-        Language::Go => go(folder, target, report)?,
-        Language::C => c(folder, report)?,
-        Language::Python => python(folder, report)?,
-        Language::JavaScript => javascript(folder, report)?,
+        Language::Rust => build_rust(folder, target, report)?,
+        Language::Go => build_go(folder, target, report)?,
+        Language::C => build_c(folder, report)?,
+        Language::Python => build_python(folder, report)?,
+        Language::JavaScript => build_javascript(folder, report)?,
     };
 
     let file = PluginFile::read(&built.display().to_string())?;
-    check(&file)?;
+    ensure_loadable(&file)?;
     let manifest = file.manifest()?;
     Ok(BuiltPlugin {
         path: file.path.clone(),
@@ -86,7 +86,7 @@ pub fn build(folder: &Path, target: &str, report: &dyn Fn(&str)) -> Result<Built
 
 /// Fails if no server can load the plugin, whatever its stanza grants. For example, the plugin may
 /// import an interface that no server provides.
-fn check(file: &PluginFile) -> Result<()> {
+fn ensure_loadable(file: &PluginFile) -> Result<()> {
     let errors = plugin_host::check_file(&file.spec()?);
     match errors.iter().find(|error| error.missing_grant().is_none()) {
         None => Ok(()),
@@ -103,7 +103,8 @@ fn test_config(folder: &Path, report: Report<'_>) -> Option<Config> {
     loaded.inspect_err(|error| report(&format!("the stanza ignores test.hcl: {error}"))).ok()
 }
 
-fn language(folder: &Path) -> Result<Language> {
+/// Recognizes the language of a project by its files. The first match counts.
+fn detect_language(folder: &Path) -> Result<Language> {
     let has = |name: &str| folder.join(name).is_file();
 
     if has("Cargo.toml") {
@@ -128,7 +129,8 @@ fn language(folder: &Path) -> Result<Language> {
     }
 }
 
-fn rust(folder: &Path, target: &str, report: Report<'_>) -> Result<PathBuf> {
+/// Builds a plugin with cargo, and finds the built file in cargo's JSON messages.
+fn build_rust(folder: &Path, target: &str, report: Report<'_>) -> Result<PathBuf> {
     const WASM: &str = "wasm32-wasip2";
     let mut arguments = vec!["build", "--release", "--message-format=json-render-diagnostics"];
     match target {
@@ -173,7 +175,7 @@ fn library(message: &Value) -> Option<PathBuf> {
 }
 
 /// Builds a plugin in Go as a library that exports only its entry point.
-fn go(folder: &Path, target: &str, report: Report<'_>) -> Result<PathBuf> {
+fn build_go(folder: &Path, target: &str, report: Report<'_>) -> Result<PathBuf> {
     if target != "native" {
         return Err(Error::new(format!("-target={target}: a plugin in Go is always native")));
     }
@@ -194,7 +196,8 @@ fn go(folder: &Path, target: &str, report: Report<'_>) -> Result<PathBuf> {
         )));
     }
 
-    // The digest of the file must not depend on this path, as the build ID does, or on Git.
+    // The digest of the file must not depend on the project's path or its Git state. So the build
+    // has no build ID, no paths and no version control data.
     let flags =
         format!("-ldflags=-w -buildid= -extldflags \"-Xlinker '--version-script={script}'\"");
     let file = prepare_output(folder, Language::Go)?;
@@ -207,13 +210,14 @@ fn go(folder: &Path, target: &str, report: Report<'_>) -> Result<PathBuf> {
 }
 
 /// Builds a C plugin with the project's `Makefile`, which lists the libraries that the plugin uses.
-fn c(folder: &Path, report: Report<'_>) -> Result<PathBuf> {
+fn build_c(folder: &Path, report: Report<'_>) -> Result<PathBuf> {
     let file = prepare_output(folder, Language::C)?;
     MAKE.run(folder, &[&format!("PLUGIN={file}")], report)?;
     Ok(folder.join(file))
 }
 
-fn python(folder: &Path, report: Report<'_>) -> Result<PathBuf> {
+/// Builds a component with `componentize-py`, and appends `plugin.json` as its manifest.
+fn build_python(folder: &Path, report: Report<'_>) -> Result<PathBuf> {
     let file = prepare_output(folder, Language::Python)?;
     let PluginJson { description, world } = read_plugin_json(folder)?;
     let world =
@@ -232,7 +236,8 @@ fn python(folder: &Path, report: Report<'_>) -> Result<PathBuf> {
     Ok(output)
 }
 
-fn javascript(folder: &Path, report: Report<'_>) -> Result<PathBuf> {
+/// Builds a component with `componentize-js`, and appends `plugin.json` as its manifest.
+fn build_javascript(folder: &Path, report: Report<'_>) -> Result<PathBuf> {
     let file = prepare_output(folder, Language::JavaScript)?;
     let PluginJson { description, world } = read_plugin_json(folder)?;
 
@@ -249,6 +254,7 @@ fn javascript(folder: &Path, report: Report<'_>) -> Result<PathBuf> {
     arguments.extend(["--world-name", &world, "--out", &file]);
     arguments.extend(["--disable", "stdio", "fetch-event"]);
     if !wants_http(&description) {
+        // This is a further value of `--disable`.
         arguments.push("http");
     }
     JAVASCRIPT.run(folder, &arguments, report)?;
@@ -287,6 +293,7 @@ pub(crate) fn output_file(folder: &Path, language: Language) -> Result<String> {
     })
 }
 
+/// Reads `plugin.json`, and chooses the WIT world for the kinds of provider that it names.
 fn read_plugin_json(folder: &Path) -> Result<PluginJson> {
     let path = folder.join("plugin.json");
     let failed = |why: String| Error::new(format!("{}: {why}", path.display()));

@@ -1,8 +1,9 @@
-//! The group `N`: three real nodes use the provider during faults, and their clients must see one
-//! consistent state.
+//! The group `N` of the conformance cases: three real nodes use the provider during faults, and
+//! their clients must see one consistent state.
 //!
-//! Each case starts a new cluster. The nodes of a shared backend use the configured storage, which
-//! must be empty. The nodes of a clustered backend each get a temporary directory.
+//! Each case starts a new cluster. A *shared* backend, such as etcd, is one service for all nodes.
+//! Its nodes use the configured storage, which must be empty. A *clustered* backend, such as Raft,
+//! replicates the data between the nodes. Each of its nodes gets a temporary directory.
 
 use std::{
     sync::{
@@ -90,6 +91,8 @@ pub(crate) async fn run(
     factory: &Factory,
     options: &Options,
 ) -> Result<Report> {
+    // `run_nodes` sets this flag when the storage may contain data of our nodes. Without the flag,
+    // nothing is deleted.
     let has_data = AtomicBool::new(false);
     let clean = async || {
         let must_delete = has_data.swap(false, SeqCst) && !plan.is_clustered();
@@ -137,7 +140,7 @@ pub(crate) async fn ensure_unused(plan: &Plan, factory: &Factory) -> Result<()> 
 
 /// Fails unless this command can acquire the HA lock. Releases the lock again.
 async fn ensure_lock_is_free(lock: &dyn HaLock, ttl: Duration) -> Result<()> {
-    // The lock of an earlier run expires in this time.
+    // The lock of an earlier run expires within this time.
     let wait = Op::within(ttl * 2);
     let mut is_free = false;
     while !is_free && !wait.remaining().is_zero() {
@@ -158,13 +161,14 @@ async fn ensure_lock_is_free(lock: &dyn HaLock, ttl: Duration) -> Result<()> {
 /// Returns the name of a key or folder with data, if the storage has any. Entries of the suite, of the
 /// HA lock and of the write gate do not count.
 async fn find_data(storage: &dyn Storage) -> plugin_api::Result<Option<String>> {
-    // Each listing has at most two names that do not count.
+    // Each listing has at most two names that do not count, so a limit of 3 finds any other name.
     let core = storage.list(op(), CORE_FOLDER, "", 3).await?.keys;
     if core.iter().any(|name| !is_lock_entry(&format!("{CORE_FOLDER}{name}"))) {
         return Ok(Some(CORE_FOLDER.to_owned()));
     }
 
     let mut names = storage.list(op(), "", "", 3).await?.keys;
+    // The keyring is also read directly, so that a wrong listing cannot hide a server's data.
     names.extend(storage.get(op(), KEYRING).await?.map(|_| KEYRING.to_owned()));
     Ok(names.into_iter().find(|name| name != SUITE_FOLDER && name != CORE_FOLDER))
 }
@@ -179,6 +183,8 @@ async fn delete_lock_entries(storage: &dyn Storage) -> plugin_api::Result<()> {
     Ok(())
 }
 
+/// Starts and initializes the nodes, runs the scenario, and searches the logs for secrets. Sets
+/// `has_data` if the caller must empty the storage afterwards.
 async fn run_nodes(
     scenario: Scenario,
     plan: &Plan,
@@ -193,7 +199,8 @@ async fn run_nodes(
     let survived = async {
         nodes.until_listening().await?;
         has_data.store(true, SeqCst);
-        // After a failure, the data may be that of another server.
+        // If the initialization fails, the data may be that of another server, and must not be
+        // deleted.
         nodes.initialize().await.inspect_err(|_| has_data.store(false, SeqCst))?;
         nodes.prepare().await?;
         nodes.ensure_proxied()?;
@@ -223,6 +230,8 @@ async fn cause_faults(
     factory: &Factory,
     options: &Options,
 ) -> Result<()> {
+    // The workload's clients send requests to all nodes. `survive` waits until each client has made
+    // progress after a fault, and `finish` checks that they have seen one consistent state.
     let mut workload = Workload::start(nodes.clients(), options.seed).await.map_err(Error::new)?;
     let rounds = match options.class {
         Class::Quick => 1,

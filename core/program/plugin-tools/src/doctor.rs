@@ -77,7 +77,7 @@ pub fn diagnose(
 /// Checks a library or a component with its stanza, if the configuration has one.
 fn check_with_config(file: &PluginFile, config: Option<&Config>, load: bool) -> Vec<Finding> {
     let mut findings = Vec::new();
-    let stanza = config.and_then(|config| subject::stanza(file, config));
+    let stanza = config.and_then(|config| file.find_stanza(config));
     if config.is_some() && stanza.is_none() {
         findings.push(problem(format!(
             "the configuration has no plugin stanza for this file; add this:\n{}",
@@ -99,14 +99,14 @@ fn check_with_config(file: &PluginFile, config: Option<&Config>, load: bool) -> 
     };
 
     // A configured cache belongs to the server's user, so this command must not create it.
-    let is_own = config.is_none_or(|it| it.plugin_cache_directory.is_none());
-    let code_cache = plugin_host::cache_folder(config).filter(|_| is_own);
+    let uses_default_cache = config.is_none_or(|it| it.plugin_cache_directory.is_none());
+    let code_cache = plugin_host::cache_folder(config).filter(|_| uses_default_cache);
     // The stanza may name a file in another folder, but the given file is checked.
     let spec = PluginSpec { path: file.path.clone(), code_cache, ..spec };
 
-    findings.extend(check(file, &spec, stanza.is_some(), load));
+    findings.extend(check_loading(file, &spec, stanza.is_some(), load));
     if matches!(file.format, Format::Component(_)) {
-        findings.extend(spec.grants.iter().filter_map(encryption));
+        findings.extend(spec.grants.iter().filter_map(describe_encryption));
     }
     findings
 }
@@ -141,7 +141,8 @@ fn describe(file: &PluginFile) -> Vec<Finding> {
     findings
 }
 
-/// Returns a note for each field of a declaration that its parser has dropped.
+/// Compares the JSON of a declaration with its parsed form. Returns a note for each field that the
+/// parser has dropped, and for each type that it has replaced.
 fn unknown_fields(written: &Value, parsed: &Value) -> Vec<Finding> {
     if let (Value::Array(written), Value::Array(parsed)) = (written, parsed) {
         return written.iter().zip(parsed).flat_map(|(a, b)| unknown_fields(a, b)).collect();
@@ -164,7 +165,12 @@ fn unknown_fields(written: &Value, parsed: &Value) -> Vec<Finding> {
 
 /// Checks a plugin file with the server's loader and the system's dynamic linker, and returns the
 /// findings.
-fn check(file: &PluginFile, spec: &PluginSpec, has_stanza: bool, load: bool) -> Vec<Finding> {
+fn check_loading(
+    file: &PluginFile,
+    spec: &PluginSpec,
+    has_stanza: bool,
+    load: bool,
+) -> Vec<Finding> {
     let mut findings: Vec<Finding> = plugin_host::check_file(spec)
         .iter()
         .map(|error| match error.missing_grant() {
@@ -189,6 +195,7 @@ fn check(file: &PluginFile, spec: &PluginSpec, has_stanza: bool, load: bool) -> 
     }
 
     let is_ok = findings.iter().all(|finding| finding.severity == Severity::Ok);
+    // Loading a library runs its code, so the user must ask for that.
     if is_ok && (load || !is_library) {
         findings.push(try_load(spec));
     }
@@ -196,7 +203,7 @@ fn check(file: &PluginFile, spec: &PluginSpec, has_stanza: bool, load: bool) -> 
 }
 
 /// Describes how the server encrypts the connections of a grant "tcp". It does not connect.
-fn encryption(grant: &SandboxGrant) -> Option<Finding> {
+fn describe_encryption(grant: &SandboxGrant) -> Option<Finding> {
     let SandboxGrant::Tcp { name, address, tls } = grant else { return None };
     let grant = format!("the grant \"tcp\" \"{name}\"");
     let Some(tls) = tls else {

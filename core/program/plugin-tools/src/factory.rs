@@ -1,4 +1,8 @@
 //! Opens the tested provider for the conformance suite.
+//!
+//! The suite defines a `Factory` trait for each contract. [`Factory`] implements them all, from the
+//! provider and the flags of `plugin test`. If a run cannot cause a fault, the method returns
+//! `None` or `false`, and the suite skips what depends on it.
 
 use std::{
     sync::{
@@ -34,12 +38,16 @@ const PROBE: &str = "conformance/probe";
 /// A provider under test.
 pub(crate) struct Factory {
     subject: Subject,
+    /// Starts this program again, for the cases that need a new process.
     restart: Restart,
     options: TestOptions,
     log: Log,
+    /// The secrets in the settings, which must not appear in errors or log lines.
     secrets: Canaries,
     /// Blobs of earlier versions of a seal.
     golden: Vec<seal::Golden>,
+    /// The handles that the cases share. `None` after a close, until the next use opens the
+    /// provider.
     opened: tokio::sync::Mutex<Option<Opened>>,
     /// Whether a second instance of the provider reads the data that the first has written.
     shared: bool,
@@ -130,6 +138,7 @@ impl Factory {
         }
     }
 
+    /// Reports whether a second instance of the storage reads a key that `first` has written.
     async fn is_shared(&self, first: &Opened) -> bool {
         let Some(storage) = &first.storage else { return false };
         let op = || Op::within(RELEASE_TIMEOUT);
@@ -186,7 +195,8 @@ impl Factory {
         Ok(found?.is_some())
     }
 
-    /// Ends the service with a command, and starts it again. Returns `false` without the commands.
+    /// Ends the service with the shell command `line` of the flag `flag`, and starts it again.
+    /// Returns `false` if the author has not given both commands.
     async fn cause_outage(&self, flag: &'static str, line: Option<&str>) -> Result<bool> {
         let (Some(line), Some(start)) = (line, &self.options.start_command) else {
             return Ok(false);
@@ -196,7 +206,8 @@ impl Factory {
         Ok(true)
     }
 
-    /// Makes a call that needs the service. It changes nothing, so the service syncs nothing for it.
+    /// Makes a call that needs the service, to show whether the service runs. The call changes no
+    /// data, so it cannot make the service sync earlier writes.
     async fn probe(&self) -> Result<()> {
         let opened = self.opened().await?;
         let op = Op::within(PROBE_TIMEOUT);
@@ -227,6 +238,7 @@ impl Factory {
     }
 }
 
+/// Returns one part of an opened provider, or an error that names the missing part.
 fn required<T: ?Sized>(what: &str, part: Option<Arc<T>>) -> Result<Arc<T>> {
     part.ok_or_else(|| {
         Error::new(ErrorKind::Internal, format!("the plugin started but provides no {what}"))

@@ -10,6 +10,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use config::{Config, PluginStanza};
 use conformance::ProcessState;
 pub(crate) use plugin_api::abi::ENTRY;
 use plugin_api::{Manifest, bounded, digest};
@@ -122,6 +123,20 @@ impl PluginFile {
         })
     }
 
+    /// Returns the `plugin` stanza whose path has the same file name as this file. Without one,
+    /// returns the stanza with the name in the plugin's manifest.
+    pub(crate) fn find_stanza<'a>(&self, config: &'a Config) -> Option<&'a PluginStanza> {
+        let named =
+            |path: &Path| path.file_name().is_some() && path.file_name() == self.path.file_name();
+        let by_path = config
+            .plugins
+            .iter()
+            .find(|it| it.settings.get("path").is_some_and(|path| named(Path::new(path))));
+        let name =
+            self.manifest.as_ref().map(|manifest| manifest.name.as_str()).unwrap_or_default();
+        by_path.or_else(|| config.plugins.iter().find(|it| it.name == name))
+    }
+
     /// Returns the state of this process, with the changes that loading the file may make.
     pub(crate) fn process_before_loading(&self) -> ProcessState {
         match &self.format {
@@ -131,6 +146,7 @@ impl PluginFile {
     }
 }
 
+/// Parses a library or a component. Also returns the section with its manifest, if it has one.
 fn parse(bytes: &[u8]) -> Result<(Format, Option<Vec<u8>>), String> {
     if bytes.starts_with(b"\x7fELF") {
         let (library, section) = Library::read(bytes)?;

@@ -1,4 +1,9 @@
-//! Concludes from the cases of a run what the provider is fit for, and what was not tested.
+//! Decides from the results of a run what the provider is fit for, and lists what was not tested.
+//!
+//! A provider is fit for a [`Use`] if no relevant case has failed, and the run has caused all
+//! [`FAULTS`] that the use depends on. A skipped case means that its fault was not caused.
+//! `docs/reference/plugins/conformance.md` explains the letters in the IDs of cases, such as `H`
+//! for the HA lock.
 
 use conformance::{CaseOutcome, Fit, Fitness, Report};
 
@@ -20,6 +25,7 @@ pub(crate) struct Facts {
     pub(crate) lacks_kill: bool,
 }
 
+/// A way to use a provider. Each use also depends on the faults of the uses before it.
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
 enum Use {
     OneNode,
@@ -83,7 +89,8 @@ const FAULTS: [Fault; 5] = [
     },
 ];
 
-/// Cases that open one node's data twice, or reopen its lock. Neither happens to a clustered backend.
+/// Cases that open one node's data twice, or reopen its lock. Neither happens to a clustered
+/// backend, so it may skip them.
 const OF_SHARED_DATA: [&str; 3] = ["S05", "H13", "H20"];
 
 /// Cases that no use depends on, because `plugin test` cannot always cause their faults.
@@ -112,14 +119,18 @@ pub(crate) fn of(report: &Report, facts: Facts) -> Fitness {
 
 /// Returns the IDs of the failed or excused cases that a use depends on.
 fn failed_cases(report: &Report, wanted: Use) -> Vec<&str> {
-    // A single node uses no lock. A failure of three nodes can mean lost data, so it always counts.
+    // A single node uses no HA lock, so the cases `H` count only for a cluster. The cases `N`
+    // always count, because their failure can mean lost data.
     let counts = |id: &str| wanted == Use::Cluster || !id.starts_with('H');
+    // A case with a warning has found a mistake that the server tolerates.
     let cases = report.cases.iter().filter(|case| counts(case.id) && case.warning().is_none());
     let failed = cases
         .filter(|case| matches!(case.outcome, CaseOutcome::Fail(_) | CaseOutcome::Excused { .. }));
     failed.map(|case| case.id).collect()
 }
 
+/// Returns the verdict for one use. A reason against the use takes precedence over a gap in the
+/// run.
 fn fit(report: &Report, facts: Facts, wanted: Use) -> Fit {
     let failed = failed_cases(report, wanted);
     let mut missing: Vec<&str> =
@@ -150,7 +161,8 @@ fn is_clustered(report: &Report) -> bool {
     report.capabilities.is_some_and(|it| it.clustered)
 }
 
-/// Reports whether the run has tested a storage, but has killed no process that used it.
+/// Reports whether the run has tested a storage, but has killed no process that used it. Only the
+/// report of a storage has capabilities, and both `D01` and `N01` kill a process.
 fn lacks_kill(report: &Report, facts: Facts) -> bool {
     report.capabilities.is_some() && facts.lacks_kill && is_skipped(report, "N01")
 }
@@ -180,6 +192,7 @@ fn is_skipped(report: &Report, id: &str) -> bool {
 
 /// Returns a line for each fault that the run has not caused.
 fn untested(report: &Report, facts: Facts) -> Vec<String> {
+    // A local backend cannot serve a cluster, so the faults of a cluster are not listed for it.
     let testable = if facts.is_local { Use::OneNode } else { Use::Cluster };
     let faults = skipped_faults(report, facts, testable);
     // A plugin need not declare its placement, but S05 shows whether instances share the data.
@@ -197,6 +210,7 @@ fn untested(report: &Report, facts: Facts) -> Vec<String> {
         all.push("a failover within the service".to_owned());
     }
 
+    // The remaining faults concern only a storage.
     if report.capabilities.is_some() {
         if is_clustered(report) {
             all.push("a network partition between the nodes".to_owned());

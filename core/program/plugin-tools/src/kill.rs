@@ -1,4 +1,7 @@
 //! Writes to the tested storage in a new process that ends with SIGKILL, for the case `D01`.
+//!
+//! The case checks that acknowledged writes survive a crash. [`after_writes`] puts the writes into
+//! a file, and starts `plugin test` again. That process calls [`run_job`].
 
 use std::{
     env, fs, io,
@@ -79,7 +82,8 @@ pub(crate) async fn run_job(subject: &mut Subject, file: &Path) -> io::Result<()
     }
 
     fs::write(file, ACKNOWLEDGED)?;
-    // A signal from the parent would leave time for a flush in the background.
+    // The process kills itself. A signal from the parent would come later, and leave the provider
+    // time for a flush in the background.
     kill_process(getpid(), Signal::KILL)?;
     std::future::pending().await
 }

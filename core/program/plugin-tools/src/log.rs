@@ -25,12 +25,13 @@ pub(crate) fn print_plugin_log() {
     let _ = tracing_subscriber::registry().with(plugin_lines()).try_init();
 }
 
+/// Returns the layer that prints log lines from the level `INFO` on standard error.
 fn plugin_lines<S>() -> impl Layer<S>
 where
     S: Subscriber + for<'a> LookupSpan<'a>,
 {
-    // A linked provider logs under the name of its own crate. The Raft library logs errors in each
-    // normal shutdown.
+    // All targets are printed, because a linked provider logs under the name of its own crate. Only
+    // the Raft library is off, because it logs errors in each normal shutdown.
     let levels = Targets::new().with_default(LevelFilter::INFO);
     tracing_subscriber::fmt::layer()
         .without_time()
@@ -44,6 +45,7 @@ where
 /// talkative plugin cannot push the evidence out.
 #[derive(Clone, Default)]
 pub(crate) struct Log {
+    /// The secrets to search for.
     canaries: Arc<OnceLock<Canaries>>,
     leaks: Arc<Mutex<Vec<String>>>,
 }

@@ -68,6 +68,7 @@ pub fn create(plugin: &NewPlugin) -> Result<NewProject> {
     };
     check_name(&name)?;
 
+    // With a source tree, a Rust project refers to the SDK there. Any other project gets a copy.
     let tree = plugin.sdk.as_deref().filter(|_| language == Language::Rust);
     let tree = tree.map(source_tree).transpose()?;
     let sdk = tree.as_deref().unwrap_or(Path::new(sdk::FOLDER));
@@ -87,6 +88,7 @@ pub fn create(plugin: &NewPlugin) -> Result<NewProject> {
     if language == Language::Rust {
         add_sdk(&folder, tree.as_deref())?;
     }
+    // `plugin build` compares this record with its own SDK, and warns of an outdated copy.
     if tree.is_none() {
         let (path, version) = sdk_version::record(language);
         write(&folder.join(path), &version)?;
@@ -153,6 +155,7 @@ fn add_sdk(project: &Path, tree: Option<&Path>) -> Result<()> {
     sdk::files().try_for_each(|(path, content)| write(&folder.join(path), &content))
 }
 
+/// Replaces the placeholders of a template, and the name of the example plugin from which it comes.
 fn fill_placeholders(content: &str, name: &str, sdk: &Path) -> String {
     let content = templates::EXAMPLES
         .iter()

@@ -11,7 +11,7 @@ use std::{
 use plugin_api::{Error, ErrorKind, Result};
 use tokio::time::sleep;
 
-/// Maximum time of a command, and maximum time until it has had its effect.
+/// Time limit for a shell command, and for the service to work again after its start.
 const TIME_MAX: Duration = Duration::from_secs(60);
 /// Time for which a provider may still work after the command that ends its service.
 const STOP_TIME_MAX: Duration = Duration::from_secs(10);
@@ -69,7 +69,8 @@ impl ShellCommand<'_> {
     /// Runs the command, and waits for its end.
     pub(crate) async fn run(self) -> Result<()> {
         let cannot_run = |error: io::Error| self.error(&format!("cannot be run: {error}"));
-        // A service in the background would keep a pipe open.
+        // The output goes to a file. A service that the command starts in the background would keep
+        // a pipe open.
         let mut output = tempfile::tempfile().map_err(cannot_run)?;
         let copy = || output.try_clone().map_err(cannot_run);
 

@@ -68,7 +68,7 @@ pub struct InstalledPlugin {
     pub stanza: String,
 }
 
-/// What the OCI manifest of a plugin tells.
+/// The parts of a plugin's OCI manifest that the commands need.
 struct Artifact {
     /// The layer with the plugin file.
     layer: OciDescriptor,
@@ -107,7 +107,7 @@ pub fn push(path: &str, target: &str, options: &RegistryOptions) -> Result<Publi
     let mut manifest = OciImageManifest::build(&layers, &config, None);
     manifest.media_type = Some(OCI_IMAGE_MEDIA_TYPE.to_owned());
 
-    run(async {
+    run_catching_panics(async {
         let login = Login::find(target.registry()).await?;
         for blob in layers.iter().map(|layer| &layer.data).chain([&config.data]) {
             upload(&target, options, &login, blob.clone()).await?;
@@ -118,6 +118,7 @@ pub fn push(path: &str, target: &str, options: &RegistryOptions) -> Result<Publi
         let pushed = registry.client.push_manifest(&target, &OciManifest::Image(manifest)).await;
         pushed.map_err(|error| registry.error(&error))?;
 
+        // Reading the manifest back confirms the upload, and gives the digest for the reference.
         let Artifact { layer, digest } = read_manifest(&registry, &target).await?;
         if layer.digest != format!("sha256:{}", file.sha256()) {
             return Err(Error::new(format!(
@@ -142,9 +143,10 @@ pub fn install(
         Error::new(format!("cannot write to the folder {}: {error}", folder.display()))
     };
     let staging = tempfile::tempdir_in(folder).map_err(failed)?;
-    let Download { layer, bytes } = run(download(&source, options))?;
+    let Download { layer, bytes } = run_catching_panics(download(&source, options))?;
 
-    // A component without a manifest has the name of its file.
+    // The file is checked in a temporary folder first. A component without a manifest takes its
+    // name from its file, so the temporary file gets the name under which it was pushed.
     let title = layer.annotations.as_ref().and_then(|all| all.get(TITLE)?.strip_suffix(".wasm"));
     let staged = staging
         .path()
@@ -154,6 +156,7 @@ pub fn install(
     draft.file().set_permissions(Permissions::from_mode(0o644)).map_err(failed)?;
 
     let shown = staged.display().to_string();
+    // Errors name the reference instead of the temporary file.
     let named = |error: Error| Error::new(error.to_string().replace(&shown, &source.whole()));
     let path = folder.join(loadable_name(&shown).map_err(named)?);
     if !replace
@@ -177,7 +180,7 @@ pub fn install(
 }
 
 /// Runs calls of a registry. `oci-client` panics if a token or an address in a response is malformed.
-fn run<T>(calls: impl Future<Output = Result<T>>) -> Result<T> {
+fn run_catching_panics<T>(calls: impl Future<Output = Result<T>>) -> Result<T> {
     let malformed =
         |_| Err(Error::new("the registry has sent an invalid token or address; check it"));
     runtime::block_on(async {
@@ -195,7 +198,8 @@ async fn download(source: &Reference, options: &RegistryOptions) -> Result<Downl
 
     let login = Login::find(source.registry()).await?;
     let (registry, Artifact { layer, digest }) = match open(&login).await {
-        // Registries reject expired credentials even for a public repository.
+        // Registries reject expired credentials even for a public repository, so try without them.
+        // If that fails too, the first error is reported.
         Err(error) if !login.is_anonymous() => open(&Login::default()).await.map_err(|_| error)?,
         opened => opened?,
     };
@@ -213,7 +217,8 @@ async fn download(source: &Reference, options: &RegistryOptions) -> Result<Downl
     }
 }
 
-/// Returns the name of a downloaded file, unless this server could not load it with any grants.
+/// Returns the file name under which a downloaded plugin is installed. Fails if this server could
+/// not load the plugin, whatever its stanza grants.
 fn loadable_name(path: &str) -> Result<String> {
     let file = PluginFile::read(path)?;
     let name = file_name(&file)?;
@@ -224,6 +229,7 @@ fn loadable_name(path: &str) -> Result<String> {
     }
 }
 
+/// Reports whether a name is safe as a file name: it has no slashes, dots or special characters.
 fn is_plain(name: &str) -> bool {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
     name.bytes().all(is_allowed) && (1..=NAME_BYTES_MAX).contains(&name.len())
@@ -245,6 +251,7 @@ fn file_name(file: &PluginFile) -> Result<String> {
     })
 }
 
+/// Returns a reference that names a digest instead of a tag.
 fn pinned(reference: &Reference, digest: &str) -> String {
     format!("{}/{}@{digest}", reference.registry(), reference.repository())
 }
@@ -279,6 +286,7 @@ async fn read_manifest(registry: &Connection, source: &Reference) -> Result<Arti
     }
 }
 
+/// Downloads a layer, and checks its size and its digest.
 async fn read_layer(
     registry: &Connection,
     source: &Reference,

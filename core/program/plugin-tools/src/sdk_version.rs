@@ -41,8 +41,8 @@ const fn layout(language: Language) -> Layout {
     Layout { language, path, marker, record }
 }
 
-/// Returns the release of this program and a digest of its SDK, such as `0.2.0+5f1c9a0e`. The SDK
-/// can change between builds with the same release number.
+/// Returns the release of this program and a digest of its SDK, such as `0.2.0+5f1c9a0e`. The
+/// digest is needed, because the SDK can change between builds with the same release number.
 fn current(language: Language) -> String {
     let content: String = if language == Language::Rust {
         sdk::files().map(|(_, content)| content).collect()
@@ -73,7 +73,8 @@ pub(crate) fn warning(project: &Path, language: Language) -> Option<String> {
         .unwrap_or_default()
         .replace(|character: char| !character.is_ascii_graphic(), "");
     let current = current(language);
-    // A new release with the same SDK needs no update.
+    // Only the digests after `+` are compared, because a new release with the same SDK needs no
+    // update.
     if recorded.rsplit('+').next() == current.rsplit('+').next() {
         return None;
     }

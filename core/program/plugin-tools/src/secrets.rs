@@ -25,8 +25,8 @@ const PUBLIC_ENDINGS: [&str; 10] = [
     "crypto_key",
 ];
 
-/// Returns the values of the secret settings, and the passwords within any setting. Each follows
-/// its name for reports.
+/// Returns the values of the secret settings, and the passwords within any setting. Each pair has a
+/// description for reports, and then the secret.
 pub(crate) fn of(
     settings: &BTreeMap<String, String>,
     declaration: Declaration,
@@ -52,7 +52,8 @@ pub(crate) fn of(
     secrets
 }
 
-/// Returns the text that the provider receives, if the server resolves the setting for it.
+/// Returns the text that the provider receives, if the server resolves a reference such as
+/// `env://NAME` in this setting.
 fn resolved(declaration: Declaration, name: &str, value: &str) -> Option<String> {
     declaration.setting(name).filter(|setting| setting.is_resolved)?;
 

@@ -24,7 +24,7 @@ impl<'a> ServiceAddress<'a> {
         let host_start = start.rfind('@').map_or(scheme_end, |at| at + 1);
         let (before, authority) = start.split_at(host_start);
 
-        // The colons of an IPv6 address are between brackets.
+        // A colon within the brackets of an IPv6 address does not begin a port.
         let port = authority.rsplit_once(':').filter(|(_, port)| !port.contains(']'));
         let (host, port) = port.map_or((authority, None), |(host, port)| (host, Some(port)));
         Self { before, host, port, after }

@@ -10,8 +10,11 @@ use tempfile::TempDir;
 const ADDRESS: &str = "127.0.0.1:0";
 const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Replaces the directory in a setting with a temporary one, which is inside it if it exists. A
-/// node could not join its real cluster after a test had created another one in its directory.
+/// Replaces the directory in a setting with a temporary one, which is inside the configured
+/// directory if that exists.
+///
+/// The test creates a cluster. With that data in its real directory, the node could no longer join
+/// its real cluster.
 pub(crate) fn use_temporary_directory(
     settings: &mut BTreeMap<String, String>,
     setting: &str,
@@ -37,6 +40,7 @@ pub(crate) async fn open(provider: &dyn Provider, settings: Settings) -> Result<
     Ok(opened)
 }
 
+/// Creates a cluster with this node as its only member. Fails if the data has other members.
 async fn bootstrap(storage: &dyn Storage) -> Result<()> {
     let Some(cluster) = storage.clustered() else {
         let problem = "its placement is Clustered, but Storage::clustered returns None";

@@ -106,7 +106,8 @@ impl Subject {
         let config = config.transpose()?;
         let mut subject = Self::find(name, bundled, config.as_ref())?;
 
-        // A server tells such a backend that it serves a cluster, also if the HA lock is elsewhere.
+        // A server sets `ha_enabled` for a backend with `own_key_checks` even if the HA lock is
+        // elsewhere. The test does the same.
         let has_other_lock = config
             .is_some_and(|it| it.storage.label == subject.about.name && it.ha_storage.is_some());
         if has_other_lock && subject.own_key_checks() {
@@ -126,6 +127,8 @@ impl Subject {
         Ok(subject)
     }
 
+    /// Finds the provider that `name` means. An existing file takes precedence over a bundled
+    /// provider, unless the configuration has a KMS plugin of that name.
     fn find(name: &str, bundled: &Catalog, config: Option<&Config>) -> Result<Self> {
         let catalog = with_programs(bundled, config)?;
         if (!Path::new(name).is_file() || catalog.is_program(ProviderKind::Seal, name))
@@ -171,12 +174,13 @@ impl Subject {
         })
     }
 
+    /// Returns the bundled provider with this name, if there is one.
     fn bundled(label: &str, catalog: &Catalog, config: Option<&Config>) -> Result<Option<Self>> {
         let kinds = [ProviderKind::Storage, ProviderKind::HaLock, ProviderKind::Seal].into_iter();
         let kinds = kinds.filter(|kind| catalog.find(*kind, label).is_ok());
         // If several kinds have this name, the configuration selects one.
         let is_unused =
-            |kind: &ProviderKind| config.and_then(|it| using(it, *kind, label)).is_none();
+            |kind: &ProviderKind| config.and_then(|it| stanza_using(it, *kind, label)).is_none();
         let Some(kind) = kinds.min_by_key(is_unused) else { return Ok(None) };
 
         let about = conformance::Subject {
@@ -235,7 +239,8 @@ impl Subject {
         }
     }
 
-    /// Reports whether the provider is a KMS plugin, whose protocol cannot refuse unknown settings.
+    /// Reports whether the provider is a KMS plugin: a seal that runs as a separate program. Its
+    /// protocol cannot reject unknown settings.
     pub(crate) fn is_program(&self) -> bool {
         matches!(&self.source, Source::Bundled(all, kind) if all.is_program(*kind, &self.about.name))
     }
@@ -408,7 +413,7 @@ pub(crate) fn load_config_for(path: &Path, catalog: &Catalog) -> Result<Config> 
 /// the file.
 pub(crate) fn spec(file: &PluginFile, config: Option<&Config>) -> Result<PluginSpec> {
     let mut spec = file.spec()?;
-    if let Some(stanza) = config.and_then(|config| stanza(file, config)) {
+    if let Some(stanza) = config.and_then(|config| file.find_stanza(config)) {
         let folder = config.and_then(|config| config.plugin_directory.as_deref());
         let read = PluginSpec::from_stanza(stanza, folder);
         let read = read.map_err(|error| Error::new(error.to_string()))?;
@@ -421,28 +426,14 @@ pub(crate) fn spec(file: &PluginFile, config: Option<&Config>) -> Result<PluginS
     Ok(spec)
 }
 
-/// Returns the `plugin` stanza whose path has the same file name as a plugin's file. Without one,
-/// returns the stanza with the name in the plugin's manifest.
-pub(crate) fn stanza<'a>(
-    file: &PluginFile,
-    config: &'a Config,
-) -> Option<&'a config::PluginStanza> {
-    let named =
-        |path: &Path| path.file_name().is_some() && path.file_name() == file.path.file_name();
-    let by_path = config
-        .plugins
-        .iter()
-        .find(|it| it.settings.get("path").is_some_and(|path| named(Path::new(path))));
-    let name = file.manifest.as_ref().map(|manifest| manifest.name.as_str()).unwrap_or_default();
-    by_path.or_else(|| config.plugins.iter().find(|it| it.name == name))
-}
-
 /// Returns the settings of the storage, lock or seal stanza that uses a provider.
 fn settings(config: &Config, kind: ProviderKind, name: &str) -> BTreeMap<String, String> {
-    using(config, kind, name).map(Stanza::flat).unwrap_or_default()
+    stanza_using(config, kind, name).map(Stanza::flat).unwrap_or_default()
 }
 
-fn using<'c>(config: &'c Config, kind: ProviderKind, name: &str) -> Option<&'c Stanza> {
+/// Returns the storage, lock or seal stanza that uses a provider. A lock may also come from the
+/// `storage` stanza.
+fn stanza_using<'c>(config: &'c Config, kind: ProviderKind, name: &str) -> Option<&'c Stanza> {
     let used: Vec<&Stanza> = match kind {
         ProviderKind::Storage => vec![&config.storage],
         ProviderKind::HaLock => config.ha_storage.iter().chain([&config.storage]).collect(),

@@ -26,6 +26,7 @@ const COPY_CASE: ListedCase =
 pub fn test(target: &Target, options: &TestOptions) -> Result<Report> {
     let suite_options = suite_options(options)?;
     check_service_flags(options)?;
+    // These are the blobs of earlier versions of a seal, which this version must decrypt.
     let golden = options.blobs.as_deref().map(blobs::load).transpose()?.unwrap_or_default();
     let log = Log::start();
 
@@ -92,7 +93,11 @@ pub fn list_cases(target: Option<&Target>, options: &TestOptions) -> Result<Vec<
     })
 }
 
-/// Reports whether a run on this provider can include a case. A storage backend may have an HA lock.
+/// Reports whether a run on this provider can include a case.
+///
+/// The first letter of the ID is the group: `A` for plugin files, `N` for three nodes, `K` for
+/// seals, and `H` for HA locks. A storage backend may have an HA lock. All other groups test a
+/// storage.
 fn applies(id: &str, subject: &Subject) -> bool {
     let is_file = subject.file().is_some();
     match id.chars().next() {
@@ -141,6 +146,8 @@ fn check_setting_names(subject: &Subject, options: &TestOptions) -> Result<()> {
     }
 }
 
+/// Runs the cases of each contract that the provider implements, and then the cases of `-cluster`.
+/// Returns one report for all of them.
 async fn run(target: &Target, factory: &Factory, options: &Options) -> Result<Report> {
     let opened = factory.opened().await.map_err(|error| Error::new(error.to_string()))?;
     let has_storage = opened.storage.is_some();
@@ -184,7 +191,8 @@ async fn run(target: &Target, factory: &Factory, options: &Options) -> Result<Re
         Error::new("the provider opened neither a storage nor an HA lock nor a seal")
     })?;
 
-    // A storage whose reads or listings are wrong can look empty although it has data.
+    // The cluster cases delete all keys of a storage that looks empty. If reads (`S`) or listings
+    // (`L`) are wrong, it can look empty although it has data.
     let may_hide_data = whole.failures().any(|it| it.id.starts_with(['S', 'L']));
     if !may_hide_data && let Some(plan) = plan {
         let scenarios = Scenario::all(plan.is_clustered());
@@ -192,6 +200,7 @@ async fn run(target: &Target, factory: &Factory, options: &Options) -> Result<Re
             whole.append(cluster::run(*scenario, &plan, factory, options).await?);
         }
 
+        // The rules that one node cannot test have now been tested.
         if scenarios.iter().all(|scenario| options.selects(scenario.case().id)) {
             whole.untested_rules.retain(|rule| rule.why != conformance::ONE_NODE);
         }
@@ -211,7 +220,8 @@ async fn delete_keys_of_run(factory: &Factory, options: &Options) {
     }
 }
 
-/// Runs the cases for a seal. If they include K06 and none fails, saves its blobs for later versions.
+/// Runs the cases for a seal. With `-blobs`, saves the blobs of this version if no case has failed.
+/// The run must include `K06`, which decrypts the blobs of earlier versions.
 async fn seal_cases(factory: &Factory, options: &Options) -> Result<Report> {
     let report = seal::run(factory, options).await;
 
@@ -230,6 +240,7 @@ async fn seal_cases(factory: &Factory, options: &Options) -> Result<Report> {
     Ok(report)
 }
 
+/// Runs [`COPY_CASE`], which detects a plugin that keeps its data only in memory.
 async fn copy_case(factory: &Factory, options: &Options) -> Report {
     let body = async {
         match factory.copy_reads_data().await {
@@ -241,6 +252,7 @@ async fn copy_case(factory: &Factory, options: &Options) -> Report {
     conformance::run_case(options, COPY_CASE.id, COPY_CASE.title, body).await
 }
 
+/// Returns the options of the suite. Flags override its environment variables.
 fn suite_options(options: &TestOptions) -> Result<Options> {
     let mut suite_options = Options::from_environment();
     if let Some(word) = &options.class {
@@ -254,6 +266,7 @@ fn suite_options(options: &TestOptions) -> Result<Options> {
     if !options.only.is_empty() {
         suite_options.only.clone_from(&options.only);
     }
+    // With `-cluster`, the group `N` also runs if `-only` names none of its cases.
     let names_nodes = suite_options.only.iter().any(|name| name.starts_with('N'));
     if options.cluster && !suite_options.only.is_empty() && !names_nodes {
         suite_options.only.push("N".to_owned());

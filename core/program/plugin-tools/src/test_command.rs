@@ -9,7 +9,8 @@ pub(crate) fn commands(folder: &Path, file: &Path, kinds: &[String]) -> Vec<Stri
         path.is_file().then(|| shell_word(path.strip_prefix(".").unwrap_or(&path)))
     };
     let config = existing("test.hcl").map(|path| format!(" -config={path}")).unwrap_or_default();
-    // A new storage or lock keeps its data in memory. A durable one also passes with this flag.
+    // The storage or lock of a new project keeps its data in memory. A durable one also passes with
+    // this flag.
     let volatile = if kinds.iter().all(|kind| kind == "seal") { "" } else { " -volatile" };
 
     let working_folder = env::current_dir().ok();

@@ -1,4 +1,8 @@
-//! The configuration of the nodes: the providers of the author's file, and addresses of their own.
+//! Builds the configuration of each node in a cluster test.
+//!
+//! The nodes use the providers of the file that the plugin's author gives with `-config`. Each node
+//! gets its own addresses. With `-address-setting`, it reaches the provider's service through a
+//! proxy, which causes the network faults.
 
 use std::{
     collections::BTreeMap,
@@ -22,9 +26,10 @@ use crate::{
 /// Shortest time to live of the HA lock. A shorter one expires by itself on a busy machine.
 const LOCK_TTL_MIN: Duration = Duration::from_secs(4);
 
-/// The checked configuration from which the nodes get theirs.
+/// The checked configuration from which the configuration of each node is built.
 pub(crate) struct Plan {
     config: Config,
+    /// The providers that are built into this program.
     bundled: Catalog,
     /// Label of the tested provider in the stanzas.
     label: String,
@@ -68,9 +73,10 @@ impl Plan {
         let label = factory.subject().about.name.clone();
         let is_storage = config.storage.label == label;
 
-        // A backend with `own_key_checks` gets `ha_enabled`, and thus a lock, beside each `ha_storage`.
+        // If the tested storage has an HA lock, the nodes must use that lock, because the report is
+        // about it. A backend with `own_key_checks` is the exception: it opens with a lock whenever
+        // `ha_storage` is set, so that lock does not show the author's choice.
         if is_storage && opened.ha_lock.is_some() && !factory.subject().own_key_checks() {
-            // The report speaks of the lock of the tested provider.
             config.ha_storage = None;
         }
         // Another seal would unseal the nodes in place of the tested one.
@@ -84,6 +90,8 @@ impl Plan {
             )));
         }
 
+        // Neither the catalog nor the tested provider may say that the storage is local or
+        // clustered.
         let bundled = target.bundled.properties(&config.storage.label);
         let declared = is_storage.then(|| factory.subject().declaration().properties);
         let mut known = declared.into_iter().chain([bundled]);
@@ -157,6 +165,7 @@ impl Plan {
         }
     }
 
+    /// Opens the provider of a stanza: the tested provider, another plugin, or a bundled provider.
     async fn open_stanza(
         &self,
         factory: &Factory,
@@ -180,7 +189,8 @@ impl Plan {
         };
         let provider = provider.map_err(|error| failed(&error))?;
 
-        // Without the setting, such a backend would keep the nodes out.
+        // A backend with `own_key_checks` must know that it serves a cluster. Without `ha_enabled`,
+        // this handle would keep the nodes out.
         let mut settings = stanza.flat();
         if provider.properties().own_key_checks {
             settings.insert("ha_enabled".into(), "true".into());
@@ -199,12 +209,14 @@ impl Plan {
         let setting = factory.options().address_setting.as_deref().unwrap_or_default();
         let address = factory.subject().address(setting);
         let service = address.as_deref().map(ServiceAddress::parse);
+        // The address of the service and the proxy that replaces it, if this node has a proxy.
         let route = service.zip(addresses.proxy.as_deref());
 
+        // Converts a storage, lock or seal stanza to JSON, and adds the settings in `more`.
         let provider = |stanza: &Stanza, more: Value| {
             let mut settings = match self.directory_setting.filter(|_| stanza.label == self.label) {
                 Some(directory_setting) => member.settings(factory.subject(), directory_setting),
-                None => object(&stanza.flat()),
+                None => json_object(&stanza.flat()),
             };
             let has_address = stanza.label == self.label && settings.contains_key(setting);
             if let Some((service, proxy)) = route.filter(|_| has_address) {
@@ -240,8 +252,10 @@ impl Plan {
         node
     }
 
-    /// Returns the `plugin` stanzas. That of the tested plugin names the tested file, and allows the
-    /// proxy instead of the service.
+    /// Returns the `plugin` stanzas of a node. The stanza of the tested plugin names the tested
+    /// file, and its grants allow the proxy instead of the service.
+    ///
+    /// `route` has the address of the service, and that of the proxy.
     fn plugins(&self, subject: &Subject, route: Option<(ServiceAddress<'_>, &str)>) -> Vec<Value> {
         let tested = subject.file().map(|file| file.spec());
         let (own, others): (Vec<_>, Vec<_>) = self
@@ -249,7 +263,7 @@ impl Plan {
             .plugins
             .iter()
             .partition(|stanza| tested.is_some_and(|spec| spec.name == stanza.name));
-        let mut all: Vec<Value> = others.into_iter().map(plugin).collect();
+        let mut all: Vec<Value> = others.into_iter().map(plugin_json).collect();
         let Some(spec) = tested else { return all };
 
         let file = path::absolute(&spec.path).unwrap_or_else(|_| spec.path.clone());
@@ -262,6 +276,7 @@ impl Plan {
             settings.insert("trust".to_owned(), "full".to_owned());
         }
 
+        // Without a stanza of the author, the tested plugin gets one without grants.
         let Some(own) = own.first().map(|own| (*own).clone()) else {
             all.push(json!({ spec.kind.to_string(): { &spec.name: settings } }));
             return all;
@@ -275,7 +290,7 @@ impl Plan {
                 }
             }
         }
-        all.push(plugin(&own));
+        all.push(plugin_json(&own));
         all
     }
 }
@@ -285,7 +300,7 @@ impl Member<'_> {
     fn settings(&self, subject: &Subject, directory_setting: &str) -> Map<String, Value> {
         let join = |peer: &&Addresses| json!({"leader_api_addr": format!("http://{}", peer.api)});
 
-        let mut settings = object(&subject.settings);
+        let mut settings = json_object(&subject.settings);
         settings.insert(directory_setting.to_owned(), self.directory.display().to_string().into());
         settings.insert("node_id".to_owned(), self.id.as_str().into());
         settings.insert("retry_join".to_owned(), self.peers.iter().map(join).collect());
@@ -297,17 +312,18 @@ fn refused(problem: &str) -> Error {
     Error::new(format!("-cluster {problem}"))
 }
 
-fn object(settings: &BTreeMap<String, String>) -> Map<String, Value> {
+fn json_object(settings: &BTreeMap<String, String>) -> Map<String, Value> {
     settings.iter().map(|(name, value)| (name.clone(), value.as_str().into())).collect()
 }
 
-fn plugin(stanza: &PluginStanza) -> Value {
-    let mut body = object(&stanza.settings);
+/// Converts a `plugin` stanza to its JSON form.
+fn plugin_json(stanza: &PluginStanza) -> Value {
+    let mut body = json_object(&stanza.settings);
     let grants = stanza.grants.iter().map(|it| json!({ &it.kind: { &it.name: it.settings } }));
     if !stanza.grants.is_empty() {
         body.insert("grant".to_owned(), grants.collect());
     }
-    body.insert("limits".to_owned(), object(&stanza.limits).into());
+    body.insert("limits".to_owned(), json_object(&stanza.limits).into());
     json!({ &stanza.kind: { &stanza.name: body } })
 }
 

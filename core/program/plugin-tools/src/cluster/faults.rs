@@ -13,6 +13,7 @@ use crate::{
     test_options::TestOptions,
 };
 
+/// A fault of a node, the network or the provider's service. `Display` describes each one.
 #[derive(Clone, Copy)]
 pub(super) enum Fault {
     StepDown,
@@ -29,7 +30,8 @@ pub(super) enum Fault {
 }
 
 impl Fault {
-    /// The changes of a clustered backend's members. After each, an election needs the changed member.
+    /// The faults that change the members of a clustered backend. A kill of the active node follows
+    /// each change, so that the next election needs the vote of the changed member.
     pub(super) const OF_MEMBERSHIP: [Self; 4] =
         [Self::Demote, Self::Kill, Self::Replace, Self::Kill];
 
@@ -40,6 +42,8 @@ impl Fault {
 
         // Faults of the network need the proxies.
         if options.address_setting.is_some() {
+            // `Isolate` delivers commands late, which the write gate does not allow. `Partition`
+            // drops them.
             faults.push(if is_gated { Self::Partition } else { Self::Isolate });
             faults.push(Self::Disconnect);
         }
@@ -77,7 +81,8 @@ impl Fault {
             }
             Self::Isolate => {
                 nodes.node(active)?.proxy.iter().for_each(Proxy::hold);
-                // The node stays active if its lock is in another service.
+                // The node stays active if its lock is in another service, so a successor is
+                // optional.
                 let wait = nodes.lock_ttl * 3;
                 nodes.successor(active, wait).await?;
                 nodes.node(active)?.proxy.iter().for_each(Proxy::pass);

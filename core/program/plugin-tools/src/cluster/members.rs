@@ -17,6 +17,7 @@ type Members = BTreeMap<String, bool>;
 impl Nodes {
     /// Waits until all nodes are voters.
     pub(super) async fn until_all_vote(&mut self) -> Result<()> {
+        // Autopilot promotes a new member after this time. A short time speeds up the test.
         let autopilot = json!({"server_stabilization_time": "1s"});
         self.write("sys/storage/raft/autopilot/configuration", &autopilot).await?;
 
@@ -57,7 +58,8 @@ impl Nodes {
                 return Ok(());
             }
 
-            // Without the third vote, only the wanted node can take over.
+            // The third node loses its vote for the step-down, so that only the wanted node can
+            // take over.
             let third = (0..NODES).find(|it| ![active, number].contains(it)).unwrap_or_default();
             self.demote(third).await?;
             self.write("sys/step-down", &json!({})).await?;
@@ -82,6 +84,7 @@ impl Nodes {
         self.request(&what, async |client| client.write(path, body).await.map(drop)).await
     }
 
+    /// Waits until the cluster reports exactly these members and votes.
     async fn until_members(&mut self, wanted: &Members) -> Result<()> {
         let start = Instant::now();
         loop {

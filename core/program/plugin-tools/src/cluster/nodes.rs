@@ -100,7 +100,8 @@ impl Nodes {
 
     /// Waits until all nodes answer.
     pub(super) async fn until_listening(&mut self) -> Result<()> {
-        self.each("does not answer", async |node| node.client.seal_status().await.is_ok()).await
+        self.until_each("does not answer", async |node| node.client.seal_status().await.is_ok())
+            .await
     }
 
     /// Initializes the cluster, and keeps its keys.
@@ -192,10 +193,12 @@ impl Nodes {
 
     /// Waits until a node is active, and returns its number.
     pub(super) async fn active(&mut self) -> Result<usize> {
+        // No node has the number `NODES`, so none is excluded.
         self.successor(NODES, WAIT_MAX).await?.ok_or_else(|| Error::new("no node becomes active"))
     }
 
-    /// Waits until a node other than `former` is active, and returns its number.
+    /// Waits until a node other than `former` is active, and returns its number. Returns `None`
+    /// after the time `wait`.
     pub(super) async fn successor(
         &mut self,
         former: usize,
@@ -206,6 +209,7 @@ impl Nodes {
             for node in self.all.iter_mut().filter(|node| node.number != former) {
                 node.ensure_running()?;
                 let health = timeout(ANSWER_TIME_MAX, node.client.health()).await;
+                // Only the active node answers a health check with 200.
                 if matches!(health, Ok(Ok(reply)) if reply.status.as_u16() == 200) {
                     return Ok(Some(node.number));
                 }
@@ -225,13 +229,19 @@ impl Nodes {
             };
             status.is_ok_and(|status| !status.sealed)
         };
-        self.each("stays sealed", is_unsealed).await?;
-        self.each("serves no request", async |node| node.client.read("sys/mounts").await.is_ok())
-            .await
+        self.until_each("stays sealed", is_unsealed).await?;
+        self.until_each("serves no request", async |node| {
+            node.client.read("sys/mounts").await.is_ok()
+        })
+        .await
     }
 
     /// Waits until a condition holds for each node. `problem` completes the message "node 1 …".
-    async fn each(&mut self, problem: &str, holds: impl AsyncFn(&Node) -> bool) -> Result<()> {
+    async fn until_each(
+        &mut self,
+        problem: &str,
+        holds: impl AsyncFn(&Node) -> bool,
+    ) -> Result<()> {
         let start = Instant::now();
         for node in &mut self.all {
             while !holds(node).await {
@@ -250,8 +260,8 @@ impl Nodes {
         self.all.iter().map(Node::log_tail).collect()
     }
 
-    /// Fails if a node has written a secret of the settings. Unlike the log of the suite, these logs
-    /// also have what a library prints.
+    /// Fails if a node's log contains one of the `canaries`, which are the secrets in the settings.
+    /// Unlike the log of the suite, these logs also have what a native library prints.
     pub(super) fn ensure_no_leak(&self, canaries: &Canaries) -> Result<()> {
         match self.all.iter().find_map(|node| canaries.found_in(&node.log())) {
             None => Ok(()),
@@ -329,6 +339,7 @@ impl Node {
         })
     }
 
+    /// Fails if the process has ended by itself.
     fn ensure_running(&mut self) -> Result<()> {
         match self.process.as_mut().map(Child::try_wait) {
             Some(Ok(Some(status))) => Err(self.error(&format!("has ended ({status})"))),

@@ -18,7 +18,8 @@ const SECRET_BYTES: usize = 64 << 10;
 /// Number of secrets that a generation deletes, and that it adds. It overwrites the others.
 const REPLACED: usize = 4;
 
-/// A state of the test's secrets.
+/// A numbered state of the test's secrets. Each generation deletes some secrets of the previous
+/// one, adds as many, and overwrites the rest.
 #[derive(Clone, Copy)]
 struct Generation(usize);
 
@@ -40,6 +41,7 @@ pub(super) async fn restore(nodes: &mut Nodes) -> Result<()> {
     nodes.node(absent)?.start()?;
     nodes.until_serving().await?;
 
+    // Each member becomes active in turn, so that the reads come from its own copy.
     let first = nodes.active().await?;
     for number in (first..first + NODES).map(|number| number % NODES) {
         nodes.activate(number).await?;

@@ -19,11 +19,11 @@ pub(super) fn declared(path: &Path, config: Option<&Config>, load: bool) -> Resu
     let plugins = ExternalPlugins::new(config).map_err(Error::new)?;
 
     let mut findings = Vec::new();
-    let mut has_confined = false;
+    let mut has_started_confined = false;
     for plugin in DeclaredPlugin::of_file(&plugins, path) {
         findings.push(if plugin.is_confined() || load {
             let tried = runtime::block_on(async { Ok(plugin.try_out().await) })?;
-            has_confined |= plugin.is_confined() && tried.is_ok();
+            has_started_confined |= plugin.is_confined() && tried.is_ok();
             tried.map_or_else(problem, ok)
         } else if let Err(cause) = plugin.check_file() {
             problem(format!("{plugin} cannot start: {cause}"))
@@ -32,13 +32,15 @@ pub(super) fn declared(path: &Path, config: Option<&Config>, load: bool) -> Resu
         });
     }
 
-    if has_confined {
+    // `confinement_gaps` may only be called after a confined plugin has started.
+    if has_started_confined {
         findings.extend(external::confinement_gaps().map(note));
     }
     Ok(findings)
 }
 
-/// Reports whether a file was built with Go, but not with the SDK for native plugins.
+/// Reports whether a file looks like an external plugin: it was built with Go, but has neither the
+/// manifest nor the entry point of a native plugin.
 pub(super) fn is_program(file: &PluginFile) -> bool {
     file.manifest.is_err()
         && matches!(&file.format, Format::Library(it) if it.is_go && !it.has_entry())

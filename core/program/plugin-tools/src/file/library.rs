@@ -71,6 +71,7 @@ impl Library {
     }
 }
 
+/// Returns the names of the libraries that the file is linked to.
 fn needed(
     sections: &Sections<'_>,
     endian: Endianness,

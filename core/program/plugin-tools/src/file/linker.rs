@@ -6,6 +6,7 @@ use std::{collections::BTreeSet, fs, os::fd::AsRawFd, path::Path, process::Comma
 /// Returns a message for each library, version and symbol that the dynamic linker does not find.
 /// Returns `None` if this system has no suitable dynamic linker.
 pub(crate) fn missing(path: &Path) -> Option<BTreeSet<String>> {
+    // The memory map of this process names the dynamic linker and the loaded libraries.
     let maps = fs::read_to_string("/proc/self/maps").ok()?;
     let mapped = maps.lines().filter_map(|line| line.get(line.find('/')?..));
     let libraries: BTreeSet<&str> = mapped.filter(|path| path.contains(".so")).collect();
@@ -13,7 +14,8 @@ pub(crate) fn missing(path: &Path) -> Option<BTreeSet<String>> {
     // A plugin may use symbols of the libraries that the server has loaded.
     let present: Vec<&str> = libraries.iter().filter(|path| !is_linker(path)).copied().collect();
 
-    // The server loads a copy that has no folder, so that `$ORIGIN` in a search path has no effect.
+    // The server loads a copy that has no folder, so `$ORIGIN` in a search path finds nothing. A
+    // path below `/proc` has the same effect here.
     let file = fs::File::open(path).ok()?;
     let opened = format!("/proc/{}/fd/{}", std::process::id(), file.as_raw_fd());
     let ended = Command::new(linker)
@@ -30,7 +32,8 @@ pub(crate) fn missing(path: &Path) -> Option<BTreeSet<String>> {
     let complaints = String::from_utf8_lossy(&ended.stderr);
     let absent = found.lines().filter_map(|line| line.trim().strip_suffix(" => not found"));
     let absent = absent.map(|name| format!("library not found: {name}"));
-    // "undefined symbol: sqlite3_open<TAB>(FILE)"
+    // A line looks like `undefined symbol: sqlite3_open<TAB>(FILE)`. The part in brackets is
+    // removed.
     let complaints = complaints.lines().map(|line| {
         line.split("\t(").next().unwrap_or(line).replace(&opened, &path.display().to_string())
     });

@@ -1,4 +1,7 @@
 //! The stanzas that add a plugin file to the configuration of a server.
+//!
+//! `plugin build`, `install` and `doctor` print this text. Each provider gets a `plugin` stanza
+//! that loads the file, and a `storage`, `ha_storage` or `seal` stanza that uses it.
 
 use std::{collections::BTreeMap, path};
 
@@ -10,7 +13,6 @@ use crate::{
     error::Result,
     file::{Format, PluginFile},
     secrets::sounds_secret,
-    subject,
 };
 
 /// Prefixes of imports that work only with a grant, and an example of each grant. The runtimes of
@@ -25,7 +27,8 @@ const OPTIONAL_GRANTS: [(&str, &str); 3] = [
 ];
 
 const HA_ENABLED: &str = "  ha_enabled = true\n";
-/// Only an open storage shows whether it has checks, so the setting is a comment.
+/// The setting `ha_enabled` as a comment. Only an open storage shows whether it can compare and
+/// swap.
 const HA_POSSIBLE: &str =
     "  # For a cluster, if the storage can compare and swap:\n  # ha_enabled = true\n";
 
@@ -40,7 +43,7 @@ impl PluginFile {
     /// plugin's test replace the examples of their kinds. It also supplies limits and settings.
     pub(crate) fn stanza_with(&self, test: Option<&Config>) -> Result<String> {
         let manifest = self.manifest()?;
-        let tested = test.and_then(|config| subject::stanza(self, config));
+        let tested = test.and_then(|config| self.find_stanza(config));
         let limits = tested.map(|stanza| &stanza.limits).filter(|limits| !limits.is_empty());
         let limits = limits.map(|limits| format!("limits {}", block(limits)));
         let tested = tested.map(|stanza| stanza.grants.as_slice()).unwrap_or_default();
@@ -61,8 +64,8 @@ impl PluginFile {
         let sha256 = self.sha256();
         let mut text = String::new();
         // A storage provides its own HA lock, so one stanza loads both.
-        let data = if has("storage") { "storage" } else { "ha-lock" };
-        for kind in [data, "seal"].into_iter().filter(|kind| has(kind)) {
+        let data_kind = if has("storage") { "storage" } else { "ha-lock" };
+        for kind in [data_kind, "seal"].into_iter().filter(|kind| has(kind)) {
             let used = if kind == "ha-lock" { "ha_storage" } else { kind };
             let settings = match kind {
                 "seal" => "",
@@ -78,7 +81,9 @@ impl PluginFile {
         Ok(text.trim_end().to_owned())
     }
 
-    /// Returns the lines of the settings that the stanza with the key `used` must have.
+    /// Returns a line for each required setting without a default. `used` is the key of the stanza:
+    /// `storage`, `ha_storage` or `seal`. The values come from the `test` configuration, if it has
+    /// them.
     fn required_lines(&self, manifest: &Manifest, used: &str, test: Option<&Config>) -> String {
         let stanza = test.and_then(|config| match used {
             "seal" => config.seals.iter().map(|it| &it.stanza).find(|it| it.label == manifest.name),
@@ -92,7 +97,8 @@ impl PluginFile {
         let line = |setting: &Setting| {
             let is_path = setting.value_type == Some(SettingType::File)
                 || properties.directory_setting == Some(&*setting.name);
-            // The paths of a component lie in its grants.
+            // Only the paths of a library are made absolute. A component's paths refer to its
+            // grants.
             let is_local = is_path && matches!(self.format, Format::Library(_));
 
             let tested = stanza.and_then(|stanza| stanza.settings.get(&*setting.name));
@@ -152,8 +158,9 @@ fn lockless_settings(manifest: &Manifest, test: Option<&Config>) -> &'static str
     if properties.placement == Placement::Shared { HA_POSSIBLE } else { "" }
 }
 
-/// Returns the line of a required setting. A secret of the test is never printed: every project of a
-/// template has the same one.
+/// Returns the line of a required setting, with the value `tested` from `test.hcl` if there is one.
+///
+/// A secret from `test.hcl` is never printed, because all projects from one template share it.
 fn required_line(plugin: &str, setting: &Setting, tested: Option<String>) -> String {
     let Setting { name, help, .. } = setting;
     let is_plain = name.starts_with(char::is_alphabetic) && !name.contains(['.', '-']);
@@ -172,9 +179,11 @@ fn required_line(plugin: &str, setting: &Setting, tested: Option<String>) -> Str
     format!("{}\n", line.trim_end())
 }
 
-/// Reports whether a grant makes an example unnecessary.
+/// Reports whether a grant makes an example unnecessary, because both have the same kind. A grant
+/// for a key service and a grant `http` count as the same kind.
 fn replaces(grant: &PluginGrant, example: &str) -> bool {
     let allows_http = |kind: &str| kind == "http" || KeyService::from_word(kind).is_some();
+    // An example begins with `grant "KIND"`.
     let kind = example.split('"').nth(1).unwrap_or_default();
     grant.kind == kind || (allows_http(&grant.kind) && allows_http(kind))
 }
@@ -239,7 +248,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("test.hcl");
         std::fs::write(&path, TEST_HCL).unwrap();
-        let config = subject::load_config(&path).unwrap();
+        let config = crate::subject::load_config(&path).unwrap();
 
         let components = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/components");
         let file = PluginFile::read(&format!("{components}/seal-aws-http.wasm")).unwrap();

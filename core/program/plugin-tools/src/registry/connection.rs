@@ -50,6 +50,7 @@ pub(super) struct Connection {
     pub(super) client: Client,
     pub(super) login: RegistryAuth,
     host: String,
+    /// Advice for the case that the registry rejects the credentials.
     login_remedy: String,
 }
 
@@ -81,6 +82,7 @@ pub(super) async fn upload(
         return Ok(());
     };
 
+    // Chunks cannot help if the connection or the login has failed.
     let is_final = match &error {
         OciDistributionError::RequestError(cause) => cause.is_connect(),
         other => matches!(other, OciDistributionError::ServerError { code: 401, .. }),
@@ -132,6 +134,8 @@ fn read_authorities(path: &Path) -> Result<Certificate> {
 }
 
 impl Connection {
+    /// Creates a client, and chooses its credentials. An identity token is first exchanged for an
+    /// access token.
     pub(super) async fn open(
         reference: &Reference,
         options: &RegistryOptions,

@@ -74,6 +74,8 @@ impl Login {
     }
 }
 
+/// Returns the credentials that Docker has for a server. The credential helper that `config.json`
+/// names comes first, and then the entries in the file itself.
 async fn of_docker(server: &str) -> Result<Login> {
     let home = || env::home_dir().map(|home| home.join(".docker"));
     let folder = env::var_os("DOCKER_CONFIG").filter(|value| !value.is_empty());

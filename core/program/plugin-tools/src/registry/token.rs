@@ -35,6 +35,8 @@ pub(super) async fn exchange(
     };
 
     let scheme = if options.plain_http { "http" } else { "https" };
+    // The response to an anonymous request names the token service, as the `realm` of its
+    // challenge.
     let probe = Request::get(format!("{scheme}://{}/v2/", reference.resolve_registry()));
     let challenged = send(probe.body(Bytes::new())).await?;
     let parameter = |name: &str| {
@@ -79,6 +81,7 @@ fn client(options: &RegistryOptions) -> plugin_api::Result<BoundedClient> {
 
 /// Returns a parameter of the Bearer challenge in a `WWW-Authenticate` header (RFC 9110, 11.6.1).
 fn bearer_parameter(header: &str, wanted: &str) -> Option<String> {
+    // The header is split at the commas outside quoted strings.
     let mut is_quoted = false;
     let mut is_escaped = false;
     let parts = header.split(|character: char| {

@@ -34,6 +34,7 @@ pub(super) fn apply(
     template: &str,
 ) -> Result<String> {
     use {Language as L, ProjectKind as K};
+    // Each file has at most one change, which replaces the first occurrence of `old`.
     let (old, new) = match (kind, language, path) {
         (K::Storage | K::StorageAndLock, L::Go, "main.go") => (", Lock: newLocks()", ""),
         (K::HaLock, L::Go, "main.go") => ("Storage: newStorage(), ", ""),
