@@ -12,7 +12,7 @@ pub(crate) fn top() -> String {
     let mut text = format!("Usage: {PROGRAM} <command> [args]\n\nCommon commands:\n");
     let common: Vec<&Command> =
         commands::COMMON.iter().filter_map(|name| commands::find(name)).collect();
-    text.push_str(&index(common.iter().map(|c| (c.name, c.summary))));
+    text.push_str(&format_index(common.iter().map(|c| (c.name, c.summary))));
 
     text.push_str("\nOther commands:\n");
     let single = commands::all()
@@ -22,7 +22,7 @@ pub(crate) fn top() -> String {
         commands::GROUPS.iter().filter(|g| !g.name.contains(' ')).map(|g| (g.name, g.summary));
     let mut others: Vec<(&str, &str)> = single.chain(groups).collect();
     others.sort_unstable();
-    text.push_str(&index(others.into_iter()));
+    text.push_str(&format_index(others.into_iter()));
 
     text.push_str(&format!("\nRun \"{PROGRAM} <command> -h\" for help on a command."));
     text
@@ -33,6 +33,7 @@ pub(crate) fn group(group: &Group) -> String {
     let mut text = format!("Usage: {PROGRAM} {} <subcommand> [options] [args]\n\n", group.name);
     text.push_str(&paragraphs(group.about));
 
+    // Returns the last word of a name that is a direct member of the group.
     let inside = |name: &'static str| {
         let rest = name.strip_prefix(group.name)?.strip_prefix(' ')?;
         (!rest.contains(' ')).then_some(rest)
@@ -43,7 +44,7 @@ pub(crate) fn group(group: &Group) -> String {
     members.sort_unstable();
 
     text.push_str("\nSubcommands:\n");
-    text.push_str(&index(members.into_iter()));
+    text.push_str(&format_index(members.into_iter()));
     text.push_str(&format!("\nRun \"{PROGRAM} {} <subcommand> -h\" for details.", group.name));
     text
 }
@@ -62,21 +63,21 @@ pub(crate) fn command(command: &Command) -> String {
     let own: Vec<&Flag> = command.flags.iter().flat_map(|flags| flags.iter()).collect();
     if !own.is_empty() {
         text.push_str("\nCommand options:\n");
-        text.extend(own.into_iter().map(option));
+        text.extend(own.into_iter().map(format_flag));
     }
 
     for (heading, flags) in command.globals.groups() {
         if !heading.is_empty() {
             text.push_str(&format!("\n{heading}:\n"));
         }
-        text.extend(flags.iter().map(option));
+        text.extend(flags.iter().map(format_flag));
     }
 
     text.trim_end().to_owned()
 }
 
 /// Formats a flag with all its names, the kind of its value, and its description.
-fn option(flag: &Flag) -> String {
+fn format_flag(flag: &Flag) -> String {
     let (names, help) = describe_flag(flag);
     format!("\n  {names}\n{}\n", wrap(&help, 6))
 }
@@ -100,7 +101,8 @@ pub(crate) fn describe_flag(flag: &Flag) -> (String, String) {
     (names.join(", "), help)
 }
 
-fn index<'a>(members: impl Iterator<Item = (&'a str, &'a str)>) -> String {
+/// Formats names and summaries in two columns.
+fn format_index<'a>(members: impl Iterator<Item = (&'a str, &'a str)>) -> String {
     members.map(|(name, summary)| format!("    {name:<19} {summary}\n")).collect()
 }
 

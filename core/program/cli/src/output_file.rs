@@ -18,6 +18,9 @@ pub(crate) enum OutputFile {
 }
 
 impl OutputFile {
+    /// Prepares the output to `path`. A missing or regular file is replaced, also behind a link.
+    ///
+    /// Standard output, pipes and devices are written as streams. A terminal is rejected.
     pub(crate) fn open(path: &Path) -> io::Result<Self> {
         if path.symlink_metadata().is_err() {
             return Self::replacing(path.to_owned());
@@ -26,6 +29,7 @@ impl OutputFile {
         let found = fs::metadata(path)?;
         let stdout = File::from(io::stdout().as_fd().try_clone_to_owned()?);
         let own = stdout.metadata()?;
+        // A path such as `/dev/stdout` may lead to a regular file, which must not be replaced.
         let target = if (own.dev(), own.ino()) == (found.dev(), found.ino()) {
             stdout
         } else if found.is_file() {

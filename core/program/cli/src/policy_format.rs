@@ -22,7 +22,7 @@ pub(crate) fn format(text: &str) -> Result<String, String> {
     let tokens = split(text)?;
     let mut writer = Writer::default();
     for (index, token) in tokens.iter().enumerate() {
-        writer.token(token, Bracket::opened_at(&tokens, index))?;
+        writer.write_token(token, Bracket::opened_at(&tokens, index))?;
     }
 
     if !writer.open.is_empty() {
@@ -78,7 +78,8 @@ enum Bracket {
 }
 
 impl Bracket {
-    /// Returns the kind of bracket that the token at `index` opens, if it opens one.
+    /// Returns the kind of bracket that the token at `index` opens. For any other token, the result
+    /// has no meaning.
     fn opened_at(tokens: &[Token<'_>], index: usize) -> Self {
         match tokens.get(index) {
             Some(Token::Open("{")) => Self::Block,
@@ -90,15 +91,15 @@ impl Bracket {
 
 impl Writer {
     /// Writes a token. `bracket` matters only for an opening bracket.
-    fn token(&mut self, token: &Token<'_>, bracket: Bracket) -> Result<(), String> {
+    fn write_token(&mut self, token: &Token<'_>, bracket: Bracket) -> Result<(), String> {
         let skip_line_end = std::mem::take(&mut self.skip_line_end);
 
         match token {
             Token::LineEnd if skip_line_end => {}
             Token::LineEnd if self.line.is_empty() => self.needs_empty_line = true,
             Token::LineEnd => self.end_line(),
-            Token::Open(sign) => return self.open(sign, bracket),
-            Token::Close(sign) => return self.close(sign),
+            Token::Open(sign) => return self.open_bracket(sign, bracket),
+            Token::Close(sign) => return self.close_bracket(sign),
             Token::Comma => {
                 self.line.push(',');
                 self.line_is_complete = self.open.last() != Some(&Bracket::ShortList);
@@ -106,10 +107,10 @@ impl Writer {
             Token::Equals(sign) => {
                 self.line.push_str(if *sign == ":" { ":" } else { " =" });
             }
-            Token::Text(text) => self.text(text),
+            Token::Text(text) => self.write_text(text),
             Token::Comment(text) => {
                 self.line_is_complete = false;
-                self.text(text);
+                self.write_text(text);
                 self.end_line();
                 self.skip_line_end = true;
             }
@@ -117,12 +118,12 @@ impl Writer {
         Ok(())
     }
 
-    fn open(&mut self, sign: &str, bracket: Bracket) -> Result<(), String> {
+    fn open_bracket(&mut self, sign: &str, bracket: Bracket) -> Result<(), String> {
         if self.open.len() == DEPTH_MAX {
             return Err(format!("brackets are nested deeper than {DEPTH_MAX}"));
         }
 
-        self.text(sign);
+        self.write_text(sign);
         if bracket != Bracket::ShortList {
             self.end_line();
             self.skip_line_end = true;
@@ -132,7 +133,7 @@ impl Writer {
         Ok(())
     }
 
-    fn close(&mut self, sign: &str) -> Result<(), String> {
+    fn close_bracket(&mut self, sign: &str) -> Result<(), String> {
         let bracket = self.open.last().copied();
         let fits = match bracket {
             Some(Bracket::Block) => sign == "}",
@@ -156,7 +157,8 @@ impl Writer {
         Ok(())
     }
 
-    fn text(&mut self, text: &str) {
+    /// Appends a word after a space, or on a new line if the current line is complete.
+    fn write_text(&mut self, text: &str) {
         if std::mem::take(&mut self.line_is_complete) {
             self.end_line();
         }
@@ -180,7 +182,8 @@ impl Writer {
             self.output.push('\n');
         }
 
-        // The further lines of a here-document are its value, and must not be indented.
+        // Only the start of `line` is indented. The further lines of a here-document are its value,
+        // and must not change.
         self.output.push_str(&"  ".repeat(self.open.len()));
         self.output.push_str(&std::mem::take(&mut self.line));
         self.output.push('\n');

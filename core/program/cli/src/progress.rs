@@ -92,7 +92,8 @@ impl Progress {
         Self { bar, _following: None }
     }
 
-    /// Copies the position of a file to the bar. A duplicate of a file descriptor shares it.
+    /// Starts a thread that copies the position in a file to the bar. The thread uses a duplicate
+    /// of the file descriptor, which shares that position.
     fn follow(mut self, file: &File) -> Self {
         let (Some(bar), Ok(mut file)) = (self.bar.clone(), file.try_clone()) else { return self };
 

@@ -1,4 +1,6 @@
 //! Generates the manual's reference of the commands, and checks the manual against them.
+//!
+//! This module is compiled only for tests.
 
 use terminal::{
     Command, Flag,
@@ -69,6 +71,7 @@ fn arguments(call: &str) -> Option<&str> {
 
 /// Returns the first unknown command or flag in the text that follows `strongroom` in an example.
 fn unknown_word(example: &str) -> Option<String> {
+    // Every second part lies within quotes.
     let outside_quotes: String = example.split(['"', '\'']).step_by(2).collect();
     let words = outside_quotes.split(['|', ';', '&', '(', ')', '#']).next()?.split_whitespace();
     let words: Vec<_> = words.take_while(|word| *word != "--").map(str::to_owned).collect();

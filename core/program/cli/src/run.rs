@@ -27,7 +27,8 @@ pub(crate) enum Lookup<'a> {
 
 /// Runs a command line and returns the exit code, which is 0 only if the output was written.
 pub(crate) fn to_end(words: &[String], providers: &Catalog) -> u8 {
-    // A handler would keep the program of `run` from inheriting an ignored signal.
+    // The command `run` installs no handler. Its program could then no longer inherit an ignored
+    // SIGXFSZ.
     if words.first().is_none_or(|word| word != "run") {
         survive_file_size_limit();
     }
@@ -114,8 +115,8 @@ fn with_end_of_flags(command: &Command, words: &[String]) -> Vec<String> {
     words
 }
 
-/// Prints the usage, and says that the first of `words` is no command, unless it is a flag. `group`
-/// precedes the word.
+/// Reports that the first of `words` is no command, and prints the usage. If that word is missing
+/// or a flag, prints only the usage. `group` is empty, or the name of a group with a final space.
 fn report_unknown(group: &str, words: &[String], usage: &str) {
     let Some(word) = words.first().filter(|word| !word.starts_with('-')) else {
         return out::note(usage);
@@ -175,6 +176,8 @@ fn warn_of_empty_limits(command: &Command, flags: &FlagValues) {
     }
 }
 
+/// Parses the flags, runs the command, prints its warnings and its error, and returns the exit
+/// code.
 fn execute(command: &Command, words: &[String], providers: &Catalog) -> u8 {
     // A script may capture a single value with `2>&1`, so it gets the warnings only if the command fails.
     out::hold_warnings();
@@ -194,10 +197,11 @@ fn execute(command: &Command, words: &[String], providers: &Catalog) -> u8 {
         }),
     };
 
-    // With `2>&1`, unread warnings in a pipe would look like unread output.
+    // The output is confirmed before the warnings are printed. With `2>&1`, unread warnings in the
+    // pipe would look like unread output.
     let outcome = outcome.and(stdout::finish());
 
-    // The error for a failed write can consist of the response's warnings.
+    // The error message may already contain the response's warnings, which are not printed twice.
     let error = outcome.as_ref().err().and_then(Failure::text).unwrap_or_default();
     warnings::discard(|warning| error.contains(warning));
     warnings::print();

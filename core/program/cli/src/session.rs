@@ -3,6 +3,11 @@
 //! Settings come from flags, environment variables and the token file. With `-output-curl-string`
 //! or `-output-policy`, a session prints its request instead of sending it, and ends the command.
 //! So a command with several requests must first call `print_all` or `refuse_printing`.
+//!
+//! Most commands use `request`, or `find` if the path may have no data. Both fail on an error
+//! response. `send` leaves the response to the caller: its outer error ends the command, and its
+//! inner error is that of the client. The methods for side requests, such as `prepare` and
+//! `send_once`, send even if the main request is printed.
 
 pub(crate) mod denial;
 mod printing;
@@ -33,7 +38,8 @@ pub(crate) struct Session {
     client: Client,
     runtime: tokio::runtime::Runtime,
     mode: Mode,
-    /// Whether another command would use the same token and server.
+    /// Whether the token and the server are those that any other command would use. Only then can a
+    /// hint recommend another command.
     has_default_token: bool,
     /// The rules that `-output-policy` prints, without duplicates.
     rules: RefCell<Vec<String>>,

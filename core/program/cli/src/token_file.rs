@@ -18,7 +18,8 @@ pub(crate) fn load(server: &ClientSettings) -> Outcome<Option<Token>> {
         Ok(Some(helper)) => helper.get(server),
         Ok(None) => read(),
         Err(problem) => {
-            // The file may be a server's configuration that only the server's user can read.
+            // This is no error, because `CONFIG_PATH` may name a server's configuration that only
+            // the server's user can read.
             out::warning(&format!("WARNING! Cannot look for a token helper: {problem}"));
             read()
         }
@@ -32,7 +33,8 @@ pub(crate) fn may_exist() -> bool {
         || !matches!(TokenHelper::configured(), Ok(None))
 }
 
-/// Stores the token for a server, for later commands. Writes no file if a helper may be configured.
+/// Stores the token for a server, for later commands. Unlike [`load`], fails if the helper's
+/// configuration cannot be read, because the user may not want the token in a file.
 pub(crate) fn store(server: &ClientSettings, token: &Token) -> Outcome {
     let stored = TokenHelper::configured().and_then(|helper| match helper {
         Some(helper) => helper.store(server, token),

@@ -59,6 +59,7 @@ impl TokenHelper {
             Err(error) => return Err(invalid(error.to_string())),
         };
 
+        // A misspelled key is an error. Otherwise the token would silently go to the token file.
         if let Some(item) = body.items.iter().find(|item| hcl::nearest(&item.key, [KEY]).is_some())
         {
             return Err(invalid(format!("the key {} is unknown; write {KEY}", item.key)));
@@ -122,7 +123,8 @@ impl TokenHelper {
     fn command(&self, operation: &str, server: &ClientSettings) -> Command {
         let mut command = Command::new(&self.program);
         command.arg(operation);
-        // Helpers keep one token for each address. They cannot see flags, and know only one prefix.
+        // A helper may keep one token for each address. It cannot see our flags, and may know only
+        // one prefix, so the variables of all prefixes are set.
         for prefix in client::settings::PREFIXES {
             command.env(format!("{prefix}ADDR"), &server.address);
             command.env(format!("{prefix}NAMESPACE"), &server.namespace);
@@ -154,6 +156,7 @@ fn read(path: &Path) -> Result<String, String> {
     pairs::read_file(&path.to_string_lossy())
 }
 
+/// Reports whether a text is the configuration of a server.
 fn is_for_server(text: &str) -> bool {
     let keys = ["storage", "backend", "listener"];
     hcl::parse(text).is_ok_and(|body| keys.iter().any(|key| body.last(key).is_some()))

@@ -108,7 +108,7 @@ fn enable(args: &Args) -> Outcome {
 fn tune(args: &Args) -> Outcome {
     let path = args.path(0);
     let mut body = mounts::tune_body(args);
-    let lockout = lockout(args);
+    let lockout = lockout_config(args);
     if !lockout.is_empty() {
         body.insert("user_lockout_config".to_owned(), Value::Object(lockout));
     }
@@ -118,11 +118,11 @@ fn tune(args: &Args) -> Outcome {
     Ok(())
 }
 
-fn lockout(args: &Args) -> Map<String, Value> {
+fn lockout_config(args: &Args) -> Map<String, Value> {
     let flags = &args.flags;
     let mut config = Map::new();
 
-    // An unset variable must not reset the threshold.
+    // An empty flag would count as 0, so an unset shell variable would reset the threshold.
     let flag = "user-lockout-threshold";
     if let Some(threshold) = flags.non_empty(flag).and(flags.number(flag)) {
         config.insert("lockout_threshold".to_owned(), Value::from(threshold.to_string()));
@@ -144,8 +144,9 @@ fn lockout(args: &Args) -> Map<String, Value> {
 }
 
 fn relocate(args: &Args) -> Outcome {
-    // The server would move a secrets engine of that name.
+    // Without `auth/` in the path, the server would move a secrets engine of that name.
     let path = args.path(0);
+    // The segment `auth` need not be the first one, because a namespace may precede it.
     if !path.split('/').rev().skip(1).any(|segment| segment == "auth") {
         return Err(Failure::Local(format!("The path of an auth method is like auth/{path}")));
     }

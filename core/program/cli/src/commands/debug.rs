@@ -1,4 +1,6 @@
 //! `debug`: records the state of a server for some time, in an archive with Vault's layout.
+//!
+//! A *target* is one kind of data to record, such as the metrics or the log.
 
 mod bundle;
 mod capture;

@@ -129,6 +129,7 @@ fn read(args: &Args) -> Outcome {
     }
 
     let lease = reply.as_ref().and_then(|reply| reply.member("lease_id")?.as_str());
+    // A response with a lease contains a new credential, so its loss must fail the command.
     if lease.is_some_and(|id| !id.is_empty()) {
         stdout::declare(Content::Secret);
     }
@@ -139,6 +140,7 @@ fn read(args: &Args) -> Outcome {
     }
 }
 
+/// Runs `write` or `patch`.
 fn send_data(args: &Args, method: Method) -> Outcome {
     let path = args.path(0);
     let data = pairs::parse(args.rest(1))?;
@@ -149,6 +151,7 @@ fn send_data(args: &Args, method: Method) -> Outcome {
     let request = ApiRequest::new(method, &path).body(Value::Object(data));
     let context = format!("Error writing data to {path}");
     let session = Session::open(args)?;
+    // Warns if the path of a KV secret ends in a slash.
     folder::check_api_path(Effect::Write, args, &session)?;
     if responds_once(&path) {
         stdout::check(args, Content::OnlyCopy)?;
@@ -184,6 +187,8 @@ fn delete(args: &Args) -> Outcome {
     let path = args.path(0);
     let request = with_parameters(ApiRequest::delete(&path), args.rest(1))?;
     let session = Session::open(args)?;
+    // Ends the command if the path of a KV secret ends in a slash, because the user may mean a
+    // folder.
     folder::check_api_path(Effect::Delete("data"), args, &session)?;
     let reply = session.request(&format!("Error deleting {path}"), &request)?;
     print_delete_reply(args, &path, &reply)
@@ -217,8 +222,8 @@ pub(super) fn print_success(args: &Args, message: &str, path: &str) {
     }
 }
 
-/// Prints the parameters that the server does not know, unless the command prints a warning of the
-/// server that names them.
+/// Warns of the parameters that the server has ignored. Leaves out those that a warning of the
+/// server names already.
 pub(super) fn warn_of_ignored(reply: &Reply) {
     let mut names: Vec<&str> = reply.ignored_parameters().unwrap_or_default().split(' ').collect();
     names.retain(|name| !reply.explains_unused(name));
@@ -252,8 +257,9 @@ fn unwrap(args: &Args) -> Outcome {
     let wrapping =
         Token::parse(pasted::clean(args.argument(0))).filter(|token| Some(token) != own.as_ref());
 
+    // A user with a token sends the wrapping token in the body, so the audit log shows who has read
+    // the response. Otherwise the wrapping token authenticates the request.
     let body = match (own, wrapping) {
-        // The audit log then shows whose token has read the response.
         (Some(_), Some(wrapping)) => json!({ "token": wrapping.expose() }),
         (None, Some(wrapping)) => {
             session.use_token(Some(wrapping));

@@ -211,7 +211,11 @@ impl SecretPath {
         Self::locate(args.flags.text("mount"), args.name(0), session)
     }
 
-    /// Asks the server which mount holds a secret. With `mount`, `name` is the path below it.
+    /// Asks the server which mount holds a secret, and which version of the KV engine the mount
+    /// has.
+    ///
+    /// With `mount`, the value of `-mount`, `name` is the path below that mount. Otherwise `name`
+    /// begins with the mount.
     fn locate(mount: Option<&str>, name: &str, session: &Session) -> Outcome<Self> {
         let clean = |path: &str| api_path::clean(path.trim_end_matches('/'));
         let mount = mount.map(api_path::trim).map(clean).transpose()?;
@@ -226,23 +230,24 @@ impl SecretPath {
         let reply = session.send_preparatory(&request).and_then(Reply::found);
         let reply = reply.map_err(|error| Failure::request("", &error))?;
 
-        let about = reply.as_ref().and_then(Reply::data);
-        let member = |name: &str| about.and_then(|data| data.get(name));
-        let found = member("path").and_then(Value::as_str).unwrap_or_default().trim_matches('/');
+        let mount_info = reply.as_ref().and_then(Reply::data);
+        let member = |name: &str| mount_info.and_then(|data| data.get(name));
+        let mount_path =
+            member("path").and_then(Value::as_str).unwrap_or_default().trim_matches('/');
         let version = member("options").and_then(|options| options.get("version")).map(text::of);
 
         let rest = match mount {
-            Some(mount) if mount != found && !found.is_empty() => {
+            Some(mount) if mount != mount_path && !mount_path.is_empty() => {
                 return Err(Failure::Local(format!(
-                    "-mount={mount} is not a mount; write -mount={found}, and add \"{}/\" to the \
-                     path of the secret",
-                    below(&mount, found)
+                    "-mount={mount} is not a mount; write -mount={mount_path}, and add \"{}/\" \
+                     to the path of the secret",
+                    below(&mount, mount_path)
                 )));
             }
             Some(_) => path,
-            None => below(&path, found).to_owned(),
+            None => below(&path, mount_path).to_owned(),
         };
-        Ok(Self { mount: found.to_owned(), rest, versioned: version.as_deref() == Some("2") })
+        Ok(Self { mount: mount_path.to_owned(), rest, versioned: version.as_deref() == Some("2") })
     }
 
     /// Returns the path of a secret or folder within this folder.
@@ -263,7 +268,7 @@ impl SecretPath {
         text::printable(&format!("{}/{}", self.mount, self.rest))
     }
 
-    /// Warns if a flag that `is_given` has no effect, because the mount has no versions.
+    /// Warns that `flag` has no effect if it was given, and the mount has no versions.
     fn warn_if_unversioned(&self, is_given: bool, flag: &str) {
         if is_given && !self.versioned {
             out::warning(&format!(
@@ -272,8 +277,9 @@ impl SecretPath {
         }
     }
 
-    /// Returns the API path for the data or metadata of the secret, such as `secret/metadata/app`.
-    /// Mounts of version 1 have only one path for a secret.
+    /// Returns the API path of the secret at an endpoint of KV version 2, such as `data` or
+    /// `metadata`. The result looks like `secret/metadata/app`. Mounts of version 1 have only one
+    /// path for a secret.
     fn api(&self, kind: &str) -> String {
         let kind = if self.versioned { kind } else { "" };
         let parts = [self.mount.as_str(), kind, self.rest.as_str()];

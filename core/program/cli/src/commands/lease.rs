@@ -90,7 +90,8 @@ fn revoke(args: &Args) -> Outcome {
     let force = args.flags.is("force");
     let prefix = args.flags.is("prefix");
     let sync = args.flags.is("sync");
-    // An ID ends in random letters, but a prefix can end in the space of a name.
+    // An ID ends in random letters, so it can be trimmed. A prefix can end in a space that belongs
+    // to a name.
     let id = if prefix { args.name(0).trim_start() } else { args.argument(0).trim() };
     if force && !prefix {
         return Err(Failure::local("Specifying -force requires also specifying -prefix"));
@@ -131,7 +132,8 @@ fn revoke_one(session: &Session, id: &str, sync: bool) -> Outcome {
     let request = ApiRequest::put("sys/leases/revoke", json!({ "lease_id": id, "sync": sync }));
     let mut reply = session.send(&request)?.and_then(client::Reply::check);
 
-    // A policy for Vault's command line names the lease in the path.
+    // Vault's CLI puts the lease ID into the path. A policy that was written for it allows only
+    // that form, so try it after a denial.
     if reply.as_ref().is_err_and(|error| error.status() == Some(StatusCode::FORBIDDEN)) {
         let path = id.trim_end_matches('/');
         let request = ApiRequest::put(format!("sys/leases/revoke/{path}"), json!({ "sync": sync }));

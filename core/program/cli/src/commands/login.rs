@@ -136,7 +136,7 @@ fn login(args: &Args) -> Outcome {
         return Ok(());
     }
     if args.format == Format::Table && args.field().is_none() {
-        explain(stored);
+        print_success(stored);
     }
     show::secret(args, &secret)
 }
@@ -160,7 +160,7 @@ fn token_of(secret: &Secret) -> Option<Token> {
     secret.auth()?.get("client_token").and_then(Value::as_str).and_then(Token::parse)
 }
 
-fn explain(stored: bool) {
+fn print_success(stored: bool) {
     let has_variable = client::settings::variable("TOKEN").is_some_and(|value| !value.is_empty());
     if stored && has_variable {
         out::warning(

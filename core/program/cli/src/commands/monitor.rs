@@ -17,7 +17,8 @@ use terminal::{
 
 use crate::session::Session;
 
-/// Time after which a stream that breaks is opened again. The client ends each transfer after a day.
+/// Minimum age at which a broken stream is opened again. The client ends each transfer after a day,
+/// and an earlier break is a real error.
 const RECONNECT_AFTER: Duration = Duration::from_hours(23);
 
 pub(super) const LOG_FORMAT: Flag =
@@ -75,6 +76,7 @@ fn monitor(args: &Args) -> Outcome {
             // The reader of the output has ended, as `head` does.
             Err(_) if stdout::is_closed() => return Ok(()),
             Err(failure) => {
+                // If standard output is the cause, report that instead of the failed request.
                 stdout::check(args, Content::Repeatable)?;
                 if start.elapsed() < RECONNECT_AFTER {
                     return Err(failure);

@@ -60,7 +60,7 @@ pub(super) const VERSION: &[Flag] =
     &[Flag::number("version", "The version of the secrets engine: 1 or 2 for kv.")];
 
 /// Order in which the JSON fields of a mount are printed.
-const INFO: [&str; 14] = [
+const MOUNT_ORDER: [&str; 14] = [
     "uuid",
     "type",
     "description",
@@ -77,7 +77,7 @@ const INFO: [&str; 14] = [
     "user_lockout_config",
 ];
 /// Order in which the JSON fields of a mount's configuration are printed.
-const CONFIG: [&str; 10] = [
+const CONFIG_ORDER: [&str; 10] = [
     "default_lease_ttl",
     "max_lease_ttl",
     "force_no_cache",
@@ -100,13 +100,13 @@ fn settings(args: &Args) -> Map<String, Value> {
     for name in ["default-lease-ttl", "max-lease-ttl"] {
         // As in Vault, 0 keeps the setting, and only `system` resets it.
         if let Some(ttl) = flags.ttl(name).filter(|ttl| ttl != "0s") {
-            config.insert(member(name), Value::String(ttl));
+            config.insert(field_name(name), Value::String(ttl));
         }
     }
 
     for name in ["listing-visibility", "plugin-version", "token-type"] {
         if let Some(value) = flags.text(name) {
-            config.insert(member(name), Value::from(value));
+            config.insert(field_name(name), Value::from(value));
         }
     }
 
@@ -117,12 +117,12 @@ fn settings(args: &Args) -> Map<String, Value> {
         "passthrough-request-headers",
     ] {
         if flags.has(name) {
-            config.insert(member(name), Value::from(flags.list(name)));
+            config.insert(field_name(name), Value::from(flags.list(name)));
         }
     }
 
     if let Some(truth) = flags.boolean("force-no-cache") {
-        config.insert(member("force-no-cache"), Value::Bool(truth));
+        config.insert(field_name("force-no-cache"), Value::Bool(truth));
     }
     config
 }
@@ -147,7 +147,7 @@ pub(super) fn enable_body(args: &Args, kind: &str) -> Value {
     body.insert("options".to_owned(), Value::Object(options(args)));
     body.insert("description".to_owned(), flags.text("description").unwrap_or_default().into());
     for name in ["local", "seal-wrap", "external-entropy-access"] {
-        body.insert(member(name), Value::Bool(flags.is(name)));
+        body.insert(field_name(name), Value::Bool(flags.is(name)));
     }
     Value::Object(body)
 }
@@ -188,7 +188,7 @@ pub(super) fn new_path<'a>(args: &'a Args, kind: &'a str) -> &'a str {
 }
 
 /// Returns the name of the JSON field that a flag sets.
-fn member(flag: &str) -> String {
+fn field_name(flag: &str) -> String {
     flag.replace('-', "_")
 }
 
@@ -294,9 +294,9 @@ fn ttl(mount: &Map<String, Value>, value: Option<&Value>) -> String {
 fn document(mount: &Map<String, Value>) -> Document {
     let mut mount = mount.clone();
     mount.entry("deprecation_status").or_insert_with(|| Value::from(""));
-    let mut document = Document::ordered(&mount, &INFO);
+    let mut document = Document::ordered(&mount, &MOUNT_ORDER);
     if let Some(config) = mount.get("config").and_then(Value::as_object) {
-        document.replace("config", Document::ordered(config, &CONFIG));
+        document.replace("config", Document::ordered(config, &CONFIG_ORDER));
     }
     document
 }
@@ -307,6 +307,7 @@ pub(super) fn relocate(args: &Args, what: &str) -> Outcome {
     let to = format!("{}/", args.path(1));
 
     let session = Session::open(args)?;
+    // With `-output-policy`, the policy must also allow the status requests that follow.
     session.add_rule(&ApiRequest::get("sys/remount/status/*"));
     let request = ApiRequest::post("sys/remount", json!({ "from": from, "to": to }));
     let context = format!("Error moving {what} {from} to {to}");

@@ -111,7 +111,8 @@ fn list(args: &Args) -> Outcome {
     Ok(())
 }
 
-/// Returns the name of the policy without spaces around it, which no token could hold.
+/// Returns the name of the policy without the spaces around it. No token could have a policy with
+/// such spaces.
 fn given_name(args: &Args) -> &str {
     args.argument(0).trim()
 }
@@ -173,6 +174,7 @@ fn format(args: &Args) -> Outcome {
     let formatted = policy_format::format(&hcl::text::with_line_feeds(&text))
         .map_err(|error| Failure::Local(format!("Failed to parse policy: {error}")))?;
 
+    // `edit` reports whether the file has kept its owner and group. An unchanged file has.
     let written = if formatted == text {
         Ok(true)
     } else {

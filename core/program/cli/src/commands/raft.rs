@@ -140,7 +140,7 @@ fn join(args: &Args) -> Outcome {
 
     let target = args.argument(0).trim();
     if !target.is_empty() {
-        // The server explains that `host:port` lacks its scheme.
+        // `host:port` also counts as a URL, so that the server can explain that it lacks a scheme.
         let is_url = target.contains("://") || (target.contains(':') && !target.contains('='));
         let kind = if is_url { "leader_api_addr" } else { "auto_join" };
         body.insert(kind.to_owned(), target.into());
@@ -199,6 +199,7 @@ fn demote(args: &Args) -> Outcome {
     Ok(())
 }
 
+/// Sends a request about the member that the argument names.
 fn change(args: &Args, endpoint: &str, context: &str) -> Outcome {
     let body = json!({ "server_id": args.name(0) });
     let request = ApiRequest::put(format!("sys/storage/raft/{endpoint}"), body);

@@ -145,6 +145,8 @@ fn run(args: &Args) -> Outcome {
     }
 
     let options = options(args)?;
+    // With a configuration, a dev server may have durable storage, so its printed key must not be
+    // lost.
     if options.dev.is_some() && args.flags.has("config") {
         // The configuration can make the data durable, and then the keys matter.
         stdout::check(args, Content::Secret)?;
@@ -199,8 +201,10 @@ fn options(args: &Args) -> Outcome<ServerOptions> {
         args.flags.list("config").into_iter().map(PathBuf::from).collect();
     let mut dev = None;
     if DEV_FLAGS.iter().any(|flag| args.flags.is(flag)) {
+        // Files that add to the generated configuration move to `dev.config`. Files that replace it
+        // stay in `config`.
         let dev = dev.insert(dev_options(args));
-        match own_address(&config, dev) {
+        match address_without_generated_config(&config, dev) {
             Some(address) => dev.listen_address = address,
             None => dev.config = std::mem::take(&mut config),
         }
@@ -229,7 +233,8 @@ fn options(args: &Args) -> Outcome<ServerOptions> {
     Ok(ServerOptions { config, dev, holds_work: args.flags.is("hold"), ..log_flags(args)? })
 }
 
-/// Returns server options that contain only the log settings.
+/// Returns server options with the log settings and the providers, but without a configuration. The
+/// offline commands use them too.
 pub(super) fn log_flags(args: &Args) -> Outcome<ServerOptions> {
     Ok(ServerOptions {
         commit: crate::COMMIT,
@@ -259,9 +264,12 @@ pub(super) fn log_flags(args: &Args) -> Outcome<ServerOptions> {
     })
 }
 
-/// Returns the address of a development server whose files replace the generated configuration. They
-/// do so if they have a storage and a listener, and the generated listener could not open its port.
-fn own_address(paths: &[PathBuf], dev: &DevOptions) -> Option<String> {
+/// Decides whether the files of `-config` replace the generated configuration of a dev server,
+/// instead of adding to it. If so, returns the server's address.
+///
+/// The files replace it if they are a complete configuration, and the generated listener could not
+/// open its port. Either one of their listeners has that port, or another process has it.
+fn address_without_generated_config(paths: &[PathBuf], dev: &DevOptions) -> Option<String> {
     let env = plugin_api::variables::get;
     let config =
         Config::load_for(paths, &env, address_template::expand, &config::OnlyRaft).ok()?.config;

@@ -151,8 +151,9 @@ fn save(args: &Args) -> Outcome {
 
     let unwritten =
         |error| failed(format!("cannot write {}: {}", path.display(), pairs::cause(&error)));
+    // The error of a download does not show whether the network or the local disk has failed.
     if let Err(Failure::Remote(_)) = reply {
-        // The client reports a full disk like a network error. Another write tells them apart.
+        // If one more byte cannot be written either, the disk is the cause.
         snapshot::NamedFile(output.draft()).write_all(&[0]).map_err(unwritten)?;
     }
 
@@ -160,6 +161,7 @@ fn save(args: &Args) -> Outcome {
         out::warning(&format!("WARNING! {warning}"));
     }
 
+    // The snapshot is checked before it replaces the file at `path`.
     read(output.draft(), |_, _| ()).map_err(|error| failed(error.to_string()))?;
     output.finish().map_err(unwritten)
 }
@@ -192,7 +194,8 @@ fn restore(args: &Args) -> Outcome {
 
     let context = "Error installing the snapshot";
     let session = Session::open(args)?;
-    // The restore of 0.3.0 has the parameter, but saves only for some losses.
+    // The check asks another endpoint. In 0.3.0, the restore endpoint knows `reject_losses`, but
+    // saves the data only for some losses.
     check_saves_first(args, &session, &request, "sys/replication/dr/secondary/update-primary")?;
 
     let progress = Progress::reading("Restoring the snapshot", &file);
@@ -248,7 +251,7 @@ fn inspect(args: &Args) -> Outcome {
     ];
     let mut lines = Vec::from(rows.map(|(title, _, value)| (title, value.to_string())));
     match &keys {
-        Ok(keys) => lines.extend(keys.iter().map(|key| ("KMS Key", describe(key)))),
+        Ok(keys) => lines.extend(keys.iter().map(|key| ("KMS Key", describe_key(key)))),
         Err(error) => lines.push(("KMS Key", format!("unknown ({})", shown(&error.to_string())))),
     }
 
@@ -266,7 +269,7 @@ fn inspect(args: &Args) -> Outcome {
     Ok(())
 }
 
-fn describe(key: &KmsKey) -> String {
+fn describe_key(key: &KmsKey) -> String {
     let id = if key.key_id.is_empty() { "unknown" } else { &key.key_id };
     let seal = key.seal.as_deref().map(|name| format!(", seal {}", shown(name)));
     format!("{} ({}{})", shown(id), key.wraps, seal.unwrap_or_default())

@@ -84,10 +84,11 @@ fn run(args: &Args) -> Outcome {
         session.refuse_printing("ssh with -host-key-mount-point")?;
     }
 
+    // To connect, the command must read the credential itself, so the response cannot be wrapped.
     let session = if args.flags.is("no-exec") { session } else { session.without_wrapping() };
     match args.flags.non_empty("mode").unwrap_or("otp").to_ascii_lowercase().as_str() {
-        "ca" => with_certificate(args, &session, &target),
-        "otp" => with_password(args, &session, &target),
+        "ca" => connect_with_certificate(args, &session, &target),
+        "otp" => connect_with_password(args, &session, &target),
         other => Err(Failure::Local(format!("Unknown SSH mode: {other}; use ca or otp"))),
     }
 }
@@ -122,7 +123,7 @@ fn member(reply: &Reply, name: &str) -> Outcome<String> {
     })
 }
 
-fn with_certificate(args: &Args, session: &Session, target: &Target) -> Outcome {
+fn connect_with_certificate(args: &Args, session: &Session, target: &Target) -> Outcome {
     let key = with_home(args.flags.non_empty("private-key-path").unwrap_or("~/.ssh/id_rsa"));
     let public = args.flags.non_empty("public-key-path").map(with_home);
     let reply = sign(args, session, target, &public.unwrap_or_else(|| format!("{key}.pub")))?;
@@ -138,6 +139,7 @@ fn with_certificate(args: &Args, session: &Session, target: &Target) -> Outcome 
     connect(args, session, command)
 }
 
+/// Requests a user certificate for the public key in `key_file`.
 fn sign(args: &Args, session: &Session, target: &Target, key_file: &str) -> Outcome<Reply> {
     let Some(role) = args.flags.non_empty("role") else {
         return Err(Failure::local("-mode=ca needs the name of a role in -role"));
@@ -177,7 +179,8 @@ fn sign(args: &Args, session: &Session, target: &Target, key_file: &str) -> Outc
     reply.map_err(|error| Failure::request(&format!("Error signing {key_file}"), &error))
 }
 
-fn with_password(args: &Args, session: &Session, target: &Target) -> Outcome {
+/// Gets a one-time password, and runs `ssh`. `sshpass` enters the password if it is installed.
+fn connect_with_password(args: &Args, session: &Session, target: &Target) -> Outcome {
     let user = target.user()?;
     let address = target.address()?.to_string();
     let role = match args.flags.non_empty("role") {

@@ -84,7 +84,8 @@ fn status(args: &Args) -> Outcome {
 
 /// Prints a response of `sys/seal-status` or `sys/unseal`, with the address of the active node.
 pub(super) fn print(args: &Args, session: &Session, state: &Reply) -> Outcome {
-    // `state` has the current warnings, which both formats show.
+    // The collected warnings are dropped, because `state` has the current ones, which both formats
+    // show.
     warnings::discard(|_| true);
 
     let mut all = state.json.as_ref().and_then(Value::as_object).cloned().unwrap_or_default();
@@ -129,7 +130,7 @@ pub(super) fn print(args: &Args, session: &Session, state: &Reply) -> Outcome {
 
 /// Returns the fields of `sys/health` that name a role in replication.
 fn replication_roles(session: &Session) -> Map<String, Value> {
-    // The status of the response describes the node, so it is no error.
+    // `sys/health` uses its HTTP status to describe the node, so any status is accepted.
     let health = session.send_once(&ApiRequest::get("sys/health")).ok();
 
     let mut roles = Map::new();
@@ -143,6 +144,7 @@ fn replication_roles(session: &Session) -> Map<String, Value> {
     roles
 }
 
+/// Returns the rows of the table, from the merged fields of the seal status and `sys/leader`.
 fn rows(state: &Map<String, Value>) -> Vec<(String, String)> {
     let of = |name: &str| state.get(name).map(text::of).unwrap_or_default();
     let is = |name: &str| state.get(name).and_then(Value::as_bool).unwrap_or_default();

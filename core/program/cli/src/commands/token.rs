@@ -182,7 +182,8 @@ fn create_request(args: &Args) -> Map<String, Value> {
     add("renewable", flags.boolean("renewable").map(Value::Bool));
 
     if flags.has("policy") {
-        // With an empty list, the token would get all policies of its parent.
+        // An empty `-policy` becomes `default`. With an empty list, the token would get all
+        // policies of its parent.
         let mut names = flags.list("policy");
         if names.is_empty() {
             names.push("default");

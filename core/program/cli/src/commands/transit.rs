@@ -51,6 +51,8 @@ pub(super) const COMMANDS: &[Command] = &[
 ];
 
 fn import(args: &Args, endpoint: &str) -> Outcome {
+    // The hint for a denial is added here, because the error is printed here to get another exit
+    // code.
     match send(args, endpoint).map_err(|failure| denial::with_hint(failure, &args.flags)) {
         Err(Failure::Remote(text)) => {
             out::error(&text);

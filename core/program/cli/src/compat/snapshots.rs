@@ -6,14 +6,19 @@ use terminal::{Args, Failure, Outcome};
 
 use crate::session::Session;
 
-/// Precedes a request that replaces data. With `-reject-losses`, fails unless the endpoint at `path`
-/// knows that parameter, because older releases ignore it and save nothing.
+/// Checks that the server can honor `-reject-losses`. Call it before sending `request`, which
+/// replaces data.
+///
+/// Older releases ignore that parameter and save nothing. So with the flag, this fails unless the
+/// help of the endpoint at `path` lists the parameter.
 pub(crate) fn check_saves_first(
     args: &Args,
     session: &Session,
     request: &ApiRequest,
     path: &str,
 ) -> Outcome {
+    // `-output-curl-string` and `-output-policy` must print the main request, and not the one for
+    // help.
     session.print_all(std::slice::from_ref(request))?;
     if !args.flags.is("reject-losses") {
         return Ok(());

@@ -24,7 +24,7 @@ const NAMES_MAX: usize = 10_000;
 
 /// The kind of name that an argument or a flag takes.
 #[derive(Clone, Copy, PartialEq)]
-enum Wanted {
+enum NameKind {
     Policy,
     /// The full path of a namespace.
     Namespace,
@@ -39,7 +39,7 @@ enum Wanted {
 
 /// The word to complete.
 struct Query {
-    wanted: Wanted,
+    wanted: NameKind,
     /// The flags and arguments before the word.
     args: Args,
     /// The part of the word before the name, such as `-mount=`.
@@ -55,12 +55,15 @@ struct Mount {
     versioned: bool,
 }
 
-/// Prints the completions. The exit code is 1 if the word is no name on the server.
+/// Prints the completions, and returns the exit code. The code is 1 if the word at the cursor is
+/// not of a kind that the server can complete.
 pub(crate) fn print(providers: &Catalog) -> u8 {
     let line = pairs::read_stdin().unwrap_or_default();
     let Some(query) = Query::parse(&line, providers) else { return 1 };
     out::line(&format!("{}{}", query.lead, query.typed));
 
+    // The requests run on another thread, so that a slow server cannot block the shell beyond
+    // `WAIT_MAX`.
     let (sender, receiver) = mpsc::channel();
     drop(thread::Builder::new().spawn(move || sender.send(query.completions())));
     for word in receiver.recv_timeout(WAIT_MAX).ok().flatten().unwrap_or_default() {
@@ -70,6 +73,7 @@ pub(crate) fn print(providers: &Catalog) -> u8 {
 }
 
 impl Query {
+    /// Finds the command of a line, and the kind of name that its last word takes.
     fn parse(line: &str, providers: &Catalog) -> Option<Self> {
         let mut words = super::words::split(line)?;
         let word = words.pop().filter(|word| !word.contains(char::is_control))?;
@@ -103,17 +107,20 @@ impl Query {
         Some(Self { wanted, args, lead, typed: typed.to_owned() })
     }
 
+    /// Returns the words that complete the typed text, or `None` if a request fails.
     fn completions(&self) -> Option<Vec<String>> {
         let session = Session::open(&self.args).ok()?;
+        // With `-mount`, the typed path is relative. The mount is added for the lookup, and removed
+        // from the results.
         let base = match self.args.flags.non_empty("mount") {
-            Some(mount) if self.wanted == Wanted::KvPath => format!("{}/", api_path::trim(mount)),
+            Some(mount) if self.wanted == NameKind::KvPath => format!("{}/", api_path::trim(mount)),
             _ => String::new(),
         };
 
         let names = match self.wanted {
-            Wanted::Policy => list(&session, "sys/policies/acl")?,
-            Wanted::Namespace => namespaces(session, &self.typed)?,
-            Wanted::ChildNamespace => list(&session, "sys/namespaces")?,
+            NameKind::Policy => list(&session, "sys/policies/acl")?,
+            NameKind::Namespace => namespaces(session, &self.typed)?,
+            NameKind::ChildNamespace => list(&session, "sys/namespaces")?,
             wanted => paths(&session, wanted, &format!("{base}{}", self.typed))?,
         };
 
@@ -133,48 +140,48 @@ fn flag_with_value(command: &Command, word: &str) -> Option<&'static Flag> {
 }
 
 /// Returns the kind of name that a flag takes.
-fn of_flag(command: &str, flag: &str) -> Option<Wanted> {
+fn of_flag(command: &str, flag: &str) -> Option<NameKind> {
     Some(match (command, flag) {
-        ("token create" | "policy explain", "policy") => Wanted::Policy,
-        (_, "namespace") => Wanted::Namespace,
-        ("login", "path") => Wanted::AuthMethod(""),
-        ("run", "path") => Wanted::KvPath,
-        ("ssh", "mount-point") => Wanted::SecretsEngine,
-        (_, "mount") if command == "run" || command.starts_with("kv ") => Wanted::KvMount,
+        ("token create" | "policy explain", "policy") => NameKind::Policy,
+        (_, "namespace") => NameKind::Namespace,
+        ("login", "path") => NameKind::AuthMethod(""),
+        ("run", "path") => NameKind::KvPath,
+        ("ssh", "mount-point") => NameKind::SecretsEngine,
+        (_, "mount") if command == "run" || command.starts_with("kv ") => NameKind::KvMount,
         _ => return None,
     })
 }
 
 /// Returns the kind of the argument that follows the arguments `before`.
-fn of_argument(command: &str, before: &[String]) -> Option<Wanted> {
+fn of_argument(command: &str, before: &[String]) -> Option<NameKind> {
     Some(match (command, before) {
-        ("policy read" | "policy write" | "policy delete", []) => Wanted::Policy,
+        ("policy read" | "policy write" | "policy delete", []) => NameKind::Policy,
         ("secrets tune" | "secrets move" | "secrets disable" | "pki health-check", []) => {
-            Wanted::SecretsEngine
+            NameKind::SecretsEngine
         }
-        ("auth tune" | "auth disable", []) => Wanted::AuthMethod(""),
+        ("auth tune" | "auth disable", []) => NameKind::AuthMethod(""),
         (
             "namespace lookup" | "namespace patch" | "namespace delete" | "namespace lock"
             | "namespace unlock",
             [],
-        ) => Wanted::ChildNamespace,
-        ("auth move", []) => Wanted::AuthMethod("auth/"),
-        ("kv enable-versioning", []) => Wanted::KvMount,
-        ("kv copy" | "kv move", [_]) => Wanted::KvPath,
-        (_, []) if command.starts_with("kv ") => Wanted::KvPath,
+        ) => NameKind::ChildNamespace,
+        ("auth move", []) => NameKind::AuthMethod("auth/"),
+        ("kv enable-versioning", []) => NameKind::KvMount,
+        ("kv copy" | "kv move", [_]) => NameKind::KvPath,
+        (_, []) if command.starts_with("kv ") => NameKind::KvPath,
         ("read" | "write" | "patch" | "delete" | "list" | "scan" | "path-help", [])
-        | ("policy explain" | "token capabilities", []) => Wanted::ApiPath,
+        | ("policy explain" | "token capabilities", []) => NameKind::ApiPath,
         ("policy explain" | "token capabilities", [first]) if !first.contains('/') => {
-            Wanted::ApiPath
+            NameKind::ApiPath
         }
         _ => return None,
     })
 }
 
 /// Returns the paths in the folder of `typed` if it is within a mount, and otherwise the mounts.
-fn paths(session: &Session, wanted: Wanted, typed: &str) -> Option<Vec<String>> {
+fn paths(session: &Session, wanted: NameKind, typed: &str) -> Option<Vec<String>> {
     let mounts = mounts(session, wanted)?;
-    let is_path = matches!(wanted, Wanted::KvPath | Wanted::ApiPath);
+    let is_path = matches!(wanted, NameKind::KvPath | NameKind::ApiPath);
     let enclosing = mounts.iter().find(|mount| is_path && typed.starts_with(&mount.path));
     let Some(Mount { path: mount, versioned }) = enclosing else {
         return Some(mounts.iter().map(|mount| mount.path.clone()).collect());
@@ -182,9 +189,11 @@ fn paths(session: &Session, wanted: Wanted, typed: &str) -> Option<Vec<String>> 
 
     let folder = typed.trim_end_matches(|letter: char| letter != '/');
     let rest = folder.strip_prefix(mount.as_str())?;
+    // KV version 2 lists only below `metadata/`. An API path has its endpoint, such as `data/`,
+    // after the mount, and a path of a `kv` command has none.
     let names = match rest.split_once('/') {
         _ if !versioned => list(session, folder)?,
-        _ if wanted == Wanted::KvPath => list(session, &format!("{mount}metadata/{rest}"))?,
+        _ if wanted == NameKind::KvPath => list(session, &format!("{mount}metadata/{rest}"))?,
         Some((_, rest)) => list(session, &format!("{mount}metadata/{rest}"))?,
         None => vec!["data/".to_owned(), "metadata/".to_owned()],
     };
@@ -193,11 +202,12 @@ fn paths(session: &Session, wanted: Wanted, typed: &str) -> Option<Vec<String>> 
 }
 
 /// Returns each fitting mount that the token can use.
-fn mounts(session: &Session, wanted: Wanted) -> Option<Vec<Mount>> {
+fn mounts(session: &Session, wanted: NameKind) -> Option<Vec<Mount>> {
     let reply = session.send_preview(&ApiRequest::get("sys/internal/ui/mounts")).ok()?;
+    // Each pair has a field of the response, and the prefix for the paths of its mounts.
     let classes = match wanted {
-        Wanted::AuthMethod(prefix) => vec![("auth", prefix)],
-        Wanted::ApiPath => vec![("auth", "auth/"), ("secret", "")],
+        NameKind::AuthMethod(prefix) => vec![("auth", prefix)],
+        NameKind::ApiPath => vec![("auth", "auth/"), ("secret", "")],
         _ => vec![("secret", "")],
     };
 
@@ -206,7 +216,7 @@ fn mounts(session: &Session, wanted: Wanted) -> Option<Vec<Mount>> {
         for (path, mount) in reply.data()?.get(class)?.as_object()? {
             let is_kv = KV_TYPES.contains(&mount.get("type")?.as_str()?);
             let version = mount.pointer("/options/version").and_then(Value::as_str);
-            if is_kv || !matches!(wanted, Wanted::KvMount | Wanted::KvPath) {
+            if is_kv || !matches!(wanted, NameKind::KvMount | NameKind::KvPath) {
                 let versioned = is_kv && version == Some("2");
                 mounts.push(Mount { path: format!("{prefix}{path}"), versioned });
             }

@@ -50,16 +50,23 @@ const LARGE_BODY_BYTES: usize = 64 << 10;
 
 thread_local! {
     /// The text with which the command's error message must end, and the hint for that error.
-    static LAST: Cell<Option<(String, Hint)>> = const { Cell::new(None) };
+    static LAST_HINT: Cell<Option<(String, Hint)>> = const { Cell::new(None) };
 }
 
+/// Advice that follows an error message.
 enum Hint {
     Text(String),
-    Explain { lead: String, operation: &'static str, path: String },
+    /// A `policy explain` command for the denied request, after the sentence `lead`.
+    Explain {
+        lead: String,
+        operation: &'static str,
+        path: String,
+    },
 }
 
 impl Session {
-    /// Records a response for [`with_hint`] if it has status 403 or 404, or is lost.
+    /// Records a hint for [`with_hint`] if the response has status 403 or 404, or if the connection
+    /// closed during a large request.
     pub(super) fn note_denial(&self, request: &ApiRequest, reply: &client::Result<Reply>) {
         if let Err(error) = reply
             && error.transport_kind() == Some(TransportKind::Closed)
@@ -73,7 +80,7 @@ impl Session {
         {
             let reason = error.reason();
             if reply.status == StatusCode::FORBIDDEN {
-                LAST.set(self.hint(request, reason).map(|hint| (error.to_string(), hint)));
+                LAST_HINT.set(self.hint(request, reason).map(|hint| (error.to_string(), hint)));
             } else if request.method == Method::GET {
                 self.note_missing(&request.path, reason);
             }
@@ -88,10 +95,10 @@ impl Session {
                 "The namespace {namespace:?} does not exist. Check -namespace and VAULT_NAMESPACE."
             );
             // Every request fails in a missing namespace, so this hint fits any error message.
-            LAST.set(Some((String::new(), Hint::Text(hint))));
+            LAST_HINT.set(Some((String::new(), Hint::Text(hint))));
         } else if reason == Reason::MountNotFound {
             let hint = "No secrets engine or auth method is enabled at this path.".to_owned();
-            LAST.set(Some((path.trim_end_matches('/').to_owned(), Hint::Text(hint))));
+            LAST_HINT.set(Some((path.trim_end_matches('/').to_owned(), Hint::Text(hint))));
         }
     }
 
@@ -114,6 +121,7 @@ impl Session {
             return Some(Hint::Text(FAILED_LOGIN.to_owned()));
         }
 
+        // The remaining hints assume that the user's next command has the same token and server.
         if !self.has_default_token {
             return None;
         }
@@ -130,7 +138,8 @@ impl Session {
             _ => (BY_POLICY, request.path.as_str()),
         };
 
-        // The variable may have been set for only one command.
+        // The user may have set the token variable for only this command, so the hint asks for the
+        // same token.
         let token = if has_variable { " with the same token" } else { "" };
         let end = if request.body.is_some() { ADD_DATA } else { ":" };
         let lead = format!("{purpose}, run this command{token}{end}");
@@ -147,7 +156,7 @@ fn note_large_body(request: &ApiRequest, error: &client::Error) {
              proxy (status 413). Check that you gave the right file, or send less data. If \
              the server stopped instead, it may have applied the request."
         );
-        LAST.set(Some((error.to_string(), Hint::Text(hint))));
+        LAST_HINT.set(Some((error.to_string(), Hint::Text(hint))));
     }
 }
 
@@ -166,7 +175,7 @@ pub(super) fn operation(request: &ApiRequest) -> &'static str {
 
 /// Appends the hint to the failure of a command that a denial has ended.
 pub(crate) fn with_hint(failure: Failure, flags: &FlagValues) -> Failure {
-    let (Some(text), Some((error, hint))) = (failure.text(), LAST.take()) else {
+    let (Some(text), Some((error, hint))) = (failure.text(), LAST_HINT.take()) else {
         return failure;
     };
     if !text.trim_end().ends_with(error.trim_end()) {

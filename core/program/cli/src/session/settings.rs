@@ -16,8 +16,10 @@ fn has_address_flag(args: &Args) -> bool {
     ["address", "agent-address"].iter().any(|name| args.flags.non_empty(name).is_some())
 }
 
-/// Returns the address of an agent in the environment. An address of a server with a stronger
-/// prefix hides it, so that a token for Strongroom never goes to the agent of a Vault.
+/// Returns the address of an agent in the environment.
+///
+/// A server address whose prefix has a higher precedence hides it. For example, `STRONGROOM_ADDR`
+/// hides `VAULT_AGENT_ADDR`, so that a token for Strongroom never goes to the agent of a Vault.
 fn agent_address() -> Option<String> {
     for prefix in PREFIXES {
         let agent = non_empty_variable(&format!("{prefix}AGENT_ADDR"));
@@ -45,7 +47,7 @@ pub(super) fn warn_of_hidden_variables(args: &Args) {
     warn_if_hidden("TOKEN");
 }
 
-/// Compares the variables that have this name after their prefixes.
+/// Warns if the variables with this name after their prefixes have different values.
 fn warn_if_hidden(name: &str) {
     let mut set = PREFIXES.into_iter().filter_map(|prefix| {
         let value = env::var(format!("{prefix}{name}")).ok()?;

@@ -74,12 +74,12 @@ pub(super) async fn run(client: &Client, plan: &Plan, bundle: &Bundle) -> Outcom
 
     let (duration, ..) = tokio::join!(
         clock,
-        recording.target("config", "config.json", None),
-        recording.target("host", "host_info.json", Some(plan.interval)),
-        recording.target("log", "vault.log", None),
-        recording.target("metrics", "metrics.json", Some(plan.metrics_interval)),
-        recording.target("requests", "requests.json", Some(plan.interval)),
-        recording.target("server-status", "server_status.json", Some(plan.interval)),
+        recording.record("config", "config.json", None),
+        recording.record("host", "host_info.json", Some(plan.interval)),
+        recording.record("log", "vault.log", None),
+        recording.record("metrics", "metrics.json", Some(plan.metrics_interval)),
+        recording.record("requests", "requests.json", Some(plan.interval)),
+        recording.record("server-status", "server_status.json", Some(plan.interval)),
     );
     Ok(Recorded { duration, errors: recording.errors.into_inner() })
 }
@@ -99,18 +99,18 @@ async fn count_down(duration: Duration) {
 
 impl Recording<'_> {
     /// Records a target if the plan names it. Without a period, the target has one sample.
-    async fn target(&self, target: &str, file: &str, period: Option<Duration>) {
+    async fn record(&self, target: &str, file: &str, period: Option<Duration>) {
         let result = match target {
             _ if !self.plan.targets.contains(&target) => return,
-            "log" => self.log(file).await,
-            _ => self.samples(target, file, period).await,
+            "log" => self.record_log(file).await,
+            _ => self.record_samples(target, file, period).await,
         };
         if let Err(error) = result {
             self.add_error(target, &error.to_string());
         }
     }
 
-    async fn ended(&self) {
+    async fn until_ended(&self) {
         // The sender lives as long as `self`, so this cannot fail.
         drop(self.has_ended.subscribe().wait_for(|has_ended| *has_ended).await);
     }
@@ -122,10 +122,11 @@ impl Recording<'_> {
         }
     }
 
-    async fn log(&self, name: &str) -> Result {
+    /// Streams the server's log into a file until the recording ends.
+    async fn record_log(&self, name: &str) -> Result {
         let file = self.bundle.file(name)?;
         tokio::select! {
-            () = self.ended() => Ok(()),
+            () = self.until_ended() => Ok(()),
             reply = self.client.transfer(&self.plan.log, Transfer::Download(&file)) => {
                 reply?.check()?;
                 Err("the server has ended the log early".into())
@@ -134,12 +135,14 @@ impl Recording<'_> {
     }
 
     /// Writes the samples of a target as a JSON array. A failed sample does not end the recording.
-    async fn samples(&self, target: &str, name: &str, period: Option<Duration>) -> Result {
+    async fn record_samples(&self, target: &str, name: &str, period: Option<Duration>) -> Result {
         let mut file = self.bundle.file(name)?;
         let mut separator = "";
 
         let mut timer = interval(period.unwrap_or(self.plan.duration));
         timer.set_missed_tick_behavior(MissedTickBehavior::Skip);
+        // The first tick completes at once. Without this call, the first two samples would have no
+        // pause.
         timer.tick().await;
         file.write_all(b"[")?;
 
@@ -155,7 +158,7 @@ impl Recording<'_> {
 
             tokio::select! {
                 biased;
-                () = self.ended() => break,
+                () = self.until_ended() => break,
                 _ = timer.tick(), if period.is_some() => {}
             }
         }

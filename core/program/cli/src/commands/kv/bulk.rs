@@ -45,7 +45,8 @@ impl Position {
         format!("{} of {} {state}.", self.done, self.done + self.remaining)
     }
 
-    /// Returns the report for a command that ends at this position.
+    /// Returns the message for a command that stops at this position. It tells the user how to
+    /// continue.
     fn report(&self, work: Work) -> String {
         let progress = self.progress(work);
         match work {
@@ -60,7 +61,9 @@ impl Position {
     }
 }
 
-/// Calls `step` until nothing remains or a step fails. A signal ends the process after the current step.
+/// Calls `step` until nothing remains or a step fails. `step` returns the position after its work.
+///
+/// A signal ends the process at the next `checkpoint`, so the current step can finish.
 pub(super) fn run(work: Work, mut step: impl FnMut() -> Outcome<Position>) -> Outcome {
     let interval = if stderr().is_terminal() { INTERVAL_ON_TERMINAL } else { INTERVAL_IN_LOG };
     let mut shown = Instant::now();
@@ -76,6 +79,7 @@ pub(super) fn run(work: Work, mut step: impl FnMut() -> Outcome<Position>) -> Ou
             out::warning(&format!("Stopped by an error. {}\n", position.report(work)));
         }
         if outcome.is_err() || position.remaining == 0 {
+            // The position does not apply to a signal that arrives after the loop.
             signals::checkpoint("The output may be incomplete.".to_owned());
             return outcome;
         }
@@ -104,7 +108,8 @@ pub(super) fn each<T, R>(
     Ok(results)
 }
 
-/// Warns if `-after` has left no secret to work on, because the command still succeeds.
+/// Warns if `-after` has left no secret to work on. The command succeeds in that case, so the user
+/// would not notice otherwise.
 pub(super) fn warn_if_all_skipped(args: &Args, selected: usize) {
     if let Some(after) = args.flags.non_empty("after")
         && selected == 0

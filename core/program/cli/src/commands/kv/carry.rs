@@ -1,4 +1,7 @@
 //! `kv copy` and `kv move`.
+//!
+//! The server does the work, at `sys/kv/copy` and `sys/kv/move`. With `-in-steps`, each request
+//! transfers a part of a folder, and the command repeats the request until no secret remains.
 
 use client::{ApiRequest, Reason, Reply, StatusCode, TransportKind};
 use serde::{Deserialize, Serialize};
@@ -42,7 +45,7 @@ pub(super) const COPY: Command = Command {
     flags: &[FLAGS, AFTER],
     globals: Globals::Format,
     arguments: Arguments::Exactly(2),
-    run: |args| carry(args, Transfer::Copy),
+    run: |args| run(args, Transfer::Copy),
 };
 
 pub(super) const MOVE: Command = Command {
@@ -59,7 +62,7 @@ pub(super) const MOVE: Command = Command {
     flags: &[FLAGS, AFTER],
     globals: Globals::Format,
     arguments: Arguments::Exactly(2),
-    run: |args| carry(args, Transfer::Move),
+    run: |args| run(args, Transfer::Move),
 };
 
 #[derive(Clone, Copy, PartialEq)]
@@ -88,14 +91,16 @@ impl Transfer {
 /// The response to one request.
 #[derive(Deserialize)]
 struct Step {
-    secrets: Vec<Carried>,
+    secrets: Vec<TransferredSecret>,
+    /// Whether the whole transfer fits into one commit.
     atomic: bool,
     remaining: usize,
+    /// Name after which the next request continues.
     next: Option<String>,
 }
 
 #[derive(Deserialize, Serialize)]
-struct Carried {
+struct TransferredSecret {
     source: String,
     destination: String,
     replaced: bool,
@@ -103,7 +108,7 @@ struct Carried {
     unchanged: bool,
 }
 
-fn carry(args: &Args, transfer: Transfer) -> Outcome {
+fn run(args: &Args, transfer: Transfer) -> Outcome {
     let verb = transfer.verb();
 
     // With -mount, an unset shell variable would name the whole mount.
@@ -124,9 +129,9 @@ fn carry(args: &Args, transfer: Transfer) -> Outcome {
     let work = if args.flags.is("dry-run") { Work::Read } else { Work::Write };
 
     bulk::run(work, || {
-        let request = ApiRequest::post(format!("sys/kv/{verb}"), body(args, &after)?);
+        let request = ApiRequest::post(format!("sys/kv/{verb}"), request_body(args, &after)?);
         let reply = session.send(&request)?.and_then(Reply::check);
-        let reply = reply.map_err(|error| failure(args, transfer, &error))?;
+        let reply = reply.map_err(|error| with_advice(args, transfer, &error))?;
         warnings::print();
 
         let step: Step = serde_json::from_value(Value::Object(show::data(&reply)))
@@ -158,7 +163,7 @@ fn carry(args: &Args, transfer: Transfer) -> Outcome {
     Ok(())
 }
 
-fn body(args: &Args, after: &str) -> Outcome<Value> {
+fn request_body(args: &Args, after: &str) -> Outcome<Value> {
     let mount = args.flags.text("mount").unwrap_or_default();
     let path = |index| match api_path::trim(mount) {
         "" => api_path::clean(args.name(index).trim_start()),
@@ -175,17 +180,17 @@ fn body(args: &Args, after: &str) -> Outcome<Value> {
     }))
 }
 
-fn print_secret(secret: &Carried) {
+fn print_secret(secret: &TransferredSecret) {
     let note = match secret {
-        Carried { replaced: true, .. } => " (replaces a secret)",
-        Carried { unchanged: true, .. } => " (already copied)",
+        TransferredSecret { replaced: true, .. } => " (replaces a secret)",
+        TransferredSecret { unchanged: true, .. } => " (already copied)",
         _ => "",
     };
     out::line(&printable(&format!("{} -> {}{note}", secret.source, secret.destination)));
 }
 
 /// Returns the error of a request, with advice on how to go on.
-fn failure(args: &Args, transfer: Transfer, error: &client::Error) -> Failure {
+fn with_advice(args: &Args, transfer: Transfer, error: &client::Error) -> Failure {
     let is_response_lost =
         matches!(error.transport_kind(), Some(TransportKind::Closed | TransportKind::Other))
             || matches!(

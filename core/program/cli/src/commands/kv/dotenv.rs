@@ -1,4 +1,7 @@
 //! Reads `.env` files. Nothing in them is expanded or run, and no message contains a value.
+//!
+//! A line has the form `NAME=value`, optionally after `export`. Blank lines and comments are
+//! skipped. The functions that take `rest: &mut &str` advance it past the text that they have read.
 
 use serde_json::Value;
 use terminal::Budget;
@@ -14,7 +17,7 @@ const JSON_COMMENT: &str = "# type: json";
 
 const QUOTES: [char; 2] = ['\'', '"'];
 
-/// A value without its quotes, and the comment after it.
+/// The right side of `NAME=value`: the value without its quotes, and the comment after it.
 struct Assigned<'t> {
     text: String,
     comment: &'t str,
@@ -36,7 +39,7 @@ pub(crate) fn parse(text: &str) -> Result<Variables, String> {
 
     while !rest.is_empty() {
         let before = rest;
-        let entry = variables.entry(&mut rest, line, &mut budget);
+        let entry = variables.read_entry(&mut rest, line, &mut budget);
         entry.map_err(|cause| format!("line {line}: {cause}"))?;
         line += consumed(before, rest).matches('\n').count();
         variables.warnings.truncate(WARNINGS_MAX);
@@ -44,16 +47,23 @@ pub(crate) fn parse(text: &str) -> Result<Variables, String> {
     Ok(variables)
 }
 
-/// Returns the part of a text before its unread end. `strip_suffix` would compare that whole end.
+/// Returns the part of `text` that precedes `rest`, which must be its end. This takes constant
+/// time, whereas `strip_suffix` would compare all of `rest`.
 fn consumed<'t>(text: &'t str, rest: &str) -> &'t str {
     text.get(..text.len().saturating_sub(rest.len())).unwrap_or_default()
 }
 
 impl Variables {
     /// Reads one line, or several if a value in quotes spans them.
-    fn entry(&mut self, rest: &mut &str, line: usize, budget: &mut Budget) -> Result<(), String> {
+    fn read_entry(
+        &mut self,
+        rest: &mut &str,
+        line: usize,
+        budget: &mut Budget,
+    ) -> Result<(), String> {
         let (first, after) = first_line(rest);
         let start = first.trim_start_matches(is_blank);
+        // A line such as `export NAME`, for a name that is set already, assigns nothing.
         let is_exported = |name: &str| self.data.contains_key(name.trim_end());
         if start.is_empty() || start.starts_with('#') || is_exported(without_prefix(start)) {
             *rest = after;
@@ -74,9 +84,10 @@ impl Variables {
         *rest = rest.get(left.len() + 1..).unwrap_or_default();
         let start = rest.trim_start_matches(is_blank);
         let Assigned { text, comment } =
-            if start.starts_with(QUOTES) { quoted(rest)? } else { unquoted(rest) };
+            if start.starts_with(QUOTES) { read_quoted(rest)? } else { read_unquoted(rest) };
 
         let mut warn = |text: &str| self.warnings.push(format!("line {line}: {name} {text}"));
+        // The warnings concern the value as the file has it, with its quotes.
         let written = consumed(start, rest).trim_end_matches('\n');
         let written = written.trim_end_matches(is_blank);
         if has_expansion(written.strip_suffix(comment).unwrap_or(written)) {
@@ -84,7 +95,7 @@ impl Variables {
         }
         if !start.starts_with(QUOTES) {
             let right = right.trim_end();
-            doubts(right.strip_suffix(comment).unwrap_or(right)).for_each(&mut warn);
+            unquoted_warnings(right.strip_suffix(comment).unwrap_or(right)).for_each(&mut warn);
         }
 
         budget.add_pair()?;
@@ -110,7 +121,7 @@ fn is_blank(character: char) -> bool {
 }
 
 /// Returns the warnings for an unquoted value, which still has the blanks around it.
-fn doubts(written: &str) -> impl Iterator<Item = &'static str> {
+fn unquoted_warnings(written: &str) -> impl Iterator<Item = &'static str> {
     let is_name = |name: &str| {
         !name.is_empty() && name.chars().all(|it| it.is_ascii_alphanumeric() || it == '_')
     };
@@ -171,7 +182,7 @@ fn without_prefix(name: &str) -> &str {
 }
 
 /// Reads a value without quotes, and the comment after it. Only `#` after a blank begins a comment.
-fn unquoted<'t>(rest: &mut &'t str) -> Assigned<'t> {
+fn read_unquoted<'t>(rest: &mut &'t str) -> Assigned<'t> {
     let (line, after) = first_line(rest);
     *rest = after;
     let is_comment =
@@ -183,7 +194,7 @@ fn unquoted<'t>(rest: &mut &'t str) -> Assigned<'t> {
 
 /// Reads a value in quotes, and the comment after it. As in a shell, parts in quotes can follow each
 /// other, with `\'` between them.
-fn quoted<'t>(rest: &mut &'t str) -> Result<Assigned<'t>, String> {
+fn read_quoted<'t>(rest: &mut &'t str) -> Result<Assigned<'t>, String> {
     let mut value = String::new();
     let mut text = rest.trim_start_matches(is_blank);
     loop {

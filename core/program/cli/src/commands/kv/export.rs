@@ -57,8 +57,10 @@ fn export(args: &Args) -> Outcome {
         (true, FileType::Env) => {
             return Err(Failure::local("A .env file holds one secret; export a folder as JSON"));
         }
-        (true, FileType::Json) => Some(folder(&session, &path)?).filter(|all| !all.is_empty()),
-        (false, _) => current_data(&session, &path)?.map_err(|error| reading(&path, &error))?,
+        (true, FileType::Json) => Some(read_folder(&session, &path)?).filter(|all| !all.is_empty()),
+        (false, _) => {
+            current_data(&session, &path)?.map_err(|error| read_failure(&path, &error))?
+        }
     };
 
     let advice = if path.is_folder(args) { "" } else { "; a folder needs a slash at its end" };
@@ -103,7 +105,8 @@ fn env_text(data: &Data) -> Outcome<String> {
     Ok(text)
 }
 
-/// Returns the data of a secret's current version, or `None` if it is missing or deleted.
+/// Returns the data of a secret's current version, or `None` if it is missing or deleted. The inner
+/// error is that of the request.
 fn current_data(
     session: &Session,
     path: &SecretPath,
@@ -119,20 +122,21 @@ pub(super) fn data_of(path: &SecretPath, reply: Option<&Reply>) -> Option<Data> 
 }
 
 /// Returns the error for a secret that cannot be read.
-pub(super) fn reading(path: &SecretPath, error: &client::Error) -> Failure {
+pub(super) fn read_failure(path: &SecretPath, error: &client::Error) -> Failure {
     Failure::request(&format!("Error reading {}", path.shown()), error)
 }
 
 /// Returns the data of all secrets below a folder, by their paths within it.
-fn folder(session: &Session, top: &SecretPath) -> Outcome<Data> {
+fn read_folder(session: &Session, top: &SecretPath) -> Outcome<Data> {
     session.refuse_printing("kv export of a folder")?;
 
     let mut folders = vec![String::new()];
     let mut secrets = Vec::new();
     let mut listed = 0;
+    // Each step lists one folder, and queues its subfolders. The secrets are read afterwards.
     bulk::run(Work::List, || {
         let folder = folders.pop().unwrap_or_default();
-        for name in names(session, &top.join(&folder))? {
+        for name in list_folder(session, &top.join(&folder))? {
             let name = format!("{folder}{name}");
             if name.ends_with('/') {
                 folders.push(name);
@@ -146,7 +150,7 @@ fn folder(session: &Session, top: &SecretPath) -> Outcome<Data> {
     })?;
 
     let all = bulk::each(Work::Read, secrets, |path| {
-        let data = current_data(session, &path)?.map_err(|error| reading(&path, &error))?;
+        let data = current_data(session, &path)?.map_err(|error| read_failure(&path, &error))?;
         if data.is_none() {
             let path = path.shown();
             out::warning(&format!("WARNING! {path} is deleted or has no data, and is left out."));
@@ -157,7 +161,7 @@ fn folder(session: &Session, top: &SecretPath) -> Outcome<Data> {
 }
 
 /// Lists a folder. A policy can limit the size of a page, so only an empty page ends the list.
-fn names(session: &Session, folder: &SecretPath) -> Outcome<Vec<String>> {
+fn list_folder(session: &Session, folder: &SecretPath) -> Outcome<Vec<String>> {
     let path = folder.api("metadata");
     let mut all: Vec<String> = Vec::new();
     let mut request = ApiRequest::list(&path);

@@ -48,7 +48,8 @@ impl FileType {
     }
 }
 
-/// Returns advice for a rejected text whose first entry has the syntax of another format.
+/// Returns advice for a text that could not be parsed, if its first entry looks like YAML, INI, or
+/// JSON after a comment.
 pub(super) fn other_format(text: &str) -> Option<&'static str> {
     let first = text.lines().map(str::trim).find(|it| !it.is_empty() && !it.starts_with('#'))?;
     let before_value = first.split(['=', '{', '[']).next()?;
@@ -78,6 +79,7 @@ pub(super) fn parse_json(text: &str) -> Result<Variables, String> {
     }
     let invalid = |error| invalid_json(text, &error);
 
+    // Fails if the parsed values would need too much memory.
     Budget::per_member().add_json(text)?;
     let Value::Object(data) = serde_json::from_str(text).map_err(invalid)? else {
         return Err("the JSON is not an object such as {\"key\": \"value\"}".to_owned());

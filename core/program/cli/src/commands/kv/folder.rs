@@ -1,8 +1,10 @@
 //! Keeps a command for the folder `shop/` from deleting the secret `shop`.
 //!
-//! Like Vault's CLI, commands remove a trailing slash from their path. A write can only mean one
-//! secret, so it gets a warning. A deletion may mean the folder, so it is never sent. It succeeds,
-//! with a warning, only if the token can see that no secret has that name.
+//! Like Vault's CLI, commands remove a trailing slash from their path. A write with such a path can
+//! only mean one secret, so the command warns and continues.
+//!
+//! A deletion with such a path may mean the folder, so the request is never sent. If the token can
+//! see that no secret has that name, the command warns and succeeds. Otherwise it fails.
 
 use client::{ApiRequest, Reply, StatusCode};
 use serde_json::Value;
@@ -27,12 +29,13 @@ impl SecretPath {
     pub(super) fn find_to(effect: Effect<'_>, args: &Args, session: &Session) -> Outcome<Self> {
         let path = Self::find(args, session)?;
         if looks_like_folder(args) {
-            path.handle_slash(effect, args, session)?;
+            path.check_trailing_slash(effect, args, session)?;
         }
         Ok(path)
     }
 
-    fn handle_slash(&self, effect: Effect<'_>, args: &Args, session: &Session) -> Outcome {
+    /// Handles a path that ended in a slash: warns of a write, and ends the command for a deletion.
+    fn check_trailing_slash(&self, effect: Effect<'_>, args: &Args, session: &Session) -> Outcome {
         match effect {
             // The root of a mount is not a secret.
             _ if self.rest.is_empty() => {}
@@ -47,7 +50,8 @@ impl SecretPath {
         Ok(())
     }
 
-    /// Ends the command without deleting anything.
+    /// Ends the command without deleting anything. Always returns an error, which has the exit code
+    /// 0 if the secret certainly does not exist.
     fn skip_deletion(&self, endpoint: &str, args: &Args, session: &Session) -> Outcome {
         session.refuse_printing("A deletion with a trailing slash")?;
 
@@ -63,6 +67,8 @@ impl SecretPath {
             return Err(Failure::Local(explanation));
         }
 
+        // The success line is the one that the command prints otherwise. These two endpoints take
+        // writes.
         let message = match endpoint {
             "delete" | "destroy" => generic::WRITTEN,
             _ => generic::DELETED,
@@ -73,8 +79,10 @@ impl SecretPath {
         Err(Failure::Exit(0))
     }
 
-    /// Reports whether the secret exists, or the token cannot find out. Spends no token
-    /// use, and reads the secret's data only as a last resort.
+    /// Returns `false` only if the secret certainly does not exist.
+    ///
+    /// Tries the listing of the parent folder, the metadata, and then the data, until the token may
+    /// read one of them. The requests spend no use of a use-limited token.
     fn may_exist(&self, session: &Session) -> Outcome<bool> {
         let metadata = self.api("metadata");
         let (parent, name) = metadata.rsplit_once('/').unwrap_or_default();
@@ -107,7 +115,8 @@ fn looks_like_folder(args: &Args) -> bool {
     matches!(args.name(0).rsplit_once('/'), Some((_, "" | "." | "..")))
 }
 
-/// Checks the first argument of `write`, `patch` and `delete`, which can be any API path.
+/// Applies the rule of this module to `write`, `patch` and `delete`, whose argument can be any API
+/// path. Does nothing unless the path ends in a slash and lies in a KV mount.
 pub(crate) fn check_api_path(effect: Effect<'_>, args: &Args, session: &Session) -> Outcome {
     if !looks_like_folder(args) {
         return Ok(());
@@ -126,6 +135,8 @@ pub(crate) fn check_api_path(effect: Effect<'_>, args: &Args, session: &Session)
     let mount = field("/path").trim_matches('/');
     let versioned = field("/options/version") == "2";
     let rest = below(&path, mount);
+    // In KV version 2, the first segment is the endpoint. A write to `delete` or `destroy` is a
+    // deletion too.
     let (rest, effect) = match rest.split_once('/') {
         _ if !versioned => (rest, effect),
         Some(("data" | "metadata" | "undelete", name)) if effect == Effect::Write => (name, effect),
@@ -135,5 +146,5 @@ pub(crate) fn check_api_path(effect: Effect<'_>, args: &Args, session: &Session)
         _ => return Ok(()),
     };
     SecretPath { mount: mount.to_owned(), rest: rest.to_owned(), versioned }
-        .handle_slash(effect, args, session)
+        .check_trailing_slash(effect, args, session)
 }

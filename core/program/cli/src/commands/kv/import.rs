@@ -11,7 +11,7 @@ use crate::{
         MOUNT, SecretPath,
         bulk::{self, AFTER, Work},
         dotenv,
-        export::{data_of, reading},
+        export::{data_of, read_failure},
         files::{Data, FileType, TYPE, Variables, other_format, parse_json},
         write::{write_body, write_context},
     },
@@ -59,7 +59,7 @@ struct Plan {
     path: SecretPath,
     /// The data to write, or `None` if the secret has this data already.
     data: Option<Data>,
-    /// The version that the secret must still have.
+    /// The version that the secret must still have at the write (check-and-set).
     cas: Option<Value>,
     /// The changes, without values.
     summary: String,
@@ -70,13 +70,13 @@ fn import(args: &Args) -> Outcome {
         return Err(Failure::local("Give either -merge or -overwrite"));
     }
 
-    let data = read(args, args.argument(1))?;
+    let data = read_file(args, args.argument(1))?;
     let session = Session::open(args)?.without_wrapping().with_remedy(remedy);
     let path = SecretPath::find(args, &session)?;
     let after = args.flags.text("after").unwrap_or_default();
     let secrets = if path.is_folder(args) {
         session.refuse_printing("kv import of a folder")?;
-        split(&path, data, after)?
+        split_into_secrets(&path, data, after)?
     } else if after.is_empty() {
         warn_of_folder_export(&path, &data);
         vec![(String::new(), Secret { path, data })]
@@ -85,7 +85,7 @@ fn import(args: &Args) -> Outcome {
     };
     bulk::warn_if_all_skipped(args, secrets.len());
 
-    // All secrets are compared first, so that one that exists stops the import before any write.
+    // All secrets are compared first, so that an existing secret stops the import before any write.
     let plans = bulk::each(Work::Read, secrets, |secret| plan(args, &session, secret))?;
     let count = bulk::secrets(plans.iter().filter(|(_, plan)| plan.data.is_some()).count());
 
@@ -127,7 +127,8 @@ fn warn_of_folder_export(path: &SecretPath, data: &Data) {
     }
 }
 
-fn read(args: &Args, file: &str) -> Outcome<Data> {
+/// Reads and parses the file, and warns of content that the user may not have meant.
+fn read_file(args: &Args, file: &str) -> Outcome<Data> {
     // Other commands name a file as `@file`.
     let file = file.strip_prefix('@').unwrap_or(file);
     let given = FileType::given(args, file)?;
@@ -162,7 +163,11 @@ fn read(args: &Args, file: &str) -> Outcome<Data> {
 
 /// Splits the content of a file into the secrets of a folder. Returns those that follow the name
 /// `after`, sorted by name.
-fn split(folder: &SecretPath, all: Data, after: &str) -> Outcome<Vec<(String, Secret)>> {
+fn split_into_secrets(
+    folder: &SecretPath,
+    all: Data,
+    after: &str,
+) -> Outcome<Vec<(String, Secret)>> {
     let mut secrets = Vec::new();
     for (name, value) in all {
         if name.split('/').any(|segment| matches!(segment, "" | "." | "..")) {
@@ -187,14 +192,15 @@ fn split(folder: &SecretPath, all: Data, after: &str) -> Outcome<Vec<(String, Se
     Ok(secrets)
 }
 
-/// Compares the data with the stored secret.
+/// Compares the data with the stored secret, and decides what to write. Fails if the secret exists
+/// with other data, unless `-merge` or `-overwrite` is given.
 fn plan(args: &Args, session: &Session, secret: Secret) -> Outcome<Plan> {
     let Secret { path, mut data } = secret;
     let merges = args.flags.is("merge");
     let overwrites = args.flags.is("overwrite");
 
     let reply = session.send_preparatory(&ApiRequest::get(path.api("data"))).and_then(Reply::found);
-    let (reply, is_known) = match reply {
+    let (reply, was_readable) = match reply {
         Ok(reply) => (reply, true),
         // A token that may only write can still import. Check-and-set protects an existing secret.
         Err(error)
@@ -204,7 +210,7 @@ fn plan(args: &Args, session: &Session, secret: Secret) -> Outcome<Plan> {
         {
             (None, false)
         }
-        Err(error) => return Err(reading(&path, &error)),
+        Err(error) => return Err(read_failure(&path, &error)),
     };
 
     let before = data_of(&path, reply.as_ref());
@@ -223,21 +229,23 @@ fn plan(args: &Args, session: &Session, secret: Secret) -> Outcome<Plan> {
                 "{} exists, so nothing was written. The file {}. Use -merge to keep the keys that the \
                  file lacks, or -overwrite to replace the secret.",
                 path.shown(),
-                changes(before, &data)
+                describe_changes(before, &data)
             )));
         }
-        before => changes(before.as_ref().unwrap_or(&Data::new()), &data),
+        before => describe_changes(before.as_ref().unwrap_or(&Data::new()), &data),
     };
 
     // The write fails if another client changes the secret in the meantime.
     let version =
         reply.as_ref().and_then(|reply| reply.data()?.pointer("/metadata/version").cloned());
-    let cas = (is_known || !overwrites).then(|| version.unwrap_or_else(|| 0.into()));
+    // The version 0 means that the secret must not exist. Only `-overwrite` of a secret that the
+    // token cannot read has no check.
+    let cas = (was_readable || !overwrites).then(|| version.unwrap_or_else(|| 0.into()));
     Ok(Plan { path, data: Some(data), cas, summary })
 }
 
 /// Names the keys that differ, such as `adds A, B; removes C`.
-fn changes(before: &Data, after: &Data) -> String {
+fn describe_changes(before: &Data, after: &Data) -> String {
     let added = after.keys().filter(|key| !before.contains_key(*key));
     let changed =
         after.keys().filter(|key| before.get(*key).is_some_and(|old| Some(old) != after.get(*key)));

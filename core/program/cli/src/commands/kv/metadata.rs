@@ -149,7 +149,8 @@ fn settings(args: &Args) -> Map<String, Value> {
     // As in Vault, a negative value keeps the setting.
     let after = flags.ttl("delete-version-after").filter(|time| time != "system");
     add("delete_version_after", after.map(Value::String));
-    // An unset variable must not lower the limit, because the next write would destroy versions.
+    // An empty flag would count as 0. An unset shell variable must not lower the limit in this way,
+    // because the next write would destroy versions.
     let versions = flags.non_empty("max-versions").and(flags.number("max-versions"));
     add("max_versions", versions.filter(|count| *count >= 0).map(Value::from));
 

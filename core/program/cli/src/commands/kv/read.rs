@@ -39,6 +39,8 @@ pub(super) fn get(args: &Args) -> Outcome {
     print(args, &secret_path, &path, &secret)
 }
 
+/// Prints a secret. In KV version 2, the response has the keys in `data.data`, beside
+/// `data.metadata`.
 fn print(args: &Args, secret_path: &SecretPath, path: &str, secret: &Secret) -> Outcome {
     let inner = |name: &str| secret.data().get(name).filter(|value| !value.is_null());
     let data = if secret_path.versioned { inner("data") } else { Some(secret.data()) };

@@ -1,6 +1,9 @@
 //! `run`: starts a program with secrets in its environment.
 //!
 //! The program replaces this process. So it gets all signals, and its exit code needs no forwarding.
+//!
+//! The program does not inherit the caller's credentials, unless `-pass-token` is given. A secret
+//! also must not set a variable that makes the program send the caller's token to another server.
 
 mod names;
 
@@ -83,7 +86,7 @@ fn run(args: &Args) -> Outcome {
     session.print_all(&requests)?;
 
     for path in paths {
-        let variables = variables(args, &read(&session, &path)?)
+        let variables = to_variables(args, &read(&session, &path)?)
             .and_then(|found| protect_token(found, passes_token, session.client().settings()))
             .map_err(|cause| Failure::Local(format!("Cannot use {}: {cause}", path.shown())))?;
         command.envs(variables);
@@ -93,17 +96,19 @@ fn run(args: &Args) -> Outcome {
     }
     drop(session);
 
-    name_withheld(&command, passes_token);
+    warn_of_withheld(&command, passes_token);
     warnings::print();
 
+    // `exec` returns only if it fails.
     let error = command.exec();
     out::error(&format!("Cannot run {}: {}", args.argument(0), pairs::cause(&error)));
     Err(Failure::Exit(if error.kind() == ErrorKind::NotFound { NOT_FOUND } else { CANNOT_EXECUTE }))
 }
 
-/// Names the caller's credentials that the program does not get, and says how to pass them. The
-/// token is not named: nearly every caller has one, and cron sends mail for any output.
-fn name_withheld(command: &process::Command, passes_token: bool) {
+/// Warns of each credential of the caller that the program does not get, and says how to pass it.
+///
+/// The token gets no warning: nearly every caller has one, and cron sends mail for any output.
+fn warn_of_withheld(command: &process::Command, passes_token: bool) {
     for (name, value) in command.get_envs() {
         let is_lost = value.is_none() && env::var_os(name).is_some_and(|own| !own.is_empty());
         let name = name.to_string_lossy();
@@ -112,7 +117,7 @@ fn name_withheld(command: &process::Command, passes_token: bool) {
         }
 
         // Unlike `env NAME=value`, a second variable keeps the value out of the process list.
-        let is_always_withheld = names::is_withheld(&name, true);
+        let is_always_withheld = names::is_withheld(&name, /* passes_token */ true);
         let remedy = if is_always_withheld {
             format!(
                 "run: KEEP=\"${name}\" strongroom run ... -- sh -c '{name}=\"$KEEP\" exec COMMAND'\n\
@@ -125,7 +130,11 @@ fn name_withheld(command: &process::Command, passes_token: bool) {
     }
 }
 
-/// Keeps the variables of a secret from sending the caller's token to another receiver.
+/// Removes or rejects the variables of a secret that could send the caller's token to another
+/// server.
+///
+/// The program can get the token from `-pass-token`, or from the place where `login` has stored it.
+/// If neither is possible, all variables are kept.
 fn protect_token(
     mut variables: BTreeMap<String, String>,
     passes_token: bool,
@@ -135,10 +144,12 @@ fn protect_token(
         return Ok(variables);
     }
 
-    let changes = |name: &str, value: &str| env::var(name).ok().as_deref() != Some(value);
+    let differs_from_environment =
+        |name: &str, value: &str| env::var(name).ok().as_deref() != Some(value);
     if !passes_token
-        && let Some((name, _)) =
-            variables.iter().find(|(name, value)| names::redirects(name) && changes(name, value))
+        && let Some((name, _)) = variables
+            .iter()
+            .find(|(name, value)| names::redirects(name) && differs_from_environment(name, value))
     {
         // Without the variable, the program could send a token of the secret to the wrong server.
         return Err(format!(
@@ -153,7 +164,7 @@ fn protect_token(
         let is_left_out = names::configures_network(name)
             || (!is_verified && names::selects_proxy(name))
             || (passes_token && names::configures_client(name));
-        if is_left_out && changes(name, value) {
+        if is_left_out && differs_from_environment(name, value) {
             out::warning(&format!(
                 "WARNING! {name} is left out, because it could redirect your token. Set this \
                  variable yourself, or use -prefix."
@@ -184,7 +195,7 @@ fn read(session: &Session, path: &SecretPath) -> Outcome<Data> {
 }
 
 /// Returns the variables for the keys of a secret. The error never contains a value.
-fn variables(args: &Args, data: &Data) -> Result<BTreeMap<String, String>, String> {
+fn to_variables(args: &Args, data: &Data) -> Result<BTreeMap<String, String>, String> {
     let mut variables = BTreeMap::new();
     for (key, value) in data {
         let name = variable_name(args, key);
@@ -194,6 +205,7 @@ fn variables(args: &Args, data: &Data) -> Result<BTreeMap<String, String>, Strin
         };
         dotenv::write::check(&name, &text).map_err(|cause| with_remedy(cause, key, &name))?;
 
+        // The two further bytes are `=` and the final NUL.
         if name.len() + text.len() + 2 > VARIABLE_BYTES_MAX {
             return Err(format!(
                 "the key {key:?} exceeds the 128 KiB of a variable; write it to a file with \"kv get\""

@@ -27,6 +27,8 @@ pub(super) fn put(args: &Args) -> Outcome {
     print_write_reply(args, &path, &reply)
 }
 
+/// Runs `kv patch`. Without `-method`, tries a PATCH request first. If the server rejects that,
+/// reads the secret and writes the merged data.
 pub(super) fn patch(args: &Args) -> Outcome {
     let mut changes =
         if args.flags.has("remove-data") { pairs::parse(args.rest(1))? } else { data(args)? };
@@ -44,9 +46,9 @@ pub(super) fn patch(args: &Args) -> Outcome {
     let path = secret_path.api("data");
     let reply = match args.flags.non_empty("method") {
         Some("rw") => read_and_write(args, &session, &path, changes)?,
-        Some("patch") => merge(args, &session, &path, &changes)?
+        Some("patch") => send_patch(args, &session, &path, &changes)?
             .map_err(|error| Failure::request(&write_context(&path), &error))?,
-        None => match merge(args, &session, &path, &changes)? {
+        None => match send_patch(args, &session, &path, &changes)? {
             Ok(reply) => reply,
             Err(error) if is_patch_refused(error.status()) => {
                 read_and_write(args, &session, &path, changes)?
@@ -62,7 +64,7 @@ pub(super) fn patch(args: &Args) -> Outcome {
 }
 
 /// Sends the changes of a KV secret to the server, which merges them.
-fn merge(
+fn send_patch(
     args: &Args,
     session: &Session,
     path: &str,
@@ -120,6 +122,8 @@ pub(super) fn write_context(path: &str) -> String {
     format!("Error writing data to {path}")
 }
 
+/// Returns the version of `-cas` (check-and-set), which the secret must have for the write to
+/// succeed.
 fn cas(args: &Args) -> Option<Value> {
     // A negative version means "do not check" in Vault.
     args.flags.number("cas").filter(|cas| *cas >= 0).map(Value::from)

@@ -26,8 +26,10 @@ struct Remaining {
     lines: Vec<String>,
 }
 
-/// Sends a request that revokes the leases below `prefix`. Goes on waiting after the time limit of
-/// the server, if the token may read the progress.
+/// Sends a request that revokes the leases below `prefix`.
+///
+/// After its time limit, the server responds with an error, but continues the revocation. This
+/// function then polls until the revocation ends, if the token may read the progress.
 pub(super) fn revoke(
     session: &Session,
     context: &str,
@@ -68,7 +70,8 @@ async fn show_progress(session: &Session, prefix: &str) -> Infallible {
     std::future::pending().await
 }
 
-/// Waits until no lease is pending, or until their number stops falling.
+/// Waits until no lease is pending, or until their number stops falling. Returns `None` if the
+/// server does not report the progress.
 async fn wait(session: &Session, prefix: &str) -> Option<Remaining> {
     let progress = Progress::spinner("Revoking leases");
     let mut fewest = u64::MAX;

@@ -6,7 +6,7 @@ use terminal::{Args, Failure, Outcome, pairs, pasted, show::Secret};
 
 use crate::{prompt, session::Session};
 
-/// One run of the command `login`.
+/// The state of one run of `login`, which the login function of each auth method receives.
 pub(super) struct Attempt<'a> {
     pub(super) args: &'a Args,
     /// Connection to the server. It sends no earlier token, which may have expired.

@@ -1,4 +1,5 @@
-//! `login -method=aws`: signs a request for STS, which the server passes on.
+//! `login -method=aws`: signs a `GetCallerIdentity` request for AWS STS. The server sends that
+//! request to STS, and learns the caller's identity from the response.
 
 use super::Method;
 
@@ -59,7 +60,8 @@ mod signing {
         Failure::Local(format!("Error authenticating: {cause}"))
     }
 
-    /// Returns the credentials and the region.
+    /// Returns the credentials and the region. The arguments take precedence over the AWS
+    /// environment.
     async fn credentials(given: &Fields) -> Outcome<(Credentials, String)> {
         let token = text(given, "aws_security_token").map(str::to_owned);
         let key = match (text(given, "aws_access_key_id"), text(given, "aws_secret_access_key")) {
@@ -72,7 +74,7 @@ mod signing {
             Some(text(given, "region").unwrap_or(GLOBAL_REGION)).filter(|it| *it != "auto");
         let mut variables = cloud::process_variables();
         if let Some(region) = region {
-            // The SDK would ask the instance for a region.
+            // Without this variable, the SDK would ask the instance metadata service for a region.
             variables.entry("AWS_REGION".to_owned()).or_insert_with(|| region.to_owned());
         }
 
@@ -91,7 +93,7 @@ mod signing {
         Ok((credentials.map_err(|it| failure(it.message))?, region))
     }
 
-    /// Returns the parameters of the login.
+    /// Signs the request for STS, and returns its parts as the parameters of the login.
     fn sign(given: &Fields, credentials: &Credentials, region: &str) -> Outcome<Fields> {
         aws::check_region(region).map_err(|it| failure(it.message))?;
         let url = match region {

@@ -67,12 +67,13 @@ mod machine {
         let login = login.map_err(|it| it.message)?;
 
         let http = Http::new(None, &variables).await.map_err(|it| it.message)?;
-        let keys = "AZURE_TENANT_ID, AZURE_CLIENT_ID and AZURE_CLIENT_SECRET";
-        let token = login.token(&http, keys).await.map_err(|it| it.message)?;
+        let settings_hint = "AZURE_TENANT_ID, AZURE_CLIENT_ID and AZURE_CLIENT_SECRET";
+        let token = login.token(&http, settings_hint).await.map_err(|it| it.message)?;
         fields.insert("jwt".to_owned(), token.secret.expose().as_str().into());
 
         if !fields.contains_key("subscription_id") {
-            // A role without conditions for the resource needs no names.
+            // Missing instance metadata is no error, because only a role with conditions for the
+            // resource needs these fields.
             let machine = login.machine(&http).await.unwrap_or_default();
             for (field, name) in NAMES {
                 if let Some(value) = machine.get(name) {

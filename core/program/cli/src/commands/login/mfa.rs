@@ -1,4 +1,7 @@
 //! The second step of a login whose response demands one-time codes.
+//!
+//! Such a response, the *demand*, has an `mfa_requirement` instead of a token. The client sends the
+//! codes to `sys/mfa/validate`, which returns the token.
 
 use client::{ApiRequest, Reason, Reply, Token};
 use serde_json::{Map, Value, json};
@@ -21,7 +24,7 @@ pub(super) fn complete(
     let requirement = secret.auth().and_then(|auth| auth.get("mfa_requirement")?.as_object());
     let Some((requirement, ask_code)) = requirement.zip(ask_code) else { return Ok(secret) };
 
-    // The warnings so far demand the validation that follows.
+    // The warnings so far only tell the user to validate the login, which happens next.
     warnings::discard(|_| true);
 
     let id = requirement.get("mfa_request_id");
@@ -35,7 +38,7 @@ pub(super) fn complete(
 
     let mut tries = 1;
     loop {
-        let body = json!({"mfa_request_id": id, "mfa_payload": ask(&methods, ask_code)?});
+        let body = json!({"mfa_request_id": id, "mfa_payload": ask_codes(&methods, ask_code)?});
         let request = ApiRequest::put("sys/mfa/validate", body);
         match session.send(&request)?.and_then(Reply::check) {
             Err(error) if tries < TRIES_MAX && error.reason() == Reason::WrongMfaCode => {
@@ -52,7 +55,7 @@ fn demanded_methods(requirement: &Map<String, Value>) -> Vec<&Value> {
     let constraints = requirement.get("mfa_constraints").and_then(Value::as_object);
     let constraints = constraints.into_iter().flat_map(Map::values);
 
-    // The server lists the methods that the user can use first.
+    // Any one method fulfills a constraint. The server puts those that the user can use first.
     let mut methods = Vec::from_iter(constraints.filter_map(|it| it.pointer("/any/0")));
     methods.sort_by_key(|method| text(method, "id"));
     methods.dedup();
@@ -71,7 +74,8 @@ fn enroll(session: &Session, request_id: Option<&Value>, method: &Value) -> Outc
     Ok(())
 }
 
-/// Unwraps a response that has a demand for codes instead of a token. Returns any other unchanged.
+/// With `-wrap-ttl`, the server also wraps a demand. Unwraps such a response, and returns any other
+/// response unchanged.
 fn unwrap_demand(session: &Session, secret: Secret, is_interactive: bool) -> Outcome<Secret> {
     let is_demand = secret.has_warning(Reason::MfaRequired);
     let token = secret.wrap_info().and_then(|info| Token::parse(info.get("token")?.as_str()?));
@@ -104,7 +108,8 @@ pub(super) fn ask_code(name: &str) -> Outcome<String> {
     prompt::secret(&question, "code", "give it with -mfa")
 }
 
-fn ask(methods: &[&Value], ask_code: AskCode<'_>) -> Outcome<Map<String, Value>> {
+/// Asks for one code for each method, and returns the codes by the IDs of the methods.
+fn ask_codes(methods: &[&Value], ask_code: AskCode<'_>) -> Outcome<Map<String, Value>> {
     let mut codes = Map::new();
     for method in methods {
         let id = text(method, "id");

@@ -1,4 +1,8 @@
 //! `login -method=oidc`: a login with a browser.
+//!
+//! The command gets the provider's URL from the server, and opens it in a browser. After the user
+//! has logged in, the provider redirects the browser to a local [`Listener`]. The command passes
+//! the parameters of that redirect to the server, which returns the token.
 
 mod listener;
 
@@ -61,6 +65,8 @@ fn login(attempt: &mut Attempt<'_>) -> Outcome<Secret> {
     let host = text("callbackhost", "localhost");
     let redirect_uri = format!("{scheme}://{host}:{}/oidc/callback", text("callbackport", &port));
 
+    // Both requests to the server carry this nonce, so that only this process can complete the
+    // login.
     let nonce = crypto::random::base62(20);
     let url = begin(attempt, text("role", ""), &redirect_uri, &nonce)?;
     show_url(&url, &browser)?;
@@ -141,6 +147,7 @@ fn complete(attempt: &Attempt<'_>, redirect: &Redirect, nonce: &str) -> Outcome<
         return Err(Failure::Remote(text));
     }
 
+    // If the provider has sent an ID token, the server must get it in a separate request first.
     if !id_token.is_empty() {
         prepare(attempt, "callback", json!({"state": state, "code": code, "id_token": id_token}))?;
     }

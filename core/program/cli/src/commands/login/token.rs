@@ -33,6 +33,8 @@ fn login(attempt: &mut Attempt<'_>) -> Outcome<Secret> {
 
     attempt.session.use_token(Some(token.clone()));
     let request = ApiRequest::get("auth/token/lookup-self");
+    // `prepare` always sends its request, so `-output-curl-string` and `-output-policy` must end
+    // the command here.
     attempt.session.print_all(std::slice::from_ref(&request))?;
     let reply =
         attempt.session.prepare("Error authenticating: error looking up token", &request)?;

@@ -67,8 +67,9 @@ fn run(args: &Args) -> Outcome {
     let progress = Progress::spinner("Testing the nodes");
     let mut is_first = true;
     let report = loop {
-        // The nodes repeat their probes only once, because these contact other systems.
-        let report = test(args, &session, is_first)?;
+        // Only the first request makes the nodes repeat their probes, because probes contact other
+        // systems.
+        let report = request_report(args, &session, is_first)?;
         is_first = false;
         if !report.is_pending() || start.elapsed() >= wait {
             break report;
@@ -82,8 +83,11 @@ fn run(args: &Args) -> Outcome {
     if report.is_connected() { Ok(()) } else { Err(Failure::Exit(2)) }
 }
 
-/// Requests one report. A node that reaches no active node sends its report with an error.
-fn test(args: &Args, session: &Session, is_fresh: bool) -> Outcome<Report> {
+/// Requests one report. With `is_fresh`, the nodes run their probes again.
+///
+/// A node that reaches no active node sends its report with an error status, so the data is read
+/// before the status is checked.
+fn request_report(args: &Args, session: &Session, is_fresh: bool) -> Outcome<Report> {
     let request = ApiRequest::get("sys/ha-status/connectivity")
         .query("fresh", if is_fresh { "true" } else { "false" });
     let is_printed = args.prints_requests();

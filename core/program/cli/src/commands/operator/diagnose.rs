@@ -97,16 +97,19 @@ fn run(args: &Args) -> Outcome {
     }
 }
 
+/// Reads the flags. Without a configuration, checks the node that `operator setup` has created on
+/// this machine.
 fn options(args: &Args) -> Outcome<DiagnoseOptions> {
     let mut config: Vec<_> = args.flags.list("config").into_iter().map(PathBuf::from).collect();
     let mut skip: Vec<_> =
-        args.flags.list("skip").into_iter().map(skipped).collect::<Outcome<_>>()?;
+        args.flags.list("skip").into_iter().map(parse_skipped_check).collect::<Outcome<_>>()?;
 
     if config.is_empty() && client::settings::variable("CONFIG_PATH").is_none() {
         let missing = || Failure::local("Must specify a configuration file using -config.");
         let node = NodeFile::read()?.ok_or_else(missing)?;
+        // For root, this may replace the process with one that runs as the server's user.
         super::unit_user::switch(&node, args.flags.text("ca-cert"));
-        // The node's own server has the ports.
+        // A running server occupies its ports, so the check of the listeners would fail.
         if responds(&node) {
             skip.push(Check::Listener);
         }
@@ -139,7 +142,7 @@ fn responds(node: &NodeFile) -> bool {
 }
 
 /// Returns the check for its short word or, as in Vault, for its name in the report.
-fn skipped(text: &str) -> Outcome<Check> {
+fn parse_skipped_check(text: &str) -> Outcome<Check> {
     let is_meant = |check: &Check| {
         text.eq_ignore_ascii_case(check.code()) || text.eq_ignore_ascii_case(check.name())
     };

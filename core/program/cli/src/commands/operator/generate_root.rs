@@ -99,6 +99,7 @@ fn run(args: &Args) -> Outcome {
 
     let session = Session::open(args)?.without_wrapping();
     let session = if kind(args) == "root" { session.with_remedy(remedy) } else { session };
+    // The endpoints for a client with a token differ from those that need no token.
     let folder = match session.client().settings().token {
         _ if flags.is("recovery-token") => "sys/generate-recovery-token",
         _ if flags.is("dr-token") => "sys/replication/dr/secondary/generate-operation-token",
@@ -126,6 +127,7 @@ fn run(args: &Args) -> Outcome {
 
     let state = key_holder::in_progress(args, &session, &attempt)?;
     let body = key_holder::enter_key(args, &state, "Unseal Key or Recovery Key")?;
+    // The response to the last key has the only copy of the token, so check the output first.
     if key_holder::is_last_key(&state) {
         stdout::check(args, Content::OnlyCopy)?;
     }
@@ -135,6 +137,7 @@ fn run(args: &Args) -> Outcome {
     Ok(())
 }
 
+/// Runs `-init`. If the server creates the one-time password, its response has the only copy.
 fn begin(args: &Args, session: &Session, attempt: &str) -> Outcome {
     let otp = args.flags.non_empty("otp");
     let pgp_key = args.flags.text("pgp-key");
@@ -190,6 +193,8 @@ fn print(args: &Args, state: &Members) {
     show::output(args, &table, &Document::ordered(state, &order).with_defaults(&defaults));
 }
 
+/// Runs `-decode`, without a request. The encoded token is the XOR of the token and the one-time
+/// password.
 fn decode(args: &Args, token: &str) -> Outcome {
     let invalid = |why: String| Failure::Local(format!("Error decoding root token: {why}"));
     let token = match token {

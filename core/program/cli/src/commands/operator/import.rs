@@ -86,7 +86,8 @@ fn run(args: &Args) -> Outcome {
         ServerOptions { config: config.iter().map(PathBuf::from).collect(), ..log_flags(args)? };
     let import = Import::load(Path::new(from), &server)?;
 
-    // Reading the keys removes the spinner, and the next text brings it back.
+    // The spinner must disappear while the user enters keys, so `ask` and `read` remove it. The
+    // next call of `show` creates it again.
     let spinner = Mutex::new(None::<Progress>);
     let spinner = || spinner.lock().unwrap_or_else(PoisonError::into_inner);
     let show = |text: &str| spinner().get_or_insert_with(|| Progress::spinner(text)).say(text);
@@ -160,7 +161,8 @@ fn conclude(imported: &Imported, warnings: &[String], steps: &[String]) -> Outco
         }
     }
 
-    // The report may be long, and its end is what remains on the screen.
+    // The skips that weaken security come last. The report may be long, and only its end remains on
+    // the screen.
     if !imported.weakening_skips.is_empty() {
         out::line(imported.weakening_skips.trim_end());
     }

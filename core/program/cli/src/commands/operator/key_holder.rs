@@ -22,7 +22,8 @@ pub(super) fn is(data: &Members, name: &str) -> bool {
     data.get(name) == Some(&Value::Bool(true))
 }
 
-/// Reports whether the next key completes the operation, or repeats the one that has completed it.
+/// Reports whether the response to the next key may contain the result of the operation. That is so
+/// for the last required key, and for a repeated key after the operation has finished.
 pub(super) fn is_last_key(state: &Members) -> bool {
     let number = |name| state.get(name).and_then(Value::as_u64).unwrap_or_default();
     !is(state, "started") || number("progress").saturating_add(1) >= number("required")
@@ -31,7 +32,7 @@ pub(super) fn is_last_key(state: &Members) -> bool {
 /// Reads the state of the rekey or root token generation in progress.
 pub(super) fn in_progress(args: &Args, session: &Session, path: &str) -> Outcome<Members> {
     let state = data(&session.prepare("Error reading the status", &ApiRequest::get(path))?);
-    // With its nonce, a finished operation still responds to its last key.
+    // A finished operation sends its result again to a client with the nonce and the last key.
     if is(&state, "started") || args.flags.has("nonce") {
         return Ok(state);
     }
@@ -40,6 +41,8 @@ pub(super) fn in_progress(args: &Args, session: &Session, path: &str) -> Outcome
 
 /// Returns the body of a request with a key and the nonce of its operation. The key is an argument,
 /// a file (`@file`) or standard input, or the user enters it in the terminal.
+///
+/// Only a user in a terminal may omit `-nonce`, because the prompt shows the nonce.
 pub(super) fn enter_key(args: &Args, state: &Members, name: &str) -> Outcome<Value> {
     let given = args.flags.text("nonce").map(str::trim).filter(|nonce| !nonce.is_empty());
     let nonce = given.map_or_else(|| text::of_member(state, "nonce"), str::to_owned);

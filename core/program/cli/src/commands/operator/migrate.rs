@@ -101,8 +101,12 @@ fn run(args: &Args) -> Outcome {
     let show = |text: &str| progress.say(text);
 
     let result = match action {
-        Action::MarkSource => migration.mark_source(true, &show).map(|()| MARKED.to_owned()),
-        Action::UnmarkSource => migration.mark_source(false, &show).map(|()| UNMARKED.to_owned()),
+        Action::MarkSource => {
+            migration.mark_source(/* is_migrated */ true, &show).map(|()| MARKED.to_owned())
+        }
+        Action::UnmarkSource => {
+            migration.mark_source(/* is_migrated */ false, &show).map(|()| UNMARKED.to_owned())
+        }
         Action::Reset => migration.reset(parallel, &show).map(|had_copy| {
             if had_copy {
                 "Success! The incomplete copy was deleted.".to_owned()

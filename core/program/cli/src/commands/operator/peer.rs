@@ -1,4 +1,5 @@
-//! `operator peer …`: creates, lists and revokes the credentials with which new nodes join.
+//! `operator peer …`: creates, lists and revokes the join tokens with which new nodes join. The API
+//! calls a join token a *peer credential*.
 
 use client::ApiRequest;
 use serde_json::{Value, json};
@@ -149,9 +150,11 @@ fn cell(value: &Value) -> String {
 
 fn revoke(args: &Args) -> Outcome {
     let given = pasted::clean(args.argument(0));
+    // The argument is a whole join token, the ID of one, or with `-node` the ID of a node.
     let (path, what, id) = match server::peer::Credential::parse(given) {
         Ok(credential) => (CREDENTIALS, "peer credential", credential.id()),
-        // A part of a credential may contain its secret, and the path of a request is logged.
+        // A damaged join token may still contain its secret. It must not become an ID in the path
+        // of a request, because paths are logged.
         Err(error @ server::peer::CredentialError::Damaged) => {
             return Err(Failure::Local(error.to_string()));
         }

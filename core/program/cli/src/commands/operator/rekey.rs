@@ -1,4 +1,8 @@
 //! `operator rekey`: creates new unseal keys or recovery keys with the consent of the key holders.
+//!
+//! `-init` starts the operation. Each key holder then enters a current key, and the response to the
+//! last one has the new keys. With verification, these take effect only after their holders have
+//! entered them too. In the server's responses, `n` is the number of keys and `t` is the threshold.
 
 mod show;
 
@@ -86,7 +90,7 @@ pub(super) const ROTATE_KEYS: Command = Command {
 fn rekey(args: &Args) -> Outcome {
     let flags = &args.flags;
     let session = Session::open(args)?.without_wrapping();
-    let folder = folder(args, &session)?;
+    let folder = endpoint_prefix(args, &session)?;
 
     if flags.is("backup-retrieve") || flags.is("backup-delete") {
         return backup(args, &session, folder);
@@ -118,7 +122,7 @@ fn rekey(args: &Args) -> Outcome {
 }
 
 /// Returns the path prefix of the rekey endpoints, which depends on whether the client has a token.
-fn folder(args: &Args, session: &Session) -> Outcome<&'static str> {
+fn endpoint_prefix(args: &Args, session: &Session) -> Outcome<&'static str> {
     let has_token = session.client().settings().token.is_some();
     match (args.flags.text("target").unwrap_or("barrier"), has_token) {
         ("barrier" | "root", true) => Ok("sys/rotate/root"),
@@ -173,6 +177,7 @@ fn creates_first_keys(session: &Session, folder: &str) -> bool {
         && session.send_preparatory(&ApiRequest::get("sys/seal-status")).is_ok_and(has_no_keys)
 }
 
+/// Sends one key: a current key, or with `-verify` a new one. Prints the progress or the result.
 fn enter_key(args: &Args, session: &Session, folder: &str) -> Outcome {
     let is_new_key = args.flags.is("verify");
     let stage = if is_new_key { "verify" } else { "init" };
@@ -182,7 +187,8 @@ fn enter_key(args: &Args, session: &Session, folder: &str) -> Outcome {
     let state = key_holder::in_progress(args, session, &format!("{folder}/{stage}"))?;
     let body = key_holder::enter_key(args, &state, name)?;
 
-    let content = if is_new_key { Content::Repeatable } else { final_content(&state) };
+    let content = if is_new_key { Content::Repeatable } else { last_response_content(&state) };
+    // The new keys would take effect at once, and nobody would see them.
     let discards_keys = content == Content::Keys && is(&state, "started") && stdout::is_null();
     if key_holder::is_last_key(&state) {
         if discards_keys {
@@ -199,7 +205,8 @@ fn enter_key(args: &Args, session: &Session, folder: &str) -> Outcome {
     match (is(&state, "complete"), is_new_key) {
         (false, _) => show::status(args, &state),
         (true, false) => {
-            // Another key holder may have made this key the last one.
+            // The check above may not have run, because another key holder's key can make this key
+            // the last one.
             stdout::declare(content);
             show::new_keys(args, &state);
 
@@ -216,8 +223,11 @@ fn enter_key(args: &Args, session: &Session, folder: &str) -> Outcome {
     Ok(())
 }
 
-/// Returns what the holder of the last current key gets.
-fn final_content(state: &Members) -> Content {
+/// Classifies the response to the last current key by the harm of its loss.
+///
+/// With `n` = 0, only the root key changes, and the response has no keys. With a backup or a
+/// verification, a lost response locks nobody out. Otherwise it has the only valid keys.
+fn last_response_content(state: &Members) -> Content {
     if is(state, "started") && state.get("n").is_some_and(|shares| *shares == 0) {
         Content::Repeatable
     } else if is(state, "backup") || is(state, "verification_required") {

@@ -70,7 +70,8 @@ struct Cluster {
     session: Session,
     /// The status at the start of the command.
     before: Replication,
-    /// The warnings that the command has printed before its change.
+    /// The warnings that the command has printed before its change. The server's response may
+    /// repeat them, and they are not printed twice.
     shown: Vec<String>,
 }
 
@@ -113,15 +114,17 @@ impl Cluster {
     /// Sends a request to a path below `sys/replication/<kind>/`, and prints its new warnings.
     fn change(&self, context: &str, kind: Kind, path: &str, body: Value) -> Outcome<Reply> {
         let request = ApiRequest::put(format!("sys/replication/{}/{path}", kind.name()), body);
+        // No other work runs during the request, and `check_reply` prints the warnings.
         let reply = self.session.send_quietly(&request, std::future::pending())?;
         self.check_reply(context, reply)
     }
 
-    /// Works like [`change`](Self::change) for a request that saves the data first.
+    /// Sends a request from [`follow_request`], and prints its progress and its new warnings.
     fn follow(&self, context: &str, request: &ApiRequest) -> Outcome<Reply> {
         self.check_reply(context, send_reporting(&self.session, self.session.client(), request))
     }
 
+    /// Converts an error response to a failure. Prints the new warnings of any other response.
     fn check_reply(&self, context: &str, reply: client::Result<Reply>) -> Outcome<Reply> {
         let reply = reply.and_then(Reply::check).map_err(|error| self.failure(context, &error))?;
 
@@ -165,7 +168,9 @@ impl Cluster {
     }
 }
 
-/// Returns a request that lets a primary replace the data of the cluster.
+/// Returns a request that makes the cluster follow a primary, which may replace the cluster's data.
+///
+/// With `-reject-losses`, first checks that the server's release can save that data.
 fn follow_request(
     args: &Args,
     session: &Session,
@@ -185,7 +190,8 @@ fn follow_request(
     Ok(request)
 }
 
-/// Sends a request without the usual time limit, and prints the progress of its save and its undo.
+/// Sends a request without the usual time limit. Prints what the server reports meanwhile: the
+/// progress of saving its data, and how to undo the change.
 fn send_reporting(
     session: &Session,
     client: &Client,

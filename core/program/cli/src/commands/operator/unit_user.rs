@@ -1,4 +1,5 @@
-//! Repeats a command with the user and the variables of the package's systemd unit.
+//! Restarts `operator diagnose` with the user and the environment of the package's systemd unit, so
+//! that its checks see what the server sees.
 
 use std::{env, os::unix::process::CommandExt, path::Path, process::Command};
 
@@ -22,8 +23,10 @@ const KEPT: [&str; 8] = [
     "VAULT_FORMAT",
 ];
 
-/// Replaces the process if root runs it for the node of the package. Root can open files that the
-/// server cannot, so its checks would prove nothing.
+/// Replaces this process with one that runs as the server's user, if root runs it for the package's
+/// node. Otherwise, or if that fails, the function returns.
+///
+/// Root can open files that the server cannot, so checks as root would prove nothing.
 pub(super) fn switch(node: &NodeFile, ca_file: Option<&str>) {
     if node.config != Path::new(CONFIGURATION) || !rustix::process::geteuid().is_root() {
         return;
@@ -33,6 +36,8 @@ pub(super) fn switch(node: &NodeFile, ca_file: Option<&str>) {
     let mut command = Command::new("/usr/bin/setpriv");
     command.args(["--reuid", USER, "--regid", USER, "--init-groups", "--"]);
     command.arg(program).args(env::args_os().skip(1)).current_dir(HOME);
+    // The new process has another working directory. The last `-ca-cert` counts, so this absolute
+    // path replaces a relative one.
     if let Some(file) = ca_file.and_then(|file| std::path::absolute(file).ok()) {
         command.arg("-ca-cert").arg(file);
     }

@@ -51,7 +51,8 @@ fn unseal(args: &Args) -> Outcome {
     let mut keys = text.split(['\r', '\n']).map(pasted::key).filter(|key| !key.is_empty());
     let mut reply = submit(keys.next().unwrap_or_default())?;
     for key in keys {
-        // Without progress, the server has enough keys, even if it still waits for its cluster.
+        // The progress returns to 0 when the server has enough keys, even if it still waits for its
+        // cluster.
         if reply.member("progress").and_then(Value::as_u64).unwrap_or_default() == 0 {
             break;
         }

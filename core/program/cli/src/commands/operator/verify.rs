@@ -37,7 +37,8 @@ fn run(args: &Args) -> Outcome {
     conclude(args, &report)
 }
 
-/// Lets the server check all its entries. `limits` are further parameters of `sys/verify`.
+/// Lets the server check all its entries, one page for each request. `limits` are further
+/// parameters of `sys/verify`, and `say` receives the progress.
 pub(super) fn read_report(
     session: &Session,
     limits: &[(&str, String)],

@@ -51,6 +51,7 @@ pub(super) const COMMAND: Command = Command {
     run: |args| with_exit_code_1(run(args)),
 };
 
+/// A health check. It adds its findings to the mount, and `Mount::findings_of` then takes them.
 type Check = fn(&Mount<'_>, &Settings) -> Checked;
 
 const CHECKS: [(&str, Check); 14] = [

@@ -65,6 +65,7 @@ fn reissue(args: &Args) -> Outcome {
     session.refuse_printing("pki reissue")?;
 
     let template = Issuer::read(&session, &args.path(1))?;
+    // The template supplies defaults. Those that conflict with the user's parameters are left out.
     let mut parameters = template::parameters(&template.certificate)?;
     if key_source(args)? == "existing" {
         if !given.contains_key("key_ref") {
@@ -96,6 +97,10 @@ fn key_source(args: &Args) -> Outcome<&str> {
     }
 }
 
+/// Creates an intermediate CA in `mount`: generates a signing request, has the parent sign it, and
+/// imports the certificate.
+///
+/// The steps are separate requests, so each error says what the earlier steps have left behind.
 fn create(args: &Args, session: &Session, mount: &str, mut body: Map<String, Value>) -> Outcome {
     let source = key_source(args)?;
     let parent_path = args.path(0);
@@ -113,7 +118,7 @@ fn create(args: &Args, session: &Session, mount: &str, mut body: Map<String, Val
     let request = ApiRequest::put(path, Value::Object(body.clone()));
     let reply = session.request("Error creating the signing request", &request)?;
 
-    // The other warnings concern parameters that the signing request handles.
+    // The other warnings concern parameters that are meant for `sign-intermediate`.
     warnings::retain(|reason| reason == Reason::UnusedKeyParameter);
     let generated = data(&reply);
     let unused = ignored(&reply);
@@ -130,13 +135,13 @@ fn create(args: &Args, session: &Session, mount: &str, mut body: Map<String, Val
     let id = id.ok_or_else(|| Failure::remote("The server has imported no new issuer"))?;
 
     let path = format!("{mount}/issuer/{id}");
-    let reply = complete(session, mount, &parent, &path, name);
+    let reply = name_and_import_chain(session, mount, &parent, &path, name);
     let note = format!("The new issuer exists at {path}, but may lack its name or its chain.");
     show::reply(args, &reply.map_err(|failure| with_note(&failure, &note))?)
 }
 
 /// Names the new issuer, imports the chain of its parent, and reads the result.
-fn complete(
+fn name_and_import_chain(
     session: &Session,
     mount: &str,
     parent: &Issuer,
@@ -147,6 +152,7 @@ fn complete(
         rename(session, path, name)?;
     }
 
+    // The parent is imported on its own first, so that it can get its name in this mount too.
     let name = text(&parent.data, "issuer_name");
     if let Some(id) = import(session, mount, text(&parent.data, "certificate"))?
         && !name.is_empty()
@@ -171,7 +177,7 @@ fn sign(
     let request = ApiRequest::put(format!("{parent}/sign-intermediate"), Value::Object(body));
     let reply = session.request("Error signing the new issuer", &request)?;
 
-    // Both endpoints get all parameters, so each ignores some of them.
+    // Both endpoints get all parameters, so only a parameter that both ignore is unknown.
     for name in ignored(&reply).into_iter().filter(|name| unused.contains(name)) {
         out::warning(&format!("WARNING! The server ignored the unknown parameter {name}."));
     }

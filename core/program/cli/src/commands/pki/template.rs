@@ -87,7 +87,8 @@ pub(super) fn same_key(template: &Certificate, key: &str) -> Map<String, Value> 
     all
 }
 
-/// Adds the key usages and all extended key usages, or returns `None`.
+/// Adds the key usages and all extended key usages. Returns `None` if an extended usage cannot be
+/// read.
 fn add_usages(all: &mut Map<String, Value>, template: &Certificate) -> Option<()> {
     let bits = template.key_usage().unwrap_or_default();
     for (bit, name) in KEY_USAGES.into_iter().enumerate() {
@@ -104,10 +105,13 @@ fn add_usages(all: &mut Map<String, Value>, template: &Certificate) -> Option<()
     Some(())
 }
 
-/// Adds all name constraints, or returns `None`. A lost one would give the new issuer more rights.
+/// Adds all name constraints. Returns `None` if one cannot be expressed, because the new issuer
+/// would have more rights without it.
 fn add_constraints(all: &mut Map<String, Value>, extension: &[u8]) -> Option<()> {
     for field in der::items(extension)? {
+        // In RFC 5280, the field `[0]` has the permitted subtrees, and `[1]` the excluded ones.
         let effect = if field.starts_with(&[FIELD_0]) { "permitted" } else { "excluded" };
+        // The field's tag replaces that of a `SEQUENCE`, which `der::items` needs.
         let subtrees = der::encode(SEQUENCE, &[der::content(field)?]);
         for subtree in der::items(&subtrees)? {
             let (kind, value) = match GeneralName::parse_all(subtree)?.into_iter().next()? {
@@ -134,6 +138,7 @@ fn network(bytes: &[u8]) -> Option<String> {
     Some(format!("{}/{bits}", GeneralName::Ip(address.to_vec()).address()?))
 }
 
+/// Appends a value to the list parameter `name`.
 fn push(all: &mut Map<String, Value>, name: &str, value: &str) {
     if let Value::Array(list) = all.entry(name).or_insert_with(|| Value::Array(Vec::new())) {
         list.push(value.into());

@@ -63,6 +63,7 @@ struct Match {
     holds: bool,
 }
 
+/// Returns the five results that the help text of `pki verify-sign` explains.
 fn compare(parent: &Issuer, child: &Issuer) -> [Match; 5] {
     let own = &child.certificate;
     let parent = &parent.certificate;
@@ -120,6 +121,7 @@ fn list(args: &Args) -> Outcome {
             issuers(&session, child, args.flags.is("use_names"))?
         };
         for path in paths {
+            // All results except `path_match` are demanded by default.
             let is_demanded = |flag| args.flags.boolean(flag).unwrap_or(flag != "path_match");
             let found = compare(&parent, &Issuer::read(&session, &path)?);
             let matches = found.iter().all(|it| it.holds || !is_demanded(it.flag));

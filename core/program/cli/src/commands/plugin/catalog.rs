@@ -142,6 +142,7 @@ pub(super) fn info(args: &Args) -> Outcome {
     }
     let context = format!("Error reading plugin {}", args.argument(1));
     let mut reply = Session::open(args)?.request(&context, &request)?;
+    // Vault's output has these fields, so they get an empty default.
     if let Some(Value::Object(data)) = reply.json.as_mut().and_then(|body| body.get_mut("data")) {
         for name in ["oci_image", "runtime"] {
             data.entry(name).or_insert_with(|| "".into());
@@ -154,7 +155,8 @@ pub(super) fn info(args: &Args) -> Outcome {
         _ => return show::properties(args, &reply),
     };
 
-    // Scripts for Vault read the top level, and those for earlier releases read `data`.
+    // The fields of `data` also appear at the top level. Scripts for Vault read the top level, and
+    // scripts for our earlier releases read `data`.
     show::document(args.format, &secret.document().with_defaults(secret.data()));
     Ok(())
 }

@@ -51,6 +51,7 @@ pub(super) const EXPLAIN: Command = Command {
     run: |args| if args.flags.is("who") { who_can(args) } else { explain(args) },
 };
 
+/// The response of `sys/policies/explain`.
 #[derive(Deserialize)]
 struct Explanation {
     allowed: bool,
@@ -64,10 +65,12 @@ struct Explanation {
 
 #[derive(Deserialize)]
 struct Notes {
+    /// Whether the server has left out objects that the caller may not read.
     incomplete: bool,
     hints: Vec<String>,
 }
 
+/// A rule of a policy for the path, and its effect on the request.
 #[derive(Deserialize)]
 struct Rule {
     policy: String,
@@ -79,6 +82,7 @@ struct Rule {
     origins: Vec<Origin>,
 }
 
+/// The place from which the explained token or entity gets a policy.
 #[derive(Deserialize)]
 struct Origin {
     #[serde(rename = "type")]
@@ -86,17 +90,20 @@ struct Origin {
     name: Option<String>,
 }
 
+/// The response of `sys/policies/who-can`.
 #[derive(Deserialize)]
 struct WhoCan {
-    policies: Vec<Reach>,
+    policies: Vec<PolicyAccess>,
     #[serde(flatten)]
     notes: Notes,
 }
 
+/// The access that one policy gives to the path, and who has the policy.
 #[derive(Deserialize)]
-struct Reach {
+struct PolicyAccess {
     name: String,
     allows: Vec<String>,
+    /// Operations that the policy allows only under conditions.
     may_allow: Vec<String>,
     denies: bool,
     rules: Vec<Rule>,
@@ -105,6 +112,7 @@ struct Reach {
     truncated: bool,
 }
 
+/// An entity or a group that has a policy.
 #[derive(Deserialize)]
 struct Holder {
     name: String,
@@ -114,17 +122,18 @@ fn explain(args: &Args) -> Outcome {
     // A first word that a path follows is the operation.
     let has_operation = args.arguments.len() > 1 && !args.argument(0).contains('/');
     let named = if has_operation { args.argument(0) } else { "read" };
+    // A write is a creation or an update, so both are explained.
     let operations: &[&str] = match named {
         "write" | "put" => &["create", "update"],
         "get" => &["read"],
         other => &[other],
     };
 
-    let at = usize::from(has_operation);
+    let path_index = usize::from(has_operation);
     let session = Session::open(args)?;
     let mut body = json!({
-        "path": args.name(at).trim_start(),
-        "parameters": pairs::parse(args.rest(at + 1))?,
+        "path": args.name(path_index).trim_start(),
+        "parameters": pairs::parse(args.rest(path_index + 1))?,
         "accessor": args.flags.text("accessor"),
         "entity_name": args.flags.text("entity"),
         "entity_id": args.flags.text("entity-id"),
@@ -142,7 +151,8 @@ fn explain(args: &Args) -> Outcome {
         let Answer { document, parsed: explanation } =
             ask::<Explanation>(&session, "explain", body.clone())?;
 
-        // Many endpoints check a creation as an update.
+        // Many endpoints check a creation as an update. Both explanations are then equal, and one
+        // is enough.
         if !documents.contains(&document) {
             documents.push(document);
             all.push(explanation);
@@ -241,7 +251,7 @@ fn who_can(args: &Args) -> Outcome {
         vec!["No policy has a rule for this path. Root tokens can always reach it.".to_owned()]
     } else {
         let header = ["Policy", "Lines", "Access", "Entities", "Groups"];
-        vec![table::with_header(&header, found.policies.iter().map(Reach::row))]
+        vec![table::with_header(&header, found.policies.iter().map(PolicyAccess::row))]
     };
     parts.extend(found.notes.paragraphs());
     show::output(args, &parts.join("\n\n"), &Document::Leaf(document));
@@ -252,7 +262,7 @@ fn who_can(args: &Args) -> Outcome {
     Ok(())
 }
 
-impl Reach {
+impl PolicyAccess {
     fn row(&self) -> Vec<String> {
         let names =
             |all: &[Holder]| all.iter().map(|it| it.name.as_str()).collect::<Vec<_>>().join(", ");

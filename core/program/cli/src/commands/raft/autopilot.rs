@@ -122,6 +122,7 @@ fn set_config(args: &Args) -> Outcome {
 /// Formats the Raft autopilot state like OpenBao, with an empty line at the end.
 fn state_text(state: &Map<String, Value>) -> String {
     let mut lines = String::new();
+    // Appends a line with `indent` spaces, the title padded to `width` columns, and the value.
     let mut line = |indent: usize, title: &str, width: usize, value: Option<&Value>| {
         let value = value.map(text::of).unwrap_or_default();
         lines.push_str(format!("{:indent$}{title:width$}{value}", "").trim_end());

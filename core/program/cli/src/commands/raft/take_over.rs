@@ -63,8 +63,9 @@ fn take_over(args: &Args) -> Outcome {
     let session = Session::open(args)?.without_wrapping();
     let keys = keys(args, &session)?;
     let send = |dry_run| send(&session, keys.as_deref(), dry_run);
+    // A dry run shows which node would be removed. If there is none, nothing needs a confirmation.
     if must_confirm {
-        let plan = send(true)?;
+        let plan = send(/* dry_run */ true)?;
         if plan.get("removed_node_id").is_some_and(Value::is_string) {
             confirm(&plan)?;
         }
@@ -104,7 +105,7 @@ fn send(session: &Session, keys: Option<&[String]>, dry_run: bool) -> Outcome<Ma
     }
 }
 
-/// Returns the keys from the file or the terminal, or `None` if the token gives the consent.
+/// Returns the keys from the file or the terminal, or `None` if the token authorizes the request.
 fn keys(args: &Args, session: &Session) -> Outcome<Option<Vec<String>>> {
     if let Some(file) = args.flags.text("keys-file") {
         let text = if file == "-" { pairs::read_stdin() } else { pairs::read_file(file) };

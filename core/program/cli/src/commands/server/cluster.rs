@@ -27,6 +27,7 @@ pub(super) fn run(args: &Args, nodes: i64) -> Outcome {
     })?;
     let given = |flag| Some(OsString::from(format!("-{flag}={}", args.flags.text(flag)?)));
     let log: Vec<_> = ["log-level", "log-format"].into_iter().filter_map(given).collect();
+    // Each node is a process of this program, which gets these arguments.
     let arguments = Box::new(move |node: &DevNode| {
         let start = ["server".into(), "-dev-node-dir".into(), node.folder.clone().into()];
         start.into_iter().chain(log.iter().cloned()).collect()
@@ -36,7 +37,7 @@ pub(super) fn run(args: &Args, nodes: i64) -> Outcome {
     let report = |event: DevClusterEvent<'_>| match event {
         DevClusterEvent::Starting => out::line(&format!("Starting {nodes} nodes...")),
         DevClusterEvent::Ready(cluster) => announce(args, cluster, &options.program),
-        DevClusterEvent::Changed(node, state) => out::line(&change(node, state)),
+        DevClusterEvent::Changed(node, state) => out::line(&state_line(node, state)),
     };
     Ok(server::run_dev_cluster(&options, &report)?)
 }
@@ -53,7 +54,7 @@ fn announce(args: &Args, cluster: &DevCluster, program: &Path) {
     drop(stdout::finish());
 }
 
-fn change(node: &DevNode, state: DevNodeState) -> String {
+fn state_line(node: &DevNode, state: DevNodeState) -> String {
     let state = match state {
         DevNodeState::Active => "is active",
         DevNodeState::Standby => "is a standby",

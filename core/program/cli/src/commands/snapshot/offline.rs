@@ -22,7 +22,8 @@ pub(super) const CONFIG: Flag = Flag::list(
      and no keys. Stop all servers first.",
 );
 
-/// Variable that tells the process of the storage's owner to read the snapshot from standard input.
+/// Variable that [`repeat_as`] sets, so that the new process reads the snapshot from standard
+/// input.
 const ON_STDIN: &str = "STRONGROOM_SNAPSHOT_ON_STDIN";
 
 const RESTORED: &str = "Success! The snapshot is restored. Unsealing needs the keys that were valid \
@@ -71,8 +72,10 @@ pub(super) fn restore(args: &Args) -> Outcome {
     Ok(())
 }
 
-/// Replaces the process, because the server could not open files that root creates. Returns only
-/// if that fails. The user may have no access to the path of `archive`.
+/// Runs the command again as the owner of the storage's files, because the server could not open
+/// files that root creates. Returns only if the process cannot be replaced.
+///
+/// `archive` becomes standard input, because that user may have no access to its path.
 fn repeat_as(user: u32, group: u32, archive: File) -> Failure {
     out::warning(&format!("Continuing as the owner of the storage's files (user ID {user})."));
 
@@ -93,7 +96,8 @@ fn repeat_as(user: u32, group: u32, archive: File) -> Failure {
     ))
 }
 
-/// Prints the undo command, or decides whether to continue without one.
+/// Handles the result of saving the current data before the restore. Prints the undo command, or a
+/// warning if the save has failed. With `-reject-losses`, a failed save stops the restore.
 fn report_saved(args: &Args, saved: Result<SafetyFile, Error>) -> Result<(), Error> {
     let file = match saved {
         Ok(file) => file,

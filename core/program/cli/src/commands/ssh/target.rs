@@ -27,9 +27,12 @@ impl Target {
         let mut words = words.iter().map(String::as_str);
         while let Some(word) = words.next() {
             match word.strip_prefix('-') {
+                // After the host, a plain word or `--` begins the remote command.
                 None | Some("-") if target.host.is_some() => break,
                 None => target.set_destination(word),
                 Some(letters) => {
+                    // Options can be combined, as in `-vp22`. The first letter that takes a value
+                    // gets the rest of the word, or else the next word.
                     let Some(at) = letters.find(|it| WITH_VALUE.contains(it)) else { continue };
                     let (letter, value) = letters.split_at(at).1.split_at(1);
                     let value = if value.is_empty() { words.next() } else { Some(value) };
@@ -64,6 +67,7 @@ impl Target {
         self.host = Some(host.trim_matches(['[', ']']).to_owned());
     }
 
+    /// Records the options `-l`, `-p` and `-o` that affect the user, the host or the port.
     fn set_option(&mut self, letter: &str, value: &str) {
         let (name, value) = match letter {
             "l" => ("user", value),

@@ -7,11 +7,13 @@ use terminal::{Args, Failure, Outcome, out, show};
 
 use crate::session::Session;
 
+/// One page of the response of `auth/token/revoke-entity`.
 #[derive(Deserialize)]
 struct RevokedPage {
     entity_id: String,
     entity_name: String,
     tokens: Vec<RevokedToken>,
+    /// Value of `after` for the next request; empty on the last page.
     next: String,
 }
 

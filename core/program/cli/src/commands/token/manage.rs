@@ -120,7 +120,8 @@ pub(super) fn revoke(args: &Args) -> Outcome {
     Ok(())
 }
 
-/// Returns the remedy for a batch token. The API keeps the text that clients know.
+/// Returns the advice for a batch token, which cannot be revoked. The CLI adds it, because the
+/// server keeps the error text that clients know.
 fn remedy(error: &client::Error) -> Option<&'static str> {
     (error.reason() == Reason::BatchTokenNotRevocable).then_some(
         "\n\nThe token stays valid until it expires. To block it, revoke its parent token or \
@@ -136,7 +137,8 @@ pub(super) fn capabilities(args: &Args) -> Outcome {
     };
 
     let path = api_path::name(path).trim_start().trim_start_matches('/');
-    // The server would split a text at its commas, and remove its final space.
+    // The path is sent as a list. The server would split a plain text at its commas, and remove a
+    // final space.
     let request = match target {
         Target::Own => ApiRequest::post("sys/capabilities-self", json!({ "path": [path] })),
         Target::Token(token) => {

@@ -1,4 +1,8 @@
 //! Delays SIGINT, SIGTERM and SIGHUP until a bulk command has reported its position.
+//!
+//! A signal handler only stores the signal's number. The main thread reads it at its next
+//! [`checkpoint`], prints the report, and ends the process. If the current step hangs, a second
+//! thread ends the process after [`STEP_WAIT_MAX`].
 
 use std::{
     fs, io, process,
@@ -51,8 +55,10 @@ pub(super) fn checkpoint(report: String) {
     }
 }
 
+/// Installs the handlers, and starts the thread that ends a hanging process.
 fn listen() -> io::Result<()> {
     let mut numbers = vec![SIGINT, SIGTERM, SIGHUP];
+    // An ignored signal stays ignored. If that is unknown, only SIGHUP is left alone, for `nohup`.
     numbers.retain(|&number| !is_ignored(number).unwrap_or(number == SIGHUP));
 
     for &number in &numbers {
@@ -76,6 +82,7 @@ fn is_ignored(number: i32) -> Option<bool> {
 fn end_after_wait(number: i32) {
     thread::sleep(STEP_WAIT_MAX);
 
+    // Printing can block, so another thread does it.
     let _printing = thread::Builder::new().spawn(move || {
         let latest = REPORT.lock().unwrap_or_else(PoisonError::into_inner);
         out::error(&format!("Interrupted during a step, whose result is unknown. {latest}"));

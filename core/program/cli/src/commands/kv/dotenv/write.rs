@@ -12,10 +12,11 @@ const CONTROLLING: &str = "CDPATH COLUMNS EGID EUID FCEDIT FPATH FUNCNEST GCONV_
     LISTMAX MAIL MAILCHECK MAILPATH MODULE_PATH NULLCMD OPTIND PATH PPID PROMPT PROMPT2 PROMPT3 PROMPT4 \
     PROMPT_COMMAND PS0 PS1 PS2 PS3 PS4 RANDOM READNULLCMD RPROMPT RPS1 RPS2 SAVEHIST SECONDS SHELLOPTS \
     SHLVL SPROMPT SRANDOM TMOUT UID ZDOTDIR cdpath fpath module_path path prompt";
-/// Those of them, besides search paths, whose value is a file or a folder. Even a number names one.
+/// Controlling variables whose value is a file or a folder, apart from those whose names end in
+/// `PATH`. Even a number is dangerous there, because it can be the name of a file.
 const NAMING_FILES: &str =
     "BASH_ENV FCEDIT HISTFILE HOME LD_AUDIT LD_PRELOAD NULLCMD READNULLCMD ZDOTDIR";
-/// Beginnings of the names of further such variables.
+/// Prefixes of the names of further variables that make a shell or the loader run code.
 const CONTROLLING_PREFIXES: [&str; 3] = ["BASH", "DYLD_", "ZSH_"];
 
 pub(in crate::commands::kv) const NO_NAME: &str = "is not the name of a shell variable";
@@ -48,11 +49,13 @@ fn is_only_for_shells(value: &Value) -> bool {
         && (["'", "\r", r"\\", "${"].iter().any(|it| text.contains(it)) || text.ends_with('\\'))
 }
 
+/// Quotes a value so that a shell reads it unchanged.
 fn quoted(text: &str) -> String {
     if needs_double_quotes(text) {
         return format!("\"{text}\"");
     }
-    // Readers take a carriage return before a line feed for a line end of Windows.
+    // An empty pair of quotes separates CR from LF, because readers would take both for a Windows
+    // line end.
     format!("'{}'", text.replace('\'', r"'\''").replace("\r\n", "\r''\n"))
 }
 
@@ -61,7 +64,8 @@ fn needs_double_quotes(text: &str) -> bool {
     text.contains('\'') && !text.contains(['"', '\\', '$', '`', '\r'])
 }
 
-/// Returns the reason why a name and a value cannot be a variable.
+/// Checks that a name and a value are safe as a variable. The error completes the sentence "The key
+/// …".
 pub(in crate::commands::kv) fn check(name: &str, value: &str) -> Result<(), &'static str> {
     let is_name = name.starts_with(|it: char| !it.is_ascii_digit())
         && name.chars().all(|it| it.is_ascii_alphanumeric() || it == '_');
@@ -73,6 +77,7 @@ pub(in crate::commands::kv) fn check(name: &str, value: &str) -> Result<(), &'st
     let names_file = name.to_ascii_lowercase().ends_with("path")
         || name.starts_with("DYLD_")
         || NAMING_FILES.split(' ').any(|known| known == name);
+    // A plain number contains no command, so it is safe unless the variable names a file.
     let is_harmless = value.parse::<u64>().is_ok() && !names_file;
 
     if !is_name {

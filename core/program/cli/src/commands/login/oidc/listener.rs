@@ -42,6 +42,8 @@ struct Awaited {
 // === impl Listener ===
 
 impl Listener {
+    /// Listens on all addresses of `host`. With the port 0, the system chooses a port for the first
+    /// address, and the other addresses use the same one.
     pub(super) fn bind(host: &str, port: &str) -> Outcome<Self> {
         let failed = |why: &dyn std::fmt::Display| {
             Failure::Local(format!(
@@ -56,7 +58,7 @@ impl Listener {
         addresses.sort();
         addresses.dedup();
 
-        let is_chosen = port != 0;
+        let is_fixed_port = port != 0;
         let mut sockets = Vec::new();
         for mut address in addresses {
             address.set_port(port);
@@ -66,7 +68,7 @@ impl Listener {
                     sockets.push(socket);
                 }
                 // The browser might send the code to the program that has this address.
-                Err(why) if is_chosen && why.kind() == io::ErrorKind::AddrInUse => {
+                Err(why) if is_fixed_port && why.kind() == io::ErrorKind::AddrInUse => {
                     return Err(failed(&why));
                 }
                 // Many machines have no IPv6.
@@ -81,7 +83,8 @@ impl Listener {
         self.port
     }
 
-    /// Waits for the request with this state. The threads end with the program.
+    /// Waits for the request whose OAuth parameter `state` has this value. Returns `None` after
+    /// `limit`. The threads end with the program.
     pub(super) fn wait(self, state: &str, limit: Duration) -> Option<Redirect> {
         let (sender, receiver) = mpsc::channel();
         let awaited = Arc::new(Awaited { state: state.to_owned(), found: sender });

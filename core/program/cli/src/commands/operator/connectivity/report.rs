@@ -33,7 +33,8 @@ impl Report {
         connected.unwrap_or_else(|| self.nodes.iter().all(|node| problems(node).is_empty()))
     }
 
-    /// Reports whether the problems usually end within seconds.
+    /// Reports whether the server expects the problems to end within seconds, so that waiting may
+    /// help.
     pub(super) fn is_pending(&self) -> bool {
         self.data.get("pending") == Some(&Value::Bool(true))
     }
@@ -105,6 +106,7 @@ impl Report {
 
         let values = rows.into_iter().map(|row| row.into_iter().skip(1).collect());
         let narrow = table::with_header(HEADER.get(1..).unwrap_or_default(), values);
+        // The header and the dashed line have no name.
         let mut names = [None, None].into_iter().chain(self.nodes.iter().map(name).map(Some));
         let lines = narrow.lines().map(|line| match names.next().flatten() {
             Some(name) => format!("{name}\n    {line}"),
@@ -143,6 +145,7 @@ fn row(node: &Object) -> Vec<String> {
     ]
 }
 
+/// Formats a clock difference with its sign. From one second on, it is rounded to whole seconds.
 fn clock_difference(millis: i64) -> String {
     let sign = if millis > 0 { "+" } else { "" };
     match millis {
@@ -151,7 +154,8 @@ fn clock_difference(millis: i64) -> String {
     }
 }
 
-/// Returns the name of a node. Releases up to 0.4.0 send only what it derives from.
+/// Returns the name of a node. Releases up to 0.4.0 send no name, so the ID or an address replaces
+/// it.
 pub(crate) fn name(node: &Object) -> String {
     let fields = ["name", "node_id", "cluster_address", "api_address"];
     let names = fields.map(|field| printable(&text::of_member(node, field)));
@@ -167,7 +171,7 @@ pub(crate) fn problems(node: &Object) -> Vec<String> {
     compat::connectivity::problems(node)
 }
 
-/// Returns the conditions of a node or of the cluster that are not among its problems.
+/// Returns the conditions of a node or of the cluster that have the severity of a warning.
 pub(crate) fn warnings(of: &Object) -> Vec<Finding> {
     let mut all = findings(of.get("conditions"));
     all.retain(|condition| condition.severity == Severity::Warning);
@@ -178,7 +182,8 @@ fn findings(list: Option<&Value>) -> Vec<Finding> {
     list.and_then(|list| serde_json::from_value(list.clone()).ok()).unwrap_or_default()
 }
 
-/// Returns problems that the same nodes have, below the names of these nodes.
+/// Formats a group of problems that concern the same nodes, under a heading with the names of these
+/// nodes.
 fn problem_section(group: &[&Finding]) -> Option<String> {
     let names = printable(&group.first()?.nodes.join(", "));
     let without_names = |it: &&Finding| printable(&Finding::clone(it).on("").sentence());

@@ -8,7 +8,8 @@ use terminal::{Failure, Outcome, pairs, pasted};
 /// Names of the list of keys in the JSON and YAML of `operator init`, `operator rekey` and the API.
 const LISTS: [&str; 4] = ["unseal_keys_b64", "unseal_keys_hex", "keys_base64", "keys"];
 
-/// Fails if the file is missing. The import reads it only when it knows the type of the seal.
+/// Fails early if the file is missing. The import itself reads the file later, when it knows the
+/// type of the seal.
 pub(super) fn check_exists(path: &str) -> Outcome {
     match std::fs::metadata(path) {
         Err(error) if path != "-" => {
@@ -26,12 +27,14 @@ pub(super) fn read(path: &str) -> Result<KeyLines, String> {
     Ok(parse(text.expose()))
 }
 
+/// Returns the keys in a text, each with its line number. Tries JSON, YAML, and then plain lines.
 fn parse(text: &str) -> KeyLines {
     let lines: Vec<_> = (1..).zip(text.lines().map(pasted::clean)).collect();
     let found = in_json(text).or_else(|| in_yaml(&lines)).unwrap_or_else(|| in_lines(&lines));
     found.into_iter().map(|(line, key)| (line, Secret::new(key))).collect()
 }
 
+/// Returns the keys of a JSON array, or of an object with one of the [`LISTS`].
 fn in_json(text: &str) -> Option<Vec<(usize, String)>> {
     let document: Value = serde_json::from_str(pasted::clean(text)).ok()?;
     let list = LISTS.iter().find_map(|name| document.get(name)).unwrap_or(&document).as_array()?;
@@ -39,6 +42,7 @@ fn in_json(text: &str) -> Option<Vec<(usize, String)>> {
     Some(list.iter().filter_map(Value::as_str).map(|key| (line_of(key), key.to_owned())).collect())
 }
 
+/// Returns the items below the first line that names one of the [`LISTS`].
 fn in_yaml(lines: &[(usize, &str)]) -> Option<Vec<(usize, String)>> {
     let is_list = |line: &str| line.strip_suffix(':').is_some_and(|name| LISTS.contains(&name));
     let items = lines.get(lines.iter().position(|(_, line)| is_list(line))? + 1..)?.iter();

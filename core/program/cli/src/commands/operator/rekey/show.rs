@@ -1,4 +1,6 @@
 //! Output of `operator rekey`.
+//!
+//! In the server's responses, `n` is the number of new keys and `t` is their threshold.
 
 use serde_json::{Value, json};
 use terminal::{

@@ -7,11 +7,11 @@ use terminal::{Args, Arguments, Command, Failure, Globals, Outcome};
 
 use super::{Cluster, DR_TOKEN, KIND, YES, confirm, print_result, report, state::Mode};
 
-const SPLIT: &str = "This cluster has moved. Its clients would write to this copy, and both clusters \
-                     would revoke leases and rotate passwords. To end a move, stop these nodes, and \
-                     run the command on the new cluster.";
-const SHARED_SYSTEMS: &str = "Its primary still runs, and both clusters would rotate the same \
-                              passwords. To prevent that, first restart these nodes with -hold.";
+const AFTER_MOVE_WARNING: &str = "This cluster has moved. Its clients would write to this copy, \
+    and both clusters would revoke leases and rotate passwords. To end a move, stop these nodes, \
+    and run the command on the new cluster.";
+const RUNNING_PRIMARY_WARNING: &str = "Its primary still runs, and both clusters would rotate \
+    the same passwords. To prevent that, first restart these nodes with -hold.";
 
 pub(super) const COMMAND: Command = Command {
     name: "operator replication disable",
@@ -28,6 +28,7 @@ pub(super) const COMMAND: Command = Command {
 
 fn disable(args: &Args) -> Outcome {
     let cluster = Cluster::open(args)?;
+    // Any role can be disabled.
     let kind = cluster.kind(args, "does not replicate", |_| true)?;
     let state = cluster.before.of(kind);
     let mode = state.mode;
@@ -48,15 +49,16 @@ fn disable(args: &Args) -> Outcome {
     let mut lines = vec![format!("The cluster at {address} {effect}.")];
     lines.extend(state.secondaries.iter().filter_map(report::relay_warning));
     if state.relays {
-        lines.push(SPLIT.to_owned());
+        lines.push(AFTER_MOVE_WARNING.to_owned());
     } else if mode == Mode::Secondary && state.is_connected() {
-        lines.push(SHARED_SYSTEMS.to_owned());
+        lines.push(RUNNING_PRIMARY_WARNING.to_owned());
     }
     confirm(args, &format!("{}\nA new link needs a full copy.", lines.join("\n")))?;
 
     let path = format!("{}/disable", mode.name());
     cluster.change("Error disabling replication", kind, &path, json!({}))?;
     let text = format!("Success! Disabled {word} replication. {next}");
+    // Without a waiting time, `wait` reads the new state once.
     print_result(args, &text, &cluster.wait(kind, Duration::ZERO, |_| true)?);
     Ok(())
 }

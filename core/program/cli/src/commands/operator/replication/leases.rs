@@ -1,4 +1,5 @@
-//! Counts the leases of dynamic secrets, which a join deletes without revoking them.
+//! Counts the leases of dynamic secrets, for the confirmation of `operator replication join`. A
+//! join deletes these leases without revoking their credentials.
 
 use client::{ApiRequest, Reply};
 use serde_json::Value;
@@ -13,6 +14,7 @@ const COMMANDS_MAX: usize = 10;
 /// Prefixes of the leases of tokens, which leave nothing behind in other systems.
 const TOKEN_PREFIXES: [&str; 2] = ["auth/", "sys/"];
 
+/// Lists leases and namespaces with a limited number of requests.
 struct Counter<'a> {
     session: &'a Session,
     requests: usize,
@@ -22,8 +24,8 @@ struct Counter<'a> {
 
 /// Returns the warning for a cluster that joins, unless it certainly has no such leases.
 pub(super) fn warning(args: &Args, session: &Session) -> Option<String> {
-    // Without a question, nobody can act on a count. Its requests could use up the rate limit
-    // that the join of a script needs.
+    // With these flags the command asks no question, so nobody could act on a count. The list
+    // requests could also use up the rate limit that the join needs.
     if args.flags.is("yes") || args.prints_requests() {
         return Some("It deletes any leases without revoking their credentials.".to_owned());
     }

@@ -78,7 +78,8 @@ fn advance(args: &Args, pair: &Pair) -> Outcome {
         Stage::Switched => return finish(args, pair, None),
         Stage::Joined(id) => id,
         Stage::Separate => match link(args, pair) {
-            // The server completes the join of an interrupted run, and then rejects our requests.
+            // The server may still complete the join of an interrupted run, and then rejects our
+            // requests. In that case, continue from the new stage.
             Err(Failure::Remote(_))
                 if matches!(join::settled_stage(pair), Ok(Stage::Joined(_))) =>
             {
@@ -100,6 +101,7 @@ fn advance(args: &Args, pair: &Pair) -> Outcome {
         return Ok(());
     }
 
+    // Otherwise `link` has asked for the confirmation already.
     if !was_separate {
         confirm(args, &consequences(args, pair, ""))?;
     }
@@ -117,7 +119,7 @@ fn link(args: &Args, pair: &Pair) -> Outcome<String> {
     confirm(args, &consequences(args, pair, loss))?;
     join::check_limits(pair, &limits)?;
 
-    // The last two steps may have taken minutes.
+    // The confirmation and the check of the limits may have taken minutes, so check again.
     join::check_new_cluster(args, pair)?;
     join::join(args, pair)
 }
@@ -133,7 +135,8 @@ fn print_prepared(args: &Args, id: &str, warnings: &[String]) {
     show::output(args, &text, &Document::Leaf(result));
 }
 
-/// Returns the end of the result, in which scripts look for warnings and repeated runs.
+/// Returns the last line of the result, from which scripts learn of warnings. `warnings` is `None`
+/// if an earlier run has switched.
 fn closing_line(warnings: Option<&[String]>) -> String {
     match warnings {
         None => "\n\nAn earlier run has switched.".to_owned(),
@@ -165,6 +168,8 @@ fn finish(args: &Args, pair: &Pair, warnings: Option<&[String]>) -> Outcome {
         to_old += if flag.is_empty() { " -to-ca-cert=FILE" } else { &flag };
     }
 
+    // If the old cluster is the only secondary, replication can end. Otherwise only its link is
+    // removed.
     let last = match status.of(Kind::Dr).secondaries.len() {
         1 => format!("disable {at_new} -kind=dr"),
         _ => format!("remove {at_new} -kind=dr {old_id}"),

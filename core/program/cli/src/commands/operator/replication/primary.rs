@@ -90,6 +90,7 @@ fn enable(args: &Args) -> Outcome {
         kind.word(),
         kind.name()
     );
+    // Without a waiting time, `wait` reads the new state once.
     print_result(args, &text, &cluster.wait(kind, Duration::ZERO, |_| true)?);
     Ok(())
 }
@@ -125,7 +126,8 @@ fn add(args: &Args) -> Outcome {
     }
 
     let issued = issue_token(args, &cluster, kind, id, filter);
-    // A mistake in the ID must not leave the cluster with a role.
+    // If no token was issued, for example for an invalid ID, replication is disabled again. The
+    // warning appears only if the cluster keeps its new role.
     if is_new && (issued.is_ok() || cluster.change("", kind, "primary/disable", json!({})).is_err())
     {
         out::warning(&format!("This cluster is a {} primary now.", kind.word()));

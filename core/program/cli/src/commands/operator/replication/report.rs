@@ -64,8 +64,10 @@ pub(super) enum Switch {
     Move,
 }
 
-/// Returns a line for each reason why the secondary `id`, or else this cluster, may not serve as
-/// its primary does. A move takes the snapshot schedules along, so they do not count for it.
+/// Returns a line for each reason why a secondary may not serve as its primary does. `id` names the
+/// secondary, and `None` means this cluster.
+///
+/// A move takes the snapshot schedules along, so a missing schedule does not count for a move.
 pub(super) fn differences(state: &State, id: Option<&str>, switch: Switch) -> Vec<Line> {
     let counts = |kind: &str| switch != Switch::Move || kind != "no-snapshots";
     let listed = state.readiness_of(id).into_iter().flat_map(|it| &it.differences);
@@ -84,6 +86,8 @@ pub(super) fn differences(state: &State, id: Option<&str>, switch: Switch) -> Ve
     lines
 }
 
+/// Returns a line if the readiness of a secondary is not fully checked. `id` is as for
+/// [`differences`].
 fn not_checked(state: &State, id: Option<&str>) -> Option<Line> {
     let readiness = state.readiness_of(id).filter(|it| !it.is_checked())?;
     let subject = id.map_or("this cluster".to_owned(), |id| format!("{id:?}"));
@@ -168,6 +172,7 @@ fn peer_row(peer: &Peer) -> Vec<String> {
     row
 }
 
+/// Describes the link of a secondary to its primary.
 fn own_link(state: &State) -> String {
     if state.demoted && !state.is_connected() {
         return "waiting for a new primary".to_owned();

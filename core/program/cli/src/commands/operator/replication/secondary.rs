@@ -179,7 +179,8 @@ fn activation_token(args: &Args) -> Outcome<String> {
     Ok(token.to_owned())
 }
 
-/// Returns the kind of an activation token. The server checks the token itself.
+/// Returns the kind of an activation token, which its prefix shows. The server checks the token
+/// itself.
 fn kind_of(token: &str) -> Kind {
     if token.contains("srperf1_") { Kind::Performance } else { Kind::Dr }
 }

@@ -100,6 +100,8 @@ pub(super) struct Peer {
     /// Whether the activation token of a secondary is still unused.
     pub(super) pending: bool,
     pub(super) relays: bool,
+    /// A consequence of a move to this secondary, which completes the sentence "After the switch,
+    /// …".
     pub(super) move_warning: Option<String>,
     pub(super) comparison: Option<Comparison>,
     pub(super) readiness: Option<Readiness>,
@@ -269,6 +271,8 @@ impl Readiness {
 }
 
 impl LinkProgress {
+    /// Reports whether the link has caught up, and sends each new commit. `stream-wals` is Vault's
+    /// name for this state.
     pub(super) fn is_streaming(&self) -> bool {
         self.state == "stream-wals"
     }

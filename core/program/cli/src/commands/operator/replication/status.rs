@@ -54,14 +54,15 @@ fn status(args: &Args) -> Outcome {
     let time = wait_time(args, Duration::ZERO)?;
     let session = session(args)?;
 
-    // The last commits in the first status. Under load, the lag itself may never be 0.
-    let commits = OnceCell::new();
+    // With `-wait`, the secondaries must reach the last commits of the first status. The command
+    // does not wait for a lag of 0, which may never occur under load.
+    let target_commits = OnceCell::new();
     let is_done = |status: &Replication| {
-        let commits =
-            commits.get_or_init(|| Kind::ALL.map(|kind| (kind, status.of(kind).last_wal)));
+        let target_commits =
+            target_commits.get_or_init(|| Kind::ALL.map(|kind| (kind, status.of(kind).last_wal)));
         let has_delivered = |kind: Kind, state: &State| {
             time.is_zero()
-                || commits.iter().all(|(of, last)| *of != kind || state.has_delivered(*last))
+                || target_commits.iter().all(|(of, last)| *of != kind || state.has_delivered(*last))
         };
         let states = shown(status, chosen);
         states.into_iter().all(|(kind, state)| state.is_healthy() && has_delivered(kind, state))

@@ -107,7 +107,8 @@ fn promote(args: &Args) -> Outcome {
     Ok(())
 }
 
-/// Prints what would change for clients, while the operator can still decline.
+/// Prints what would change for clients, while the operator can still decline. `successor` is the
+/// secondary that becomes the primary, and `None` means this cluster.
 fn print_differences(cluster: &mut Cluster, kind: Kind, successor: Option<&str>) {
     for line in report::differences(cluster.before.of(kind), successor, report::Switch::Promotion) {
         if !cluster.shown.contains(&line.message) {
@@ -161,6 +162,8 @@ fn demote(args: &Args) -> Outcome {
     }
 }
 
+/// Runs `demote -to`: hands the primary's role to `successor`, and waits until this cluster follows
+/// it.
 fn switch(args: &Args, cluster: &mut Cluster, successor: &str, time: Duration) -> Outcome {
     let lack = format!("has no secondary {successor:?}");
     let kind = cluster.kind(args, &lack, |state| state.has_secondary(successor))?;
@@ -190,6 +193,7 @@ fn switch(args: &Args, cluster: &mut Cluster, successor: &str, time: Duration) -
     if state.follows() || time.is_zero() { Ok(()) } else { Err(Failure::Exit(2)) }
 }
 
+/// Runs `demote` without a successor.
 fn demote_alone(args: &Args, cluster: &Cluster) -> Outcome {
     let kind = cluster.kind_with_role(args, Mode::Primary)?;
     let effect = effect_of_demotion(cluster, kind);

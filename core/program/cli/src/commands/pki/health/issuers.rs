@@ -47,6 +47,7 @@ pub(super) fn all(mount: &Mount<'_>) -> Checked<Vec<Authority>> {
     Ok(all)
 }
 
+/// Reports for each issuer how soon it expires, with the most severe status whose limit applies.
 pub(super) fn expiry(mount: &Mount<'_>, settings: &Settings) -> Checked {
     for issuer in all(mount)? {
         let end = *issuer.certificate.validity.end();
@@ -73,6 +74,7 @@ pub(super) fn expiry(mount: &Mount<'_>, settings: &Settings) -> Checked {
     Ok(())
 }
 
+/// Reports each CRL and delta CRL of which the configured percentage of the lifetime has passed.
 pub(super) fn crl_expiry(mount: &Mount<'_>, settings: &Settings) -> Checked {
     let config = mount.optional(mount.read("config/crl"))?.unwrap_or_default();
     let now = Timestamp::now().as_second();
@@ -105,6 +107,7 @@ pub(super) fn crl_expiry(mount: &Mount<'_>, settings: &Settings) -> Checked {
     Ok(())
 }
 
+/// Reports each root whose key is in the server's storage.
 pub(super) fn hardware(mount: &Mount<'_>, _: &Settings) -> Checked {
     for root in all(mount)?.iter().filter(|it| it.is_root() && it.has_key) {
         let message = "The key of this root is in the server's storage. To keep it in an HSM, \
@@ -114,6 +117,8 @@ pub(super) fn hardware(mount: &Mount<'_>, _: &Settings) -> Checked {
     Ok(())
 }
 
+/// Reports each root that has directly signed a leaf certificate. Examines at most `certs_to_fetch`
+/// certificates.
 pub(super) fn leaves(mount: &Mount<'_>, settings: &Settings) -> Checked {
     let mut roots = all(mount)?;
     roots.retain(Authority::is_root);
@@ -126,6 +131,7 @@ pub(super) fn leaves(mount: &Mount<'_>, settings: &Settings) -> Checked {
     for serial in texts(&list, "keys").into_iter().take(count) {
         let leaf = certificate(text(&*mount.read(&format!("cert/{serial}"))?, "certificate"));
         let Some(leaf) = leaf.filter(|it| !it.is_authority()) else { continue };
+        // A reported root leaves the list, so that it is reported only once.
         for root in roots.extract_if(.., |root| leaf.is_issued_by(&root.certificate)) {
             let message = format!(
                 "This root has signed the leaf certificate {serial}. Issue from an intermediate, \

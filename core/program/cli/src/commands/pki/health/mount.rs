@@ -51,6 +51,7 @@ pub(super) enum Stop {
 
 pub(super) type Checked<T = ()> = Result<T, Stop>;
 
+/// The PKI mount that the checks examine.
 pub(super) struct Mount<'a> {
     session: &'a Session,
     path: &'a str,
@@ -83,6 +84,8 @@ impl<'a> Mount<'a> {
         self.fetch(&ApiRequest::list(self.path_of(endpoint)), "list")
     }
 
+    /// Sends a request, unless its response is cached. `capability` names what a policy must allow,
+    /// for the finding after a denial.
     fn fetch(&self, request: &ApiRequest, capability: &str) -> Checked<Rc<Value>> {
         let path = &request.path;
         if let Some(data) = self.cache.borrow().get(path) {
@@ -130,6 +133,7 @@ impl<'a> Mount<'a> {
         }
     }
 
+    /// Adds a finding to those of the running check.
     pub(super) fn report(&self, status: Status, endpoint: &str, message: impl Into<String>) {
         let endpoint = format!("/{}", self.path_of(endpoint));
         self.findings.borrow_mut().push(Finding { status, endpoint, message: message.into() });

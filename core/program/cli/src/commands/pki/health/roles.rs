@@ -49,6 +49,8 @@ pub(super) fn wildcards(mount: &Mount<'_>, settings: &Settings) -> Checked {
     })
 }
 
+/// Reports the roles that store their certificates. The finding is milder if the CRL is rebuilt
+/// automatically.
 pub(super) fn storage(mount: &Mount<'_>, settings: &Settings) -> Checked {
     if mount.list("roles")?.is_null() {
         return Ok(());

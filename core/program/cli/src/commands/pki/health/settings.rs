@@ -30,6 +30,8 @@ impl Settings {
             .is_some_and(|all| all.iter().any(|it| it == text))
     }
 
+    /// Replaces a default with a value from the file, converted to the default's type. The error
+    /// completes a sentence that begins with the setting's name.
     fn set(&mut self, name: &str, given: &Value) -> Result<(), &'static str> {
         let value = self.0.get_mut(name).ok_or("is unknown; -list prints the settings")?;
         let text = text::of(given);

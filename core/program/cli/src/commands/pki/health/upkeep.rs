@@ -37,6 +37,7 @@ const AUDITED: [Audited; 2] = [
     },
 ];
 
+/// Checks that the audit log shows the public fields in plain text, and hashes the secret ones.
 pub(super) fn audit(mount: &Mount<'_>, settings: &Settings) -> Checked {
     let tune = mount.read("tune")?;
     for Audited { setting, public, secret } in AUDITED {
@@ -62,6 +63,7 @@ fn has_header(tune: &Value, setting: &str, header: &str) -> bool {
     texts(tune, setting).iter().any(|it| it.eq_ignore_ascii_case(header))
 }
 
+/// Checks that the mount allows the headers with which clients cache CRLs and issuers.
 pub(super) fn cache_headers(mount: &Mount<'_>, _: &Settings) -> Checked {
     let tune = mount.read("tune")?;
     if !has_header(&tune, "passthrough_request_headers", "If-Modified-Since")
@@ -75,12 +77,14 @@ pub(super) fn cache_headers(mount: &Mount<'_>, _: &Settings) -> Checked {
     Ok(())
 }
 
-/// Returns the worst status whose limit is exceeded. `exceeds` gets the name of the limit's setting.
+/// Returns the worst status whose limit is exceeded. `exceeds` gets the name of a limit's setting:
+/// `<prefix>_critical` or `<prefix>_warning`.
 fn severity(prefix: &str, exceeds: impl Fn(&str) -> bool) -> Option<Status> {
     let mut statuses = [Status::Critical, Status::Warning].into_iter();
     statuses.find(|status| exceeds(&format!("{prefix}_{}", status.name())))
 }
 
+/// Checks that automatic tidying is enabled, and that its interval and its pause are short enough.
 pub(super) fn auto_tidy(mount: &Mount<'_>, settings: &Settings) -> Checked {
     const ENDPOINT: &str = "config/auto-tidy";
     let config = mount.read(ENDPOINT)?;
@@ -100,6 +104,7 @@ pub(super) fn auto_tidy(mount: &Mount<'_>, settings: &Settings) -> Checked {
     Ok(())
 }
 
+/// Checks that the last tidy is recent, and has not stopped early.
 pub(super) fn last_tidy(mount: &Mount<'_>, settings: &Settings) -> Checked {
     const ADVICE: &str = "Write to tidy, and enable config/auto-tidy.";
     let status = mount.read("tidy-status")?;
@@ -123,6 +128,7 @@ pub(super) fn last_tidy(mount: &Mount<'_>, settings: &Settings) -> Checked {
     Ok(())
 }
 
+/// Checks the number of stored certificates.
 pub(super) fn count(mount: &Mount<'_>, settings: &Settings) -> Checked {
     let count = texts(&*mount.list("certs")?, "keys").len() as u64;
     let status = severity("count", |limit| count >= settings.number(limit));
@@ -132,6 +138,8 @@ pub(super) fn count(mount: &Mount<'_>, settings: &Settings) -> Checked {
     Ok(())
 }
 
+/// Suggests ACME for a mount with an intermediate. If ACME is enabled, checks that its URL has
+/// HTTPS.
 pub(super) fn acme(mount: &Mount<'_>, _: &Settings) -> Checked {
     const ENDPOINT: &str = "config/acme";
     if is_set(&*mount.read(ENDPOINT)?, "enabled") {

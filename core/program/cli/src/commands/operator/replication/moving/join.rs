@@ -32,10 +32,11 @@ pub(super) type Limits = Vec<(&'static str, String)>;
 /// Checks that the old cluster has a release that can move, and warns of a hold.
 pub(super) fn check_old_cluster(pair: &Pair) -> Outcome {
     let context = "Error reading the old cluster. Check its release, and the policy of the token";
-    // An older release would ignore the limits, and fail only at the switch.
+    // This request only tests the release. An older one lacks the endpoint, would ignore the
+    // limits, and would fail only at the switch.
     pair.old.session.request(context, &ApiRequest::get("sys/storage/limits"))?;
 
-    // Some holds end by themselves.
+    // A hold only gets a warning, because some holds end by themselves.
     let hold = pair.old.session.request(context, &ApiRequest::get("sys/hold"))?;
     let hold = show::data(&hold);
     let mut reasons = hold.get("reasons").and_then(Value::as_array).cloned().unwrap_or_default();
@@ -59,7 +60,7 @@ pub(super) fn check_new_cluster(args: &Args, pair: &Pair) -> Outcome<Limits> {
 
     let session = &pair.new.session;
     let context = "Error reading the new cluster with -to-token";
-    if let Some(first) = content(session, context)?.first() {
+    if let Some(first) = user_data(session, context)?.first() {
         return Err(Failure::Remote(format!(
             "The cluster at {} has {}, and a move would delete all its data. Check the address of \
              -to. If it is right, remove all mounts, namespaces and entities there. Nothing was changed.",
@@ -74,8 +75,9 @@ pub(super) fn check_new_cluster(args: &Args, pair: &Pair) -> Outcome<Limits> {
     limits.ok_or(Failure::remote("The new cluster does not name its limits. Upgrade it."))
 }
 
-/// Names the mounts, namespaces and entities of a cluster, except for the built-in mounts.
-fn content(session: &Session, context: &str) -> Outcome<Vec<String>> {
+/// Describes what a join would delete: the mounts, namespaces and entities of a cluster, except for
+/// the built-in mounts.
+fn user_data(session: &Session, context: &str) -> Outcome<Vec<String>> {
     let mut content = Vec::new();
     for (path, prefix) in [("sys/mounts", ""), ("sys/auth", "auth/")] {
         for (name, mount) in show::data(&session.request(context, &ApiRequest::get(path))?) {
@@ -132,6 +134,8 @@ pub(super) fn join(args: &Args, pair: &Pair) -> Outcome<String> {
     let id = pair.new.secondary_id();
     let status = old.status().map_err(Failure::Remote)?;
 
+    // An interrupted run may have enabled replication, or used an activation token. If its join has
+    // not succeeded, its link is removed before a new token is created.
     if status.of(Kind::Dr).mode == Mode::Disabled {
         change(old, "Error enabling replication", "primary/enable", json!({}))?;
     } else if has_used_token(&status, &id) {
@@ -149,6 +153,7 @@ pub(super) fn join(args: &Args, pair: &Pair) -> Outcome<String> {
 
     let request =
         follow_request(args, &pair.new.session, Kind::Dr, "enable", json!({ "token": token }))?;
+    // An activation token works only once, so the request is not retried.
     let once = pair.new.session.client().with_wrap_ttl("").without_retries();
     let reply = send_reporting(&pair.new.session, &once, &request);
     reply.and_then(Reply::check).map_err(|error| Failure::request("Error joining", &error))?;

@@ -17,7 +17,7 @@ use super::super::{
 use crate::session::Session;
 
 /// Default of `-wait`.
-const PATIENCE: Duration = Duration::from_mins(1);
+const WAIT_DEFAULT: Duration = Duration::from_mins(1);
 /// Maximum length of the part of an ID that comes from the name of a cluster.
 const NAME_CHARS_MAX: usize = 64;
 
@@ -40,6 +40,7 @@ pub(super) struct Side {
 
 /// How far a move has come.
 pub(super) enum Stage {
+    /// The new cluster has no role in replication yet.
     Separate,
     /// The new cluster is the DR secondary with this ID.
     Joined(String),
@@ -54,7 +55,7 @@ impl Pair {
         let address =
             address.ok_or(Failure::local("Give the address of the new cluster with -to."))?;
         let token = args.flags.text("to-token").map(|it| read_token("to-token", it)).transpose()?;
-        let patience = wait_time(args, PATIENCE)?;
+        let patience = wait_time(args, WAIT_DEFAULT)?;
 
         let old = Side::open(Session::open(args)?, "old", |_| {})?;
         // The new cluster never gets the token of the old one.
@@ -68,7 +69,8 @@ impl Pair {
             }
         })?;
 
-        // A restore copies the ID too, so the two may still differ in their roles.
+        // Equal cluster IDs alone do not prove that both addresses lead to one cluster, because a
+        // restore copies the ID. Different roles show that there are two.
         let mode = |side: &Side| side.status().ok().map(|status| status.of(Kind::Dr).mode);
         if old.cluster_id == new.cluster_id && mode(&old) == mode(&new) {
             return Err(Failure::Local(format!(
@@ -85,15 +87,17 @@ impl Pair {
     pub(super) fn stage(&self) -> Outcome<Stage> {
         // The old cluster follows the new one only after its promotion, so it is read first.
         let old = self.old.status().map_err(Failure::Remote)?;
-        let all = self.new.status().map_err(Failure::Remote)?;
+        let new_status = self.new.status().map_err(Failure::Remote)?;
         let old = old.of(Kind::Dr);
-        let new = all.of(Kind::Dr);
+        let new = new_status.of(Kind::Dr);
+        // Both clusters have the same replication ID, so they replicate the same data.
         let is_related = !old.cluster_id.is_empty() && old.cluster_id == new.cluster_id;
 
         let problem = match (old.mode, new.mode) {
             (Mode::Secondary, Mode::Primary) if is_related && old.relays => {
                 return Ok(Stage::Switched);
             }
+            // The old cluster has handed over its role, but the new one may not be promoted yet.
             (Mode::Secondary, _) if is_related && old.relays && old.demoted => {
                 return Ok(Stage::Switched);
             }
@@ -110,7 +114,7 @@ impl Pair {
                 self.old.address(),
                 self.new.address()
             ),
-            _ if all.enabled().next().is_none() => return Ok(Stage::Separate),
+            _ if new_status.enabled().next().is_none() => return Ok(Stage::Separate),
             _ => format!(
                 "The cluster at {} takes part in replication, but is no DR secondary of the cluster \
                  at {}. Check both addresses, or move to a newly initialized cluster.",
@@ -123,6 +127,8 @@ impl Pair {
 }
 
 impl Side {
+    /// Connects to one cluster, and fails unless it can take part in a move. `word` is `old` or
+    /// `new`, for messages. `change` adapts the client's settings to this cluster.
     fn open(
         session: Session,
         word: &str,

@@ -37,6 +37,7 @@ pub(super) fn copy(pair: &Pair, id: &str) -> Outcome {
 
 /// Lets the new cluster read all its entries, and compare them with those of the old one.
 pub(super) fn compare(pair: &Pair, id: &str) -> Outcome {
+    // `ask` starts a comparison on the old cluster, whose status then shows the progress.
     let ask = || change(&pair.old, "Error comparing", "primary/compare", json!({ "id": id }));
     ask()?;
     let Comparison { entries, differences, .. } = watch(pair, id, |peer| match peer.comparison {
@@ -56,7 +57,7 @@ pub(super) fn compare(pair: &Pair, id: &str) -> Outcome {
     Ok(())
 }
 
-/// Prints silent secondaries, and an earlier failed comparison.
+/// Warns of other secondaries that are disconnected, and of differences in an earlier comparison.
 pub(super) fn print_warnings(pair: &Pair, id: &str) -> Outcome {
     let status = pair.old.status().map_err(Failure::Remote)?;
     let others = status.of(Kind::Dr).secondaries.iter().filter(|peer| peer.node_id != id);
@@ -106,7 +107,8 @@ pub(super) fn check_switch(pair: &Pair, id: &str) -> Outcome<Vec<String>> {
         out::warning(line);
     }
 
-    // Scripts stop if the result has warnings, and a move to fewer nodes must not stop them.
+    // This warning is not returned. Scripts stop if the result has warnings, and a move to fewer
+    // nodes must not stop them.
     if let Some(text) = state.secondary(id).and_then(|peer| peer.move_warning.as_deref()) {
         out::warning(&format!("WARNING! After the switch, {}.", printable(text)));
     }
@@ -156,7 +158,7 @@ pub(super) fn await_relay(pair: &Pair) -> Outcome {
 /// Reports whether the new cluster is the primary, and answers a request to the old address.
 fn serves(pair: &Pair) -> bool {
     let is_primary = pair.new.status().is_ok_and(|it| it.of(Kind::Dr).mode == Mode::Primary);
-    // A refusal comes from the new cluster too.
+    // A denial of the token counts too, because that response also comes from the new cluster.
     let is_answer = |status| matches!(status, StatusCode::OK | StatusCode::FORBIDDEN);
     let request = ApiRequest::get("auth/token/lookup-self");
     is_primary && pair.old.session.send_once(&request).is_ok_and(|reply| is_answer(reply.status))
@@ -166,47 +168,52 @@ fn streams(peer: &Peer) -> bool {
     peer.is_connected() && peer.progress.is_streaming()
 }
 
-/// Reads the state of the link until `step` returns a result, and shows its progress. Fails once a
-/// problem has lasted for the time of `-wait`, without progress.
+/// Polls the state of the link until `step` returns a result, and shows the progress.
+///
+/// `step` runs only while the link has no problem, and returns `None` to keep waiting. Fails if a
+/// problem lasts for the time of `-wait` without progress, or if the transfer restarts too often.
 fn watch<T>(
     pair: &Pair,
     id: &str,
     step: impl Fn(&Peer) -> Result<Option<T>, String>,
 ) -> Outcome<T> {
     let progress = Progress::spinner("reading the status");
-    let mut worked = Instant::now();
-    let mut reported = Instant::now();
-    let mut copied = Copied::default();
+    let mut last_progress = Instant::now();
+    let mut last_report = Instant::now();
+    let mut attempts = CopyAttempts::default();
 
     loop {
-        let looked = look(pair, id).and_then(|Link { peer, problems }| {
-            if copied.advances(&peer) {
-                worked = Instant::now();
+        let outcome = read_link(pair, id).and_then(|Link { peer, problems }| {
+            if attempts.record(&peer) {
+                last_progress = Instant::now();
             }
 
             let line = match problems.lines().next() {
-                // The problem of an earlier attempt is shown until the copy has ended.
+                // The status keeps the problem of an earlier attempt until the copy has ended. So a
+                // running copy shows its progress instead.
                 Some(problem) if peer.progress.copy.is_none() => problem.to_owned(),
                 _ => report::peer_link(&peer),
             };
             progress.say(&line);
-            if reported.elapsed() > REPORT_PERIOD {
+            if last_report.elapsed() > REPORT_PERIOD {
                 progress.report(&line);
-                reported = Instant::now();
+                last_report = Instant::now();
             }
 
             if problems.is_empty() { step(&peer) } else { Err(problems) }
         });
 
-        match looked {
+        match outcome {
             Ok(Some(result)) => return Ok(result),
-            _ if copied.restarts > RESTARTS_MAX => {
-                return Err(stop(
+            _ if attempts.restarts > RESTARTS_MAX => {
+                return Err(stop_failure(
                     "The transfer keeps starting again. The logs of both clusters name the cause.",
                 ));
             }
-            Ok(None) => worked = Instant::now(),
-            Err(problem) if worked.elapsed() > pair.patience => return Err(stop(&problem)),
+            Ok(None) => last_progress = Instant::now(),
+            Err(problem) if last_progress.elapsed() > pair.patience => {
+                return Err(stop_failure(&problem));
+            }
             Err(_) => {}
         }
         sleep(POLL_INTERVAL);
@@ -214,22 +221,25 @@ fn watch<T>(
 }
 
 /// Returns the failure for a problem that ends the move before its switch.
-fn stop(problem: &str) -> Failure {
+fn stop_failure(problem: &str) -> Failure {
     Failure::Remote(format!("{problem}\n\nNothing has switched. {RESUME}"))
 }
 
-/// The numbers of entries in the attempts of a copy or a comparison.
+/// Tracks the attempts of a copy or a comparison, to detect one that keeps starting again.
 #[derive(Default)]
-struct Copied {
+struct CopyAttempts {
+    /// Number of transferred entries in the previous status. A lower number shows a new attempt.
     last: u64,
+    /// Highest number of transferred entries in any attempt.
     most: u64,
     /// Number of attempts that have ended since the last one that got further than all before it.
     restarts: u32,
 }
 
-impl Copied {
-    /// Records the present number, and reports whether no attempt has got this far.
-    fn advances(&mut self, peer: &Peer) -> bool {
+impl CopyAttempts {
+    /// Records the number of transferred entries, and reports whether it is higher than ever
+    /// before.
+    fn record(&mut self, peer: &Peer) -> bool {
         let entries = peer.progress.copy.as_ref().map_or(0, |copy| copy.entries);
         let advances = entries > self.most;
         self.restarts = if advances { 0 } else { self.restarts + u32::from(entries < self.last) };
@@ -246,7 +256,8 @@ struct Link {
     problems: String,
 }
 
-fn look(pair: &Pair, id: &str) -> Result<Link, String> {
+/// Reads the state of the link to the secondary `id` from the old cluster.
+fn read_link(pair: &Pair, id: &str) -> Result<Link, String> {
     let status = pair.old.status()?;
     let state = status.of(Kind::Dr);
     let peer = state.secondary(id).filter(|peer| !peer.pending);
