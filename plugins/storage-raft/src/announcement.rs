@@ -1,6 +1,7 @@
 //! Keeps the address and the role of a node up to date in the list of members.
 //!
-//! Both come from the configuration of the node, so the node tells the leader when they differ.
+//! Both come from the configuration of the node, so the node tells the leader when they differ. The
+//! role says whether the node is a witness: a member that never becomes the active node.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -14,10 +15,11 @@ use crate::{
     types::{NodeId, NodeInfo},
 };
 
-/// Timeout of the change of a member.
+/// Timeout for changing the address or the role of a member.
 const CHANGE_MAX: Duration = Duration::from_secs(60);
 
 impl AddressChange {
+    /// Returns the record of `member` with the new address and role.
     fn applied_to(&self, member: &NodeInfo) -> NodeInfo {
         let is_witness = self.is_witness.unwrap_or(member.is_witness);
         NodeInfo { address: self.address.clone(), is_witness, ..member.clone() }
@@ -34,6 +36,7 @@ impl Node {
             return;
         }
 
+        // After a failure, the periodic maintenance calls this function again.
         if self.is_leader() {
             self.update_member(&self.id, &change).await.ok();
             return;
@@ -61,6 +64,7 @@ impl Node {
         }
 
         let change = ChangeMembers::SetNodes(BTreeMap::from([(id.clone(), changed)]));
-        self.change_members(Op::within(CHANGE_MAX), change, true).await
+        let keep_removed_voters = true;
+        self.change_members(Op::within(CHANGE_MAX), change, keep_removed_voters).await
     }
 }

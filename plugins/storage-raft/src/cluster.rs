@@ -54,6 +54,8 @@ impl ClusteredStorage for RaftCluster {
             return Err(Error::new(ErrorKind::Conflict, problem));
         }
 
+        // The node has no log yet, so it knows the members only from this list. It accepts their
+        // connections, and the leader then sends the log.
         *self.0.join_peers.lock() = members;
         Ok(())
     }
@@ -98,6 +100,8 @@ impl ClusteredStorage for RaftCluster {
     }
 
     fn restart_alone(&self) -> Result<()> {
+        // The next start finds a `peers.json` that lists only this node, and recovers the cluster
+        // with that list.
         Recovery::request_alone(&self.0.former_members.folder, self.0.identity())
     }
 
@@ -119,6 +123,7 @@ impl ClusteredStorage for RaftCluster {
     }
 
     async fn export(&self, op: Op) -> Result<Box<dyn EntryStream>> {
+        // A leader waits here until its state has all committed writes.
         self.0.confirm_state(op).await?;
 
         // A checkpoint keeps the copy of the unsaved changes small, but needs disk space.

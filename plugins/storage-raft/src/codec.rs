@@ -123,9 +123,11 @@ pub(crate) struct Member {
     pub(crate) address: String,
     #[prost(string, tag = "3")]
     pub(crate) name: String,
+    /// Whether the member must not be promoted to a voter automatically.
     #[prost(bool, tag = "4")]
     pub(crate) is_non_voter: bool,
-    /// A leader of an older release drops this field. The witness then announces it again.
+    /// Whether the member never becomes the active node. A leader of an older release drops this
+    /// field, and the member then announces its role again.
     #[prost(bool, tag = "5")]
     pub(crate) is_witness: bool,
 }

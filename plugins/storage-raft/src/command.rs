@@ -26,6 +26,7 @@ pub(crate) enum Change {
     Discard,
 }
 
+/// The encoding of a [`Change`]. `kind` says which of the other fields are used.
 #[derive(Clone, PartialEq, Message)]
 struct CommandMessage {
     #[prost(enumeration = "CommandKind", tag = "1")]
@@ -68,6 +69,7 @@ struct WriteMessage {
 }
 
 impl Command {
+    /// Encodes a change. The entries of [`Change::Stage`] are encoded as writes.
     pub(crate) fn encode(change: Change) -> Self {
         let put = |(key, value)| WriteMessage { key, value: Some(value) };
         let message = match change {
@@ -152,7 +154,8 @@ impl From<CheckMessage> for Check {
     fn from(CheckMessage { key, version }: CheckMessage) -> Self {
         match version {
             None => Self::Absent(key),
-            // A version that is too long belongs to no entry, like an empty one.
+            // A version that is too long cannot match any entry. Neither can `Version::NONE`, so
+            // the check fails.
             Some(bytes) => Self::VersionIs(key, Version::new(&bytes).unwrap_or(Version::NONE)),
         }
     }

@@ -10,6 +10,9 @@ use std::{
 #[cfg(test)]
 pub(crate) mod simulated;
 
+/// Free disk space that ordinary writes and checkpoints need, in bytes.
+pub(crate) const FREE_BYTES_MIN: u64 = 128 << 20;
+
 /// The folder with the Raft log's files, either real or simulated for tests.
 pub(crate) trait Disk: Send + Sync + 'static {
     /// Returns the path of a Raft log file, for error messages.
@@ -69,6 +72,7 @@ impl Folder {
     }
 }
 
+/// Returns the names of all entries of a folder.
 pub(crate) fn file_names(folder: &Path) -> io::Result<Vec<String>> {
     let name = |file: io::Result<fs::DirEntry>| Ok(file?.file_name().to_string_lossy().into());
     fs::read_dir(folder)?.map(name).collect()

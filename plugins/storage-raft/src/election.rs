@@ -13,6 +13,9 @@
 //! 3. With a majority of pre-votes, openraft begins a new term and asks for votes.
 //! 4. Each voter answers in [`Node::answer_vote`]. openraft compares the terms and the logs.
 //!
+//! A leader answers from memory during its [lease](crate::lease). The lease rests on the
+//! [promises](crate::promise) of the followers not to vote for some time.
+//!
 //! Safety rests on one rule, [`Node::is_free_of_leases`]: a node neither votes nor stands while a
 //! lease may depend on it. Only a transfer of the leadership ends a promise early, because the
 //! leader has given up its lease by then.
@@ -34,7 +37,7 @@ use plugin_api::Result;
 use tokio::time::sleep;
 
 pub(crate) use self::state::Election;
-use self::state::{Ballot, Moment, Step};
+use self::state::{LastElection, Step, TimerInputs};
 use crate::{
     log::VoteObserver,
     node::Node,
@@ -66,7 +69,7 @@ pub(crate) async fn run(node: Weak<Node>) {
     }
 }
 
-/// Holds the election timer while the log syncs a vote, which can take long on a slow disk.
+/// Suspends the election timer while the log syncs a vote, which can take long on a slow disk.
 #[async_trait]
 impl VoteObserver for Weak<Node> {
     async fn saving(&self, vote: &Vote, saved: BoxFuture<'_, io::Result<()>>) -> io::Result<()> {
@@ -75,8 +78,9 @@ impl VoteObserver for Weak<Node> {
         // openraft calls a vote "committed" if it names an elected leader instead of a candidate.
         let is_for_candidate = !vote.committed;
         if is_for_candidate {
-            let previous_ballot = node.election.lock().record_vote();
-            if previous_ballot == Ballot::WithoutWinner {
+            let last_election = node.election.lock().record_vote();
+            if last_election == LastElection::WithoutWinner {
+                // The timeout may have been too short for the last election, so it is doubled.
                 node.peers.back_off();
             }
         }
@@ -90,9 +94,12 @@ impl VoteObserver for Weak<Node> {
 
 impl Node {
     /// Calls `event` with the locked election state and the present inputs of its timer.
-    pub(crate) fn with_election<T>(&self, event: impl FnOnce(&mut Election, Moment) -> T) -> T {
+    pub(crate) fn with_election<T>(
+        &self,
+        event: impl FnOnce(&mut Election, TimerInputs) -> T,
+    ) -> T {
         let random = random_number();
-        let at = Moment {
+        let at = TimerInputs {
             now: Instant::now(),
             timeout: self.peers.timeout(),
             promised: self.promise.remaining(),
@@ -124,8 +131,8 @@ impl Node {
         self.with_election(|election, at| election.lose_leader(at, lag));
     }
 
-    /// Returns the voters in the order in which they should stand. Witnesses come last, because they
-    /// must transfer the leadership again.
+    /// Returns the voters in the order in which they should stand. Witnesses come last: they never
+    /// become the active node, so they would have to transfer the leadership again.
     fn candidates(&self) -> Vec<NodeId> {
         let members = self.members();
         let mut voters: Vec<_> = members.voter_ids().collect();
@@ -152,7 +159,8 @@ impl Node {
 
     /// Asks the voters for their pre-votes, if this node may vote for itself.
     async fn stand(&self) -> Result<()> {
-        if self.lost_entries.is_open() {
+        // A node that has lost acknowledged entries must not become the leader.
+        if self.lost_entries.has_loss() {
             self.postpone_election();
             return Ok(());
         }

@@ -1,4 +1,5 @@
-//! The data folder of a Raft node: its file lock, node ID, private key and promise.
+//! The data folder of a Raft node: its file lock, node ID, private key, and the stored duration of
+//! its [promise](crate::promise) not to vote.
 
 use std::{
     fs::{self, File},
@@ -107,7 +108,8 @@ impl NodeFolder {
 
     /// Returns the ID of a node that was started before.
     pub(crate) fn stored_node_id(&self) -> Result<String> {
-        let stored = self.read(ID_FILE)?.ok_or_else(|| self.missing("the ID", ID_FILE))?;
+        let stored =
+            self.read(ID_FILE)?.ok_or_else(|| self.missing_file_error("the ID", ID_FILE))?;
         Ok(String::from_utf8_lossy(&stored).trim().to_owned())
     }
 
@@ -119,7 +121,8 @@ impl NodeFolder {
             Self::refuse_foreign_data(configured)?;
         }
 
-        // Without a stored ID, `node_id` would write one.
+        // `node_id` compares the stored ID with the configured one. Without a stored ID it would
+        // write the default, so it is not called then, and the default does not matter.
         if folder.read(ID_FILE)?.is_some() {
             folder.node_id(node_id, "")?;
         }
@@ -143,8 +146,9 @@ impl NodeFolder {
         Err(Error::config(problem))
     }
 
-    /// Stores the promise that this node makes from now on, unless a longer one may still be
-    /// running from before the restart. Returns the longer of the two.
+    /// Stores the configured duration of a promise, unless the stored duration is longer. A promise
+    /// of that duration may still be running from before the restart. Returns the longer of the
+    /// two.
     pub(crate) fn raise_promise(&self, promise: Duration) -> Result<Duration> {
         let stored = self.promise()?;
         if promise > stored {
@@ -181,7 +185,7 @@ impl NodeFolder {
         };
 
         if is_empty && [KEY_FILE, ID_FILE].iter().any(|name| self.path.join(name).exists()) {
-            return Err(self.missing("the Raft log", "log"));
+            return Err(self.missing_file_error("the Raft log", "log"));
         }
         Ok(path)
     }
@@ -197,10 +201,12 @@ impl NodeFolder {
 
     /// Returns the error for a Raft node that has data but no key file.
     pub(crate) fn key_is_missing(&self) -> Error {
-        self.missing("the key", KEY_FILE)
+        self.missing_file_error("the key", KEY_FILE)
     }
 
-    fn missing(&self, what: &str, name: &str) -> Error {
+    /// Returns the error for a missing file of a node that was started before. `what` describes the
+    /// file.
+    fn missing_file_error(&self, what: &str, name: &str) -> Error {
         let problem = format!(
             "{what} {} is missing, although this node was started before; if it was moved, move it \
              back; otherwise remove this node from the cluster, delete {} and let it join again, \
@@ -234,6 +240,7 @@ impl NodeFolder {
         }
     }
 
+    /// Returns the content of a file in the folder, or `None` if the file does not exist.
     pub(crate) fn read(&self, name: &str) -> Result<Option<Vec<u8>>> {
         match fs::read(self.path.join(name)) {
             Ok(content) => Ok(Some(content)),
@@ -258,12 +265,14 @@ impl NodeFolder {
         removed.map_err(|error| self.failed("delete", name, &error))
     }
 
+    /// Returns the error "cannot `verb` the file `name`", which counts as corruption.
     pub(crate) fn failed(&self, verb: &str, name: &str, error: &io::Error) -> Error {
         let file = self.path.join(name);
         Error::new(ErrorKind::Corrupt, format!("cannot {verb} {}: {error}", file.display()))
     }
 }
 
+/// Locks the lock file without waiting. Closing the file releases the lock.
 fn take_lock(lock: &File, folder: &Path) -> Result<()> {
     flock(lock, FlockOperation::NonBlockingLockExclusive).map_err(|_| {
         let problem = format!("another process uses the folder {}", folder.display());

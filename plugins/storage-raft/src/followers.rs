@@ -1,5 +1,7 @@
-//! What the followers report to the leader with each reply: their promise, the state of their
-//! disks, and the end of their logs.
+//! What the followers report to the leader with each reply: their [promise](crate::promise) not to
+//! vote, the state of their disks, and the end of their logs.
+//!
+//! The leader computes its [lease](crate::lease) from the promises.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,7 +22,9 @@ use crate::{
 #[derive(Default)]
 pub(crate) struct Followers {
     reports: Mutex<BTreeMap<NodeId, DiskReport>>,
+    /// The evidence for the leader's lease.
     confirmations: Mutex<BTreeMap<NodeId, Confirmation>>,
+    /// How far each member has stored the log. This reveals [lost entries](crate::lost_entries).
     acknowledged: Mutex<BTreeMap<NodeId, Acknowledgement>>,
 }
 
@@ -73,6 +77,7 @@ struct DiskReport {
 }
 
 impl DiskReport {
+    /// Converts a report. A reply without a report counts as one of a disk with enough space.
     fn new(report: Option<FollowerReport>) -> Self {
         let with_space = report.filter(|report| !report.is_full);
         let sync_time = with_space.map(|report| Duration::from_millis(report.sync_millis));
@@ -128,11 +133,13 @@ impl Followers {
         self.acknowledged.lock().retain(|id, _| is_member(id));
     }
 
-    /// Returns the latest time that a majority of each group of voters has reached.
+    /// Returns the latest time that a majority of each group of voters has reached or passed. There
+    /// are two groups while the voters change.
     ///
-    /// `time_of` selects a follower's time from its confirmation of `term`. The `leader` counts for
-    /// every majority. There are two groups while the voters change.
-    pub(crate) fn of_majority(
+    /// `time_of` selects a follower's time from its confirmation of `term`, for example the end of
+    /// its promise. The `leader` counts for every majority. So with five voters, the result is the
+    /// second latest time of the four followers.
+    pub(crate) fn latest_time_of_majority(
         &self,
         members: &Membership,
         leader: &NodeId,
@@ -140,12 +147,14 @@ impl Followers {
         time_of: impl Fn(Confirmation) -> Option<Instant>,
     ) -> Option<Instant> {
         let confirmations = self.confirmations.lock();
-        let reached = |id: &NodeId| time_of(*confirmations.get(id).filter(|it| it.term == term)?);
-        let agrees = |id: &NodeId, time| id == leader || reached(id) >= Some(time);
+        let time_of_voter =
+            |id: &NodeId| time_of(*confirmations.get(id).filter(|it| it.term == term)?);
+        let has_reached = |id: &NodeId, time| id == leader || time_of_voter(id) >= Some(time);
 
+        // The result is always the time of some follower, so each of these times is tried.
         let groups = members.get_joint_config();
-        let times = groups.iter().flatten().filter_map(reached);
-        times.filter(|time| has_majority_in_each(groups, |id| agrees(id, *time))).max()
+        let times = groups.iter().flatten().filter_map(time_of_voter);
+        times.filter(|time| has_majority_in_each(groups, |id| has_reached(id, *time))).max()
     }
 
     /// Returns the followers that have last reported less disk space than `needed`.

@@ -1,13 +1,13 @@
-//! The members that a take-over or `peers.json` has removed without their consent, and the detection
-//! of a split brain.
+//! The members that a [take-over](crate::take_over) or a [recovery](crate::recovery) with
+//! `peers.json` has removed without their consent, and the detection of a split brain.
 //!
 //! Such a member may only be cut off, and an operator may have let it continue, too. Two clusters
 //! like these would never contact each other again. So this node keeps telling its former members
 //! that they were removed. A former member with its old data then seals itself. A former member
 //! that has removed this node in turn, or that still leads a majority, runs a second cluster.
 //!
-//! The members pass the former voter of a take-over on to each other, so the check outlives the node
-//! that has taken over.
+//! The present members tell each other about the voter that a take-over has removed. So the
+//! detection continues after the node that has taken over is gone.
 
 use std::{
     collections::BTreeSet,
@@ -60,8 +60,9 @@ pub(crate) struct FormerMember {
     /// Index of the last log entry that lists the former member.
     #[prost(uint64, tag = "5")]
     index: u64,
-    /// Whether a take-over has removed the member. Only then is it certain that its old data has no
-    /// later members, which a new member would mistake for a second cluster.
+    /// Whether a take-over has removed the member. Only such members are passed on to other nodes.
+    /// After `peers.json`, the member's old data may have a later list of members, which would look
+    /// like a second cluster.
     #[prost(bool, tag = "6")]
     by_take_over: bool,
 }
@@ -85,12 +86,14 @@ pub(crate) struct FormerMembers {
     split_brain: Mutex<Option<SplitBrain>>,
 }
 
+/// When this node last saw a sign of a second cluster, and when it last logged that.
 struct SplitBrain {
     seen_at: Instant,
     logged_at: Instant,
 }
 
 impl FormerMembers {
+    /// Reads the file. A file that cannot be parsed causes a warning, and counts as empty.
     pub(crate) fn load(folder: NodeFolder) -> Result<Self> {
         let parsed = folder.read(FILE)?.map(|text| serde_json::from_slice(&text)).transpose();
         let members = parsed.unwrap_or_else(|error| {
@@ -112,8 +115,9 @@ impl FormerMembers {
         })
     }
 
-    /// Stores the members of `before` that `after` lacks. The caller changes the members afterwards.
-    /// If it fails to do so, the stored members have no effect.
+    /// Stores the members of `before` that `after` lacks. The caller changes the members
+    /// afterwards. If that change fails, the stored records are harmless: a node is contacted only
+    /// after its removal is committed.
     pub(crate) async fn remember(
         &self,
         before: &StoredMembership,
@@ -188,6 +192,7 @@ impl FormerMembers {
         }
     }
 
+    /// Ends the split brain if the second cluster has shown no sign for [`SILENCE_MAX`].
     fn end_silent_split_brain(&self) {
         if self.split_brain.lock().take_if(|it| it.seen_at.elapsed() > SILENCE_MAX).is_some() {
             tracing::warn!(
@@ -227,19 +232,22 @@ pub(crate) async fn run(node: Weak<Node>) {
 }
 
 impl Node {
-    /// Returns the former members whose removal is committed.
+    /// Returns the former members whose removal is committed. Returns none during a recovery, or if
+    /// this node was removed itself.
     fn removed_members(&self) -> Vec<FormerMember> {
         if self.recovery.lock().is_some() || self.known_members.is_removed() {
             return Vec::new();
         }
 
-        // A refusal names a log entry only if the committed members lack the refused node.
+        // `members_at` of a refusal is set only if the committed members do not include the refused
+        // node.
         let mut members = self.former_members.members.lock().clone();
         members.retain(|it| self.refusal(&NodeId::new(&*it.fingerprint)).members_at.is_some());
         members
     }
 
-    /// Tells a former member that it was removed. If it has removed this node too, it refuses.
+    /// Tells a former member that it was removed, and records a split brain if the reply shows that
+    /// it runs a second cluster.
     async fn tell_removal(&self, member: &FormerMember) {
         // A new node often gets the address of the lost one.
         if self.members().nodes().any(|(_, info)| info.address == member.address) {
@@ -250,7 +258,7 @@ impl Node {
         let request = RequestBody::Removed(self.refusal(&id));
         let mut link = Link::new(self.transport.clone(), id, member.address.clone());
 
-        let has_cluster = match link.call(request, ANSWER_MAX).await {
+        let runs_second_cluster = match link.call(request, ANSWER_MAX).await {
             // With its old data, a former member also refuses a node that it does not know. Only a
             // newer list of members proves a second cluster.
             Ok(ReplyBody::Refused(refusal)) => refusal
@@ -259,7 +267,7 @@ impl Node {
             Ok(ReplyBody::Members(_)) => true,
             _ => false,
         };
-        if has_cluster {
+        if runs_second_cluster {
             self.former_members.record_split_brain(&member.id, &member.address);
         }
     }
@@ -293,8 +301,8 @@ impl Node {
         }
     }
 
-    /// Reads the first request of a node that is no member, if it is a former one. So this node also
-    /// notices a second cluster to which it cannot connect.
+    /// Records a split brain if `peer` is a former member, and its first request says that it has
+    /// removed this node. This detects a second cluster even if this node cannot connect to it.
     pub(crate) async fn listen_to_former_member(
         &self,
         peer: &NodeId,

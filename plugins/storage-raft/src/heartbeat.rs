@@ -1,7 +1,8 @@
 //! Heartbeats, which renew the leader's lease without waiting for a disk.
 //!
-//! A heartbeat has no entries. The lease needs only the follower's promise not to vote for a while.
-//! A node keeps this promise after a crash too, because it pauses before its first vote.
+//! A heartbeat has no entries. The lease needs only the follower's [promise](crate::promise) not to
+//! vote for a while. A node keeps this promise after a crash too, because it pauses before its
+//! first vote.
 
 use std::{sync::Weak, time::Instant};
 
@@ -27,12 +28,13 @@ pub(crate) async fn run(node: Weak<Node>) {
         let Some(node) = node.upgrade() else { return };
         node.watch_disk();
 
-        // After a transfer, heartbeats would renew the promises that the election must wait for.
+        // After a transfer of the leadership, heartbeats would renew the promises that the election
+        // must wait for.
         let term = node.metrics.borrow_watched().current_term;
         let leads = node.is_leader() && !node.lock.has_given_up(term);
 
         // The queue of openraft must not fill up while openraft waits for the disk.
-        if leads && !node.is_blocked() {
+        if leads && !node.is_openraft_blocked() {
             // A trigger fails only if openraft has stopped. `Storage::health` reports that.
             node.raft.trigger().heartbeat().await.ok();
         }
@@ -50,6 +52,8 @@ impl Node {
         let mut previous_at = None;
         loop {
             let received_at = Instant::now();
+            // The gap between two heartbeats determines the duration of later promises. It is not
+            // measured for a leader of an older release, which must not get longer promises.
             let gap_start =
                 previous_at.replace(received_at).filter(|_| heartbeat.wants_longer_promise);
 
@@ -66,7 +70,8 @@ impl Node {
                 return Ok(());
             }
 
-            // Only an accepted heartbeat counts. A deposed leader that wakes up is no slow network.
+            // Only the gap before an accepted heartbeat is recorded. A late heartbeat of a deposed
+            // leader does not mean that the network is slow.
             if let Some(gap_start) = gap_start {
                 let gap = received_at - gap_start;
                 self.promise.record_gap(gap);
@@ -88,7 +93,8 @@ impl Node {
         self.with_election(Election::follow);
     }
 
-    /// Returns what this node tells the leader with each reply.
+    /// Returns what this node tells the leader with each reply. Only the reply to a heartbeat sets
+    /// `longer_promise_millis`.
     pub(crate) fn report(&self) -> FollowerReport {
         FollowerReport {
             promise_millis: millis(self.settings.timing.timeout),

@@ -1,8 +1,9 @@
 //! The calls that rely on how openraft works inside. Start here before an upgrade of openraft.
 //!
-//! openraft has one fixed time for elections and leases. We make it long, switch its timers off, and
-//! decide in [`election`](crate::election) and [`promise`](crate::promise). That rests on these
-//! assumptions. The test of the same number in `tests/internals.rs` checks each.
+//! openraft has one fixed time for elections and leases. We make it long, switch its timers off,
+//! and decide in [`election`](crate::election) and [`promise`](crate::promise). That rests on the
+//! following assumptions about openraft. The test of the same number in `tests/internals.rs` checks
+//! each.
 //!
 //! 1. With [`config`], openraft neither sends heartbeats nor begins an election by itself.
 //! 2. It accepts writes without a majority for longer than our leader waits before it resigns.
@@ -54,7 +55,8 @@ pub(crate) fn config(settings: &RaftSettings) -> Result<Arc<Config>> {
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: settings.trailing_logs,
         replication_lag_threshold: u64::MAX,
-        // `LostEntries` keeps such a follower out of elections.
+        // A follower may lose entries that it has acknowledged. `LostEntries` then keeps it out of
+        // elections.
         allow_log_reversion: Some(true),
         enable_pre_vote: Some(true),
         enable_leader_restore: Some(false),
@@ -79,12 +81,14 @@ pub(crate) async fn loaded_metrics(raft: &Raft) -> Result<Metrics> {
 }
 
 impl Node {
-    /// Reports whether openraft answers no call and updates no metrics now (assumption 8).
-    pub(crate) fn is_blocked(&self) -> bool {
+    /// Reports whether openraft is syncing a vote. It answers no call and updates no metrics
+    /// meanwhile (assumption 8).
+    pub(crate) fn is_openraft_blocked(&self) -> bool {
         self.election.lock().is_saving_vote()
     }
 
-    /// Returns the vote after all earlier calls. The metrics may show an older one.
+    /// Returns this node's vote after openraft has handled all earlier calls. The metrics may show
+    /// an older vote.
     pub(crate) async fn own_vote(&self) -> Result<Vote> {
         let vote = self.raft.with_raft_state(|state| state.vote_ref().clone()).await;
         vote.map_err(|error| self.failure(&error))
@@ -131,7 +135,8 @@ impl Node {
         // A heartbeat names an entry that this node has acknowledged, so the reply adds no new one.
         let accepted = ReplyBody::Matches(LogMatch { last: heartbeat.previous });
 
-        // `biased` queues the heartbeat before the question whether openraft has accepted it.
+        // `biased` polls in order, so openraft receives the heartbeat before the query of
+        // `has_accepted`.
         let is_accepted = self.has_accepted(vote, received_at);
         let response = tokio::select! {
             biased;

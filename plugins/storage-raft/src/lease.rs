@@ -1,5 +1,8 @@
 //! The lease of the leader: the time for which no other node can become the leader.
 //!
+//! With each reply, a follower [promises](crate::promise) not to vote for some time. The lease
+//! lasts as long as the promises of a majority.
+//!
 //! Without a lease, the leader still serves a call once a majority has answered a request that was
 //! sent after the call began. This is the ReadIndex method of Raft.
 
@@ -52,7 +55,8 @@ impl Node {
 
         let now = Instant::now();
         let end_of_promise = |confirmation| self.end_of_promise(confirmation, now, resumed_at);
-        let end = self.followers.of_majority(members, &self.id, term, end_of_promise)?;
+        let end =
+            self.followers.latest_time_of_majority(members, &self.id, term, end_of_promise)?;
         Some(Leadership { term, remaining: end.saturating_duration_since(Instant::now()) })
     }
 
@@ -82,7 +86,7 @@ impl Node {
             return Some(Instant::now());
         }
 
-        self.followers.of_majority(members, &self.id, term, |it| Some(it.sent_at))
+        self.followers.latest_time_of_majority(members, &self.id, term, |it| Some(it.sent_at))
     }
 
     /// Waits until this node can answer reads. Returns its leadership, if it is the leader.

@@ -25,7 +25,7 @@ pub(crate) struct Link {
 
 enum LinkState {
     Closed,
-    /// The peer connection is being opened. This continues if the caller gives up.
+    /// A task opens the connection. The task continues if the caller stops waiting.
     Opening(JoinHandle<Result<Connection>>),
     Open(OpenLink),
 }
@@ -80,7 +80,8 @@ impl Link {
         }
     }
 
-    /// Takes the peer connection. Opens it first if necessary, and waits up to `wait` for this.
+    /// Takes the connection out of the link, which stays closed until [`restore`](Self::restore).
+    /// Opens the connection first if necessary, and waits up to `wait` for this.
     pub(crate) async fn take(&mut self, wait: Duration) -> Result<OpenLink> {
         self.open();
 

@@ -2,6 +2,8 @@
 //!
 //! A node that waits for the lock tells the leader that it can be active. A leader that does not
 //! want the lock itself, such as a witness or a sealed node, transfers leadership to such a node.
+//!
+//! `lock_state.rs` stores the holder of the lock, and `lease.rs` computes the lease.
 
 use std::{
     sync::{
@@ -42,6 +44,7 @@ struct ReadyMessage {
 }
 
 impl ReadyMessage {
+    /// Reports whether the message must be sent again, because it is old or went to another leader.
     fn is_outdated(&self, leader: Option<&NodeId>) -> bool {
         self.leader.as_ref() != leader || self.sent_at.elapsed() >= READY_PERIOD
     }
@@ -66,6 +69,9 @@ impl Drop for WaiterGuard<'_> {
 #[async_trait]
 #[outlined]
 impl HaLock for RaftLock {
+    /// Waits until this node is the Raft leader, and then grants the lock for the rest of its
+    /// lease, but at most for `ttl`. Meanwhile, tells the leader regularly that this node can be
+    /// active.
     async fn acquire(
         &self,
         op: Op,
@@ -96,7 +102,8 @@ impl HaLock for RaftLock {
                 return Ok(None);
             }
 
-            // The metrics change with each log entry. A follower needs only changes of the leader.
+            // This waits for news that could make this node the leader. `metrics` change with each
+            // log entry, so a follower watches `role` instead, which changes less often.
             let changed = async {
                 let latest = role.borrow_watched().current_leader.clone();
                 let follows = latest == leader && latest.is_some_and(|leader| leader != node.id);
@@ -108,6 +115,7 @@ impl HaLock for RaftLock {
         }
     }
 
+    /// Extends the lock, but only in the Raft term in which `owner` has acquired it.
     async fn renew(
         &self,
         op: Op,
@@ -119,8 +127,8 @@ impl HaLock for RaftLock {
         let Some(term) = node.lock.term_of(key, owner) else { return Ok(None) };
 
         // A leader with a bad disk stops renewing, so that its server releases the lock.
-        if node.successor().is_some() {
-            return Err(Error::new(ErrorKind::Unavailable, node.disk_fault()));
+        if node.successor_with_better_disk().is_some() {
+            return Err(Error::new(ErrorKind::Unavailable, node.disk_fault_message()));
         }
 
         let leadership = node.confirm_state(op).await?.filter(|it| it.term == term);
@@ -129,10 +137,11 @@ impl HaLock for RaftLock {
         Ok(leadership.and_then(|it| node.lock.take(key, owner, ttl, it)))
     }
 
+    /// Releases the lock, and transfers the leadership if another voter is ready to be active.
     async fn release(&self, _: Op, key: &str, owner: &str) -> Result<()> {
         let node = &self.0;
         if node.lock.release(key, owner) && node.is_leader() {
-            node.hand_over(node.successor()).await;
+            node.hand_over(node.successor_with_better_disk()).await;
         }
         Ok(())
     }
@@ -201,8 +210,9 @@ impl Node {
         suitable.max_by_key(|(_, reported_at)| **reported_at).map(|(id, _)| id.clone())
     }
 
-    /// Prepares the promotion of a member: waits until the holder of the lock no longer relies on the
-    /// unlimited lease of a single voter.
+    /// Prepares the promotion of a member. The only voter of a cluster has an unlimited lease,
+    /// which is unsafe with a second voter. So this call shortens new grants of the lock, and waits
+    /// until the holder no longer relies on a long grant.
     pub(crate) async fn limit_lease(&self, op: Op) -> Result<()> {
         self.lock.expect_voter(op.remaining() + PROMOTION_DELAY_MAX);
 

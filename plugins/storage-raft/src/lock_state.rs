@@ -1,4 +1,8 @@
 //! The state of the HA lock on this node: its holders, and the nodes that wait for the lock.
+//!
+//! The lock exists only in the memory of the Raft leader, which grants it to its own server. A
+//! *grant* is the time for which the server may rely on the lock. It never outlasts the leader's
+//! [lease](crate::lease).
 
 use std::{
     collections::BTreeMap,
@@ -26,6 +30,8 @@ pub(crate) struct LockState {
     pub(crate) waiting: AtomicUsize,
     /// Nodes that have reported that they can become active, each with the time of its last report.
     pub(crate) ready: Mutex<BTreeMap<NodeId, Instant>>,
+    /// Detects a suspension of the machine, after which earlier confirmations of the lease are
+    /// invalid.
     pub(crate) suspensions: SuspensionWatch,
 }
 
@@ -35,8 +41,9 @@ struct Holders {
     /// The last Raft term in which this node has given up its leadership. From then on, another
     /// node can become the leader at any time, so this node grants no lock in this term. The field
     /// shares a mutex with `by_key`, so `take` cannot grant a lock while `give_up_term` runs.
-    given_up: u64,
-    /// Time until which a single voter grants only short leases, because a second one is coming.
+    last_given_up_term: u64,
+    /// Time until which the only voter gives only short grants, because a second voter is being
+    /// promoted.
     expects_voter_until: Option<Instant>,
 }
 
@@ -45,8 +52,10 @@ struct Holders {
 struct Holder {
     owner: String,
     term: u64,
+    /// End of the last grant.
     until: Instant,
-    /// End of the grant before the last one. The owner relies on it until it has seen the last one.
+    /// End of the previous grant. The owner relies on it until it has received the last grant,
+    /// which can be shorter.
     previous_until: Instant,
 }
 
@@ -92,7 +101,8 @@ impl LockState {
         is_owner && holders.remove(key).is_some()
     }
 
-    /// Lets the lease of a single voter expire like that of any leader, for the given time.
+    /// Announces a second voter. For the given time, the only voter has a short lease instead of an
+    /// unlimited one.
     pub(crate) fn expect_voter(&self, time: Duration) {
         let until = &mut self.holders.lock().expects_voter_until;
         *until = (*until).max(Some(Instant::now() + time));
@@ -102,14 +112,14 @@ impl LockState {
         self.holders.lock().expects_voter_until.is_some_and(|until| Instant::now() < until)
     }
 
-    /// Reports whether an owner may still rely on its lock after this time.
+    /// Reports whether an owner may still rely on its lock when `time` has passed from now.
     pub(crate) fn is_granted_beyond(&self, time: Duration) -> bool {
         self.holders.lock().is_granted_beyond(time)
     }
 
     /// Reports whether this node has given up its leadership of this term.
     pub(crate) fn has_given_up(&self, term: u64) -> bool {
-        self.holders.lock().given_up >= term
+        self.holders.lock().last_given_up_term >= term
     }
 
     /// Stops this node from granting HA locks up to this Raft term, before a transfer or a vote.
@@ -118,7 +128,7 @@ impl LockState {
         let mut holders = self.holders.lock();
         let is_free = !holders.is_held();
         if is_free {
-            holders.given_up = holders.given_up.max(term);
+            holders.last_given_up_term = holders.last_given_up_term.max(term);
         }
         is_free
     }
@@ -134,7 +144,7 @@ impl LockState {
     ) -> Option<Duration> {
         let mut holders = self.holders.lock();
         let term = leadership.term;
-        if holders.given_up >= term {
+        if holders.last_given_up_term >= term {
             return None;
         }
 
@@ -143,7 +153,9 @@ impl LockState {
             return None;
         }
 
-        // Each voter promises at least `TIMEOUT_MIN`, so a grant stays safe if the voters change.
+        // Only a single voter has an unlimited lease. In any other case the limit is `TIMEOUT_MIN`:
+        // each voter promises not to vote for at least that time, so the grant stays safe if the
+        // voters change.
         let limit = if leadership.remaining == Duration::MAX { GRANT_MAX } else { TIMEOUT_MIN };
         let granted = leadership.remaining.min(ttl).min(limit);
 

@@ -107,6 +107,7 @@ struct NewMembers {
 }
 
 impl NewMembers {
+    /// Puts the new members into `entry`, if it is a membership entry up to `last`.
     fn replace(&self, entry: &mut Entry) {
         if let Payload::Membership(members) = &mut entry.payload
             && Some(entry.log_id) <= self.last
@@ -190,8 +191,8 @@ impl LogStore {
         self.0.shared.failure()
     }
 
-    /// Sets the observer that runs while each later vote is synced. A vote that only confirms the
-    /// winner skips the observer.
+    /// Sets the observer that runs while each later vote is synced. The observer is not called if a
+    /// vote only records that the candidate of the stored vote has won.
     pub(crate) fn observe_votes(&self, observer: impl VoteObserver) {
         self.0.vote_observer.get_or_init(|| Box::new(observer));
     }

@@ -1,8 +1,8 @@
 //! Keeps a node that has lost acknowledged entries out of elections, until it has them again.
 //!
 //! A node loses entries if its disk returns to an older image, or if its log is damaged. With its
-//! vote, a node that lacks committed entries could become the leader. Commits need no rule: a node
-//! acknowledges an entry only together with all earlier ones.
+//! vote, a node that lacks committed entries could become the leader. Its acknowledgements do no
+//! harm, because a node acknowledges an entry only together with all earlier ones.
 //!
 //! A leader tells each follower what it has acknowledged, so the follower notices an older image.
 //! A node with a damaged log knows neither what it has lost, nor its last vote. It follows no leader
@@ -30,7 +30,8 @@ enum Loss {
     Unknown,
 }
 
-/// The loss of this node, if there is one. It is stored, because the leader may fail.
+/// The loss of this node, if there is one. It is stored in a file, because the leader that has
+/// revealed it may fail.
 pub(crate) struct LostEntries {
     folder: NodeFolder,
     loss: Mutex<Option<Loss>>,
@@ -48,17 +49,19 @@ impl LostEntries {
     }
 
     /// Reports whether this node lacks entries that it has acknowledged.
-    pub(crate) fn is_open(&self) -> bool {
+    pub(crate) fn has_loss(&self) -> bool {
         self.loss.lock().is_some()
     }
 
-    /// Ignores the loss during a recovery with `peers.json`. It stays stored until that has ended.
-    pub(crate) fn accept(&self) {
+    /// Ignores the loss during a recovery with `peers.json`. The file stays until the recovery has
+    /// ended.
+    pub(crate) fn ignore_during_recovery(&self) {
         *self.loss.lock() = None;
     }
 
-    /// Limits an unknown loss to the log of a leader that a majority confirms.
-    pub(crate) fn limit(&self, leader_last: LogId) {
+    /// Turns an unknown loss into a known one: the node needs the entries up to `leader_last`. That
+    /// is the last entry of a leader that a majority confirms.
+    pub(crate) fn limit_unknown_loss(&self, leader_last: LogId) {
         let mut loss = self.loss.lock();
         if *loss == Some(Loss::Unknown) {
             *loss = Some(self.store(leader_last));
@@ -93,14 +96,14 @@ impl LostEntries {
         Loss::UpTo(last)
     }
 
-    /// Ends the loss, whatever this node has received.
-    pub(crate) fn close(&self) -> Result<()> {
-        self.close_if(|_| true).map(drop)
+    /// Ends the loss and deletes its file, even if this node still lacks the entries.
+    pub(crate) fn clear(&self) -> Result<()> {
+        self.clear_if(|_| true).map(drop)
     }
 
     /// Ends the loss if `is_over` agrees, and reports whether it did. The lock is held throughout,
     /// so that the loss cannot grow between the test and the deletion of the file.
-    fn close_if(&self, is_over: impl FnOnce(Option<Loss>) -> bool) -> Result<bool> {
+    fn clear_if(&self, is_over: impl FnOnce(Option<Loss>) -> bool) -> Result<bool> {
         let mut loss = self.loss.lock();
         if !is_over(*loss) {
             return Ok(false);
@@ -112,26 +115,31 @@ impl LostEntries {
     }
 }
 
+/// Parses the content of [`FILE`]: a term and an index, separated by a space.
 fn parse(text: &[u8]) -> Option<LogId> {
     let (term, index) = str::from_utf8(text).ok()?.trim().split_once(' ')?;
     Some(LogId::new_term_index(term.parse().ok()?, index.parse().ok()?))
 }
 
 impl Node {
-    /// Reports whether this node may serve a request, and notices a loss that it reveals. A disk
-    /// changes only between two connections, so the first entries of each connection are enough.
-    pub(crate) fn admits(&self, request: &RequestBody) -> bool {
+    /// Reports whether this node may serve a request despite a loss. Also records a loss that the
+    /// request reveals.
+    ///
+    /// Only the first append request of a connection passes this check. That is enough, because a
+    /// disk can return to an older image only between two connections.
+    pub(crate) fn may_serve_despite_loss(&self, request: &RequestBody) -> bool {
         let term = match request {
             RequestBody::Append(append) => {
                 self.detect_loss(append);
                 append.vote.term
             }
             RequestBody::Snapshot(vote) => vote.term,
-            RequestBody::Transfer(_) => return !self.lost_entries.is_open(),
+            RequestBody::Transfer(_) => return !self.lost_entries.has_loss(),
             _ => return true,
         };
 
-        // The node may have forgotten its vote for the successor of this leader.
+        // The node may have forgotten that it has voted for a later leader. So it follows only a
+        // leader whose term is at least that of the lost entries.
         match *self.lost_entries.loss.lock() {
             Some(Loss::Unknown) => false,
             Some(Loss::UpTo(last)) => term >= *last.leader_id,
@@ -139,8 +147,11 @@ impl Node {
         }
     }
 
-    /// Reports whether a loss forbids a vote for a candidate whose log ends with `last`. Of two
-    /// voters, each has all commits, and the other one cannot send them without this vote.
+    /// Reports whether a loss forbids a vote for a candidate whose log ends with `last`.
+    ///
+    /// A loss forbids every vote, with one exception. If there are only two voters, the other one
+    /// has all commits, but cannot become the leader and send them without this vote. So it gets
+    /// the vote if its log contains the lost entries.
     pub(crate) fn loss_forbids_vote(&self, last: Option<LogId>) -> bool {
         let loss = *self.lost_entries.loss.lock();
         match loss {
@@ -171,7 +182,7 @@ impl Node {
 
     /// Lets this node vote again if it has received all entries that it had lost.
     pub(crate) async fn complete_repair(&self) {
-        if !self.lost_entries.is_open() {
+        if !self.lost_entries.has_loss() {
             return;
         }
 
@@ -183,7 +194,7 @@ impl Node {
         }
 
         let is_over = |loss| matches!(loss, Some(Loss::UpTo(needed)) if Some(needed) <= last);
-        match self.lost_entries.close_if(is_over) {
+        match self.lost_entries.clear_if(is_over) {
             Ok(true) => tracing::info!("this node has received its lost writes, and votes again"),
             Ok(false) => {}
             Err(error) => tracing::error!(%error, "this node cannot vote again; check its disk"),

@@ -1,7 +1,8 @@
 //! The state machine for openraft.
 //!
-//! The snapshots of openraft are checkpoints of the [`State`]. openraft deletes log entries only up
-//! to the last checkpoint, so a crash loses nothing.
+//! The snapshots of openraft are checkpoints of the [`State`]. A checkpoint writes the changes in
+//! memory, the *unsaved changes*, to the database. openraft deletes log entries only up to the last
+//! checkpoint, so a crash loses nothing.
 
 use std::{io, iter};
 
@@ -27,8 +28,9 @@ const ENTRIES_MAX: usize = 256;
 /// the checkpoint, the changes can reach twice this size. Larger checkpoints write fewer pages per
 /// change, but need more memory.
 const UNSAVED_BYTES_MAX: usize = 20 << 20;
-/// Size of the unsaved changes from which on a running checkpoint writes at full speed, in bytes.
-/// It should end before the changes reach their limit, at which all writes wait for it.
+/// Size of the unsaved changes at which a running checkpoint writes at full speed, in bytes. The
+/// checkpoint should end before the changes reach twice [`UNSAVED_BYTES_MAX`], where all writes
+/// wait for it.
 pub(crate) const URGENT_BYTES: usize = UNSAVED_BYTES_MAX / 4 * 7;
 
 /// Handle of an openraft node that uses this crate's state machine.
@@ -69,7 +71,7 @@ impl StateMachine {
         }
 
         // Waiting for a running checkpoint delays all writes, and a checkpoint that fails on a full
-        // disk stops the node. Only the limit of the memory justifies either.
+        // disk stops the node. So both are avoided until the changes reach twice their usual limit.
         let should_postpone = is_running || self.state.lacks_space();
         if should_postpone && bytes < 2 * UNSAVED_BYTES_MAX {
             return Ok(());
@@ -97,13 +99,15 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         Ok((last_log_id, members))
     }
 
+    /// Applies the entries in groups, and sends each outcome to the write that waits for it.
     async fn apply<S>(&mut self, entries: S) -> io::Result<()>
     where
         S: Stream<Item = io::Result<EntryResponder<TypeConfig>>> + Unpin + OptionalSend,
     {
         let mut stream = entries.fuse();
         while let Some(first) = stream.next().await {
-            // `ready_chunks` would allocate and wipe room for the largest group each time.
+            // A group takes the entries that are ready without waiting. `ready_chunks` does the
+            // same, but would allocate and wipe room for the largest group each time.
             let ready = iter::from_fn(|| stream.next().now_or_never().flatten());
             let group = iter::once(first).chain(ready).take(ENTRIES_MAX);
             let (entries, responders): (Vec<_>, Vec<_>) = group.collect::<io::Result<_>>()?;
@@ -131,6 +135,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     ) -> io::Result<()> {
         let received = match snapshot {
             SnapshotData::Received(received) => received,
+            // A local view is copied in the same way as the snapshot of another node.
             SnapshotData::Local(view) => self.state.receive(&mut view.messages()).await?,
         };
         let state = self.state.clone();

@@ -62,6 +62,8 @@ impl Node {
         if self.log.bytes_since(saved) > checkpoint_bytes && !self.is_full() {
             self.raft.trigger().snapshot().await.ok();
         }
+        // The log is too large even after a checkpoint, so the entries that `trailing_logs` keeps
+        // are deleted too.
         if saved > purged && self.log.bytes_since(purged) > CHECKPOINTS_MAX * checkpoint_bytes {
             self.raft.trigger().purge_log(saved).await.ok();
         }
@@ -75,14 +77,16 @@ impl Node {
         }
     }
 
-    /// Completes a change of the voters if this node is the leader and the change has stopped half
-    /// way. This happens if the previous leader has failed. A recovery begins in this state, too.
+    /// Completes a change of the voters that has stopped halfway, if this node is the leader. Such
+    /// a change has left several groups of voters, because the previous leader has failed or a
+    /// recovery is running.
     async fn complete_member_change(&self, op: Op) {
         let is_incomplete = self.members().get_joint_config().len() > 1;
-        // Somebody may be changing the members now.
+        // If the mutex is locked, the change is still running, and has not stopped.
         if self.is_leader() && is_incomplete && self.member_change.try_lock().is_ok() {
             let same_voters = ChangeMembers::AddVoterIds(BTreeSet::new());
-            if let Err(error) = self.change_members(op, same_voters, true).await {
+            let keep_removed_voters = true;
+            if let Err(error) = self.change_members(op, same_voters, keep_removed_voters).await {
                 tracing::warn!(
                     "cannot complete a change of the cluster members, retrying: {error}"
                 );
@@ -101,7 +105,7 @@ impl Node {
         if self.state.checkpoint_async().await.is_err() {
             return;
         }
-        if self.lost_entries.close().is_err() {
+        if self.lost_entries.clear().is_err() {
             return;
         }
 
@@ -116,16 +120,18 @@ impl Node {
         }
     }
 
+    /// Drops the reports and the idle connections of nodes that have left the cluster.
     fn forget_former_members(&self) {
         let members = self.known_members.newest();
         self.followers.retain(|id| members.get_node(id).is_some());
         self.peers.retain(|id| members.get_node(id).is_some());
     }
 
-    /// Logs which members no longer respond to this leader, and which ones respond again.
+    /// Logs which members no longer respond to this leader, and which ones respond again. `silent`
+    /// has the members that were already logged as not responding.
     fn log_silent_members(&self, silent: &mut BTreeSet<NodeId>) {
         // While openraft waits for this node's disk, its metrics are outdated.
-        if self.is_blocked() {
+        if self.is_openraft_blocked() {
             return;
         }
 
@@ -163,10 +169,12 @@ impl Node {
         let has_leader =
             self.leadership().is_some() || self.leader_contact.lock().elapsed() < PERIOD;
 
-        // A joining node knows only old lists of members. `listed_at` must also run while a leader
-        // is in contact, because it records the log entry that reveals a later removal.
-        // A damaged log may end before the entry that has added this node, under its present key.
-        let is_joining = self.known_members.listed_at().is_none() && !self.lost_entries.is_open();
+        // A joining node does not ask, because it knows only old lists of members. A node with a
+        // damaged log may only look like a joining one, if it has lost the entry that added it.
+        //
+        // `listed_at` is called even while a leader is in contact. It records the last log entry
+        // that lists this node, which is needed to detect a later removal.
+        let is_joining = self.known_members.listed_at().is_none() && !self.lost_entries.has_loss();
 
         if !has_leader && !is_joining && !self.known_members.is_removed() {
             self.ask_members().await;
@@ -183,7 +191,7 @@ impl Node {
             match reply {
                 Ok(ReplyBody::Members(list)) => {
                     if let Some(last) = list.leader_last {
-                        self.lost_entries.limit(last.into());
+                        self.lost_entries.limit_unknown_loss(last.into());
                     }
                     self.known_members.record(list);
                 }

@@ -20,16 +20,17 @@ const REMOVED_FILE: &str = "removed";
 
 /// The members of the cluster, and whether this node was removed from it.
 ///
-/// A removed node receives the log entry that removes it only by chance. But the members refuse its
-/// connections, and tell it which log entry has the present members. A member that has not
-/// received the latest entries yet may refuse a new node by mistake. The entry in such a refusal is
-/// older than the last entry that lists the new node.
+/// A removed node rarely receives the log entry that removes it. Instead, the members refuse its
+/// connections, and each refusal names the log entry with the present members.
+///
+/// The node counts as removed only if that entry is newer than the last entry that lists the node.
+/// An older entry only shows that the refusing member does not know this node yet.
 #[derive(Default)]
 pub(crate) struct KnownMembers {
     /// Raft metrics of this node. They exist after openraft was started.
     metrics: OnceLock<Metrics>,
-    /// The newest Raft membership that another member has reported. It counts only while this
-    /// node's log has an older one, and never for a majority.
+    /// The newest Raft membership that another member has reported. It is used only while this
+    /// node's log has an older one, and never to count a majority.
     reported: Mutex<Arc<StoredMembership>>,
     /// ID of the last Raft log entry that was seen to list this node as a member.
     listed_at: Mutex<Option<LogId>>,
@@ -45,6 +46,7 @@ struct RemovalFile {
 }
 
 impl KnownMembers {
+    /// Sets the source of the members in this node's log, once openraft has started.
     pub(crate) fn observe(&self, metrics: Metrics) {
         self.metrics.get_or_init(|| metrics);
     }
@@ -79,8 +81,9 @@ impl KnownMembers {
         }
     }
 
-    /// Returns the ID of the last Raft log entry that lists this node as a member, even if a later
-    /// entry removes the node. Returns `None` while the node joins the cluster.
+    /// Updates and returns the ID of the last Raft log entry that lists this node as a member. The
+    /// ID stays after a later entry removes the node. Returns `None` while the node joins the
+    /// cluster.
     pub(crate) fn listed_at(&self) -> Option<LogId> {
         let metrics = self.metrics.get()?.borrow_watched();
         let mut last = self.listed_at.lock();
@@ -92,6 +95,7 @@ impl KnownMembers {
         *last
     }
 
+    /// Reports whether this node has learned of its removal since it was started.
     pub(crate) fn is_removed(&self) -> bool {
         self.is_removed.load(Ordering::Relaxed)
     }
@@ -120,16 +124,17 @@ impl KnownMembers {
 
     /// Marks this node as removed from the cluster, if another member's refusal proves the removal.
     pub(crate) fn detect_removal(&self, refusal: &Refusal) {
-        let Some(theirs) = refusal.members_at.map(LogId::from) else { return };
-        let Some(own) = self.listed_at() else { return };
+        let Some(refusal_entry) = refusal.members_at.map(LogId::from) else { return };
+        let Some(listed_at) = self.listed_at() else { return };
 
-        // While a majority confirms this leader, only a forced recovery can have later members.
+        // While a majority confirms this leader, later members can only come from a forced
+        // recovery. That is a split brain, and no removal.
         if self.is_confirmed_leader() {
             return;
         }
 
-        if own < theirs {
-            self.record_removal(own);
+        if listed_at < refusal_entry {
+            self.record_removal(listed_at);
         }
     }
 

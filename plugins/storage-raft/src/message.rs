@@ -3,7 +3,7 @@
 //! A node sends requests on a connection that it has opened, and gets one reply to each, in their
 //! order. After a request [`RequestBody::Snapshot`], the messages of the snapshot follow.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use bytes::Bytes;
 use openraft::raft::{
@@ -16,7 +16,6 @@ use prost::{Message, Oneof};
 use crate::{
     codec::{Entry, LogId, Membership, Vote},
     former_members::FormerMemberList,
-    probe::ProbeReply,
     types::TypeConfig,
 };
 
@@ -63,6 +62,8 @@ pub(crate) enum RequestBody {
     Probe(Empty),
 }
 
+/// Raft's AppendEntries request. `vote` identifies the leader, and `previous` is the entry before
+/// `entries`.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Append {
     #[prost(message, required, tag = "1")]
@@ -80,12 +81,15 @@ pub(crate) struct Append {
     /// a stream has it.
     #[prost(message, optional, tag = "6")]
     pub(crate) acknowledged: Option<LogId>,
-    /// Whether the leader resigns without a majority. Older releases only pause their heartbeats,
-    /// and a longer promise to them would prevent every election.
+    /// Whether the follower may lengthen its [promise](crate::promise) not to vote. This is safe
+    /// because this leader resigns when it loses its majority. A leader of an older release only
+    /// pauses its heartbeats, so a longer promise to it would prevent every election.
     #[prost(bool, tag = "7")]
     pub(crate) wants_longer_promise: bool,
 }
 
+/// A request for a vote or a pre-vote. `vote` names the candidate and its term, and `last` is its
+/// last log entry.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Candidacy {
     #[prost(message, required, tag = "1")]
@@ -97,6 +101,7 @@ pub(crate) struct Candidacy {
     pub(crate) is_transfer: bool,
 }
 
+/// A transfer of the leadership from the leader with the vote `from` to the node with the ID `to`.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Transfer {
     #[prost(message, required, tag = "1")]
@@ -141,11 +146,12 @@ pub(crate) struct FollowerReport {
     /// Whether the follower's disk is almost full.
     #[prost(bool, tag = "3")]
     pub(crate) is_full: bool,
-    /// Whether the follower accepts entries although `is_full` is set. Older releases do not.
+    /// Whether the follower still accepts entries although `is_full` is set, because its [reserve
+    /// of disk space](crate::space) remains. Older releases have no reserve.
     #[prost(bool, tag = "4")]
     pub(crate) has_reserve: bool,
-    /// The promise for this request alone, or 0. Older releases apply `promise_millis` to other
-    /// requests too, so that field must not change.
+    /// The duration of the promise for this request alone, or 0. It needs its own field, because
+    /// older releases apply `promise_millis` to other requests too.
     #[prost(uint64, tag = "5")]
     pub(crate) longer_promise_millis: u64,
 }
@@ -176,6 +182,16 @@ pub(crate) enum ReplyBody {
     Members(MemberList),
     #[prost(message, tag = "20")]
     Probed(ProbeReply),
+}
+
+/// What a node reports about itself and its connections.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct ProbeReply {
+    #[prost(bytes = "bytes", optional, tag = "1")]
+    pub(crate) description: Option<Bytes>,
+    /// Errors of the connections that fail, by the name of the member.
+    #[prost(btree_map = "string, string", tag = "2")]
+    pub(crate) unreachable: BTreeMap<String, String>,
 }
 
 /// The last committed Raft members that a node knows.
@@ -246,6 +262,7 @@ impl ReplyBody {
     }
 }
 
+/// Converts a duration to whole milliseconds.
 pub(crate) fn millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }

@@ -99,7 +99,8 @@ impl NetStreamAppend<TypeConfig> for PeerClient {
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
         Box::pin(async move {
-            // openraft pauses after an error while it prepares the first request.
+            // The first request is read before the connection is taken, because openraft pauses
+            // there after an error.
             let first = input.next().await;
             let is_empty = first.is_none();
             let open =
@@ -109,7 +110,7 @@ impl NetStreamAppend<TypeConfig> for PeerClient {
                 client: self,
                 open: Some(open),
                 input: (!is_empty).then(|| stream::iter(first).chain(input)),
-                sent: VecDeque::new(),
+                unanswered: VecDeque::new(),
                 term: None,
             };
 
@@ -130,10 +131,10 @@ struct Pipeline<'s, S> {
     client: &'s mut PeerClient,
     /// Connection to the Raft member. `None` after an error.
     open: Option<OpenLink>,
-    /// Raft append requests that are still to be sent. `None` when all are sent.
+    /// Raft append requests that are still to be unanswered. `None` when all are unanswered.
     input: Option<S>,
     /// Times at which the requests were sent that the Raft member has not answered yet.
-    sent: VecDeque<Instant>,
+    unanswered: VecDeque<Instant>,
     /// Term of the leader. `None` before the first request.
     term: Option<u64>,
 }
@@ -147,13 +148,13 @@ impl<S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin> Pipeline<'_, S>
 
             // Wait for a request while there is room for one, and for an answer while one is due.
             let request = match &mut self.input {
-                Some(input) if self.sent.is_empty() => input.next().await,
-                Some(input) if self.sent.len() < IN_FLIGHT_MAX => tokio::select! {
+                Some(input) if self.unanswered.is_empty() => input.next().await,
+                Some(input) if self.unanswered.len() < IN_FLIGHT_MAX => tokio::select! {
                     biased;
                     answer = open.receive() => return Some(self.finish(answer)),
                     request = input.next() => request,
                 },
-                _ if self.sent.is_empty() => return None,
+                _ if self.unanswered.is_empty() => return None,
                 _ => {
                     let answer = open.receive().await;
                     return Some(self.finish(answer));
@@ -165,7 +166,7 @@ impl<S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin> Pipeline<'_, S>
             };
 
             // The time is taken before the sending, because the lease counts from it.
-            self.sent.push_back(Instant::now());
+            self.unanswered.push_back(Instant::now());
             let mut append = self.client.append_message(request);
             let is_first = self.term.replace(append.vote.term).is_none();
             if is_first {
@@ -181,9 +182,10 @@ impl<S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin> Pipeline<'_, S>
 
     /// Records the answer to the oldest unanswered request, and converts it for openraft.
     fn finish(&mut self, answer: plugin_api::Result<ReplyBody>) -> AppendResult {
-        let sent_at = self.sent.pop_front();
+        let sent_at = self.unanswered.pop_front();
 
-        // With both replies, the member has accepted this node as its leader.
+        // With either reply, the member has accepted this node as its leader, which extends the
+        // lease.
         if let Ok(ReplyBody::Matches(_) | ReplyBody::Conflict(_)) = answer
             && let Some(term) = self.term
             && let Some(sent_at) = sent_at
@@ -202,7 +204,7 @@ impl<S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin> Pipeline<'_, S>
                 Ok(Err(AppendError::Conflict { log_id: log_id.into(), hint: None }))
             }
             Ok(ReplyBody::HigherVote(vote)) => Ok(Err(AppendError::HigherVote(vote.into()))),
-            Ok(other) => Err(self.client.unexpected(other)),
+            Ok(other) => Err(self.client.unexpected_reply_error(other)),
             Err(error) => Err(rpc_error(&error)),
         };
 
@@ -227,7 +229,7 @@ impl<S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin> Pipeline<'_, S>
 impl<S> Drop for Pipeline<'_, S> {
     fn drop(&mut self) {
         if let Some(mut open) = self.open.take() {
-            open.abandon(self.sent.len());
+            open.abandon(self.unanswered.len());
             self.client.link.restore(open);
         }
     }
@@ -265,7 +267,7 @@ impl NetTransferLeader<TypeConfig> for PeerClient {
         let reply = self.network.peers.call_within(&self.target, call, VOTE_WAIT).await;
         match reply.map_err(|error| rpc_error(&error))? {
             ReplyBody::Done(_) => Ok(Ok(())),
-            other => Err(self.unexpected(other)),
+            other => Err(self.unexpected_reply_error(other)),
         }
     }
 }
@@ -288,8 +290,8 @@ impl NetSnapshot<TypeConfig> for PeerClient {
 }
 
 impl PeerClient {
-    /// Returns the peer connection. If it is closed, an idle one replaces it, or it goes to the present
-    /// address of the member.
+    /// Returns the link to the member. A closed link is replaced by an idle connection from
+    /// [`Peers`], or else gets the present address of the member.
     fn link(&mut self) -> &mut Link {
         if self.link.is_closed() {
             if let Some(idle) = self.network.peers.take(&self.target) {
@@ -318,10 +320,11 @@ impl PeerClient {
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         match reply.map_err(|error| rpc_error(&error))? {
             ReplyBody::Voted(voted) => Ok(voted.into()),
-            other => Err(self.unexpected(other)),
+            other => Err(self.unexpected_reply_error(other)),
         }
     }
 
+    /// Sends all messages of a snapshot, and waits until the member has installed it.
     async fn send_snapshot(
         &mut self,
         vote: Vote,
@@ -350,13 +353,13 @@ impl PeerClient {
 
         match transfer.await.map_err(|error| rpc_error(&error))? {
             ReplyBody::Installed(vote) => Ok(SnapshotResponse::new(vote.into())),
-            other => Err(self.unexpected(other)),
+            other => Err(self.unexpected_reply_error(other)),
         }
     }
 
     /// Returns the error for a Raft member's refusal or unexpected reply. A refusal can mean that
     /// this node was removed from the cluster.
-    fn unexpected(&self, answer: ReplyBody) -> RpcError {
+    fn unexpected_reply_error(&self, answer: ReplyBody) -> RpcError {
         let reason = match answer {
             ReplyBody::Refused(refused) => {
                 self.network.members.detect_removal(&refused);

@@ -41,12 +41,14 @@ pub(crate) struct Node {
     pub(crate) id: NodeId,
     /// Name of the node (`node_id` in the configuration).
     pub(crate) name: String,
-    /// Whether the server is configured as a witness. Empty until the server has said so.
+    /// Whether the server is configured as a witness, which never becomes the active node. Empty
+    /// until the server has set it.
     pub(crate) is_witness: OnceLock<bool>,
     /// Callback of the server that describes this node to other members.
     pub(crate) describe: OnceLock<Describe>,
     pub(crate) settings: RaftSettings,
     pub(crate) raft: Raft,
+    /// The latest state that openraft has published: role, term, members and log positions.
     pub(crate) metrics: Metrics,
     pub(crate) log: LogStore,
     pub(crate) state: State,
@@ -58,17 +60,20 @@ pub(crate) struct Node {
     /// Nodes of the cluster that this node joins. It accepts their connections although it does not
     /// know the members yet.
     pub(crate) join_peers: Mutex<Vec<NodeIdentity>>,
+    /// The time for which this node has promised its leader not to vote.
     pub(crate) promise: Arc<Promise>,
     pub(crate) election: Mutex<Election>,
     pub(crate) bad_disk: BadDisk,
     pub(crate) lost_entries: LostEntries,
     /// Mutex that allows only one change of the Raft membership at a time.
     pub(crate) member_change: tokio::sync::Mutex<()>,
+    /// The recovery with `peers.json`, while one is in progress.
     pub(crate) recovery: Mutex<Option<Recovery>>,
     pub(crate) former_members: FormerMembers,
     /// Time at which this node last accepted log entries or a heartbeat from the Raft leader, or
     /// was started.
     pub(crate) leader_contact: Mutex<Instant>,
+    /// The result of the last measurement of the free disk space.
     pub(crate) space: Arc<Mutex<Space>>,
     #[cfg(test)]
     pub(crate) simulated_free_bytes: Mutex<Option<u64>>,
@@ -89,7 +94,8 @@ impl Node {
         self.check_space(&change)?;
 
         let command = Command::encode(change);
-        // The leader could not send a larger command, and would send nothing after it either.
+        // The leader could not send a larger command to its followers, and all later entries would
+        // wait behind it.
         if command.size() > COMMAND_BYTES_MAX {
             let problem = format!("a write of {} bytes is too large", command.size());
             return Err(Error::new(ErrorKind::TooLarge, problem));
@@ -204,14 +210,15 @@ impl Node {
             return Some("the disk of the storage is almost full; free some space");
         }
 
-        self.lost_entries.is_open().then_some(
+        self.lost_entries.has_loss().then_some(
             "the disk of the storage has lost writes, so the node does not vote until a leader has \
              sent them again; start the other nodes and upgrade older ones, or recover the cluster \
              with peers.json if they are lost",
         )
     }
 
-    /// Returns the error of a node whose log or state machine has failed.
+    /// Returns the error of a node whose log or state machine has failed. A failure of the log
+    /// replaces `error`, because it is the cause.
     pub(crate) fn failure(&self, error: &impl ToString) -> Error {
         match self.log.failure() {
             Some(error) => corrupt(error),
@@ -226,6 +233,7 @@ impl Node {
     pub(crate) async fn stop(&self) -> Result<()> {
         self.tasks.lock().drain(..).for_each(|task| task.abort());
         self.raft.shutdown().await.ok();
+        // This closes all idle connections.
         self.peers.retain(|_| false);
 
         // After a checkpoint, the next start need not apply log entries again.

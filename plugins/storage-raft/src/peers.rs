@@ -25,16 +25,17 @@ use crate::{
     types::NodeId,
 };
 
-/// Number of connections that stay open to a voter: one for a test, and two for a new leader.
+/// Number of connections that stay open to a voter. One is for the pings. A new leader needs two,
+/// for its heartbeats and its log entries.
 const IDLE_MIN: usize = 3;
 /// Maximum number of idle connections to one member.
 const IDLE_MAX: usize = 4;
 /// Ratio of the timeout to the longest recent delay.
 const TIMEOUT_PER_DELAY: u32 = 4;
-/// Pause between two tests of the idle connections.
+/// Pause between two rounds of pings, which test the idle connections and measure the delay.
 const PING_PERIOD: Duration = Duration::from_secs(2);
 
-/// The idle connections of this node.
+/// The idle connections of this node, and the timeout that follows the measured delays.
 pub(crate) struct Peers {
     transport: Arc<dyn Transport>,
     members: Arc<KnownMembers>,
@@ -84,7 +85,8 @@ impl Peers {
         self.timeout.lock().get()
     }
 
-    /// Records a delay by the network, by another member or by this node's own machine.
+    /// Raises the timeout if a delay was long. The cause can be the network, another member or this
+    /// node's own machine.
     pub(crate) fn record_delay(&self, delay: Duration) {
         self.timeout.lock().require(delay * TIMEOUT_PER_DELAY);
     }
@@ -115,6 +117,7 @@ impl Peers {
         }
     }
 
+    /// Begins to open connections to a member, until [`IDLE_MIN`] of them are idle.
     fn open_spares(&self, target: &NodeId) {
         let Some(address) = self.members.address(target) else { return };
         let mut idle = self.idle.lock();
@@ -142,7 +145,8 @@ impl Peers {
         let mut borrowed = BorrowedLink { peers: self, target, link: self.take(target) };
         if let Some(link) = &mut borrowed.link {
             match link.call(request.clone(), wait).await {
-                // The member may have been restarted since the last request.
+                // The member may have been restarted, so all idle connections to it are closed. The
+                // code below repeats the request on a new connection.
                 Err(error) if error.kind != ErrorKind::Timeout => self.close(target),
                 reply => return reply,
             }
@@ -182,7 +186,8 @@ impl Drop for BorrowedLink<'_> {
         let mut idle = self.peers.idle.lock();
         let links = idle.entry(self.target.clone()).or_default();
         if links.len() < IDLE_MAX {
-            // The connections take turns, so that the tests reach each of them.
+            // `take` takes from the end, so the connections rotate, and the pings test each of
+            // them.
             links.insert(0, link);
         }
     }

@@ -1,22 +1,21 @@
-//! Tests the connections between the members. This needs no leader and no unsealed node.
+//! Tests the connections between the members, for diagnostics and before a change of the voters.
+//! The tests need no unsealed node.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     time::{Duration, Instant},
 };
 
-use bytes::Bytes;
 use futures_util::{StreamExt as _, future::join_all, stream::FuturesUnordered};
 use openraft::async_runtime::WatchReceiver as _;
 use plugin_api::{Error, ErrorKind, Op, Probe, Result};
-use prost::Message;
 use tokio::time::timeout;
 
 use crate::{
     compat::older_peers,
     followers::has_majority_in_each,
     link::Link,
-    message::{Empty, ReplyBody, RequestBody},
+    message::{Empty, ProbeReply, ReplyBody, RequestBody},
     node::Node,
     space::Space,
     types::NodeId,
@@ -27,16 +26,6 @@ use crate::{
 const WAIT_MAX: Duration = Duration::from_secs(15);
 /// A request that all releases answer from memory.
 pub(crate) const PING: RequestBody = RequestBody::ListMembers(Empty {});
-
-/// What a node reports about itself and its connections.
-#[derive(Clone, PartialEq, Message)]
-pub(crate) struct ProbeReply {
-    #[prost(bytes = "bytes", optional, tag = "1")]
-    description: Option<Bytes>,
-    /// Errors of the connections that fail, by the name of the member.
-    #[prost(btree_map = "string, string", tag = "2")]
-    unreachable: BTreeMap<String, String>,
-}
 
 impl Node {
     /// Sends a request on a new connection. Even a refusal proves that the node runs at this address
@@ -81,6 +70,7 @@ impl Node {
     }
 
     /// Checks that a member accepts this node, has disk space, and stores the log up to `index`.
+    /// The error completes a sentence that begins with the member's name.
     pub(crate) async fn check_member(
         &self,
         id: &NodeId,
@@ -88,8 +78,8 @@ impl Node {
         index: u64,
     ) -> Result<(), String> {
         let start = Instant::now();
-        let silent = |error: Error| format!("does not respond ({})", error.message);
-        let reply = self.ping(id, address).await.map_err(silent)?;
+        let no_response = |error: Error| format!("does not respond ({})", error.message);
+        let reply = self.ping(id, address).await.map_err(no_response)?;
         if self.followers.with_less_space(Space::Reserve).contains(id) {
             return Err("has a full disk".to_owned());
         }
@@ -101,9 +91,10 @@ impl Node {
             return Err("has not stored the latest writes".to_owned());
         }
 
-        // A new member may know this node only from the log that it has just received.
+        // A new member may have refused the first ping because it did not know this node yet. Now
+        // it has the log, so only a second refusal counts.
         if let ReplyBody::Refused(_) = reply
-            && let ReplyBody::Refused(_) = self.ping(id, address).await.map_err(silent)?
+            && let ReplyBody::Refused(_) = self.ping(id, address).await.map_err(no_response)?
         {
             return Err("refuses the requests of the leader".to_owned());
         }
@@ -153,7 +144,7 @@ impl Node {
         }
         let unreachable = join_all(tests).await.into_iter().flatten().collect();
 
-        // The description contains the time, so it comes last.
+        // The description contains the current time, so it is created after the slow tests.
         ProbeReply { description: self.describe.get().map(|describe| describe()), unreachable }
     }
 

@@ -3,8 +3,8 @@
 //! The leader's lease rests on these promises. The leader sends a heartbeat only when the one before
 //! is answered, so the gap between two heartbeats tells the follower how long a promise must be.
 //!
-//! A promise also holds across a restart. The node never promises more than the time that it has
-//! stored, and begins each start with a promise of that time.
+//! A promise also holds across a restart. The node stores a duration in its folder, and never
+//! promises more. After each start, it does not vote for that duration.
 
 mod state;
 
@@ -29,7 +29,8 @@ const STORE_RETRY: Duration = Duration::from_secs(30);
 /// The promise of this node.
 pub(crate) struct Promise {
     state: Mutex<Promises>,
-    /// Duration of a promise that gives the leader a lease without gaps.
+    /// Duration that a promise needs so that the leader's lease has no gaps. It adapts to the
+    /// heartbeats.
     wanted: Mutex<AdaptiveTimeout>,
     /// Mutex that is held from the decision to vote until openraft has the vote. The node would
     /// break a promise that it gave in between.
@@ -38,6 +39,7 @@ pub(crate) struct Promise {
 
 impl Promise {
     /// Creates the promise of a node that has just started, and does not vote during `pause`.
+    /// `stored` is the duration in the node's folder.
     pub(crate) fn new(timing: Timing, stored: Duration, pause: Duration) -> Self {
         Self {
             state: Mutex::new(Promises::new(Instant::now() + pause, stored)),
@@ -74,7 +76,8 @@ impl Promise {
     }
 
     /// Records the time between two heartbeats. A lease counts from the sending of a heartbeat, and
-    /// must outlast the reply to the next one.
+    /// must outlast the reply to the next one. So the promise must cover two gaps, and gets half a
+    /// gap more as a margin.
     pub(crate) fn record_gap(&self, gap: Duration) {
         self.wanted.lock().require(gap * 5 / 2);
     }

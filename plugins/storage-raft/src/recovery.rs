@@ -31,8 +31,8 @@ pub(crate) const FILE: &str = "peers.json";
 /// A recovery of the Raft cluster from `peers.json` that is in progress.
 pub(crate) struct Recovery {
     pub(crate) file: PathBuf,
-    /// ID of the last Raft log entry when the node started. A later entry contains the new members
-    /// of the recovered cluster.
+    /// ID of the last Raft log entry when the node started. The recovery is complete when this node
+    /// has applied a later membership entry.
     pub(crate) last: Option<LogId>,
 }
 
@@ -74,8 +74,10 @@ impl Recovery {
         let members = new_members(peers, stored.effective().membership(), own).map_err(refuse)?;
         check_non_voters(&members, own, lost_entries).map_err(refuse)?;
 
-        lost_entries.accept();
-        former_members.remember(stored.effective(), &members, false).await?;
+        // The operator has accepted a loss of writes by creating the file.
+        lost_entries.ignore_during_recovery();
+        let by_take_over = false;
+        former_members.remember(stored.effective(), &members, by_take_over).await?;
         tracing::warn!(
             "recovering the storage cluster: the file {} replaces the list of members; start all \
              voters that this file names. The new members are: {}",
@@ -104,8 +106,8 @@ fn unusable(file: &Path, problem: String) -> Error {
     Error::config(format!("cannot use {}: {problem}", file.display()))
 }
 
-/// Fails if this node has lost writes and another member is a non-voter. The election does not
-/// compare the log of a non-voter, which would keep the lost writes.
+/// Fails if this node has lost writes and another member is a non-voter. That member may have the
+/// lost writes, but the election ignores the logs of non-voters.
 fn check_non_voters(
     members: &Membership,
     own: &NodeId,
@@ -113,7 +115,7 @@ fn check_non_voters(
 ) -> Result<(), String> {
     let non_voter = members.nodes().find(|(id, info)| info.is_non_voter && *id != own);
     match non_voter {
-        Some((_, NodeInfo { name, .. })) if lost_entries.is_open() => Err(format!(
+        Some((_, NodeInfo { name, .. })) if lost_entries.has_loss() => Err(format!(
             "\"{name}\" may have writes that this node has lost; make it a voter, or leave it out"
         )),
         _ => Ok(()),
@@ -142,7 +144,8 @@ fn new_members(peers: Vec<Peer>, stored: &Membership, own: &NodeId) -> Result<Me
         return Err("at least one member must be a voter".to_owned());
     }
 
-    // A leader needs a majority of each group, and so the vote of each voter.
+    // Each voter forms a group of its own. A leader needs a majority of every group, and so the
+    // vote of every voter. The last group has all voters, and remains after the recovery.
     let single = voters.iter().map(|id| BTreeSet::from([id.clone()]));
     let groups = single.chain([voters.clone()]).collect();
     Membership::new(groups, nodes).map_err(|error| error.to_string())

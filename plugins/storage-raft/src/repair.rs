@@ -22,7 +22,8 @@ const LOG: &str = "log";
 const NEW_LOG: &str = "log.new";
 const DAMAGED_LOG: &str = "log.damaged";
 
-/// Replaces the log, whose opening has failed with `damage`. Changes nothing if it refuses.
+/// Replaces the log, whose opening has failed with `damage`. Fails without a change if writes are
+/// lost and the node may not start without them.
 pub(crate) fn repair_log(folder: &NodeFolder, state: &State, damage: &LogError) -> Result<()> {
     let failed = |error: io::Error| folder.failed("repair", LOG, &error);
     let path = folder.path();
@@ -85,7 +86,8 @@ fn others_are_majority(members: &Membership, own: &str) -> bool {
     is_member && members.voter_ids().filter(is_other).count() > members.voter_ids().count() / 2
 }
 
-/// Writes the new log beside the damaged one, and then exchanges them.
+/// Writes the new log beside the damaged one, and then exchanges them. Deletes the folders of an
+/// earlier repair first.
 fn replace(path: &Path, salvaged: Salvaged) -> io::Result<()> {
     for name in [NEW_LOG, DAMAGED_LOG] {
         if path.join(name).exists() {
@@ -99,7 +101,8 @@ fn replace(path: &Path, salvaged: Salvaged) -> io::Result<()> {
     finish_replacement(path)
 }
 
-/// Gives a repaired log its name. A crash may have interrupted the repair before this step.
+/// Renames `log.new` to `log`, if the damaged log was already moved away. Each start calls this
+/// too, because a crash may have interrupted a repair before this step.
 pub(crate) fn finish_replacement(path: &Path) -> io::Result<()> {
     let exists = |name| path.join(name).exists();
     if !exists(LOG) && exists(NEW_LOG) && exists(DAMAGED_LOG) {

@@ -43,6 +43,8 @@ impl Node {
         self.known_members.newest().get_node(peer).is_some()
     }
 
+    /// Returns the committed members. A leader with a valid lease adds its last log entry, from
+    /// which a node with a damaged log learns how many entries it needs.
     fn member_list(&self) -> MemberList {
         let committed = self.metrics.borrow_watched().committed_membership_config.clone();
         let log_id = committed.log_id().map(LogId::from);
@@ -50,7 +52,8 @@ impl Node {
         MemberList { log_id, members: committed.membership().clone().into(), leader_last }
     }
 
-    /// Returns the refusal for a node that is no member, with the proof if its removal is committed.
+    /// Returns the refusal for a node that is no member. If the committed members lack that node,
+    /// the refusal names their log entry as proof of its removal.
     pub(crate) fn refusal(&self, peer: &NodeId) -> Refusal {
         // The next leader may undo a removal that is not committed.
         let committed = self.metrics.borrow_watched().committed_membership_config.clone();
@@ -69,7 +72,7 @@ impl Node {
     ) -> Result<()> {
         while let Some(message) = receiver.receive().await? {
             let request = Request::parse(message)?;
-            if !self.admits(&request) {
+            if !self.may_serve_despite_loss(&request) {
                 let reason = "this node has lost entries, and waits for the present leader";
                 return sender.send(Reply::encode(ReplyBody::refused(reason))).await;
             }
@@ -82,8 +85,9 @@ impl Node {
                         self.serve_appends(first, sender, receiver).await
                     };
 
-                    // A joining node may have learned only from these entries that the peer is a
-                    // member.
+                    // The leader's connection has ended, so this node may stand for election early.
+                    // The membership is checked only now, because a joining node may have learned
+                    // it from these entries.
                     if self.is_member(peer) {
                         self.leader_disconnected(peer);
                     }
@@ -107,7 +111,8 @@ impl Node {
         mut sender: Box<dyn MessageSender>,
         receiver: Box<dyn MessageReceiver>,
     ) -> Result<()> {
-        // With a full disk, this node still confirms heartbeats. Entries end the connection.
+        // With a full disk, this node still answers requests without entries. A request with
+        // entries ends the connection.
         let space = self.space.clone();
         let state = self.state.clone();
         let accepts = move |append: &Append| {
@@ -154,6 +159,7 @@ impl Node {
         let received = self.state.receive(messages).await?;
         let snapshot = SnapshotData::Received(received).into_snapshot();
 
+        // A snapshot is a request of the leader too, so it renews the promise not to vote.
         self.promise.renew(vote.term).await;
         let installed = self.raft.install_full_snapshot(vote.into(), snapshot).await;
         let response = installed.map_err(|error| self.failure(&error))?;

@@ -30,7 +30,8 @@ pub(crate) const COMMAND_BYTES_MAX: usize = MESSAGE_BYTES_MAX - (64 << 10);
 /// the member with the shortest timeouts.
 pub(crate) const HEARTBEAT: Duration = Duration::from_millis(100);
 
-/// The shortest and the longest timeout and promise of any node, whatever its release and settings.
+/// The lower and the upper limit of the election timeout and of a [promise](crate::promise) not to
+/// vote. They hold for every node, whatever its release and settings.
 pub(crate) const TIMEOUT_MIN: Duration = Duration::from_millis(600);
 pub(crate) const TIMEOUT_MAX: Duration = Duration::from_secs(6);
 

@@ -140,6 +140,8 @@ impl View {
             let position = Some(self.position.clone());
             sender.send(&SnapshotMessage { position, ..SnapshotMessage::default() })?;
 
+            // The entries of an unfinished import belong to the state too, because a later log
+            // entry may make them current.
             for (table, staged) in [(ENTRIES, false), (STAGED, true)] {
                 self.batches(table, |records| {
                     sender.send(&SnapshotMessage { staged, records, ..SnapshotMessage::default() })

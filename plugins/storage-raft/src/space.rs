@@ -1,29 +1,35 @@
 //! Decides which writes the free disk space of the nodes permits.
 //!
-//! On an almost full disk, a reserve remains for revocations and deletions. The leader chooses these
-//! writes. A follower uses its reserve for any entry, because it cannot skip one.
+//! On an almost full disk, a reserve remains for revocations and deletions. The leader decides
+//! which writes may use the reserve. A follower uses its reserve for any entry, because it cannot
+//! skip one.
 
 use plugin_api::{Error, ErrorKind, Result, Write, key::RESERVE_KEY};
 
-use crate::{command::Change, machine::URGENT_BYTES, node::Node, state::State, types::NodeId};
+use crate::{
+    command::Change, disk::FREE_BYTES_MIN, machine::URGENT_BYTES, node::Node, state::State,
+    types::NodeId,
+};
 
-/// Free disk space that ordinary writes and checkpoints need, in bytes.
-pub(crate) const FREE_BYTES_MIN: u64 = 128 << 20;
 /// Free disk space at which the reserve ends, in bytes. The rest is for the next log segments.
 const RESERVE_END_BYTES: u64 = 64 << 20;
 
 /// The disk space that a node has, or that a write needs.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) enum Space {
+    /// The node accepts no more writes.
     Exhausted,
+    /// The node accepts only revocations and deletions.
     Reserve,
+    /// The node accepts all writes.
     #[default]
     Enough,
 }
 
 impl Space {
-    /// Returns the space that is left for entries. An almost full disk gets no checkpoints, so its
-    /// reserve also ends before the changes in memory would force one.
+    /// Returns the space that is left for entries. A node on an almost full disk makes no
+    /// checkpoints, so its unsaved changes pile up in memory. The reserve counts as exhausted
+    /// before their size would force a checkpoint.
     pub(crate) fn usable(self, state: &State) -> Self {
         match self {
             Self::Reserve if state.unsaved_bytes() >= URGENT_BYTES => Self::Exhausted,

@@ -77,19 +77,21 @@ impl Node {
         let key = load_key(&folder, &log, &state, transport.as_ref()).await?;
         let acceptor = Arc::new(PeerAcceptor::default());
         let fingerprint = transport.start(&key, acceptor.clone())?;
+        // The default name of the node is the first 16 characters of the fingerprint.
         let default_name = fingerprint.get(..16).unwrap_or(&fingerprint);
         let name = folder.node_id(settings.node_id.as_deref(), default_name)?;
         let id = NodeId::new(fingerprint);
 
         let network = Network::new(transport.clone(), settings.timing);
         network.members.load_removal(folder.clone())?;
-        let former = FormerMembers::load(folder.clone())?;
+        let former_members = FormerMembers::load(folder.clone())?;
         let mut machine = StateMachine::new(state.clone());
-        let lost = LostEntries::load(folder.clone())?;
+        let lost_entries = LostEntries::load(folder.clone())?;
 
         // A recovery changes the members that openraft reads at its start.
         let recovery =
-            Recovery::begin(&folder, &id, &mut log, &mut machine, &former, &lost).await?;
+            Recovery::begin(&folder, &id, &mut log, &mut machine, &former_members, &lost_entries)
+                .await?;
         let StartedRaft { raft, metrics } =
             start_raft(&id, &settings, &network, &log, machine).await?;
 
@@ -113,10 +115,10 @@ impl Node {
             promise,
             election: Mutex::new(Election::new(Instant::now())),
             bad_disk: BadDisk::default(),
-            lost_entries: lost,
+            lost_entries,
             member_change: tokio::sync::Mutex::default(),
             recovery: Mutex::new(recovery),
-            former_members: former,
+            former_members,
             leader_contact: Mutex::new(Instant::now()),
             space: Arc::default(),
             #[cfg(test)]
@@ -124,6 +126,7 @@ impl Node {
             tasks: Mutex::default(),
         });
 
+        // From here on, the connections of other members reach the node.
         acceptor.0.get_or_init(|| Arc::downgrade(&node));
         node.start_tasks(folder).await?;
         Ok(node)
@@ -136,7 +139,7 @@ impl Node {
 
         // No other voter can send lost entries to the only voter.
         let is_alone = self.is_only_voter();
-        if is_alone && self.lost_entries.is_open() {
+        if is_alone && self.lost_entries.has_loss() {
             self.stop().await?;
             return Err(repair::refusal("the Raft log of this node has lost writes"));
         }
@@ -158,7 +161,8 @@ impl Node {
     }
 }
 
-/// Returns the promise with which a node starts. It covers those from before the start.
+/// Returns the [promise](crate::promise) not to vote with which a node starts. It lasts as long as
+/// any promise from before the restart. A node without other voters needs no pause.
 fn first_promise(
     folder: &NodeFolder,
     settings: &RaftSettings,
@@ -228,6 +232,7 @@ async fn load_key(
     Ok(key)
 }
 
+/// Starts openraft, and waits until its metrics show the stored members.
 async fn start_raft(
     id: &NodeId,
     settings: &RaftSettings,

@@ -94,6 +94,7 @@ struct Inner {
     db: Arc<Database>,
     /// Folder of the database, if that is a file which this state changes.
     folder: OnceLock<PathBuf>,
+    /// The changes since the last checkpoint. Reads look here before they look in the database.
     unsaved: RwLock<UnsavedChanges>,
     /// Lock that is held while the state database advances to a later position in the Raft log.
     saving: Mutex<()>,
@@ -141,8 +142,11 @@ impl State {
         Self::with_backend(format::UnchangedFile::open(&folder.join("state.redb"))?, CACHE_BYTES)
     }
 
+    /// Opens the database on a backend, with a page cache of `cache` bytes, and loads the position
+    /// in the log.
     fn with_backend(backend: impl StorageBackend, cache: usize) -> Result<Self, StateError> {
-        // A small cache also gets small steps, so that the tests with power cuts cover them.
+        // `PacedFile` syncs after each `step` bytes. The tests with power cuts use a small cache,
+        // and so get small steps too.
         let step = paced::STEP_BYTES.min(cache / 2);
         let is_urgent = Arc::default();
         let backend = PacedFile::new(backend, step, Arc::clone(&is_urgent));

@@ -46,7 +46,7 @@ pub async fn open_stopped(settings: Settings) -> Result<Arc<dyn Storage>> {
 
     let failed = |error: StateError| with_full_path(error.into(), folder.path());
     let state = State::open_unchanged(folder.path()).map_err(failed)?;
-    if LostEntries::load(folder.clone())?.is_open() {
+    if LostEntries::load(folder.clone())?.has_loss() {
         return Err(repair::refusal("the Raft log of this node has lost writes"));
     }
 
@@ -95,6 +95,7 @@ async fn apply_log(mut log: LogStore, state: &State, folder: &NodeFolder) -> Res
     }
 }
 
+/// Fails if the cluster has a voter besides the node with the name `own`.
 fn check_only_voter(members: &Membership, own: &str, folder: &Path) -> Result<()> {
     let names = members.voter_ids().filter_map(|id| Some(members.get_node(&id)?.name.as_str()));
     let others: Vec<_> = names.filter(|name| *name != own).collect();
@@ -135,6 +136,7 @@ impl Storage for StoppedNode {
 /// acknowledged or is not needed any more, so reading does not depend on them.
 struct UnchangedFolder(PathBuf);
 
+/// A log file that is read from the disk, and ignores all writes.
 struct UnchangedSegment(File);
 
 impl Disk for UnchangedFolder {

@@ -47,7 +47,9 @@ impl Storage for RaftStorage {
     }
 
     async fn get(&self, op: Op, key: &str) -> Result<Option<Entry>> {
+        // The value size 0 checks only the key.
         self.capabilities().check_entry(key, 0)?;
+        // A leader waits until its data is certainly current. A follower reads its own copy.
         self.node.confirm_state(op).await?;
         Ok(self.node.state.get(key)?)
     }

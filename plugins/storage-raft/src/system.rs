@@ -10,7 +10,8 @@ pub(crate) fn time_suspended() -> Duration {
     clock(ClockId::Boottime).saturating_sub(clock(ClockId::Monotonic))
 }
 
-/// On macOS, the monotonic clock counts a suspension, and [`std::time::Instant`] does not.
+/// Returns a time that grows only while the machine is suspended. On macOS, the monotonic clock
+/// counts a suspension, and [`std::time::Instant`] does not.
 #[cfg(not(target_os = "linux"))]
 pub(crate) fn time_suspended() -> Duration {
     static START: std::sync::OnceLock<std::time::Instant> = std::sync::OnceLock::new();

@@ -6,8 +6,9 @@
 //! openraft changes the members only with a majority. So the survivor acts as the follower of an
 //! imaginary leader, under the usual rules of Raft:
 //!
-//! 1. It votes for this leader in a new term. It grants this vote only after its promise to the
-//!    last leader has ended. From then on, it accepts no entries of earlier terms.
+//! 1. It votes for this leader in a new term. It grants this vote only after its
+//!    [promise](crate::promise) to the last leader has ended. From then on, it accepts no entries
+//!    of earlier terms.
 //! 2. It appends this leader's only entry, which makes the survivor the only voter.
 //! 3. It elects itself, and so commits its whole log.
 //!
@@ -50,7 +51,8 @@ impl Node {
             let entries = entries.map_err(|error| self.failure(&error))?;
             let preview = Preview::new(&self.state, entries);
 
-            // The checks of the entries must have seen the state before the first entry.
+            // `Preview::new` evaluates the preconditions of the entries against the state. If the
+            // state has advanced meanwhile, the result may be wrong, so the loop tries again.
             if self.state.position().applied == applied {
                 return preview.map(Some);
             }
@@ -60,14 +62,15 @@ impl Node {
         Err(Error::new(ErrorKind::Timeout, "this node is still applying its log; try again"))
     }
 
-    /// Makes this node the only voter. Returns the lost voter, or `None` if there is no other voter.
+    /// Makes this node the only voter. Returns the lost voter, or `None` if there is no other
+    /// voter. With `dry_run`, only checks that the take-over is allowed.
     pub(crate) async fn take_over(&self, op: Op, dry_run: bool) -> Result<Option<NodeIdentity>> {
         if self.is_only_voter() {
             return Ok(None);
         }
 
         let (id, lost) = self.other_voter(&self.members())?;
-        self.check_silence(&id, &lost).await?;
+        self.ensure_voter_is_silent(&id, &lost).await?;
 
         // These are the three steps that the module's documentation describes.
         if !dry_run {
@@ -86,8 +89,9 @@ impl Node {
         Ok(Some(NodeIdentity { id: name, address, fingerprint: id.to_string() }))
     }
 
-    /// Reports whether this node stays in contact with a majority. A contact that has just ended
-    /// looks valid for up to one promise, so this waits for longer.
+    /// Reports whether this node stays in contact with a majority, as the leader or through a
+    /// leader. A contact that has just ended looks valid for up to one promise, so it must last for
+    /// two promises.
     async fn keeps_majority(&self) -> bool {
         let start = Instant::now();
         let lease = self.leadership().map_or(Duration::ZERO, |it| it.remaining.min(TIMEOUT_MAX));
@@ -110,7 +114,7 @@ impl Node {
                  of its storage and let it join again, or use peers.json if all other data is lost",
             ));
         }
-        if self.lost_entries.is_open() {
+        if self.lost_entries.has_loss() {
             return Err(refusal(
                 "the disk of this node has lost acknowledged writes; start the other voter, or use \
                  peers.json if its data is lost",
@@ -141,7 +145,7 @@ impl Node {
     }
 
     /// Fails if the other voter answers a request, or has just been in contact with this node.
-    async fn check_silence(&self, id: &NodeId, voter: &NodeInfo) -> Result<()> {
+    async fn ensure_voter_is_silent(&self, id: &NodeId, voter: &NodeInfo) -> Result<()> {
         let address = self.known_members.address(id).unwrap_or_else(|| voter.address.clone());
         let reply = self.ping(id, &address).await;
 
@@ -207,7 +211,8 @@ impl Node {
 
         // The lost voter is stored first, so that a crash cannot remove it without a record.
         let members = self.members_without(&stored, lost)?;
-        self.former_members.remember(&stored, &members, true).await?;
+        let by_take_over = true;
+        self.former_members.remember(&stored, &members, by_take_over).await?;
 
         let index = last.map_or(0, |last| last.index + 1);
         let log_id = LogId::new_term_index(vote.leader_id.term, index);
@@ -232,6 +237,7 @@ impl Node {
     }
 }
 
+/// Returns the error for a take-over that is not allowed.
 fn refusal(problem: impl Into<String>) -> Error {
     Error::new(ErrorKind::Conflict, problem)
 }

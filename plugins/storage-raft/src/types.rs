@@ -31,8 +31,9 @@ pub(crate) type SnapshotMeta = openraft::SnapshotMeta<LeaderTerm, Membership>;
 
 /// The ID of a node: the fingerprint of its key.
 ///
-/// So a node that has lost its data is another node for Raft, although it has the same name. With
-/// the same ID it would find itself in the old lists of members, and could elect itself.
+/// A node that has lost its folder gets a new key, so Raft treats it as another node, although it
+/// has the same name. With the old ID, it would find itself in old lists of members, and could
+/// elect itself.
 #[derive(Clone, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub(crate) struct NodeId(
     /// Text of the node's key fingerprint. openraft clones IDs many times for each log entry, so

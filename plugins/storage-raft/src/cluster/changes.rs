@@ -26,6 +26,7 @@ pub(super) enum NewRole {
 
 impl Node {
     /// Adds a node as a member without a vote, or updates its address if it is a member already.
+    /// `candidate` says whether autopilot may promote the new member to a voter later.
     pub(super) async fn add_member(
         &self,
         op: Op,
@@ -33,12 +34,13 @@ impl Node {
         candidate: Candidate,
     ) -> Result<()> {
         let id = NodeId::new(node.fingerprint.clone());
-        // A node that does not respond must not delay other changes, so the lock comes second.
+        // The ping runs before the lock is taken, so a node that does not respond delays no other
+        // change.
         let reply = self.ping(&id, &node.address).await;
         let changing = self.lock_members(op).await?;
 
         let present = self.member_with_name(&node.id);
-        if present.as_ref().is_some_and(|(present_id, _)| *present_id != id) {
+        if present.as_ref().is_some_and(|(existing_id, _)| *existing_id != id) {
             let problem = format!(
                 "the cluster has another member with the ID \"{0}\": if its data is lost, remove it \
                  with \"strongroom operator raft remove-peer {0}\"; otherwise choose another node_id",
@@ -62,7 +64,8 @@ impl Node {
                 ChangeMembers::SetNodes([(id, moved)].into())
             }
         };
-        self.change_locked(&changing, op, change, true).await
+        let keep_removed_voters = true;
+        self.change_locked(&changing, op, change, keep_removed_voters).await
     }
 
     /// Promotes, demotes or removes a member, unless the cluster could lose its quorum.
@@ -88,21 +91,25 @@ impl Node {
         let members = self.members();
         let ids = BTreeSet::from([id.clone()]);
         if !has_role(&members, &id, role) {
-            let groups = deciding_groups(&members, &ids, role);
+            let groups = groups_needing_majority(&members, &ids, role);
             self.check_quorums(&groups).await?;
         }
 
-        // The flag changes first. An interrupted removal leaves a member without a vote, which
-        // autopilot must not promote.
+        // `is_non_voter` forbids autopilot to promote the member. It is stored before the vote
+        // changes, because an interrupted removal leaves a member without a vote.
         let is_non_voter = role != NewRole::Voter;
         if member.is_non_voter != is_non_voter {
             let changed = [(id.clone(), NodeInfo { is_non_voter, ..member })].into();
-            self.change_locked(&changing, op, ChangeMembers::SetNodes(changed), true).await?;
+            let keep_removed_voters = true;
+            let change = ChangeMembers::SetNodes(changed);
+            self.change_locked(&changing, op, change, keep_removed_voters).await?;
         }
 
         let is_voter = members.voter_ids().any(|voter| voter == id);
         let change = match role {
             NewRole::Voter => {
+                // A single voter has an unlimited lease, which must end before a second voter
+                // exists.
                 self.limit_lease(op).await?;
                 ChangeMembers::AddVoterIds(ids)
             }
@@ -110,8 +117,8 @@ impl Node {
             NewRole::NonVoter => return Ok(()),
             NewRole::Removed => ChangeMembers::RemoveNodes(ids),
         };
-        let retain = role != NewRole::Removed;
-        self.change_locked(&changing, op, change, retain).await
+        let keep_removed_voters = role != NewRole::Removed;
+        self.change_locked(&changing, op, change, keep_removed_voters).await
     }
 
     /// Waits until no other change of the members is running.
@@ -121,15 +128,16 @@ impl Node {
         })
     }
 
-    /// Changes the Raft members. If `retain` is set, removed voters stay as members without a vote.
+    /// Changes the Raft members. With `keep_removed_voters`, a voter that loses its vote stays a
+    /// member. Without it, the voter leaves the cluster.
     pub(crate) async fn change_members(
         &self,
         op: Op,
         change: ChangeMembers<NodeId, NodeInfo>,
-        retain: bool,
+        keep_removed_voters: bool,
     ) -> Result<()> {
         let changing = self.lock_members(op).await?;
-        self.change_locked(&changing, op, change, retain).await
+        self.change_locked(&changing, op, change, keep_removed_voters).await
     }
 
     /// Works like [`change_members`](Self::change_members) for a caller that holds the lock.
@@ -138,9 +146,9 @@ impl Node {
         _changing: &MutexGuard<'_, ()>,
         op: Op,
         change: ChangeMembers<NodeId, NodeInfo>,
-        retain: bool,
+        keep_removed_voters: bool,
     ) -> Result<()> {
-        match timeout(op.remaining(), self.change_jointly(change, retain)).await {
+        match timeout(op.remaining(), self.change_jointly(change, keep_removed_voters)).await {
             Ok(changed) => changed.map_err(|error| self.write_error(&error)),
             Err(_) => {
                 let problem = "a majority of the members has not confirmed the change in time";
@@ -149,20 +157,21 @@ impl Node {
         }
     }
 
-    /// Changes the members, and uses joint consensus for each change of the voters.
+    /// Changes the members, and uses Raft's joint consensus for each change of the voters. During
+    /// joint consensus, a commit needs a majority of both the old and the new voters.
     ///
     /// openraft would add or remove one voter in a single step. The leader of two voters could then
     /// commit without the other one, whose take-over would lose these writes.
     async fn change_jointly(
         &self,
         change: ChangeMembers<NodeId, NodeInfo>,
-        retain: bool,
+        keep_removed_voters: bool,
     ) -> Result<(), RaftError<TypeConfig, ClientWriteError<TypeConfig>>> {
         let stored =
             self.raft.with_raft_state(|state| state.membership_state.effective().clone()).await?;
-        let Some(steps) = joint_steps(&stored, &change, retain) else {
+        let Some(steps) = joint_steps(&stored, &change, keep_removed_voters) else {
             // The voters stay the same, or openraft explains why the change is invalid.
-            return self.raft.change_membership(change, retain).await.map(drop);
+            return self.raft.change_membership(change, keep_removed_voters).await.map(drop);
         };
 
         // The steps are computed from `stored`, so each fails if another change has come between.
@@ -176,7 +185,8 @@ impl Node {
     }
 }
 
-/// Reports whether a member has this role already, in each group of voters.
+/// Reports whether a member has this role already, in each group of voters. There are two groups,
+/// the old and the new one, while the voters change.
 fn has_role(members: &Membership, id: &NodeId, role: NewRole) -> bool {
     members.get_joint_config().iter().all(|voters| match role {
         NewRole::Voter => voters.contains(id),
@@ -187,9 +197,10 @@ fn has_role(members: &Membership, id: &NodeId, role: NewRole) -> bool {
 
 /// Returns the groups that each need a working majority before the members `ids` get a role.
 ///
-/// The change needs a majority of the present voters, and a majority of the future voters. A new
-/// voter that works always completes the second majority.
-fn deciding_groups(
+/// The change needs a majority of the present voters, and a majority of the future voters. For a
+/// promotion, it is enough to check the new voter itself: together with a majority of the present
+/// voters, it forms a majority of the future ones.
+fn groups_needing_majority(
     members: &Membership,
     ids: &BTreeSet<NodeId>,
     role: NewRole,
@@ -209,9 +220,9 @@ fn deciding_groups(
 fn joint_steps(
     stored: &StoredMembership,
     change: &ChangeMembers<NodeId, NodeInfo>,
-    retain: bool,
+    keep_removed_voters: bool,
 ) -> Option<[Membership; 2]> {
-    let target = change.clone().apply(stored.membership(), retain).ok()?;
+    let target = change.clone().apply(stored.membership(), keep_removed_voters).ok()?;
     let old_voters = stored.get_joint_config().last()?;
     let new_voters = target.get_joint_config().last()?;
     if old_voters == new_voters {
@@ -225,7 +236,8 @@ fn joint_steps(
     Some([joint, target])
 }
 
-/// Returns the record of a new member. A witness announces its role later.
+/// Returns the record of a new member. If the member is a witness, it reports that later (see
+/// [`announcement`](crate::announcement)).
 pub(super) fn node_info(node: &NodeIdentity, candidate: Candidate) -> NodeInfo {
     NodeInfo {
         name: node.id.clone(),

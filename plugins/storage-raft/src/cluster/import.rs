@@ -16,6 +16,7 @@ const IMPORT_STEP_MAX: Duration = Duration::from_secs(60);
 impl Node {
     /// Replaces all entries of the storage with those of the stream.
     pub(super) async fn import_entries(&self, stream: &mut dyn EntryStream) -> Result<()> {
+        // The ID of this import is the next log index, which distinguishes it from earlier imports.
         let import = self.metrics.borrow_watched().last_log_index.unwrap_or_default() + 1;
 
         let count = match self.stage_entries(import, stream).await {
@@ -57,6 +58,7 @@ impl Node {
         }
     }
 
+    /// Commits one command of the import through the Raft log.
     async fn write_import_step(&self, change: Change) -> Result<Outcome> {
         let written = self.write(Op::within(IMPORT_STEP_MAX), change).await?;
         Ok(written.outcome)

@@ -26,7 +26,8 @@ impl Node {
         let leader_contact = self.leader_contact.lock().elapsed();
         let metrics = self.metrics.borrow_watched();
         let voters = present_voters(&metrics.membership_config);
-        // After a restart, `current_leader` names the last known leader, which may be this node.
+        // After a restart, `current_leader` names the last known leader, which may be this node. So
+        // it counts only after this process has seen a leader.
         let leader =
             metrics.current_leader.as_ref().filter(|_| self.election.lock().has_had_leader());
         let view =
@@ -39,6 +40,7 @@ impl Node {
     }
 }
 
+/// Returns the voters to show. While the voters change, these are the voters before the change.
 fn present_voters(members: &StoredMembership) -> Vec<NodeId> {
     match members.membership().get_joint_config().as_slice() {
         // Until a change of the voters is complete, writes need a majority of the earlier ones.
@@ -70,6 +72,7 @@ impl ClusterView<'_> {
         self.leader == Some(id)
     }
 
+    /// Returns the time since this node has heard from a member, or `None` if it does not know.
     fn last_contact(&self, id: &NodeId) -> Option<Duration> {
         if id == self.own_id {
             return Some(Duration::ZERO);
@@ -85,6 +88,8 @@ impl ClusterView<'_> {
         Some(answered_at.elapsed())
     }
 
+    /// Returns the index of the last log entry that a member has stored. Only the leader knows this
+    /// for other members.
     fn last_index(&self, id: &NodeId) -> Option<u64> {
         if id == self.own_id {
             return self.metrics.last_log_index;

@@ -8,13 +8,13 @@ use std::time::Duration;
 use plugin_api::{ErrorKind, Result};
 
 use crate::{
-    message::{FollowerReport, ReplyBody},
-    probe::ProbeReply,
+    message::{FollowerReport, ProbeReply, ReplyBody},
     settings::TIMEOUT_MIN,
     types::{NodeId, NodeInfo},
 };
 
-/// Returns the duration of the promise that a follower has given with a reply.
+/// Returns the duration of the promise that a follower has given with a reply. During its
+/// [promise](crate::promise), a follower votes for no other node.
 ///
 /// An older release sends no `longer_promise_millis`, or no report at all. Without a report, the
 /// follower still keeps the shortest possible promise.
@@ -33,7 +33,8 @@ pub(crate) fn put_leader_first(members: &mut [(&NodeId, &NodeInfo)], leader: Opt
 
 /// Returns the content of the reply to a probe. Fails only after a timeout.
 ///
-/// An older release does not know the request and closes the connection. Its report is empty.
+/// An older release does not know the request and closes the connection. So every other failure
+/// becomes an empty reply.
 pub(crate) fn probe_reply_in(reply: Result<ReplyBody>) -> Result<ProbeReply> {
     match reply {
         Ok(ReplyBody::Probed(reply)) => Ok(reply),

@@ -1,4 +1,8 @@
-//! The states of a node in the elections, and its timer. This code reads no clock and sends nothing.
+//! The states of a node in the elections, and its timer. This code reads no clock and sends
+//! nothing.
+//!
+//! A node *stands* for election by asking the voters for pre-votes. A pre-vote asks whether a voter
+//! would grant its vote, and raises no term.
 //!
 //! ```text
 //! Following ── timer ends ──▶ Standing ── wins ──▶ Leading
@@ -6,8 +10,9 @@
 //!     └── grants a pre-vote ───┴▶ Deferring (stands when its timer ends)
 //! ```
 //!
-//! A request of a leader leads from each state to `Following`. The states decide only when a node
-//! acts. Whether it may vote depends on its [promise](crate::promise).
+//! A request of a leader changes each state to `Following`. The states decide only when a node
+//! acts. Whether it may vote depends on its [promise](crate::promise) to the leader not to vote for
+//! some time.
 
 use std::{
     ops::Range,
@@ -16,7 +21,7 @@ use std::{
 
 use crate::settings::TIMEOUT_MAX;
 
-/// Time for which a leader waits for a majority, in addition to its timeout.
+/// Time for which a leader waits for a majority before it resigns, in addition to its timeout.
 const MAJORITY_WAIT: Duration = Duration::from_secs(3);
 
 /// Random part of the timer, in thousandths of the timeout.
@@ -27,7 +32,7 @@ const FAILOVER_SHARE: Range<u32> = 400..550;
 
 /// The time of an event, and the other inputs of the timer at that time.
 #[derive(Clone, Copy)]
-pub(crate) struct Moment {
+pub(crate) struct TimerInputs {
     pub(crate) now: Instant,
     /// The time in which a working member is expected to answer.
     pub(crate) timeout: Duration,
@@ -37,7 +42,7 @@ pub(crate) struct Moment {
     pub(crate) random: u32,
 }
 
-impl Moment {
+impl TimerInputs {
     /// Returns a random share of the timeout, from a range in thousandths.
     fn share_of_timeout(self, range: Range<u32>) -> Duration {
         let thousandths = range.start + self.random % (range.end - range.start);
@@ -58,7 +63,7 @@ pub(crate) enum Step {
 /// The state of a node's elections that openraft does not have.
 pub(crate) struct Election {
     role: Role,
-    ballot: Ballot,
+    last_election: LastElection,
     /// Time at which this node stands, unless an event moves it.
     stands_at: Instant,
     /// Start of the sync of a vote, while it lasts.
@@ -74,14 +79,14 @@ enum Role {
     Standing { since: Instant },
     /// The node has let another candidate go first, possibly after it has stood itself.
     Deferring { stood_at: Option<Instant> },
-    /// The node is the leader. A majority has answered its requests up to `confirmed_at`, and has
-    /// been silent for `unanswered` since then.
+    /// The node is the leader. `confirmed_at` is the sending time of the latest request that a
+    /// majority has answered. `unanswered` is the time for which `confirmed_at` has not advanced.
     Leading { confirmed_at: Option<Instant>, unanswered: Duration },
 }
 
 /// The result of the last election in which this node has voted.
 #[derive(Clone, Copy, Eq, PartialEq)]
-pub(crate) enum Ballot {
+pub(crate) enum LastElection {
     /// The node has seen a leader since its last vote, or has not voted since its start.
     Decided,
     /// The node has seen no leader since its last vote.
@@ -92,7 +97,7 @@ impl Election {
     pub(crate) fn new(now: Instant) -> Self {
         Self {
             role: Role::Following,
-            ballot: Ballot::Decided,
+            last_election: LastElection::Decided,
             stands_at: now,
             saving_since: None,
             has_had_leader: false,
@@ -118,12 +123,12 @@ impl Election {
     }
 
     /// Reports whether this node has stood so recently that its pre-votes may still arrive.
-    pub(crate) fn is_competing(&self, at: Moment) -> bool {
+    pub(crate) fn is_competing(&self, at: TimerInputs) -> bool {
         self.stood_at().is_some_and(|stood_at| at.now - stood_at < at.timeout / 4)
     }
 
     /// Returns the next step of a node that does not lead.
-    pub(crate) fn tick(&mut self, at: Moment) -> Step {
+    pub(crate) fn tick(&mut self, at: TimerInputs) -> Step {
         if let Role::Leading { .. } = self.role {
             self.role = Role::Following;
         }
@@ -137,7 +142,7 @@ impl Election {
     /// never vote for another node.
     pub(crate) fn tick_as_leader(
         &mut self,
-        at: Moment,
+        at: TimerInputs,
         pause: Duration,
         confirmed_at: Option<Instant>,
     ) -> Step {
@@ -159,32 +164,34 @@ impl Election {
     }
 
     /// Records that this node has accepted a request of a leader.
-    pub(crate) fn follow(&mut self, at: Moment) {
+    pub(crate) fn follow(&mut self, at: TimerInputs) {
         self.role = Role::Following;
         self.record_winner(at);
     }
 
     /// Sets the timer to `lag` after the end of the promise, because the leader has disconnected.
-    pub(crate) fn lose_leader(&mut self, at: Moment, lag: Duration) {
+    pub(crate) fn lose_leader(&mut self, at: TimerInputs, lag: Duration) {
         self.stands_at = at.now + at.promised + lag;
     }
 
     /// Extends the timer after a stall of this process. The node cannot tell whether the other
     /// members were silent during that time.
-    pub(crate) fn resume(&mut self, at: Moment, stall: Duration) {
+    pub(crate) fn resume(&mut self, at: TimerInputs, stall: Duration) {
         self.stands_at += stall.min(at.timeout);
     }
 
     /// Records that this node asks for pre-votes, and starts the timer for the next attempt.
-    pub(crate) fn stand(&mut self, at: Moment) {
+    pub(crate) fn stand(&mut self, at: TimerInputs) {
         self.role = Role::Standing { since: at.now };
         self.postpone(at, Duration::ZERO);
     }
 
     /// Restarts the timer after this node has granted a pre-vote, so that the candidate can win.
+    /// The timer gets the extra time `sync_time`, which the disk needs to store a vote.
     ///
-    /// The node waits only once, because a candidate that never wins must not keep it from standing.
-    pub(crate) fn defer(&mut self, at: Moment, sync_time: Duration) {
+    /// The node waits only once, because a candidate that never wins must not keep it from
+    /// standing.
+    pub(crate) fn defer(&mut self, at: TimerInputs, sync_time: Duration) {
         if let Role::Following | Role::Standing { .. } = self.role {
             self.role = Role::Deferring { stood_at: self.stood_at() };
             self.postpone(at, sync_time.min(TIMEOUT_MAX));
@@ -193,17 +200,18 @@ impl Election {
 
     /// Records a vote for a candidate, which may be this node. Returns the result of the previous
     /// election.
-    pub(crate) fn record_vote(&mut self) -> Ballot {
-        std::mem::replace(&mut self.ballot, Ballot::WithoutWinner)
+    pub(crate) fn record_vote(&mut self) -> LastElection {
+        std::mem::replace(&mut self.last_election, LastElection::WithoutWinner)
     }
 
-    /// Holds the timer while this node syncs its vote, or the ID of a leader that it has not elected.
+    /// Suspends the timer while this node syncs its vote, or the ID of a leader that it has not
+    /// elected.
     pub(crate) fn begin_saving(&mut self, now: Instant) {
         self.saving_since = Some(now);
     }
 
     /// Restarts the timer after the sync of a vote.
-    pub(crate) fn end_saving(&mut self, at: Moment) {
+    pub(crate) fn end_saving(&mut self, at: TimerInputs) {
         let since = self.saving_since.take().unwrap_or(at.now);
         let own_sync = at.now - since;
 
@@ -214,20 +222,21 @@ impl Election {
 
     /// Restarts the timer. It runs for the rest of the promise, for `extra`, and for a random share
     /// of the timeout, without which two candidates could split the votes again and again.
-    pub(crate) fn postpone(&mut self, at: Moment, extra: Duration) {
+    pub(crate) fn postpone(&mut self, at: TimerInputs, extra: Duration) {
         let share = at.share_of_timeout(USUAL_SHARE);
         self.stands_at = at.now + at.promised + extra + share;
     }
 
     /// Records that the cluster has a leader, and restarts the timer.
-    fn record_winner(&mut self, at: Moment) {
+    fn record_winner(&mut self, at: TimerInputs) {
         self.has_had_leader = true;
-        self.ballot = Ballot::Decided;
+        self.last_election = LastElection::Decided;
 
         let share = at.share_of_timeout(FAILOVER_SHARE);
         self.stands_at = at.now + at.promised + share;
     }
 
+    /// Returns when this node last asked for pre-votes, unless it has followed or led since then.
     fn stood_at(&self) -> Option<Instant> {
         match self.role {
             Role::Standing { since } => Some(since),
@@ -249,14 +258,14 @@ mod tests {
         Duration::from_millis(count)
     }
 
-    fn at(time: u64) -> Moment {
+    fn at(time: u64) -> TimerInputs {
         let now = *START + millis(time);
-        Moment { now, timeout: millis(1000), promised: Duration::ZERO, random: 0 }
+        TimerInputs { now, timeout: millis(1000), promised: Duration::ZERO, random: 0 }
     }
 
     fn follower() -> Election {
         let mut election = Election::new(*START);
-        election.follow(Moment { promised: millis(600), ..at(0) });
+        election.follow(TimerInputs { promised: millis(600), ..at(0) });
         election
     }
 
@@ -266,7 +275,7 @@ mod tests {
         assert_eq!(election.tick(at(999)), Step::Wait);
         assert_eq!(election.tick(at(1000)), Step::Stand);
 
-        election.stand(Moment { random: 499, ..at(1000) });
+        election.stand(TimerInputs { random: 499, ..at(1000) });
         assert_eq!(election.time_left(at(1000).now), millis(999));
     }
 
@@ -303,12 +312,12 @@ mod tests {
     #[test]
     fn only_a_leader_decides_an_election() {
         let mut election = follower();
-        assert!(election.record_vote() == Ballot::Decided);
+        assert!(election.record_vote() == LastElection::Decided);
         election.stand(at(1000));
-        assert!(election.record_vote() == Ballot::WithoutWinner);
+        assert!(election.record_vote() == LastElection::WithoutWinner);
 
         election.follow(at(2000));
-        assert!(election.record_vote() == Ballot::Decided);
+        assert!(election.record_vote() == LastElection::Decided);
     }
 
     #[test]

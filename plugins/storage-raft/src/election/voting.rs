@@ -1,4 +1,7 @@
 //! The answers of a voter to pre-votes, to votes, and to a transfer of the leadership.
+//!
+//! A follower [promises](crate::promise) its leader not to vote for some time, and the leader's
+//! lease rests on that promise. So these answers add checks to those of openraft.
 
 use plugin_api::Result;
 use tokio::time::sleep;
@@ -27,8 +30,9 @@ impl Node {
             return false;
         }
 
-        // openraft stops leading when it sees a later term. The server may still hold the lock of an
-        // earlier term, or be about to renew it.
+        // openraft stops leading when it sees a later term. But the server may still hold the HA
+        // lock of an earlier term, or be about to renew it. `give_up_term` returns `false` while
+        // the lock is held, and otherwise prevents the renewal.
         self.lock.give_up_term(term.saturating_sub(1))
     }
 
@@ -86,7 +90,9 @@ impl Node {
         let _voting = self.promise.begin_vote().await;
         let own_vote = self.own_vote().await?;
 
-        // Only the leader of the term before the candidate's term can have asked for a transfer.
+        // A leader gives up its lease before it transfers the leadership, so the promise to that
+        // leader can end. Only the leader of the term before the candidate's term can have asked
+        // for the transfer.
         let own_term = own_vote.leader_id.term;
         if candidacy.is_transfer && candidacy.vote.term.checked_sub(1) == Some(own_term) {
             self.promise.release(own_term);

@@ -57,7 +57,8 @@ impl Contents {
         self.entries.len() - self.cache.len()
     }
 
-    /// Returns the file position of the first Raft log entry after `index`.
+    /// Returns the file position of the first Raft log entry after `index`, or `None` if there is
+    /// no such entry.
     pub(super) fn position_after(&self, index: u64) -> Option<Position> {
         let skipped = (index + 1).saturating_sub(self.first) as usize;
         self.entries.get(skipped).map(|entry| entry.location.start)
@@ -75,7 +76,8 @@ impl Contents {
         self.entries.is_empty() || index == self.end()
     }
 
-    /// Adds a Raft log entry. `entry` is missing if only the file contains it.
+    /// Appends a Raft log entry. With `entry`, its content is cached. Recovery passes `None`, so
+    /// the content stays only in the file.
     pub(super) fn push(&mut self, id: LogId, location: RecordLocation, entry: Option<Entry>) {
         debug_assert!(self.accepts(id.index), "the indexes of the log are consecutive");
         debug_assert!(

@@ -1,4 +1,8 @@
 //! Queue of Raft log records that wait in groups to be written to disk.
+//!
+//! Changes add their records to the open group. A group is completed when the writer thread asks
+//! for it, or when the segment is full. Its last record is a *state record*, with the vote and the
+//! other metadata of the log. Recovery ignores a group without that record.
 
 use std::{collections::VecDeque, io, mem};
 
@@ -19,17 +23,19 @@ pub(super) type Callback = Box<dyn FnOnce(io::Result<()>) + Send>;
 
 /// Raft log records that are written and synced at once.
 pub(super) struct Group {
+    /// Sequence number of the group, which each of its records contains.
     number: u64,
     pub(super) segment: SegmentId,
     /// Byte offset of this group of records in its log segment.
     pub(super) start: usize,
     pub(super) bytes: Vec<u8>,
     pub(super) callbacks: Vec<Callback>,
-    /// Whether this group of log records has changes to write.
+    /// Whether the group must be written. This can be true without records, for example after a
+    /// vote, which changes only the state record.
     is_changed: bool,
     /// Number of the first Raft log segment that is still needed once this group of records is
     /// durable.
-    pub(super) first_needed: u32,
+    pub(super) first_needed_segment: u32,
 }
 
 /// Queue of the groups of Raft log records that are not written yet.
@@ -50,7 +56,7 @@ impl Group {
             bytes: Vec::new(),
             callbacks: Vec::new(),
             is_changed: false,
-            first_needed: 0,
+            first_needed_segment: 0,
         }
     }
 
@@ -95,7 +101,9 @@ impl Queue {
 
     /// Ends a change of the Raft log. The callback runs when `state` and all records are durable.
     pub(super) fn finish(&mut self, callback: Option<Callback>, state: &State) {
-        self.make_room(0, false, state);
+        // The change may have added no record, but its state record needs room too.
+        let is_command = false;
+        self.make_room(0, is_command, state);
         self.open.is_changed = true;
         self.open.callbacks.extend(callback);
     }
@@ -103,7 +111,7 @@ impl Queue {
     /// Allows the deletion of all Raft log segments before this one, once the current group of
     /// records is durable.
     pub(super) fn release_before(&mut self, segment: u32) {
-        self.open.first_needed = segment;
+        self.open.first_needed_segment = segment;
     }
 
     /// Returns the next group of log records for the writer thread.

@@ -47,6 +47,8 @@ impl LogStore {
         })
     }
 
+    /// Reads the entries in a range of indexes, up to `limit` bytes. Files are read on a blocking
+    /// thread.
     async fn read(&self, range: Range<u64>, limit: usize) -> io::Result<Vec<Entry>> {
         let selection = self.select(range, limit);
         if selection.locations.is_empty() {
@@ -56,6 +58,8 @@ impl LogStore {
         let read = tokio::task::spawn_blocking(|| selection.read());
         let mut entries = read.await.map_err(io::Error::other)??;
 
+        // During a recovery with `peers.json`, the entries from before the start show the new
+        // members. Those entries are never cached.
         if let Some(new) = self.0.new_members.get() {
             entries.iter_mut().for_each(|entry| new.replace(entry));
         }

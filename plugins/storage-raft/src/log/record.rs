@@ -122,6 +122,8 @@ pub(super) fn read(
     Some(Record { group, kind, payload: bytes.slice(offset + HEADER..end), end })
 }
 
+/// Returns the checksum of a record. It covers the segment's ID, so a record is invalid in any
+/// other segment.
 pub(super) fn checksum(segment: SegmentId, bytes: &[u8]) -> u32 {
     let mut hasher = crc32fast::Hasher::new();
     hasher.update(&segment.seed.to_le_bytes());

@@ -1,4 +1,8 @@
 //! Recovery of the Raft log when it is opened.
+//!
+//! The log consists of segment files, which contain numbered groups of records. Recovery replays
+//! all complete groups in order. It removes an incomplete last group, which was never acknowledged,
+//! and fails on any other damage.
 
 use std::{
     collections::BTreeMap,
@@ -95,6 +99,7 @@ fn first_after_last_gap(ids: &[SegmentId]) -> usize {
     gap.map_or(0, |gap| gap + 1)
 }
 
+/// Returns the ID of the first segment, with a random seed that identifies the new log.
 fn first_segment_of_new_log() -> SegmentId {
     SegmentId { number: 1, seed: RandomState::new().hash_one(0) }
 }
@@ -184,8 +189,10 @@ impl Recovery {
                 Some(last) => Err(last.segment.damaged(last.end)),
                 None => Err(Segment::open(disk, self.first)?.damaged(0)),
             },
+            // The later group follows the unreadable bytes at `end`.
             Some(_) => Err(segment.damaged(end)),
             None if end == 0 && must_have_group => Err(segment.damaged(0)),
+            // The segment was allocated, but has no complete group yet.
             None if end == 0 => Ok(false),
             None => {
                 self.segments.insert(id.number, segment);
@@ -224,6 +231,7 @@ impl Recovery {
         Ok(Some(group.end))
     }
 
+    /// Applies one record to the contents of the log in memory.
     fn apply(&mut self, location: RecordLocation, content: Content) {
         match content {
             Content::Entry(Entry { term, index, .. }) => {
@@ -257,6 +265,7 @@ impl Recovery {
         segment.write(*start, &group)
     }
 
+    /// Returns the recovered log, which continues to write after its last complete group.
     fn finish(self, sizes: Sizes) -> Log {
         let segment = self.last.as_ref().map_or(self.first, |last| last.segment.id);
         let end = self.last.map_or(0, |last| last.end);

@@ -28,8 +28,8 @@ pub(crate) struct Salvaged {
     /// The entries that follow `applied` without a gap.
     pub(crate) entries: Vec<Entry>,
     vote: Option<Vote>,
-    /// Whether entries after the checkpoint may be lost. An entry that the checkpoint contains, or
-    /// the one after it, clears this flag.
+    /// Whether entries after the checkpoint may be lost. Damage sets this flag. A later entry
+    /// clears it if no needed entry comes before that entry.
     lacks_entries: bool,
     /// Whether a later vote may be lost. Each state record has the vote, and so clears this flag.
     lacks_vote: bool,
@@ -43,6 +43,7 @@ impl Salvaged {
         Self::read_with(disk, applied, SIZES)
     }
 
+    /// Works like [`read`](Self::read), with the segment size of `sizes`.
     pub(super) fn read_with(
         disk: &dyn Disk,
         applied: Option<LogId>,
@@ -87,10 +88,12 @@ impl Salvaged {
             let read = |offset| Some((offset, record::read(bytes, offset, segment.id, &groups)?));
             let Some((offset, record)) = (end..used).find_map(read) else { return Ok(()) };
 
+            // Skipped bytes or an unexpected group number mean that records are lost.
             if offset != end || Some(record.group) != self.group {
                 self.record_hole();
             }
             end = record.end;
+            // The next record belongs to the same group, unless this record has ended the group.
             self.group = Some(record.group.saturating_add(record.is_last().into()));
 
             let content = record.decode().ok_or_else(|| LogError::Newer(segment.path.clone()))?;
@@ -120,18 +123,20 @@ impl Salvaged {
         self.lacks_vote = true;
     }
 
+    /// Keeps an entry if the checkpoint lacks it, and it continues the kept entries without a gap.
     fn add(&mut self, entry: Entry) {
-        let first = self.applied.map_or(0, |applied| applied.index + 1);
-        if entry.index <= first {
+        let first_needed = self.applied.map_or(0, |applied| applied.index + 1);
+        // All needed entries come from here on, so earlier damage does not matter.
+        if entry.index <= first_needed {
             self.entries.clear();
             self.lacks_entries = false;
         }
-        if entry.index < first || self.lacks_entries {
+        if entry.index < first_needed || self.lacks_entries {
             return;
         }
 
         // An entry of an earlier term than the checkpoint is stale: a later leader has replaced it.
-        let follows = entry.index == first + self.entries.len() as u64
+        let follows = entry.index == first_needed + self.entries.len() as u64
             && self.applied.is_none_or(|applied| applied.term <= entry.term);
         if follows {
             self.entries.push(entry);
@@ -142,6 +147,7 @@ impl Salvaged {
 
     /// Writes a new log into a folder that does not exist yet, and waits until it is durable.
     pub(crate) fn write(mut self, folder: &Path) -> io::Result<()> {
+        // The new folder needs no lock of its own, because the caller has locked the node's folder.
         let log = LogStore::open(folder, ())?;
         let shared = &log.0.shared;
 

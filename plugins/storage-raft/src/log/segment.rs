@@ -127,6 +127,7 @@ fn create_zeroed_file(
     file.reserve(size as u64);
 
     let zeros = vec![0; size.min(ZEROS_PER_WRITE)];
+    // While the disk is fast, the zeros are synced in small steps with pauses between them.
     let mut is_fast = true;
     for offset in (0..size).step_by(zeros.len()) {
         if is_fast && offset > 0 && offset.is_multiple_of(ZEROS_PER_SYNC) {

@@ -133,8 +133,9 @@ impl SharedLog {
         self.with(|log| {
             if matches!(log.status, Status::Open) {
                 log.status = Status::Closed;
-                // This group contains the last committed entry. It also protects the group before
-                // it, because only damage of the last group can be mistaken for a torn write.
+                // This last group stores the ID of the last committed entry. It also protects the
+                // group before it: recovery mistakes damage for an interrupted write only in the
+                // last group.
                 log.queue.finish(None, &log.contents.state);
             }
         });
@@ -193,6 +194,7 @@ impl SharedLog {
 }
 
 impl Log {
+    /// Adds an entry to the contents in memory, and its record to the write queue.
     fn append(&mut self, entry: Entry) -> Result<(), LogError> {
         let record = codec::Entry::from(entry.clone());
         let id = codec::LogId { term: record.term, index: record.index };
@@ -210,9 +212,12 @@ impl Log {
 
     fn truncate(&mut self, from: u64) {
         self.contents.truncate(from);
-        self.queue.add(RecordKind::Truncation, &from, false, &self.contents.state);
+        let is_command = false;
+        self.queue.add(RecordKind::Truncation, &from, is_command, &self.contents.state);
     }
 
+    /// Deletes the entries up to `last`, and lets the writer delete the segments that are no longer
+    /// needed.
     fn purge(&mut self, last: codec::LogId) {
         self.contents.purge(last);
         debug_assert!(
@@ -222,8 +227,9 @@ impl Log {
 
         let first = self.contents.position_after(last.index);
         if first.is_none() {
-            // The next entry does not have to follow the deleted ones, for example after a snapshot
-            // was installed. Recovery therefore needs this record.
+            // The log is empty now, and the next entry does not have to follow the deleted ones,
+            // for example after a snapshot was installed. The truncation record lets recovery
+            // accept that gap.
             self.truncate(0);
         }
 

@@ -44,8 +44,9 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             "the term of the vote never decreases"
         );
 
-        // The vote for this leader is durable, and nothing was appended after it. A crash can only
-        // lose the news that it has won. Waiting for a slow disk here would stop the heartbeats.
+        // A "committed" vote names an elected leader. If this node has voted for that leader, the
+        // vote itself is already durable, and a crash loses only the fact that the candidate has
+        // won. So the call does not wait for the disk, which would delay the heartbeats.
         let only_confirms_winner = vote.committed
             && stored.is_some_and(|stored| !stored.committed && stored.leader_id == vote.leader_id);
         if only_confirms_winner {

@@ -24,7 +24,7 @@ pub(super) type Job = Box<dyn FnOnce() + Send>;
 pub(super) struct Writer {
     shared: Arc<SharedLog>,
     /// Receiver for the next Raft log segment, which a background job allocates.
-    next: Option<mpsc::Receiver<Result<Segment, LogError>>>,
+    next_segment: Option<mpsc::Receiver<Result<Segment, LogError>>>,
     /// Slows down the allocation of the next Raft log segment. Dropping this sender lets the
     /// allocation run without pauses.
     throttle: Option<mpsc::Sender<()>>,
@@ -32,7 +32,7 @@ pub(super) struct Writer {
 
 impl Writer {
     pub(super) fn new(shared: Arc<SharedLog>) -> Self {
-        Self { shared, next: None, throttle: None }
+        Self { shared, next_segment: None, throttle: None }
     }
 
     /// Writes groups of records until the Raft log is closed or has failed. Returns after all jobs
@@ -63,9 +63,10 @@ impl Writer {
         let cache = self.shared.sizes.cache;
         self.shared.with(|log| log.contents.shrink_cache(durable, cache));
         // Only now is the purge durable. Without it, recovery would report the files as missing.
-        self.remove_before(group.first_needed, start_job);
+        self.remove_before(group.first_needed_segment, start_job);
     }
 
+    /// Writes and syncs a group, and makes sure that the next segment is being allocated.
     fn write(&mut self, group: &Group, start_job: &dyn Fn(Job)) -> Result<(), LogError> {
         let segment = self.shared.with(|log| log.segments.get(&group.segment.number).cloned());
         debug_assert!(segment.is_some() || group.start == 0, "a new segment begins with a group");
@@ -74,10 +75,11 @@ impl Writer {
             None => self.start_segment(group.segment)?,
         };
 
-        if self.next.is_none() {
+        if self.next_segment.is_none() {
             self.prepare_next_segment(group.segment, start_job);
         }
-        // The next segment must be ready before this one is full.
+        // The next segment must be ready before this one is full. So its allocation stops pausing
+        // when three quarters of this segment are used.
         if group.start > self.shared.sizes.segment / 4 * 3 {
             self.throttle = None;
         }
@@ -88,7 +90,7 @@ impl Writer {
     /// Adds the prepared segment to the log. Waits for its allocation, or repeats a failed one.
     fn start_segment(&mut self, id: SegmentId) -> Result<Arc<Segment>, LogError> {
         self.throttle = None;
-        let prepared = self.next.take().and_then(|next| next.recv().ok());
+        let prepared = self.next_segment.take().and_then(|next| next.recv().ok());
         let segment = match prepared {
             Some(Ok(segment)) => segment,
             // If the disk was full, there may be space now.
@@ -105,8 +107,10 @@ impl Writer {
     fn prepare_next_segment(&mut self, current: SegmentId, start_job: &dyn Fn(Job)) {
         let next = SegmentId { number: current.number + 1, ..current };
         let (sender, receiver) = mpsc::sync_channel(1);
-        self.next = Some(receiver);
+        self.next_segment = Some(receiver);
 
+        // Nothing is ever sent on this channel. `recv_timeout` sleeps while the sender exists, and
+        // returns at once after the sender is dropped.
         let (throttle, throttled) = mpsc::channel();
         self.throttle = Some(throttle);
         let pause = move || throttled.recv_timeout(ALLOCATION_PAUSE).unwrap_or_default();

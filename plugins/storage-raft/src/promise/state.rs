@@ -3,8 +3,8 @@
 
 use std::time::{Duration, Instant};
 
-/// The promises of a node. None is longer than `stored`. So a node that does not vote for that long
-/// after a start breaks none of them.
+/// The promises of a node. No promise is longer than the duration `stored`. So a node that does not
+/// vote for that long after a start keeps all its earlier promises.
 pub(super) struct Promises {
     given: Given,
     /// End of the promises from before the start. Their terms are unknown, so nothing releases them.
@@ -55,17 +55,19 @@ impl Promises {
         duration
     }
 
-    /// Ends the promises, unless a leader after `term` has one.
+    /// Ends the promises since the start, unless one was given to the leader of a term after
+    /// `term`.
     pub(super) fn release(&mut self, term: u64) {
         if matches!(self.given, Given::ToLeader { term: latest, .. } if latest <= term) {
             self.given = Given::Nothing;
         }
     }
 
-    /// Begins to change the limit to `wanted`, and reports whether the caller must store it now.
+    /// Begins to change the limit of new promises to `wanted`. Reports whether the caller must now
+    /// write `wanted` to the disk.
     ///
-    /// A lower limit waits until no promise is longer, and then applies at once. A higher limit
-    /// applies only after [`end_store`](Self::end_store).
+    /// A lower limit waits until no running promise is longer, and then applies at once. A higher
+    /// limit applies only after [`end_store`](Self::end_store).
     pub(super) fn begin_store(&mut self, now: Instant, wanted: Duration) -> bool {
         if wanted == self.stored || self.remaining(now) > wanted {
             return false;

@@ -13,8 +13,7 @@ use super::{
 use crate::{
     codec::LogId,
     command::{Change, Command},
-    disk::free_space,
-    space::FREE_BYTES_MIN,
+    disk::{FREE_BYTES_MIN, free_space},
     types::{self, Outcome, Payload},
 };
 
@@ -78,7 +77,8 @@ impl State {
         free.is_some_and(|free| free < FREE_BYTES_MIN)
     }
 
-    /// Makes a checkpoint, because the repair of a damaged log must know the members.
+    /// Makes a checkpoint at full speed after a change of the members, unless the disk is almost
+    /// full. The repair of a damaged log reads the members from the checkpoint.
     async fn save_members(&self) -> Result<(), StateError> {
         if self.lacks_space() {
             return Ok(());
@@ -91,7 +91,8 @@ impl State {
     }
 
     /// Adds a batch's writes to the pending `changes` if all its preconditions hold. The
-    /// preconditions see the pending changes.
+    /// preconditions see the pending changes. The log `index` becomes the version of the written
+    /// values.
     pub(super) fn write_entries(
         &self,
         changes: &mut Changes,
@@ -158,6 +159,7 @@ fn change_staged(
 ) -> Result<Outcome, StateError> {
     match change {
         Change::Stage { import, entries } => {
+            // The first command of a new import discards the entries of an earlier one.
             if position.import != import {
                 position.import = import;
                 clear(write, STAGED)?;
@@ -170,6 +172,7 @@ fn change_staged(
         }
         Change::Import { import, entries } => {
             let staged = write.open_table(STAGED)?.len()?;
+            // Another import has replaced the staged entries, or some of them.
             if position.import != import || staged != entries {
                 return Ok(Outcome::CheckFailed(0));
             }

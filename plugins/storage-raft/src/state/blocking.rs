@@ -26,8 +26,9 @@ pub(crate) async fn blocking<T: Send + 'static>(
     spawn_blocking(|| catch_panic(call)).await.unwrap_or(Err(StateError::Interrupted))
 }
 
-/// Runs `work` on a thread for blocking calls. The channel returns everything that `work` sends,
-/// and its error. The argument of `work` sends one item, and fails once the receiver is dropped.
+/// Runs `work` on a thread for blocking calls. The returned channel yields the items that `work`
+/// sends, and finally its error if it fails. `work` sends an item by calling its argument, which
+/// fails once the receiver is dropped.
 pub(crate) fn blocking_stream<T: Send + 'static>(
     work: impl FnOnce(&dyn Fn(T) -> Result<(), StateError>) -> Result<(), StateError> + Send + 'static,
 ) -> Receiver<Result<T, StateError>> {

@@ -1,4 +1,4 @@
-//! The format number in `state.redb`. It stands for all files of a Raft node, its log included.
+//! The format number in `state.redb`. It applies to all files of a Raft node, its log included.
 
 use std::{fs::File, io, os::unix::fs::FileExt as _, path::Path};
 
@@ -31,6 +31,7 @@ pub(crate) fn check(folder: &Path) -> Result<(), StateError> {
     }
 }
 
+/// Reads the format number of a database file, without changing the file.
 fn read(path: &Path) -> Result<u32, StateError> {
     let backend = UnchangedFile::open(path)?;
     let db = Database::builder().set_cache_size(CACHE_BYTES).create_with_backend(backend)?;
@@ -38,7 +39,8 @@ fn read(path: &Path) -> Result<u32, StateError> {
     Ok(table.get(())?.map_or(FORMAT, |number| number.value()))
 }
 
-/// A file whose changes stay in memory. redb must repair a file after a crash, even to read it.
+/// A backend of redb that reads a file, but keeps all writes in memory. After a crash, redb writes
+/// repairs even if it only has to read the database.
 #[derive(Debug)]
 pub(super) struct UnchangedFile {
     file: File,

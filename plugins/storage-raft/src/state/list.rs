@@ -57,8 +57,9 @@ impl<'a> Listing<'a> {
     /// Adds names from a source of sorted keys to the folder listing, until the page is full.
     /// `keys` returns the source's keys, starting at a given key.
     ///
-    /// The search skips the remaining keys of each subfolder. So a large subfolder costs no more
-    /// than a small one. It ends where the earlier sources have filled the page.
+    /// The search skips the remaining keys of each subfolder, so a large subfolder costs no more
+    /// than a small one. It also stops at the first name that is beyond the page, given the names
+    /// from earlier sources.
     fn add<I: Iterator<Item = Result<String, StateError>>>(
         &mut self,
         unsaved: &UnsavedChanges,
@@ -104,6 +105,7 @@ impl<'a> Listing<'a> {
         }
     }
 
+    /// Returns the first `limit` names, and whether more names follow.
     pub(super) fn page(self) -> Page {
         let more = self.names.len() > self.limit;
         Page { keys: self.names.into_iter().take(self.limit).collect(), more }

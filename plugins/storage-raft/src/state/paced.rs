@@ -26,7 +26,7 @@ mod tests;
 /// Number of written bytes after which the file is synced. Half of this size costs a tenth of the
 /// write throughput, and shortens the slowest writes only a little.
 pub(super) const STEP_BYTES: usize = 1 << 20;
-/// Duration of a step from which on the next step is twice as large. On a disk with slow syncs,
+/// Duration of a sync at which the next step becomes twice as large. On a disk with slow syncs,
 /// small steps would prolong a checkpoint too much.
 const SLOW_STEP: Duration = Duration::from_millis(20);
 
@@ -36,7 +36,8 @@ pub(super) struct PacedFile<B> {
     file: B,
     /// Size of a step on a fast disk, in bytes.
     step_min: usize,
-    /// Whether the steps are suspended. A checkpoint without them takes a third of the time.
+    /// Whether the additional syncs are suspended. A checkpoint without them takes a third of the
+    /// time.
     is_urgent: Arc<AtomicBool>,
     /// Locked during each sync, because Linux reports a failure to only one of two concurrent syncs.
     progress: Mutex<Progress>,

@@ -1,5 +1,7 @@
-//! The data as it will be when the whole Raft log is applied. A take-over is authorized with this
-//! data, so a token whose revocation is only in the log does not count.
+//! The data as it will be when the whole Raft log is applied.
+//!
+//! The server authorizes a [take-over](crate::take_over) with this data. So it rejects a revoked
+//! token even if the revocation is only in the log.
 
 use std::collections::BTreeSet;
 
@@ -27,7 +29,8 @@ pub(crate) struct Preview {
     overlay: Mutex<Overlay>,
 }
 
-/// The changes that hide entries of the state machine.
+/// The changes of the further log entries and of the preview's own writes. They take precedence
+/// over the state machine.
 struct Overlay {
     changes: Changes,
     /// Index of the last log entry. Each write to the preview takes the next index as its version.

@@ -101,7 +101,8 @@ impl CurrentEntries {
     fn send_all(self, send: &dyn Fn(Batch) -> Result<(), StateError>) -> Result<(), StateError> {
         let Self { view, mut changes } = self;
         view.batches(ENTRIES, |records| {
-            // The smallest key after a given key is that key with a zero byte appended.
+            // Each batch is merged with the changes up to its last key. `end` is the smallest key
+            // after that one: the last key with a zero byte appended.
             let end = records.last().map(|last| format!("{}\0", last.key)).unwrap_or_default();
             let later = changes.split_off(&end);
             let changes_in_batch = mem::replace(&mut changes, later);

@@ -187,10 +187,10 @@ fn assumption_8_the_sync_of_a_vote_blocks_openraft() {
 
         Machine::current().set_sync_time(60 * SECOND);
         assert!(timeout(SECOND, voter.cast_vote(candidacy, own)).await.is_err());
-        assert!(voter.is_blocked() && timeout(SECOND, voter.own_vote()).await.is_err());
+        assert!(voter.is_openraft_blocked() && timeout(SECOND, voter.own_vote()).await.is_err());
 
         voter.own_vote().await.unwrap();
-        assert!(!voter.is_blocked());
+        assert!(!voter.is_openraft_blocked());
     });
 }
 

@@ -76,7 +76,7 @@ async fn learn_loss_and_stop(nodes: &mut Nodes, count: usize) {
     nodes.restart(1).await;
     set_full(nodes, 1, true);
     nodes.network.heal(nodes.address(1));
-    until("the node knows its loss", async || nodes.node(1).lost_entries.is_open()).await;
+    until("the node knows its loss", async || nodes.node(1).lost_entries.has_loss()).await;
     for number in 0..count {
         nodes.stop(number).await;
     }
@@ -167,7 +167,7 @@ async fn a_damaged_log_is_repaired_from_the_other_nodes() {
         crash(&mut nodes, 1).await;
         damage(nodes.folder(1), "first-key", change);
         nodes.restart(1).await;
-        assert!(nodes.node(1).lost_entries.is_open());
+        assert!(nodes.node(1).lost_entries.has_loss());
         repaired(&nodes, 1).await;
         wait_for_value(&nodes, 1, "first-key", "1").await;
         nodes.stop(0).await;
@@ -190,7 +190,7 @@ async fn a_log_that_is_cut_before_a_change_of_the_members_is_repaired() {
         crash(&mut nodes, number).await;
         damage(nodes.folder(number), "first-key", Vec::truncate);
         nodes.restart(number).await;
-        assert!(nodes.node(number).lost_entries.is_open());
+        assert!(nodes.node(number).lost_entries.has_loss());
         repaired(&nodes, number).await;
         wait_for_value(&nodes, number, "last-key", "1").await;
     }
@@ -210,7 +210,7 @@ fn a_node_with_a_damaged_log_follows_no_leader_without_a_majority() {
         nodes.restart(1).await;
         nodes.node(1).ask_members().await;
         let vote = Vote::new(nodes.cluster(0).progress().term, nodes.node(0).id.clone());
-        assert!(!nodes.node(1).admits(&RequestBody::Snapshot(vote.into())));
+        assert!(!nodes.node(1).may_serve_despite_loss(&RequestBody::Snapshot(vote.into())));
         assert_eq!(nodes.storage(1).get(op(), "first-key").await.unwrap(), None);
         nodes.restart(2).await;
         wait_for_value(&nodes, 1, "first-key", "1").await;

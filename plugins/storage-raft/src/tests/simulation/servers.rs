@@ -161,7 +161,7 @@ impl Servers {
 
         let node = Node::start(settings, self.0.network.transport(machine)).await;
         let node = node.unwrap_or_else(|error| panic!("the node does not start: {error}"));
-        assert!(!node.lost_entries.is_open(), "the node reports that its disk has lost writes");
+        assert!(!node.lost_entries.has_loss(), "the node reports that its disk has lost writes");
         self.check_disk(machine, &node);
         server.node.set(node.clone()).ok();
 
