@@ -1,4 +1,4 @@
-//! Sends requests to the Consul agent, each only once, and explains its refusals.
+//! Sends requests to the Consul agent, each only once, and converts its error responses.
 
 use std::sync::Arc;
 
@@ -29,8 +29,11 @@ const NO_LEADER: [&str; 4] = [
 pub(crate) struct Agent {
     config: Arc<Config>,
     client: Client,
+    /// The headers with the token. They follow changes of the token's file.
     headers: Watched<HeaderMap>,
+    /// Limits the number of concurrent requests.
     permits: Semaphore,
+    /// The time without requests that an error response of Consul has asked for.
     pause: Pause,
 }
 
@@ -58,7 +61,7 @@ impl Agent {
     }
 
     /// Returns a client of the same agent whose requests do not wait for those of this one.
-    pub(crate) fn separate(&self, requests_max: usize) -> Self {
+    pub(crate) fn with_own_request_limit(&self, requests_max: usize) -> Self {
         Self {
             config: Arc::clone(&self.config),
             client: self.client.clone(),
@@ -104,16 +107,17 @@ impl Agent {
         let deadline = op.deadline.into();
         self.pause.wait(op, "Consul").await?;
         let _permit =
-            timeout_at(deadline, self.permits.acquire()).await.map_err(|_| self.late())?;
+            timeout_at(deadline, self.permits.acquire()).await.map_err(|_| self.timeout_error())?;
 
         let exchange = timeout_at(deadline, self.exchange(method, url, body)).await;
-        exchange.map_err(|_elapsed| self.late().maybe_applied())?
+        exchange.map_err(|_elapsed| self.timeout_error().maybe_applied())?
     }
 
+    /// Sends a request and reads its whole response. Has no time limit.
     async fn exchange(&self, method: Method, url: Url, body: Vec<u8>) -> Result<Response> {
         let headers = HeaderMap::clone(&self.headers.get());
         let request = self.client.request(method, url).headers(headers).body(body);
-        let mut received = request.send().await.map_err(|error| self.failure(error))?;
+        let mut received = request.send().await.map_err(|error| self.connection_error(error))?;
 
         let status = received.status().as_u16();
         let header = |name: &str| received.headers().get(name)?.to_str().ok();
@@ -121,7 +125,9 @@ impl Agent {
         let is_filtered = header("x-consul-results-filtered-by-acls") == Some("true");
 
         let mut body = Vec::new();
-        while let Some(chunk) = received.chunk().await.map_err(|error| self.failure(error))? {
+        while let Some(chunk) =
+            received.chunk().await.map_err(|error| self.connection_error(error))?
+        {
             if body.len() + chunk.len() > RESPONSE_BYTES_MAX {
                 let text = "the response of Consul exceeds 1 GiB; use smaller folders";
                 return Err(Error::new(ErrorKind::TooLarge, text).maybe_applied());
@@ -131,13 +137,15 @@ impl Agent {
         Ok(Response { status, is_filtered, body })
     }
 
-    fn late(&self) -> Error {
+    fn timeout_error(&self) -> Error {
         let name = self.config.address.name();
         let text = format!("Consul at {name} did not answer in time; check that it has a leader");
         Error::new(ErrorKind::Timeout, text)
     }
 
-    fn failure(&self, error: reqwest::Error) -> Error {
+    /// Converts an error of the HTTP client. Only a failure to connect proves that Consul has not
+    /// received the request.
+    fn connection_error(&self, error: reqwest::Error) -> Error {
         let maybe_applied = !error.is_connect();
         let context = format!("the request to Consul at {} failed", self.config.address.name());
         let mut error = outbound::connection_error(&context, &error.without_url());
@@ -149,11 +157,12 @@ impl Agent {
     }
 
     /// Returns the error for a response with an unexpected status or body.
-    pub(crate) fn refusal(&self, response: &Response) -> Error {
+    pub(crate) fn response_error(&self, response: &Response) -> Error {
         let text = String::from_utf8_lossy(&response.body);
         let says = |words: &str| text.contains(words);
         let (kind, remedy) = match response.status {
-            403 if !says("ACL not found") => return self.denied(),
+            // Consul answers 403 both for an unknown token and for a missing permission.
+            403 if !says("ACL not found") => return self.permission_error(),
             401 | 403 => (ErrorKind::Unauthenticated, "check the token"),
             413 => (
                 ErrorKind::TooLarge,
@@ -183,7 +192,7 @@ impl Agent {
     }
 
     /// Returns the error for a token that lacks the permission.
-    pub(crate) fn denied(&self) -> Error {
+    pub(crate) fn permission_error(&self) -> Error {
         let text = format!(
             "Consul at {} denied the access; set a token whose policy has key_prefix {:?} {{ policy \
              = \"write\" }}",

@@ -151,6 +151,7 @@ impl Config {
         };
         settings.finish()?;
 
+        // The limits are 512 KiB and 32 MiB.
         if !(512 << 10..=32 << 20).contains(&config.max_request_bytes) {
             return invalid("max_request_bytes", "must be from 524288 to 33554432");
         }
@@ -190,6 +191,7 @@ impl Scope {
 }
 
 impl Address {
+    /// Takes `address` and `scheme`. The variables of Consul's clients supply missing values.
     fn from_settings(settings: &mut Settings, variable: Environment<'_>) -> Result<Self> {
         let text = settings.take_filled("address").or_else(|| variable("CONSUL_HTTP_ADDR"));
         let text = text.map_or_else(|| settings.require("address"), Ok)?;
@@ -228,6 +230,8 @@ impl Address {
 }
 
 impl Token {
+    /// Takes the setting `token`. Without it, the variable with a file comes before the variable
+    /// with the token.
     fn from_settings(settings: &mut Settings, variable: Environment<'_>) -> Result<Self> {
         let text = Credential::take(settings, "token", variable)?;
         Ok(match (text, variable("CONSUL_HTTP_TOKEN_FILE"), variable("CONSUL_HTTP_TOKEN")) {
@@ -277,6 +281,8 @@ fn take_is_tls_1_3(settings: &mut Settings, name: &str) -> Result<Option<bool>> 
     })
 }
 
+/// Takes the setting `path`, and returns it without a leading slash and with a final one. The root
+/// is the empty string.
 fn take_path(settings: &mut Settings) -> Result<String> {
     let path = settings.require("path")?;
     match path.trim_matches('/') {

@@ -21,7 +21,8 @@ pub(crate) fn client(config: &Config) -> Result<Client> {
     let mut builder = outbound::builder(Trust::default(), None)?
         .dial_resolver(Resolver::ForProviders)
         .dial_timeout(CONNECT_TIMEOUT)
-        // A busy agent still counts closed connections against its limit, so a burst closes none.
+        // A busy agent still counts closed connections against its limit. So all connections of a
+        // burst stay open for reuse.
         .pool_max_idle_per_host(config.max_parallel);
 
     if config.address.has_tls() {
@@ -52,13 +53,16 @@ pub(crate) fn client(config: &Config) -> Result<Client> {
     builder.build().map_err(|error| Error::config(format!("cannot create an HTTP client: {error}")))
 }
 
+/// Returns the trusted authorities: those of `tls_ca_file`, or else of `CONSUL_CAPATH`, or else of
+/// the system.
 fn trust(settings: &Tls) -> Result<Trust> {
     let path = match &settings.ca_path {
         Some(path) if settings.ca_file.is_none() => path,
         _ => return outbound::trust(settings.ca_file.as_deref(), "tls_ca_file"),
     };
 
-    // Other errors stay fatal, because the path may have certificates that restrict the trust.
+    // Only a missing or empty path is ignored. Other errors stay fatal, because the path may have
+    // certificates that restrict the trust.
     let is_stale = match Files::default().list(path) {
         Ok(files) => files.is_empty(),
         Err(error) => error.kind() == io::ErrorKind::NotFound,
@@ -92,7 +96,8 @@ fn read_file(
         .map_err(|error| Error::config(format!("{setting} names {}: {error}", path.display())))
 }
 
-/// Returns the headers that authenticate a request. Reads files, and so blocks the thread.
+/// Returns the headers that authenticate a request. They are rebuilt when the token's file changes.
+/// Reads files, and so blocks the thread.
 pub(crate) fn headers(config: Arc<Config>) -> Result<Watched<HeaderMap>> {
     Watched::new(move |files| read_headers(files, &config))
 }
@@ -120,10 +125,11 @@ fn read_headers(files: &mut Files, config: &Config) -> Result<HeaderMap> {
     Ok(headers)
 }
 
-/// Returns a header with an ASCII text. The text may come from a file in UTF-8 or UTF-16.
+/// Returns a header value that debug output hides. The ASCII text may come from a file in UTF-8 or
+/// UTF-16, so a byte order mark and zero bytes are removed.
 fn secret_header(text: &[u8]) -> Result<HeaderValue> {
-    let marks: [&[u8]; 3] = [b"\xef\xbb\xbf", b"\xff\xfe", b"\xfe\xff"];
-    let text = marks.iter().find_map(|mark| text.strip_prefix(*mark)).unwrap_or(text);
+    let byte_order_marks: [&[u8]; 3] = [b"\xef\xbb\xbf", b"\xff\xfe", b"\xfe\xff"];
+    let text = byte_order_marks.iter().find_map(|mark| text.strip_prefix(*mark)).unwrap_or(text);
     let text: Vec<u8> = text.iter().copied().filter(|byte| *byte != 0).collect();
 
     let header = HeaderValue::from_bytes(text.trim_ascii()).ok();

@@ -33,15 +33,15 @@ pub(crate) async fn list(
 
     let is_small = body.len() <= INLINE_BYTES_MAX;
     let after = after.to_owned();
-    let parse = move || page(&body, &folder, &hidden, &after, limit);
+    let parse = move || parse_page(&body, &folder, &hidden, &after, limit);
     let page = if is_small { parse() } else { spawn_blocking(parse).await.ok().flatten() };
-    page.ok_or_else(no_list)
+    page.ok_or_else(malformed_list_error)
 }
 
 /// Returns all names in `folder`. A key that is equal to the folder has the empty name.
 pub(crate) async fn all_names(agent: &Agent, op: Op, folder: &str) -> Result<Vec<String>> {
     let body = fetch(agent, op, folder).await?;
-    let keys: Vec<Key<'_>> = serde_json::from_slice(&body).map_err(|_| no_list())?;
+    let keys: Vec<Key<'_>> = serde_json::from_slice(&body).map_err(|_| malformed_list_error())?;
 
     let rests = keys.iter().filter_map(|Key(key)| key.strip_prefix(folder));
     let mut names: Vec<&str> =
@@ -53,26 +53,27 @@ pub(crate) async fn all_names(agent: &Agent, op: Op, folder: &str) -> Result<Vec
 
 /// Returns a JSON list of keys that includes the children of `folder`.
 async fn fetch(agent: &Agent, op: Op, folder: &str) -> Result<Vec<u8>> {
-    let mut response = keys(agent, op, folder, "/").await?;
+    let mut response = request_keys(agent, op, folder, "/").await?;
 
-    // Consul refuses characters such as a tab in a URL. All keys that begin like the folder
-    // include those of the folder.
+    // Consul refuses characters such as a tab in a URL. The second request therefore lists all keys
+    // that begin with the part before the first unusual character. The callers filter out the keys
+    // of other folders.
     let is_unusual = |c: char| !c.is_ascii_alphanumeric() && !"/-_.".contains(c);
     if response.status == 400
         && let Some((start, _)) = folder.split_once(is_unusual)
     {
-        response = keys(agent, op, start.trim_end_matches('.'), "").await?;
+        response = request_keys(agent, op, start.trim_end_matches('.'), "").await?;
     }
 
     match response.status {
-        _ if response.is_filtered => Err(agent.denied()),
+        _ if response.is_filtered => Err(agent.permission_error()),
         404 if response.body.is_empty() => Ok(b"[]".to_vec()),
         200 => Ok(response.body),
-        _ => Err(agent.refusal(&response)),
+        _ => Err(agent.response_error(&response)),
     }
 }
 
-fn no_list() -> Error {
+fn malformed_list_error() -> Error {
     Error::new(ErrorKind::Corrupt, "Consul's response is no list of keys; check the address")
 }
 
@@ -81,17 +82,26 @@ pub(crate) fn key_url(agent: &Agent, key: &str) -> Url {
     agent.url(&format!("kv/{}", utf8_percent_encode(key, ENCODED)))
 }
 
-async fn keys(agent: &Agent, op: Op, prefix: &str, separator: &str) -> Result<Response> {
+/// Requests the keys with a prefix. Consul cuts each key after the next `separator`, and returns
+/// whole keys if the separator is empty.
+async fn request_keys(agent: &Agent, op: Op, prefix: &str, separator: &str) -> Result<Response> {
     let mut url = key_url(agent, prefix);
     url.query_pairs_mut().append_key_only("keys").append_pair("separator", separator);
     agent.send(op, Method::GET, url, Vec::new()).await
 }
 
-fn page(body: &[u8], folder: &str, hidden: &[&str], after: &str, limit: usize) -> Option<Page> {
+/// Builds a page from Consul's JSON list of keys. Returns `None` if the body is no such list.
+fn parse_page(
+    body: &[u8],
+    folder: &str,
+    hidden: &[&str],
+    after: &str,
+    limit: usize,
+) -> Option<Page> {
     let keys: Vec<Key<'_>> = serde_json::from_slice(body).ok()?;
 
-    // Consul's web interface stores a folder as a key, whose name here is empty.
-    // The folder `/` has the locks of older releases.
+    // Consul's web interface stores a folder as a key. Its name here is empty, so `next` drops it.
+    // The folder `/` is hidden, because it has the locks of older releases.
     let mut names: Vec<&str> = keys
         .iter()
         .filter_map(|Key(key)| key.strip_prefix(folder)?.split_inclusive('/').next())

@@ -3,10 +3,10 @@
 //! Consul's sessions are not used. They need at least 10 s, may last twice their time to live, and
 //! end early if a health check fails.
 //!
-//! With `path = "vault/"`, the lock `core/lock` has the key `vault/.locks/core/lock` if the
-//! [`SWITCH`] exists. Otherwise it has the key `vault//core/lock`, which [older
-//! releases](crate::compat) use. Each change checks all three keys, so the switch can be created or
-//! deleted while a node holds the lock.
+//! With `path = "vault/"`, the lock `core/lock` has the key `vault/.locks/core/lock` if the marker
+//! key [`SWITCH`] exists. Otherwise it has the key `vault//core/lock`, which [older
+//! releases](crate::compat) use. Each change checks the marker and both lock keys, so the marker
+//! can be created or deleted while a node holds the lock.
 
 use std::time::Duration;
 
@@ -28,8 +28,9 @@ pub(crate) const LOCKS: &str = ".locks/";
 
 /// The keys of HA locks in Consul.
 ///
-/// The version of a record has the indexes of the three [keys](Self::keys), with commas between
-/// them. The index of a missing key is empty.
+/// The version of a record consists of the `ModifyIndex` of the three [keys](Self::keys), separated
+/// by commas. The index of a missing key is empty. For example, `7,12,` means that the marker and
+/// the new lock key exist.
 pub(crate) struct LockRecords {
     agent: Agent,
     path: String,
@@ -47,13 +48,15 @@ impl LockRecords {
         Self { agent, path: path.to_owned() }
     }
 
-    /// Returns the switch, the key of a lock with the switch, and its key without the switch.
+    /// Returns the three keys in Consul that belong to a lock: the marker [`SWITCH`], the new lock
+    /// key, and the old lock key.
     fn keys(&self, key: &str) -> [String; 3] {
         let path = &self.path;
         [format!("{path}{SWITCH}"), format!("{path}{LOCKS}{key}"), format!("{path}/{key}")]
     }
 
-    /// Sets or deletes a lock if it still has this version, and returns the new version.
+    /// Sets a lock to `value`, or deletes it for `None`. Returns the new version, or `None` if the
+    /// lock no longer has `version`. The lock key that is not in use is deleted.
     async fn change(
         &self,
         op: Op,
@@ -104,8 +107,9 @@ impl Records for LockRecords {
 
         let indexes = keys.map(|key| found.get(&key).map(|it| it.index.to_string()));
         let version = indexes.map(Option::unwrap_or_default).join(",");
-        // Both keys exist if an older node was unsealed before the switch. No node has the joined
-        // name, so all others give way to the older node.
+        // Both lock keys exist if a node of an older release was unsealed before the marker was
+        // created. No node has the joined owner name, so all other nodes give way to the older
+        // node.
         Ok(Some(Record { owner: owners.join(" and "), ttl, version }))
     }
 
@@ -118,7 +122,8 @@ impl Records for LockRecords {
         ttl: Duration,
     ) -> Result<Option<String>> {
         let ttl_ms = u64::try_from(ttl.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX);
-        // Consul keeps the index of an unchanged value, so each value names the one it replaces.
+        // Consul keeps the index of a key whose value is unchanged. The field `replaces` makes each
+        // value differ, so that each renewal gives a new version.
         let value = json!({"owner": owner, "ttl_ms": ttl_ms, "replaces": previous}).to_string();
         self.change(op, key, previous.unwrap_or_default(), Some(&value)).await
     }
@@ -127,7 +132,8 @@ impl Records for LockRecords {
         Ok(self.change(op, key, version, None).await?.is_some())
     }
 
-    /// Sends a blocking query. The key without the switch is polled, because a URL cannot name it.
+    /// Sends a blocking query for the new lock key. Returns at once if the old key is in use,
+    /// because a URL cannot name that key. The caller then polls.
     async fn wait_for_change(&self, op: Op, key: &str, version: &str) {
         let [_, index, ""] = version.split(',').collect::<Vec<_>>()[..] else { return };
         let [_, new, _] = self.keys(key);

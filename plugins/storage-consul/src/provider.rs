@@ -45,7 +45,7 @@ impl Provider for ConsulProvider {
         let config = Arc::new(Config::from_settings(settings, &*self.environment)?);
         let agent = Agent::new(Arc::clone(&config), config.max_parallel).await?;
         // Renewals of the lock must not wait behind the requests of a busy storage.
-        let lock_agent = agent.separate(LOCK_REQUESTS_MAX);
+        let lock_agent = agent.with_own_request_limit(LOCK_REQUESTS_MAX);
         let storage = ConsulStorage::new(agent, &config);
         storage.health(Op::within(OPEN_TIMEOUT)).await?;
 

@@ -101,7 +101,8 @@ impl Registration {
 
     /// Updates the tags of the service and its check.
     pub async fn update(&mut self, state: NodeState) -> Result<()> {
-        // After a failure the service is registered again, because the agent may have lost it.
+        // `take` clears the state until this call has succeeded. So after a failure the service is
+        // registered again, because the agent may have lost it.
         let current = self.registered.take();
         let current = current.filter(|(of, at)| *of == state && at.elapsed() < REGISTER_INTERVAL);
         if current.is_none() {
@@ -122,9 +123,11 @@ impl Registration {
         self.put(&format!("{DEREGISTER}{}", self.service.id), &json!({})).await
     }
 
+    /// Sends a PUT request to the agent. Creates the client at the first call.
     async fn put(&mut self, path: &str, body: &Value) -> Result<()> {
         let agent = match self.agent.take() {
             Some(agent) => agent,
+            // The requests of a registration never overlap, so the limit is 1.
             None => Agent::new(Arc::clone(&self.config), 1).await?,
         };
         let agent = self.agent.insert(agent);
@@ -151,7 +154,7 @@ impl Registration {
                     self.service.name
                 ),
             )),
-            _ => Err(agent.refusal(&response)),
+            _ => Err(agent.response_error(&response)),
         }
     }
 }
@@ -196,6 +199,7 @@ impl Service {
         format!("{}:vault-sealed-check", self.id)
     }
 
+    /// Returns the body of the request that registers the service and its check.
     fn definition(&self, state: NodeState) -> Value {
         let role = match state {
             NodeState::Active => "active",

@@ -31,7 +31,7 @@ pub(crate) struct ConsulStorage {
     path: String,
     capabilities: Capabilities,
     /// Set once [`choose_lock_keys`](Self::choose_lock_keys) has succeeded.
-    lock_keys: OnceCell<()>,
+    lock_keys_chosen: OnceCell<()>,
 }
 
 impl ConsulStorage {
@@ -45,11 +45,12 @@ impl ConsulStorage {
             .with_batches(config.max_txn_ops / 2, batch_bytes)
             .with_checks()
             .with_entry_limits(KEY_BYTES_MAX, batch_bytes - KEY_BYTES_MAX);
-        Self { agent, path: config.path.clone(), capabilities, lock_keys: OnceCell::new() }
+        Self { agent, path: config.path.clone(), capabilities, lock_keys_chosen: OnceCell::new() }
     }
 
-    /// Creates the switch of the [locks](crate::lock) in a new storage. An existing storage may have
-    /// nodes of an older release.
+    /// Creates the marker key that selects the new [lock key](crate::lock), if the storage is not
+    /// initialized yet. An initialized storage keeps the old lock key, because it may have nodes of
+    /// an older release.
     async fn choose_lock_keys(&self, op: Op) -> Result<()> {
         if self.list(op, CORE, "", 1).await?.keys.is_empty() {
             compat::create_switch(&self.agent, op, &self.path).await?;
@@ -58,30 +59,30 @@ impl ConsulStorage {
     }
 
     /// Returns the children of a folder that exist only for the locks.
-    async fn hidden(&self, op: Op, prefix: &str) -> Result<Vec<&'static str>> {
+    async fn hidden_children(&self, op: Op, prefix: &str) -> Result<Vec<&'static str>> {
         let mut names = if prefix.is_empty() { vec![LOCKS] } else { Vec::new() };
         names.extend(compat::hidden_child(self, op, prefix).await?);
         Ok(names)
     }
 
     /// Returns the key in Consul for an entry or a folder.
-    fn name(&self, key: &str) -> String {
+    fn consul_key(&self, key: &str) -> String {
         format!("{}{key}", self.path)
     }
 
-    fn check(&self, check: &Check) -> Operation {
+    fn check_operation(&self, check: &Check) -> Operation {
         let index = match check {
             Check::Absent(_) => None,
-            // No key has the index 0, so the check of a foreign version fails.
+            // A version that is not an index becomes 0. No key has that index, so the check fails.
             Check::VersionIs(_, it) => Some(it.as_bytes().try_into().map_or(0, u64::from_be_bytes)),
         };
-        Operation::check(self.name(check.key()), index)
+        Operation::check(self.consul_key(check.key()), index)
     }
 
-    fn write(&self, write: &Write) -> Operation {
+    fn write_operation(&self, write: &Write) -> Operation {
         match write {
-            Write::Put(key, value) => Operation::set(self.name(key), value),
-            Write::Delete(key) => Operation::delete(self.name(key)),
+            Write::Put(key, value) => Operation::set(self.consul_key(key), value),
+            Write::Delete(key) => Operation::delete(self.consul_key(key)),
         }
     }
 }
@@ -94,15 +95,15 @@ impl Storage for ConsulStorage {
 
     async fn get(&self, op: Op, key: &str) -> Result<Option<Entry>> {
         self.capabilities.check_entry(key, 0)?;
-        let found = transaction::get_all(&self.agent, op, vec![self.name(key)]).await?;
+        let found = transaction::get_all(&self.agent, op, vec![self.consul_key(key)]).await?;
         let stored = found.and_then(|mut found| found.pop());
         Ok(stored.map(|it| Entry { value: it.value.into(), version: it.index.into() }))
     }
 
     async fn list(&self, op: Op, prefix: &str, after: &str, limit: usize) -> Result<Page> {
         key::check_prefix(prefix)?;
-        let hidden = self.hidden(op, prefix).await?;
-        let listed = list(&self.agent, op, self.name(prefix), hidden, after, limit).await;
+        let hidden = self.hidden_children(op, prefix).await?;
+        let listed = list(&self.agent, op, self.consul_key(prefix), hidden, after, limit).await;
         listed.map_err(|error| Error { maybe_applied: false, ..error })
     }
 
@@ -113,16 +114,20 @@ impl Storage for ConsulStorage {
             return Err(Error::new(ErrorKind::InvalidArgument, text));
         }
 
+        // The lock key is chosen before the first write below `core/`, after which the storage no
+        // longer looks new.
         if writes.iter().any(|write| write.key().starts_with(CORE)) {
-            self.lock_keys.get_or_try_init(|| self.choose_lock_keys(op)).await?;
+            self.lock_keys_chosen.get_or_try_init(|| self.choose_lock_keys(op)).await?;
         }
 
-        let checks = checks.iter().map(|check| self.check(check));
-        let operations: Vec<_> = checks.chain(writes.iter().map(|it| self.write(it))).collect();
+        let checks = checks.iter().map(|check| self.check_operation(check));
+        let operations: Vec<_> =
+            checks.chain(writes.iter().map(|it| self.write_operation(it))).collect();
         if operations.is_empty() {
             return Ok(Vec::new());
         }
 
+        // Consul returns one index for each put, in the order of the writes.
         let mut indexes = transaction::commit(&self.agent, op, &operations).await?.into_iter();
         let version = |write: &Write| match write {
             Write::Put(..) => indexes.next().map_or(Version::NONE, Version::from),
@@ -133,8 +138,9 @@ impl Storage for ConsulStorage {
 
     async fn health(&self, op: Op) -> Result<()> {
         // To a token without permissions, reads and listings may show an empty storage. This check
-        // changes nothing, but needs the permission to write.
-        let check = [Operation::check(self.name("core"), None)];
+        // changes nothing, but needs the permission to write. It does not matter whether the check
+        // holds.
+        let check = [Operation::check(self.consul_key("core"), None)];
         match transaction::commit(&self.agent, op, &check).await {
             Err(error) if error.failed_check.is_none() => {
                 Err(Error { maybe_applied: false, ..error })

@@ -1,6 +1,7 @@
 //! Transactions of Consul (`/v1/txn`).
 //!
-//! Reads use them, too. Their keys are in the body, while Consul refuses some characters in a URL.
+//! Reads use transactions too, because those have their keys in the body. Consul refuses some
+//! characters in a URL.
 
 use std::collections::BTreeMap;
 
@@ -110,8 +111,8 @@ pub(crate) async fn get_all(
     let operations: Vec<_> = keys.into_iter().map(|key| Operation::new("get", key)).collect();
     let states = match run(agent, op, &operations).await {
         Ok(states) if states.len() == operations.len() => states,
-        // Consul leaves out a key that the token must not read.
-        Ok(_) => return Err(agent.denied()),
+        // Consul leaves out a key that the token must not read. A missing key fails like a check.
+        Ok(_) => return Err(agent.permission_error()),
         Err(error) if error.failed_check.is_some() => return Ok(None),
         Err(error) => return Err(Error { maybe_applied: false, ..error }),
     };
@@ -136,12 +137,16 @@ pub(crate) async fn get_trees(
 pub(crate) async fn commit(agent: &Agent, op: Op, operations: &[Operation]) -> Result<Vec<u64>> {
     let states = run(agent, op, operations).await?;
 
-    // Deletions have no result, and only some checks have one.
+    // Deletions have no result, and only some checks have one. So the results of the writes are the
+    // last `count` ones.
     let count = operations.iter().filter(|operation| operation.value.is_some()).count();
-    let checks = states.len().checked_sub(count).ok_or_else(|| agent.denied().maybe_applied())?;
+    let checks =
+        states.len().checked_sub(count).ok_or_else(|| agent.permission_error().maybe_applied())?;
     Ok(states.iter().skip(checks).map(|state| state.modify_index).collect())
 }
 
+/// Sends a transaction, and returns its results. If operations fail, the error is that of the first
+/// one.
 async fn run(agent: &Agent, op: Op, operations: &[Operation]) -> Result<Vec<State>> {
     let element = |operation| Element { kv: Scoped { operation, scope: agent.scope() } };
     let elements: Vec<_> = operations.iter().map(element).collect();
@@ -156,20 +161,24 @@ async fn run(agent: &Agent, op: Op, operations: &[Operation]) -> Result<Vec<Stat
         }
         (409, Ok(Reply { errors: Some(errors), .. })) => {
             let first = errors.iter().min_by_key(|failure| failure.op_index);
-            Err(first.map_or_else(|| agent.refusal(&response), |first| explain(agent, first)))
+            Err(first.map_or_else(
+                || agent.response_error(&response),
+                |first| operation_error(agent, first),
+            ))
         }
-        _ => Err(agent.refusal(&response)),
+        _ => Err(agent.response_error(&response)),
     }
 }
 
-/// Converts the failure of an operation. Consul has no error codes, and its texts contain the key.
-fn explain(agent: &Agent, Failure { op_index, what }: &Failure) -> Error {
+/// Converts the failure of an operation. Consul has no error codes, so this compares its texts.
+/// Only their start is compared, because they contain the key.
+fn operation_error(agent: &Agent, Failure { op_index, what }: &Failure) -> Error {
     const FAILED_CHECKS: [&str; 3] = ["key \"", "failed index check", "failed to check index"];
     if FAILED_CHECKS.iter().any(|start| what.starts_with(start)) {
         return Error::check_failed(*op_index);
     }
     if what.starts_with("Permission denied") {
-        return agent.denied();
+        return agent.permission_error();
     }
     let text = format!("Consul refused a transaction ({}); check its log", quote(what));
     Error::new(ErrorKind::Internal, text)

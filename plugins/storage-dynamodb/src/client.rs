@@ -22,8 +22,9 @@ use crate::{
 pub(crate) const COMMIT: &str = "TransactWriteItems";
 /// Time limit of the first attempt. Each further attempt gets this much more.
 const ATTEMPT_TIME: Duration = Duration::from_secs(5);
-/// Factor for the retries of a commit with an unknown outcome, which would end the activation. By
-/// default, they take more than the 5 s after which DynamoDB completes an abandoned transaction.
+/// Factor by which a commit with an unknown outcome gets more retries. If the outcome stays
+/// unknown, the active node must reload its state. By default, the retries take longer than the 5 s
+/// after which DynamoDB completes an abandoned transaction.
 const COMMIT_RETRIES_FACTOR: u32 = 5;
 /// Maximum number of items in a transaction that reads. It may return 4 MB, and an item has 400 KB.
 const READ_ITEMS_MAX: usize = 8;
@@ -54,7 +55,7 @@ impl Client {
         Self { config, permits: Semaphore::new(parallel) }
     }
 
-    /// Returns the members of a request together with the name of the table.
+    /// Adds the name of the table to the JSON object of a request.
     pub(crate) fn in_table(&self, members: Value) -> Value {
         merged(members, json!({"TableName": self.config.table}))
     }
@@ -116,8 +117,9 @@ impl Client {
         self.call_with(op, action, &|| body.clone()).await
     }
 
-    /// Works like [`call`](Self::call), but creates the request for each attempt. So a late attempt
-    /// cannot store a version that an item has had before.
+    /// Works like [`call`](Self::call), but calls `body` for each attempt. The caller can then give
+    /// each attempt a new random version, so a late attempt cannot store a version that the item
+    /// has had before.
     pub(crate) async fn call_with(
         &self,
         op: Op,
@@ -127,6 +129,10 @@ impl Client {
         self.send_with_retries(op, action, body, OnConflict::Retry).await
     }
 
+    /// Sends a request until it succeeds, fails for good, or reaches the deadline.
+    ///
+    /// Only network errors and server errors count against `max_retries`. Throttling, and conflicts
+    /// with [`OnConflict::Retry`], are retried until the deadline.
     async fn send_with_retries(
         &self,
         op: Op,

@@ -71,7 +71,8 @@ impl From<Failure> for Error {
 }
 
 impl Failure {
-    /// Returns the failure for an error response. `maybe_applied` is set as for a write.
+    /// Returns the failure for an error response. `maybe_applied` is set if the request could have
+    /// taken effect. The client keeps that flag only for commits.
     pub(crate) fn of_response(action: &str, status: u16, body: &Value) -> Self {
         let code = error_code(body);
         let Diagnosis { cause, kind, remedy } = diagnose(status, code);
@@ -87,7 +88,8 @@ impl Failure {
 /// Returns the status, the code and the message of an error response as one line.
 fn describe(status: u16, code: &str, body: &Value) -> String {
     let message = ["message", "Message"].iter().find_map(|it| body.get(it)?.as_str());
-    // The message about an invalid parameter quotes its value.
+    // The message about an invalid parameter quotes its value, so the text ends before the first
+    // quote.
     let message = message.and_then(|it| it.split('\'').next()).unwrap_or_default();
 
     let parts = [format!("status {status}"), cloud::reason(code), cloud::reason(message)];
@@ -97,13 +99,14 @@ fn describe(status: u16, code: &str, body: &Value) -> String {
 
 /// Returns the code of an error. For a cancelled transaction, returns the decisive reason.
 fn error_code(body: &Value) -> ErrorCode<'_> {
+    // A cancelled transaction has one reason for each action. The code "None" means no failure.
     let reasons = body.get("CancellationReasons").and_then(Value::as_array).into_iter().flatten();
     let names = reasons.map(|it| it.get("Code").and_then(Value::as_str).unwrap_or("None"));
     let codes = names.enumerate().map(|(action_index, name)| ErrorCode { name, action_index });
     let failed = codes.filter(|code| code.name != "None");
 
-    // Any other reason takes precedence over a failed condition. After such a reason, it is unknown
-    // which condition is the first that does not hold.
+    // `false` sorts first, so any other reason takes precedence over a failed condition. With such
+    // a reason, it is unknown which condition is the first that does not hold.
     if let Some(decisive) = failed.min_by_key(|code| code.name == FAILED_CONDITION) {
         return decisive;
     }

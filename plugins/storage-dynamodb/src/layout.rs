@@ -32,6 +32,7 @@ pub(crate) const LAYOUT: u64 = 1;
 /// A random value that makes the versions of one write unique.
 pub(crate) type Id = [u8; 16];
 
+/// Returns a new ID. `RandomState` has random keys, so the hashes of two constants are random.
 pub(crate) fn random_id() -> Id {
     let random = RandomState::new();
     let high = u128::from(random.hash_one(0_u8));
@@ -54,8 +55,8 @@ pub(crate) fn number(number: u64) -> Value {
     json!({"N": number.to_string()})
 }
 
-/// Returns the members of a request that make it depend on the version of its item. `None` means
-/// that the item must not exist.
+/// Returns the JSON fields that make a request depend on the version of its item. `None` means that
+/// the item must not exist.
 pub(crate) fn condition(version: Option<&[u8]>) -> Value {
     let test = match version {
         None => json!({"ConditionExpression": "attribute_not_exists(#version)"}),
@@ -133,6 +134,8 @@ impl Item {
         Error::new(ErrorKind::Corrupt, text)
     }
 
+    /// Returns the text of an attribute. `kind` is DynamoDB's type: `S` (string), `N` (number) or
+    /// `B` (binary).
     fn scalar(&self, name: &str, kind: &str) -> Option<&str> {
         self.0.get(name)?.get(kind)?.as_str()
     }

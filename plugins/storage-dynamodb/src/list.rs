@@ -1,7 +1,12 @@
 //! Lists a folder with queries, and corrects the result with the [commit log](crate::log).
 //!
-//! A query that ends inside a subfolder is followed by one that begins behind it. So the cost of a
-//! listing does not depend on the size of the subfolders.
+//! A *name* is the first segment of a key below the folder: `a` for the key `a`, and `b/` for the
+//! key `b/c`. If a query ends inside a subfolder, the next one begins after that subfolder. So the
+//! cost of a listing does not depend on the size of the subfolders.
+//!
+//! Commits can change keys while the queries run. The listing therefore replays those commits on
+//! the keys that it has read. If they have deleted too many of these keys, it starts again and
+//! reads more.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +22,8 @@ use crate::{
 
 /// Number of names in a page if the caller sets no limit.
 const DEFAULT_LIMIT: usize = 1_000;
-/// Number of items of a query among large subfolders. DynamoDB charges for each item with its value.
+/// Minimum number of items of a query, which applies among large subfolders. It is small, because
+/// DynamoDB charges for each item with its value.
 const QUERY_ITEMS_MIN: usize = 32;
 const QUERY_ITEMS_MAX: usize = 1_000;
 /// Number of items that a query requests for each name that the last query has found.
@@ -30,15 +36,16 @@ struct Listing<'a> {
     prefix: &'a str,
     after: &'a str,
     limit: usize,
-    /// Number of names beyond the limit, and of keys of each subfolder, that the attempt reads at
-    /// least. Concurrent commits may delete them.
+    /// Number of additional names that the attempt reads beyond the limit, because concurrent
+    /// commits may delete some. For the same reason, it reads this many keys of a subfolder before
+    /// it skips the rest.
     margin: usize,
     /// Keys that the queries have returned, without the prefix.
     keys: BTreeSet<String>,
-    /// Subfolders that may have further keys.
-    skipped: Vec<String>,
+    /// Subfolders whose remaining keys the queries have not read.
+    skipped_subfolders: Vec<String>,
     /// Last name that the queries have reached, unless they have reached the end of the folder.
-    horizon: Option<String>,
+    last_reached_name: Option<String>,
 }
 
 /// The position that the queries of one attempt have reached.
@@ -77,6 +84,7 @@ pub(crate) async fn list(
         if let Some(changes) = log::changes_since(client, op, start).await? {
             match listing.into_page(changes) {
                 Some(page) => return Ok(page),
+                // Concurrent commits have deleted too many keys, so the next attempt reads more.
                 None => margin = margin.saturating_mul(QUERY_ITEMS_MIN),
             }
         }
@@ -93,8 +101,8 @@ impl<'a> Listing<'a> {
             limit,
             margin,
             keys: BTreeSet::new(),
-            skipped: Vec::new(),
-            horizon: None,
+            skipped_subfolders: Vec::new(),
+            last_reached_name: None,
         }
     }
 
@@ -124,14 +132,14 @@ impl<'a> Listing<'a> {
             if is_in_subfolder && progress.keys_of_last_name < self.margin {
                 continue;
             }
-            if is_in_subfolder && self.skipped.last() != Some(&progress.last_name) {
+            if is_in_subfolder && self.skipped_subfolders.last() != Some(&progress.last_name) {
                 from = self.first_key(&progress.last_name);
                 start = None;
-                self.skipped.push(progress.last_name.clone());
+                self.skipped_subfolders.push(progress.last_name.clone());
             }
 
             if names >= wanted || (names >= self.margin && queries >= QUERIES_MAX) {
-                self.horizon = Some(progress.last_name);
+                self.last_reached_name = Some(progress.last_name);
                 break;
             }
         }
@@ -155,7 +163,8 @@ impl<'a> Listing<'a> {
         Ok(())
     }
 
-    /// Returns the number of items for the next query. The last query has found `new_names`.
+    /// Returns the number of items for the next query. A query that has found many `new_names` is
+    /// followed by a larger one, as far as the `missing_names` need it.
     fn next_query_items(&self, new_names: usize, missing_names: usize) -> usize {
         let promising = new_names.saturating_mul(ITEMS_PER_NAME).max(self.margin);
         let needed = missing_names.saturating_mul(ITEMS_PER_NAME);
@@ -168,10 +177,11 @@ impl<'a> Listing<'a> {
         self.replay(changes);
 
         let names: BTreeSet<&str> = self.keys.iter().map(|key| name_of(key)).collect();
-        let more = self.horizon.is_some() || names.len() > self.limit;
+        let more = self.last_reached_name.is_some() || names.len() > self.limit;
 
         // A skipped subfolder whose known keys are all deleted may still have other keys.
-        let has_all_skipped = self.skipped.iter().all(|name| names.contains(name.as_str()));
+        let has_all_skipped =
+            self.skipped_subfolders.iter().all(|name| names.contains(name.as_str()));
         // An empty page has no name after which the caller could continue.
         let can_continue = !(more && names.is_empty());
 
@@ -179,15 +189,15 @@ impl<'a> Listing<'a> {
         (has_all_skipped && can_continue).then_some(Page { keys, more })
     }
 
-    /// Applies the changes to the keys. Ignores a new key beyond the horizon, because the page would
-    /// lack the unread names before it.
+    /// Applies the changes to the keys. Ignores a new key after `last_reached_name`, because the
+    /// page would lack the unread names before it.
     fn replay(&mut self, changes: ChangedKeys) {
         for (key, exists) in changes {
             let Some(key) = self.relative(&key) else { continue };
 
             if !exists {
                 self.keys.remove(key);
-            } else if self.horizon.as_deref().is_none_or(|horizon| name_of(key) <= horizon) {
+            } else if self.last_reached_name.as_deref().is_none_or(|last| name_of(key) <= last) {
                 self.keys.insert(key.to_owned());
             }
         }

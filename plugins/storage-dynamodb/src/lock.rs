@@ -1,4 +1,5 @@
-//! The records of the HA lock. Each is one item, which no transaction includes.
+//! The records of the HA lock. Each is one item, which no transaction includes. The crate
+//! `record_lock` has the rules of the lock.
 
 use std::time::Duration;
 
@@ -18,8 +19,11 @@ use crate::{
 pub(crate) struct LockRecords(pub(crate) Client);
 
 impl LockRecords {
-    /// Sends a request that depends on the version of its item. Returns `false` if the item has
-    /// another version. The first attempt of a repeated request may have stored that other version.
+    /// Sends a request that takes effect only if its item has `version`. `None` means that the item
+    /// must not exist. `members` returns the other fields of the request.
+    ///
+    /// Returns `false` if the item has another version. After a retry, that can be the version
+    /// which the first attempt has stored.
     async fn change(
         &self,
         op: Op,

@@ -4,9 +4,10 @@
 //! `Query` ignore these locks, so they can see a part of a transaction. A listing also needs
 //! several queries, between which other commits happen.
 //!
-//! So each commit has a number, and stores the keys that it changes in two items: in the head, and
-//! in one slot of a ring. A reader takes the head, reads entries, and then replays the changes
-//! from that commit on, like a redo log. Readers never block writers. Two rules make this exact:
+//! So each commit has a number, and stores the keys that it changes in two items. The *head* always
+//! records the latest commit. A ring of *slots* keeps the recent ones. A reader reads the head,
+//! reads entries, and then replays the changes from that commit on, like a redo log. Readers never
+//! block writers. Two rules make this exact:
 //!
 //! 1. A commit replaces exactly the head of its predecessor.
 //! 2. A commit begins only after its predecessor has changed all its items (see `writer.rs`).
@@ -138,6 +139,9 @@ pub(crate) async fn changes_since(
 }
 
 /// Returns the newest commit that the earlier reads of the caller can have seen, or a later one.
+///
+/// A running transaction may have changed entries before it changes the head. So the head counts
+/// only if no transaction includes it, or if it has advanced during this call.
 async fn last_visible(client: &Client, op: Op) -> Result<Commit> {
     let mut pauses = Pauses::new();
     let mut first_number = None;
@@ -148,7 +152,9 @@ async fn last_visible(client: &Client, op: Op) -> Result<Commit> {
             idle => return Commit::parse(idle?),
         }
 
-        // Under load, the head is rarely idle. But only one commit at a time can be ahead of it.
+        // Under load, the head is rarely idle. But only one commit at a time can be ahead of the
+        // head. So once the number has grown, the head has reached every commit that the caller can
+        // have seen.
         let commit = head(client, op).await?;
         if commit.number > *first_number.get_or_insert(commit.number) {
             return Ok(commit);

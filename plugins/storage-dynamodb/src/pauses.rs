@@ -23,6 +23,7 @@ impl Pauses {
 
     /// Waits before the next attempt. Fails at once if the pause would end after the deadline.
     pub(crate) async fn wait(&mut self, op: Op) -> Result<()> {
+        // The pause is a random 50 to 99 percent of the backoff time.
         let percent = 50 + RandomState::new().hash_one(()) % 50;
         let pause = self.0.next_pause() * percent as u32 / 100;
         if pause >= op.remaining() {

@@ -73,7 +73,8 @@ impl Reader {
 fn entry(item: &Item) -> Result<Option<(String, Vec<u8>)>> {
     let key = match (item.text("Path")?, item.text("Key")?) {
         (_, name) if name.ends_with('/') || item.has("Expires") => return Ok(None),
-        // The import recognizes the data of this server by its keys.
+        // Entries of this server keep their keys, by which the import recognizes this server's
+        // data.
         (TOP | ENTRIES, name) => name.to_owned(),
         (folder, name) => format!("{folder}/{name}"),
     };

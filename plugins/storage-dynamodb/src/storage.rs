@@ -40,8 +40,9 @@ impl DynamodbStorage {
         Self { client, writer: Writer::default() }
     }
 
-    /// Reads the item of an entry. `GetItem` alone could return an old value after another read
-    /// has seen a part of the commit that replaces it.
+    /// Reads the item of an entry. A plain `GetItem` is not enough, because DynamoDB applies a
+    /// commit item by item. It could return an old value after another read has seen a part of the
+    /// same commit.
     async fn item(&self, op: Op, key: &str) -> Result<Option<Item>> {
         let client = &self.client;
         let mut pauses = Pauses::new();
@@ -52,8 +53,9 @@ impl DynamodbStorage {
                 idle => return Ok(idle?),
             }
 
-            // A transaction includes the item, so the commit log must confirm a plain read.
-            // An entry that each commit checks is rarely idle, although it does not change.
+            // A transaction includes the item. Waiting could take long, because an entry that each
+            // commit checks is rarely idle. So a plain read is used, if the commit log shows that
+            // no commit has changed the entry meanwhile.
             let start = log::head(client, op).await?;
             let item = client.get(op, primary_key(ENTRIES, key)).await?;
             let changes = log::changes_since(client, op, start).await?;

@@ -20,7 +20,8 @@ const REQUEST_TIME: Duration = Duration::from_secs(15);
 /// Time for which `open` waits until DynamoDB has created the table.
 const CREATION_TIME_MAX: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// Number of items that tell who has written a table without commits.
+/// Number of items that are read from a table without commits, to find out which program has
+/// written it.
 const SAMPLE_ITEMS: usize = 32;
 /// Provisioned units below which the log warns. Each standby reads the HA lock five times a second,
 /// and a commit takes at least eight write units.
@@ -37,8 +38,9 @@ pub(crate) async fn open(client: &Client, config: &Config) -> Result<Option<Stri
     check_primary_key(&table, name)?;
     check_content(client, name).await?;
 
-    // Vault's IAM policy lacks `ConditionCheckItem`. No entry has this key, so the check holds.
-    verify(client, op(), &[Check::Absent("/".to_owned())]).await?;
+    // This tests the permission `ConditionCheckItem`, which Vault's IAM policy lacks. No entry has
+    // the key `/`, so the check holds.
+    verify(client, request_op(), &[Check::Absent("/".to_owned())]).await?;
 
     Ok(capacity_warning(&table, name))
 }
@@ -86,7 +88,7 @@ async fn describe_when_ready(client: &Client, config: &Config) -> Result<Value> 
     let mut is_created = false;
 
     while start.elapsed() < CREATION_TIME_MAX {
-        match client.call(op(), "DescribeTable", client.in_table(json!({}))).await {
+        match client.call(request_op(), "DescribeTable", client.in_table(json!({}))).await {
             Ok(mut response) => {
                 let table = response.get_mut("Table").map(Value::take).ok_or_else(malformed)?;
                 if is_ready(&table, name)? {
@@ -144,7 +146,7 @@ async fn create(client: &Client, config: &Config) -> Result<()> {
     let key = json!({"KeySchema": key_schema(), "AttributeDefinitions": key_attributes()});
     let request = client.in_table(merged(key, capacity));
 
-    match client.call(op(), "CreateTable", request).await {
+    match client.call(request_op(), "CreateTable", request).await {
         // Another node may have been faster.
         Err(failure) if failure.cause != Cause::ExistingTable => Err(failure.error),
         _ => Ok(()),
@@ -153,14 +155,15 @@ async fn create(client: &Client, config: &Config) -> Result<()> {
 
 /// Fails if the table has a newer layout, or if another program has written it.
 async fn check_content(client: &Client, name: &str) -> Result<()> {
-    // Items that Vault has added to a table of this server by mistake do no harm.
-    if log::head(client, op()).await?.number > 0 {
+    // A table with commits belongs to this server. Items that Vault has added to it by mistake do
+    // no harm.
+    if log::head(client, request_op()).await?.number > 0 {
         return Ok(());
     }
 
-    let mut page = client.page(op(), "Scan", json!({"Limit": SAMPLE_ITEMS}), None).await?;
+    let mut page = client.page(request_op(), "Scan", json!({"Limit": SAMPLE_ITEMS}), None).await?;
     while page.items.is_empty() && page.next.is_some() {
-        page = client.page(op(), "Scan", json!({"Limit": SAMPLE_ITEMS}), page.next).await?;
+        page = client.page(request_op(), "Scan", json!({"Limit": SAMPLE_ITEMS}), page.next).await?;
     }
 
     for item in page.items {
@@ -189,6 +192,6 @@ fn key_attributes() -> [Value; 2] {
 }
 
 /// Returns the deadline for one request.
-fn op() -> Op {
+fn request_op() -> Op {
     Op::within(REQUEST_TIME)
 }

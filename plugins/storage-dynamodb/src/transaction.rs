@@ -24,8 +24,9 @@ struct VersionedWrite<'a> {
 }
 
 impl<'a> Transaction<'a> {
-    /// Creates one action for each key. Those with a check come first, in the order of the checks.
-    /// All checks of one key must be equal.
+    /// Creates one action for each key. The actions with a check come first, in the order of the
+    /// checks. All checks of one key must be equal. `id` is the random ID of the commit, from which
+    /// the versions are derived.
     pub(crate) fn new(client: &'a Client, checks: &[Check], writes: &[Write], id: &Id) -> Self {
         let mut transaction = Self { client, actions: Vec::new() };
 
@@ -37,11 +38,11 @@ impl<'a> Transaction<'a> {
 
         // With this order, the index of a failed action identifies its check.
         for (_, check) in first_checks(checks) {
-            let test = match check {
+            let precondition = match check {
                 Check::Absent(_) => condition(None),
                 Check::VersionIs(_, version) => condition(Some(version.as_bytes())),
             };
-            transaction.add_entry(check.key(), last_writes.remove(check.key()), test);
+            transaction.add_entry(check.key(), last_writes.remove(check.key()), precondition);
         }
 
         for (key, write) in last_writes {
@@ -50,30 +51,30 @@ impl<'a> Transaction<'a> {
         transaction
     }
 
-    /// Adds the only action for an entry. Without a write, the action only checks `test`.
-    fn add_entry(&mut self, key: &str, write: Option<VersionedWrite<'_>>, test: Value) {
+    /// Adds the only action for an entry. Without a write, the action only checks `precondition`.
+    fn add_entry(&mut self, key: &str, write: Option<VersionedWrite<'_>>, precondition: Value) {
         let key = primary_key(ENTRIES, key);
         let Some(VersionedWrite { write, version }) = write else {
-            return self.add("ConditionCheck", json!({"Key": key}), test);
+            return self.add("ConditionCheck", json!({"Key": key}), precondition);
         };
 
         match write {
-            Write::Delete(_) => self.add("Delete", json!({"Key": key}), test),
+            Write::Delete(_) => self.add("Delete", json!({"Key": key}), precondition),
             Write::Put(_, value) => {
                 let content =
                     json!({"Version": binary(version.as_bytes()), "Value": binary(value)});
-                self.put(merged(key, content), test);
+                self.put(merged(key, content), precondition);
             }
         }
     }
 
-    /// Adds an action that stores an item. `test` is a [`condition`], or null.
-    pub(crate) fn put(&mut self, item: Value, test: Value) {
-        self.add("Put", json!({"Item": item}), test);
+    /// Adds an action that stores an item. `precondition` is a [`condition`], or null.
+    pub(crate) fn put(&mut self, item: Value, precondition: Value) {
+        self.add("Put", json!({"Item": item}), precondition);
     }
 
-    fn add(&mut self, kind: &str, members: Value, test: Value) {
-        self.actions.push(json!({kind: self.client.in_table(merged(members, test))}));
+    fn add(&mut self, kind: &str, members: Value, precondition: Value) {
+        self.actions.push(json!({kind: self.client.in_table(merged(members, precondition))}));
     }
 
     pub(crate) async fn send(self, op: Op) -> Result<(), Failure> {
@@ -81,7 +82,8 @@ impl<'a> Transaction<'a> {
     }
 }
 
-/// Returns the versions that the commit with this ID gives to its writes.
+/// Returns the versions that the commit with this ID gives to its writes: the ID, followed by the
+/// index of the write.
 pub(crate) fn versions(writes: &[Write], id: &Id) -> Vec<Version> {
     let version = |(write, index): (&Write, u8)| match write {
         Write::Put(..) => Version::new(&[&id[..], &[index]].concat()).unwrap_or(Version::NONE),
@@ -98,7 +100,8 @@ pub(crate) fn first_checks(checks: &[Check]) -> impl Iterator<Item = (usize, &Ch
     checks.iter().enumerate().filter(is_first)
 }
 
-/// Returns the index of the first check that must fail if all earlier checks hold.
+/// Returns the index of the first check that must fail if all earlier checks hold. Such a check
+/// contradicts an earlier one, or expects a version that no entry has.
 pub(crate) fn first_impossible(checks: &[Check]) -> Option<usize> {
     checks.iter().enumerate().position(|(index, check)| {
         let expects_no_version =

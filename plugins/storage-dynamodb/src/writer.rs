@@ -1,5 +1,9 @@
 //! Commits batches, one at a time, and keeps the rules of the [commit log](crate::log).
 //!
+//! The *head* is the item that records the latest commit, and each commit replaces it. An instance
+//! of the storage *takes* the head by giving it a new random version. The next commit of any other
+//! instance then fails, until that instance takes the head again.
+//!
 //! Concurrent commits would gain nothing: each one checks the claim of the active node, and
 //! DynamoDB cancels a transaction that shares an item with a running one.
 
@@ -41,7 +45,7 @@ struct Head {
 }
 
 /// The outcome of a commit that DynamoDB did not confirm.
-struct Resolution {
+struct CommitOutcome {
     /// The head that this instance has taken afterwards.
     head: Head,
     is_applied: bool,
@@ -59,7 +63,8 @@ impl Writer {
         let mut head =
             timeout_at(op.deadline.into(), self.head.lock()).await.map_err(|_| busy())?;
 
-        // The error names the first check that fails, which may be an earlier one.
+        // A check that can never hold is not sent. But the error must name the first check that
+        // fails, so the earlier checks are verified.
         if let Some(index) = first_impossible(checks) {
             verify(client, op, checks.get(..index).unwrap_or_default()).await?;
             return Err(Error::check_failed(index));
@@ -83,11 +88,13 @@ impl Writer {
                 return Ok(versions(writes, &next.version));
             };
 
-            // The condition may have failed because of an earlier attempt of this transaction.
+            // A retry of a transaction can fail its condition because an earlier attempt was
+            // applied.
             if failure.error.maybe_applied && matches!(failure.cause, Cause::Condition(_)) {
-                let resolution = resolve(client, op, next).await.map_err(Error::maybe_applied)?;
-                *head = Some(resolution.head);
-                if resolution.is_applied {
+                let outcome =
+                    find_commit_outcome(client, op, next).await.map_err(Error::maybe_applied)?;
+                *head = Some(outcome.head);
+                if outcome.is_applied {
                     return Ok(versions(writes, &next.version));
                 }
                 continue;
@@ -122,19 +129,19 @@ fn commit_transaction<'a>(
     transaction
 }
 
-/// Finds out whether the commit `sent` was applied. First takes the head, after which no attempt of
-/// that commit can succeed.
-async fn resolve(client: &Client, op: Op, sent: Head) -> Result<Resolution> {
+/// Finds out whether the commit `sent` was applied, from its slot in the commit log. First takes
+/// the head, after which no attempt of that commit can succeed.
+async fn find_commit_outcome(client: &Client, op: Op, sent: Head) -> Result<CommitOutcome> {
     let head = take_head(client, op).await?;
     if head.number < sent.number {
-        return Ok(Resolution { head, is_applied: false });
+        return Ok(CommitOutcome { head, is_applied: false });
     }
 
     // The commit with this number may be that of another instance, which has another version.
     let slots = [slot_key(sent.number)];
     match client.get_when_idle(op, &slots).await?.pop().flatten() {
         Some(slot) if slot.number("Number")? == sent.number => {
-            Ok(Resolution { head, is_applied: slot.bytes("Version")? == sent.version })
+            Ok(CommitOutcome { head, is_applied: slot.bytes("Version")? == sent.version })
         }
         _ => {
             let text =
@@ -170,12 +177,13 @@ fn final_error(failure: Failure, checks: &[Check]) -> Option<Error> {
 
 /// Gives the head a new version, and waits until its commit has changed all items.
 ///
-/// The new version stops the next commit of another instance. After a mere read, a busy instance
-/// would always be faster, and a new active node could not replace its claim.
+/// The new version stops the next commit of another instance. If this instance only read the head,
+/// a busy instance would always commit first. A new active node could then not replace its claim.
 async fn take_head(client: &Client, op: Op) -> Result<Head> {
     let request = || take_head_request(client);
     let mut response = match client.call_with(op, "UpdateItem", &request).await {
-        // The read explains that the head has another layout.
+        // The condition fails only if the head has another layout. Reading the head gives the error
+        // that says so.
         Err(failure) if matches!(failure.cause, Cause::Condition(_)) => {
             return Err(log::head(client, op).await.err().unwrap_or(failure.error));
         }

@@ -1,6 +1,8 @@
-//! Reports of changed keys, which the server does not use. An etcd watch finds them.
+//! The change feed of the `Storage` contract: reports of changed keys, found with an etcd watch.
+//! The server does not use this feed.
 //!
-//! A cursor is a revision of etcd. All changes up to this revision were reported.
+//! A cursor is a revision of etcd. All changes up to this revision were reported. An *overflow*
+//! tells the caller that changes were lost, so it must read the entries again.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -48,6 +50,8 @@ impl Feed {
         self.cluster.close();
     }
 
+    /// Returns the keys that have changed after `cursor`. Waits up to `wait` for the first change.
+    /// Without a cursor, returns the current one. An invalid cursor causes an overflow.
     pub(crate) async fn changes(
         &self,
         op: Op,
@@ -137,7 +141,8 @@ impl Watch {
             keys.extend(mapping.entry_of(changed.key()).map(ToOwned::to_owned));
         }
 
-        // The first message has the present revision, although older changes may follow.
+        // A message without events reports progress. The first message does not count: it has the
+        // present revision, although older changes may follow.
         if message.events().is_empty() && !message.created() {
             let revision = message.header().map_or(0, |header| header.revision());
             self.revision = self.revision.max(revision);

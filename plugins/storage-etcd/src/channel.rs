@@ -68,7 +68,8 @@ fn tls_channel(url: &str, authority: &str, connector: TlsConnector) -> Result<Ch
     Ok(endpoint.connect_with_connector_lazy(service))
 }
 
-/// Keeps the gRPC library from reconnecting by itself, which would skip the check of the cluster ID.
+/// Runs `connecting`, but fails if the channel has connected before. This keeps the gRPC library
+/// from reconnecting by itself, which would skip the check of the cluster ID.
 async fn only_once<T>(
     is_used: Arc<AtomicBool>,
     connecting: impl Future<Output = io::Result<T>>,
@@ -126,6 +127,7 @@ fn connector(files: Tls) -> Result<TlsConnector> {
             .map_err(|error| Error::config(format!("\"tls_ca_file\" is not set, and {error}")))?,
     };
 
+    // `unusable` gets these names for its messages. `None` means that the key has no passphrase.
     let settings = ["tls_cert_file", "tls_key_file"];
     let identity = files.identity.map(|identity| {
         Identity::watch_files((identity.cert_file, identity.key_file), None, settings, unusable)

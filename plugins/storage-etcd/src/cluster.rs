@@ -29,8 +29,11 @@ use crate::{
 
 /// Maximum size of an etcd response, which contains a page of keys or a value.
 const RESPONSE_BYTES_MAX: usize = 64 << 20;
-/// Maximum number of hedges of a [`Cluster`]: attempts that duplicate a running one. Large responses
-/// on a narrow link are slow too, and copies slow them further. A renewal of the HA lock needs four.
+/// Maximum number of concurrent *hedges* of a [`Cluster`]. A hedge sends a slow request to a
+/// further member, while the first attempt is still running.
+///
+/// The limit is low, because large responses on a narrow link are slow too, and hedges would slow
+/// them further. A renewal of the HA lock needs four.
 const HEDGES_MAX: usize = 4;
 
 /// Connections to the members of an etcd cluster. Clones share them.
@@ -45,6 +48,7 @@ pub(crate) struct Cluster {
 struct Shared {
     config: Config,
     tls: tokio::sync::OnceCell<tokio_rustls::TlsConnector>,
+    /// The ID of the cluster, and the IDs that it had before restores.
     identity: Mutex<identity::Identity>,
     /// The URLs of the voting members, as etcd has last reported them.
     reported: Mutex<Arc<[String]>>,
@@ -106,7 +110,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Connects to one member. The inner result is final, and the outer error asks for another member.
+    /// Connects to one member. An outer `Ok` ends the search, with the member or with an error that
+    /// no other member would fix. An outer `Err` lets the caller try the next member.
     async fn connect_at_startup(&self, member: Arc<Member>) -> Result<Result<Arc<Member>>, ()> {
         match self.client(&member).await {
             Ok(_client) => Ok(Ok(member)),

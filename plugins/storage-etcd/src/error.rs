@@ -54,6 +54,7 @@ impl Failure {
         self
     }
 
+    /// Returns the failure of a request that was never sent.
     pub(crate) fn unsent() -> Self {
         let message = "no etcd member accepted the request in time";
         Self::not_applied(ErrorKind::Timeout, message, Retry::OtherMember)
@@ -78,7 +79,8 @@ impl From<ClientError> for Failure {
             ClientError::GRpcStatus(status) => from_status(status),
             // The library returns these two before it connects.
             ClientError::InvalidUri(_) | ClientError::TransportError(_) => {
-                let message = format!("the connection settings are invalid: {}", causes(&error));
+                let message =
+                    format!("the connection settings are invalid: {}", describe_causes(&error));
                 Self::not_applied(ErrorKind::ConfigInvalid, message, Retry::Never)
             }
             _ => Self::outcome_unknown(
@@ -122,7 +124,9 @@ pub(crate) fn is_response_too_large(error: &ClientError) -> bool {
     status.code() == Code::OutOfRange && !status.message().starts_with("etcdserver: ")
 }
 
+/// Converts a gRPC status, which comes from etcd or from the connection to it.
 fn from_status(status: &Status) -> Failure {
+    // etcd uses this code for a missing lease, and only the HA lock has leases.
     if status.code() == Code::NotFound {
         let message = "a lease of etcd expired before the HA lock could use it; check the network";
         return Failure::not_applied(ErrorKind::Timeout, message, Retry::Never);
@@ -133,11 +137,11 @@ fn from_status(status: &Status) -> Failure {
 
     let connect = sources(status).find_map(|error| error.downcast_ref::<ConnectError>());
     if let Some(error) = connect {
-        let message = format!("cannot connect to etcd: {}", causes(error));
+        let message = format!("cannot connect to etcd: {}", describe_causes(error));
         return Failure::not_applied(ErrorKind::Unavailable, message, Retry::NewConnection);
     }
 
-    let reason = causes(status);
+    let reason = describe_causes(status);
     if is_certificate_alert(&reason) {
         let message = "etcd refused the client certificate, or requires one; set \"tls_cert_file\" \
                        to a valid certificate for clientAuth from etcd's --trusted-ca-file";
@@ -196,7 +200,7 @@ fn from_etcd(message: &str) -> Failure {
         "no leader" => no_leader(),
         "leader changed" => interrupted(Retry::AfterElection),
         "not capable" | "rpc not supported for learner" => try_other_member(ErrorKind::Unavailable),
-        // The listing is repeated at a newer revision.
+        // The error is retryable, so the listing can be repeated at a newer revision.
         "mvcc: required revision has been compacted" => {
             refused(ErrorKind::Unavailable, "etcd was compacted during a listing")
         }
@@ -237,7 +241,7 @@ fn sources<'a>(
 }
 
 /// Returns the messages of an error and its causes. A TLS error is explained instead.
-fn causes(error: &(dyn std::error::Error + 'static)) -> String {
+fn describe_causes(error: &(dyn std::error::Error + 'static)) -> String {
     if let Some(cause) = tls::explain(error) {
         return format!("the TLS handshake failed: {cause}");
     }

@@ -2,6 +2,9 @@
 //!
 //! A listing reads keys without values. If a response ends inside a subfolder, the next request
 //! starts after this subfolder. So a listing reads only a small part of a large subfolder.
+//!
+//! Two sizes adapt while a listing runs: the number of keys that a request reads, and the width of
+//! its [`KeyRange`].
 
 use std::sync::Arc;
 
@@ -15,7 +18,8 @@ const PAGE_MAX: usize = 10_000;
 /// Minimum and maximum number of etcd keys that one request of a listing reads.
 const KEYS_MIN: usize = 16;
 const KEYS_MAX: usize = 1_024;
-/// Number of requests after which a listing accepts useless keys to save round trips.
+/// Number of requests after which a listing always raises the number of keys per request. That
+/// saves round trips, even if most keys add no name.
 const SMALL_REQUESTS_MAX: usize = 8;
 /// Soft limit on the number of keys in each etcd key range of a listing. etcd needs about 5 ms to
 /// visit that many keys.
@@ -24,7 +28,8 @@ const RANGE_MAX: usize = 10_000;
 /// The range of etcd keys that the next request of a listing reads.
 ///
 /// etcd before version 3.7 visits all keys of a range to count them, even if a request reads only
-/// some. So a large folder is read in parts. The names in a part have the same first bytes.
+/// some. So a large folder is read in parts. A part is a range in which all names have the same
+/// first `depth` bytes.
 struct KeyRange<'a> {
     /// etcd key prefix of the listed folder, which ends in `/`.
     folder: &'a str,
@@ -70,7 +75,8 @@ pub(crate) async fn list(
             return Ok(page);
         }
 
-        // Large subtrees make most of the keys useless, small ones do not.
+        // All keys of a subfolder give one name. If at least a quarter of the keys gave a new name,
+        // the next request reads more keys. Otherwise the subfolders are large, and it reads fewer.
         let new_names = page.keys.len() - known_names;
         let is_useful = new_names * 4 >= response.kvs().len();
         requests += 1;
@@ -137,7 +143,10 @@ impl<'a> KeyRange<'a> {
     /// the folder.
     ///
     /// `last` is the last key of the response if the range has more keys. `visited` is the number
-    /// of keys in the range.
+    /// of keys in the range, and `count` is the limit of the request.
+    ///
+    /// If the range was too large, the next part gets a longer prefix. If it was small, the prefix
+    /// gets shorter.
     fn advance_after(&mut self, last: Option<&[u8]>, visited: usize, count: usize) -> bool {
         let start = self.from.clone();
         let start_name_bytes = start.len() - self.folder.len();
@@ -154,11 +163,13 @@ impl<'a> KeyRange<'a> {
         }
 
         if visited > RANGE_MAX {
-            // A part that is too small costs one request for each byte that its prefix has too many.
+            // The new prefix is one byte longer than the last one, or than what the old and the new
+            // start have in common. A longer prefix would cost one request for each needless byte.
             let shared = start.iter().zip(&self.from).take_while(|(old, new)| old == new).count();
             self.depth = self.depth.max(shared.saturating_sub(self.folder.len())) + 1;
         } else if visited < count && start_name_bytes <= self.depth {
-            // The whole part was small, not only its end.
+            // The request began at the start of its part, so the whole part was small, and not only
+            // its end.
             self.depth -= 1;
         }
 
@@ -166,7 +177,7 @@ impl<'a> KeyRange<'a> {
         true
     }
 
-    /// Returns the first possible key after the key range that begins with `from`.
+    /// Returns the first possible key after the part that contains `from`.
     fn end_of_part(&self) -> Vec<u8> {
         let mut end = self.from.clone();
         end.truncate(self.folder.len() + self.depth);

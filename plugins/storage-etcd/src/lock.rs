@@ -44,10 +44,12 @@ const RETRY_PAUSE: Duration = Duration::from_millis(200);
 pub(crate) struct EtcdLock {
     cluster: Cluster,
     keys: Keys,
-    /// The last grant of this instance. Renewals take turns, because a move to a new lease would
-    /// undo a concurrent keep-alive of the old one.
+    /// The last grant of the server's own HA lock. The mutex lets only one call run at a time. A
+    /// renewal that moves the key to a new lease would undo a concurrent keep-alive of the old
+    /// lease.
     last_grant: Mutex<Option<Grant>>,
-    /// The same for all other keys, so that a test lock neither delays a renewal nor erases its grant.
+    /// The last grant of any other lock, such as a test lock. It is separate, so that a test lock
+    /// neither delays a renewal of the server's lock nor erases its grant.
     last_test_grant: Mutex<Option<Grant>>,
     /// Raft term of etcd at the last read.
     term: AtomicU64,
@@ -75,7 +77,10 @@ impl EtcdLock {
     }
 
     /// Waits until no other call acquires or renews a lock, and returns the last grant.
-    async fn take_turn(&self, request: LockRequest<'_>) -> Result<MutexGuard<'_, Option<Grant>>> {
+    async fn lock_last_grant(
+        &self,
+        request: LockRequest<'_>,
+    ) -> Result<MutexGuard<'_, Option<Grant>>> {
         let is_test = request.name != self.keys.lock(key::LOCK_KEY);
         let last_grant = if is_test { &self.last_test_grant } else { &self.last_grant };
 
@@ -89,10 +94,10 @@ impl EtcdLock {
 
     /// Acquires the HA lock if it is free.
     async fn try_acquire(&self, request: LockRequest<'_>) -> Result<Option<Duration>> {
-        let mut last_grant = self.take_turn(request).await?;
+        let mut last_grant = self.lock_last_grant(request).await?;
         let lease = self.new_lease(request.op, request.ttl).await?;
 
-        match self.attach(request, lease, MISSING_KEY_REVISION).await {
+        match self.put_with_lease(request, lease, MISSING_KEY_REVISION).await {
             Ok(Some(stored)) => {
                 *last_grant = Some(request.grant(lease, stored, Instant::now()));
                 Ok(Some(request.ttl.min(lease.ttl)))
@@ -145,7 +150,8 @@ impl HaLock for EtcdLock {
         key::check_key(key)?;
         let name = &self.keys.lock(key);
         let request = LockRequest { op, name, owner, ttl };
-        // If the watched member and the owner fail together, the lock lasts at least this long.
+        // The watched member can fail together with the owner, so the lock is also read regularly.
+        // After such a failure, the lock lasts at least two thirds of its time to live.
         let poll_interval = (ttl / 3 * 2).max(POLL_INTERVAL_MIN);
 
         let mut is_waiting = false;
@@ -158,7 +164,8 @@ impl HaLock for EtcdLock {
 
             let time = op.remaining().saturating_sub(DEADLINE_MARGIN).min(poll_interval);
             let granted = match stored {
-                // The backup may lack a grant of the previous cluster on which a node still relies.
+                // etcd was just restored. The backup may lack the lock on which another node still
+                // relies, so a free lock is not taken for one time to live.
                 None if self.cluster.was_replaced_within(ttl) => {
                     sleep(time.min(RETRY_PAUSE)).await;
                     is_waiting = true;
@@ -210,7 +217,7 @@ impl HaLock for EtcdLock {
 
 impl LockRequest<'_> {
     /// Reports whether a grant is for the lock and the owner of this call.
-    fn continues(self, grant: &Grant) -> bool {
+    fn matches_grant(self, grant: &Grant) -> bool {
         grant.name == self.name && grant.owner == self.owner
     }
 

@@ -61,7 +61,8 @@ impl EtcdStorage {
         }))
     }
 
-    /// Returns the versions of a batch that etcd has written although it reported that it is full.
+    /// Finds out whether etcd has written a batch although it reported that it is full. Returns the
+    /// versions of the batch if so.
     ///
     /// etcd checks its quota before and after a transaction is replicated. The second check returns
     /// the error, too, but the transaction is then carried out all the same.
@@ -79,6 +80,8 @@ impl EtcdStorage {
         let Some((key, value)) = put else { return Ok(None) };
 
         let Some(entry) = self.read(op, key).await? else { return Ok(None) };
+        // An entry with the version that the batch expected was not written, even if its value
+        // matches.
         let unchanged = checks.contains(&Check::VersionIs(key.clone(), entry.version));
         if unchanged || entry.value != *value {
             return Ok(None);
@@ -131,7 +134,8 @@ impl Storage for EtcdStorage {
     }
 
     async fn health(&self, op: Op) -> Result<()> {
-        // A read needs a majority of the members.
+        // This read needs a majority of the members. It also records the keys by which the provider
+        // recognizes its data after a restore of etcd.
         let read = |client: Arc<Client>| async move { self.cluster.read_marks(&client).await };
         self.cluster.call(op, Repeat::Allowed, read).await?;
 

@@ -2,6 +2,9 @@
 //!
 //! A transaction compares the revision of each checked key. If all comparisons hold, it writes.
 //! Otherwise it reads the checked keys, so that the failed check can be named.
+//!
+//! The version of an entry is its revision. The [`Generation`] counts the restores of etcd, after
+//! which revisions can repeat.
 
 use std::collections::HashSet;
 

@@ -14,7 +14,7 @@ use crate::{
     pool::{Job, Session},
     sql::{
         PACKET_BYTES_MAX, SHORT_KEY_BYTES_MAX, TRANSACTION_IDLE_TIME, USUAL_IDLE_TIME, damaged,
-        guard, literal, row_key, take,
+        literal, read_only_guard, row_key, take,
     },
     unconfirmed::Unconfirmed,
 };
@@ -53,6 +53,7 @@ impl Job for Batch {
     type Output = Option<usize>;
 
     async fn run(self, session: &mut Session) -> Result<Option<usize>> {
+        // Reads of the written keys wait until `running` is dropped (see `unconfirmed.rs`).
         let mut running = self.unconfirmed.begin(&self.writes);
         let result = self.apply(session).await;
         running.is_confirmed = !result.as_ref().is_err_and(|error| error.maybe_applied);
@@ -69,14 +70,15 @@ impl Batch {
                 match commit(session, others, last).await? {
                     None => return Ok(None),
                     Some(failure) if failure.is_contention() => {
-                        session.request(&end("ROLLBACK")).await?;
+                        session.request(&end_transaction("ROLLBACK")).await?;
                         continue;
                     }
                     Some(_failed_check) => (),
                 }
             }
 
-            // All checks can hold again by now, for example if a key was deleted.
+            // A check has failed, or the checks contradict each other. If all checks hold again by
+            // now, for example because a key was deleted, the transaction is repeated.
             if let Some(index) = self.find_failed_check(session).await? {
                 return Ok(Some(index));
             }
@@ -93,8 +95,9 @@ impl Batch {
         let mut writes = SortedWrites::default();
         for (&key, write) in &last_writes {
             match write {
-                // The primary key checks that such a key is absent. A locking read would lock the
-                // gap, and all batches that create neighbouring keys would deadlock.
+                // A plain `INSERT` fails if the key exists, so it replaces the check. A locking
+                // read would lock the gap in the index, and batches that create neighboring keys
+                // would deadlock.
                 Write::Put(_, value) if expected.get(key) == Some(&None) => {
                     expected.remove(key);
                     writes.created.push((key, value));
@@ -104,16 +107,17 @@ impl Batch {
             }
         }
 
-        // Two batches that share the lock of a key would deadlock when both write it.
+        // A checked key that is also written gets an exclusive lock at once. With a shared lock,
+        // two batches would deadlock when both write the key.
         let (written, read): (Vec<Expected<'_>>, Vec<Expected<'_>>) =
             expected.into_iter().partition(|(key, _)| last_writes.contains_key(key));
 
-        let mut sql = vec![guard(TRANSACTION_IDLE_TIME), "START TRANSACTION".to_owned()];
+        let mut sql = vec![read_only_guard(TRANSACTION_IDLE_TIME), "START TRANSACTION".to_owned()];
         for (checks, lock) in [(read, "LOCK IN SHARE MODE"), (written, "FOR UPDATE")] {
-            sql.extend(checks.chunks(STATEMENT_KEYS_MAX).map(|it| self.check(it, lock)));
+            sql.extend(checks.chunks(STATEMENT_KEYS_MAX).map(|it| self.check_statement(it, lock)));
         }
         self.add_writes(&mut sql, &writes);
-        sql.push(end("COMMIT"));
+        sql.push(end_transaction("COMMIT"));
         Some(requests(sql))
     }
 
@@ -141,13 +145,19 @@ impl Batch {
         sql.extend(self.inserts(&writes.replaced, replace));
 
         for keys in writes.deleted.chunks(STATEMENT_KEYS_MAX) {
-            sql.push(format!("DELETE FROM {} WHERE {}", self.table, among(keys.iter().copied())));
+            sql.push(format!(
+                "DELETE FROM {} WHERE {}",
+                self.table,
+                key_condition(keys.iter().copied())
+            ));
         }
     }
 
-    /// Returns a statement that locks keys, and fails unless they have the expected versions. It
-    /// fails by an overflow of the largest integer, because MySQL has `IF` only in stored programs.
-    fn check(&self, checks: &[Expected<'_>], lock: &str) -> String {
+    /// Returns a statement that locks keys, and fails unless they have the expected versions.
+    ///
+    /// MySQL can raise an error on a condition only in stored programs. So the statement adds 1 to
+    /// the largest integer, `~0`, if a check does not hold. That overflow is an error.
+    fn check_statement(&self, checks: &[Expected<'_>], lock: &str) -> String {
         let mut pairs = Vec::new();
         for (key, version) in checks {
             if let Some(version) = version {
@@ -155,6 +165,8 @@ impl Batch {
             }
         }
 
+        // The checks hold if exactly `count` of the keys exist, and all of these have the expected
+        // version. `COUNT` skips the rows that `NULLIF` turns into null.
         let count = pairs.len();
         let mut differs = format!("COUNT(*) <> {count}");
         if count > 0 {
@@ -163,7 +175,7 @@ impl Batch {
         }
 
         let table = &self.table;
-        let keys = among(checks.iter().map(|(key, _)| *key));
+        let keys = key_condition(checks.iter().map(|(key, _)| *key));
         format!("SELECT ~0 + ({differs}) FROM {table} FORCE INDEX (PRIMARY) WHERE {keys} {lock}")
     }
 
@@ -193,13 +205,14 @@ impl Batch {
 
     /// Rolls back the open transaction. Returns the index of the first check that fails now.
     async fn find_failed_check(&self, session: &mut Session) -> Result<Option<usize>> {
-        let begin = ["ROLLBACK", &guard(TRANSACTION_IDLE_TIME), "START TRANSACTION READ ONLY"];
+        let begin =
+            ["ROLLBACK", &read_only_guard(TRANSACTION_IDLE_TIME), "START TRANSACTION READ ONLY"];
         let mut sql = begin.map(str::to_owned).to_vec();
         for checks in self.checks.chunks(STATEMENT_KEYS_MAX) {
-            let keys = among(checks.iter().map(Check::key));
+            let keys = key_condition(checks.iter().map(Check::key));
             sql.push(format!("SELECT vault_key, version FROM {} WHERE {keys}", self.table));
         }
-        sql.push(end("COMMIT"));
+        sql.push(end_transaction("COMMIT"));
 
         let mut versions = BTreeMap::new();
         for request in requests(sql) {
@@ -239,14 +252,15 @@ fn prevented_or_error(failure: Failure, convert: fn(Failure) -> Error) -> Result
     Err(convert(failure))
 }
 
-/// Returns the statements that end a transaction with `COMMIT` or `ROLLBACK`. No statement follows
-/// the commit, so that no error can.
-pub(crate) fn end(statement: &str) -> String {
+/// Returns the statements that end a transaction with `COMMIT` or `ROLLBACK`. They first restore
+/// the usual idle timeout of the connection. No statement follows the commit, so no later error can
+/// be mistaken for a failed commit.
+pub(crate) fn end_transaction(statement: &str) -> String {
     format!("SET wait_timeout = {USUAL_IDLE_TIME}; {statement}")
 }
 
 /// Returns the SQL condition for the rows of storage keys.
-fn among<'a>(keys: impl Iterator<Item = &'a str>) -> String {
+fn key_condition<'a>(keys: impl Iterator<Item = &'a str>) -> String {
     let literals: Vec<String> = keys.map(|key| literal(row_key(key))).collect();
     format!("vault_key IN ({})", literals.join(", "))
 }

@@ -20,8 +20,9 @@ use crate::{
 
 /// Settings of all sessions, which replace the defaults of the database server.
 ///
-/// With `REPEATABLE READ`, a locking read also locks the gap of an absent key. The short timeouts
-/// of locks end the statements whose caller has gone; other statements are repeated.
+/// With `REPEATABLE READ`, a locking read also locks the gap of an absent key. The lock timeouts
+/// are short, so that a statement ends soon if its caller has gone. If the caller still waits, it
+/// repeats the statement.
 const PREPARE: &str = "
     SET NAMES utf8mb4;
     SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ WRITE;
@@ -39,7 +40,8 @@ const VARIABLES: &str = "
 /// Opens connections to one database server.
 pub(crate) struct Connector {
     login: Login,
-    /// The TLS settings, from the first connection on. They follow their files.
+    /// The TLS settings, once the first connection has read them. The client certificate follows
+    /// changes of its files.
     encryption: Mutex<Option<Encryption>>,
     /// Warnings about the database server that the log has already.
     warned: Mutex<Vec<String>>,

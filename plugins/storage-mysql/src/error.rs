@@ -14,10 +14,11 @@ const UNKNOWN_DATABASE: u16 = 1049;
 const DUPLICATE_KEY: u16 = 1062;
 const UNKNOWN_TABLE: u16 = 1146;
 const OUT_OF_RANGE: u16 = 1690;
-/// Codes for a transaction that other ones have hindered: a changed row, a timeout of a lock, a
-/// deadlock, and a conflict in a replication group.
+/// Codes for a transaction that has failed because of concurrent ones: a changed row, a timeout of
+/// a lock, a deadlock, and a conflict in a replication group.
 const CONTENTION: [u16; 4] = [1020, 1205, 1213, 3101];
-/// Codes with which a read-only server refuses a request. The first two are for `sql::guard`.
+/// Codes with which a read-only server refuses a request. The first two mean an invalid value of a
+/// variable, which `sql::read_only_guard` sets on purpose on such a server.
 const REFUSED_WRITE: [u16; 5] = [1231, 1232, 1290, 1792, 1836];
 /// Codes for a full disk or table.
 const FULL: [u16; 2] = [1021, 1114];
@@ -41,7 +42,8 @@ impl Failure {
         self.has_code(&CONTENTION)
     }
 
-    /// Reports whether a statement of `batch.rs` has found a check that does not hold.
+    /// Reports whether a statement of `batch.rs` has found a check that does not hold. An insert
+    /// then meets an existing key, or the checking statement overflows on purpose.
     pub(crate) fn is_failed_check(&self) -> bool {
         self.has_code(&[DUPLICATE_KEY, OUT_OF_RANGE])
     }
@@ -77,7 +79,7 @@ impl From<Failure> for Error {
         }
 
         let cause = match &error {
-            ClientError::Server(error) => return reported(error),
+            ClientError::Server(error) => return from_server_error(error),
             ClientError::Driver(DriverError::NoClientSslFlagFromServer) => {
                 return Self::config(
                     "the database server offers no TLS; enable TLS in its settings",
@@ -96,7 +98,7 @@ impl From<Failure> for Error {
 }
 
 /// Converts an error that the database server has sent.
-fn reported(error: &ServerError) -> Error {
+fn from_server_error(error: &ServerError) -> Error {
     let code = error.code;
     let (kind, remedy) = match code {
         _ if REFUSED_WRITE.contains(&code) => return Error::new(ErrorKind::Unavailable, READ_ONLY),
@@ -105,12 +107,16 @@ fn reported(error: &ServerError) -> Error {
         _ if CONTENTION.contains(&code) => (ErrorKind::Timeout, ""),
         // The password is wrong or expired, the account is locked, or its host is not permitted.
         1045 | 1130 | 1698 | 1820 | 1862 | 3118 | 4151 => (ErrorKind::Unauthenticated, ""),
+        // The server accepts only encrypted connections.
         3159 => (ErrorKind::ConfigInvalid, "; set \"tls_ca_file\""),
+        // The server or the user has too many connections, or has reached a resource limit.
         1040 | 1203 | 1226 => (
             ErrorKind::RateLimited,
             "; raise its limit of connections or lower the setting \"max_parallel\"",
         ),
+        // A value is too long for its column.
         1406 => (ErrorKind::TooLarge, ""),
+        // A table or an index is corrupt.
         1034 | 1712 | 1877 => (ErrorKind::Corrupt, ""),
         // The message of a syntax error quotes the statement, which contains values.
         1064 => return Error::new(ErrorKind::Internal, "the database reports a syntax error"),

@@ -1,5 +1,9 @@
-//! Lists a folder by reading the index in pieces. After each piece, the listing continues behind
-//! the last subfolder, so that its cost does not depend on the size of the subfolders.
+//! Lists a folder by reading the index in *pieces*: queries for a limited number of rows. After
+//! each piece, the listing continues after the last subfolder, so that its cost does not depend on
+//! the size of the subfolders.
+//!
+//! The index has *row keys*. A row key is the storage key, or the start of a very long key followed
+//! by its digest (see `sql.rs`).
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -7,15 +11,16 @@ use mysql_async::Row;
 use plugin_api::{Page, Result};
 
 use crate::{
-    batch::end,
+    batch::end_transaction,
     pool::{Job, Session},
     sql::{
-        SHORT_KEY_BYTES_MAX, TRANSACTION_IDLE_TIME, USUAL_IDLE_TIME, damaged, guard, indexed_part,
-        literal, take, take_nullable,
+        SHORT_KEY_BYTES_MAX, TRANSACTION_IDLE_TIME, USUAL_IDLE_TIME, damaged, indexed_part,
+        literal, read_only_guard, take, take_nullable,
     },
 };
 
-/// Number of rows of a piece among large subfolders. They cost about as much as a round trip.
+/// Minimum number of rows of a piece, which applies among large subfolders. Reading that many rows
+/// costs about as much as a round trip.
 const PIECE_ROWS_MIN: usize = 128;
 /// Maximum number of rows of a piece.
 const PIECE_ROWS_MAX: usize = 2_048;
@@ -49,18 +54,18 @@ impl Job for Listing {
     async fn run(self, session: &mut Session) -> Result<Page> {
         // Most folders need one piece, and so no transaction.
         let mut scan = Scan::new(&self);
-        let sql = format!("{}; {}", guard(USUAL_IDLE_TIME), scan.query());
+        let sql = format!("{}; {}", read_only_guard(USUAL_IDLE_TIME), scan.query());
         if let Some(page) = scan.add(session.request_with_retries(&sql).await?)? {
             return Ok(page);
         }
 
         // All pieces must come from one snapshot, so the listing starts again.
         let mut scan = Scan::new(&self);
-        let begin = guard(TRANSACTION_IDLE_TIME);
+        let begin = read_only_guard(TRANSACTION_IDLE_TIME);
         let mut sql = format!("{begin}; START TRANSACTION READ ONLY; {}", scan.query());
         loop {
             if let Some(page) = scan.add(session.request(&sql).await?)? {
-                session.request(&end("COMMIT")).await?;
+                session.request(&end_transaction("COMMIT")).await?;
                 return Ok(page);
             }
             sql = scan.query();
@@ -101,6 +106,7 @@ impl<'a> Scan<'a> {
             self.add_row(row)?;
         }
 
+        // A piece that finds many new names is followed by a larger one.
         let new_names = self.names.len() - names_before;
         self.rows = (4 * new_names).clamp(PIECE_ROWS_MIN, PIECE_ROWS_MAX);
         self.pieces += 1;
@@ -128,6 +134,7 @@ impl<'a> Scan<'a> {
         let key = String::from_utf8(key).map_err(|_| damaged("a key that is not UTF-8"))?;
         let name = key.strip_prefix(prefix).and_then(|rest| rest.split_inclusive('/').next());
 
+        // A subfolder can be skipped only if its path is short enough to be a row key.
         let subfolder = name
             .filter(|name| name.ends_with('/'))
             .and_then(|name| key.as_bytes().get(..prefix.len() + name.len()))
@@ -142,7 +149,7 @@ impl<'a> Scan<'a> {
         Ok(())
     }
 
-    /// Returns the number of names before which no later piece can insert another one.
+    /// Returns how many of the first names are final. No later piece can add a name before those.
     fn count_final_names(&self) -> usize {
         // Long keys with the same indexed part are in the order of their digests. So a name has its
         // final place only if it is before the indexed part of the cursor.

@@ -16,7 +16,7 @@ use crate::{
     connector::Connector,
     error::Failure,
     pool::{Job, Pool, Session},
-    sql::{USUAL_IDLE_TIME, guard, literal},
+    sql::{USUAL_IDLE_TIME, literal, read_only_guard},
 };
 
 /// SQL expression for the start of the statement, which is after the start of the call. UTC has no
@@ -35,6 +35,7 @@ struct Change(String);
 
 impl MysqlLock {
     pub(crate) fn new(connector: Arc<Connector>, limits: Limits, table: String) -> Self {
+        // The lock has a small pool of its own.
         let idle = CONNECTIONS_MAX as usize;
         let limits = Limits { connections: CONNECTIONS_MAX, idle, ..limits };
         Self { pool: Pool::new(connector, limits), table }
@@ -117,7 +118,7 @@ impl Job for Change {
     const IS_REPEATED: bool = true;
 
     async fn run(self, session: &mut Session) -> Result<bool> {
-        let sql = format!("{}; {}", guard(USUAL_IDLE_TIME), self.0);
+        let sql = format!("{}; {}", read_only_guard(USUAL_IDLE_TIME), self.0);
         session.request_with_retries(&sql).await.map_err(Failure::of_commit)?;
         Ok(session.has_changed_rows())
     }

@@ -73,6 +73,8 @@ impl Pool {
         task.await.unwrap_or_else(|error| Err(of_task(&error)))
     }
 
+    /// Gets a connection, runs the job on it, and returns the connection to the pool if the job
+    /// succeeds.
     async fn run_with_permit<J: Job>(
         self: Arc<Self>,
         permit: OwnedSemaphorePermit,
@@ -114,7 +116,7 @@ impl Pool {
             {
                 return Ok(connection);
             }
-            // The other connections have been unused for even longer.
+            // The connection is dead, and the other ones have been unused for even longer.
             self.idle.clear();
         }
 
@@ -139,7 +141,8 @@ impl Pool {
 pub(crate) trait Job: Send + 'static {
     type Output: Send;
 
-    /// Whether the caller repeats the job after a lost connection, which saves checking it first.
+    /// Whether the caller repeats the job after a lost connection. The pool then need not ping an
+    /// idle connection first.
     const IS_REPEATED: bool = false;
 
     /// Sends the requests. A job that succeeds leaves no transaction open.

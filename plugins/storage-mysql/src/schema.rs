@@ -164,6 +164,7 @@ impl Table {
 
         let rows = session.request(&format!("SHOW CREATE TABLE {name}")).await?;
         let definition: String = rows.into_iter().map(|mut row| take_text(&mut row, 1)).collect();
+        // The engine follows the closing parenthesis of the columns, or a comment after it.
         if !definition.contains("\n) ENGINE=InnoDB") && !definition.contains(" */ ENGINE=InnoDB") {
             return Err(Error::config(format!(
                 "the table {name} does not use the engine InnoDB, whose transactions the storage \
@@ -173,6 +174,7 @@ impl Table {
         Ok(true)
     }
 
+    /// Reports whether the table has exactly the two columns of Vault's table.
     fn has_form_of_vault(&self, found: &[FoundColumn]) -> bool {
         let vault_names = self.columns.iter().take(2).map(|column| column.name);
         found.iter().map(|column| column.name.as_str()).eq(vault_names)

@@ -19,12 +19,13 @@ pub(crate) const USUAL_IDLE_TIME: &str = "@@global.wait_timeout";
 /// closes the connection, so that the row locks of a stopped node do not block the other nodes.
 pub(crate) const TRANSACTION_IDLE_TIME: &str = "5";
 
-/// Returns the statement that begins each request. It sets the time for which the connection may be
-/// idle, and fails if the database has become read-only.
+/// Returns the statement that begins a read or a transaction. It sets the time for which the
+/// connection may be idle. On a read-only server it sets null instead, which makes the request
+/// fail.
 ///
-/// A former primary server keeps its connections, answers reads with old data, and even accepts the
-/// writes of an administrator's user.
-pub(crate) fn guard(idle_time: &str) -> String {
+/// Without that check, a former primary would be used. It keeps its connections, answers reads with
+/// old data, and even accepts the writes of an administrator's user.
+pub(crate) fn read_only_guard(idle_time: &str) -> String {
     format!("SET wait_timeout = IF(CONCAT(@@read_only) IN ('0', 'OFF'), {idle_time}, NULL)")
 }
 
@@ -42,7 +43,8 @@ pub(crate) fn literal(bytes: impl AsRef<[u8]>) -> String {
     format!("x'{}'", str::from_utf8(&digits).unwrap_or_default())
 }
 
-/// Returns the start of a key, up to which row keys have the order of storage keys.
+/// Returns the start of a key that fits into the index. Up to this length, row keys sort like
+/// storage keys.
 pub(crate) fn indexed_part(key: &[u8]) -> &[u8] {
     key.get(..SHORT_KEY_BYTES_MAX).unwrap_or(key)
 }

@@ -23,7 +23,7 @@ use crate::{
     lock::MysqlLock,
     pool::{Job, Pool, Session},
     schema::Schema,
-    sql::{USUAL_IDLE_TIME, guard, literal, row_key, take, take_nullable},
+    sql::{USUAL_IDLE_TIME, literal, read_only_guard, row_key, take, take_nullable},
     unconfirmed::{Keys, Unconfirmed},
 };
 
@@ -133,11 +133,12 @@ impl Storage for MysqlStorage {
     async fn get(&self, op: Op, key: &str) -> Result<Option<Entry>> {
         CAPABILITIES.check_entry(key, 0)?;
 
-        let guard = guard(USUAL_IDLE_TIME);
+        let guard = read_only_guard(USUAL_IDLE_TIME);
         let table = &self.table;
         let row = literal(row_key(key));
         let sql =
             format!("{guard}; SELECT vault_value, version FROM {table} WHERE vault_key = {row}");
+        // The result is returned only after the running batches that write this key have ended.
         self.unconfirmed.read(op, Keys::One(key), || self.pool.run(op, Get(sql.clone()))).await
     }
 

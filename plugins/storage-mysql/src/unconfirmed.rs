@@ -29,7 +29,7 @@ struct State {
     /// Number of batches that have started.
     started: u64,
     /// Number of batches that have ended without a confirmed outcome.
-    lost: u64,
+    unknown_outcomes: u64,
 }
 
 struct RunningBatch {
@@ -76,13 +76,14 @@ impl Unconfirmed {
         Running { all: self.clone(), number, is_confirmed: false }
     }
 
-    /// Runs a read, and waits for the batches that it may have seen. Repeats it if one was lost.
+    /// Runs a read, and then waits for the running batches that it may have seen. Repeats the read
+    /// if any batch has ended with an unknown outcome meanwhile.
     pub(crate) async fn read<T, F>(&self, op: Op, keys: Keys<'_>, read: impl Fn() -> F) -> Result<T>
     where
         F: Future<Output = Result<T>>,
     {
         loop {
-            let lost = self.0.lock().lost;
+            let unknown_outcomes = self.0.lock().unknown_outcomes;
             let found = read().await?;
 
             for mut end in self.writers_of(keys) {
@@ -91,12 +92,14 @@ impl Unconfirmed {
                 let _closed = waited.map_err(|_elapsed| Failure::Unanswered)?;
             }
 
-            if self.0.lock().lost == lost {
+            if self.0.lock().unknown_outcomes == unknown_outcomes {
                 return Ok(found);
             }
         }
     }
 
+    /// Returns a channel for each running batch that writes one of the keys. It closes when the
+    /// batch ends.
     fn writers_of(&self, keys: Keys<'_>) -> Vec<watch::Receiver<()>> {
         let state = self.0.lock();
         let writers = state.running.values().filter(|batch| keys.overlap(&batch.keys));
@@ -108,7 +111,7 @@ impl Drop for Running {
     fn drop(&mut self) {
         let mut state = self.all.0.lock();
         if !self.is_confirmed {
-            state.lost += 1;
+            state.unknown_outcomes += 1;
         }
         state.running.remove(&self.number);
     }

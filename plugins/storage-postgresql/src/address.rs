@@ -23,7 +23,7 @@ use super::{
 
 /// Default time for opening a connection, including TLS and the login.
 const CONNECT_TIME: Duration = Duration::from_secs(15);
-/// Default head start of a server over the next one.
+/// Default time for which a server is tried alone, before the next one is tried too.
 const HEAD_START: Duration = Duration::from_secs(3);
 /// Default idle time after which TCP sends keepalive probes on a database connection.
 const KEEPALIVE: Duration = Duration::from_secs(30);
@@ -143,8 +143,9 @@ impl Address {
     }
 }
 
-/// Returns the user and the hosts of `connection_url`. Returns `None` without a source of a password,
-/// because a rotation does not affect certificates or peer authentication.
+/// Returns the user and the hosts of `connection_url`, so that the server can reject a rotation of
+/// this user's password. Returns `None` without a source of a password, because a rotation does not
+/// affect certificates or peer authentication.
 pub(crate) fn account(url: &str, environment: &Environment) -> Result<Option<Account>> {
     let mut parameters = Parameters::parse(url)?;
     environment.complete(&mut parameters)?;
@@ -221,6 +222,7 @@ fn item(list: &[String], index: usize) -> Option<&str> {
     list.get(index).or(list.first()).map(String::as_str).filter(|item| !item.is_empty())
 }
 
+/// Returns a host from its items in the parameters `host`, `hostaddr` and `port`.
 fn parse_host(name: Option<&str>, ip: Option<&str>, port: Option<&str>) -> Result<Host> {
     let name = name.or(ip).map_or_else(socket_folder, str::to_owned);
     let ip = ip.map(str::parse).transpose().map_err(|_| wrong("hostaddr", "an IP address"))?;
@@ -235,6 +237,7 @@ fn socket_folder() -> String {
     if Path::new(packaged).is_dir() { packaged } else { "/tmp" }.to_owned()
 }
 
+/// Takes the parameters of the login, except the password, and sets them in `config`.
 fn take_login(parameters: &mut Parameters, config: &mut tokio_postgres::Config) -> Result<()> {
     if let Some(user) = parameters.take("user") {
         config.user(user);
@@ -315,7 +318,8 @@ fn refuse_unsupported(
     Ok(())
 }
 
-/// Gives each host the parameter `password`, or else its password from the password file.
+/// Gives each host the parameter `password`, or else its password from the password file. The
+/// passwords follow changes of that file. The error is a warning for the log.
 fn take_passwords(
     parameters: &mut Parameters,
     environment: &Environment,
@@ -339,7 +343,8 @@ fn take_passwords(
         let found: Passwords =
             hosts.iter().map(|host| password_of_host(&text, host, &database, &user)).collect();
 
-        // A part of a password looks like a password.
+        // The file may be half-written, and a cut-off password looks like a valid one. So a reload
+        // needs a complete last line and a match.
         if files.is_reload() && (!text.ends_with('\n') || found.iter().all(Option::is_none)) {
             return Err("it has no matching line, or no line break at its end".to_owned());
         }

@@ -77,7 +77,8 @@ impl<'a> Batch<'a> {
         }
     }
 
-    /// Returns the SQL statement for the storage batch, and its arguments.
+    /// Returns the SQL statement for the storage batch, and its arguments. `version` is the new
+    /// version of all written entries. `query.rs` describes the order of the arguments.
     pub(crate) fn statement<'b>(
         &'b self,
         version: &'b &[u8],

@@ -5,7 +5,8 @@ use tokio_postgres::{Client, Row, types::Type};
 
 use crate::{connection::Connection, error::convert};
 
-/// SQL query for the fields of [`Table`]. It returns no row if the table `$1` does not exist.
+/// SQL query for the fields of [`Table`], in their order. It returns no row if the table `$1` does
+/// not exist. The subquery `keys` describes the columns `path` and `key`.
 const TABLE: &str = "
     WITH keys AS (
         SELECT attnum, atttypid, collisdeterministic,
@@ -93,6 +94,7 @@ async fn read_table(client: &Client, name: &str) -> Result<Option<Table>, tokio_
         has_rows: row.try_get(7)?,
     };
 
+    // The query above knows only whether the table uses disk space, which deleted rows do too.
     if table.is_readable {
         let rows = client.query_typed(&format!("SELECT 1 FROM {name} LIMIT 1"), &[]).await?;
         table.has_rows = !rows.is_empty();
@@ -106,6 +108,8 @@ pub(crate) async fn login(connection: &Connection) -> Result<Login> {
     row.and_then(|row| parse_login(&row)).map_err(|error| convert(&error))
 }
 
+/// Converts the row of [`LOGIN`]. If no schema of `search_path` is usable, the schema for new
+/// tables is the first one that `search_path` names explicitly.
 fn parse_login(row: &Row) -> Result<Login, tokio_postgres::Error> {
     let current_schema: Option<String> = row.try_get(1)?;
     let search_path: &str = row.try_get(2)?;

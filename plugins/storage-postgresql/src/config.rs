@@ -111,7 +111,8 @@ pub(crate) fn take_url(settings: &mut Settings) -> Result<String> {
     }
 }
 
-/// Fails for settings that ask for a protection which the storage would not give.
+/// Fails for settings that ask for TLS or a kind of login, but would have no effect. Only warns if
+/// such a setting asks for no protection.
 fn refuse_lost_protection(settings: &mut Settings) -> Result<()> {
     for (name, parameter) in MISPLACED {
         let Some(value) = settings.take_filled(name) else { continue };

@@ -40,6 +40,7 @@ impl Connection {
         let connected = sql::postgresql::connect(config, tls).await;
         let (client, mut socket) = connected.map_err(|error| convert(&error))?;
 
+        // The task drives the socket, and passes each `NOTIFY` on to the channel.
         let (notify, notifications) = watch::channel(());
         let task = tokio::spawn(async move {
             while let Some(message) = poll_fn(|task| socket.poll_message(task)).await {

@@ -129,6 +129,7 @@ fn take_mode(
     authorities: Option<&str>,
     warnings: &mut Vec<String>,
 ) -> Result<Mode> {
+    // `requiressl=1` is libpq's older form of `sslmode=require`.
     let is_required = parameters.take("requiressl").is_some_and(|value| value.starts_with('1'));
     let mut name = parameters.take_choice("sslmode", &Mode::NAMES)?;
     if name.is_none() && is_required {
@@ -170,6 +171,7 @@ fn server_check(
         warnings.push(warning.to_owned());
     }
 
+    // As in libpq, the named authorities can make the mode stricter.
     let mode = mode.effective(named, Rules::Libpq);
     let verification = mode.verification(|| read_trust(file.as_deref()))?;
     Ok(ServerCheck { mode, authorities: named, verification })

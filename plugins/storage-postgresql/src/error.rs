@@ -60,8 +60,9 @@ pub(crate) fn convert(error: &tokio_postgres::Error) -> Error {
     };
 
     let code = reported.code().code();
-    // The check of the isolation level divides by zero, or a prepared statement is in another
-    // session.
+    // These codes reveal a pooler that shares sessions. The statements divide by zero on purpose if
+    // their session is not serializable (22012). The other two codes mean that a prepared statement
+    // is missing, or exists already.
     if ["22012", "26000", "42P05"].contains(&code) {
         return Error::new(ErrorKind::Unavailable, SHARED_SESSION);
     }
@@ -78,6 +79,8 @@ pub(crate) fn convert(error: &tokio_postgres::Error) -> Error {
 /// Returns the advice that follows the message of a PostgreSQL error. It is empty for most codes.
 fn hint(code: &str, message: &str) -> &'static str {
     match code {
+        // The codes mean a read-only transaction, no memory, too many connections, and a protocol
+        // violation.
         "25006" => "; its disk may be full, or it is a replica",
         "53200" => {
             "; end its long serializable transactions, or raise its max_pred_locks_per_transaction"
@@ -94,6 +97,7 @@ fn hint(code: &str, message: &str) -> &'static str {
 /// class of the error.
 fn kind(code: &str) -> ErrorKind {
     match code {
+        // The codes mean a missing privilege, a full disk, and too many connections.
         "42501" => ErrorKind::PermissionDenied,
         "53100" => ErrorKind::Full,
         "53300" => ErrorKind::RateLimited,
@@ -101,9 +105,12 @@ fn kind(code: &str) -> ErrorKind {
         "57014" | "55P03" => ErrorKind::Timeout,
         // The server only answers reads, or a table was altered. A new connection may help.
         "25006" | "0A000" => ErrorKind::Unavailable,
+        // The data or an index is corrupt.
         "XX001" | "XX002" => ErrorKind::Corrupt,
         _ => match code.get(..2) {
+            // The classes are connection, rollback, resources, operator intervention and system.
             Some("08" | "40" | "53" | "57" | "58") => ErrorKind::Unavailable,
+            // The classes are invalid data and failed authorization.
             Some("22") => ErrorKind::InvalidArgument,
             Some("28") => ErrorKind::Unauthenticated,
             _ => ErrorKind::Internal,

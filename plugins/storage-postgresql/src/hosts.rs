@@ -1,7 +1,8 @@
 //! Opens database connections: finds the primary server among the hosts of `connection_url`.
 //!
-//! Each host has a long head start over the next one. If all were tried at the same time, a
-//! former primary server that still accepts writes could answer first.
+//! Each host is tried alone for some time, its *head start*, before the next one is tried too. If
+//! all were tried at the same time, a former primary server that still accepts writes could answer
+//! first.
 
 use std::{net::IpAddr, sync::Arc};
 
@@ -43,6 +44,7 @@ struct Preferred {
 enum Purpose {
     /// The first connection of the storage, which also looks for a pooler.
     First,
+    /// Any later connection of the storage or the HA lock.
     Further,
     /// The connection of a [`Reader`](crate::Reader), which also works with old servers.
     Reading,
@@ -68,8 +70,11 @@ impl Hosts {
         self.try_hosts(Purpose::Reading).await
     }
 
-    /// Opens a connection. After a failure, reads the service file and the password file again.
-    /// The service file is not watched, because a half-written one can be valid and lack `sslmode`.
+    /// Opens a connection. If the credentials or TLS fail, reads the service file and the password
+    /// file again, and tries once more.
+    ///
+    /// The service file is not watched for changes, because a half-written one can be valid and
+    /// lack `sslmode`.
     pub(crate) async fn connect(&self) -> Result<Connection> {
         let error = match self.try_hosts(Purpose::Further).await {
             Err(error) if is_about_credentials(&error) => error,
@@ -90,6 +95,7 @@ impl Hosts {
         self.try_hosts(Purpose::Further).await
     }
 
+    /// Tries all hosts, beginning with the one that has accepted the last connection.
     async fn try_hosts(&self, purpose: Purpose) -> Result<Connection> {
         let address = self.address.lock().clone();
         let first = self.preferred.lock().index;
@@ -97,7 +103,8 @@ impl Hosts {
         let attempts =
             hosts.map(|(index, host)| self.try_host(&address, index, host, purpose)).collect();
 
-        // The time limit of a connection does not include a lookup, which may hang.
+        // A lookup of a host name may hang, and `connect_time` does not cover it. So the next host
+        // starts after that time at the latest.
         let head_start = address.head_start.min(address.connect_time);
         let connected = dial::first_success(attempts, head_start, ATTEMPTS_MAX).await;
         connected.map_err(|errors| combine(&errors.concat()))
@@ -111,6 +118,8 @@ impl Hosts {
         host: &Host,
         purpose: Purpose,
     ) -> std::result::Result<Connection, Vec<Error>> {
+        // The host name may be a part of a password that was not escaped, so errors then show only
+        // a number.
         let name = match address.may_contain_password {
             true => format!("host {}", index + 1),
             false => format!("{}:{}", host.name, host.port),
@@ -210,15 +219,17 @@ async fn connect(
     }
 
     if purpose == Purpose::First {
-        let process =
-            timeout(time, session::process(&connection)).await.map_err(pool_is_full)??;
+        let process = timeout(time, session::backend_process_id(&connection))
+            .await
+            .map_err(pool_is_full)??;
         session::check_not_shared(&connection, process, Connection::open(config, tls)).await?;
     }
     timeout(time, session::prepare(&connection, address)).await.map_err(pool_is_full)??;
     Ok(connection)
 }
 
-/// Returns one error for the failures of all hosts. Its kind is that of the first lasting failure.
+/// Returns one error for the failures of all hosts. Its kind is that of the first failure that is
+/// not retryable, or else of the first failure.
 fn combine(errors: &[Error]) -> Error {
     let decisive = errors.iter().find(|error| !error.retryable).or(errors.first());
     let messages: Vec<&str> = errors.iter().map(|error| error.message.as_str()).collect();

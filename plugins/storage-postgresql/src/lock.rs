@@ -43,8 +43,8 @@ impl PostgresqlLock {
         Self { pool, releases: Mutex::default(), listen_failed_at: Mutex::default() }
     }
 
-    /// Runs a statement that extends the HA lock, and returns its row. The database adds `ttl` to a
-    /// time after the start of the call.
+    /// Runs [`Query::Acquire`] or [`Query::Renew`], and returns its row, if there is one. The
+    /// database adds `ttl` to a time after the start of the call.
     async fn extend(
         &self,
         op: Op,
@@ -64,9 +64,13 @@ impl PostgresqlLock {
         releases.has_changed().is_ok().then_some(releases)
     }
 
-    /// Waits until the lock of another owner may be free. `other` is the row of [`Query::Acquire`],
-    /// and `releases` must be older than that statement.
-    async fn pause(&self, other: Row, releases: Option<watch::Receiver<()>>) {
+    /// Waits until the lock of another owner may be free. `other` is the row of [`Query::Acquire`].
+    /// `releases` must have been subscribed before that statement, so that it misses no release.
+    ///
+    /// Without `releases`, this call starts to listen, and the caller tries the lock again. If
+    /// listening has failed recently, it polls instead.
+    async fn wait_until_maybe_free(&self, other: Row, releases: Option<watch::Receiver<()>>) {
+        // Null means that the owner does not announce its release, so this node polls.
         let Ok(Some(seconds)) = other.try_get(0) else { return sleep(POLL_INTERVAL).await };
 
         if let Some(mut releases) = releases {
@@ -79,7 +83,8 @@ impl PostgresqlLock {
             return sleep(POLL_INTERVAL).await;
         }
 
-        // A compatible database may accept both statements, but deliver nothing.
+        // The `NOTIFY` tests the delivery, because a compatible database may accept both
+        // statements, but deliver nothing.
         match self.pool.signal(&format!("LISTEN {RELEASES}; NOTIFY {RELEASES}")).await {
             Ok(releases) if releases.has_changed().unwrap_or(false) => {
                 *self.releases.lock() = Some(releases);
@@ -105,11 +110,12 @@ impl HaLock for PostgresqlLock {
         loop {
             let releases = self.subscribe();
             let start = Instant::now();
+            // The statement returns a row only if another owner holds the lock.
             let Some(other) = self.extend(op, Query::Acquire, key, owner, ttl).await? else {
                 return Ok(Some(ttl));
             };
 
-            let pause = self.pause(other, releases);
+            let pause = self.wait_until_maybe_free(other, releases);
             if !wait_for_next_attempt(op.deadline, start.elapsed(), pause).await {
                 return Ok(None);
             }
@@ -129,7 +135,8 @@ impl HaLock for PostgresqlLock {
     async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()> {
         self.pool.query(op, Query::Release, &[&key, &owner]).await?;
 
-        // Unlike `pg_notify`, this needs no privilege. If the database lacks it, waiting nodes poll.
+        // Unlike the function `pg_notify`, this statement needs no privilege. If the database does
+        // not support it, waiting nodes poll.
         timeout(op.remaining(), self.pool.signal(&format!("NOTIFY {RELEASES}"))).await.ok();
         Ok(())
     }

@@ -35,6 +35,8 @@ impl Parameters {
         .ok_or_else(malformed)
     }
 
+    /// Parses a URL without its scheme. The parameters of the query take precedence over the other
+    /// parts.
     fn from_url(url: &str) -> Option<Self> {
         let (credentials, rest) = split_credentials(url);
         let mut parameters = Self { may_contain_password: rest.contains('@'), ..Self::default() };
@@ -125,16 +127,18 @@ impl Parameters {
     }
 }
 
-/// Splits a URL without its scheme into `user:password` and the rest. The password may contain
-/// either `@`, or `/` and `?`.
+/// Splits a URL without its scheme into `user:password` and the rest. Without escaping, the
+/// password may contain either `@`, or `/` and `?`, but not both kinds.
 fn split_credentials(url: &str) -> (&str, &str) {
     let Some((before, after)) = url.split_once('@') else { return ("", url) };
     let query = before.split_once('?').map(|(_, query)| query);
     let last = query.and_then(|query| query.rsplit('&').next()?.split_once('='));
+    // In `host/db?user=a@b`, the `@` belongs to a parameter, and the URL has no credentials.
     if last.is_some_and(|(name, _)| WITH_AT_SIGN.contains(&name)) {
         return ("", url);
     }
 
+    // The credentials end at the last `@` before the path or the query.
     let hosts = after.split(['/', '?']).next().unwrap_or_default();
     let end = before.len() + hosts.rfind('@').map_or(0, |at| at + 1);
     (url.get(..end).unwrap_or_default(), url.get(end + 1..).unwrap_or_default())

@@ -27,8 +27,9 @@ const MEMORY_PAUSE: Duration = Duration::from_millis(50);
 struct Attempts {
     /// Whether the statement may take effect without a response.
     may_have_applied: bool,
-    /// The error of the last answer, if the database had no memory.
-    shortage: Option<Error>,
+    /// The error of the last attempt, if the database had no memory. At the deadline, it is more
+    /// helpful than a timeout.
+    out_of_memory: Option<Error>,
 }
 
 /// A pool of connections to the primary PostgreSQL server.
@@ -41,12 +42,12 @@ pub(crate) struct Pool {
     idle: Mutex<Idle>,
 }
 
-/// Connections without a call, or calls without a connection.
+/// The connections that no call uses, and the calls that wait for a connection.
 struct Idle {
     /// Open database connections that no call uses now.
     connections: IdleConnections<Arc<Connection>>,
-    /// Calls that wait for a new connection. They also take one that another call returns, because
-    /// a full pooler does not answer on new connections.
+    /// Calls that wait for a new connection. They also take a connection that another call returns,
+    /// because a pooler without free sessions does not answer on new connections.
     waiting: VecDeque<oneshot::Sender<PooledConnection>>,
 }
 
@@ -95,7 +96,7 @@ impl Pool {
         let error = match timeout_at(Instant::from_std(op.deadline), running).await {
             Ok(Ok(rows)) => return Ok(rows),
             Ok(Err(error)) => error,
-            Err(_elapsed) => attempts.shortage.unwrap_or_else(|| {
+            Err(_elapsed) => attempts.out_of_memory.unwrap_or_else(|| {
                 Error::new(ErrorKind::Timeout, "the database has not answered before the deadline")
             }),
         };
@@ -149,9 +150,9 @@ impl Pool {
 
             match result {
                 Ok(rows) => return Ok(rows),
-                Err(error) if is_serialization_failure(&error) => attempts.shortage = None,
+                Err(error) if is_serialization_failure(&error) => attempts.out_of_memory = None,
                 Err(error) if is_out_of_memory(&error) => {
-                    attempts.shortage = Some(convert(&error));
+                    attempts.out_of_memory = Some(convert(&error));
                     drop(pooled);
                     sleep(MEMORY_PAUSE).await;
                 }
@@ -179,8 +180,9 @@ impl Pool {
             Err(returned) => returned,
         };
 
-        // A task, so that the connection is opened even if the caller does not wait for it.
-        // Otherwise, calls that are cancelled early would open connections without end.
+        // The connection is opened in a task, so it completes and joins the pool even if the caller
+        // stops waiting. Otherwise, calls that are cancelled early would keep starting logins that
+        // never finish.
         let connecting = tokio::spawn(pool.connect_with_permit());
         tokio::select! {
             biased;
@@ -254,6 +256,8 @@ impl Pool {
 
 // === impl PooledConnection ===
 
+/// Returns the connection and its permit to the pool. A running statement is awaited first, in a
+/// task. A broken connection is closed, and only its permit returns.
 impl Drop for PooledConnection {
     fn drop(&mut self) {
         let pool = self.pool.clone();

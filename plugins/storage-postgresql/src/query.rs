@@ -4,8 +4,9 @@
 /// pooler could run the statement in a session that lacks the settings of `session.rs`.
 const SERIALIZABLE: &str =
     "1 / (current_setting('transaction_isolation') = 'serializable')::int = 1";
-/// Channel on which an owner announces that it has released an HA lock. The column `ha_value` has
-/// this name, or is empty if the owner runs a version that announces nothing.
+/// Channel on which an owner announces that it has released an HA lock. The owner writes this name
+/// to the column `ha_value`. The column is empty if the owner runs a version that announces
+/// nothing.
 pub(crate) const RELEASES: &str = "strongroom_lock_released";
 /// SQL expression for the time at which an HA lock expires.
 const EXPIRY: &str = "clock_timestamp() + $3 * interval '1 millisecond'";
@@ -123,7 +124,7 @@ fn list(entries: &str, collation: &str) -> String {
 /// - `$4` to `$7`: parent folder, folder, name and value of each entry to write.
 /// - `$8`: new version.
 ///
-/// The subqueries prevent other plans than index scans.
+/// The lookups are written as subqueries, so that the planner can only use index scans.
 fn apply(entries: &str, delete: &str) -> String {
     format!(
         "WITH failed AS MATERIALIZED (
@@ -162,9 +163,10 @@ fn delete(entries: &str) -> String {
     )
 }
 
-/// Returns the statement that acquires the HA lock. It writes nothing while another owner holds the
-/// lock. Only then it returns a row: the seconds until the lock expires, or null if its release
-/// will not be announced.
+/// Returns the statement that acquires the HA lock. If it succeeds, it returns no row.
+///
+/// If another owner holds the lock, it writes nothing and returns one row. That row has the seconds
+/// until the lock expires, or null if the owner will not announce its release.
 fn acquire(locks: &str) -> String {
     format!(
         "WITH other AS MATERIALIZED (

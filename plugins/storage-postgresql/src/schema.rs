@@ -74,7 +74,7 @@ async fn create_missing(connection: &Connection, config: &Config, found: &Found)
     }
 
     tracing::info!("creating the tables in the PostgreSQL database");
-    change(connection, &config.tables, &missing).await.map_err(|error| {
+    change_schema(connection, &config.tables, &missing).await.map_err(|error| {
         let message = format!(
             "cannot create the tables: {error}; an administrator can create them with these \
              statements:\n{script}"
@@ -87,14 +87,16 @@ async fn create_missing(connection: &Connection, config: &Config, found: &Found)
 async fn inspect(connection: &Connection, config: &Config) -> Result<Found> {
     let name = &config.tables.entries;
     let entries = catalog::table(connection, name).await?;
-    // The column `version` is added before the first entry is written.
+    // This server adds the column `version` before it writes its first entry. So rows without that
+    // column come from Vault or OpenBao.
     if entries.as_ref().is_some_and(|table| table.has_rows && !table.has_version) {
-        return Err(foreign(name));
+        return Err(foreign_data_error(name));
     }
 
+    // With the default name, the operator may expect the server to use Vault's default table.
     if config.has_default_table && !entries.as_ref().is_some_and(|table| table.has_rows) {
         match catalog::table(connection, VAULT_TABLE).await?.filter(|table| table.has_rows) {
-            Some(table) if !table.has_version => return Err(foreign(VAULT_TABLE)),
+            Some(table) if !table.has_version => return Err(foreign_data_error(VAULT_TABLE)),
             Some(_) => {
                 return Err(Error::config(format!(
                     "the table {VAULT_TABLE} has entries, and the default table {name} has none; \
@@ -121,7 +123,7 @@ async fn inspect(connection: &Connection, config: &Config) -> Result<Found> {
     Ok(Found { login: catalog::login(connection).await?, entries, locks })
 }
 
-fn foreign(table: &str) -> Error {
+fn foreign_data_error(table: &str) -> Error {
     Error::config(format!(
         "the table {table} contains data of Vault or OpenBao, which this server cannot use; \
          nothing was changed. To start with an empty storage, use another database, or set \
@@ -131,8 +133,9 @@ fn foreign(table: &str) -> Error {
 
 /// Returns the SQL statements that create the missing tables and columns.
 ///
-/// An existing table is not named, because it may be in a later schema of `search_path`. `CREATE
-/// TABLE IF NOT EXISTS` would hide it behind an empty table in the first schema.
+/// There is no `CREATE TABLE IF NOT EXISTS` for a table that exists. That table may be in a later
+/// schema of `search_path`, and the statement would hide it behind an empty table in the first
+/// schema.
 fn missing_tables(found: &Found, config: &Config) -> String {
     let Tables { entries, locks } = &config.tables;
     let mut sql = String::new();
@@ -227,7 +230,7 @@ async fn add_byte_index(connection: &Connection, config: &Config, table: &Table)
 
     let reason = if config.creates_tables {
         tracing::info!("creating an index for listings, because {entries} lacks COLLATE \"C\"");
-        let Err(error) = change(connection, &config.tables, &sql).await else { return };
+        let Err(error) = change_schema(connection, &config.tables, &sql).await else { return };
         error.message
     } else {
         "\"skip_create_table\" is set".to_owned()
@@ -240,7 +243,7 @@ async fn add_byte_index(connection: &Connection, config: &Config, table: &Table)
 }
 
 /// Runs SQL statements that change the schema, as one transaction.
-async fn change(connection: &Connection, tables: &Tables, sql: &str) -> Result<()> {
+async fn change_schema(connection: &Connection, tables: &Tables, sql: &str) -> Result<()> {
     // The lock makes servers that start at the same time wait for each other.
     let transaction = format!(
         "BEGIN ISOLATION LEVEL READ COMMITTED;

@@ -101,14 +101,16 @@ fn refused_parameter(error: &tokio_postgres::Error, address: &Address) -> Error 
 }
 
 /// Returns the ID of the server process that runs the next statement of a connection.
-pub(crate) async fn process(connection: &Connection) -> Result<Option<String>> {
+pub(crate) async fn backend_process_id(connection: &Connection) -> Result<Option<String>> {
     value(connection, "SELECT pg_backend_pid()").await
 }
 
-/// Fails if a pooler moves a connection to another server process than `first`, or gives this
-/// process to the `second` connection. The settings of the session would then get lost.
+/// Fails if a pooler shares server processes between connections, which would lose the settings of
+/// the session.
 ///
-/// Other clients of the pooler can hide both signs, so each statement checks its isolation level.
+/// There are two signs: `connection` has moved from the process `first` to another one, or the
+/// `second` connection gets the process `first`. Other clients of the pooler can hide both signs,
+/// so the storage's statements also check their isolation level.
 pub(crate) async fn check_not_shared(
     connection: &Connection,
     first: Option<String>,
@@ -116,7 +118,8 @@ pub(crate) async fn check_not_shared(
 ) -> Result<()> {
     let is_shared = async {
         Ok::<_, Error>(
-            process(connection).await? != first || process(&second.await?).await? == first,
+            backend_process_id(connection).await? != first
+                || backend_process_id(&second.await?).await? == first,
         )
     };
     match timeout(PROBE_TIME, is_shared).await {

@@ -148,6 +148,7 @@ impl Storage for PostgresqlStorage {
     async fn list(&self, op: Op, prefix: &str, after: &str, limit: usize) -> Result<Page> {
         key::check_prefix(prefix)?;
 
+        // `0` follows `/` in ASCII, so `end` is the first path after all subfolders.
         let folder = format!("/{prefix}");
         let end = format!("{}0", folder.strip_suffix('/').unwrap_or_default());
         // If `after` is in a subfolder, the listing continues after this subfolder.
@@ -176,6 +177,7 @@ impl Storage for PostgresqlStorage {
         let (query, arguments) = batch.statement(&bytes);
         let rows = self.pool.query(op, query, &arguments).await?;
 
+        // The statement returns the number of the first failed check, counted from 1, or null.
         let failed: Option<i64> = column(rows.first().ok_or_else(|| unexpected("a result"))?, 0)?;
         if let Some(number) = failed {
             return Err(Error::check_failed(usize::try_from(number - 1).unwrap_or_default()));

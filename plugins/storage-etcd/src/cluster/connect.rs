@@ -41,11 +41,11 @@ impl Cluster {
             tokio::join!(identify(&client, keys.root()), Self::list_members(url, &client));
         let status = status?;
 
-        let generation = self.admit(&client, status.cluster_id).await?;
+        let generation = self.verify_cluster(&client, status.cluster_id).await?;
         self.warn_of_stale_reads(url, status.version.as_deref());
 
-        // The gRPC proxy reports itself as a member without an ID. In doubt, the lock uses the
-        // renewals for a proxy, which are slower but safe everywhere.
+        // etcd's gRPC proxy reports itself as a member without an ID. A missing report counts as a
+        // proxy too. The HA lock then renews in a way that is slower, but safe everywhere.
         let is_proxy = reported.iter().flat_map(|it| it.members()).all(|member| member.id() == 0);
         self.shared.has_proxy.fetch_or(is_proxy, Ordering::Relaxed);
 
@@ -86,6 +86,7 @@ impl Cluster {
         Client::from_channel(channel, Some(options)).await
     }
 
+    /// Warns once if this version of etcd can return stale reads, or if the version is unknown.
     fn warn_of_stale_reads(&self, url: &str, version: Option<&str>) {
         let is_first = || !self.shared.warned_of_stale_reads.swap(true, Ordering::Relaxed);
         match version {

@@ -1,7 +1,10 @@
 //! Keeps all connections on one etcd cluster, and follows that cluster through a restore.
 //!
-//! A restore usually changes the cluster ID. The new cluster replaces the previous one only if it has
-//! this server's data, most configured addresses lead to it, and no previous member responds.
+//! A restore usually changes the cluster ID. The new cluster replaces the previous one only if it
+//! has this server's data, most configured addresses lead to it, and no previous member responds.
+//!
+//! The data is recognized by its *marks*: the keys below [`SERIES_PREFIX`], to which the server
+//! gives random names.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -19,7 +22,8 @@ use crate::{
 /// Maximum number of keys by which the data is recognized. A cluster usually has one.
 const MARKS_MAX: u8 = 64;
 
-/// The number of restores that this provider has followed. Each can repeat earlier revisions.
+/// The number of restores that this provider has followed. After a restore, etcd can use revisions
+/// again, so a revision is meaningful only within its generation.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Generation(pub(crate) usize);
 
@@ -40,7 +44,8 @@ struct ClusterReport {
 }
 
 impl Identity {
-    /// Returns the generation if `id` is that of the current cluster, or the first known ID.
+    /// Returns the generation if `id` is that of the current cluster. The first call makes `id` the
+    /// current cluster.
     fn generation_of(&mut self, id: u64) -> Option<Generation> {
         let current = *self.id.get_or_insert(id);
         (current == id).then_some(Generation(self.replaced_ids.len()))
@@ -57,7 +62,8 @@ impl Cluster {
         self.shared.identity.lock().replaced_at.is_some_and(|at| at.elapsed() < time)
     }
 
-    /// Reads the keys that identify the data. Remembers those of the current cluster.
+    /// Reads the marks from a member. If the member belongs to the current cluster, also remembers
+    /// them.
     pub(crate) async fn read_marks(&self, client: &Client) -> Result<GetResponse, ClientError> {
         let prefix = Keys::new(&self.shared.config.path).entry(SERIES_PREFIX);
         let options = GetOptions::new().with_prefix().with_keys_only().with_limit(MARKS_MAX.into());
@@ -71,8 +77,13 @@ impl Cluster {
         Ok(response)
     }
 
-    /// Fails unless a member belongs to the current cluster, or to its restored successor.
-    pub(super) async fn admit(&self, client: &Client, id: u64) -> Result<Generation, Failure> {
+    /// Fails unless the member with the cluster ID `id` belongs to the current cluster, or to its
+    /// restored successor. Switches to that successor, which begins a new generation.
+    pub(super) async fn verify_cluster(
+        &self,
+        client: &Client,
+        id: u64,
+    ) -> Result<Generation, Failure> {
         if let Some(generation) = self.shared.identity.lock().generation_of(id) {
             return Ok(generation);
         }

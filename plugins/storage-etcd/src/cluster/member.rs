@@ -15,7 +15,8 @@ pub(super) struct Members {
     pub(super) ordered: Vec<Arc<Member>>,
     /// Duration of the last successful request.
     pub(super) response_time: Duration,
-    /// The version of [`Shared::reported`](super::Shared::reported) that `ordered` contains.
+    /// The list from [`Shared::reported`](super::Shared::reported) that was last merged into
+    /// `ordered`.
     pub(super) reported: Arc<[String]>,
 }
 
@@ -49,7 +50,8 @@ impl Cluster {
             return Ok(client);
         }
 
-        // In a task, a connection that is too slow for this request still serves the next one.
+        // The connection is opened in a task. If it is too slow for this request, it still serves
+        // the next one.
         let cluster = self.clone();
         let member = member.clone();
         let task = tokio::spawn(async move {

@@ -45,7 +45,8 @@ struct Exchange<R> {
     request: R,
     /// Whether a write may have taken effect. An attempt holds this lock while it sends a write.
     maybe_applied: tokio::sync::Mutex<bool>,
-    /// One permit, for the attempt that is not a hedge.
+    /// One permit, for the first attempt of a repeatable request. Concurrent further attempts, the
+    /// hedges, need a permit from `Cluster::hedges`.
     main_attempt: Semaphore,
 }
 
@@ -90,7 +91,9 @@ impl Cluster {
         }
     }
 
-    /// Starts an attempt for one member after the other, until one of the attempts succeeds.
+    /// Starts an attempt for one member after the other, until one of the attempts succeeds. The
+    /// next attempt starts when one fails, or after twice the last response time. Earlier attempts
+    /// go on.
     pub(super) fn first_success<T, E, F: Future<Output = Result<T, E>>>(
         &self,
         attempt: impl Fn(Arc<Member>) -> F,
@@ -101,8 +104,9 @@ impl Cluster {
         dial::first_success(attempts, head_start, PARALLEL_MAX)
     }
 
-    /// Asks one member. The inner result is final, and the outer error asks for another member. Waits
-    /// up to `request_timeout` for the end of an election.
+    /// Asks one member. An outer `Ok` is the final result of the request, even if it is an error.
+    /// An outer `Err` lets the caller try another member. Waits up to `request_timeout` for the end
+    /// of an election.
     async fn ask<T, F>(
         &self,
         member: Arc<Member>,
@@ -147,7 +151,8 @@ impl Cluster {
         }
     }
 
-    /// Sends a request. A write first waits until all earlier attempts have certainly failed.
+    /// Sends a request to one member. A repeatable request waits for a permit, which limits the
+    /// hedges. Any other request is sent only after all earlier attempts have certainly failed.
     async fn send_if_safe<T, F>(
         &self,
         member: &Arc<Member>,
@@ -232,7 +237,8 @@ impl Cluster {
     fn record_silence(&self, member: &Member, client: &Arc<Client>, start: Instant) {
         let silence = member.silent_since.lock().get_or_insert(start).elapsed();
 
-        // The margin covers a call that has about as much time as `request_timeout`.
+        // The limit is 80% of `request_timeout`, so that it covers a call whose deadline comes
+        // slightly before that timeout.
         if silence >= self.shared.config.request_timeout / 5 * 4 {
             member.disconnect(client);
         }

@@ -1,5 +1,8 @@
 //! The state of an HA lock that this instance has granted, which decides how a renewal begins. This
 //! module reads no clock, and sends no request.
+//!
+//! The lock is an etcd key with a lease. A *grant* is the record of the last call that has acquired
+//! or renewed it. `renewal.rs` carries out the renewal.
 
 use std::{sync::Weak, time::Duration};
 
@@ -11,7 +14,7 @@ use tokio::time::Instant;
 pub(super) struct Lease {
     pub(super) id: i64,
     pub(super) ttl: Duration,
-    /// End of the time that calls have granted to the owner.
+    /// The latest time until which a call has promised the lock to the owner.
     pub(super) needed_until: Instant,
     /// Raft term before the lease was created. No leader of an earlier term knows the lease, so
     /// none can renew it, even if a proxy sends the keep-alive and the read to different members.
@@ -20,8 +23,9 @@ pub(super) struct Lease {
 
 /// The connection on which etcd has answered, and its Raft term at that time.
 ///
-/// A deposed leader of etcd still renews leases for a moment, and its successor does not know. But
-/// if the same member reports the same term again, no successor existed when the renewal began.
+/// A deposed leader of etcd still renews leases for a moment, and its successor does not learn of
+/// these renewals. So a keep-alive counts only if the same member reports the same term as before.
+/// Then no successor existed when the renewal began.
 pub(super) struct Baseline {
     pub(super) term: u64,
     pub(super) client: Weak<Client>,
@@ -55,7 +59,8 @@ pub(super) enum Renewal {
 }
 
 impl Lease {
-    /// Returns the time to live for a renewal. It must not cut the time of an earlier call.
+    /// Returns the time to live for a renewal. It is at least `wanted`, and never ends before the
+    /// time that an earlier call has promised.
     pub(super) fn ttl_for(self, now: Instant, wanted: Duration) -> Duration {
         self.needed_until.saturating_duration_since(now).max(wanted)
     }

@@ -1,4 +1,8 @@
-//! Renews the HA lock on etcd, with a keep-alive of its lease or with a move to a new lease.
+//! Renews the HA lock on etcd, which is a key with a lease.
+//!
+//! A *keep-alive* extends the lease in one round trip. But it bypasses etcd's Raft log, so a
+//! deposed leader may answer it. A *move* attaches the key to a new lease through the log, which
+//! takes two round trips.
 //!
 //! A renewal is a series of attempts. [`Grant::begin_renewal`] chooses the first attempt, and the
 //! result of each attempt chooses the next one:
@@ -42,8 +46,8 @@ impl EtcdLock {
     /// Only a success stores a confirmed grant. After an error or a cancellation, the next renewal
     /// therefore begins with a move.
     pub(super) async fn try_renew(&self, request: LockRequest<'_>) -> Result<Option<Duration>> {
-        let mut last_grant = self.take_turn(request).await?;
-        let own_grant = last_grant.as_mut().filter(|grant| request.continues(grant));
+        let mut last_grant = self.lock_last_grant(request).await?;
+        let own_grant = last_grant.as_mut().filter(|grant| request.matches_grant(grant));
         let old_lease = own_grant.as_ref().map(|grant| grant.lease);
 
         let mut attempt = self.first_attempt(own_grant, request.ttl);
@@ -132,7 +136,7 @@ impl EtcdLock {
 
         // Second round trip: write the key only if it is unchanged. Another owner may have acquired
         // the lock since the read.
-        let Some(stored) = self.attach(request, lease, own.stored.modified).await? else {
+        let Some(stored) = self.put_with_lease(request, lease, own.stored.modified).await? else {
             return Ok(AttemptResult::Continue(Renewal::Move));
         };
 
@@ -143,9 +147,12 @@ impl EtcdLock {
     /// Prepares a keep-alive in place of the move that began at `start`. Returns `None` if etcd does
     /// not renew the old lease. `answer` is set if the move has sent a keep-alive already.
     ///
-    /// A full etcd grants no leases, but accepts keep-alives. The answer to a first keep-alive is the
-    /// baseline for a second one. No move has to void earlier moves, because etcd rejects them too.
-    /// Behind a proxy, [`Self::confirm_keep_alive`] notices a deposed leader.
+    /// A full etcd grants no leases, but accepts keep-alives. A keep-alive counts only if its
+    /// member and term match those of an earlier answer, the [`Baseline`]. So a first keep-alive
+    /// supplies the baseline for a second one.
+    ///
+    /// A late move cannot interfere, because a full etcd rejects it too. Behind a proxy,
+    /// [`Self::confirm_keep_alive`] notices a deposed leader.
     async fn fall_back_to_keep_alive(
         &self,
         request: LockRequest<'_>,
@@ -183,7 +190,9 @@ impl EtcdLock {
         let passed = start.elapsed();
         let left = self.time_to_live(op, lease.id).await?;
 
-        // A deposed leader reports an endless time, and a new one adds its election timeout.
+        // Less than half of the time to live counts as a failed keep-alive. More than all of it
+        // means that the leader has changed: a deposed leader reports an endless time, and a new
+        // one adds its election timeout.
         let is_renewed = (lease.ttl / 2..=lease.ttl).contains(&left);
         Ok(is_renewed.then(|| lease.ttl.min(passed + left)))
     }

@@ -1,4 +1,6 @@
 //! The etcd requests from which the HA lock is built. Each of them may be sent more than once.
+//!
+//! The lock is a key with a lease, and its value is the owner.
 
 use std::{
     sync::{Arc, atomic::Ordering},
@@ -32,6 +34,7 @@ pub(super) struct StoredLock {
     pub(super) modified: i64,
     /// Revision of etcd when the lock was read.
     pub(super) revision: i64,
+    /// The connection and the Raft term of the read, with which the next keep-alive is compared.
     pub(super) baseline: Baseline,
 }
 
@@ -96,8 +99,9 @@ impl EtcdLock {
         let request =
             |client: Arc<Client>| async move { client.lease_client().grant(seconds, None).await };
 
-        // etcd starts the lease after `start`, so `needed_until` is never too late. For `term`, see
-        // `Lease::term`.
+        // etcd starts the lease after `start`, so `needed_until` is never too late. The term is
+        // read before the lease is created, because no leader of an earlier term may know the
+        // lease.
         let start = Instant::now();
         let term = self.term.load(Ordering::Relaxed);
         let granted = self.cluster.call(op, Repeat::Allowed, request).await?;
@@ -108,7 +112,7 @@ impl EtcdLock {
 
     /// Writes the key with a lease, unless the key has changed since the revision `modified`. Returns
     /// the HA lock if it now has this lease.
-    pub(super) async fn attach(
+    pub(super) async fn put_with_lease(
         &self,
         LockRequest { op, name, owner, .. }: LockRequest<'_>,
         lease: Lease,
