@@ -93,8 +93,8 @@ pub(crate) struct Config {
     pub(crate) key_name: String,
     /// Version of the Key Vault API. `None` means the default of the SDK.
     pub(crate) api_version: Option<String>,
-    /// Whether the vault may only ask for access tokens for its own domain. The vaults of Azure
-    /// Stack Hub ask for tokens for a domain of the tenant.
+    /// Whether the vault may ask only for access tokens for its own domain. This is off for Azure
+    /// Stack Hub, whose vaults ask for tokens for a domain of the tenant.
     pub(crate) checks_audience: bool,
     /// URL of Microsoft Entra, which issues access tokens.
     pub(crate) authority: String,
@@ -121,7 +121,8 @@ struct Source<'a> {
     environment: &'a dyn Fn(&str) -> Option<String>,
 }
 
-/// Adds the variables for the login to the settings of a block. The server does this only for seals.
+/// Fills missing login settings from their environment variables. The server does this itself for a
+/// seal, but not for the block of a listener.
 pub(crate) fn with_login_variables(
     mut settings: BTreeMap<String, String>,
     environment: &dyn Fn(&str) -> Option<String>,

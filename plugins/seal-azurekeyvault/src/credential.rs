@@ -40,9 +40,11 @@ pub(crate) fn credential(
     config.identity.credential(&config.authority, &http.azure, &http.identity)
 }
 
-/// Returns the scope of the access token that the vault at `url` asks for in these headers. With
-/// `checks_audience`, its host must be a parent domain of the vault, so that a wrong URL gets no token
-/// for another service.
+/// Returns the OAuth scope that the vault at `url` asks for in the header `WWW-Authenticate` of a
+/// 401 response.
+///
+/// With `checks_audience`, returns `None` unless the scope's host is a parent domain of the vault.
+/// So a wrong URL gets no access token for another service.
 pub(crate) fn scope(config: &Config, url: &str, headers: &HeaderMap) -> Option<String> {
     let challenge = headers.get(WWW_AUTHENTICATE)?.to_str().ok()?;
     let parameter = |name: &str| challenge.split_once(name)?.1.split('"').next();

@@ -82,20 +82,20 @@ fn is_name(segment: &str) -> bool {
 
 /// Retries [`get`] after throttling and other temporary errors, which would stop a first start.
 async fn get_with_retries(op: Op, config: &Config, url: &Url) -> Result<Secret<String>> {
-    let requested = Pause::default();
+    let requested_pause = Pause::default();
 
     for pause in RETRY_PAUSES {
-        let error = match get(config, url, &requested).await {
+        let error = match get(config, url, &requested_pause).await {
             Err(error) if error.retryable && op.remaining() > pause * 2 => error,
             result => return result,
         };
 
         tokio::time::sleep(pause).await;
         // If Azure's pause ends after the deadline, the caller gets the error of the download.
-        requested.wait(op, "Azure").await.or(Err(error))?;
+        requested_pause.wait(op, "Azure").await.or(Err(error))?;
     }
 
-    get(config, url, &requested).await
+    get(config, url, &requested_pause).await
 }
 
 /// Returns the value of a secret.
@@ -148,6 +148,7 @@ fn not_a_vault(url: &Url) -> Error {
     Error::new(ErrorKind::Unauthenticated, message)
 }
 
+/// Creates the HTTP client for the requests to Key Vault.
 fn client(config: &Config) -> Result<Client> {
     let trust = outbound::trust(config.network.ca_file.as_deref(), "the setting \"tls_ca_file\"")?;
     outbound::client(trust, None, config.network.proxies.clone())
@@ -176,25 +177,26 @@ fn refusal(url: &Url, status: StatusCode, json: &Value) -> Error {
 /// PKCS#12 without a password in base64. A secret that people upload may lack the content type.
 fn to_pem(secret: &str) -> Result<Secret<String>, String> {
     let (mut chain, key) = if tls::is_pem(secret.as_bytes()) {
-        let chain = tls::certificates(secret.as_bytes()).map_err(explain)?;
-        (chain, tls::private_key(secret.as_bytes(), Some("")).map_err(explain)?)
+        let chain = tls::certificates(secret.as_bytes()).map_err(certificate_error_text)?;
+        (chain, tls::private_key(secret.as_bytes(), Some("")).map_err(certificate_error_text)?)
     } else {
         let store = parse_pkcs12(secret)?;
         let (_, entry) = store.private_key_chain().ok_or(NO_KEY)?;
         let chain = entry.certs().iter().map(|one| one.as_der().to_vec().into()).collect();
-        (chain, tls::private_key(entry.key().as_der(), Some("")).map_err(explain)?)
+        (chain, tls::private_key(entry.key().as_der(), Some("")).map_err(certificate_error_text)?)
     };
 
+    // `Identity::new` checks that the key belongs to the first certificate.
     match Identity::new(chain.clone(), &key) {
         Ok(_) => {}
         // The error has the number of the key's certificate, counted from 1.
         Err(tls::Error::ChainOrder(number)) => chain.swap(0, number - 1),
-        Err(error) => return Err(explain(error)),
+        Err(error) => return Err(certificate_error_text(error)),
     }
 
     let chain: tls::Result<String> = chain.iter().map(|der| tls::certificates_pem(der)).collect();
-    let key = tls::private_key_pem(key.secret_der(), Some("")).map_err(explain)?;
-    Ok(Secret::new(chain.map_err(explain)? + key.as_str()))
+    let key = tls::private_key_pem(key.secret_der(), Some("")).map_err(certificate_error_text)?;
+    Ok(Secret::new(chain.map_err(certificate_error_text)? + key.as_str()))
 }
 
 /// Parses PKCS#12 without a password from base64.
@@ -205,7 +207,7 @@ fn parse_pkcs12(secret: &str) -> Result<KeyStore, &'static str> {
 }
 
 /// Returns the text of an error in a certificate. A missing key gets the remedy for Key Vault.
-fn explain(error: tls::Error) -> String {
+fn certificate_error_text(error: tls::Error) -> String {
     match error {
         tls::Error::NoKey(_) => NO_KEY.to_owned(),
         other => other.to_string(),

@@ -38,12 +38,13 @@ pub(crate) fn convert(key: &str, bad_request: ErrorKind, error: &azure_core::Err
         SdkErrorKind::Credential | SdkErrorKind::Other => ErrorKind::Unauthenticated,
     };
 
-    // The flag tells the server that Azure is reachable, so that it does not poll quickly.
+    // For a seal, `maybe_applied` means that the service has responded. The server then does not
+    // poll quickly.
     let maybe_applied = !matches!(cause.kind(), SdkErrorKind::Connection | SdkErrorKind::Io);
     Error { maybe_applied, ..Error::new(kind, format!("{key}: {step}{text}")) }
 }
 
-/// Begins a pause if the response in this error asks for one.
+/// Begins a pause of all requests if the response in this error asks for one.
 pub(crate) fn note_pause(pause: &Pause, error: &azure_core::Error) {
     if let SdkErrorKind::HttpResponse { status, raw_response: Some(response), .. } =
         innermost(error).kind()
@@ -53,6 +54,8 @@ pub(crate) fn note_pause(pause: &Pause, error: &azure_core::Error) {
     }
 }
 
+/// Returns the error kind for an HTTP status. `is_login` says that the response came from the
+/// service that issues access tokens.
 fn kind_of_status(status: u16, is_login: bool, bad_request: ErrorKind) -> ErrorKind {
     match status {
         429 => ErrorKind::RateLimited,

@@ -1,4 +1,6 @@
 //! Authorizes and sends the requests of a sandboxed plugin that has a grant "azure-key-vault".
+//!
+//! A grant lets the plugin use one key. The server adds the access token to each request.
 
 use std::sync::Arc;
 
@@ -41,6 +43,7 @@ impl GrantedVaultKey {
         let config = Config::from_settings(settings, environment)?;
 
         let login_clients = HttpClients::new(&config.network)?;
+        // The credential is created here only to report unusable files early.
         credential(&config, &login_clients).map_err(unusable)?;
 
         let network = &config.network;
@@ -114,6 +117,7 @@ impl Vault {
         })
     }
 
+    /// Sends one request for `path` below the URL of the key. An empty body means GET.
     async fn send(
         &self,
         path: &str,

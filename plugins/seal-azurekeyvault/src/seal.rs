@@ -55,12 +55,12 @@ impl Client {
         Arc::new(Self { keys, has_token: false.into() })
     }
 
-    /// Lets only one request run until the client has a token. The caller holds the guard until the
-    /// response. Returns `None` once a request has succeeded.
+    /// Lets only one request run until the client has an access token. The caller holds the
+    /// returned guard until the response arrives. Returns `None` once a request has succeeded.
     ///
-    /// Until then, the SDK sends each request without a token. The rejection of one such request
-    /// would discard the token that another request has just received.
-    async fn take_turn(&self) -> Option<tokio::sync::MutexGuard<'_, bool>> {
+    /// Without a token, the SDK first sends each request unauthenticated. The rejection of one such
+    /// request would discard the token that another request has just received.
+    async fn serialize_until_token(&self) -> Option<tokio::sync::MutexGuard<'_, bool>> {
         Some(self.has_token.lock().await).filter(|has_token| !**has_token)
     }
 }
@@ -88,14 +88,15 @@ impl AzureSeal {
         request: impl Future<Output = azure_core::Result<T>> + Send,
     ) -> Result<T> {
         let late = |_| self.deadline_error();
-        let turn =
-            tokio::time::timeout_at(op.deadline.into(), client.take_turn()).await.map_err(late)?;
-        // Azure may have asked for a pause in its response to the previous turn.
+        let guard = tokio::time::timeout_at(op.deadline.into(), client.serialize_until_token())
+            .await
+            .map_err(late)?;
+        // The response to the request that held the guard before may have asked for a pause.
         self.pause.wait(op, &format!("{}: Azure", self.key_description)).await?;
 
         let result = tokio::time::timeout_at(op.deadline.into(), request).await.map_err(late)?;
         let result = result.inspect_err(|error| note_pause(&self.pause, error));
-        if let Some(mut has_token) = turn {
+        if let Some(mut has_token) = guard {
             *has_token = result.is_ok();
         }
 
@@ -156,7 +157,7 @@ impl Seal for AzureSeal {
         let key = self.call(op, &client, ErrorKind::InvalidArgument, request).await?;
 
         let problem = match &key {
-            Some(key) => key.attributes.as_ref().and_then(problem),
+            Some(key) => key.attributes.as_ref().and_then(key_problem),
             None => Some("does not exist; recover it, as a new key unseals no data"),
         };
         let key_id = key.map(|key| key.version).unwrap_or_default();
@@ -228,7 +229,7 @@ fn request_body(value: Vec<u8>) -> azure_core::Result<RequestContent<KeyOperatio
 }
 
 /// Returns the reason why a Key Vault key cannot encrypt or decrypt, if there is one.
-fn problem(attributes: &KeyAttributes) -> Option<&'static str> {
+fn key_problem(attributes: &KeyAttributes) -> Option<&'static str> {
     let now = OffsetDateTime::now_utc();
     if attributes.enabled == Some(false) {
         Some("is disabled; enable it")

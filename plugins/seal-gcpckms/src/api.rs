@@ -14,7 +14,9 @@ use crate::config::Config;
 pub(crate) struct Api {
     pub(crate) config: Config,
     client: BoundedClient,
+    /// Gets and caches the access token.
     login: Login,
+    /// The time without requests that an error response has asked for.
     pause: Pause,
 }
 
@@ -60,6 +62,7 @@ impl Api {
         })
     }
 
+    /// Sends one request with the access token, and decodes the response. Has no time limit.
     async fn send(&self, op: Op, method: &str, body: Value) -> Result<Value> {
         self.pause.wait(op, "Cloud KMS").await?;
 
@@ -93,9 +96,10 @@ fn decode(response: &Response<Bytes>) -> Result<Value> {
     let reason = outbound::excerpt(text("/error/message").unwrap_or("unexpected response"));
     let (kind, remedy) = classify(status, text("/error/status").unwrap_or_default(), &reason);
 
-    // The flag tells the server that KMS is reachable, so that it does not poll quickly.
+    // For a seal, `maybe_applied` means that the service has responded. The server then does not
+    // poll quickly.
     let mut error = Error::new(kind, format!("{reason} (status {status}){remedy}")).maybe_applied();
-    // The next attempt has a new access token.
+    // `send` has dropped a rejected access token, so a retry gets a new one.
     error.retryable |= kind == ErrorKind::Unauthenticated;
     Err(error)
 }

@@ -78,6 +78,7 @@ impl Config {
         );
 
         let credentials = take_credentials(&mut settings, environment)?;
+        // The universe is the domain of the Google cloud, usually `googleapis.com`.
         let universe = credentials.universe()?;
         let endpoint = settings.take_filled("endpoint").unwrap_or(format!("cloudkms.{universe}"));
         let endpoint = url(endpoint.trim())?;
@@ -107,6 +108,7 @@ fn take_headers(
     Ok(headers)
 }
 
+/// Takes the settings of the credentials: their source, their permitted type, and their scopes.
 fn take_credentials(
     settings: &mut Settings,
     environment: &dyn Fn(&str) -> Option<String>,

@@ -32,7 +32,7 @@ impl KmsSeal {
     }
 }
 
-/// Wraps and unwraps secrets with Cloud KMS, and ignores `aad`.
+/// Wraps and unwraps secrets with Cloud KMS, and ignores the additional authenticated data `aad`.
 ///
 /// KMS could authenticate `aad`, but Vault does not use that feature, and Vault's blobs must remain
 /// valid. The server authenticates `aad` with the data key.

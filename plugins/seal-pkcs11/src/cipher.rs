@@ -36,6 +36,8 @@ pub(crate) fn encrypt(
     Ok(Blob { ciphertext, iv, key_id: config.key.to_string(), mechanism: mechanism.number() })
 }
 
+/// Encrypts with the public key that belongs to `private_key`. By default, this process reads the
+/// public key and does the encryption itself.
 fn encrypt_with_rsa(
     session: &Session,
     config: &Config,
@@ -69,7 +71,8 @@ fn encrypt_with_rsa(
         })
 }
 
-/// Fails if a secret is too long for an RSA key. tpm2-pkcs11 reports that like an outage.
+/// Fails if a secret is too long for an RSA key. The check comes first because tpm2-pkcs11 reports
+/// a long secret like an outage. It is skipped if the token does not reveal the modulus.
 fn check_length(
     session: &Session,
     config: &Config,
@@ -79,7 +82,7 @@ fn check_length(
     let found = session.get_attributes(public_key, &[AttributeType::Modulus]).unwrap_or_default();
     let [Attribute::Modulus(modulus)] = found.as_slice() else { return Ok(()) };
 
-    // RFC 8017, section 7.1.1.
+    // This is the size of the OAEP padding (RFC 8017, section 7.1.1).
     let padding = 2 * config.rsa.hash.padding().digest.output_size() + 2;
     if !modulus.is_empty() && plaintext.len() + padding > modulus.len() {
         return Err(Error::new(ErrorKind::TooLarge, "the secret is too long for the RSA key"));
@@ -109,7 +112,8 @@ pub(crate) fn decrypt(
     plaintext.map(Secret::new).map_err(convert)
 }
 
-/// Returns the mechanism that has encrypted a blob. OpenBao does not store it.
+/// Returns the mechanism that has encrypted a blob, or `None` for a blob of OpenBao, which stores
+/// no mechanism.
 fn stored_mechanism(blob: &Blob) -> Result<Option<Mechanism>> {
     let number = blob.mechanism;
     if number == 0 {

@@ -33,7 +33,8 @@ const WITHOUT_EFFECT: [(&str, &str); 7] = [
 const ALIASES: [(&str, &str); 3] =
     [("lib", "module"), ("token_label", "token"), ("key_label", "label")];
 
-/// The seal itself never repeats a refused PIN, and recovers when a locked token is unlocked.
+/// The server may retry this seal after a rejected PIN. That is safe, because the seal itself does
+/// not send a refused PIN again. The retries let it recover when a locked token is unlocked.
 pub(crate) const DECLARATION: Declaration =
     Declaration::new("A key in a hardware security module unseals the server.", SETTINGS)
         .with_retry_of_rejected_credentials(true);
@@ -141,6 +142,8 @@ fn take_with_alias(settings: &mut Settings, name: &str, alias: &str) -> Result<O
     }
 }
 
+/// Takes the settings that select the token. At least one of label, slot and serial number is
+/// needed.
 fn token_filter(settings: &mut Settings, label: Option<String>) -> Result<TokenFilter> {
     let slot = parsed(settings, "slot", number, "a number")?;
     let serial = settings.take_filled("serial");

@@ -63,12 +63,13 @@ pub(crate) fn encrypt(
     Err(first_refusal.map_or_else(no_iv, convert))
 }
 
+/// Reports whether the HSM has rejected the parameters of the mechanism, and so this kind of IV.
 fn refuses_parameters(error: &Pkcs11Error) -> bool {
     matches!(error, Pkcs11Error::Pkcs11(RvError::ArgumentsBad | RvError::MechanismParamInvalid, _))
 }
 
-/// Splits the output of the HSM into ciphertext and IV. `parameter` is the IV of the mechanism
-/// after the call.
+/// Splits the output of the HSM into ciphertext and IV. Bytes after the tag are the IV. Otherwise
+/// the IV is `parameter`: the IV argument after the call, which the HSM may have overwritten.
 fn separate_iv(
     mut output: Vec<u8>,
     parameter: Vec<u8>,

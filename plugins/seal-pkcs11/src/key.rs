@@ -49,7 +49,8 @@ impl fmt::Display for KeyName {
     }
 }
 
-/// Finds the decryption key in the HSM, and returns its PKCS#11 mechanism and handle.
+/// Finds the decryption key in the HSM, and returns its PKCS#11 mechanism and handle. Without a
+/// `wanted` mechanism, an AES key comes before an RSA key.
 pub(crate) fn find(
     session: &Session,
     name: &KeyName,
@@ -85,6 +86,7 @@ pub(crate) fn find_public(
     })
 }
 
+/// Returns the object that has all these attributes, if there is one. Fails if there are several.
 fn find_one(
     session: &Session,
     class: [Attribute; 2],

@@ -34,6 +34,7 @@ pub(crate) type SharedLibrary = Arc<tokio::sync::Mutex<Library>>;
 pub(crate) struct Library {
     functions: Pkcs11,
     is_initialized: bool,
+    /// The accepted and the refused PINs of each token.
     logins: LoginsByToken,
 }
 
@@ -91,6 +92,7 @@ impl Library {
         attempt(self)
     }
 
+    /// Initializes the library. If it is initialized already, finalizes it first.
     fn initialize(&mut self) -> Result<()> {
         if self.is_initialized {
             self.is_initialized = false;

@@ -26,12 +26,15 @@ pub(crate) type LoginsByToken = BTreeMap<String, Logins>;
 pub(crate) struct Token {
     pub(crate) filter: TokenFilter,
     pub(crate) pin: Credential,
-    /// The PIN of a changed file replaces this one only after the token has refused it.
+    /// The PIN that logins use. If the PIN's file changes, the new PIN replaces this one only after
+    /// the token has refused this one.
     pin_in_use: Mutex<Secret<String>>,
 }
 
-/// The answers of a token to logins. A token locks itself after a few wrong PINs, and the server
-/// repeats its health checks and its attempts to unseal.
+/// The PINs that a token has accepted and refused.
+///
+/// A token locks itself after a few wrong PINs, and the server repeats its health checks and its
+/// attempts to unseal. So a refused PIN is not sent again, until the token's PIN has changed.
 #[derive(Default)]
 pub(crate) struct Logins {
     accepted: Option<Secret<String>>,
@@ -70,34 +73,38 @@ impl Token {
 }
 
 impl Logins {
+    /// Logs in, unless the token has already refused this PIN.
     fn log_in(&mut self, library: &Pkcs11, slot: Slot, pin: &Secret<String>) -> Result<Session> {
-        // A PIN that was staged early may be right after a change in the token.
+        // The operator may have updated the PIN's file before changing the PIN in the token. If the
+        // token now refuses the last accepted PIN, the list of refused PINs is reset, and this PIN
+        // gets another try.
         if self.refused.contains(pin) {
-            self.confirm(library, slot);
+            self.retry_accepted_pin(library, slot);
         }
         if self.refused.contains(pin) {
             return Err(pin_refused());
         }
 
-        if let Some(session) = self.send(library, slot, pin)? {
+        if let Some(session) = self.try_pin(library, slot, pin)? {
             return Ok(session);
         }
-        // A login resets the token's count of wrong PINs before other nodes add to it.
-        self.confirm(library, slot);
+        // A successful login resets the token's count of wrong PINs, before other nodes add to that
+        // count.
+        self.retry_accepted_pin(library, slot);
         self.refused.insert(0, pin.clone());
         self.refused.truncate(REFUSED_MAX);
         Err(pin_refused())
     }
 
     /// Logs in with the last accepted PIN, which shows whether the token's PIN has changed.
-    fn confirm(&mut self, library: &Pkcs11, slot: Slot) {
+    fn retry_accepted_pin(&mut self, library: &Pkcs11, slot: Slot) {
         if let Some(pin) = self.accepted.clone() {
-            drop(self.send(library, slot, &pin));
+            drop(self.try_pin(library, slot, &pin));
         }
     }
 
-    /// Returns `None` if the token refuses the PIN.
-    fn send(
+    /// Opens a session and sends the PIN. Returns `None` if the token refuses the PIN.
+    fn try_pin(
         &mut self,
         library: &Pkcs11,
         slot: Slot,
@@ -111,6 +118,8 @@ impl Logins {
             // Another plugin in this process may have logged in.
             Err(Pkcs11Error::Pkcs11(RvError::UserAlreadyLoggedIn, _)) => {}
             Err(Pkcs11Error::Pkcs11(RvError::PinIncorrect, _)) => {
+                // If the token accepted this PIN before, its PIN has changed, and the earlier
+                // refusals no longer count.
                 if let Some(former) = self.accepted.take_if(|it| it == pin) {
                     self.refused = vec![former];
                 }

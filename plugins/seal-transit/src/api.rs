@@ -12,10 +12,7 @@ use reqwest::Url;
 use serde_json::Value;
 use tokio::time::timeout;
 
-use crate::{
-    config::{Address, Config},
-    transport::Connection,
-};
+use crate::{address::Address, config::Config, transport::Connection};
 
 /// Maximum number of redirects of one call. The active node may change during the call.
 const REDIRECTS_MAX: usize = 2;
@@ -24,6 +21,7 @@ const REDIRECTS_MAX: usize = 2;
 pub(crate) struct Api {
     pub(crate) config: Config,
     connection: Connection,
+    /// The time without requests that an error response has asked for.
     pause: Pause,
 }
 
@@ -87,13 +85,15 @@ impl Api {
             url = target;
             let connection =
                 self.config.transport.connect(&Address { url: url.clone(), socket: None })?;
-            // The flag tells the server that the address answers, so that it does not poll quickly.
+            // For a seal, `maybe_applied` means that the service has responded, as the first server
+            // has. The server then does not poll quickly.
             let sent = connection.send(&url, self.request(token, body.as_ref())).await;
             response = sent.map_err(Error::maybe_applied)?;
         }
         Ok(response)
     }
 
+    /// Builds a request without its URL. A body makes it a PUT, and otherwise it is a GET.
     fn request(&self, token: Option<&HeaderValue>, body: Option<&Bytes>) -> Request<Bytes> {
         let mut request = Request::new(body.cloned().unwrap_or_default());
         *request.method_mut() = if body.is_some() { Method::PUT } else { Method::GET };
@@ -112,7 +112,8 @@ impl Api {
     }
 }
 
-/// Returns the target if the response is a redirect. Fails if the target has less protection.
+/// Returns the target if the response is a redirect. Fails if the redirect leads from HTTPS to
+/// plain HTTP, or has no valid target.
 fn redirect(from: &Url, response: &Response<Bytes>) -> Result<Option<Url>> {
     if !matches!(response.status().as_u16(), 301 | 302 | 307 | 308) {
         return Ok(None);
@@ -142,6 +143,7 @@ fn decode(response: &Response<Bytes>, token: Option<&HeaderValue>) -> Result<Val
     let code = response.headers().get(codes::ERROR_HEADER).and_then(|it| it.to_str().ok());
     let (kind, remedy) = classify(status, Reason::of_message(code, &reason), token.is_some());
 
+    // An error text may quote the token, which must not reach the log.
     if let Some(token) = token.and_then(|token| token.to_str().ok()) {
         reason = reason.replace(token, "(the token)");
     }
@@ -180,7 +182,8 @@ fn classify(status: u16, reason: Reason, has_token: bool) -> (ErrorKind, &'stati
         404 | 405 => (PermissionDenied, "; check \"address\", \"namespace\" and \"mount_path\""),
         429 => (RateLimited, ""),
         503 if reason == Reason::Sealed => (Unavailable, "; unseal this server"),
-        // A standby answers with 412 until it has the newest data.
+        // A standby answers with 412 until it has the newest data. Vault uses 472 for a DR
+        // secondary, and 473 for a performance standby.
         408 | 412 | 472 | 473 | 500.. => (Unavailable, ""),
         _ => (ErrorKind::Internal, "; check that \"address\" names Vault or OpenBao"),
     }

@@ -2,16 +2,14 @@
 //!
 //! The server has already replaced settings by their environment variables.
 
-use std::path::PathBuf;
-
 use http::HeaderValue;
 use plugin_api::{
     Declaration, Result, Setting, Settings,
-    settings::{asked, invalid, optional, required, with_default_host},
+    settings::{asked, invalid, optional, required},
 };
-use reqwest::Url;
 
 use crate::{
+    address::Address,
     token::{self, Token},
     transport::Transport,
 };
@@ -68,14 +66,6 @@ pub(crate) struct Config {
     pub(crate) disable_renewal: bool,
 }
 
-/// Address of the transit server, or of an agent that forwards requests to it.
-pub(crate) struct Address {
-    /// URL to which the paths of the API are appended.
-    pub(crate) url: Url,
-    /// Unix socket that replaces the host of the URL.
-    pub(crate) socket: Option<PathBuf>,
-}
-
 impl Config {
     /// Reads the seal's settings and their files. Fails if one is missing, unknown or invalid.
     pub(crate) fn from_settings(
@@ -107,41 +97,6 @@ impl Config {
         settings.finish()?;
         Ok(config)
     }
-}
-
-impl Address {
-    /// Reads the setting `address`. It has no default, because Vault's default is usually the
-    /// sealed server itself.
-    fn take(settings: &mut Settings) -> Result<Self> {
-        let text = with_default_host(&settings.take("address").unwrap_or_default());
-        let socket = text.trim().strip_prefix("unix://").filter(|path| !path.is_empty());
-        let url = Url::parse(if socket.is_some() { "http://localhost" } else { &text }).ok();
-
-        match url.filter(is_plain_http_url) {
-            Some(url) => Ok(Self { url, socket: socket.map(PathBuf::from) }),
-            // The text may contain a password.
-            None => invalid(
-                "address",
-                "must be a URL such as https://vault.example.com:8200 or unix:///run/agent.sock, \
-                 without a user or a query",
-            ),
-        }
-    }
-
-    /// Returns the address for messages.
-    pub(crate) fn name(&self) -> String {
-        match &self.socket {
-            Some(path) => format!("unix://{}", path.display()),
-            None => self.url.origin().ascii_serialization(),
-        }
-    }
-}
-
-fn is_plain_http_url(url: &Url) -> bool {
-    matches!(url.scheme(), "http" | "https")
-        && url.username().is_empty()
-        && url.password().is_none()
-        && url.query().is_none()
 }
 
 /// Removes a setting that is a path of the API. Returns it without empty segments.

@@ -4,6 +4,7 @@
 //! implements [`Seal`](plugin_api::Seal). `api.rs` sends its requests, and `renewal.rs` keeps its
 //! token valid.
 
+mod address;
 mod api;
 mod config;
 mod provider;

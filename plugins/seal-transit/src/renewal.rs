@@ -1,6 +1,7 @@
 //! Renewal of the seal's token, and warnings about a token that will expire.
 //!
-//! A running server rarely needs its seal, so nobody would miss the token until the next restart.
+//! A running server rarely needs its seal. Without the warnings, an expired token would be noticed
+//! only at the next restart.
 
 use std::{sync::Arc, time::Duration};
 
@@ -26,7 +27,7 @@ const FILE_PERIOD: Duration = Duration::from_secs(1);
 
 /// What the last attempts have shown about one token.
 #[derive(Default)]
-struct History {
+struct RenewalHistory {
     /// Time to live after the last renewal.
     granted: Option<Duration>,
     /// Number of failures in a row.
@@ -38,15 +39,17 @@ struct History {
 /// Renews the token until the task is aborted.
 pub(crate) async fn run(api: Arc<Api>) {
     let Some(source) = &api.config.token else { return };
-    // The instance of a health check ends sooner, so it sends no renewal and repeats no warning.
+    // A health check opens a short-lived instance of the seal. This pause outlasts that instance,
+    // so it sends no renewal and repeats no warning.
     sleep(PAUSE_MIN).await;
 
+    // Each pass of the outer loop serves one token, until the token's file has another one.
     loop {
         let token = source.get();
-        let mut history = History::default();
+        let mut history = RenewalHistory::default();
         loop {
             let pause = history.attempt(&api).await.clamp(PAUSE_MIN, PAUSE_MAX);
-            if timeout(pause, replaced(source, &token)).await.is_ok() {
+            if timeout(pause, wait_for_other_token(source, &token)).await.is_ok() {
                 break;
             }
         }
@@ -54,7 +57,7 @@ pub(crate) async fn run(api: Arc<Api>) {
 }
 
 /// Waits until the token's file has another token. Never returns for a token without a file.
-async fn replaced(source: &Token, token: &HeaderValue) {
+async fn wait_for_other_token(source: &Token, token: &HeaderValue) {
     if source.is_fixed() {
         return std::future::pending().await;
     }
@@ -63,7 +66,7 @@ async fn replaced(source: &Token, token: &HeaderValue) {
     }
 }
 
-impl History {
+impl RenewalHistory {
     /// Tries to renew the token. Returns the time until the next attempt.
     async fn attempt(&mut self, api: &Api) -> Duration {
         match self.renew(api).await {
@@ -80,7 +83,8 @@ impl History {
             tracing::info!("seal \"transit\": the token for {address} works again");
         }
 
-        // The other two thirds leave time for an outage of the transit server.
+        // The renewal comes after a third of the time to live. The rest leaves time for an outage
+        // of the transit server. Zero means that the token never expires.
         if time_to_live.is_zero() { PAUSE_MAX } else { time_to_live / 3 }
     }
 
@@ -95,6 +99,7 @@ impl History {
         self.cause = Some(message);
         self.failures = self.failures.saturating_add(1);
 
+        // Several retries must fit into the time to live of the token.
         let pause = Backoff::new(PAUSE_MIN, RETRY_PAUSE_MAX).after(self.failures);
         let granted = self.granted.unwrap_or(PAUSE_MAX);
         pause.min(granted / 10)
@@ -108,7 +113,7 @@ impl History {
         let response = match api.call(op, "renew its token", "auth/token/renew-self", body).await {
             Ok(response) => response,
             Err(error) if error.retryable => return Err(error),
-            Err(refusal) => return look_up(api, refusal).await,
+            Err(refusal) => return look_up_time_to_live(api, refusal).await,
         };
 
         let granted = seconds(&response, "/auth/lease_duration")?;
@@ -129,7 +134,7 @@ fn is_capped(response: &Response<Value>) -> bool {
 }
 
 /// Returns the time to live of a token whose renewal was refused, and warns if it expires.
-async fn look_up(api: &Api, refusal: Error) -> Result<Duration> {
+async fn look_up_time_to_live(api: &Api, refusal: Error) -> Result<Duration> {
     let op = Op::within(CALL_TIMEOUT);
     let Ok(response) = api.call(op, "look up its token", "auth/token/lookup-self", None).await
     else {
@@ -145,6 +150,7 @@ async fn look_up(api: &Api, refusal: Error) -> Result<Duration> {
     Ok(remaining)
 }
 
+/// Returns the number of seconds at a JSON pointer of the response.
 fn seconds(response: &Response<Value>, pointer: &str) -> Result<Duration> {
     let seconds = response.body().pointer(pointer).and_then(Value::as_u64);
     let missing = || Error::new(ErrorKind::Internal, "the response has no time to live");

@@ -12,8 +12,10 @@ use crate::{api::Api, config::Config, renewal};
 
 /// Maximum size of a secret, in bytes.
 const PLAINTEXT_BYTES_MAX: usize = 64 << 10;
-/// Key type in requests to encrypt. The engine reads it only to create a missing key, and fails
-/// because no such type exists. A new key would pass the health checks, but decrypt no stored secret.
+/// An invalid key type for the requests to encrypt. The engine reads the type only to create a
+/// missing key, and then fails.
+///
+/// That failure is intended. A new key would pass the health checks, but decrypt no stored secret.
 const NO_KEY_TYPE: &str = "existing";
 
 /// A seal that wraps secrets with a key in a transit engine.

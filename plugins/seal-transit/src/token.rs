@@ -19,6 +19,7 @@ pub(crate) fn take(
     Watched::new(move |files| header(token.read(files).expose().trim())).map(Some)
 }
 
+/// Converts a token to a header value that debug output hides.
 fn header(text: &str) -> Result<HeaderValue> {
     let is_token = (1..=TOKEN_BYTES_MAX).contains(&text.len())
         && text.bytes().all(|byte| byte.is_ascii_graphic());

@@ -10,7 +10,7 @@ use reqwest::Url;
 use tls::{Identity, Trust, Verification};
 use watched::{Credential, Files};
 
-use crate::config::Address;
+use crate::address::Address;
 
 /// The settings for connections. They also apply to the target of a redirect.
 pub(crate) struct Transport {
@@ -24,8 +24,9 @@ pub(crate) struct Transport {
 /// An HTTP client for one server.
 pub(crate) struct Connection {
     client: BoundedClient,
-    /// With a server name, the URL whose host and port replace those of requests.
-    named: Option<Url>,
+    /// The URL whose host is `tls_server_name`, if that is set. Requests then use this host and
+    /// port, and keep the original ones in the header `Host`.
+    server_name_url: Option<Url>,
 }
 
 // === impl Transport ===
@@ -40,7 +41,8 @@ impl Transport {
         let mut trust = take_trust(settings)?;
 
         let mut server_name = settings.take_filled("tls_server_name");
-        // The handshake has no form for an IP address, so only the verification changes.
+        // The TLS handshake cannot carry an IP address as the server name, so only the verification
+        // uses it.
         if let Some(ip) = server_name.as_ref().and_then(|name| name.parse::<IpAddr>().ok()) {
             trust = trust.with_server_address(ip);
             server_name = None;
@@ -77,7 +79,7 @@ impl Transport {
         let builder = outbound::builder_with(self.verification.clone(), self.identity.clone())?;
         let mut builder = builder.dial_resolver(resolver);
         let mut proxies = self.proxies.clone();
-        let mut named = None;
+        let mut server_name_url = None;
 
         if let Some(name) = &self.server_name
             && address.url.scheme() == "https"
@@ -86,7 +88,7 @@ impl Transport {
             let (dialing, url) =
                 outbound::with_server_name(builder, resolver, name, &address.url, &proxies, tls)?;
             builder = dialing;
-            named = Some(url);
+            server_name_url = Some(url);
             // The builder now opens the tunnel through the proxy itself.
             proxies = Proxies::default();
         }
@@ -95,7 +97,7 @@ impl Transport {
         }
 
         let client = BoundedClient::from_builder(builder, proxies, Limits::default())?;
-        Ok(Connection { client, named })
+        Ok(Connection { client, server_name_url })
     }
 }
 
@@ -110,11 +112,11 @@ impl Connection {
     ) -> Result<Response<Bytes>> {
         let invalid = || Error::new(ErrorKind::Internal, "the URL of the request is invalid");
         let mut url = url.clone();
-        if let Some(named) = &self.named {
+        if let Some(server_name_url) = &self.server_name_url {
             let host = HeaderValue::from_str(url.authority()).map_err(|_| invalid())?;
             request.headers_mut().insert(HOST, host);
-            url.set_host(named.host_str()).map_err(|_| invalid())?;
-            url.set_port(named.port()).map_err(|()| invalid())?;
+            url.set_host(server_name_url.host_str()).map_err(|_| invalid())?;
+            url.set_port(server_name_url.port()).map_err(|()| invalid())?;
         }
         *request.uri_mut() = url.as_str().parse().map_err(|_| invalid())?;
         self.client.send(request).await
@@ -146,6 +148,7 @@ fn take_trust(settings: &mut Settings) -> Result<Trust> {
 struct PemSource {
     setting: &'static str,
     value: Credential,
+    /// Whether the value may be the path of a PEM file, instead of the PEM text itself.
     may_be_path: bool,
 }
 
@@ -163,10 +166,12 @@ impl PemSource {
         Ok(path.or(text).map(|value| Self { setting, value, may_be_path }))
     }
 
+    /// Returns the PEM text, from the value itself or from the file that it names.
     fn read(&self, files: &mut Files) -> Result<Secret<Vec<u8>>> {
         let value = self.value.read(files);
         let text = value.expose();
-        // With `file://`, the text is the content of the file. An error must not show a key.
+        // With `file://`, the text is already the content of the file. PEM is never treated as a
+        // path, because the error would show the key.
         if !self.may_be_path || tls::is_pem(text.as_bytes()) {
             return Ok(Secret::new(text.as_bytes().to_vec()));
         }
