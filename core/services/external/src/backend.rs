@@ -23,12 +23,12 @@ use serde_json::Value;
 use self::{
     failures::{ErrorForm, UNSUPPORTED_OPERATION, USER_ERROR},
     responses::{StoredLogin, StoredSecret, from_stored, to_stored},
-    running::Running,
+    running::InstanceManager,
 };
 use crate::{
     instance::Instance,
     messages::{self, Answer, Existence, duration},
-    programs::Shared,
+    shared_state::SharedState,
 };
 
 /// Maximum number of queues for the revocations of one mount.
@@ -39,22 +39,27 @@ const HANDLE_REQUEST: &str = "pb.Backend/HandleRequest";
 /// Folder in which Vault's SDK stores the write-ahead log of a plugin.
 const WRITE_AHEAD_LOG: &str = "wal/";
 
+/// The backend of one mount. It translates each call of the node into a gRPC call of the plugin.
 pub(crate) struct ExternalBackend {
-    running: Running,
+    manager: InstanceManager,
 }
 
 /// Key of a plugin's answer to the renewal of a token, in the memo of the request.
 #[derive(PartialEq)]
-struct Renewed;
+struct RenewalKey;
 
 impl ExternalBackend {
-    pub(crate) fn new(shared: Arc<Shared>, mount: PluginMount, host: Arc<dyn PluginHost>) -> Self {
-        Self { running: Running::new(shared, mount, host) }
+    pub(crate) fn new(
+        shared: Arc<SharedState>,
+        mount: PluginMount,
+        host: Arc<dyn PluginHost>,
+    ) -> Self {
+        Self { manager: InstanceManager::new(shared, mount, host) }
     }
 
     /// Returns the message for a request. Plugins expect the namespace in the path of their mount.
     fn message(&self, mut request: messages::Request) -> messages::Call {
-        request.mount_point.insert_str(0, &self.running.host.namespace_path());
+        request.mount_point.insert_str(0, &self.manager.host.namespace_path());
         messages::Call { request: Some(request) }
     }
 
@@ -62,17 +67,18 @@ impl ExternalBackend {
         instance.call(HANDLE_REQUEST, &self.message(request)).await
     }
 
-    /// Sends a request that no client waits for as its own, so that it may be repeated.
-    async fn ask(&self, request: messages::Request) -> Result<messages::Response> {
-        let instance = self.running.instance().await?;
-        let answer = self.send(&instance, request).await.map_err(repeatable)?;
+    /// Sends a request that may safely reach the plugin twice, such as a renewal or a revocation.
+    async fn send_repeatable(&self, request: messages::Request) -> Result<messages::Response> {
+        let instance = self.manager.instance().await?;
+        let answer = self.send(&instance, request).await.map_err(unconfirmed_as_upstream)?;
         Ok(failures::check(answer, ErrorForm::Listed)?.unwrap_or_default())
     }
 
-    /// Lets the plugin do its periodic work, and undo the work in its write-ahead log.
+    /// Sends Vault's operation `rollback`. The plugin then does its periodic work, and undoes the
+    /// unfinished work in its write-ahead log. A plugin need not support this operation.
     async fn roll_back(&self, mount: &MountInfo, data: &Data) -> Result<()> {
         let request = requests::new("rollback", mount, "", data)?;
-        let answer = self.send(&*self.running.instance().await?, request).await?;
+        let answer = self.send(&*self.manager.instance().await?, request).await?;
         if answer.error.as_ref().is_some_and(|it| it.kind == UNSUPPORTED_OPERATION) {
             return Ok(());
         }
@@ -80,26 +86,28 @@ impl ExternalBackend {
     }
 }
 
-/// Converts the answer to a client's request. `is_open` tells whether its path needs no token.
-fn client_response(answer: Answer, call: &Call<'_>, is_open: bool) -> Result<Response> {
-    let form = if is_open { ErrorForm::Plain } else { ErrorForm::Listed };
+/// Converts the answer to a client's request. `is_unauthenticated` tells whether the path of the
+/// request needs no token.
+fn client_response(answer: Answer, call: &Call<'_>, is_unauthenticated: bool) -> Result<Response> {
+    let form = if is_unauthenticated { ErrorForm::Plain } else { ErrorForm::Listed };
     let Some(response) = failures::check_for_client(answer, form)? else {
         return Ok(Response::none());
     };
 
-    responses::for_client(response, call, is_open)
+    responses::for_client(response, call, is_unauthenticated)
         .map_err(|cause| crate::link::unusable(&call.mount.kind, &cause))
 }
 
-fn repeatable(error: Error) -> Error {
+/// Turns "the request may have taken effect" into an ordinary failure of another system.
+fn unconfirmed_as_upstream(error: Error) -> Error {
     if error.code == Code::Unconfirmed { Error { code: Code::Upstream, ..error } } else { error }
 }
 
 #[async_trait]
 impl Backend for ExternalBackend {
     fn endpoint(&self, path: &str, _: Operation) -> EndpointInfo {
-        // The strictest answer holds until the plugin has run.
-        let auth = self.running.paths.load().as_ref().map_or(PathAuth::Sudo, |it| it.auth(path));
+        // Only a started plugin tells which paths are special. Until then, each path needs `sudo`.
+        let auth = self.manager.paths.load().as_ref().map_or(PathAuth::Sudo, |it| it.auth(path));
         EndpointInfo { auth, is_external: true, ..EndpointInfo::default() }
     }
 
@@ -108,17 +116,17 @@ impl Backend for ExternalBackend {
     }
 
     fn plugin_states(&self) -> Vec<PluginState> {
-        vec![self.running.state()]
+        vec![self.manager.state()]
     }
 
     async fn exists(&self, target: WriteTarget<'_>) -> Result<Option<bool>> {
-        let instance = self.running.instance().await?;
-        let mount = self.running.host.facts()?.mount;
+        let instance = self.manager.instance().await?;
+        let mount = self.manager.host.facts()?.mount;
 
         let mut request = requests::new("update", &mount, target.path, target.data)?;
         if let Some(sent) = target.request {
-            let is_open = instance.paths.auth(target.path) == PathAuth::None;
-            request = requests::of_client(request, sent, &mount, target.caller, is_open);
+            let is_unauthenticated = instance.paths.auth(target.path) == PathAuth::None;
+            request = requests::of_client(request, sent, &mount, target.caller, is_unauthenticated);
         }
 
         let call = self.message(request);
@@ -141,10 +149,11 @@ impl Backend for ExternalBackend {
     }
 
     async fn login_role(&self, login: LoginAttempt<'_>) -> Result<Option<String>> {
-        let mount = self.running.host.facts()?.mount;
+        let mount = self.manager.host.facts()?.mount;
         let request = requests::new("resolve-role", &mount, login.path, login.data)?;
         // The login itself reports what is wrong with it.
-        let Ok(response) = self.ask(requests::from_peer(request, login.peer)).await else {
+        let Ok(response) = self.send_repeatable(requests::from_peer(request, login.peer)).await
+        else {
             return Ok(None);
         };
         let data = responses::object(&response.data).ok().flatten();
@@ -152,13 +161,16 @@ impl Backend for ExternalBackend {
     }
 
     async fn handle(&self, call: Call<'_>) -> Result<Response> {
-        let instance = self.running.instance().await?;
-        let is_open = instance.paths.auth(call.path) == PathAuth::None;
+        let instance = self.manager.instance().await?;
+        let is_unauthenticated = instance.paths.auth(call.path) == PathAuth::None;
         let request =
             requests::new(call.operation.name(), call.mount, call.path, &call.request.data)?;
-        let request = requests::of_client(request, call.request, call.mount, call.caller, is_open);
+        let request =
+            requests::of_client(request, call.request, call.mount, call.caller, is_unauthenticated);
         let message = self.message(request);
 
+        // A secret that the plugin creates after the timeout reaches no client. The node waits for
+        // the late answer in the memo, and revokes that secret.
         let memo = call.memo;
         let on_timeout = |late: Late<Answer>| {
             let secret = async move { responses::secret(&late.await?) };
@@ -168,12 +180,13 @@ impl Backend for ExternalBackend {
         let answer = answer.map_err(|it| it.into_error(&instance.link.launch.program.name))?;
 
         let secret = responses::secret(&answer);
-        let result = client_response(answer, &call, is_open);
+        let result = client_response(answer, &call, is_unauthenticated);
         if let Err(error) = &result {
             instance.link.process.log().note_denial(&error.to_string());
         }
 
-        // The client gets no lease with an error, so the memo keeps what revokes the secret.
+        // A client gets no lease with an error, so the node must revoke this secret in the same
+        // way.
         if result.is_err() && !matches!(secret, Ok(None)) {
             memo.set_late::<LateSecret>(Box::pin(ready(secret)));
         }
@@ -182,9 +195,10 @@ impl Backend for ExternalBackend {
 
     async fn renew(&self, call: LeaseCall<'_>, increment: Duration) -> Result<LeaseTerms> {
         let mut stored: StoredSecret = from_stored(call.internal)?;
-        let response = self.ask(requests::of_lease("renew", &call, &stored, increment)?).await?;
+        let response =
+            self.send_repeatable(requests::of_lease("renew", &call, &stored, increment)?).await?;
 
-        let added = responses::content(&response).map_err(Error::internal)?;
+        let added = responses::common_parts(&response).map_err(Error::internal)?;
         if let Some(data) = &added.data {
             stored.data.clone_from(data);
         }
@@ -207,12 +221,13 @@ impl Backend for ExternalBackend {
     }
 
     async fn renew_login(&self, call: LoginRenewal<'_>) -> Result<LoginTerms> {
-        if let Some(terms) = call.memo.get(&Renewed) {
+        // A conflict reruns the renewal, which then reuses the plugin's first answer.
+        if let Some(terms) = call.memo.get(&RenewalKey) {
             return Ok(terms);
         }
 
         let stored: StoredLogin = from_stored(call.internal)?;
-        let auth = self.ask(requests::of_token(&call, &stored)?).await?.auth;
+        let auth = self.send_repeatable(requests::of_token(&call, &stored)?).await?.auth;
         let auth = auth.ok_or_else(|| Error::invalid("the auth method has refused the renewal"))?;
         let login = responses::login(auth).map_err(Error::internal)?;
 
@@ -221,17 +236,20 @@ impl Backend for ExternalBackend {
         let groups = Some(login.groups).filter(|groups| groups != call.groups);
         let Login { ttl, max_ttl, period, .. } = login;
         let terms = LoginTerms { ttl, max_ttl, period, groups, internal };
-        call.memo.insert(Renewed, terms.clone());
+        call.memo.insert(RenewalKey, terms.clone());
         Ok(terms)
     }
 
     async fn revoke(&self, call: LeaseCall<'_>) -> Result<()> {
         let stored: StoredSecret = from_stored(call.internal)?;
-        let revoked = self.ask(requests::of_lease("revoke", &call, &stored, Duration::ZERO)?).await;
+        let revoked = self
+            .send_repeatable(requests::of_lease("revoke", &call, &stored, Duration::ZERO)?)
+            .await;
         revoked.map(drop).map_err(|error| Error { code: Code::Upstream, ..error })
     }
 
-    /// A plugin does not reveal its destinations, but they usually depend on the role in the path.
+    /// Spreads the revocations over several queues, by a hash of the lease's path. A plugin does
+    /// not reveal which system it calls, but that usually depends on the role in the path.
     fn lease_destination(&self, path: &str, _: &Data) -> String {
         let mut hasher = DefaultHasher::new();
         hasher.write(path.as_bytes());
@@ -243,28 +261,28 @@ impl Backend for ExternalBackend {
             return Ok(());
         }
         // The catalog of a secondary changes without a request.
-        self.running.outdate();
+        self.manager.outdate();
         self.roll_back(call.mount, &Data::new()).await
     }
 
     async fn close(&self) {
-        self.running.close();
+        self.manager.close();
     }
 }
 
 #[async_trait]
 impl PluginBackend for ExternalBackend {
     async fn ready(&self) -> Result<()> {
-        self.running.instance().await.map(drop)
+        self.manager.instance().await.map(drop)
     }
 
     async fn reload(&self) -> Result<()> {
-        self.running.retire().await;
+        self.manager.retire().await;
         self.ready().await
     }
 
     async fn has_unfinished_work(&self) -> Result<bool> {
-        Ok(!self.running.host.list(WRITE_AHEAD_LOG, "", 1).await?.keys.is_empty())
+        Ok(!self.manager.host.list(WRITE_AHEAD_LOG, "", 1).await?.keys.is_empty())
     }
 
     async fn roll_back_all(&self, mount: &MountInfo) -> Result<()> {
@@ -274,13 +292,13 @@ impl PluginBackend for ExternalBackend {
     }
 
     async fn openapi(&self) -> Result<Arc<Data>> {
-        let instance = self.running.instance().await?;
-        let mount = self.running.host.facts()?.mount;
+        let instance = self.manager.instance().await?;
+        let mount = self.manager.host.facts()?.mount;
 
         let describe = || async {
             let data =
                 Data::from_iter([("requestResponsePrefix".to_owned(), mount.kind.clone().into())]);
-            let help = self.ask(requests::new("help", &mount, "", &data)?).await?;
+            let help = self.send_repeatable(requests::new("help", &mount, "", &data)?).await?;
             let data = responses::object(&help.data).map_err(Error::internal)?;
             match data.and_then(|mut data| data.remove("openapi")) {
                 Some(Value::Object(document)) => Ok::<_, Error>(Arc::new(document)),

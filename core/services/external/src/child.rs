@@ -1,4 +1,7 @@
 //! The server's side of the launcher: starts it, sends it the deadlines, and learns why it has ended.
+//!
+//! A *deadline* is the time at which the node's leader lease lapses. The launcher freezes the
+//! plugin after that time, because another node may then become active.
 
 use std::{
     io,
@@ -16,11 +19,11 @@ use tokio::{
 };
 
 use crate::{
-    launcher::{self, LAUNCHER, OWN_PROGRAM, Order},
+    launcher::{self, LAUNCHER, LaunchOrder, OWN_PROGRAM},
     log::Log,
 };
 
-/// Time between two looks at the leader lease.
+/// Time between two checks of the leader lease.
 const PERIOD: Duration = Duration::from_millis(50);
 /// Time that the launcher gets to end its plugin, and to report the cause.
 const END_TIME_MAX: Duration = Duration::from_secs(5);
@@ -31,9 +34,10 @@ const DEADLINE_TOLERANCE_NANOS: u64 = 1_000_000;
 #[derive(Clone)]
 enum State {
     Running,
-    /// The server ends the process, for this reason. With an empty one, the launcher tells the cause.
-    Ending(String),
-    /// The server ends the process for this reason, which is no fault.
+    /// The process ends because of a fault, with this reason. If the reason is empty, the launcher
+    /// reports the cause.
+    Failing(String),
+    /// The server ends the process on purpose, for this reason.
     Stopping(&'static str),
     Ended(End),
 }
@@ -44,16 +48,16 @@ pub(crate) struct End {
     pub(crate) cause: String,
     pub(crate) time: Instant,
     /// Whether the server has ended the process without a fault of the plugin.
-    pub(crate) is_wanted: bool,
+    pub(crate) is_intended: bool,
 }
 
 /// A handle for the state of a process.
 #[derive(Clone)]
-pub(crate) struct Life(watch::Sender<State>);
+pub(crate) struct Lifecycle(watch::Sender<State>);
 
 /// A running plugin with its launcher. Dropping this value ends both.
 pub(crate) struct Child {
-    pub(crate) life: Life,
+    pub(crate) life: Lifecycle,
     pub(crate) log: Arc<Log>,
 }
 
@@ -66,7 +70,7 @@ struct Launcher {
     order: String,
 }
 
-impl Life {
+impl Lifecycle {
     pub(crate) fn is_running(&self) -> bool {
         matches!(*self.0.borrow(), State::Running)
     }
@@ -80,15 +84,17 @@ impl Life {
     pub(crate) fn known_end(&self) -> Option<End> {
         match &*self.0.borrow() {
             State::Ended(end) => Some(end.clone()),
-            State::Running | State::Ending(_) | State::Stopping(_) => None,
+            State::Running | State::Failing(_) | State::Stopping(_) => None,
         }
     }
 
-    /// Ends the process, unless it is ending already.
+    /// Ends the process because of a fault, unless it is ending already. With an empty `reason`,
+    /// the launcher's report becomes the cause.
     pub(crate) fn end(&self, reason: &str) {
-        self.leave_running(State::Ending(reason.to_owned()));
+        self.leave_running(State::Failing(reason.to_owned()));
     }
 
+    /// Changes the state only if it is `Running`, so the first reason for an end is kept.
     fn leave_running(&self, next: State) {
         self.0.send_if_modified(|state| {
             let is_running = matches!(state, State::Running);
@@ -116,10 +122,11 @@ impl Life {
         let _ = self.0.subscribe().wait_for(|state| !matches!(state, State::Running)).await.is_ok();
     }
 
-    /// Notes the end. Returns its cause.
-    fn finish(&self, log: &Log, is_wanted: bool) -> String {
+    /// Records that the process has ended, and returns the cause. A reason of the server takes
+    /// precedence over the launcher's report in `log`.
+    fn finish(&self, log: &Log, is_intended: bool) -> String {
         let cause = match (&*self.0.borrow(), log.cause()) {
-            (State::Ending(reason), _) if !reason.is_empty() => reason.clone(),
+            (State::Failing(reason), _) if !reason.is_empty() => reason.clone(),
             (State::Stopping(reason), _) => (*reason).to_owned(),
             (_, cause) if cause.is_empty() => "its launcher has ended".to_owned(),
             (_, cause) => cause,
@@ -127,16 +134,17 @@ impl Life {
         self.0.send_replace(State::Ended(End {
             cause: cause.clone(),
             time: Instant::now(),
-            is_wanted,
+            is_intended,
         }));
         cause
     }
 }
 
 impl Child {
-    /// Starts a plugin, and returns its output. `held` is dropped after its end.
+    /// Starts a plugin, and returns it with its standard output. `held` is a resource, such as the
+    /// plugin's folder, that is dropped after the process has ended.
     pub(crate) fn start(
-        order: &Order,
+        order: &LaunchOrder,
         name: String,
         log: Arc<Log>,
         host: Arc<dyn ProcessHost>,
@@ -156,7 +164,7 @@ impl Child {
         };
         let launcher = Launcher { process, input, errors, order };
 
-        let life = Life(watch::Sender::new(State::Running));
+        let life = Lifecycle(watch::Sender::new(State::Running));
         tokio::spawn(launcher.supervise(name, life.clone(), Arc::clone(&log), host, held));
         Ok((Self { life, log }, output))
     }
@@ -167,7 +175,7 @@ impl Launcher {
     async fn supervise(
         self,
         name: String,
-        life: Life,
+        life: Lifecycle,
         log: Arc<Log>,
         host: Arc<dyn ProcessHost>,
         held: impl Send,
@@ -184,7 +192,7 @@ impl Launcher {
             }
             () = life.ending() => {}
         }
-        let is_wanted = matches!(&*life.0.borrow(), State::Stopping(_));
+        let is_intended = matches!(&*life.0.borrow(), State::Stopping(_));
 
         // The input is closed now, so the launcher kills the plugin.
         if timeout(END_TIME_MAX, process.wait()).await.is_err() {
@@ -194,8 +202,8 @@ impl Launcher {
         copying.abort();
         drop(held);
 
-        let cause = life.finish(&log, is_wanted);
-        if is_wanted {
+        let cause = life.finish(&log, is_intended);
+        if is_intended {
             tracing::debug!(plugin = name, cause, "plugin ended");
         } else {
             tracing::error!(plugin = name, cause, "a plugin has ended unexpectedly");
@@ -209,7 +217,8 @@ impl Drop for Child {
     }
 }
 
-/// Sends the order, and then each new end of the leader lease.
+/// Sends the order, and then each new deadline in nanoseconds on the launcher's clock. Returns only
+/// if a write fails.
 async fn send_deadlines(
     mut input: ChildStdin,
     order: String,
@@ -223,6 +232,7 @@ async fn send_deadlines(
         let now = launcher::now();
         let deadline =
             host.time_left().and_then(|left| u64::try_from((now + left).as_nanos()).ok());
+        // Without a limit on the lease, the deadline is never reached.
         let deadline = deadline.unwrap_or(u64::MAX);
 
         if deadline.abs_diff(sent) > DEADLINE_TOLERANCE_NANOS {

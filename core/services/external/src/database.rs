@@ -25,18 +25,20 @@ use self::messages::{
 };
 use crate::{
     history::History,
+    launch_spec::LaunchSpec,
     link::{Link, Unanswered, not_running, unusable},
     messages::{Empty, Text},
-    programs::{Launch, Shared},
     restarts::Restarts,
+    shared_state::SharedState,
     start_error::StartError,
 };
 
 /// Maximum length of the name of a new user, which its lease stores.
 const NAME_BYTES_MAX: usize = 4096;
 
+/// The database plugins that the connections of one mount use.
 pub(crate) struct Databases {
-    lookup: Lookup,
+    catalog: CatalogAccess,
     /// The earlier starts of each used program, by its name and version.
     used: parking_lot::Mutex<BTreeMap<(String, String), Arc<Starts>>>,
 }
@@ -49,25 +51,25 @@ struct Starts {
 
 /// The access of a mount to the catalog.
 #[derive(Clone)]
-struct Lookup {
-    shared: Arc<Shared>,
+struct CatalogAccess {
+    shared: Arc<SharedState>,
     host: Arc<dyn DatabaseHost>,
 }
 
 /// A plugin that is set up for one connection.
-struct Connected {
+struct PluginConnection {
     link: Link,
-    lookup: Lookup,
+    catalog: CatalogAccess,
     /// Whether a call has ended without an answer. The plugin may still hold a lock for it.
     is_stuck: AtomicBool,
-    /// The connection is closed when the last clone is dropped.
+    /// Keeps the connection open. The plugin gets `Close` when the last clone is dropped.
     in_use: Arc<oneshot::Sender<()>>,
 }
 
 /// Starts a program, and returns the version that it reports.
 pub(crate) async fn try_out(
-    shared: &Shared,
-    launch: Launch,
+    shared: &SharedState,
+    launch: LaunchSpec,
     host: Arc<dyn ProcessHost>,
 ) -> Result<String, StartError> {
     let link = Link::open(shared, launch, host).await?;
@@ -92,11 +94,11 @@ fn close_when_unused(link: Link) -> oneshot::Sender<()> {
     in_use
 }
 
-impl Lookup {
-    async fn launch(&self, name: &str, version: &str) -> Result<Launch> {
+impl CatalogAccess {
+    async fn find_program(&self, name: &str, version: &str) -> Result<LaunchSpec> {
         let found = self.host.versions(name).await?.into_iter().find(|it| it.version == version);
         let missing = || Program::not_found(ProgramKind::Database, name, version);
-        found.ok_or_else(missing).and_then(|it| self.shared.launch(it)).map_err(upstream)
+        found.ok_or_else(missing).and_then(|it| self.shared.resolve(it)).map_err(upstream)
     }
 }
 
@@ -108,8 +110,8 @@ impl Default for Starts {
 }
 
 impl Databases {
-    pub(crate) fn new(shared: Arc<Shared>, host: Arc<dyn DatabaseHost>) -> Self {
-        Self { lookup: Lookup { shared, host }, used: parking_lot::Mutex::default() }
+    pub(crate) fn new(shared: Arc<SharedState>, host: Arc<dyn DatabaseHost>) -> Self {
+        Self { catalog: CatalogAccess { shared, host }, used: parking_lot::Mutex::default() }
     }
 
     fn starts(&self, name: &str, version: &str) -> Arc<Starts> {
@@ -117,15 +119,16 @@ impl Databases {
     }
 
     /// Looks a program up, and notes whether it is missing.
-    async fn launch(&self, name: &str, version: &str) -> Result<Launch> {
-        let found = self.lookup.launch(name, version).await;
+    async fn find_program(&self, name: &str, version: &str) -> Result<LaunchSpec> {
+        let found = self.catalog.find_program(name, version).await;
         let missing = found.as_ref().err().filter(|error| error.code == Code::Upstream);
         self.starts(name, version).history.set_missing(missing.map(ToString::to_string));
         found
     }
 
-    async fn open(&self, launch: Launch) -> Result<Link, String> {
-        let Lookup { shared, host } = &self.lookup;
+    /// Opens a link to a program, unless its rights or a pause after a failure forbid that.
+    async fn open(&self, launch: LaunchSpec) -> Result<Link, String> {
+        let CatalogAccess { shared, host } = &self.catalog;
         launch.check_identity(host.denies_server_identity())?;
         let starts = self.starts(&launch.program.name, &launch.program.version);
         let mut restarts = starts.restarts.lock().await;
@@ -136,7 +139,7 @@ impl Databases {
 #[async_trait]
 impl DatabasePlugins for Databases {
     async fn versions(&self, name: &str) -> Result<Vec<String>> {
-        Ok(self.lookup.host.versions(name).await?.into_iter().map(|it| it.version).collect())
+        Ok(self.catalog.host.versions(name).await?.into_iter().map(|it| it.version).collect())
     }
 
     fn set_used(&self, used: BTreeSet<(String, String)>) {
@@ -151,7 +154,7 @@ impl DatabasePlugins for Databases {
         let used: Vec<(String, String)> = self.used.lock().keys().cloned().collect();
         for (name, version) in used {
             // The history gets the result.
-            let _ = self.launch(&name, &version).await;
+            let _ = self.find_program(&name, &version).await;
         }
     }
 
@@ -171,14 +174,14 @@ impl DatabasePlugins for Databases {
         parameters: &Data,
         verify: bool,
     ) -> Result<(Arc<dyn DatabasePlugin>, Data)> {
-        self.lookup.host.check_may_run()?;
-        let opened = self.open(self.launch(name, version).await?).await;
+        self.catalog.host.check_may_run()?;
+        let opened = self.open(self.find_program(name, version).await?).await;
         let link = opened.map_err(|cause| upstream(not_running(name, &cause)))?;
 
         let in_use = Arc::new(close_when_unused(link.clone()));
-        let plugin = Connected {
+        let plugin = PluginConnection {
             link,
-            lookup: self.lookup.clone(),
+            catalog: self.catalog.clone(),
             is_stuck: AtomicBool::new(false),
             in_use,
         };
@@ -189,22 +192,28 @@ impl DatabasePlugins for Databases {
     }
 }
 
-impl Connected {
+impl PluginConnection {
     /// Calls the plugin. An error has the code `Unconfirmed` if the plugin may have got the call,
     /// but has not answered.
     async fn call<A: Message + Default>(&self, method: &str, message: &impl Message) -> Result<A> {
-        self.run(self.link.ask(&format!("dbplugin.v5.Database/{method}"), message)).await
+        self.await_answer(self.link.ask(&format!("dbplugin.v5.Database/{method}"), message)).await
     }
 
-    async fn run<A>(&self, call: impl Future<Output = Result<A, Unanswered>>) -> Result<A> {
-        self.lookup.host.check_may_run()?;
+    /// Awaits a call, and converts its error. Marks the connection as stuck unless the plugin
+    /// answers, so that `is_current` then reports `false`.
+    async fn await_answer<A>(
+        &self,
+        call: impl Future<Output = Result<A, Unanswered>>,
+    ) -> Result<A> {
+        self.catalog.host.check_may_run()?;
 
-        // The caller may give up before the limit `call_time`.
-        let mut waiting = Waiting(Some(&self.is_stuck));
+        // A guard sets the flag, because the caller may drop this future before `call_time` is
+        // over.
+        let mut stuck_guard = StuckOnDrop(Some(&self.is_stuck));
         let answer = call.await;
         let has_answered = answer.as_ref().err().is_none_or(|it| it.refusal().is_some());
         if has_answered {
-            waiting.0 = None;
+            stuck_guard.0 = None;
         }
 
         answer.map_err(|unanswered| match unanswered.refusal() {
@@ -217,23 +226,24 @@ impl Connected {
     }
 }
 
-/// Sets a flag when it is dropped, unless the flag was taken out.
-struct Waiting<'a>(Option<&'a AtomicBool>);
+/// Sets `is_stuck` when it is dropped. Replacing the content by `None` disarms it.
+struct StuckOnDrop<'a>(Option<&'a AtomicBool>);
 
-impl Drop for Waiting<'_> {
+impl Drop for StuckOnDrop<'_> {
     fn drop(&mut self) {
         self.0.inspect(|flag| flag.store(true, Ordering::Relaxed));
     }
 }
 
 #[async_trait]
-impl DatabasePlugin for Connected {
+impl DatabasePlugin for PluginConnection {
     async fn is_current(&self) -> Result<bool> {
         let Link { launch, process, .. } = &self.link;
         process.check_grants().await;
         Ok(process.takes_calls()
             && !self.is_stuck.load(Ordering::Relaxed)
-            && self.lookup.launch(&launch.program.name, &launch.program.version).await? == *launch)
+            && self.catalog.find_program(&launch.program.name, &launch.program.version).await?
+                == *launch)
     }
 
     async fn create_user(&self, user: NewDatabaseUser<'_>) -> Result<String> {
@@ -248,6 +258,7 @@ impl DatabasePlugin for Connected {
             rollback_statements: Some(user.rollback_statements.into()),
         };
 
+        // The plugin may create the user after the timeout. The memo then gets the user's name.
         let memo = user.memo;
         let in_use = Arc::clone(&self.in_use);
         let on_timeout = move |late: Late<Text>| {
@@ -259,7 +270,7 @@ impl DatabasePlugin for Connected {
             }));
         };
         let call = self.link.ask_for_secret("dbplugin.v5.Database/NewUser", creation, on_timeout);
-        let Text { text: name } = self.run(call).await?;
+        let Text { text: name } = self.await_answer(call).await?;
 
         if name.is_empty() || name.len() > NAME_BYTES_MAX {
             let cause = format!("the name of the user must have 1 to {NAME_BYTES_MAX} bytes");

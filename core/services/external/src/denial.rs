@@ -11,7 +11,8 @@ const LIBRARY: &str = "the plugin is confined; install that library in /usr/lib,
 const TRUST: &str = "the plugin is confined, and no grant permits that call; it needs \
                      trust = \"full\" in its stanza";
 
-/// Go's names of the operations, each with the remedy for its denial. The first match counts.
+/// The texts with which Go's errors name an operation, each with the remedy for its denial. The
+/// first match counts.
 const OPERATIONS: [(&[&str], &str); 4] = [
     (&["fork/exec ", "listen tcp", "chmod /", "chown /", "chtimes /"], TRUST),
     (&["dial tcp", "dial udp"], NETWORK),

@@ -6,15 +6,13 @@ use config::ProgramRights;
 use logical::{MountInfo, Program, ProgramKind};
 
 use crate::{
-    ExternalPlugins,
-    programs::{Launch, Shared},
-    start_error::StartError,
+    ExternalPlugins, launch_spec::LaunchSpec, shared_state::SharedState, start_error::StartError,
 };
 
 /// A program of the configuration. It is displayed like the head of its stanza.
 pub struct DeclaredPlugin {
-    shared: Arc<Shared>,
-    launch: Launch,
+    shared: Arc<SharedState>,
+    launch: LaunchSpec,
 }
 
 impl DeclaredPlugin {
@@ -24,8 +22,8 @@ impl DeclaredPlugin {
         plugins.launches().into_iter().map(declared).collect()
     }
 
-    /// Returns the programs whose stanzas name this file. Without any, the file takes the place of
-    /// the programs with the same file name.
+    /// Returns the programs whose stanzas name this file. If there are none, returns the programs
+    /// with the same file name, changed to run this file.
     pub fn of_file(plugins: &ExternalPlugins, file: &Path) -> Vec<Self> {
         let real = file.canonicalize().ok();
         let is_same = |it: &Self| real.is_some() && it.launch.path.canonicalize().ok() == real;
@@ -70,8 +68,8 @@ impl fmt::Display for DeclaredPlugin {
     }
 }
 
-/// Starts a program that has no stanza, confined and without grants. Returns the name of its kind.
-/// The error is the cause.
+/// Starts a program that has no stanza, confined and without grants. Tries each kind of plugin, and
+/// returns the name of the first kind that starts. The error is the cause of the failure.
 pub async fn try_undeclared(path: &Path, sha256: &str) -> Result<&'static str, String> {
     let rights = ProgramRights {
         memory_bytes: 1 << 30,
@@ -79,11 +77,12 @@ pub async fn try_undeclared(path: &Path, sha256: &str) -> Result<&'static str, S
         log_lines_per_second: 100,
         ..ProgramRights::default()
     };
-    let shared = Shared::default();
+    let shared = SharedState::default();
 
     for kind in [ProgramKind::Secret, ProgramKind::Auth, ProgramKind::Database, ProgramKind::Kms] {
         let program = undeclared_program(kind, sha256);
-        let launch = Launch { program, path: path.to_owned(), rights: rights.clone(), restarts: 0 };
+        let launch =
+            LaunchSpec { program, path: path.to_owned(), rights: rights.clone(), restarts: 0 };
         match shared.try_out(launch, MountInfo::default()).await {
             Err(StartError::OtherKind(_)) => {}
             Err(StartError::Failed(cause)) => return Err(cause),

@@ -33,14 +33,17 @@ struct Inode {
 /// The paths that a process may use, with their inodes before its start.
 pub(crate) struct GrantedPaths {
     rules: Arc<[Rule]>,
+    /// Limits the concurrent checks to [`CHECKS_MAX`].
     checks: Arc<Semaphore>,
     /// Whether the latest check has timed out.
     has_timed_out: AtomicBool,
 }
 
+/// A path that has a Landlock rule.
 struct Rule {
     path: PathBuf,
     is_writable: bool,
+    /// The inode before the start of the process, or `None` if the path did not exist.
     inode: Option<Inode>,
 }
 
@@ -63,7 +66,7 @@ impl GrantedPaths {
     }
 
     /// Reports whether a granted path did not exist at the start.
-    pub(crate) fn lacks(&self, path: &Path) -> bool {
+    pub(crate) fn was_missing(&self, path: &Path) -> bool {
         self.rules.iter().any(|rule| rule.path == path && rule.inode.is_none())
     }
 
@@ -81,7 +84,7 @@ impl GrantedPaths {
             let rules = Arc::clone(&self.rules);
             let find = move || {
                 let _permit = permit;
-                rules.iter().find(|rule| rule.is_lost(&rules)).map(|rule| rule.path.clone())
+                rules.iter().find(|rule| rule.is_uncovered(&rules)).map(|rule| rule.path.clone())
             };
             spawn_blocking(find).await
         };
@@ -93,7 +96,9 @@ impl GrantedPaths {
 }
 
 impl Rule {
-    fn is_lost(&self, all: &[Self]) -> bool {
+    /// Reports whether the path now leads to another inode, which no rule in `all` covers with the
+    /// same rights. A path that does not exist needs no rule.
+    fn is_uncovered(&self, all: &[Self]) -> bool {
         if inode(&self.path).is_none_or(|now| Some(now) == self.inode) {
             return false;
         }

@@ -19,6 +19,7 @@ pub(crate) const WINDOW_BYTES: u32 = 4 << 20;
 const MEDIA_TYPE: &str = "application/grpc";
 const STATUS: &str = "grpc-status";
 const MESSAGE: &str = "grpc-message";
+/// The status codes of gRPC that this crate uses.
 pub(crate) const UNKNOWN: u32 = 2;
 pub(crate) const UNIMPLEMENTED: u32 = 12;
 
@@ -39,7 +40,7 @@ pub(crate) enum CallError {
 #[derive(Clone)]
 pub(crate) struct Channel(pub(crate) h2::client::SendRequest<Bytes>);
 
-/// The messages that one side sends in a call.
+/// A reader of the messages that the other side sends in one call.
 pub(crate) struct Messages {
     body: RecvStream,
     buffer: BytesMut,
@@ -75,7 +76,7 @@ impl Channel {
         sender.send_request(head, false).map_err(|_| CallError::NotSent)
     }
 
-    /// Sends one message, and returns those of the answer.
+    /// Sends one message, and returns a reader for the messages of the answer.
     pub(crate) async fn ask(
         &self,
         method: &str,
@@ -90,7 +91,7 @@ impl Channel {
         Ok(Messages::new(body, ANSWER_BYTES_MAX))
     }
 
-    /// Sends one message, and returns the one of the answer.
+    /// Sends one message, and returns the single message of the answer.
     pub(crate) async fn call<A: Message + Default>(
         &self,
         method: &str,
@@ -153,6 +154,7 @@ impl Messages {
     }
 }
 
+/// Encodes a message with its gRPC prefix, without compression.
 pub(crate) fn frame(message: &impl Message) -> Bytes {
     let length = message.encoded_len();
     let mut bytes = BytesMut::with_capacity(PREFIX_BYTES + length);
@@ -186,6 +188,7 @@ pub(crate) fn respond(
     stream.send_trailers(trailers)
 }
 
+/// Fails if headers or trailers have a gRPC status other than 0, which means success.
 fn check_status(headers: &HeaderMap) -> Result<(), CallError> {
     let Some(status) = headers.get(STATUS).filter(|status| *status != "0") else { return Ok(()) };
     let code = status.to_str().ok().and_then(|text| text.parse().ok()).unwrap_or(UNKNOWN);

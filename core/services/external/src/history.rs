@@ -5,22 +5,24 @@ use std::time::{Duration, Instant};
 use logical::{PluginId, PluginState};
 use parking_lot::Mutex;
 
-use crate::{child::Life, link::Link};
+use crate::{child::Lifecycle, link::Link};
 
-/// Time for which a crash counts. An idle mount restarts its plugin only once a minute, so a shorter
-/// time would miss repeated crashes.
+/// Maximum time between two crashes that count as repeated, and the time for which they are
+/// reported. An idle mount restarts its plugin only once a minute, so a shorter time would miss
+/// them.
 const CRASH_TIME: Duration = Duration::from_secs(120);
 /// Maximum length of a cause. It may quote the plugin.
 const CAUSE_CHARS_MAX: usize = 500;
 
-/// What has happened to a plugin. Unlike `Restarts`, it can be read during a start.
+/// The starts and failures of a plugin. `Restarts` is locked during a start, but this value can be
+/// read at any time.
 #[derive(Default)]
 pub(crate) struct History(Mutex<Events>);
 
 #[derive(Default)]
 struct Events {
     /// The processes whose end is not counted yet.
-    processes: Vec<Life>,
+    processes: Vec<Lifecycle>,
     sha256: String,
     starts: u64,
     failures: u64,
@@ -44,6 +46,7 @@ impl History {
         self.0.lock().missing = missing;
     }
 
+    /// Records a successful start. A further link to a known process does not count as a start.
     pub(crate) fn started(&self, link: &Link) {
         let mut events = self.0.lock();
         events.count_crashes();
@@ -65,8 +68,9 @@ impl History {
         events.count_failure(Instant::now(), cause);
     }
 
-    /// Ends the problem of a program that is replaced or reloaded. The counts stay.
-    pub(crate) fn forgive(&self) {
+    /// Stops reporting failed starts and crashes, because the program was replaced or reloaded. The
+    /// counts stay.
+    pub(crate) fn clear_problem(&self) {
         let mut events = self.0.lock();
         events.count_crashes();
         events.has_start_failed = false;
@@ -74,7 +78,7 @@ impl History {
     }
 
     pub(crate) fn is_running(&self) -> bool {
-        self.0.lock().processes.iter().any(Life::is_running)
+        self.0.lock().processes.iter().any(Lifecycle::is_running)
     }
 
     pub(crate) fn state(&self, plugin: PluginId) -> PluginState {
@@ -98,7 +102,7 @@ impl Events {
         for life in std::mem::take(&mut self.processes) {
             match life.known_end() {
                 None => self.processes.push(life),
-                Some(end) if end.is_wanted => {}
+                Some(end) if end.is_intended => {}
                 Some(end) => {
                     let is_recent = |time| end.time.saturating_duration_since(time) < CRASH_TIME;
                     let is_repeated = self.last_crash.is_some_and(|last| is_recent(last.time));
@@ -114,6 +118,8 @@ impl Events {
         self.last_failure = Some((time, cause.chars().take(CAUSE_CHARS_MAX).collect()));
     }
 
+    /// Returns the text for the health report: a missing program, a failed start, or repeated
+    /// crashes. A single crash is no problem.
     fn problem(&self, name: &str) -> Option<String> {
         if self.missing.is_some() {
             return self.missing.clone();

@@ -12,11 +12,12 @@ use tokio::{
 use crate::{
     denial,
     grpc::{CallError, UNIMPLEMENTED},
+    launch_spec::LaunchSpec,
     link::{CLEANUP_TIME_MAX, Link, Unanswered},
     messages::{Empty, Initialized, Number, Paths, Setup, SpecialPaths, Text},
     process::ServiceSocket,
-    programs::{Launch, Shared},
     services,
+    shared_state::SharedState,
     start_error::StartError,
 };
 
@@ -27,22 +28,25 @@ const AUTH_METHOD: i64 = 2;
 /// The plugin of one mount. After this value is dropped, the plugin cleans up and loses its storage.
 pub(crate) struct Instance {
     pub(crate) link: Link,
+    /// The plugin's OpenAPI document, which is fetched at its first use.
     pub(crate) openapi: OnceCell<Arc<Data>>,
     pub(crate) paths: Arc<Paths>,
+    /// Dropping this sender starts the cleanup in [`serve_while_used`].
     _in_use: oneshot::Sender<()>,
 }
 
 impl Instance {
     /// Sets a plugin up, after the earlier instance of the mount has ended.
     pub(crate) async fn set_up(
-        shared: &Shared,
-        launch: Launch,
+        shared: &SharedState,
+        launch: LaunchSpec,
         mount: &PluginMount,
         host: &Arc<dyn PluginHost>,
     ) -> Result<Self, StartError> {
         let facts = host.facts().map_err(|error| error.to_string())?;
         launch.check_identity(facts.mount.denies_server_identity)?;
 
+        // The earlier instance holds this lock until its last call and its cleanup have finished.
         let locking = shared.mounts.lock(&mount.uuid);
         let locked = timeout(launch.rights.call_time + 2 * CLEANUP_TIME_MAX, locking).await;
         let mount_lock = locked.map_err(|_| "its earlier instance is still in use")?;
@@ -52,16 +56,19 @@ impl Instance {
             .process
             .listen()
             .map_err(|error| format!("cannot open a socket for it: {error}"))?;
+        // The plugin may use its storage during `Setup`, so the services must run before that call.
         let broker_id = socket.id;
         let in_use = serve_while_used(link.clone(), socket, Arc::clone(host), mount_lock);
 
         let mut instance =
             Self { link, openapi: OnceCell::new(), paths: Arc::default(), _in_use: in_use };
         let paths = instance.configure(broker_id, mount).await;
-        instance.paths = Arc::new(paths.map_err(|it| it.explained(instance.link.process.log()))?);
+        instance.paths = Arc::new(paths.map_err(|it| it.with_remedy(instance.link.process.log()))?);
         Ok(instance)
     }
 
+    /// Sends the mount's settings, checks the plugin's type, and returns its special paths.
+    /// `broker_id` names the socket of the server's services.
     async fn configure(&self, broker_id: u32, mount: &PluginMount) -> Result<Paths, StartError> {
         let program = &self.link.launch.program;
         let mut config = mount.options.clone();
@@ -129,7 +136,8 @@ fn serve_while_used(
         let life = link.process.life();
         let cleanup = async {
             let _ = unused.await;
-            // Meanwhile, the plugin serves none of its other mounts.
+            // During a cleanup, the plugin serves none of its other mounts. So a process whose
+            // cleanup hangs must end.
             if !link.clean_up("pb.Backend/Cleanup", &Empty {}).await {
                 life.end("it has not finished cleaning up after a mount");
             }

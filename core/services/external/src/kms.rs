@@ -1,7 +1,10 @@
 //! The KMS plugins of OpenBao as providers of seals.
 //!
-//! Each open seal has a process of its own, also on a sealed node or a standby. The plugin makes
-//! whole records, so its blobs are [packed](BlobInfo::packed).
+//! Each open seal has a process of its own, also on a sealed node or a standby. The plugin returns
+//! a whole `BlobInfo` record, which the seal [packs](BlobInfo::packed) into its blob.
+//!
+//! The protocol calls a configured KMS client a *wrapper*. `SetConfig` creates one and returns its
+//! ID, which each later call names.
 
 mod messages;
 
@@ -20,10 +23,11 @@ use tokio::{sync::Mutex, time::timeout};
 use self::messages::{Options, Plain, Wrapped};
 use crate::{
     ExternalPlugins,
+    launch_spec::LaunchSpec,
     link::{Link, Unanswered},
     messages::{Empty, Text},
-    programs::{Launch, Shared},
     restarts::Restarts,
+    shared_state::SharedState,
     trial::TrialHost,
 };
 
@@ -39,7 +43,7 @@ const UNNAMED_KEY: &str = "unnamed-key";
 pub fn seals(config: &Config) -> Result<Vec<Arc<dyn Provider>>, String> {
     let plugins = ExternalPlugins::new(config)?;
     let provider = |launch| Arc::new(KmsProvider { shared: Arc::clone(&plugins.0), launch }) as _;
-    Ok(plugins.of_seals().into_iter().map(provider).collect())
+    Ok(plugins.kms_plugins().into_iter().map(provider).collect())
 }
 
 /// A KMS plugin, and the result of the check of its file.
@@ -47,14 +51,14 @@ type Checked = (Program, Result<(), String>);
 
 /// Checks the file of each stanza `plugin "kms"`. Blocks, and runs none of them.
 pub fn check_seals(config: &Config) -> Result<Vec<Checked>, String> {
-    let all = ExternalPlugins::new(config)?.of_seals();
+    let all = ExternalPlugins::new(config)?.kms_plugins();
     Ok(all.iter().map(|launch| (launch.program.clone(), launch.check_file())).collect())
 }
 
 #[derive(Clone)]
 struct KmsProvider {
-    shared: Arc<Shared>,
-    launch: Launch,
+    shared: Arc<SharedState>,
+    launch: LaunchSpec,
 }
 
 struct KmsSeal {
@@ -67,7 +71,7 @@ struct KmsSeal {
 struct State {
     restarts: Restarts,
     link: Option<Link>,
-    /// The ID under which the process knows the settings.
+    /// The ID of the wrapper in the present process, after the process has got the settings.
     wrapper: Option<String>,
 }
 
@@ -112,8 +116,9 @@ impl KmsSeal {
         Ok(state.link.insert(link).clone())
     }
 
-    /// Returns the link to a process that has the settings, and their ID.
-    async fn wrapper(&self) -> Result<(Link, String)> {
+    /// Returns the link to the process and the ID of its wrapper. Creates the wrapper if the
+    /// process has none yet.
+    async fn configured_link(&self) -> Result<(Link, String)> {
         let mut state = self.state.lock().await;
         let link = self.link(&mut state).await?;
         if let Some(wrapper) = &state.wrapper {
@@ -135,31 +140,34 @@ impl KmsSeal {
 
         let id = configuring
             .await
-            .map_err(|it| self.unanswered("cannot start with its settings", &it))?;
+            .map_err(|it| self.call_failure("cannot start with its settings", &it))?;
         Ok((link, state.wrapper.insert(id).clone()))
     }
 
-    /// Sends the message that `message` makes from the ID of the settings. `problem` describes a failure.
+    /// Sends the message that `message` builds from the ID of the wrapper. `problem` describes a
+    /// failure, as in "cannot encrypt".
     async fn call<A: Message + Default, M: Message>(
         &self,
         method: &str,
         problem: &str,
         message: impl FnOnce(String) -> M,
     ) -> Result<A> {
-        let (link, wrapper) = self.wrapper().await?;
+        let (link, wrapper) = self.configured_link().await?;
 
         match link.ask(method, &message(wrapper)).await {
             Ok(answer) => {
-                // A damaged record can crash a plugin, which must not delay the other calls.
+                // A damaged record can crash a plugin. A success forgets such crashes, so that they
+                // cause no pause before later starts.
                 self.state.lock().await.restarts.reset();
                 Ok(answer)
             }
             Err(unanswered) => {
-                // Calls are rare, so a new process is cheaper than one that may hang.
+                // After a timeout, the process may hang. Calls are rare, so a new process costs
+                // little.
                 if unanswered.error.is_none() {
                     link.process.life().end(&unanswered.cause);
                 }
-                Err(self.unanswered(problem, &unanswered))
+                Err(self.call_failure(problem, &unanswered))
             }
         }
     }
@@ -197,7 +205,7 @@ impl KmsSeal {
         Ok(record.key_id().to_owned())
     }
 
-    fn unanswered(&self, problem: &str, unanswered: &Unanswered) -> Error {
+    fn call_failure(&self, problem: &str, unanswered: &Unanswered) -> Error {
         let mut error = self.failure(problem, unanswered.refusal().unwrap_or(&unanswered.cause));
         error.message += "; check the settings of the seal, the grants of the plugin, and the KMS";
         error
@@ -211,7 +219,9 @@ impl KmsSeal {
         Error::new(ErrorKind::Unavailable, text).maybe_applied()
     }
 
-    async fn in_time<T>(&self, op: Op, call: impl Future<Output = Result<T>>) -> Result<T> {
+    /// Awaits a call until the deadline of `op`. After a timeout, ends the process, because it may
+    /// hang.
+    async fn within_deadline<T>(&self, op: Op, call: impl Future<Output = Result<T>>) -> Result<T> {
         let answer = timeout(op.remaining(), call).await;
         answer.unwrap_or_else(|_| {
             if let Some(link) = self.state.try_lock().ok().and_then(|state| state.link.clone()) {
@@ -223,6 +233,7 @@ impl KmsSeal {
     }
 }
 
+/// Replaces the key ID of a record by `to`, if the ID is `from`.
 fn rename_key(record: &mut BlobInfo, from: &str, to: &str) {
     if record.key_id() == from {
         to.clone_into(&mut record.key_info.get_or_insert_default().key_id);
@@ -232,7 +243,7 @@ fn rename_key(record: &mut BlobInfo, from: &str, to: &str) {
 #[async_trait]
 impl Seal for KmsSeal {
     async fn status(&self, op: Op) -> Result<SealStatus> {
-        let key_id = self.in_time(op, self.probe()).await?;
+        let key_id = self.within_deadline(op, self.probe()).await?;
         Ok(SealStatus { healthy: true, key_id, detail: String::new() })
     }
 
@@ -240,14 +251,14 @@ impl Seal for KmsSeal {
         match plaintext.expose().len() {
             0 => Err(Error::new(ErrorKind::InvalidArgument, "the secret is empty")),
             1..=SECRET_BYTES_MAX => {
-                Ok(self.in_time(op, self.encrypt(plaintext.expose(), aad)).await?.packed())
+                Ok(self.within_deadline(op, self.encrypt(plaintext.expose(), aad)).await?.packed())
             }
             _ => Err(Error::new(ErrorKind::TooLarge, "the secret is too long for a KMS plugin")),
         }
     }
 
-    /// A plugin reports each error as a text. So a record counts as damaged only if it fails again
-    /// after another one has worked.
+    /// Decrypts a blob. A plugin reports each error as a text, so an outage looks like a damaged
+    /// record. The record counts as corrupt only if it fails again between two successful probes.
     async fn unwrap(&self, op: Op, blob: &Blob, aad: &[u8]) -> Result<Secret<Vec<u8>>> {
         let record = BlobInfo::unpacked(blob.clone());
         let attempts = async {
@@ -261,7 +272,7 @@ impl Seal for KmsSeal {
             }
             second.map_err(|error| Error::new(ErrorKind::Corrupt, error.message))
         };
-        self.in_time(op, attempts).await
+        self.within_deadline(op, attempts).await
     }
 }
 

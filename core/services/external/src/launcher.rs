@@ -1,8 +1,12 @@
-//! The two steps between the server and a plugin. Both are runs of the server's own program.
+//! The launcher: two processes between the server and a plugin. Both run the server's own binary,
+//! and each is called a *step*.
 //!
-//! The supervisor reads an [`Order`] from its input, and then one deadline per line. It freezes the
-//! plugin after a deadline, so a paused server leaves no plugin at work. It kills the plugin when the
-//! input ends. Its child checks the program, confines itself, and becomes the plugin.
+//! The first is the `supervisor`. It reads a [`LaunchOrder`] from its input, and then one deadline
+//! per line. It freezes the plugin after a deadline, so a paused server leaves no plugin at work.
+//! It kills the plugin when the input ends.
+//!
+//! The second is the supervisor's child (`start`). It checks the program, confines itself, and
+//! becomes the plugin.
 
 #[cfg(target_os = "linux")]
 mod files;
@@ -47,7 +51,7 @@ const CLOCK: ClockId = ClockId::Monotonic;
 
 /// What the launcher runs.
 #[derive(Deserialize, Serialize)]
-pub(crate) struct Order {
+pub(crate) struct LaunchOrder {
     pub(crate) path: PathBuf,
     pub(crate) sha256: String,
     pub(crate) args: Vec<String>,
@@ -65,17 +69,20 @@ pub(crate) struct Order {
 pub(crate) struct Confinement {
     /// The TCP ports to which it may connect, or `None` for all.
     pub(crate) ports: Option<Vec<u16>>,
-    /// The folders that it may read, each with the right to write.
+    /// The folders that the plugin may read, each with a flag that also permits writes.
     pub(crate) folders: Vec<(PathBuf, bool)>,
 }
 
 impl Confinement {
+    /// Reports whether the plugin may connect to at least one TCP port.
     pub(crate) fn has_network(&self) -> bool {
         self.ports.as_ref().is_none_or(|ports| !ports.is_empty())
     }
 }
 
 /// Runs a step of the launcher, and returns its exit code. `words` follow [`LAUNCHER`].
+///
+/// The supervisor gets no further argument. Its child gets the supervisor's process ID.
 pub fn launch(words: &[String]) -> u8 {
     #[cfg(target_os = "linux")]
     let result = match words {

@@ -1,7 +1,8 @@
 //! Runs the plugins of Vault and OpenBao, unchanged and confined.
 //!
 //! ```text
-//! programs     the declared programs, and the processes that mounts share
+//! programs     the entry point, `ExternalPlugins`; `stanzas` reads its configuration
+//! shared_state the processes that mounts share; a `launch_spec` says how to start one
 //! backend      the `Backend` of one mount: starts its instance, restarts it, translates calls
 //! instance     the plugin as it is set up for one mount
 //! services     what an instance may call: its storage, and facts about the server
@@ -11,7 +12,7 @@
 //! history      the starts and failures of a plugin, for the health of the node
 //! process      one running program: handshake, connection, broker
 //! granted      notices that a granted file was replaced; `denial` recognizes a missing grant
-//! diagnosis    starts programs without a server
+//! trial        starts a program once, to test it; `diagnosis` does so without a server
 //! child        the server's side of the launcher
 //! launcher     the parent of a plugin, which confines it and ends it
 //! ```
@@ -28,6 +29,7 @@ mod grpc;
 mod history;
 mod instance;
 mod kms;
+mod launch_spec;
 mod launcher;
 mod link;
 mod log;
@@ -37,7 +39,9 @@ mod process;
 mod programs;
 mod restarts;
 mod services;
+mod shared_state;
 mod special_paths;
+mod stanzas;
 mod start_error;
 mod trial;
 

@@ -11,9 +11,10 @@ use tokio::time::timeout;
 
 use crate::{
     grpc::CallError,
+    launch_spec::LaunchSpec,
     messages::{Empty, Text},
     process::Process,
-    programs::{Launch, Shared, SharedProcess},
+    shared_state::{ProcessSlot, SharedState},
     start_error::StartError,
 };
 
@@ -24,34 +25,36 @@ const CAUSE_TIME_MAX: Duration = Duration::from_secs(2);
 /// Time after its timeout at which a call that may create a secret is cancelled.
 const LATE_TIME_MAX: Duration = Duration::from_secs(300);
 
-/// A share in a process. The process ends with its last link.
+/// The use of a process by one mount, connection or seal. The process ends with its last link.
 #[derive(Clone)]
 pub(crate) struct Link {
-    pub(crate) launch: Launch,
+    pub(crate) launch: LaunchSpec,
     pub(crate) process: Arc<Process>,
     pub(crate) started: Instant,
     /// Name of the link in a process that serves several.
     id: Option<String>,
-    _entry: Arc<SharedProcess>,
+    /// Keeps the slot alive, so that other links can find and share the process.
+    _slot: Arc<ProcessSlot>,
 }
 
 /// A call without an answer.
 pub(crate) struct Unanswered {
-    /// `None` if the time is over.
+    /// `None` if the call has timed out.
     pub(crate) error: Option<CallError>,
+    /// A sentence about the failure, for error messages.
     pub(crate) cause: String,
 }
 
 impl Link {
     /// Joins a process, or starts one.
     pub(crate) async fn open(
-        shared: &Shared,
-        launch: Launch,
+        shared: &SharedState,
+        launch: LaunchSpec,
         host: Arc<dyn ProcessHost>,
     ) -> Result<Self, StartError> {
-        let (process, entry) = shared.process(&launch, &host).await?;
+        let (process, slot) = shared.process(&launch, &host).await?;
         let id = process.is_multiplexed.then(|| crypto::random::base62(10));
-        Ok(Self { launch, process, started: Instant::now(), id, _entry: entry })
+        Ok(Self { launch, process, started: Instant::now(), id, _slot: slot })
     }
 
     /// Calls the plugin, for at most its `call_time`.
@@ -64,7 +67,8 @@ impl Link {
     }
 
     /// Works like [`ask`](Self::ask), for a call that may create a secret. The timeout does not
-    /// cancel the call, because its answer would be lost. Instead, `on_timeout` gets the answer.
+    /// cancel the call, because nobody could then revoke the secret. Instead, `on_timeout` gets a
+    /// future of the late answer.
     pub(crate) async fn ask_for_secret<A: Message + Default + 'static>(
         &self,
         method: &'static str,
@@ -85,6 +89,7 @@ impl Link {
         answer
     }
 
+    /// Awaits a call for at most `call_time`, and finds the most useful cause of a failure.
     async fn wait_for<A>(
         &self,
         call: impl Future<Output = Result<A, CallError>>,
@@ -95,6 +100,8 @@ impl Link {
         match timeout(time, call).await {
             Ok(Ok(answer)) => Ok(answer),
             Ok(Err(error @ (CallError::NotSent | CallError::Broken(_)))) => {
+                // The process has probably crashed, and the cause of its end says more than the
+                // error.
                 let end = timeout(CAUSE_TIME_MAX, process.life().ended()).await;
                 let cause = end.map_or_else(|_| error.to_string(), |end| end.cause);
                 Err(Unanswered { error: Some(error), cause })

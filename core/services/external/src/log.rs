@@ -18,7 +18,8 @@ use crate::{denial, launcher::CAUSE};
 const LINE_BYTES_MAX: u64 = 8 << 10;
 /// Number of bytes after which the reader pauses, so that a flood slows down the plugin itself.
 const BYTES_PER_PAUSE: usize = 8 << 10;
-/// What a line counts in addition to its bytes.
+/// Bytes that each line adds towards [`BYTES_PER_PAUSE`], so that a flood of empty lines pauses
+/// too.
 const LINE_COST: usize = 128;
 const PAUSE: Duration = Duration::from_millis(1);
 /// Maximum length of a line that an error quotes.
@@ -33,12 +34,17 @@ pub(crate) struct Log {
 }
 
 struct State {
-    second: Instant,
+    /// Start of the second for which `lines` counts.
+    second_began: Instant,
     /// Number of lines that were logged in this second.
     lines: u64,
+    /// Whether the plugin has printed the start of a crash report of Go.
     has_crashed: bool,
+    /// The first line that was not JSON.
     first_text: String,
+    /// The last message that the plugin has logged at the level `error`.
     last_error: String,
+    /// The launcher's report about the end of the plugin.
     cause: String,
     /// The remedies for the denials that the plugin has reported. Each is logged once.
     remedies: Vec<&'static str>,
@@ -47,7 +53,7 @@ struct State {
 impl Log {
     pub(crate) fn new(plugin: String, rights: &ProgramRights) -> Self {
         let state = State {
-            second: Instant::now(),
+            second_began: Instant::now(),
             lines: 0,
             has_crashed: false,
             first_text: String::new(),
@@ -81,7 +87,7 @@ impl Log {
     }
 
     /// Adds the remedy for a reported denial to the cause of a failed start.
-    pub(crate) fn explain(&self, cause: String) -> String {
+    pub(crate) fn append_remedy(&self, cause: String) -> String {
         let remedy = self.note_denial(&cause);
         let remedy = remedy.or_else(|| self.state.lock().remedies.last().copied());
         match remedy.filter(|remedy| !cause.contains(remedy)) {
@@ -118,13 +124,14 @@ impl Log {
         }
     }
 
+    /// Handles one line of output: the launcher's report, a log record in JSON, or plain text.
     pub(crate) fn add(&self, line: &str) {
         let line =
             line.get(..line.floor_char_boundary(LINE_BYTES_MAX as usize)).unwrap_or_default();
 
         let mut state = self.state.lock();
-        if state.second.elapsed() >= Duration::from_secs(1) {
-            state.second = Instant::now();
+        if state.second_began.elapsed() >= Duration::from_secs(1) {
+            state.second_began = Instant::now();
             state.lines = 0;
         }
 
@@ -141,7 +148,7 @@ impl Log {
 
     /// Logs a line in JSON at the level that it names.
     fn add_record(&self, state: &mut State, mut record: Data) {
-        let level = record.remove("@level").as_ref().and_then(Value::as_str).map(level);
+        let level = record.remove("@level").as_ref().and_then(Value::as_str).map(parse_level);
         record.remove("@timestamp");
 
         if level == Some(Level::ERROR) {
@@ -163,6 +170,8 @@ impl Log {
         self.write(state, level, line);
     }
 
+    /// Logs a line, or else a warning if this line is the first that exceeds the limit of its
+    /// second.
     fn write(&self, state: &mut State, level: Level, line: &str) {
         self.add_denial(state, line);
         if level > tracing::level_filters::LevelFilter::current() {
@@ -187,6 +196,6 @@ impl Log {
     }
 }
 
-fn level(name: &str) -> Level {
+fn parse_level(name: &str) -> Level {
     name.parse().unwrap_or(Level::INFO)
 }

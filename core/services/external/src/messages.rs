@@ -120,6 +120,7 @@ pub(crate) struct Output {
 
 // === pb.Backend, which the plugin serves ===
 
+/// The call `Setup`. `broker_id` names the socket on which the plugin finds the server's services.
 #[derive(Clone, Message)]
 pub(crate) struct Setup {
     #[prost(uint32, tag = "1")]
@@ -130,12 +131,14 @@ pub(crate) struct Setup {
     pub(crate) backend_uuid: String,
 }
 
+/// The answer of `Initialize`.
 #[derive(Clone, Message)]
 pub(crate) struct Initialized {
     #[prost(message, optional, tag = "1")]
     pub(crate) error: Option<Failure>,
 }
 
+/// An error of a plugin. `backend/failures.rs` lists the values of `kind`.
 #[derive(Clone, Message)]
 pub(crate) struct Failure {
     #[prost(uint32, tag = "1")]
@@ -152,6 +155,7 @@ pub(crate) struct SpecialPaths {
     pub(crate) paths: Option<Paths>,
 }
 
+/// The patterns of the paths that need `sudo` (`root`), and of those that need no token.
 #[derive(Clone, Message)]
 pub(crate) struct Paths {
     #[prost(string, repeated, tag = "1")]
@@ -160,12 +164,14 @@ pub(crate) struct Paths {
     pub(crate) unauthenticated: Vec<String>,
 }
 
+/// The call `HandleRequest` or `HandleExistenceCheck`.
 #[derive(Clone, Message)]
 pub(crate) struct Call {
     #[prost(message, optional, tag = "2")]
     pub(crate) request: Option<Request>,
 }
 
+/// The answer of `HandleRequest`.
 #[derive(Clone, Message)]
 pub(crate) struct Answer {
     #[prost(message, optional, tag = "1")]
@@ -174,6 +180,7 @@ pub(crate) struct Answer {
     pub(crate) error: Option<Failure>,
 }
 
+/// The answer of `HandleExistenceCheck`. `is_checked` is false if the path has no such check.
 #[derive(Clone, Message)]
 pub(crate) struct Existence {
     #[prost(bool, tag = "1")]
@@ -396,6 +403,7 @@ pub(crate) struct Keys {
     pub(crate) error: String,
 }
 
+/// The call `ResponseWrapData`. [`Wrapped`] is its answer.
 #[derive(Clone, Message)]
 pub(crate) struct Wrapping {
     #[prost(string, tag = "1")]

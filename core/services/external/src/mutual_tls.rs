@@ -21,7 +21,8 @@ pub(crate) const HOST: &str = "localhost";
 /// The server's certificate for one process.
 pub(crate) struct Identity(rcgen::CertifiedKey<rcgen::KeyPair>);
 
-/// Accepts one certificate. That of a plugin is an authority, which the usual verifier would refuse.
+/// A verifier that accepts exactly one certificate. A plugin presents a CA certificate as its own,
+/// which the usual verifier would reject.
 #[derive(Debug)]
 struct Pinned {
     certificate: Vec<u8>,
@@ -37,7 +38,8 @@ impl Identity {
         self.0.cert.pem()
     }
 
-    /// Returns both ends for a plugin with this certificate, which is in DER.
+    /// Returns the TLS client and the TLS server for a plugin with this certificate in DER. The
+    /// server needs both, because the plugin calls back for its storage.
     pub(crate) fn trusting(
         &self,
         certificate: Vec<u8>,

@@ -27,14 +27,14 @@ use tokio_rustls::TlsAcceptor;
 
 use crate::{
     VAULT_VERSION,
-    child::{Child, Life},
+    child::{Child, Lifecycle},
     granted::GrantedPaths,
     grpc::{CallError, Channel, UNIMPLEMENTED, WINDOW_BYTES, frame},
-    launcher::{Confinement, Order, confinement_gaps},
+    launch_spec::LaunchSpec,
+    launcher::{Confinement, LaunchOrder, confinement_gaps},
     log::Log,
     messages::{Empty, Flag, Output, Socket},
     mutual_tls::{HOST, Identity},
-    programs::Launch,
     start_error::StartError,
 };
 
@@ -54,10 +54,11 @@ const OLD_SDK: &str = "its SDK is too old for automatic mutual TLS; install a la
 pub(crate) struct Process {
     child: Child,
     pub(crate) channel: Channel,
+    /// The TLS settings for the plugin's connections to the server's services.
     pub(crate) acceptor: TlsAcceptor,
     /// Whether the process can serve several mounts.
     pub(crate) is_multiplexed: bool,
-    /// Whether the process takes no further mounts.
+    /// Whether a mount has reloaded the plugin, so that the process takes no further mounts.
     pub(crate) is_retired: AtomicBool,
     /// Limits the calls that continue after their timeout.
     pub(crate) late_calls: Semaphore,
@@ -66,7 +67,8 @@ pub(crate) struct Process {
     /// Whether a granted path was replaced, so that only a new process can use it.
     is_outdated: AtomicBool,
     folder: PathBuf,
-    /// The call that tells the plugin about new sockets. It ends if both halves are dropped.
+    /// The open call to the plugin's *broker*, which tells the plugin about new sockets. The call
+    /// ends if both halves are dropped.
     broker: Mutex<(ResponseFuture, SendStream<Bytes>)>,
     next_socket: AtomicU32,
 }
@@ -112,9 +114,10 @@ impl Protocol {
 }
 
 impl Process {
-    /// Starts a program.
+    /// Starts a program, reads its handshake, and connects to it. `permit` is dropped after the
+    /// process has ended.
     pub(crate) async fn start(
-        launch: &Launch,
+        launch: &LaunchSpec,
         host: &Arc<dyn ProcessHost>,
         permit: impl Send + 'static,
     ) -> Result<Self, StartError> {
@@ -126,7 +129,7 @@ impl Process {
         let folder =
             folder.map_err(|error| format!("cannot create a folder in TMPDIR: {error}"))?;
 
-        let order = order(launch, folder.path(), identity.pem());
+        let order = launch_order(launch, folder.path(), identity.pem());
         let name = launch.program.name.clone();
         let granted = timeout(START_TIME_MAX, GrantedPaths::read(order.confinement.as_ref())).await;
         let granted = granted.map_err(|_| "a granted path hangs; check its file system")??;
@@ -147,7 +150,7 @@ impl Process {
             let mut line = Vec::new();
             let read = (&mut output).take(HANDSHAKE_BYTES_MAX).read_until(b'\n', &mut line).await;
             if !read.is_ok_and(|count| count > 0) {
-                return Err(early_end(&child, launch.program.kind).await);
+                return Err(cause_of_early_end(&child, launch.program.kind).await);
             }
             let handshake = parse_handshake(
                 &String::from_utf8_lossy(&line),
@@ -167,12 +170,12 @@ impl Process {
         });
 
         connected
-            .map_err(|error| error.explained(&log))
+            .map_err(|error| error.with_remedy(&log))
             .inspect(|it| it.warn_of_confinement(launch))
     }
 
     /// Logs where the confinement differs from what the stanza asks for.
-    fn warn_of_confinement(&self, launch: &Launch) {
+    fn warn_of_confinement(&self, launch: &LaunchSpec) {
         static GAPS: Once = Once::new();
         if launch.rights.is_trusted {
             return;
@@ -183,7 +186,7 @@ impl Process {
                 tracing::warn!("{gaps}");
             }
         });
-        for (path, _) in launch.rights.folders.iter().filter(|it| self.granted.lacks(&it.0)) {
+        for (path, _) in launch.rights.folders.iter().filter(|it| self.granted.was_missing(&it.0)) {
             tracing::warn!(
                 plugin = self.name,
                 path = %path.display(),
@@ -192,6 +195,8 @@ impl Process {
         }
     }
 
+    /// Opens the gRPC connection to the socket that the handshake names. The process ends when this
+    /// connection does.
     async fn connect(
         child: Child,
         identity: &Identity,
@@ -251,7 +256,7 @@ impl Process {
         })
     }
 
-    pub(crate) fn life(&self) -> &Life {
+    pub(crate) fn life(&self) -> &Lifecycle {
         &self.child.life
     }
 
@@ -295,8 +300,10 @@ impl Process {
         Ok(ServiceSocket { id: service_id, path, listener })
     }
 
-    /// Ends the process unless it answers a call that needs the lock of its mounts.
-    /// Other kinds of plugins only refuse that call.
+    /// Ends the process if it does not answer a trivial call in time.
+    ///
+    /// In secrets engines and auth methods, that call needs the lock of the process's mounts. Other
+    /// kinds of plugins reject the call, which also counts as an answer.
     pub(crate) async fn end_if_frozen(self: Arc<Self>, instance: Option<String>) {
         let check = self.channel.call::<Empty>("pb.Backend/Type", instance.as_deref(), &Empty {});
         if timeout(HEALTH_TIME_MAX, check).await.is_err() {
@@ -306,7 +313,7 @@ impl Process {
 }
 
 /// Returns the cause why a program has closed its output before the handshake.
-async fn early_end(child: &Child, kind: ProgramKind) -> StartError {
+async fn cause_of_early_end(child: &Child, kind: ProgramKind) -> StartError {
     let cause = child.life.ended().await.cause;
     // No secret has reached the program yet, except those of its own stanza.
     match child.log.quote() {
@@ -333,6 +340,9 @@ async fn copy_output(channel: Channel, log: Arc<Log>) {
 }
 
 /// Returns the socket and the certificate that the first line of a plugin names.
+///
+/// The line has the form `1|<protocol version>|unix|<socket>|grpc|<certificate in base64>`. The
+/// socket must be in `folder`.
 fn parse_handshake(line: &str, folder: &Path, kind: ProgramKind) -> Result<Handshake, String> {
     let versions = Protocol::of(kind).versions;
     let is_known = |version| versions.split(',').any(|known| known == version);
@@ -367,11 +377,11 @@ fn parse_handshake(line: &str, folder: &Path, kind: ProgramKind) -> Result<Hands
 }
 
 /// Returns what the launcher needs to run a program. `certificate` is that of the server, in PEM.
-fn order(launch: &Launch, folder: &Path, certificate: String) -> Order {
-    let Launch { program, path, rights, .. } = launch;
+fn launch_order(launch: &LaunchSpec, folder: &Path, certificate: String) -> LaunchOrder {
+    let LaunchSpec { program, path, rights, .. } = launch;
     let ports = (!rights.has_all_ports).then(|| rights.ports.iter().copied().collect());
 
-    Order {
+    LaunchOrder {
         path: path.clone(),
         sha256: program.sha256.clone(),
         args: program.args.clone(),
@@ -384,8 +394,8 @@ fn order(launch: &Launch, folder: &Path, certificate: String) -> Order {
 }
 
 /// Returns the variables of a plugin. Those of the protocol come last, so no stanza replaces them.
-fn environment(launch: &Launch, folder: &Path, certificate: &str) -> Vec<(String, String)> {
-    let Launch { program, rights, .. } = launch;
+fn environment(launch: &LaunchSpec, folder: &Path, certificate: &str) -> Vec<(String, String)> {
+    let LaunchSpec { program, rights, .. } = launch;
     let granted =
         rights.variables.iter().filter_map(|it| Some((it.clone(), std::env::var(it).ok()?)));
     let own = program.env.iter().filter_map(|it| it.split_once('='));

@@ -9,11 +9,8 @@ use backoff::Backoff;
 use logical::ProcessHost;
 
 use crate::{
-    child::Life,
-    history::History,
-    link::Link,
-    programs::{Launch, Shared},
-    start_error::StartError,
+    child::Lifecycle, history::History, launch_spec::LaunchSpec, link::Link,
+    shared_state::SharedState, start_error::StartError,
 };
 
 /// The pauses before further starts. The first start after a crash has none.
@@ -26,9 +23,9 @@ const STEADY_TIME: Duration = Duration::from_secs(60);
 pub(crate) struct Restarts {
     history: Arc<History>,
     /// The program to which the following members refer. They are reset when it changes.
-    launch: Option<Launch>,
+    launch: Option<LaunchSpec>,
     /// The latest process whose end is not counted yet, and since when it is in use.
-    latest: Option<(Life, Instant)>,
+    latest: Option<(Lifecycle, Instant)>,
     failures: u32,
     pause: Option<Pause>,
 }
@@ -48,12 +45,13 @@ impl Restarts {
 
     /// Forgets the program and its failures, so that the next start has no pause.
     pub(crate) fn clear(&mut self) {
-        self.history.forgive();
+        self.history.clear_problem();
         *self = Self::new(Arc::clone(&self.history));
     }
 
-    /// Fails with the cause of the last failure if the program must not start yet.
-    pub(crate) async fn check(&mut self, launch: &Launch) -> Result<(), String> {
+    /// Fails with the cause of the last failure if the program must not start yet. First counts the
+    /// end of the latest process as a failure, unless the server has stopped it on purpose.
+    pub(crate) async fn check(&mut self, launch: &LaunchSpec) -> Result<(), String> {
         if self.launch.as_ref() != Some(launch) {
             self.clear();
             self.launch = Some(launch.clone());
@@ -61,11 +59,11 @@ impl Restarts {
 
         if let Some((life, started)) = self.latest.take_if(|(life, _)| !life.is_running()) {
             let end = life.ended().await;
-            if end.is_wanted || end.time.duration_since(started) >= STEADY_TIME {
+            if end.is_intended || end.time.duration_since(started) >= STEADY_TIME {
                 self.reset();
             }
-            if !end.is_wanted {
-                self.count(end.time, end.cause);
+            if !end.is_intended {
+                self.count_failure(end.time, end.cause);
             }
         }
 
@@ -85,11 +83,12 @@ impl Restarts {
     }
 
     /// Notes and logs a failed start. It always causes a pause.
-    pub(crate) fn failed(&mut self, launch: &Launch, cause: &str) {
+    pub(crate) fn failed(&mut self, launch: &LaunchSpec, cause: &str) {
         tracing::error!(plugin = launch.program.name, cause, "cannot start a plugin");
         self.history.start_failed(cause);
+        // This failure must not count as the first one, which has no pause.
         self.failures = self.failures.max(1);
-        self.count(Instant::now(), cause.to_owned());
+        self.count_failure(Instant::now(), cause.to_owned());
     }
 
     /// Forgets the earlier failures.
@@ -101,8 +100,8 @@ impl Restarts {
     /// Opens a link to a program, unless that must not start yet. The error is the cause.
     pub(crate) async fn open(
         &mut self,
-        shared: &Shared,
-        launch: Launch,
+        shared: &SharedState,
+        launch: LaunchSpec,
         host: Arc<dyn ProcessHost>,
     ) -> Result<Link, String> {
         self.check(&launch).await?;
@@ -110,7 +109,8 @@ impl Restarts {
         opened.inspect(|link| self.started(link)).inspect_err(|cause| self.failed(&launch, cause))
     }
 
-    fn count(&mut self, time: Instant, cause: String) {
+    /// Counts a failure at `time`, and sets the pause after it. The first failure has no pause.
+    fn count_failure(&mut self, time: Instant, cause: String) {
         let pause = self.failures.checked_sub(1).map_or(Duration::ZERO, |it| PAUSES.after(it));
         self.failures = self.failures.saturating_add(1);
         self.pause = Some(Pause { next_start: time + pause, cause });

@@ -1,4 +1,5 @@
-//! What the plugin of one mount may call: `pb.Storage` and `pb.SystemView`.
+//! The gRPC services that the server offers to the plugin of one mount: `pb.Storage` and
+//! `pb.SystemView`.
 
 use std::sync::Arc;
 
@@ -42,6 +43,7 @@ pub(crate) async fn serve(
     }
 }
 
+/// Answers the calls on one connection concurrently. Returns `None` when the connection ends.
 async fn serve_connection(
     stream: UnixStream,
     acceptor: &TlsAcceptor,
@@ -56,7 +58,8 @@ async fn serve_connection(
     loop {
         let (call, caller) = connection.accept().await?.ok()?;
         while running.try_join_next().is_some() {}
-        // A call that the plugin has cancelled keeps running, and no longer counts for HTTP/2.
+        // A call that the plugin has cancelled keeps running, but no longer counts for the limit of
+        // HTTP/2. So the tasks need their own limit, above which a call is dropped.
         if running.len() > 2 * CALLS_MAX as usize {
             continue;
         }
@@ -68,7 +71,8 @@ async fn serve_connection(
             let answer = match head.uri.path().trim_start_matches('/').split_once('/') {
                 Some(("pb.Storage", method)) => storage(&*host, method, messages).await,
                 Some(("pb.SystemView", method)) => system(&*host, method, messages).await,
-                // Nobody can subscribe to these, but a plugin logs an error for each that is refused.
+                // The server discards events. It accepts them, because a plugin logs each rejection
+                // as an error.
                 Some(("pb.Events" | "pb.Observations", _)) => Ok(frame(&Empty {})),
                 _ => Err(unimplemented()),
             };
@@ -85,7 +89,7 @@ fn failed(error: Error) -> CallError {
     CallError::Status(UNKNOWN, error.to_string())
 }
 
-/// Splits a result into the two members of an answer.
+/// Splits a result into the value and the error text of an answer. The text is empty on success.
 fn split<T: Default>(result: Result<T>) -> (T, String) {
     match result {
         Ok(value) => (value, String::new()),
@@ -101,6 +105,7 @@ fn write_answer(result: Result<()>) -> Bytes {
     frame(&Text { text: error })
 }
 
+/// Answers a call of `pb.Storage`.
 async fn storage(host: &dyn PluginHost, method: &str, call: Messages) -> Result<Bytes, CallError> {
     Ok(match method {
         "Get" => {
@@ -136,7 +141,8 @@ fn check_key(key: &str) -> Result<()> {
     Ok(())
 }
 
-/// Reports whether a storage can hold a key. Nothing was ever stored under another one.
+/// Reports whether a key has no empty segment. Other keys cannot be stored, so their reads and
+/// deletions find nothing.
 fn is_storable(key: &str) -> bool {
     !key.split('/').any(str::is_empty)
 }
@@ -146,6 +152,7 @@ async fn get(host: &dyn PluginHost, key: &str) -> Result<Option<Bytes>> {
     if is_storable(key) { host.get(key).await } else { Ok(None) }
 }
 
+/// Stores a value, or deletes the key if `value` is `None`.
 async fn write(host: &dyn PluginHost, key: &str, value: Option<Bytes>) -> Result<()> {
     check_key(key)?;
     match value {
@@ -168,6 +175,7 @@ async fn list(host: &dyn PluginHost, call: PagedListing) -> Bytes {
     frame(&Keys { keys, error })
 }
 
+/// Answers a call of `pb.SystemView`.
 async fn system(host: &dyn PluginHost, method: &str, call: Messages) -> Result<Bytes, CallError> {
     let facts = host.facts().map_err(failed)?;
 

@@ -4,17 +4,17 @@ use crate::log::Log;
 
 /// A failed start, with a sentence about its cause.
 pub(crate) enum StartError {
-    /// The program may start as another kind of plugin.
+    /// The program is a plugin of another kind than it was started as.
     OtherKind(String),
     Failed(String),
 }
 
 impl StartError {
     /// Adds the remedy for a denial that the program has reported.
-    pub(crate) fn explained(self, log: &Log) -> Self {
+    pub(crate) fn with_remedy(self, log: &Log) -> Self {
         match self {
-            Self::OtherKind(cause) => Self::OtherKind(log.explain(cause)),
-            Self::Failed(cause) => Self::Failed(log.explain(cause)),
+            Self::OtherKind(cause) => Self::OtherKind(log.append_remedy(cause)),
+            Self::Failed(cause) => Self::Failed(log.append_remedy(cause)),
         }
     }
 

@@ -1,21 +1,62 @@
-//! The host of a program without a mount, such as one that is only tried out. It has a small storage
-//! in memory, and never ends the process.
+//! Trial runs, which test that a program starts before a mount uses it.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use crypto::Secret;
 use logical::{
-    Data, EntityFacts, Error, HostFacts, MountInfo, Page, PluginHost, ProcessHost, Program, Result,
-    Wrap, WrapInfo,
+    Data, EntityFacts, Error, HostFacts, MountInfo, Page, PluginHost, PluginId, PluginMount,
+    ProcessHost, Program, ProgramKind, Result, Wrap, WrapInfo,
 };
 use parking_lot::Mutex;
+
+use crate::{
+    database, instance::Instance, launch_spec::LaunchSpec, launcher::check_folders, link::Link,
+    shared_state::SharedState, start_error::StartError,
+};
 
 /// Maximum number of the entries that a program can store while it is tried out.
 const ENTRIES_MAX: usize = 64;
 
+impl SharedState {
+    /// Starts a program on an empty storage in memory, and returns the version that it reports.
+    ///
+    /// Unlike other starts, a trial fails if a granted path does not exist, because the path may be
+    /// misspelled.
+    pub(crate) async fn try_out(
+        &self,
+        launch: LaunchSpec,
+        mount: MountInfo,
+    ) -> Result<String, StartError> {
+        let _running = self.trials.acquire().await;
+        if !launch.rights.is_trusted {
+            let folders = launch.rights.folders.clone();
+            let checked = tokio::task::spawn_blocking(move || check_folders(&folders)).await;
+            checked.map_err(|error| error.to_string())??;
+        }
+
+        let Program { kind, name, version, .. } = launch.program.clone();
+        let plugin = PluginId { kind, name, version };
+        let settings =
+            PluginMount { plugin, uuid: crypto::random::uuid(), options: mount.options.clone() };
+        let host: Arc<dyn PluginHost> = Arc::new(TrialHost::new(mount));
+
+        match kind {
+            ProgramKind::Database => database::try_out(self, launch, host).await,
+            ProgramKind::Kms => Link::open(self, launch, host).await.map(|_| String::new()),
+            ProgramKind::Auth | ProgramKind::Secret => {
+                let instance = Instance::set_up(self, launch, &settings, &host).await?;
+                Ok(instance.link.version().await)
+            }
+        }
+    }
+}
+
+/// The host of a program without a mount: a trial run, or a KMS plugin. It has a small storage in
+/// memory, and never ends the process.
 pub(crate) struct TrialHost {
+    /// A random group, so that no mount shares the process.
     group: String,
     mount: MountInfo,
     entries: Mutex<BTreeMap<String, Bytes>>,

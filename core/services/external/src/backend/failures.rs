@@ -5,7 +5,7 @@ use logical::{Code, Data, Error, ErrorDetails, Reason, Result};
 use super::responses::{headers, http_status, is_headers_only, object};
 use crate::messages::{Answer, Failure, Response};
 
-/// Kinds of a [`Failure`].
+/// Values of [`Failure::kind`]. A `CODED` failure carries its own HTTP status.
 pub(super) const USER_ERROR: u32 = 1;
 const CODED: u32 = 3;
 const BAD_REQUEST: u32 = 4;
@@ -57,31 +57,38 @@ pub(super) fn check_for_client(answer: Answer, form: ErrorForm) -> Result<Option
 pub(super) fn convert(failure: &Failure, blames_client: bool, form: ErrorForm) -> Error {
     let code = match failure.kind {
         UNSUPPORTED_PATH => Code::UnsupportedPath,
-        _ => code(status(failure, blames_client)),
+        _ => code_for_status(status(failure, blames_client)),
     };
-    classify(match form {
+    with_derived_reason(match form {
         ErrorForm::Plain => Error::new(code, failure.message.clone()),
         ErrorForm::Listed => Error::listed(code, &failure.message),
     })
 }
 
 /// Derives the reason from the text, because the protocol of Vault plugins has no codes.
-fn classify(error: Error) -> Error {
+fn with_derived_reason(error: Error) -> Error {
     let reason = Reason::of_legacy_text(&error.public);
     error.with_reason(reason)
 }
 
 /// Returns the error of an answer and its HTTP status.
+///
+/// A plugin reports an error in two ways: as the member `error` in the data of its response, or as
+/// a [`Failure`]. The text in the data takes precedence.
 fn error_of(answer: &Answer, form: ErrorForm) -> Option<AnswerError> {
     let response = answer.response.as_ref();
     let failure = answer.error.as_ref();
 
-    if let Some(text) = response.and_then(|it| refusal(&it.data)) {
+    if let Some(text) = response.and_then(|it| error_text(&it.data)) {
         // As in Vault, this text replaces a coded error together with its status.
         let status = failure.and_then(|it| known_status(&it.message)).unwrap_or(400);
-        return Some(AnswerError { error: classify(Error::new(code(status), text)), status });
+        return Some(AnswerError {
+            error: with_derived_reason(Error::new(code_for_status(status), text)),
+            status,
+        });
     }
 
+    // A failure that comes with a response counts as the client's mistake.
     let blames_client = response.is_some_and(|it| !is_headers_only(it));
     failure.map(|it| AnswerError {
         error: convert(it, blames_client, form),
@@ -89,8 +96,9 @@ fn error_of(answer: &Answer, form: ErrorForm) -> Option<AnswerError> {
     })
 }
 
-/// Returns the text of a response that consists of an error, and optionally of its data.
-fn refusal(text: &str) -> Option<String> {
+/// Returns the member `error` of a response's JSON data, if its only other member is `data`. With
+/// further members, the response is an ordinary one that has a field named `error`.
+fn error_text(text: &str) -> Option<String> {
     if !text.contains("\"error\"") {
         return None;
     }
@@ -103,6 +111,8 @@ fn refusal(text: &str) -> Option<String> {
     members.get("error")?.as_str().map(str::to_owned)
 }
 
+/// Returns the HTTP status of a failure. An unknown one gets 400 if it `blames_client`, or else
+/// 500.
 fn status(failure: &Failure, blames_client: bool) -> u16 {
     match failure.kind {
         CODED => http_status(failure.status).unwrap_or(500),
@@ -130,8 +140,9 @@ fn known_status(message: &str) -> Option<u16> {
     })
 }
 
-/// Returns the code that is closest to a status. No such code makes the node repeat the request.
-fn code(status: u16) -> Code {
+/// Returns the error code that is closest to an HTTP status. It is never a code after which the
+/// node would rerun the request.
+fn code_for_status(status: u16) -> Code {
     match status {
         401 | 403 => Code::PermissionDenied,
         404 => Code::NotFound,

@@ -19,11 +19,12 @@ fn json(value: &impl Serialize) -> Result<String> {
     serde_json::to_string(value).map_err(Error::internal)
 }
 
-fn seconds(count: u64) -> i64 {
+/// Converts seconds to the nanoseconds of the protocol.
+fn nanos_of_seconds(count: u64) -> i64 {
     nanos(Duration::from_secs(count))
 }
 
-/// Returns a request of the server itself.
+/// Returns a request without a client or a token. The other functions of this module add those.
 pub(super) fn new(operation: &str, mount: &MountInfo, path: &str, data: &Data) -> Result<Request> {
     Ok(Request {
         operation: operation.to_owned(),
@@ -47,7 +48,8 @@ fn chain<'a>(certificates: impl IntoIterator<Item = &'a Bytes>) -> Chain {
 
 fn tls_state(peer: &Peer) -> TlsState {
     let session = peer.tls.as_deref().cloned().unwrap_or_default();
-    // The other certificates of the client need not be those of the verified path.
+    // Only the client's own certificate counts as verified. The other certificates that the client
+    // has sent need not be those of the verified path.
     let verified = peer.certificates.first().filter(|_| peer.certificate_serial.is_some());
     TlsState {
         version: session.version.into(),
@@ -61,6 +63,7 @@ fn tls_state(peer: &Peer) -> TlsState {
     }
 }
 
+/// Adds the address and the TLS state of the client's connection to a request.
 pub(super) fn from_peer(request: Request, peer: &Peer) -> Request {
     let connection = Connection {
         remote_addr: peer.address.ip().to_canonical().to_string(),
@@ -70,18 +73,19 @@ pub(super) fn from_peer(request: Request, peer: &Peer) -> Request {
     Request { connection: Some(connection), ..request }
 }
 
-/// Adds the facts about a client to a request. `is_open` tells whether its path needs no token.
+/// Adds the facts about a client to a request. `sent` is the client's original request, and
+/// `is_unauthenticated` tells whether its path needs no token.
 pub(super) fn of_client(
     request: Request,
     sent: &logical::Request,
     mount: &MountInfo,
     caller: Option<&Caller>,
-    is_open: bool,
+    is_unauthenticated: bool,
 ) -> Request {
     let mut request = from_peer(request, &sent.peer);
     request.client_token_accessor = caller.map(|it| it.accessor.clone()).unwrap_or_default();
 
-    if !is_open && let Some(caller) = caller {
+    if !is_unauthenticated && let Some(caller) = caller {
         request.display_name.clone_from(&caller.display_name);
         request.entity_id.clone_from(&caller.entity_id);
 
@@ -97,7 +101,7 @@ pub(super) fn of_client(
         ttl: nanos(wrap.ttl),
         format: if wrap.format == WrapFormat::Jwt { "jwt" } else { "" }.to_owned(),
     });
-    Request { id: sent.id.clone(), wrap_info, unauthenticated: is_open, ..request }
+    Request { id: sent.id.clone(), wrap_info, unauthenticated: is_unauthenticated, ..request }
 }
 
 /// Adds the headers of a client, except those that contain its token.
@@ -138,11 +142,11 @@ pub(super) fn of_lease(
     increment: Duration,
 ) -> Result<Request> {
     let lease = Lease {
-        ttl: seconds(stored.ttl),
+        ttl: nanos_of_seconds(stored.ttl),
         renewable: stored.renewable,
         increment: nanos(increment),
         issue_time: Some(call.issued.into()),
-        max_ttl: seconds(stored.max_ttl),
+        max_ttl: nanos_of_seconds(stored.max_ttl),
     };
     let secret = Secret { lease: Some(lease), internal_data: json(&stored.internal)? };
     Ok(Request { secret: Some(secret), ..new(operation, call.mount, call.path, &stored.data)? })
@@ -151,11 +155,11 @@ pub(super) fn of_lease(
 /// Returns the request to renew the token of a login.
 pub(super) fn of_token(call: &LoginRenewal<'_>, stored: &StoredLogin) -> Result<Request> {
     let lease = Lease {
-        ttl: seconds(stored.ttl),
+        ttl: nanos_of_seconds(stored.ttl),
         renewable: true,
         increment: nanos(call.token.increment),
         issue_time: Some(stored.issued.into()),
-        max_ttl: seconds(stored.max_ttl),
+        max_ttl: nanos_of_seconds(stored.max_ttl),
     };
     let custom_metadata = stored.alias_custom_metadata.clone();
 
@@ -169,11 +173,11 @@ pub(super) fn of_token(call: &LoginRenewal<'_>, stored: &StoredLogin) -> Result<
         policies: call.policies.to_vec(),
         token_policies: call.policies.to_vec(),
         metadata: stored.metadata.clone(),
-        period: seconds(stored.period),
+        period: nanos_of_seconds(stored.period),
         alias: stored.alias.as_ref().map(|own| Alias { custom_metadata, ..alias(call.mount, own) }),
         group_aliases: call.groups.iter().map(|group| alias(call.mount, group)).collect(),
         bound_cidrs: stored.bound_cidrs.clone(),
-        explicit_max_ttl: seconds(stored.explicit_max_ttl),
+        explicit_max_ttl: nanos_of_seconds(stored.explicit_max_ttl),
         token_type: super::responses::SERVICE,
         no_default_policy: call.policies.iter().all(|it| it != "default"),
     };

@@ -17,7 +17,7 @@ use serde_json::Value;
 
 use crate::messages::{self, Answer, Names, duration};
 
-/// Numbers of the types of tokens. Zero leaves the choice to the mount.
+/// The numbers of the token types in the protocol. Zero leaves the choice to the mount.
 pub(super) const SERVICE: u32 = 1;
 const BATCH: u32 = 2;
 const DEFAULT_SERVICE: u32 = 3;
@@ -113,6 +113,7 @@ pub(super) fn http_status(number: i64) -> Option<u16> {
     Some(if status == 421 { 400 } else { status })
 }
 
+/// Joins the values of each header of a response. Fails if there are too many values.
 pub(super) fn headers(sent: BTreeMap<String, Names>) -> Result<BTreeMap<String, String>, String> {
     let values = sent.values().flat_map(|it| &it.names).flat_map(|it| it.split(HEADER_SEPARATOR));
     if values.count() > HEADER_VALUES_MAX {
@@ -122,7 +123,8 @@ pub(super) fn headers(sent: BTreeMap<String, Names>) -> Result<BTreeMap<String, 
     Ok(present.map(|(name, values)| (name, values.names.join(HEADER_SEPARATOR))).collect())
 }
 
-/// Reports whether a response only carries headers. Its status is then that of no response.
+/// Reports whether a response carries nothing but headers. It then gets the same status as an
+/// absent response.
 pub(super) fn is_headers_only(sent: &messages::Response) -> bool {
     !sent.headers.is_empty()
         && matches!(sent.data.as_str(), "" | "null" | "{}")
@@ -134,7 +136,7 @@ pub(super) fn is_headers_only(sent: &messages::Response) -> bool {
 }
 
 /// Converts the parts that the responses to requests and to renewals have in common.
-pub(super) fn content(sent: &messages::Response) -> Result<Response, String> {
+pub(super) fn common_parts(sent: &messages::Response) -> Result<Response, String> {
     let forced_wrap = sent.wrap_info.as_ref().filter(|it| it.ttl > 0).map(|it| {
         let format = if it.format == "jwt" { WrapFormat::Jwt } else { WrapFormat::Token };
         Box::new(Wrap { ttl: duration(it.ttl), format })
@@ -144,20 +146,21 @@ pub(super) fn content(sent: &messages::Response) -> Result<Response, String> {
     Ok(Response { data, forced_wrap, warnings, ..Response::none() })
 }
 
-/// Converts the response to a client's request. `is_open` tells whether its path needs no token.
+/// Converts the response to a client's request. `is_unauthenticated` tells whether its path needs no token.
 pub(super) fn for_client(
     sent: messages::Response,
     call: &Call<'_>,
-    is_open: bool,
+    is_unauthenticated: bool,
 ) -> Result<Response, String> {
     let asks_for_wrapping = call.request.wrap.is_some_and(|it| !it.ttl.is_zero());
     if is_headers_only(&sent) && !asks_for_wrapping {
         return Ok(Response { headers: headers(sent.headers)?, ..Response::none() });
     }
 
-    let mut response = content(&sent)?;
+    let mut response = common_parts(&sent)?;
     let mut data = response.data.take();
     response.headers = headers(sent.headers)?;
+    // A list without keys is "not found", unless its data has other members.
     let has_other_data = |it: &Data| !it.is_empty() && it.get("keys").is_none_or(Value::is_null);
     if !call.operation.lists() || data.as_ref().is_some_and(has_other_data) {
         response.outcome = Outcome::Found;
@@ -167,7 +170,7 @@ pub(super) fn for_client(
         response.lease = Some(lease(secret, data.clone().unwrap_or_default())?);
     }
     if let Some(auth) = sent.auth {
-        if !is_open || !call.mount.path.starts_with("auth/") {
+        if !is_unauthenticated || !call.mount.path.starts_with("auth/") {
             return Err("it returns a login at a path that is none".to_owned());
         }
         let login = login(auth)?;
@@ -178,6 +181,7 @@ pub(super) fn for_client(
     if !sent.redirect.is_empty() && !asks_for_wrapping && response.forced_wrap.is_none() {
         return redirect(response, sent.redirect);
     }
+    // With the member `http_status_code`, the data describes a raw HTTP response.
     if let Some(raw) = data.take_if(|data| data.contains_key("http_status_code")) {
         add_raw(&mut response, &raw)?;
     } else if call.operation == Operation::Help
@@ -190,6 +194,7 @@ pub(super) fn for_client(
     Ok(Response { data, ..response })
 }
 
+/// Turns a response into a redirect with status 307.
 fn redirect(mut response: Response, location: String) -> Result<Response, String> {
     if location.contains(char::is_control) {
         return Err("the URL of its redirect contains a control character".to_owned());
@@ -209,6 +214,7 @@ pub(super) fn secret(answer: &Answer) -> Result<LateSecret> {
     Ok(lease(secret.clone(), data).map_err(Error::internal)?.internal)
 }
 
+/// Returns the terms of a secret's lease, which stores all that a renewal or revocation sends back.
 fn lease(secret: messages::Secret, data: Data) -> Result<LeaseTerms, String> {
     let lease = secret.lease.unwrap_or_default();
     let ttl = duration(lease.ttl);
@@ -221,6 +227,8 @@ fn lease(secret: messages::Secret, data: Data) -> Result<LeaseTerms, String> {
     Ok(LeaseTerms { ttl, max_ttl, renewable, internal: Some(to_stored(&stored)), response: None })
 }
 
+/// Decodes and converts a login. The size is checked first, because the decoded form can be much
+/// larger.
 pub(super) fn login(encoded: Bytes) -> Result<Login, String> {
     if encoded.len() > LOGIN_BYTES_MAX {
         return Err(format!("its login has more than {LOGIN_BYTES_MAX} bytes"));

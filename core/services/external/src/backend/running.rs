@@ -1,4 +1,5 @@
-//! Starts the instance of a mount when it is needed, and starts it again after growing pauses.
+//! Starts the plugin instance of a mount on demand, and replaces it after a crash or a change of
+//! its program. After repeated failures, the pauses between the starts grow.
 
 use std::sync::{
     Arc,
@@ -10,21 +11,16 @@ use logical::{Code, Error, PluginHost, PluginMount, PluginState, Result};
 use tokio::sync::Mutex;
 
 use crate::{
-    history::History,
-    instance::Instance,
-    link::not_running,
-    messages::Paths,
-    programs::{Launch, Shared},
-    restarts::Restarts,
-    start_error::StartError,
+    history::History, instance::Instance, launch_spec::LaunchSpec, link::not_running,
+    messages::Paths, restarts::Restarts, shared_state::SharedState, start_error::StartError,
 };
 
-/// The instance of one mount, if it has one.
-pub(super) struct Running {
+/// The owner of one mount's plugin instance.
+pub(super) struct InstanceManager {
     pub(super) host: Arc<dyn PluginHost>,
-    /// The special paths of the latest instance.
+    /// The paths that need no token or need `sudo`, as the latest instance has reported them.
     pub(super) paths: ArcSwapOption<Paths>,
-    shared: Arc<Shared>,
+    shared: Arc<SharedState>,
     mount: PluginMount,
     instance: ArcSwapOption<Instance>,
     /// The generation of the catalog in which the program was last looked up.
@@ -35,8 +31,12 @@ pub(super) struct Running {
     is_closed: AtomicBool,
 }
 
-impl Running {
-    pub(super) fn new(shared: Arc<Shared>, mount: PluginMount, host: Arc<dyn PluginHost>) -> Self {
+impl InstanceManager {
+    pub(super) fn new(
+        shared: Arc<SharedState>,
+        mount: PluginMount,
+        host: Arc<dyn PluginHost>,
+    ) -> Self {
         let history = Arc::new(History::default());
         let restarts = Mutex::new(Restarts::new(Arc::clone(&history)));
         Self {
@@ -62,18 +62,19 @@ impl Running {
         if let Some(instance) = self.instance.load_full() {
             instance.link.process.check_grants().await;
         }
-        match self.current() {
+        match self.usable_instance() {
             Some(instance) => Ok(instance),
             None => Box::pin(self.replace()).await,
         }
     }
 
     /// Looks up the mount's program.
-    async fn launch(&self) -> Result<Launch> {
-        self.shared.launch(self.host.program().await?)
+    async fn look_up_program(&self) -> Result<LaunchSpec> {
+        self.shared.resolve(self.host.program().await?)
     }
 
-    /// Ends the instance after its calls, and lets the next one start at once in a new process.
+    /// Ends the instance when its calls have finished. The next instance starts in a new process,
+    /// without a pause.
     pub(super) async fn retire(&self) {
         let mut restarts = self.restarts.lock().await;
         restarts.clear();
@@ -84,21 +85,26 @@ impl Running {
 
     /// Makes the next call look the program up again.
     pub(super) fn outdate(&self) {
+        // The catalog never reaches this generation.
         self.generation.store(u64::MAX, SeqCst);
     }
 
-    /// Ends the instance after its calls, for good.
+    /// Ends the instance when its calls have finished, and prevents further starts.
     pub(super) fn close(&self) {
         self.is_closed.store(true, SeqCst);
         self.instance.store(None);
     }
 
-    fn current(&self) -> Option<Arc<Instance>> {
+    /// Returns the instance if its process takes calls, and the catalog is unchanged since the
+    /// lookup.
+    fn usable_instance(&self) -> Option<Arc<Instance>> {
         let is_current = self.generation.load(SeqCst) == self.shared.generation();
         self.instance.load_full().filter(|it| is_current && it.link.process.takes_calls())
     }
 
-    /// Notes a program that the catalog does not have or permit, and ends its instance.
+    /// Ends the instance and records the problem if the catalog lacks or forbids the program.
+    /// Returns the error for the client. Other errors, such as those of the storage, change
+    /// nothing.
     fn note_failed_lookup(&self, error: Error) -> Error {
         if error.code != Code::InvalidRequest {
             return error;
@@ -112,12 +118,15 @@ impl Running {
     /// Looks the program up again. Starts a new instance, unless the present one still fits.
     async fn replace(&self) -> Result<Arc<Instance>> {
         let mut restarts = self.restarts.lock().await;
-        if let Some(instance) = self.current() {
+        // Another call may have replaced the instance while this one waited for the lock.
+        if let Some(instance) = self.usable_instance() {
             return Ok(instance);
         }
 
+        // The generation is read first, so a change during the lookup causes another lookup.
         let generation = self.shared.generation();
-        let launch = self.launch().await.map_err(|error| self.note_failed_lookup(error))?;
+        let launch =
+            self.look_up_program().await.map_err(|error| self.note_failed_lookup(error))?;
         self.history.set_missing(None);
 
         if let Some(old) = self.instance.load_full()
@@ -139,7 +148,7 @@ impl Running {
         Ok(instance)
     }
 
-    async fn start(&self, launch: Launch) -> Result<Arc<Instance>, String> {
+    async fn start(&self, launch: LaunchSpec) -> Result<Arc<Instance>, String> {
         let closed = || "the mount was closed; retry the request".to_owned();
         if self.is_closed.load(SeqCst) {
             return Err(closed());

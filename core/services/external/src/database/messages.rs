@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::messages::Time;
 
-/// The greatest number up to which a double has all integers.
+/// 2^53, the greatest number up to which a double represents all integers.
 const EXACT_MAX: f64 = 9_007_199_254_740_992.0;
 
 /// The call `Initialize`, and its answer.
@@ -25,6 +25,7 @@ pub(super) struct Statements {
     pub(super) texts: Vec<String>,
 }
 
+/// The parts from which the plugin generates the name of a user.
 #[derive(Clone, Message)]
 pub(super) struct NameParts {
     #[prost(string, tag = "1")]
@@ -33,6 +34,7 @@ pub(super) struct NameParts {
     pub(super) role: String,
 }
 
+/// The call `NewUser`.
 #[derive(Clone, Message)]
 pub(super) struct Creation {
     #[prost(message, optional, tag = "1")]
@@ -47,6 +49,7 @@ pub(super) struct Creation {
     pub(super) rollback_statements: Option<Statements>,
 }
 
+/// The call `UpdateUser`.
 #[derive(Clone, Message)]
 pub(super) struct Update {
     #[prost(string, tag = "1")]
@@ -73,6 +76,7 @@ pub(super) struct NewExpiration {
     pub(super) statements: Option<Statements>,
 }
 
+/// The call `DeleteUser`.
 #[derive(Clone, Message)]
 pub(super) struct Deletion {
     #[prost(string, tag = "1")]
@@ -113,6 +117,7 @@ fn from_value(value: prost_types::Value) -> Value {
     match value.kind {
         None | Some(Kind::NullValue(_)) => Value::Null,
         Some(Kind::BoolValue(flag)) => flag.into(),
+        // Protobuf has only doubles, so a whole number becomes a JSON integer again.
         Some(Kind::NumberValue(number)) if number.fract() == 0.0 && number.abs() <= EXACT_MAX => {
             number.to_string().parse::<i64>().unwrap_or_default().into()
         }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use prost::Message;
 use seal::BlobInfo;
 
+/// The options of a call: additional authenticated data, or the settings of the seal.
 #[derive(Clone, Message)]
 pub(super) struct Options {
     #[prost(bytes = "vec", tag = "20")]
@@ -13,7 +14,8 @@ pub(super) struct Options {
     pub(super) settings: BTreeMap<String, String>,
 }
 
-/// A call or an answer whose content, if it has any, is a plaintext.
+/// A call or an answer with an optional plaintext. `wrapper` is the ID that `SetConfig` has
+/// returned.
 #[derive(Clone, Message)]
 pub(super) struct Plain {
     #[prost(string, tag = "1")]
@@ -43,6 +45,7 @@ impl Options {
 
 impl Drop for Plain {
     fn drop(&mut self) {
+        // A `Secret` wipes its bytes when it is dropped.
         drop(crypto::Secret::new(std::mem::take(&mut self.plaintext)));
     }
 }

@@ -62,7 +62,7 @@ pub(super) fn needs_ioctl_filter(confinement: &Confinement) -> bool {
         && !confinement.folders.iter().any(|(path, _)| covers_device(path))
 }
 
-/// Reports whether a path is a device or a directory of devices.
+/// Reports whether a path is a device, or a directory that may contain one, such as `/dev` or `/`.
 fn covers_device(path: &Path) -> bool {
     let Ok(path) = path.canonicalize() else { return false };
     let is_device = |kind: FileType| kind.is_char_device() || kind.is_block_device();
@@ -92,7 +92,8 @@ pub(super) fn gaps() -> Option<String> {
     })
 }
 
-/// Restricts this process. It may write in `own`, the folder of its sockets.
+/// Restricts this process. It may write in `own`, the folder of its sockets. Fails if the kernel
+/// lacks Landlock, or cannot enforce a grant of single ports.
 pub(super) fn restrict(own: &Path, confinement: &Confinement) -> Result<(), String> {
     let mut ruleset = strict().handle_access(AccessFs::from_all(ABI::V1)).map_err(|_| {
         "the system offers no Landlock to confine it; use Linux 5.13, RHEL 9.6 or later with \
@@ -113,6 +114,7 @@ pub(super) fn restrict(own: &Path, confinement: &Confinement) -> Result<(), Stri
     apply(ruleset, own, confinement).map_err(|error| format!("cannot confine it: {error}"))
 }
 
+/// Adds the rules, and enforces the ruleset. Rights that the kernel does not know are skipped.
 fn apply(ruleset: Ruleset, own: &Path, confinement: &Confinement) -> Result<(), RulesetError> {
     use AccessFs::{
         Execute, MakeDir, MakeReg, MakeSock, ReadDir, ReadFile, Refer, RemoveDir, RemoveFile,

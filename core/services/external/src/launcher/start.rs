@@ -17,20 +17,24 @@ use rustix::{
     process::{Resource, Rlimit, Signal, getppid, set_parent_process_death_signal, setrlimit},
 };
 
-use super::{Confinement, Order, check_digest, files, open_program, system_calls};
+use super::{Confinement, LaunchOrder, check_digest, files, open_program, system_calls};
 
 /// Replaces this process by the plugin. `parent` is the process ID of the supervisor.
 pub(super) fn run(parent: &str) -> Result<(), String> {
     set_parent_process_death_signal(Some(Signal::KILL)).map_err(|error| error.to_string())?;
+    // The signal never comes if the supervisor has ended before it was set, so check the parent
+    // now.
     if getppid().is_none_or(|id| id.as_raw_nonzero().to_string() != parent) {
         return Err("only the server can use this command".to_owned());
     }
 
-    let order: Order = serde_json::from_reader(io::stdin()).map_err(|error| error.to_string())?;
+    let order: LaunchOrder =
+        serde_json::from_reader(io::stdin()).map_err(|error| error.to_string())?;
     let path = order.path.display();
     let copy = checked_copy(&order)?;
 
-    // A library of the server, such as that of an HSM, may have opened files without this flag.
+    // The plugin must inherit only the three standard streams. A library of the server, such as
+    // that of an HSM, may have opened files without the flag close-on-exec.
     close_fds::set_fds_cloexec(3, &[]);
     // A core dump would contain secrets.
     let none = Rlimit { current: Some(0), maximum: Some(0) };
@@ -45,8 +49,9 @@ pub(super) fn run(parent: &str) -> Result<(), String> {
     Err(format!("cannot run {path}: {error}; it may be built for another processor or C library"))
 }
 
-/// Returns a sealed copy of the program, after checking the digest and the format of that copy.
-fn checked_copy(order: &Order) -> Result<File, String> {
+/// Returns a sealed copy of the program, after checking the digest and the format of that copy. The
+/// file on the disk could change between a check and its execution, but the copy cannot.
+fn checked_copy(order: &LaunchOrder) -> Result<File, String> {
     let path = order.path.display();
     let mut source = open_program(&order.path)?;
     let copy = sealed_copy(&mut source).map_err(|error| format!("cannot copy {path}: {error}"))?;
@@ -77,7 +82,10 @@ fn sealed_copy(source: &mut io::Take<File>) -> io::Result<File> {
     copy.rewind().map(|()| copy)
 }
 
-fn confine(order: &Order, confinement: &Confinement) -> Result<(), String> {
+/// Restricts files and ports with Landlock, drops all capabilities, and installs the seccomp
+/// filter.
+fn confine(order: &LaunchOrder, confinement: &Confinement) -> Result<(), String> {
+    // This call examines the granted paths, so it runs before any restriction.
     let filters_ioctl = files::needs_ioctl_filter(confinement);
     files::restrict(&order.folder, confinement)?;
     for set in [CapSet::Inheritable, CapSet::Effective, CapSet::Permitted] {

@@ -12,7 +12,7 @@ use std::{
 
 use rustix::process::{Pid, Signal, kill_process_group};
 
-use super::{LAUNCHER, OWN_PROGRAM, Order, REFUSED, now};
+use super::{LAUNCHER, LaunchOrder, OWN_PROGRAM, REFUSED, now};
 
 /// Time between two checks of the plugin.
 const PERIOD: Duration = Duration::from_millis(100);
@@ -21,7 +21,7 @@ const PERIOD: Duration = Duration::from_millis(100);
 pub(super) fn run() -> Result<(), String> {
     let mut line = String::new();
     io::stdin().read_line(&mut line).map_err(|error| error.to_string())?;
-    let order: Order = serde_json::from_str(&line)
+    let order: LaunchOrder = serde_json::from_str(&line)
         .map_err(|_| "only the server can use this command".to_owned())?;
     let result = supervise(&order, &line);
     // The server may have been killed. A folder that stays holds no secret of the server.
@@ -29,7 +29,9 @@ pub(super) fn run() -> Result<(), String> {
     result
 }
 
-fn supervise(order: &Order, line: &str) -> Result<(), String> {
+/// Starts the child that becomes the plugin, and kills it when [`watch`] returns. `line` is the
+/// order as JSON, which the child reads too.
+fn supervise(order: &LaunchOrder, line: &str) -> Result<(), String> {
     let failed = |error: io::Error| format!("cannot start a process: {error}");
     let deadlines = read_deadlines().map_err(failed)?;
 
@@ -65,8 +67,13 @@ fn read_deadlines() -> io::Result<Receiver<Duration>> {
     Ok(deadlines)
 }
 
-/// Returns when the plugin has ended or must end.
-fn watch(plugin: &mut Child, deadlines: &Receiver<Duration>, order: &Order) -> Result<(), String> {
+/// Returns when the plugin has ended or the server has closed the input. Fails if the plugin
+/// exceeds its memory limit. Freezes the plugin while its latest deadline is in the past.
+fn watch(
+    plugin: &mut Child,
+    deadlines: &Receiver<Duration>,
+    order: &LaunchOrder,
+) -> Result<(), String> {
     let mut deadline = now() + PERIOD;
     let mut is_frozen = false;
     let program_bytes = order.path.metadata().map_or(0, |it| it.len());
@@ -84,7 +91,7 @@ fn watch(plugin: &mut Child, deadlines: &Receiver<Duration>, order: &Order) -> R
             Err(RecvTimeoutError::Disconnected) => break,
         }
 
-        if memory(plugin, program_bytes).is_some_and(|bytes| bytes > order.memory_bytes) {
+        if memory_in_use(plugin, program_bytes).is_some_and(|bytes| bytes > order.memory_bytes) {
             let mib = order.memory_bytes >> 20;
             return Err(format!("it has used more than {mib} MiB; raise the limit memory"));
         }
@@ -98,12 +105,13 @@ fn signal(plugin: &Child, signal: Signal) {
 }
 
 /// Returns the bytes that a process has in memory and in the swap space, apart from its program.
-fn memory(plugin: &Child, program_bytes: u64) -> Option<u64> {
+fn memory_in_use(plugin: &Child, program_bytes: u64) -> Option<u64> {
     let status = fs::read_to_string(format!("/proc/{}/status", plugin.id())).ok()?;
     let kib = |name: &str| -> Option<u64> {
         let line = status.lines().find_map(|line| line.strip_prefix(name))?;
         line.split_whitespace().next()?.parse().ok()
     };
+    // The program runs from a copy in memory, which Linux counts as shared memory.
     let shared = (kib("RssShmem:")? << 10).saturating_sub(program_bytes);
     Some(shared + ((kib("RssAnon:")? + kib("VmSwap:").unwrap_or_default()) << 10))
 }

@@ -8,12 +8,14 @@ use seccompiler::{
     SeccompCondition, SeccompFilter, SeccompRule, apply_filter,
 };
 
-/// Calls with the rules of which one must match. A call without rules always matches.
+/// The refused system calls by number. A call is refused if one of its rules matches, or if it has
+/// no rules.
 type Rules = BTreeMap<i64, Vec<SeccompRule>>;
 
-/// The bit that selects the second numbering of the calls on x86-64.
+/// The bit that selects the x32 ABI on x86-64, in which each system call has a second number.
 const X32: i64 = 0x4000_0000;
-/// `fchmodat2`, `setxattrat`, `removexattrat` and `file_setattr`, which have one number everywhere.
+/// The refused calls `fchmodat2`, `setxattrat`, `removexattrat` and `file_setattr`. They have the
+/// same numbers on all processors.
 const NEWER: [i64; 4] = [452, 463, 466, 469];
 
 const F_SETOWN_EX: i32 = 15;
@@ -29,6 +31,7 @@ const HARMLESS_REQUESTS: [i32; 14] = [
     0x8910, 0x8912, 0x8913, 0x8915, 0x8921, 0x8927, 0x8933,
 ];
 
+/// The calls that are refused with any arguments.
 #[rustfmt::skip]
 const REFUSED: &[i64] = &[
     // Other processes.
@@ -49,6 +52,7 @@ const REFUSED: &[i64] = &[
     libc::SYS_perf_event_open, libc::SYS_userfaultfd,
 ];
 
+/// The refused legacy calls, which newer processors do not have.
 #[cfg(target_arch = "x86_64")]
 #[rustfmt::skip]
 const OLDER: &[i64] = &[
@@ -61,13 +65,13 @@ const OLDER: &[i64] = &[];
 /// Restricts this process. `has_network` tells whether it may create sockets for TCP and UDP.
 /// `filters_ioctl` limits `ioctl` to [`HARMLESS_REQUESTS`].
 pub(super) fn restrict(has_network: bool, filters_ioctl: bool) -> Result<(), seccompiler::Error> {
-    let mut rules = conditional(has_network)?;
+    let mut rules = conditional_rules(has_network)?;
     if filters_ioctl {
         let other = rule(&HARMLESS_REQUESTS.map(|request| (1, Ne, request)))?;
         rules.insert(libc::SYS_ioctl, vec![other]);
     }
     rules.extend(REFUSED.iter().chain(OLDER).chain(&NEWER).map(|call| (*call, Vec::new())));
-    // A filter cannot read the flags of these calls. After this error, programs use the older ones.
+    // A filter cannot read the flags of these calls. After `ENOSYS`, programs use `clone` and `openat`.
     refuse(
         [libc::SYS_clone3, libc::SYS_openat2].map(|call| (call, Vec::new())).into(),
         libc::ENOSYS,
@@ -75,9 +79,11 @@ pub(super) fn restrict(has_network: bool, filters_ioctl: bool) -> Result<(), sec
     refuse(rules, libc::EPERM)
 }
 
+/// Installs a filter that makes the matching calls fail with `errno`, and allows all others.
 fn refuse(mut rules: Rules, errno: i32) -> Result<(), seccompiler::Error> {
     if cfg!(target_arch = "x86_64") {
-        // The numbers from 512 on replace some calls in that numbering.
+        // The x32 numbers must not evade the rules. That ABI has its own versions of some calls at
+        // 512 to 547, which are all refused.
         let second: Vec<i64> = rules.keys().copied().chain(512..548).collect();
         rules.extend(second.into_iter().map(|call| (call | X32, Vec::new())));
     }
@@ -88,7 +94,8 @@ fn refuse(mut rules: Rules, errno: i32) -> Result<(), seccompiler::Error> {
     apply_filter(&BpfProgram::try_from(filter)?)
 }
 
-/// Returns a rule that matches if all conditions hold. Each compares an argument with a value.
+/// Returns a rule that matches if all conditions hold. A condition has the index of an argument, an
+/// operator and a value.
 fn rule(conditions: &[(u8, SeccompCmpOp, i32)]) -> Result<SeccompRule, BackendError> {
     let condition = |(argument, operator, value): &(u8, SeccompCmpOp, i32)| {
         let value = value.cast_unsigned().into();
@@ -97,12 +104,16 @@ fn rule(conditions: &[(u8, SeccompCmpOp, i32)]) -> Result<SeccompRule, BackendEr
     SeccompRule::new(conditions.iter().map(condition).collect::<Result<_, _>>()?)
 }
 
+/// Returns rules that match if the argument with this index has one of the values.
 fn one_of(argument: u8, values: &[i32]) -> Result<Vec<SeccompRule>, BackendError> {
     values.iter().map(|value| rule(&[(argument, Eq, *value)])).collect()
 }
 
-/// Returns the rules against flags that truncate a file without opening it for writes. Landlock
-/// checks them only from Linux 6.2 on. It never checks the access mode 3, which opens a file for `ioctl`.
+/// Returns the rules against two kinds of `open` that Landlock misses. `argument` is the index of
+/// the flags, whose lowest two bits are the access mode.
+///
+/// `O_RDONLY | O_TRUNC` truncates a file, which Landlock checks only from Linux 6.2 on. The access
+/// mode 3 opens a file for `ioctl`, which Landlock never checks.
 fn unchecked_opens(argument: u8) -> Result<Vec<SeccompRule>, BackendError> {
     let mask = MaskedEq((0b11 | libc::O_TRUNC).cast_unsigned().into());
     Ok(vec![
@@ -112,17 +123,20 @@ fn unchecked_opens(argument: u8) -> Result<Vec<SeccompRule>, BackendError> {
 }
 
 /// Returns the rules for the calls that are refused only with certain arguments.
-fn conditional(has_network: bool) -> Result<Rules, BackendError> {
-    let own = std::process::id().cast_signed();
+fn conditional_rules(has_network: bool) -> Result<Rules, BackendError> {
+    let own_pid = std::process::id().cast_signed();
     let has_flag =
         |argument, flag: i32| rule(&[(argument, MaskedEq(flag.cast_unsigned().into()), flag)]);
     let no_thread = (0, MaskedEq(libc::CLONE_THREAD.cast_unsigned().into()), 0);
 
     Ok(Rules::from([
+        // A plugin may create threads, but no processes, and may signal only itself.
         (libc::SYS_clone, vec![rule(&[no_thread])?]),
-        (libc::SYS_kill, vec![rule(&[(0, Ne, own)])?]),
-        (libc::SYS_tgkill, vec![rule(&[(0, Ne, own)])?]),
+        (libc::SYS_kill, vec![rule(&[(0, Ne, own_pid)])?]),
+        (libc::SYS_tgkill, vec![rule(&[(0, Ne, own_pid)])?]),
+        // The process ID 0 means the caller, so a plugin can change only its own limits.
         (libc::SYS_prlimit64, vec![rule(&[(0, Ne, 0)])?]),
+        // A plugin must not cancel the signal that kills it when its supervisor ends.
         (libc::SYS_prctl, one_of(0, &[libc::PR_SET_PDEATHSIG, libc::PR_SET_DUMPABLE])?),
         // The owner of a file descriptor gets signals.
         (libc::SYS_fcntl, one_of(1, &[libc::F_SETOWN, F_SETOWN_EX])?),
@@ -146,7 +160,8 @@ fn sockets(has_network: bool) -> Result<Vec<SeccompRule>, BackendError> {
         others.push((0, Ne, family));
         let protocols = [0, libc::IPPROTO_TCP, libc::IPPROTO_UDP].map(|protocol| (2, Ne, protocol));
         rules.push(rule(&[&[(0, Eq, family)], &protocols[..]].concat())?);
-        // The protocol 0 means another one for the types after `SOCK_DGRAM`.
+        // For the socket types after `SOCK_DGRAM`, the default protocol 0 is neither TCP nor UDP.
+        // The mask removes the flags from the type.
         for kind in libc::SOCK_DGRAM + 1..=libc::SOCK_SEQPACKET + 1 {
             rules.push(rule(&[(0, Eq, family), (1, MaskedEq(0xf), kind)])?);
         }
