@@ -52,7 +52,8 @@ fn failure(message: impl Display) -> Finding {
     Finding::new(Severity::Problem, Error::of(message))
 }
 
-/// Adds warnings. They replace the message of a success, and follow that of a problem.
+/// Adds warnings to a finding. They replace the message of a success, and are appended to that of a
+/// warning or failure.
 fn with_warnings(mut found: Finding, warnings: &[String]) -> Finding {
     if warnings.is_empty() {
         return found;
@@ -63,7 +64,8 @@ fn with_warnings(mut found: Finding, warnings: &[String]) -> Finding {
         return added;
     }
 
-    // A semicolon in the warnings must not become the border between the cause and the remedy.
+    // A semicolon separates the cause of a finding from its remedy. The warnings have their own
+    // semicolons, so they go into parentheses at the very end.
     let end = if found.remedy.is_empty() { &mut found.cause } else { &mut found.remedy };
     *end = format!("{end} ({})", added.message());
     found

@@ -8,8 +8,8 @@ use crate::migration::{
     source::{CLAIM, Source},
 };
 
-/// Reports whether the destination has the claim and the keyring of the source. A copy without a
-/// receipt is recognizable in this way until a server uses it.
+/// Reports whether the destination has the same claim and keyring as the source. This identifies a
+/// copy without a receipt, until a server becomes active on it and replaces the claim.
 pub(crate) async fn is_unused_copy(source: &Source, destination: &dyn Storage) -> Result<bool> {
     for key in [CLAIM, KEYRING] {
         let entry = destination.get(op(), key).await;

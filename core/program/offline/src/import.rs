@@ -1,8 +1,9 @@
 //! `operator import`: moves the data of Vault or OpenBao into an empty storage.
 //!
-//! The crate `import` reads and converts the data in two temporary files. This module adds what a
-//! server has: its configuration, its seals and its storage. `destination` checks the storage without
-//! changing it, and `keys` opens the seal. Only the last step, the copy, writes anything.
+//! The crate `import` works on two temporary storages (`Scratch`): `old` gets the entries of the
+//! source, and `new` the converted ones. This module adds what a server has: its configuration, its
+//! seals and its storage. `destination` checks the storage without changing it, and `keys` opens
+//! the seal. Only the last step, the copy, writes to the destination.
 
 use std::{
     path::{Path, PathBuf},
@@ -106,7 +107,7 @@ impl Import {
         }
         process::prepare_command(&config);
 
-        let (source, old_config) = source(from)?;
+        let (source, old_config) = load_source(from)?;
         let catalog = open::catalog(&options.providers, &config)?;
         destination::check_stanzas(&catalog, &config, old_config.as_ref())?;
         Ok(Self { source, old_config, config, catalog, _log: log })
@@ -138,7 +139,7 @@ impl Import {
         let reporter = Reporter::new(show);
         let lock_problem = if options.is_dry_run { self.lock_problem(&reporter) } else { None };
 
-        let imported = block_on(self.steps(options, &reporter))?;
+        let imported = block_on(self.convert_and_copy(options, &reporter))?;
         Ok(Imported { lock_problem, ..imported })
     }
 
@@ -152,7 +153,8 @@ impl Import {
         finding.is_failure().then(|| format!("{}: {}", stanza.location, finding.message()))
     }
 
-    async fn steps(
+    /// Checks the destination, reads and converts the source, and then copies the result.
+    async fn convert_and_copy(
         &self,
         options: &ImportOptions<'_>,
         reporter: &Reporter<'_>,
@@ -162,6 +164,8 @@ impl Import {
         let limits = destination::inspect(catalog, config).await?;
 
         let folder = options.work_folder.clone().unwrap_or_else(default_work_folder);
+        // `new` gets the size limits of the destination, so that oversized entries fail before the
+        // copy.
         let bytes = limits.max_value_bytes.min(limits.max_batch_bytes);
         let new = Scratch::with_limits(&folder, limits.max_key_bytes, bytes).map_err(Error::of)?;
         let plugins = Arc::new(Runtime::new(catalog.clone()));
@@ -185,11 +189,12 @@ impl Import {
         let converted = converted.await;
         drop(old);
 
-        let unchanged =
+        let check_unchanged =
             async || Ok(self.source.check_unchanged(&copied).await.map_err(Error::of)?);
         // This comes first, because the copy of a source in use can look damaged.
         if !options.is_dry_run {
-            unchanged().await?;
+            // This error takes precedence, because the copy of a source in use can look damaged.
+            check_unchanged().await?;
         }
         let (report, unseal) = converted?;
 
@@ -198,7 +203,7 @@ impl Import {
         } else if options.is_dry_run {
             ImportState::Checked
         } else {
-            let entries = imported::copy(Arc::new(new), catalog, config, unchanged, reporter);
+            let entries = imported::copy(Arc::new(new), catalog, config, check_unchanged, reporter);
             ImportState::Written(entries.await?)
         };
 
@@ -240,7 +245,7 @@ impl Import {
 }
 
 /// Returns the source that `-from` names, and the configuration of its server if that is known.
-fn source(from: &Path) -> Result<(Source, Option<SourceConfig>)> {
+fn load_source(from: &Path) -> Result<(Source, Option<SourceConfig>)> {
     if import::is_snapshot(from) {
         return Ok((Source::snapshot(from), None));
     }
@@ -276,7 +281,8 @@ fn default_work_folder() -> PathBuf {
     std::env::temp_dir()
 }
 
-/// Converts `old` into `new`. If everything moves, also unseals and loads the result.
+/// Converts `old` into `new`. If the report has no problem, also unseals and loads the result as a
+/// test.
 async fn convert(
     old: &Scratch,
     new: &Scratch,
@@ -312,6 +318,7 @@ async fn load_result(new: &Scratch, root_key: &RootKey, settings: &NodeSettings)
         Ok(barrier) => node::load_on_trial(&barrier, settings).await.map_err(|it| it.with_cause()),
         Err(error) => Err(error.to_string()),
     };
+    // An I/O error of the temporary file, such as a full disk, is the better explanation.
     new.check().map_err(Error::of)?;
     loaded.map_err(|why| {
         Error::new(format!(

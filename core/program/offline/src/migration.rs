@@ -4,9 +4,10 @@
 //! compared with the source. A server refuses a storage that has the marker. The marker also says
 //! where the next run continues.
 //!
-//! Start with [`Migration`]. `open` opens both storages, `source` only reads, and `destination` has all
-//! writes. `transfer` copies and compares. `imported` does the same with the result of an import.
-//! `mark` closes the source to servers afterwards, if it finds the `receipt` of the copy.
+//! Start with [`Migration`]. `open` opens both storages, `source` only reads, and `destination` has
+//! all writes. `transfer` copies and compares, and `imported` does so for the result of an import.
+//! Afterwards, `mark` can block servers from using the source, if it finds the `receipt` of the
+//! copy.
 
 use std::{fmt::Display, path::PathBuf, sync::Arc, time::Duration};
 
@@ -67,6 +68,7 @@ pub struct CopyOptions {
 /// Receiver of the progress. It passes each text to a callback, and some of them to the log.
 pub(crate) struct Reporter<'a> {
     show: ShowProgress<'a>,
+    /// Time of the last log line.
     logged: Mutex<Instant>,
 }
 
@@ -145,7 +147,7 @@ impl Migration {
         block_on(async {
             let storage = self.open_destination().await?;
             let destination = Destination::new(storage.clone(), parallel);
-            let deleted = match open::can_hold_copy(storage.as_ref()).await {
+            let deleted = match open::is_bootstrapped(storage.as_ref()).await {
                 Ok(true) => destination.reset(&Reporter::new(show)).await,
                 other => other,
             };
@@ -184,12 +186,13 @@ impl<'a> Reporter<'a> {
     }
 }
 
+/// Returns the deadline for one call of a storage.
 pub(crate) fn op() -> Op {
     Op::within(CALL_TIME_MAX)
 }
 
 /// Returns a key for a message, in quotes and with a limited length.
-fn shown(key: &str) -> String {
+fn quote_key(key: &str) -> String {
     let begin: String = key.chars().take(SHOWN_CHARACTERS_MAX).collect();
     format!("{begin:?}{}", if begin.len() < key.len() { "…" } else { "" })
 }

@@ -28,7 +28,7 @@ use server::{
 };
 use tokio::time::sleep;
 
-use crate::migration::{Reporter, failed, op, open, source::wait_for_silence};
+use crate::migration::{Reporter, failed, op, open, source::check_no_server_is_active};
 
 /// Maximum time for which the tasks of a closed storage keep its files locked.
 const REOPEN_TIME_MAX: Duration = Duration::from_secs(30);
@@ -51,8 +51,10 @@ pub struct RestoreOptions<'a> {
     pub on_saved: &'a dyn Fn(Result<SafetyFile>) -> Result,
 }
 
+/// The result of [`Restore::prepare`].
 struct Prepared {
-    /// `None` if the node accepts writes only after a restart, as the only member of its cluster.
+    /// The storage to restore into. `None` if the node has left its cluster, and must be reopened
+    /// first.
     target: Option<StoppedStorage>,
     has_safety_snapshot: bool,
 }
@@ -110,7 +112,7 @@ impl Restore {
                 Ok(Some(target)) => Ok(target),
                 Ok(None) => {
                     storage = self.reopen(storage).await?;
-                    stopped(&storage).await
+                    as_stopped_storage(&storage).await
                 }
                 Err(error) => Err(error),
             };
@@ -127,7 +129,8 @@ impl Restore {
         })
     }
 
-    /// Runs all checks, and saves the present data.
+    /// Runs all checks, and saves the present data. If the node has other members, then makes it
+    /// the only member from its next start on.
     async fn prepare(
         &self,
         storage: &Arc<dyn Storage>,
@@ -136,13 +139,14 @@ impl Restore {
         reporter: &Reporter<'_>,
     ) -> Result<Prepared> {
         let mut data = Arc::clone(storage);
-        let mut left_cluster = None;
+        let mut cluster_to_leave = None;
         if let Some(cluster) = storage.clustered()
             && count_stopped_peers(cluster).await? > 0
         {
+            // Without a majority, the data comes from a preview of what this node would have alone.
             let preview = cluster.preview_take_over(op()).await;
             data = preview.map_err(|error| failed(READ, error))?.unwrap_or(data);
-            left_cluster = Some(cluster);
+            cluster_to_leave = Some(cluster);
         }
 
         check_data(&data).await?;
@@ -150,29 +154,37 @@ impl Restore {
         let checked = StoppedStorage::check(storage, Arc::clone(archive), options.force).await;
         checked.map_err(|error| Error::new(error.with_cause()))?;
 
-        let present = stopped(&data).await?;
-        wait_for_silence(data.as_ref(), "storage", reporter).await?;
+        let present = as_stopped_storage(&data).await?;
+        check_no_server_is_active(data.as_ref(), "storage", reporter).await?;
 
         reporter.step("saving the present data");
-        let saved = self.save(&present, archive).await;
+        let saved = self.save_safety_snapshot(&present, archive).await;
         let has_safety_snapshot = saved.is_ok();
         logging::flush();
         (options.on_saved)(saved)?;
 
-        let Some(cluster) = left_cluster else {
+        let Some(cluster) = cluster_to_leave else {
             return Ok(Prepared { target: Some(present), has_safety_snapshot });
         };
         cluster.restart_alone().map_err(|error| failed("leave the other nodes", error))?;
         Ok(Prepared { target: None, has_safety_snapshot })
     }
 
-    async fn save(&self, present: &StoppedStorage, archive: &File) -> Result<SafetyFile> {
+    /// Saves the present data to a file. If that fails, tries to save the readable entries, and
+    /// names that file in the error.
+    async fn save_safety_snapshot(
+        &self,
+        present: &StoppedStorage,
+        archive: &File,
+    ) -> Result<SafetyFile> {
         let stanza = &self.config.storage;
         let folders = safety_folders(&self.config, properties(&self.catalog, stanza));
-        // The storage holds both the archive and its entries for a while.
+        // The restore needs this much free space, because the storage holds both the archive and
+        // its entries for a while.
         let room = archive.metadata().map_or(0, |file| file.len().saturating_mul(2));
 
-        // The ID of the cluster is encrypted. Clusters that share a folder have separate configurations.
+        // The file name must tell apart the clusters that share a folder. The cluster ID is
+        // encrypted, so the place of the storage stanza stands in for it.
         let digest = sha256(stanza.location.to_string().as_bytes());
         let prefix = format!("before-restore-offline{:.4}", hex::encode(digest));
 
@@ -200,6 +212,7 @@ impl Restore {
         open::writable(catalog, &config.storage, config.cluster_addr.as_deref(), "storage").await
     }
 
+    /// Closes the storage, and opens it again as soon as its files are unlocked.
     async fn reopen(&self, storage: Arc<dyn Storage>) -> Result<Arc<dyn Storage>> {
         open::close(storage.as_ref(), "the storage").await;
         drop(storage);
@@ -215,7 +228,7 @@ impl Restore {
     }
 }
 
-async fn stopped(storage: &Arc<dyn Storage>) -> Result<StoppedStorage> {
+async fn as_stopped_storage(storage: &Arc<dyn Storage>) -> Result<StoppedStorage> {
     let stopped = StoppedStorage::new(Arc::clone(storage)).await;
     stopped.map_err(|error| failed(READ, error.with_cause()))
 }
@@ -239,6 +252,7 @@ async fn count_stopped_peers(cluster: &dyn ClusteredStorage) -> Result<usize> {
     let mut peers = cluster.members(op()).await.map_err(|error| failed(READ, error))?;
     peers.retain(|member| member.node.id != cluster.this_node().id);
     for id in peers.iter().map(|member| &member.node.id) {
+        // `Conflict` is an answer too: the member runs, but does not know this node.
         match cluster.probe(op(), id).await {
             Err(error) if error.kind != ErrorKind::Conflict => {
                 tracing::warn!(%error, "cannot reach the node {id:?}; make sure that it is stopped");

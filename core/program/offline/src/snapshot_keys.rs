@@ -9,7 +9,7 @@ use snapshot::Summary;
 /// Maximum total size of the key records of a snapshot, in bytes.
 const BYTES_MAX: usize = 8 << 20;
 
-/// The key records of a snapshot.
+/// The entries of a snapshot in which its seals keep the wrapped root key and recovery key.
 #[derive(Default)]
 pub struct SnapshotKeys {
     stored: StoredKeys,

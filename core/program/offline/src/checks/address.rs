@@ -13,6 +13,7 @@ use tokio::task::spawn_blocking;
 
 use super::{Checked, Finding, TIMEOUT, failure, limit, passed, system, warning};
 
+/// Names what has not answered if a check times out.
 const RESOLVER: &str = "the name server";
 
 /// Checks that a server can listen on `HOST:PORT`. The text may contain an address template.
@@ -21,7 +22,7 @@ pub fn address(address: &str) -> Finding {
     limit::run(RESOLVER, TIMEOUT, move |_| async move {
         let text = expand(&text)?;
         let address = Address::parse(&text).map_err(failure)?;
-        bind(&address).await.map_err(|error| refusal(&address, &error))?;
+        try_bind(&address).await.map_err(|error| bind_failure(&address, &error))?;
         Ok(passed(format!("{address} belongs to this machine and is free")))
     })
 }
@@ -32,7 +33,7 @@ pub fn host(host: &str) -> Finding {
     limit::run(RESOLVER, TIMEOUT, move |_| async move {
         let host = expand(&text)?.trim_matches(['[', ']']).to_owned();
         let address = Address { host, port: 0 };
-        bind(&address).await.map_err(|error| refusal(&address, &error))?;
+        try_bind(&address).await.map_err(|error| bind_failure(&address, &error))?;
         Ok(passed(format!("{} belongs to this machine", address.host)))
     })
 }
@@ -45,40 +46,46 @@ fn expand(text: &str) -> Checked<String> {
     }
 }
 
-/// Checks the addresses of a listener. `has_cluster_port` is whether the server opens this port.
+/// Checks the addresses of a listener within `time`. Its cluster address counts only if the server
+/// opens the cluster port (`has_cluster_port`).
 pub(super) fn listener(stanza: &ListenerStanza, has_cluster_port: bool, time: Duration) -> Finding {
     let stanza = stanza.clone();
     limit::run(RESOLVER, time, move |op| async move {
-        let own = match &stanza.bind {
+        let api_address = match &stanza.bind {
             Bind::Unix(socket) => return Ok(system::output_file("the socket", &socket.path)),
             Bind::Tcp(address) => address,
         };
 
-        if let Err(error) = bind(own).await {
-            if error.kind() == ErrorKind::AddrInUse && is_server(op, own, &stanza).await {
+        if let Err(error) = try_bind(api_address).await {
+            if error.kind() == ErrorKind::AddrInUse
+                && is_strongroom_server(op, api_address, &stanza).await
+            {
                 return Ok(warning(format!(
-                    "a Strongroom server already listens on {own}; if it is the server of this \
+                    "a Strongroom server already listens on {api_address}; if it is the server of this \
                      configuration, add -skip=listener"
                 )));
             }
-            return Err(refusal(own, &error));
+            return Err(bind_failure(api_address, &error));
         }
 
         let Some(cluster) = stanza.cluster_address.as_ref().filter(|_| has_cluster_port) else {
-            return Ok(passed(format!("{own} belongs to this machine and is free")));
+            return Ok(passed(format!("{api_address} belongs to this machine and is free")));
         };
-        bind(cluster).await.map_err(|error| refusal(cluster, &error))?;
-        Ok(passed(format!("{own} and {cluster} belong to this machine and are free")))
+        try_bind(cluster).await.map_err(|error| bind_failure(cluster, &error))?;
+        Ok(passed(format!("{api_address} and {cluster} belong to this machine and are free")))
     })
 }
 
 /// Returns an address that the listeners would open twice.
-pub(super) fn repeated(listeners: &[ListenerStanza], has_cluster_port: bool) -> Option<&Address> {
+pub(super) fn duplicate_address(
+    listeners: &[ListenerStanza],
+    has_cluster_port: bool,
+) -> Option<&Address> {
     let mut seen = Vec::new();
     for stanza in listeners {
-        let own = if let Bind::Tcp(address) = &stanza.bind { Some(address) } else { None };
+        let api_address = if let Bind::Tcp(address) = &stanza.bind { Some(address) } else { None };
         let cluster = stanza.cluster_address.as_ref().filter(|_| has_cluster_port);
-        for address in own.into_iter().chain(cluster).filter(|address| address.port != 0) {
+        for address in api_address.into_iter().chain(cluster).filter(|address| address.port != 0) {
             if seen.contains(&address) {
                 return Some(address);
             }
@@ -88,12 +95,13 @@ pub(super) fn repeated(listeners: &[ListenerStanza], has_cluster_port: bool) -> 
     None
 }
 
-async fn bind(address: &Address) -> io::Result<()> {
+/// Binds a socket to an address, and closes it again.
+async fn try_bind(address: &Address) -> io::Result<()> {
     let address = address.clone();
     spawn_blocking(move || server::startup::try_bind(&address)).await?
 }
 
-fn refusal(address: &Address, error: &io::Error) -> Finding {
+fn bind_failure(address: &Address, error: &io::Error) -> Finding {
     let host = &address.host;
     match error.kind() {
         ErrorKind::NotFound => failure(format!(
@@ -114,20 +122,23 @@ fn refusal(address: &Address, error: &io::Error) -> Finding {
 }
 
 /// Reports whether a Strongroom server answers at the address of a listener.
-async fn is_server(op: Op, address: &Address, stanza: &ListenerStanza) -> bool {
+async fn is_strongroom_server(op: Op, address: &Address, stanza: &ListenerStanza) -> bool {
     let reply = ask_local_server(op, address, stanza, "sys/seal-status").await;
     let version = reply.as_ref().and_then(|it| it.member("version")).and_then(Value::as_str);
+    // A listener that redacts the version hides the product's name too.
     version.is_some_and(|version| version.contains("strongroom") || stanza.redaction.version)
 }
 
-/// Reads a path that needs no token at the address of a listener, if that belongs to this machine.
+/// Reads an API path that needs no token from the server at a listener's address. Returns `None` if
+/// the request fails, or if the address belongs to another machine.
 pub(super) async fn ask_local_server(
     op: Op,
     address: &Address,
     stanza: &ListenerStanza,
     path: &str,
 ) -> Option<Reply> {
-    bind(&Address { port: 0, ..address.clone() }).await.ok()?;
+    // Binding to any free port succeeds only for an address of this machine.
+    try_bind(&Address { port: 0, ..address.clone() }).await.ok()?;
 
     let host = match address.host.as_str() {
         "" | "0.0.0.0" | "::" => "127.0.0.1",

@@ -16,7 +16,8 @@ use tls::{Identity, Trust};
 
 use super::{Checked, Finding, TIMEOUT, disk, failure, limit, passed, warning, with_warnings};
 
-const SUBJECT: &str = "the source of the certificate";
+/// Names what has not answered if a check times out.
+const TIMEOUT_SUBJECT: &str = "the source of the certificate";
 
 /// The place of a certificate and its private key.
 #[derive(Clone)]
@@ -63,15 +64,16 @@ pub fn certificate(
     let expected =
         Expected { names: names.to_vec(), ca_file: ca_file.map(Path::to_owned), is_lenient: false };
 
-    limit::run(SUBJECT, TIMEOUT, move |op| async move {
+    limit::run(TIMEOUT_SUBJECT, TIMEOUT, move |op| async move {
         let identity = match source {
             CertificateSource::Pem { cert_file, key_file } => {
-                read(&CertificateFiles::Pem { cert_file, key_file })?
+                load_files(&CertificateFiles::Pem { cert_file, key_file })?
             }
             CertificateSource::Pkcs12 { file, password } => {
-                read(&CertificateFiles::Pkcs12 { file, password: Password(password) })?
+                load_files(&CertificateFiles::Pkcs12 { file, password: Password(password) })?
             }
             CertificateSource::AzureKeyVault { mut settings } => {
+                // These two settings concern the server's cached copy, and not the download.
                 settings.retain(|key, _| key != "cache_file" && key != "refresh_interval");
                 download(op, settings).await.map_err(failure)?
             }
@@ -96,10 +98,10 @@ pub(super) fn listener(
     };
     let source = stanza.key_vault.clone();
 
-    limit::run(SUBJECT, time, move |op| async move {
+    limit::run(TIMEOUT_SUBJECT, time, move |op| async move {
         let (identity, warnings) = match &source {
             Some(source) => download_or_cached(op, source).await?,
-            None => (read(&settings.certificate)?, Vec::new()),
+            None => (load_files(&settings.certificate)?, Vec::new()),
         };
         api::check_tls_settings(&settings, &identity).map_err(failure)?;
         Ok(with_warnings(verify(&identity, &expected)?, &warnings))
@@ -117,7 +119,7 @@ fn without_tls(bind: &Bind) -> Finding {
     }
 }
 
-fn read(files: &CertificateFiles) -> Checked<Identity> {
+fn load_files(files: &CertificateFiles) -> Checked<Identity> {
     api::load_certificate(files).map_err(failure)
 }
 
@@ -128,7 +130,8 @@ async fn download(op: Op, settings: BTreeMap<String, String>) -> plugin_api::Res
         .map_err(|error| plugin_api::Error::new(ErrorKind::Corrupt, error.to_string()))
 }
 
-/// Returns the certificate with which the server would start, and a warning if it is the old copy.
+/// Returns the certificate with which the server would start. If the download fails, that is the
+/// cached copy, with a warning. Fails if the server could not write that copy.
 async fn download_or_cached(
     op: Op,
     source: &KeyVaultCertificate,
@@ -147,7 +150,9 @@ async fn download_or_cached(
     }
 }
 
+/// Checks the validity period, the names and the chain of a certificate. Warns if it expires soon.
 fn verify(identity: &Identity, expected: &Expected) -> Checked {
+    // Without authorities and a name, this call checks only the first certificate itself.
     identity.verify_as_server(None, None).map_err(|it| failure(it.message))?;
     let mut warnings = check_names(identity, expected)?;
 

@@ -131,7 +131,7 @@ pub struct CheckResult {
 /// Checks a configuration without starting a server. Calls `on_start` before each check. If the
 /// configuration cannot be loaded, this is the only result.
 pub fn diagnose(options: &DiagnoseOptions, on_start: &dyn Fn(Check)) -> Vec<CheckResult> {
-    let mut run = Run { options, on_start, results: Vec::new() };
+    let mut run = Diagnosis { options, on_start, results: Vec::new() };
     let paths = options.config.clone();
     let providers = options.providers.clone();
     let loaded = run.prepare(Check::Configuration, "the configuration is valid", || {
@@ -141,7 +141,8 @@ pub fn diagnose(options: &DiagnoseOptions, on_start: &dyn Fn(Check)) -> Vec<Chec
     });
     let Some(LoadedConfig { config, warnings }) = loaded else { return run.results };
 
-    // A line break must not change the exit code. If it does harm, a later check fails.
+    // These warnings concern line breaks in environment variables. They are only notes, so that
+    // they do not change the exit code. If a line break does harm, a later check fails.
     for text in plugin_api::variables::warnings() {
         run.check(Check::Configuration, || passed(text));
     }
@@ -149,23 +150,25 @@ pub fn diagnose(options: &DiagnoseOptions, on_start: &dyn Fn(Check)) -> Vec<Chec
         run.check(Check::Configuration, || warning(text));
     }
 
-    run.system(&config);
-    let catalog = run.plugins(&config);
+    run.check_system(&config);
+    let catalog = run.check_plugins(&config);
     if let Some(catalog) = &catalog {
-        run.providers(catalog, &config);
+        run.check_providers(catalog, &config);
     }
-    run.listeners(catalog.as_ref().unwrap_or(&options.providers), &config);
-    Requirement::ALL.into_iter().for_each(|it| run.requirement(it, &config));
+    run.check_listeners(catalog.as_ref().unwrap_or(&options.providers), &config);
+    Requirement::ALL.into_iter().for_each(|it| run.check_requirement(it, &config));
     run.results
 }
 
-struct Run<'r> {
+/// The results of one call of [`diagnose`] so far.
+struct Diagnosis<'r> {
     options: &'r DiagnoseOptions,
     on_start: &'r dyn Fn(Check),
     results: Vec<CheckResult>,
 }
 
-impl Run<'_> {
+impl Diagnosis<'_> {
+    /// Runs a check, and records its result. A skipped kind of check is recorded only once.
     fn check(&mut self, check: Check, run: impl FnOnce() -> Finding) {
         let start = Instant::now();
         let mut finding = if !self.options.skip.contains(&check) {
@@ -184,7 +187,7 @@ impl Run<'_> {
         self.results.push(CheckResult { check, finding, duration: start.elapsed() });
     }
 
-    /// Runs a check whose result later checks need.
+    /// Runs a check that returns a value for later checks. `ok` is the message of a success.
     fn prepare<T>(
         &mut self,
         check: Check,
@@ -202,8 +205,10 @@ impl Run<'_> {
         value
     }
 
-    /// Adds a failure for a requirement of a start that the more detailed checks have not covered.
-    fn requirement(&mut self, requirement: Requirement, config: &Config) {
+    /// Runs one of the server's own startup checks, so that the diagnosis misses nothing that stops
+    /// a start. Does nothing if any check has failed, or if the matching check has warned or was
+    /// skipped.
+    fn check_requirement(&mut self, requirement: Requirement, config: &Config) {
         let check = match requirement {
             Requirement::Settings => Check::Cluster,
             Requirement::Plugins => Check::Plugins,
@@ -224,7 +229,7 @@ impl Run<'_> {
         }
     }
 
-    fn system(&mut self, config: &Config) {
+    fn check_system(&mut self, config: &Config) {
         let time = self.options.timeout;
         self.check(Check::System, system::open_files);
         for (name, path) in system::output_files(config) {
@@ -235,8 +240,8 @@ impl Run<'_> {
     }
 
     /// Checks all plugins. Returns the catalog with the provider plugins, if they load.
-    fn plugins(&mut self, config: &Config) -> Option<Catalog> {
-        let have_started = self.programs(config);
+    fn check_plugins(&mut self, config: &Config) -> Option<Catalog> {
+        let have_started = self.check_programs(config);
 
         let bundled = self.options.providers.clone().tolerating_unknown_settings();
         if config.plugins.is_empty() && config.programs.is_empty() {
@@ -245,12 +250,12 @@ impl Run<'_> {
 
         let success =
             if have_started { "all plugins load" } else { "no other plugin has a problem" };
-        self.prepare(Check::Plugins, success, || provider::load(bundled, config))
+        self.prepare(Check::Plugins, success, || provider::load_plugins(bundled, config))
     }
 
     /// Starts each external plugin, and reports whether all of them have started.
-    fn programs(&mut self, config: &Config) -> bool {
-        // `provider::load` reports an invalid stanza.
+    fn check_programs(&mut self, config: &Config) -> bool {
+        // `provider::load_plugins` reports an invalid stanza.
         let Ok(plugins) = server::plugins::external(config) else { return false };
         let time = self.options.timeout;
 
@@ -279,7 +284,7 @@ impl Run<'_> {
         have_started
     }
 
-    fn providers(&mut self, catalog: &Catalog, config: &Config) {
+    fn check_providers(&mut self, catalog: &Catalog, config: &Config) {
         let time = self.options.timeout;
         self.check(Check::Storage, || provider::storage(catalog, config, time));
         if let Some(folder) =
@@ -290,19 +295,19 @@ impl Run<'_> {
         if let Some(stanza) = &config.ha_storage {
             self.check(Check::Lock, || provider::lock(catalog, stanza, time));
         }
-        if is_clustered(catalog, config) {
-            self.take_over(catalog, config);
+        if uses_ha_lock(catalog, config) {
+            self.check_take_over(catalog, config);
 
             let config = config.clone();
-            let check = move |_| async move { cluster(&config) };
+            let check = move |_| async move { check_cluster_settings(&config) };
             self.check(Check::Cluster, || limit::run("the disk of a CA file", time, check));
         }
 
-        self.seals(catalog, config);
+        self.check_seals(catalog, config);
     }
 
     /// Checks each seal, and then whether the seals unwrap the stored root key.
-    fn seals(&mut self, catalog: &Catalog, config: &Config) {
+    fn check_seals(&mut self, catalog: &Catalog, config: &Config) {
         let time = self.options.timeout;
         if let Err(error) = seals::names(config) {
             self.check(Check::Seal, || failure(error));
@@ -311,10 +316,10 @@ impl Run<'_> {
             self.check(Check::Seal, || provider::seal(catalog, &seal.stanza, time));
         }
 
-        // After a failure, a second instance could repeat a wrong PIN.
+        // This check opens the seals again. After a failure, that could repeat a wrong PIN.
         if self.has_passed(Check::Storage)
             && self.has_passed(Check::Seal)
-            && let Err(problem) = provider::stored_key(catalog, config, time)
+            && let Err(problem) = provider::check_root_key(catalog, config, time)
         {
             self.check(Check::Seal, || problem);
         } else if config.seals.is_empty() {
@@ -329,31 +334,31 @@ impl Run<'_> {
     }
 
     /// Adds the reasons why the node cannot replace the active node.
-    fn take_over(&mut self, catalog: &Catalog, config: &Config) {
+    fn check_take_over(&mut self, catalog: &Catalog, config: &Config) {
         let DiagnoseOptions { skip, timeout, .. } = self.options;
         if skip.contains(&Check::Lock) {
             return;
         }
 
-        let mut found = take_over::of_server(config, *timeout);
+        let mut found = take_over::conditions_of_running_server(config, *timeout);
         if !skip.contains(&Check::Storage) {
-            found.extend(take_over::empty_lock(catalog, config, *timeout));
+            found.extend(take_over::check_empty_lock_folder(catalog, config, *timeout));
         }
         for finding in found {
             self.check(Check::Lock, || finding);
         }
     }
 
-    fn listeners(&mut self, catalog: &Catalog, config: &Config) {
+    fn check_listeners(&mut self, catalog: &Catalog, config: &Config) {
         let time = self.options.timeout;
         let ca_file = self.options.ca_file.as_deref();
-        let has_cluster_port = is_clustered(catalog, config) && !config.disable_clustering;
+        let has_cluster_port = uses_ha_lock(catalog, config) && !config.disable_clustering;
 
         if config.listeners.is_empty() {
             let problem = "there is no listener, so no client can connect; add a listener stanza";
             self.check(Check::Listener, || warning(problem));
         }
-        if let Some(repeated) = address::repeated(&config.listeners, has_cluster_port) {
+        if let Some(repeated) = address::duplicate_address(&config.listeners, has_cluster_port) {
             let problem =
                 format!("the configuration uses {repeated} twice; change one of the ports");
             self.check(Check::Listener, || failure(problem));
@@ -366,8 +371,8 @@ impl Run<'_> {
     }
 }
 
-/// Reports whether a configuration asks for an HA lock.
-fn is_clustered(catalog: &Catalog, config: &Config) -> bool {
+/// Reports whether a configuration asks for an HA lock, and so describes a node of a cluster.
+fn uses_ha_lock(catalog: &Catalog, config: &Config) -> bool {
     let is_enabled = plugin_api::Settings::new(config.storage.flat()).take_bool("ha_enabled");
     let default = properties(catalog, &config.storage).lock_by_default;
     let is_enabled = is_enabled.ok().flatten().unwrap_or(default);
@@ -375,7 +380,7 @@ fn is_clustered(catalog: &Catalog, config: &Config) -> bool {
 }
 
 /// Checks the addresses of a node and its `retry_join` blocks. Contacts no other node.
-fn cluster(config: &Config) -> Checked {
+fn check_cluster_settings(config: &Config) -> Checked {
     listeners::peer_transport(config).map_err(failure)?;
     if let Some(problem) = setup::address_problem(config) {
         return Err(failure(problem));

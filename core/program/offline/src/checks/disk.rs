@@ -12,8 +12,9 @@ use super::{Checked, Finding, TIMEOUT, failure, limit, passed, with_warnings};
 
 /// Median time of a sync above which a disk counts as slow. Each write waits for one sync.
 const SYNC_MAX: Duration = Duration::from_millis(50);
-/// Number of syncs that are measured, and the time after which no further one begins.
+/// Maximum number of syncs that are measured.
 const SAMPLES: usize = 15;
+/// Time after which no further sync begins.
 const SAMPLING_MAX: Duration = Duration::from_secs(1);
 /// Numbers by which Linux identifies tmpfs and ramfs.
 const MEMORY_FILE_SYSTEMS: [u32; 2] = [0x0102_1994, 0x8584_58f6];
@@ -37,9 +38,10 @@ pub(super) fn check(folder: &Path, time: Duration) -> Finding {
     })
 }
 
+/// Returns the finding for the measurements of a disk. `sync` is the median time of a sync.
 fn judge(folder: &Path, sync: Duration, free_bytes: u64, is_memory: bool) -> Finding {
     let folder = folder.display();
-    let free = free_bytes >> 20;
+    let free_mib = free_bytes >> 20;
 
     let mut problems = Vec::new();
     if is_memory {
@@ -49,7 +51,7 @@ fn judge(folder: &Path, sync: Duration, free_bytes: u64, is_memory: bool) -> Fin
     }
     if free_bytes < FREE_BYTES_MIN {
         problems.push(format!(
-            "the disk of {folder} has only {free} MiB free; free space, or use another disk"
+            "the disk of {folder} has only {free_mib} MiB free; free space, or use another disk"
         ));
     }
     if sync > SYNC_MAX {
@@ -59,7 +61,8 @@ fn judge(folder: &Path, sync: Duration, free_bytes: u64, is_memory: bool) -> Fin
         ));
     }
 
-    let speed = format!("the disk of {folder} syncs in {sync:.1?} and has {} GiB free", free >> 10);
+    let speed =
+        format!("the disk of {folder} syncs in {sync:.1?} and has {} GiB free", free_mib >> 10);
     with_warnings(passed(speed), &problems)
 }
 

@@ -60,7 +60,8 @@ where
     }
 }
 
-/// Returns the result of a step, or a failure after the time limit.
+/// Runs a step on a new thread, and returns its result, or a failure after the time limit. A thread
+/// that hangs is left behind.
 pub(super) fn within<T, F>(
     subject: &str,
     limit: Duration,
@@ -80,7 +81,8 @@ where
     };
     thread::Builder::new().spawn(work).map_err(|error| no_thread(&error))?;
 
-    // A step may block its thread, so the caller stops waiting before the runner cancels the step.
+    // The runner cannot cancel a step that blocks its thread. So the caller has its own, shorter
+    // timeout.
     receiver.recv_timeout(limit + GRACE).map_err(|_| runner::late(subject, limit))??
 }
 
@@ -93,7 +95,7 @@ fn no_thread(error: &std::io::Error) -> Finding {
     failure(format!("cannot start a thread: {error}; raise the limit of processes"))
 }
 
-/// Collects the warnings of the log.
+/// A log layer that collects the distinct warnings and errors of one check.
 #[derive(Clone, Default)]
 struct Warnings(Arc<Mutex<Vec<String>>>);
 

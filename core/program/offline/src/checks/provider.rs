@@ -25,8 +25,10 @@ const LOCK_TTL: Duration = Duration::from_secs(10);
 const KEYRING: &str = "core/keyring";
 /// Name of the configuration that [`provider`] generates, in its errors.
 const SOURCE: &str = "the settings";
+/// An empty configuration text.
 const NO_STANZA: &str = "{}";
-/// A stanza that makes a storage open as that of a cluster. No check opens this lock.
+/// An `ha_storage` stanza, with which a storage backend opens as it would in a cluster. No check
+/// opens this lock.
 const ANY_LOCK: &str = "ha_storage \"inmem\" {}";
 
 /// Checks a provider with these settings and the environment variables of this process. A setting
@@ -59,7 +61,7 @@ pub fn offers_lock(
     let Ok(LoadedConfig { config, .. }) = configuration(storage, settings, NO_STANZA) else {
         return false;
     };
-    let Ok(catalog) = load(providers.clone(), &config) else { return false };
+    let Ok(catalog) = load_plugins(providers.clone(), &config) else { return false };
 
     let offered = limit::within("the storage", TIMEOUT, move |_| async move {
         let opened = open(&catalog, ProviderKind::Storage, &config.storage, "").await?;
@@ -74,7 +76,7 @@ pub fn offers_lock(
 /// Checks the provider of this kind in a configuration.
 fn check(providers: &Catalog, kind: ProviderKind, loaded: &LoadedConfig) -> Checked {
     let LoadedConfig { config, warnings } = loaded;
-    let catalog = load(providers.clone(), config)?;
+    let catalog = load_plugins(providers.clone(), config)?;
 
     let outcome = match (kind, &config.ha_storage, config.seals.first()) {
         (ProviderKind::HaLock, Some(stanza), _) => lock(&catalog, stanza, TIMEOUT),
@@ -84,8 +86,8 @@ fn check(providers: &Catalog, kind: ProviderKind, loaded: &LoadedConfig) -> Chec
     Ok(with_warnings(outcome, warnings))
 }
 
-/// Returns a configuration with only this provider and the `other` stanza, so that the server's rules
-/// for variables apply.
+/// Returns a configuration with only this provider and the stanza `other`. It passes through the
+/// server's parser, so that environment variables apply as they would in a server.
 fn configuration(
     provider: &ProviderInfo,
     settings: &BTreeMap<String, String>,
@@ -106,7 +108,7 @@ fn configuration(
 }
 
 /// Adds the plugins of a configuration to a catalog. Writes no compiled code to the cache.
-pub(super) fn load(mut catalog: Catalog, config: &Config) -> Checked<Catalog> {
+pub(super) fn load_plugins(mut catalog: Catalog, config: &Config) -> Checked<Catalog> {
     let mut specs = plugins::specs(config).map_err(failure)?;
     specs.iter_mut().for_each(|spec| spec.code_cache = None);
     catalog.add_programs(plugins::kms(config).map_err(failure)?);
@@ -116,7 +118,7 @@ pub(super) fn load(mut catalog: Catalog, config: &Config) -> Checked<Catalog> {
     })
 }
 
-/// Checks the storage of a configuration, and the lock that it offers.
+/// Checks the storage backend of a configuration, and the HA lock that it offers.
 pub(super) fn storage(catalog: &Catalog, config: &Config, time: Duration) -> Finding {
     let catalog = catalog.clone();
     let config = config.clone();
@@ -132,6 +134,7 @@ pub(super) fn storage(catalog: &Catalog, config: &Config, time: Duration) -> Fin
             disk::nearest_folder(folder)?;
         }
         let inspected = provider.inspect(Settings::new(stanza.flat()));
+        // A backend that can be inspected is not opened, because a server may be using its files.
         if inspected.map_err(|error| failure(format!("{subject}: {error}")))?.is_some() {
             let uses =
                 folder.map(|it| format!(" and can use {}", it.display())).unwrap_or_default();
@@ -142,14 +145,16 @@ pub(super) fn storage(catalog: &Catalog, config: &Config, time: Duration) -> Fin
         let Opened { storage, ha_lock, .. } = open(&catalog, kind, stanza, &subject).await?;
         let storage = storage.ok_or_else(|| wrong_kind(kind, stanza))?;
         let lock = ha_lock.as_deref();
-        let checked = use_storage(op, &config, &subject, storage.as_ref(), lock, properties).await;
+        let checked = test_storage(op, &config, &subject, storage.as_ref(), lock, properties).await;
         // The result of the calls says more than an error of `close`.
         drop(storage.close().await);
         checked
     })
 }
 
-async fn use_storage(
+/// Reads from an open storage backend. Also tests the backend's own HA lock, if the node would use
+/// it.
+async fn test_storage(
     op: Op,
     config: &Config,
     subject: &str,
@@ -178,7 +183,7 @@ async fn use_storage(
     let Some(lock) = own_lock.filter(|_| tests_lock) else {
         return Ok(passed(format!("{subject} answers and {state}")));
     };
-    use_lock(op, subject, lock).await?;
+    test_lock(op, subject, lock).await?;
     Ok(passed(format!("{subject} answers and {state}, and its HA lock works")))
 }
 
@@ -202,19 +207,19 @@ pub(crate) fn lock(catalog: &Catalog, stanza: &Stanza, time: Duration) -> Findin
             return Ok(passed(format!("{subject} opens and offers a lock")));
         }
 
-        use_lock(op, &subject, lock.as_ref()).await?;
+        test_lock(op, &subject, lock.as_ref()).await?;
         Ok(passed(format!("{subject} grants and releases a lock")))
     })
 }
 
-/// Reports whether a test of the provider's lock leaves no trace. Any write to a bucket would take its
-/// lease for a cluster, which stops a single server.
+/// Reports whether a test of the provider's lock leaves no trace. That is not so for a bucket: any
+/// write would claim the bucket for a cluster, which stops a single server.
 const fn can_test_lock(properties: Properties) -> bool {
     !properties.own_key_checks
 }
 
 /// Acquires and releases a lock with a random name, which no node waits for.
-async fn use_lock(op: Op, subject: &str, lock: &dyn HaLock) -> Checked<()> {
+async fn test_lock(op: Op, subject: &str, lock: &dyn HaLock) -> Checked<()> {
     let failed = |error| call_failed(subject, &error);
     let owner = crypto::random::uuid();
     let key = format!("core/check-{owner}");
@@ -254,9 +259,9 @@ pub(super) fn seal(catalog: &Catalog, stanza: &Stanza, time: Duration) -> Findin
     })
 }
 
-/// Checks that the seals unwrap the root key in a shared storage. Opening any other storage would
-/// keep a server from starting.
-pub(super) fn stored_key(catalog: &Catalog, config: &Config, time: Duration) -> Checked<()> {
+/// Checks that the seals unwrap the stored root key. Skips a storage backend that is not shared,
+/// because no server could start on it while this check has it open.
+pub(super) fn check_root_key(catalog: &Catalog, config: &Config, time: Duration) -> Checked<()> {
     if catalog.properties(provider_name(&config.storage.label)).placement != Placement::Shared {
         return Ok(());
     }
@@ -278,7 +283,8 @@ pub(super) fn stored_key(catalog: &Catalog, config: &Config, time: Duration) -> 
     })
 }
 
-/// Opens a storage or lock without changing it. The error ends the check, but is not always a failure.
+/// Opens a storage backend or lock without changing it. `Err` ends the check, but may be a mere
+/// note or warning. `subject` names the provider in that finding.
 pub(super) async fn open(
     catalog: &Catalog,
     kind: ProviderKind,

@@ -1,6 +1,8 @@
 //! Compares the storage and the HA lock of a configuration with those of a running cluster.
 //!
-//! The tests are those of an unsealed standby. They need no keys, so they work before the first start.
+//! An unsealed standby runs the same two tests. The active node writes a new heartbeat, which must
+//! appear in this storage. Then the active node examines a test lock that this node holds. The
+//! tests need no keys, so they work before the first start.
 
 use config::{Config, Stanza};
 use node::{
@@ -15,7 +17,8 @@ use tokio::time::timeout;
 
 use super::{TIMEOUT, limit, provider};
 
-/// Number of missing heartbeats that prove another storage. A late write can hide a single one.
+/// Number of heartbeats that must be missing before the storage counts as another one. A late write
+/// can overwrite a single heartbeat.
 const MISSING_MAX: usize = 3;
 
 /// The result of [`compare_with_cluster`].
@@ -49,7 +52,8 @@ pub fn compare_with_cluster(
             return Ok(Comparison::Unsupported);
         };
 
-        let catalog = provider::load(providers.clone().tolerating_unknown_settings(), config)?;
+        let catalog =
+            provider::load_plugins(providers.clone().tolerating_unknown_settings(), config)?;
         let compared = runtime.block_on(compare(&catalog, config, &state, &ask));
         Ok(compared.unwrap_or_else(Comparison::Unknown))
     });
@@ -65,7 +69,8 @@ async fn compare(
     let opened = open(catalog, ProviderKind::Storage, &storage_stanza(catalog, config)).await?;
     let Some(storage) = opened.storage.clone() else { return Ok(Comparison::OtherStorage) };
 
-    // A test lock is a write, which must not reach another storage.
+    // The storage is tested first, because the test lock is a write that must not reach an
+    // unrelated storage.
     let compared = match has_heartbeat(storage.as_ref(), ask).await {
         Ok(true) => compare_lock(catalog, config, opened, state, ask).await,
         Ok(false) => Ok(Comparison::OtherStorage),
@@ -93,6 +98,7 @@ async fn has_heartbeat(
     Ok(false)
 }
 
+/// Compares the HA lock with that of the active node, whose answer to `Question::State` is `state`.
 async fn compare_lock(
     catalog: &Catalog,
     config: &Config,
@@ -100,7 +106,8 @@ async fn compare_lock(
     state: &Answer,
     ask: &impl AsyncFn(Question) -> Option<Answer>,
 ) -> Result<Comparison, String> {
-    // A clustered lock becomes that of the cluster when the node joins it.
+    // A clustered lock, such as Raft, becomes the cluster's lock when the node joins. So it matches
+    // exactly if the active node has a clustered lock too.
     let placement = |it: &Stanza| catalog.properties(provider_name(&it.label)).placement;
     let is_clustered = config.ha_storage.as_ref().map(placement) == Some(Placement::Clustered);
     match (is_clustered, state.is_lock_member) {

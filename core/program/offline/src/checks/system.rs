@@ -25,7 +25,7 @@ pub(super) fn open_files() -> Finding {
     }
 }
 
-/// Returns the paths that the server writes besides its storage, each with its setting.
+/// Returns the paths that the server writes besides its storage, each with a name for messages.
 pub(super) fn output_files(config: &Config) -> Vec<(&'static str, PathBuf)> {
     let devices = config.audit.iter().filter(|device| device.kind == "file");
     let audit = devices

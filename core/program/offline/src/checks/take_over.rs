@@ -18,8 +18,9 @@ const CONDITIONS: [Fault; 3] = [Fault::STORAGE_COPY, Fault::CANNOT_TAKE_OVER, Fa
 /// Time limit of the request to the running server.
 const SERVER_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Returns the conditions that the server at a listener of the configuration reports, if it runs.
-pub(super) fn of_server(config: &Config, time: Duration) -> Vec<Finding> {
+/// Asks the server of this configuration for its health, and returns the [`CONDITIONS`] that it
+/// reports. Returns none if the server does not run.
+pub(super) fn conditions_of_running_server(config: &Config, time: Duration) -> Vec<Finding> {
     let listeners = config.listeners.clone();
     let health = limit::within("the server", time.min(SERVER_TIMEOUT), move |op| async move {
         for stanza in &listeners {
@@ -34,14 +35,19 @@ pub(super) fn of_server(config: &Config, time: Duration) -> Vec<Finding> {
     let codes = health.ok().flatten().unwrap_or_default();
 
     let describe = |fault: &Fault| {
-        let text = format!("the running node {} reports that {}", name(config), fault.public);
+        let text = format!("the running node {} reports that {}", node_name(config), fault.public);
         if fault.finding().is_failure() { failure(text) } else { warning(text) }
     };
     CONDITIONS.iter().filter(|it| codes.contains(&it.code.into())).map(describe).collect()
 }
 
-/// Returns a warning if the directory of a clustered HA lock is empty, although the data has such a lock.
-pub(super) fn empty_lock(catalog: &Catalog, config: &Config, time: Duration) -> Option<Finding> {
+/// Returns a warning if the node has never joined its clustered HA lock. The lock's directory is
+/// then empty, while a marker in the shared storage shows that the lock cluster exists.
+pub(super) fn check_empty_lock_folder(
+    catalog: &Catalog,
+    config: &Config,
+    time: Duration,
+) -> Option<Finding> {
     let lock = config.ha_storage.as_ref()?;
     let folder = local_folder(lock, properties(catalog, lock))?.to_owned();
     if properties(catalog, lock).placement != Placement::Clustered
@@ -53,13 +59,13 @@ pub(super) fn empty_lock(catalog: &Catalog, config: &Config, time: Duration) -> 
     let text = format!(
         "the node {} cannot take over, because the directory {} of its HA lock is empty; start and \
          unseal it, and run \"strongroom operator raft join\" on it unless it joins by itself",
-        name(config),
+        node_name(config),
         folder.display()
     );
 
     let stanza = storage_stanza(catalog, config);
     let catalog = catalog.clone();
-    let is_outside = limit::within("the storage", time, move |op| async move {
+    let has_not_joined = limit::within("the storage", time, move |op| async move {
         if has_files(&folder) {
             return Ok(false);
         }
@@ -72,7 +78,7 @@ pub(super) fn empty_lock(catalog: &Catalog, config: &Config, time: Duration) -> 
     });
 
     // The check of the storage reports why it does not open.
-    is_outside.unwrap_or(false).then(|| warning(text))
+    has_not_joined.unwrap_or(false).then(|| warning(text))
 }
 
 /// Reports whether a folder has files, or may have some that this user cannot see.
@@ -88,7 +94,7 @@ fn has_files(folder: &Path) -> bool {
 }
 
 /// Returns the ID of the node in its HA lock, or else the address at which other nodes reach it.
-fn name(config: &Config) -> &str {
+fn node_name(config: &Config) -> &str {
     let id = config.ha_storage.as_ref().and_then(|lock| lock.settings.get("node_id"));
     let name = id.or(config.cluster_addr.as_ref()).or(config.api_addr.as_ref());
     name.map_or("", |name| name.trim_start_matches("https://"))

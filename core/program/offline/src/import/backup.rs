@@ -29,14 +29,16 @@ pub struct VerifiedSnapshot {
     pub report: VerifyReport,
     /// Why a server could not load the data, although all entries can be decrypted.
     pub load_error: Option<String>,
-    /// Whether encrypted checksums prove that no entry was removed. Emergency keys do not open those
-    /// of older releases.
+    /// Whether encrypted checksums prove that no entry was removed. This is false if emergency keys
+    /// have opened the snapshot of an older release, because they cannot decrypt its checksums.
     pub is_complete: bool,
 }
 
 /// Checks a snapshot with the seals of the configuration in `options`. Without a configuration, the
-/// snapshot must have a Shamir seal or an emergency seal. `seal` names the seal to which the keys
-/// belong, and `path` names the file in errors. `force` accepts a file without sealed checksums.
+/// snapshot must have a Shamir seal or an emergency seal.
+///
+/// `seal` names the seal to which the keys belong, and `path` names the file in errors. `force`
+/// accepts a file without sealed checksums.
 ///
 /// Blocks the calling thread, and must not be called from an async runtime.
 pub fn verify_snapshot(
@@ -57,8 +59,9 @@ pub fn verify_snapshot(
 
     let verified = block_on(async {
         let plugins = Arc::new(Runtime::new(catalog));
-        check(&scratch, &summary, &config, &plugins, keys, seal, force).await
+        unseal_and_verify(&scratch, &summary, &config, &plugins, keys, seal, force).await
     });
+    // An I/O error of the temporary file, such as a full disk, takes precedence over the result.
     scratch.check().map_err(Error::of)?;
     verified
 }
@@ -92,7 +95,9 @@ fn copy(file: &File, path: &Path, scratch: &Scratch) -> Result<Summary> {
     read.map_err(|error| unreadable(error.to_string()))
 }
 
-async fn check(
+/// Opens the seal of the snapshot in `scratch`, and checks that the snapshot is unchanged. Then
+/// decrypts all entries, and loads them as a node would.
+async fn unseal_and_verify(
     scratch: &Scratch,
     summary: &Summary,
     config: &Config,
@@ -104,7 +109,7 @@ async fn check(
     let tries_emergency_keys = seal.is_some() || config.seals.is_empty();
     let emergency =
         if tries_emergency_keys { keys::open_emergency(scratch, seal, keys).await? } else { None };
-    let (seal, is_checked) = match emergency {
+    let (seal, seal_verified_checksums) = match emergency {
         Some(seal) => (seal, false),
         None if summary.sealed.is_empty() && !force => {
             return Err(Error::new(
@@ -124,8 +129,9 @@ async fn check(
     let storage: Arc<dyn Storage> = Arc::new(scratch.clone());
     let barrier = Barrier::open(Arc::clone(&storage), seal.root_key()).await;
     let barrier = barrier.map_err(Error::of)?;
-    let matches = node::snapshot_matches_keyring(&barrier, summary);
-    if matches == Some(false) {
+    // `None` means that the snapshot has no checksums that its keyring can verify.
+    let matches_keyring = node::snapshot_matches_keyring(&barrier, summary);
+    if matches_keyring == Some(false) {
         return Err(Error::new("the snapshot was changed after it was saved; save a new snapshot"));
     }
 
@@ -136,7 +142,11 @@ async fn check(
         let settings = setup::settings(config, plugins, no_metrics);
         load_error = node::load_on_trial(&barrier, &settings).await.err().map(|it| it.with_cause());
     }
-    Ok(VerifiedSnapshot { report, load_error, is_complete: is_checked || matches.is_some() })
+    Ok(VerifiedSnapshot {
+        report,
+        load_error,
+        is_complete: seal_verified_checksums || matches_keyring.is_some(),
+    })
 }
 
 /// Tries to decrypt each entry, and reports the damaged ones.

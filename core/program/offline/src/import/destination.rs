@@ -16,7 +16,7 @@ use crate::migration::{imported, open};
 
 /// Storages whose `path` is a prefix of keys: the label, the default prefix, and the settings that
 /// name the service.
-const WITH_PREFIX: [(&str, &str, &[&str]); 5] = [
+const STORAGES_WITH_PREFIX: [(&str, &str, &[&str]); 5] = [
     ("consul", "vault", &["address"]),
     ("etcd", "vault", &["address", "discovery_srv"]),
     ("s3", "", &["endpoint", "bucket"]),
@@ -42,11 +42,13 @@ pub(super) fn check_stanzas(
     open::check_folders(catalog, &old.storage, stanza)
 }
 
-/// Reports whether both stanzas may name the same service, and the keys of one contain those of the
-/// other. Equal prefixes in a service with two names are found later, because they are not empty.
+/// Reports whether both stanzas may name the same service, and one key prefix contains the other.
+///
+/// This misses a service that the stanzas name differently. If the prefixes are equal, the import
+/// still stops, because the destination is not empty.
 fn prefixes_overlap(old: &Stanza, new: &Stanza) -> bool {
     let Some(&(label, default, service)) =
-        WITH_PREFIX.iter().find(|(label, ..)| old.label == *label)
+        STORAGES_WITH_PREFIX.iter().find(|(label, ..)| old.label == *label)
     else {
         return false;
     };
@@ -79,7 +81,7 @@ pub(super) async fn inspect(catalog: &Catalog, config: &Config) -> Result<Capabi
     let stanza = &config.storage;
     check_writable(catalog, stanza)?;
 
-    let Opened { storage, limits } = open_existing(catalog, config).await?;
+    let ExistingDestination { storage, limits } = open_existing(catalog, config).await?;
     if let Some(storage) = storage {
         let checked = imported::check_empty(open::with_layers(storage.clone())).await;
         open::close(storage.as_ref(), "the destination").await;
@@ -89,35 +91,36 @@ pub(super) async fn inspect(catalog: &Catalog, config: &Config) -> Result<Capabi
 }
 
 /// The destination, open for reading.
-struct Opened {
+struct ExistingDestination {
     /// `None` if the storage does not exist yet.
     storage: Option<Arc<dyn Storage>>,
     limits: Capabilities,
 }
 
-impl Opened {
+impl ExistingDestination {
     fn missing(limits: Capabilities) -> Self {
         Self { storage: None, limits }
     }
 }
 
 /// Opens the destination for reading.
-async fn open_existing(catalog: &Catalog, config: &Config) -> Result<Opened> {
+async fn open_existing(catalog: &Catalog, config: &Config) -> Result<ExistingDestination> {
     let stanza = &config.storage;
     let kind = ProviderKind::Storage;
     let settings = || Settings::new(stanza.flat());
     let provider = catalog.find(kind, &stanza.label).map_err(|error| open_error(stanza, &error))?;
+    // Only some backends can tell their limits without being opened.
     let declared = provider.inspect(settings()).map_err(|error| cannot_open(stanza, &error))?;
     if let Some(limits) = declared
         && open::is_unused_folder(catalog, stanza)
     {
-        return Ok(Opened::missing(limits));
+        return Ok(ExistingDestination::missing(limits));
     }
 
     let opened = match (provider.open_existing(settings()).await, declared) {
         (Ok(Existing::Open(opened)), _) => opened,
-        (Ok(Existing::NoTables(limits)), _) => return Ok(Opened::missing(limits)),
-        // A stopped node reports the other voters of its cluster with this kind.
+        (Ok(Existing::NoTables(limits)), _) => return Ok(ExistingDestination::missing(limits)),
+        // A clustered backend returns this kind of error if its cluster has other voters.
         (Err(error), Some(limits))
             if limits.clustered && error.kind == ErrorKind::InvalidArgument =>
         {
@@ -126,7 +129,7 @@ async fn open_existing(catalog: &Catalog, config: &Config) -> Result<Opened> {
         }
         // A killed import may have created only some of the files. The copy checks the node again.
         (Err(error), Some(limits)) if limits.clustered && error.kind != ErrorKind::Conflict => {
-            return Ok(Opened::missing(limits));
+            return Ok(ExistingDestination::missing(limits));
         }
         (Err(error), _) => return Err(cannot_open(stanza, &error)),
     };
@@ -143,7 +146,7 @@ async fn open_existing(catalog: &Catalog, config: &Config) -> Result<Opened> {
         open::close(storage.as_ref(), "the destination").await;
         return Err(Error::at(&stanza.location, problem));
     }
-    Ok(Opened { storage: Some(storage), limits })
+    Ok(ExistingDestination { storage: Some(storage), limits })
 }
 
 /// Fails if this user cannot create the files of a local storage.

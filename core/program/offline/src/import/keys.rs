@@ -38,7 +38,7 @@ pub enum Unseal {
     WithMigration,
 }
 
-/// The keys of the source.
+/// The opened seal of the source, with its root key.
 pub(super) struct OpenSeal {
     protection: Protection,
     keys: UnsealedKeys,
@@ -54,8 +54,9 @@ pub(super) async fn open(
     reporter: &Reporter<'_>,
 ) -> Result<OpenSeal> {
     import::check_seals(old).map_err(Error::of)?;
+    // The seals as configured tell how the new server will unseal.
     let configured = Protection::new(seals.clone());
-    load(&configured, old, old_seals).await?;
+    load_seal_records(&configured, old, old_seals).await?;
     let unseal = if configured.is_migrating() {
         Unseal::WithMigration
     } else if configured.is_auto() {
@@ -64,10 +65,10 @@ pub(super) async fn open(
         Unseal::WithKeys
     };
 
-    // A disabled seal opens the data until the server has replaced it.
+    // The data is still under the old seal, even if the configuration disables it for a migration.
     let enabled = |seal| ConfiguredSeal { is_disabled: false, ..seal };
     let protection = Protection::new(seals.into_iter().map(enabled).collect());
-    load(&protection, old, old_seals).await?;
+    load_seal_records(&protection, old, old_seals).await?;
 
     let keys = if protection.is_auto() {
         reporter.step(&format!("opening the seal \"{}\"", protection.kind()));
@@ -77,16 +78,18 @@ pub(super) async fn open(
         protection
             .auto_unseal(old)
             .await
-            .map_err(|error| refused(&protection, "root key", &error))?
+            .map_err(|error| cannot_decrypt(&protection, "root key", &error))?
     } else {
         let (config, _) = protection.unseal_keys(None).map_err(unreadable)?;
-        Shamir { protection: &protection, old, name: None, config }.open(keys).await?
+        KeyEntry { protection: &protection, old, name: None, config }.open(keys).await?
     };
     Ok(OpenSeal { protection, keys, unseal })
 }
 
-/// Decrypts the root key of a snapshot with the keys of the seal `name`. Without a name, this takes
-/// the first emergency seal of a snapshot with auto-unseal, and returns `None` if there is none.
+/// Decrypts the root key of a snapshot with the unseal keys of the Shamir seal `name`.
+///
+/// Without a name, this uses the first *emergency seal*: a Shamir seal beside an auto-unseal. It
+/// returns `None` if the snapshot has no such seal.
 pub(super) async fn open_emergency(
     old: &Scratch,
     name: Option<&str>,
@@ -115,11 +118,17 @@ pub(super) async fn open_emergency(
 
     let name = Some(&seal.name);
     let config = seal.config.clone();
-    let keys = Shamir { protection: &protection, old, name, config }.open(keys).await?;
+    let keys = KeyEntry { protection: &protection, old, name, config }.open(keys).await?;
     Ok(Some(OpenSeal { protection, keys, unseal: Unseal::WithKeys }))
 }
 
-async fn load(protection: &Protection, old: &Scratch, old_seals: &[(String, Location)]) -> Result {
+/// Reads the seal records of `old` into `protection`. Fails if the configuration lacks that kind of
+/// seal; `old_seals` then tell where the operator finds its stanza.
+async fn load_seal_records(
+    protection: &Protection,
+    old: &Scratch,
+    old_seals: &[(String, Location)],
+) -> Result {
     match protection.load(old).await {
         Ok(true) => Ok(()),
         Ok(false) => Err(Error::new("the source has no seal, so it is not initialized")),
@@ -135,7 +144,7 @@ async fn load(protection: &Protection, old: &Scratch, old_seals: &[(String, Loca
     }
 }
 
-fn refused(protection: &Protection, key: &str, error: &seal::Error) -> Error {
+fn cannot_decrypt(protection: &Protection, key: &str, error: &seal::Error) -> Error {
     Error::new(format!(
         "the seal \"{}\" of -config cannot decrypt the {key} of the source ({error}); it needs the \
          same key as the seal of the old server, and access to it",
@@ -150,14 +159,17 @@ impl OpenSeal {
         let wrapped = old.get(RECOVERY_KEY).map_err(Error::of)?;
         let Some(wrapped) = wrapped.filter(|_| self.protection.is_auto()) else { return Ok(()) };
         let unwrapped = self.protection.unwrap(None, &wrapped).await;
-        unwrapped.map(drop).map_err(|error| refused(&self.protection, "recovery key", &error))
+        unwrapped
+            .map(drop)
+            .map_err(|error| cannot_decrypt(&self.protection, "recovery key", &error))
     }
 
     pub(super) const fn root_key(&self) -> &RootKey {
         &self.keys.root_key
     }
 
-    /// Fails unless the seal vouches for the content of a snapshot.
+    /// Fails unless the content of a snapshot matches the checksums that its seal has encrypted.
+    /// `summary` is `None` for a source that is no snapshot.
     pub(super) async fn check_snapshot(&self, summary: Option<&snapshot::Summary>) -> Result {
         let Some(summary) = summary else { return Ok(()) };
         let problem =
@@ -188,8 +200,8 @@ impl OpenSeal {
     }
 }
 
-/// The Shamir seal of the source, while keys are entered.
-struct Shamir<'a> {
+/// The entry of unseal keys for one Shamir seal of the source.
+struct KeyEntry<'a> {
     protection: &'a Protection,
     old: &'a Scratch,
     /// `None` for the main seal.
@@ -198,7 +210,7 @@ struct Shamir<'a> {
 }
 
 /// Effect of one unseal key.
-enum Entered {
+enum KeyOutcome {
     /// More keys are needed.
     Accepted,
     Repeated,
@@ -209,7 +221,7 @@ enum Entered {
     Unsealed(UnsealedKeys),
 }
 
-impl Shamir<'_> {
+impl KeyEntry<'_> {
     async fn open(&self, keys: &UnsealKeys<'_>) -> Result<UnsealedKeys> {
         match keys {
             UnsealKeys::Given(read) => self.enter_given(&read().map_err(Error::new)?).await,
@@ -217,15 +229,15 @@ impl Shamir<'_> {
         }
     }
 
-    async fn enter(&self, text: &Secret<String>) -> Result<Entered> {
-        let Ok(key) = node::decode_key(text.expose()) else { return Ok(Entered::Malformed) };
-        let before = self.entered();
+    async fn enter(&self, text: &Secret<String>) -> Result<KeyOutcome> {
+        let Ok(key) = node::decode_key(text.expose()) else { return Ok(KeyOutcome::Malformed) };
+        let before = self.keys_entered();
         Ok(match self.protection.enter_key(self.old, self.name, key).await {
-            Ok(UnsealOutcome::Unsealed(keys)) => Entered::Unsealed(keys),
-            Ok(UnsealOutcome::Progress(now)) if now.entered == before => Entered::Repeated,
-            Ok(UnsealOutcome::Progress(_)) => Entered::Accepted,
-            Err(seal::Error::KeyTooShort(_) | seal::Error::KeyTooLong(_)) => Entered::Malformed,
-            Err(seal::Error::InvalidKey) => Entered::Wrong,
+            Ok(UnsealOutcome::Unsealed(keys)) => KeyOutcome::Unsealed(keys),
+            Ok(UnsealOutcome::Progress(now)) if now.entered == before => KeyOutcome::Repeated,
+            Ok(UnsealOutcome::Progress(_)) => KeyOutcome::Accepted,
+            Err(seal::Error::KeyTooShort(_) | seal::Error::KeyTooLong(_)) => KeyOutcome::Malformed,
+            Err(seal::Error::InvalidKey) => KeyOutcome::Wrong,
             Err(error) => return Err(unreadable(error)),
         })
     }
@@ -234,23 +246,23 @@ impl Shamir<'_> {
         let mut repeated = String::new();
         for (line, key) in keys {
             match self.enter(key).await? {
-                Entered::Accepted => {}
-                Entered::Repeated => repeated = format!(" (line {line} repeats an earlier key)"),
-                Entered::Malformed => {
+                KeyOutcome::Accepted => {}
+                KeyOutcome::Repeated => repeated = format!(" (line {line} repeats an earlier key)"),
+                KeyOutcome::Malformed => {
                     return Err(Error::new(format!(
                         "line {line} of -keys-file is no unseal key; write one key a line, in hex or \
                          base64, and decrypt keys that are encrypted with PGP first"
                     )));
                 }
-                Entered::Wrong => return Err(Error::new(self.wrong_keys())),
-                Entered::Unsealed(keys) => return Ok(keys),
+                KeyOutcome::Wrong => return Err(Error::new(self.wrong_keys())),
+                KeyOutcome::Unsealed(keys) => return Ok(keys),
             }
         }
 
         Err(Error::new(format!(
             "{}, and -keys-file has {}{repeated}",
-            self.needs(),
-            self.entered()
+            self.describe_need(),
+            self.keys_entered()
         )))
     }
 
@@ -262,32 +274,37 @@ impl Shamir<'_> {
         let mut remark = "";
         let mut mistakes = 0;
         while mistakes < MISTAKES_MAX {
-            let number = self.entered() + 1;
+            let number = self.keys_entered() + 1;
             let threshold = self.config.threshold;
             let question = format!("{remark}Unseal key {number} of {threshold} (will be hidden): ");
-            let answer = ask(&question).map_err(|why| format!("{}; {why}", self.needs()));
+            let answer = ask(&question).map_err(|why| format!("{}; {why}", self.describe_need()));
             let answer = answer.map_err(Error::new)?;
             if answer.expose().is_empty() {
-                return Err(Error::new(format!("{}, and got {}", self.needs(), self.entered())));
+                return Err(Error::new(format!(
+                    "{}, and got {}",
+                    self.describe_need(),
+                    self.keys_entered()
+                )));
             }
 
             remark = match self.enter(&answer).await? {
-                Entered::Accepted => "",
-                Entered::Repeated => "This key was entered before.\n",
-                Entered::Malformed => "This is no unseal key in hex or base64.\n",
-                Entered::Wrong => "These keys do not open the source. Begin again.\n",
-                Entered::Unsealed(keys) => return Ok(keys),
+                KeyOutcome::Accepted => "",
+                KeyOutcome::Repeated => "This key was entered before.\n",
+                KeyOutcome::Malformed => "This is no unseal key in hex or base64.\n",
+                KeyOutcome::Wrong => "These keys do not open the source. Begin again.\n",
+                KeyOutcome::Unsealed(keys) => return Ok(keys),
             };
             mistakes += usize::from(!remark.is_empty());
         }
         Err(Error::new(self.wrong_keys()))
     }
 
-    fn entered(&self) -> usize {
+    fn keys_entered(&self) -> usize {
         self.protection.unseal_keys(self.name).map_or(0, |(_, progress)| progress.entered)
     }
 
-    fn needs(&self) -> String {
+    /// Returns the sentence that says how many keys the seal needs.
+    fn describe_need(&self) -> String {
         let subject = match self.name {
             Some(name) => format!("the seal \"{name}\" of the snapshot"),
             None => "the source".to_owned(),
@@ -302,7 +319,7 @@ impl Shamir<'_> {
         format!(
             "the unseal keys do not open the source: at least one is wrong, or belongs to another \
              server or an earlier rekey; {}",
-            self.needs()
+            self.describe_need()
         )
     }
 }

@@ -1,7 +1,8 @@
 //! The destination of a migration: its marker, and all writes to it.
 //!
-//! On a storage with checks, each write checks the marker. A new run replaces the marker, so an
-//! older run can write nothing afterwards, not even when a server has started on the copy.
+//! If the storage supports checks, each write checks the version of the marker. A new run replaces
+//! the marker. So an older run that is still alive can write nothing more, even after the marker is
+//! deleted and a server has started.
 
 use std::{sync::Arc, time::Duration};
 
@@ -14,7 +15,7 @@ use storage::{EntryScan, Foreign, KeyScan};
 use tokio::{task::JoinSet, time::sleep};
 
 use super::{
-    KEYRING, Reporter, failed, op, shown,
+    KEYRING, Reporter, failed, op, quote_key,
     source::{Chunks, Source},
 };
 
@@ -61,7 +62,7 @@ impl Destination {
     /// Marks an empty storage as the destination of `source`, or takes over its incomplete copy.
     pub(super) async fn begin(&mut self, source: &Source) -> Result {
         if !self.load_marker().await? {
-            self.refuse_data(source).await?;
+            self.check_empty(source).await?;
         } else if self.marker.import {
             return Err(Error::new(
                 "the destination has an incomplete import; finish it with \"strongroom operator \
@@ -78,8 +79,8 @@ impl Destination {
         self.save_marker().await
     }
 
-    /// Fails unless the keyring has arrived. A copy and its comparison both rely on the listings of
-    /// the source, so they would agree if these were incomplete.
+    /// Fails unless the keyring has arrived. The copy and the comparison both list the source, so
+    /// they would both miss an entry that its listings omit.
     pub(super) async fn check_keyring(&self, source: &Source) -> Result {
         let keyring = self.storage.get(op(), KEYRING).await.map_err(|error| failed(READ, error))?;
         if keyring.is_some() && keyring.map(|entry| entry.value) == source.get(KEYRING).await? {
@@ -91,7 +92,9 @@ impl Destination {
         ))
     }
 
-    async fn refuse_data(&self, source: &Source) -> Result {
+    /// Fails if the storage has entries of its own. The error tells whether they have the source's
+    /// keyring.
+    async fn check_empty(&self, source: &Source) -> Result {
         let Some(key) = self.first_key().await? else { return Ok(()) };
         let keyring = self.storage.get(op(), KEYRING).await.map_err(|error| failed(READ, error))?;
         let keyring = keyring.map(|entry| entry.value);
@@ -112,7 +115,7 @@ impl Destination {
         Foreign::find(&self.storage).await.map_err(|error| failed(READ, error))
     }
 
-    /// Returns the first key of the storage that is not foreign.
+    /// Returns the first key of the storage, apart from those of other clusters and programs.
     pub(super) async fn first_key(&self) -> Result<Option<String>> {
         KeyScan::new(self.storage.clone(), 1).next().await.map_err(|error| failed(READ, error))
     }
@@ -131,6 +134,7 @@ impl Destination {
         Ok(true)
     }
 
+    /// Writes the marker, and makes all later writes of this run depend on its new version.
     pub(super) async fn save_marker(&mut self) -> Result {
         // Some storages derive the version from the value, so each value must be new.
         self.marker.run = crypto::random::uuid();
@@ -142,7 +146,7 @@ impl Destination {
 
     async fn put_marker(&self, value: Bytes) -> plugin_api::Result<Version> {
         let write = Write::Put(MIGRATION_MARKER.to_owned(), value.clone());
-        match apply(self.storage.clone(), self.checks(), vec![write]).await {
+        match apply(self.storage.clone(), self.fence_checks(), vec![write]).await {
             Ok(versions) => Ok(versions.first().copied().unwrap_or(Version::NONE)),
             // An attempt without an answer may have written the marker, so that the next one failed.
             Err(error) => match self.storage.get(op(), MIGRATION_MARKER).await {
@@ -155,7 +159,11 @@ impl Destination {
     /// Deletes the marker. From now on, a server can open the storage.
     pub(super) async fn finish(self) -> Result {
         let write = Write::Delete(MIGRATION_MARKER.to_owned());
-        self.storage.apply(op(), &self.checks(), &[write]).await.map(drop).map_err(write_error)
+        self.storage
+            .apply(op(), &self.fence_checks(), &[write])
+            .await
+            .map(drop)
+            .map_err(write_error)
     }
 
     /// Applies writes of different keys, in batches that the storage accepts.
@@ -164,7 +172,7 @@ impl Destination {
         let mut running = JoinSet::new();
         loop {
             for batch in batches.by_ref().take(self.parallel.saturating_sub(running.len())) {
-                running.spawn(apply(self.storage.clone(), self.checks(), batch));
+                running.spawn(apply(self.storage.clone(), self.fence_checks(), batch));
             }
             let Some(done) = running.join_next().await else { return Ok(()) };
             done.map_err(|error| failed("write to the destination", error))?
@@ -211,7 +219,8 @@ impl Destination {
         self.write(deletions).await
     }
 
-    fn checks(&self) -> Vec<Check> {
+    /// Returns the check of the marker, if the storage supports checks.
+    fn fence_checks(&self) -> Vec<Check> {
         if self.capabilities().checks { vec![self.fence.clone()] } else { Vec::new() }
     }
 }
@@ -253,7 +262,7 @@ pub(super) async fn apply(
             }
             // An object storage also limits the length of a key after escaping it.
             Err(error) if error.kind == ErrorKind::TooLarge => {
-                let key = shown(writes.first().map_or("", Write::key));
+                let key = quote_key(writes.first().map_or("", Write::key));
                 let message = format!("the batch that begins with {key} is refused: {error}");
                 return Err(plugin_api::Error { message, ..error });
             }

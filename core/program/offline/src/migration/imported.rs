@@ -13,7 +13,7 @@ use server::error::{Error, Result};
 use super::{
     PARALLEL, Reporter,
     destination::{Destination, Marker},
-    open, shown,
+    open, quote_key,
     source::Source,
     transfer,
 };
@@ -40,6 +40,7 @@ pub(crate) async fn copy(
         let mut destination = Destination::new(storage.clone(), PARALLEL);
         let has_copy = has_incomplete_import(&mut destination).await?;
 
+        // The marker is saved first. It stops an earlier run, and keeps servers off the storage.
         destination.marker = Marker::default();
         destination.marker.import = true;
         destination.save_marker().await?;
@@ -58,7 +59,8 @@ pub(crate) async fn copy(
     copied
 }
 
-/// Returns `false` for an empty storage, and fails if it has any other data.
+/// Returns `true` for the incomplete copy of an import, and `false` for an empty storage. Fails if
+/// the storage has any other data.
 async fn has_incomplete_import(destination: &mut Destination) -> Result<bool> {
     if destination.load_marker().await? {
         if destination.marker.import {
@@ -75,6 +77,6 @@ async fn has_incomplete_import(destination: &mut Destination) -> Result<bool> {
         "the destination has data (found {}), which an import never replaces; if an earlier import \
          has finished, start the server; otherwise name an empty storage in -config, and do not \
          initialize it",
-        shown(&key)
+        quote_key(&key)
     )))
 }

@@ -32,8 +32,11 @@ impl Migration {
         })
     }
 
-    /// Returns the write that gives the source the wanted state. Fails if a source without the marker is
-    /// in use, incomplete or empty, or has no verified copy.
+    /// Returns the write that adds (`is_migrated`) or removes the marker, or `None` if the source
+    /// is in that state already.
+    ///
+    /// Fails if an unmarked source is in use, incomplete or empty. Adding the marker also needs a
+    /// verified copy.
     async fn needed_write(
         &self,
         storage: &Arc<dyn Storage>,
@@ -45,6 +48,7 @@ impl Migration {
             return Ok((!is_migrated).then_some(Write::Delete(key)));
         }
 
+        // `Source::new` checks that the source is complete, and that no server uses it.
         let source = Source::new(Arc::clone(storage), 1, reporter).await?;
         if !is_migrated {
             return Ok(None);

@@ -20,7 +20,8 @@ use storage::{Limits, Retry};
 
 use super::{PARALLEL_MAX, failed, op};
 
-/// Address of a clustered source that is opened for a write. The next server announces its own.
+/// Placeholder for the cluster address of a clustered source that is opened for a write. The next
+/// server announces its own address.
 const NO_ADDRESS: &str = "stopped.invalid:8201";
 
 /// Refuses stanzas with which no migration can succeed, or which would change the source.
@@ -44,7 +45,7 @@ pub(super) fn check_stanzas(catalog: &Catalog, config: &MigrationConfig) -> Resu
     check_folders(catalog, source, destination)
 }
 
-/// Fails unless a command can give data to the server of this configuration.
+/// Fails if an import or a restore cannot write the data for the server of this configuration.
 pub(crate) fn check_server(catalog: &Catalog, config: &Config) -> Result {
     let problem = if config.witness {
         "a witness cannot be unsealed; use the configuration of another node"
@@ -81,8 +82,8 @@ fn is_clustered(catalog: &Catalog, stanza: &Stanza) -> bool {
     properties(catalog, stanza).placement == Placement::Clustered
 }
 
-/// Reports whether a Raft node gets a subfolder of the storage `file`, as on a machine with one volume.
-/// That storage uses only files and folders whose names begin with `_`, so it skips those of Raft.
+/// Reports whether a Raft destination is in a subfolder that its `file` source ignores, as on a
+/// machine with one volume. The backend `file` uses only names that begin with `_`.
 fn is_raft_inside_files(catalog: &Catalog, source: &Stanza, destination: &Stanza) -> bool {
     let is_skipped = |rest: &Path| {
         // The last part is the folder `raft` below the configured path.
@@ -178,7 +179,8 @@ pub(crate) async fn writable(
         Arc::new(PeerTransport::new(address.trim_start_matches("https://"))) as Arc<dyn Transport>
     });
 
-    // A command has no write gate, so it must not share a bucket with the nodes of a cluster.
+    // A command has no write gate. So it opens a bucket as a single server does, and not as one of
+    // several nodes.
     let mut settings = stanza.flat();
     if properties(catalog, stanza).own_key_checks {
         settings.remove("ha_enabled");
@@ -210,7 +212,7 @@ pub(crate) fn is_unused_folder(catalog: &Catalog, stanza: &Stanza) -> bool {
 /// Makes the node of a clustered storage its only member, unless it is that already.
 pub(super) async fn create_cluster(storage: &dyn Storage) -> Result {
     match storage.clustered() {
-        Some(cluster) if !can_hold_copy(storage).await? => {
+        Some(cluster) if !is_bootstrapped(storage).await? => {
             let created = cluster.bootstrap(op()).await;
             created.map_err(|error| failed("create the cluster of the destination", error))
         }
@@ -218,8 +220,9 @@ pub(super) async fn create_cluster(storage: &dyn Storage) -> Result {
     }
 }
 
-/// Returns `false` for a node that has no cluster yet. Fails for a member of a larger cluster.
-pub(super) async fn can_hold_copy(storage: &dyn Storage) -> Result<bool> {
+/// Returns `false` for a clustered storage that has no cluster yet, and so no data. Fails for a
+/// member of a cluster with other nodes. Returns `true` for all other storages.
+pub(super) async fn is_bootstrapped(storage: &dyn Storage) -> Result<bool> {
     let Some(cluster) = storage.clustered() else { return Ok(true) };
     let failed = |error| failed("read the members of the destination", error);
     match cluster.membership() {

@@ -1,7 +1,8 @@
 //! The receipt of a verified copy: the fingerprint of its source, stored with the destination.
 //!
-//! A running server changes the copy, so a later comparison would fail. It also locks a local
-//! storage, whose receipt is therefore a file.
+//! `-mark-source` checks the receipt, because it cannot compare the storages once a server has
+//! changed the copy. A running server also locks a local storage, so the receipt of such a storage
+//! is a separate file.
 
 use std::path::PathBuf;
 
@@ -14,8 +15,10 @@ use server::error::{Error, Result};
 use super::{KEYRING, Migration, failed, op, open, source::Source};
 use crate::compat;
 
+/// Name of the receipt in the folder of a local storage.
 const FILE: &str = "migrated-from";
-/// Snapshots and replication skip keys that begin with `core/check-`.
+/// Key of the receipt in other storages. Snapshots and replication skip keys that begin with
+/// `core/check-`.
 const KEY: &str = "core/check-migrated-from";
 
 const EMPTY: &str = "the destination is empty";
@@ -65,7 +68,8 @@ impl Migration {
                 checked
             }
             Ok(_) => Err(not_verified(EMPTY)),
-            // A server locks its bucket, and does not start on an incomplete copy.
+            // A server has locked the destination. A bucket then hides its receipt, but no server
+            // starts on an incomplete copy.
             Err(plugin_host::Error::Open { source: error, .. })
                 if error.kind == ErrorKind::Conflict =>
             {
@@ -90,6 +94,8 @@ impl Migration {
     }
 }
 
+/// Fails unless an open destination is complete, and has the receipt of `source` or is its unused
+/// copy.
 async fn check_entries(source: &Source, destination: &dyn Storage) -> Result {
     let read = async |key| {
         let entry = destination.get(op(), key).await;

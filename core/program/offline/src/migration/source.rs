@@ -18,8 +18,8 @@ use super::{KEYRING, Reporter, failed, op};
 
 /// Entry that each activation replaces.
 pub(crate) const CLAIM: &str = barrier::CLAIM_KEY;
-/// Entries that show the work of a server.
-const WATCHED: [&str; 3] = [CLAIM, HEARTBEAT_KEY, KEYRING];
+/// Entries that a server changes when it becomes active, runs, or changes its keys.
+const FINGERPRINT_KEYS: [&str; 3] = [CLAIM, HEARTBEAT_KEY, KEYRING];
 /// Entries about the nodes that have used the source. The nodes of the destination write their own.
 const LEFT_OUT: [&str; 4] =
     [HEARTBEAT_KEY, LEADER, LOCK_CLUSTER_MARKER, "core/cluster/local/nodes"];
@@ -41,7 +41,7 @@ pub(super) type Chunk = Vec<(String, Bytes)>;
 pub(crate) struct Source {
     storage: Arc<dyn Storage>,
     parallel: usize,
-    /// Digest of the [`WATCHED`] entries. It identifies the data, as long as only servers write it.
+    /// Digest of the [`FINGERPRINT_KEYS`] entries. It identifies the data, as long as only servers write it.
     pub(super) fingerprint: String,
 }
 
@@ -55,7 +55,8 @@ pub(super) struct Chunks {
 // === impl Source ===
 
 impl Source {
-    /// Checks a storage. Waits if it has the heartbeat of a server, which may have crashed.
+    /// Checks that a storage has complete data, and that no server is active on it. This waits if
+    /// the storage has the heartbeat of a server, which may have crashed.
     pub(super) async fn new(
         storage: Arc<dyn Storage>,
         parallel: usize,
@@ -64,7 +65,7 @@ impl Source {
         let fingerprint = fingerprint(storage.as_ref()).await?;
         let source = Self { storage, parallel, fingerprint };
         source.check_data().await?;
-        wait_for_silence(source.storage.as_ref(), "source", reporter).await?;
+        check_no_server_is_active(source.storage.as_ref(), "source", reporter).await?;
         Ok(source)
     }
 
@@ -128,9 +129,11 @@ impl Source {
     }
 }
 
-/// Fails if a server is active on a storage, which the messages call `role`. If there is a heartbeat,
-/// waits until a server would have written two more, and a standby would have taken over.
-pub(crate) async fn wait_for_silence(
+/// Fails if a server is active on a storage, which the messages call `role`.
+///
+/// A stored heartbeat may stem from a crashed server, so this function watches for changes. It
+/// waits for two more heartbeats, or in a cluster until a standby would have taken over.
+pub(crate) async fn check_no_server_is_active(
     storage: &dyn Storage,
     role: &str,
     reporter: &Reporter<'_>,
@@ -175,7 +178,7 @@ pub(super) async fn read(storage: &dyn Storage, key: &str) -> Result<Option<Byte
 
 async fn fingerprint(storage: &dyn Storage) -> Result<String> {
     let mut digests = Vec::new();
-    for key in WATCHED {
+    for key in FINGERPRINT_KEYS {
         digests.extend(digest::sha256(&read(storage, key).await?.unwrap_or_default()));
     }
     Ok(hex::encode(digest::sha256(&digests)))

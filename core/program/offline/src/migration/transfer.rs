@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use super::{
     Reporter,
     destination::{Destination, Marker},
-    shown,
+    quote_key,
     source::{self, Chunk, Chunks, Source},
 };
 
@@ -57,13 +57,14 @@ pub(super) async fn copy(
 
     let after = start.unwrap_or(&destination.marker.after).to_owned();
     reporter.step(&match start {
-        Some(_) => format!("copying the entries from {}", shown(&after)),
+        Some(_) => format!("copying the entries from {}", quote_key(&after)),
         None if after.is_empty() => "copying the entries".to_owned(),
-        None => format!("continuing an earlier copy after {}", shown(&after)),
+        None => format!("continuing an earlier copy after {}", quote_key(&after)),
     });
 
     let mut chunks = source.chunks(&after);
     let mut chunk = chunks.next().await?;
+    // The scan skips the entries of other clusters and programs, so this entry must skip them too.
     if let Some(first) = first_entry(source, start).await?
         && !in_source.has(&first.0, &first.1)
     {
@@ -75,7 +76,7 @@ pub(super) async fn copy(
     let mut saved: Option<Instant> = None;
     while let Some((last, _)) = chunk.last() {
         refuse_own_copy(&chunk, source)?;
-        refuse_taken_keys(&chunk, &in_destination)?;
+        refuse_keys_of_other_cluster(&chunk, &in_destination)?;
         check_sizes(&chunk, &mut chunks, &destination.capabilities(), reporter).await?;
 
         let writes = chunk.iter().map(|(key, value)| Write::Put(key.clone(), value.clone()));
@@ -106,7 +107,8 @@ async fn first_entry(source: &Source, start: Option<&str>) -> Result<Option<(Str
     Ok(source.get(key).await?.map(|value| (key.to_owned(), value)))
 }
 
-/// Fails if the source shows the marker of this migration. The copy would then never end.
+/// Fails if the source contains the marker of this migration. The destination is then inside the
+/// source, and the copy would never end.
 fn refuse_own_copy(chunk: &Chunk, source: &Source) -> Result {
     let is_own = |(key, value): &(String, Bytes)| {
         key.ends_with(MIGRATION_MARKER)
@@ -123,14 +125,14 @@ fn refuse_own_copy(chunk: &Chunk, source: &Source) -> Result {
 }
 
 /// Fails if an entry that `sys/raw` has written would land in another cluster.
-fn refuse_taken_keys(chunk: &Chunk, foreign: &Foreign) -> Result {
+fn refuse_keys_of_other_cluster(chunk: &Chunk, foreign: &Foreign) -> Result {
     let Some((key, _)) = chunk.iter().find(|(key, _)| foreign.has_cluster_at(key)) else {
         return Ok(());
     };
     Err(Error::new(format!(
         "another cluster in the destination has the path of {}; delete the incomplete copy with \
          -reset, and then set a separate path",
-        shown(key)
+        quote_key(key)
     )))
 }
 
@@ -173,7 +175,7 @@ fn size_problem((key, value): &(String, Bytes), limits: &Capabilities) -> Option
     } else {
         return None;
     };
-    Some(format!("the {part} {} has {size} bytes, and the limit is {limit}", shown(key)))
+    Some(format!("the {part} {} has {size} bytes, and the limit is {limit}", quote_key(key)))
 }
 
 /// Reads both storages again and compares every key and value. Returns the number of entries.
@@ -211,6 +213,7 @@ pub(super) async fn verify(
 
     // A server on the source is the likely cause, and needs another remedy.
     source.check_unchanged().await?;
+    // The next run copies again from the first difference on.
     destination.marker.after = last_equal;
     destination.save_marker().await?;
     Err(difference_error(&difference, destination.marker.import))
@@ -253,7 +256,7 @@ fn difference_error(difference: &Difference, is_import: bool) -> Error {
     Error::new(format!(
         "the copy differs from the source: {} {problem}; make sure that no other process writes to \
          either storage, and {remedy}",
-        shown(key)
+        quote_key(key)
     ))
 }
 
