@@ -94,6 +94,8 @@ impl Issuer {
             return Ok(jwt.unverified_claims().clone());
         }
 
+        // The issuer may have rotated its keys. At the rate limit, `refresh` returns the known
+        // keys.
         let fresh = self.keys.refresh(&known, Box::pin(self.fetch_keys())).await?;
         let is_renewed = !Arc::ptr_eq(&known, &fresh);
         if is_renewed && fresh.has_signed(jwt) {
@@ -102,8 +104,10 @@ impl Issuer {
         Err(no_known_key())
     }
 
-    /// Returns the destination for `Context::once_at` when `issuers` verify a token. Tokens that name
-    /// a cached key have their own, so they are still accepted while an issuer hangs.
+    /// Returns the destination for `Context::once_at` when `issuers` verify a token.
+    ///
+    /// Each destination has its own limit of waiting requests. Tokens that name a cached key get a
+    /// separate one, so they are still accepted while other requests wait for a hanging issuer.
     pub fn destination(issuers: &[Self], jwt: &Jwt) -> &'static str {
         let has_id = |keys: Arc<KeySet>| keys.0.iter().any(|key| key.id.as_deref() == jwt.key_id());
         let is_cached = issuers.iter().filter_map(|issuer| issuer.keys.last()).any(has_id);

@@ -72,7 +72,8 @@ impl Jwt {
         self.key_id.as_deref()
     }
 
-    /// Returns the units of the task's [budget](logical::budget) for checking the signature.
+    /// Returns the cost of checking the signature, in units of the task's
+    /// [budget](logical::budget). The larger elliptic curves are slow.
     pub fn verification_units(&self) -> usize {
         match self.algorithm {
             Algorithm::Es384 | Algorithm::Es512 => logical::budget::LARGE,

@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Algorithm, PublicKey, base64url, jwt::decode};
 
-/// A public key as a JSON web key.
+/// A public key as a JSON web key. The fields have the names of RFC 7517 and 7518: `n` and `e` for
+/// RSA, and `crv`, `x` and `y` for curves.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default)]
 pub struct Jwk {

@@ -1,4 +1,6 @@
 //! QR codes as PNG images.
+//!
+//! A *module* is one black or white square of a QR code.
 
 use std::io::Write;
 
@@ -37,6 +39,7 @@ pub(crate) fn png(text: &str, size: u16) -> Result<Vec<u8>> {
 fn scanlines(code: &QrCode, size: usize) -> Vec<u8> {
     let width = code.width();
     let modules = code.to_colors();
+    // Each module has `scale` pixels a side. The pixels that are left over become the margin.
     let scale = (size / (width + 2 * MARGIN)).max(1);
     let margin = (size - width * scale) / 2;
 
@@ -57,6 +60,7 @@ fn scanlines(code: &QrCode, size: usize) -> Vec<u8> {
     lines
 }
 
+/// Appends a PNG chunk: its length, its type, its data, and a checksum.
 fn add_chunk(image: &mut Vec<u8>, kind: &[u8], data: &[u8]) -> Result<()> {
     let content = [kind, data].concat();
     image.extend(u32::try_from(data.len()).map_err(Error::internal)?.to_be_bytes());

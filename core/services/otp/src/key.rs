@@ -1,4 +1,6 @@
 //! The stored key, and the computation of its codes.
+//!
+//! Time is divided into periods of equal length. A *step* is the number of a period since 1970.
 
 use aws_lc_rs::hmac;
 use data_encoding::BASE32_NOPAD;
@@ -102,7 +104,8 @@ impl Key {
         step.saturating_mul(self.settings.period.0)
     }
 
-    /// Returns the latest period around a Unix time that has this code.
+    /// Returns the step that has this code, among the steps within `skew` of a Unix time. If
+    /// several match, returns the latest.
     pub fn step_of(&self, code: &str, second: u64) -> Result<Option<u64>> {
         let current = self.step_at(second);
         let mut matched = None;
@@ -119,6 +122,7 @@ impl Key {
         let key = hmac::Key::new(self.settings.hmac()?, &decode_secret(self.key.expose())?);
         let tag = hmac::sign(&key, &step.to_be_bytes());
 
+        // The last four bits of the HMAC choose the 31 bits from which the code is made.
         let offset = tag.as_ref().last().map_or(0, |byte| usize::from(byte & 0xf));
         let bytes = tag.as_ref().get(offset..).and_then(<[u8]>::first_chunk);
         let bytes = bytes.ok_or_else(|| Error::internal("the HMAC of a code is too short"))?;

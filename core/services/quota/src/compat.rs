@@ -20,8 +20,9 @@ pub enum Meaning {
 }
 
 impl Config {
-    /// Gives a meaning to the `entries` that have none, and forgets the meanings of removed entries.
-    /// A client that reads a list and writes it back therefore widens nothing.
+    /// Gives `meaning` to the `entries` that have none, and forgets the meanings of removed
+    /// entries. Known meanings stay, so a client that writes back a list turns no exact path into a
+    /// prefix.
     pub fn define(&mut self, entries: &[String], meaning: Meaning) {
         let mut meanings = BTreeMap::new();
         for entry in self.ambiguous() {
@@ -35,7 +36,8 @@ impl Config {
         self.meanings = meanings;
     }
 
-    /// Returns the ambiguous entries that have this meaning, or none.
+    /// Returns the ambiguous entries that have this meaning. `None` selects those without a
+    /// meaning.
     pub fn entries_with(&self, meaning: Option<Meaning>) -> Vec<String> {
         self.ambiguous().filter(|it| self.meanings.get(*it).copied() == meaning).cloned().collect()
     }

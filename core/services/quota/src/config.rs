@@ -24,7 +24,8 @@ pub struct Config {
     pub meanings: BTreeMap<String, Meaning>,
 }
 
-/// These entries are not prefixes. Otherwise `sys/health-x` would evade all rate limits by default.
+/// The default exemptions. They match exactly, because otherwise a path such as `sys/health-x`
+/// would evade all rate limits.
 pub(crate) const DEFAULT_EXEMPT_PATHS: [&str; 7] = [
     "sys/generate-recovery-token/attempt",
     "sys/generate-recovery-token/update",
@@ -67,6 +68,8 @@ impl Config {
         matching.max_by_key(|it| it.prefix_length).is_some_and(|it| !it.is_exception)
     }
 
+    /// Matches a path with one entry of a list. An entry is a prefix with or without a final `*`,
+    /// unless it [is exact](Self::is_exact).
     fn match_entry(&self, entry: &str, path: &str) -> Option<Match> {
         if entry.is_empty() {
             return None;

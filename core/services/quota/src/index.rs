@@ -10,8 +10,10 @@ pub struct Quota {
     pub name: String,
     /// Stored form of the quota.
     pub record: Record,
-    /// Number that changes with each write of the quota, so that its clients start anew.
+    /// Number that changes with each write of the quota. The request counts are kept under this
+    /// number, so a write resets them.
     pub(crate) serial: u64,
+    /// The leases of a lease-count quota.
     pub(crate) counter: Arc<Counter>,
 }
 
@@ -60,18 +62,19 @@ impl Index {
         self.0.is_empty()
     }
 
-    /// Returns the quota that applies to a place.
+    /// Returns the most specific quota for a place: one of its mount, or else that of its
+    /// namespace, or else an inheritable one of the nearest ancestor.
     pub(crate) fn find(&self, place: &Place<'_>) -> Option<&Arc<Quota>> {
         let (own, ancestors) = place.namespaces.split_first()?;
-        let mut inherited = ancestors.iter().flat_map(|id| self.at(id, ""));
-        most_specific(self.at(own, place.mount), place)
-            .or_else(|| self.at(own, "").first())
+        let mut inherited = ancestors.iter().flat_map(|id| self.quotas_at(id, ""));
+        most_specific(self.quotas_at(own, place.mount), place)
+            .or_else(|| self.quotas_at(own, "").first())
             .or_else(|| inherited.find(|quota| quota.record.inheritable))
     }
 
-    /// Reports whether the mount of a place has the quota of a role.
+    /// Reports whether the mount of a place has a quota for a role. Such quotas are sorted first.
     pub(crate) fn has_roles(&self, place: &Place<'_>) -> bool {
-        let first = place.namespaces.first().and_then(|id| self.at(id, place.mount).first());
+        let first = place.namespaces.first().and_then(|id| self.quotas_at(id, place.mount).first());
         first.is_some_and(|quota| !quota.record.scope.role.is_empty())
     }
 
@@ -80,13 +83,16 @@ impl Index {
         namespaces.iter().filter_map(|id| self.0.get(&**id)).flat_map(HashMap::values).flatten()
     }
 
-    fn at(&self, namespace_id: &str, mount: &str) -> &[Arc<Quota>] {
+    /// Returns the sorted quotas of a mount. The empty `mount` stands for the whole namespace.
+    fn quotas_at(&self, namespace_id: &str, mount: &str) -> &[Arc<Quota>] {
         self.0.get(namespace_id).and_then(|mounts| mounts.get(mount)).map_or(&[], Vec::as_slice)
     }
 }
 
-/// Chooses among the sorted quotas of a mount. Where twins permit exceptions, a quota that covers
-/// only the requested path comes first, so that `creds/*` and `sts/*` can have different limits.
+/// Returns the first of a mount's sorted quotas that covers the requested path or one of its twins.
+///
+/// Some twins permit exceptions (`explicit_segment`). Then the first quota of the requested path
+/// wins, if it covers none of the twins. So `creds/*` and `sts/*` can have different limits.
 fn most_specific<'q>(quotas: &'q [Arc<Quota>], place: &Place<'_>) -> Option<&'q Arc<Quota>> {
     let first = quotas.iter().find(|quota| applies(&quota.record.scope, place))?;
     if place.twins.iter().all(|twin| twin.explicit_segment.is_none()) {

@@ -28,11 +28,12 @@ pub(crate) struct Counter {
 struct Leases {
     live: HashSet<u64>,
     is_filled: bool,
-    /// Leases that have ended since the filling began. The listing may still have contained them.
+    /// Leases that have ended during the filling, and that its listing may still contain. `None`
+    /// outside a filling.
     ended: Option<HashSet<u64>>,
 }
 
-/// The room of a lease that is not committed yet. Dropping this value frees the room.
+/// The place of an uncommitted lease in its quota. Dropping this value frees the place.
 pub struct Admission(Option<Reservation>);
 
 /// The hash of a lease ID that an [`Admission`] has added to a counter.
@@ -41,7 +42,8 @@ struct Reservation {
     hash: u64,
 }
 
-/// The prerequisite of a new lease: the leases of this quota must be counted with [`Quota::fill`].
+/// The reason why [`Quota::admit`] has ended an attempt: [`Quota::fill`] must first count the
+/// leases of this quota.
 pub struct Uncounted(pub Arc<Quota>);
 
 impl Quota {

@@ -24,10 +24,12 @@ pub const QUOTAS_MAX: usize = 4096;
 
 const FOLDER: &str = "sys/quotas/";
 const CONFIG: &str = "sys/quotas/config";
-/// Storage key of the number of changes. Each change reads and writes it, so changes take turns.
+/// Storage key of the number of changes. Each change reads and writes it, so concurrent changes
+/// conflict.
 const GENERATION: &str = "sys/quotas/generation";
 const KINDS: [Kind; 2] = [Kind::RateLimit, Kind::LeaseCount];
 
+/// The next value of [`Quota::serial`].
 static SERIAL: AtomicU64 = AtomicU64::new(0);
 
 /// The quotas of all namespaces. Each `view` is that of the root namespace.
@@ -88,7 +90,7 @@ impl Quotas {
                 None => state.note_damage(&key),
             }
         }
-        Ok(Self { state: Arc::new(ArcSwap::from_pointee(state.indexed())), ..Self::default() })
+        Ok(Self { state: Arc::new(ArcSwap::from_pointee(state.with_indexes())), ..Self::default() })
     }
 
     /// Reports whether a storage key belongs to the quotas.
@@ -96,15 +98,15 @@ impl Quotas {
         key.starts_with(FOLDER)
     }
 
-    /// Reads entries again that another node or cluster has changed. All other quotas keep their
-    /// counts. Nothing else may change quotas on this node.
+    /// Rereads the entries that another node or cluster has changed. All other quotas keep their
+    /// counts. The caller must ensure that nothing else changes the quotas of this node meanwhile.
     pub async fn refresh(&self, view: &dyn View, keys: &[&str]) -> Result<()> {
         let state = self.state.load_full();
         let mut next = State::clone(&state);
         for key in keys {
             next.apply(key, view.peek(key).await?.as_deref())?;
         }
-        self.state.store(Arc::new(next.recounting(&state).indexed()));
+        self.state.store(Arc::new(next.with_valid_counters(&state).with_indexes()));
         Ok(())
     }
 
@@ -144,7 +146,7 @@ impl Quotas {
 
     /// Returns all quotas of a kind, sorted by name.
     pub fn list(&self, kind: Kind) -> Vec<Arc<Quota>> {
-        self.state.load().of(kind).cloned().collect()
+        self.state.load().of_kind(kind).cloned().collect()
     }
 
     /// Returns the settings of all rate limits.
@@ -170,10 +172,10 @@ impl Quotas {
 
     /// Creates or replaces a quota.
     pub async fn put(&self, view: &dyn View, name: &str, record: &Record) -> Result<()> {
-        let state = self.begin(view).await?;
+        let state = self.begin_change(view).await?;
         let kind = record.limit.kind();
 
-        let others = || state.of(kind).filter(|other| other.name != name);
+        let others = || state.of_kind(kind).filter(|other| other.name != name);
         if let Some(similar) = others().find(|it| it.record.scope == record.scope) {
             let name = &similar.name;
             return Err(Error::invalid(format!(
@@ -187,13 +189,13 @@ impl Quotas {
             )));
         }
 
-        let change = updated(view, key(kind, name), record).await?;
+        let change = record_change(view, key(kind, name), record).await?;
         self.commit(view, &state, [change])
     }
 
     /// Deletes quotas, if they exist.
     pub async fn delete(&self, view: &dyn View, quotas: &[Arc<Quota>]) -> Result<()> {
-        let state = self.begin(view).await?;
+        let state = self.begin_change(view).await?;
         if !quotas.iter().all(|quota| state.is_current(quota)) {
             return Err(conflict());
         }
@@ -208,7 +210,7 @@ impl Quotas {
         if !self.state.load().damaged.contains(&id) {
             return Ok(());
         }
-        let state = self.begin(view).await?;
+        let state = self.begin_change(view).await?;
         self.commit(view, &state, [Change::deletion(kind, name)])
     }
 
@@ -218,9 +220,9 @@ impl Quotas {
         view: &dyn View,
         change: impl FnOnce(&Config) -> Config,
     ) -> Result<()> {
-        let state = self.begin(view).await?;
+        let state = self.begin_change(view).await?;
         let config = change(&state.config);
-        let change = updated(view, CONFIG.to_owned(), &config).await?;
+        let change = record_change(view, CONFIG.to_owned(), &config).await?;
         self.commit(view, &state, [change])
     }
 
@@ -233,8 +235,9 @@ impl Quotas {
         has_changed
     }
 
-    /// Returns the state for a change, or a conflict if another change was just committed.
-    async fn begin(&self, view: &dyn View) -> Result<Arc<State>> {
+    /// Returns the state on which a change builds. Returns a conflict if the stored generation
+    /// differs, because the state then lacks a change that was just committed.
+    async fn begin_change(&self, view: &dyn View) -> Result<Arc<State>> {
         let stored = Error::unless_damaged(view.get(GENERATION).await)?;
         let state = self.state.load_full();
         // The change replaces a damaged counter.
@@ -243,7 +246,8 @@ impl Quotas {
         if stored.unwrap_or(0) == state.generation { Ok(state) } else { Err(conflict()) }
     }
 
-    /// Writes entries, and replaces the state after the commit.
+    /// Adds the changes and a new generation to the transaction. Replaces the state after its
+    /// commit.
     fn commit(
         &self,
         view: &dyn View,
@@ -261,7 +265,7 @@ impl Quotas {
             }
         }
 
-        let next = Arc::new(next.recounting(state).indexed());
+        let next = Arc::new(next.with_valid_counters(state).with_indexes());
         let current = Arc::clone(&self.state);
         view.on_commit(Box::new(move || current.store(next)));
         Ok(())
@@ -301,7 +305,8 @@ impl State {
         self.quotas.get(&id).is_some_and(|current| current.serial == quota.serial)
     }
 
-    /// Replaces an entry that cannot be read by the strictest value that it may have had.
+    /// Handles an entry that cannot be read. Damaged settings become the strictest ones, and a
+    /// damaged quota is remembered for `check_undamaged`.
     fn note_damage(&mut self, key: &str) {
         if key == CONFIG {
             let config = Config { audits: true, exempt_paths: Vec::new(), ..Config::default() };
@@ -310,12 +315,13 @@ impl State {
         self.damaged.extend(id_of(key));
     }
 
-    /// Empties the lease counters if a scope has changed since `old`. Leases may then belong to
-    /// another quota.
-    fn recounting(mut self, old: &Self) -> Self {
+    /// Empties all lease counters if a lease-count quota was added, removed or moved since `old`. A
+    /// counted lease may then belong to another quota.
+    fn with_valid_counters(mut self, old: &Self) -> Self {
         let extent =
             |it: &Arc<Quota>| (it.name.clone(), it.record.scope.clone(), it.record.inheritable);
-        if self.of(Kind::LeaseCount).map(extent).ne(old.of(Kind::LeaseCount).map(extent)) {
+        if self.of_kind(Kind::LeaseCount).map(extent).ne(old.of_kind(Kind::LeaseCount).map(extent))
+        {
             for (_, quota) in self.quotas.iter_mut().filter(|(id, _)| id.kind == Kind::LeaseCount) {
                 *quota = Arc::new(Quota {
                     name: quota.name.clone(),
@@ -328,8 +334,8 @@ impl State {
         self
     }
 
-    fn indexed(self) -> Self {
-        let [rates, leases] = KINDS.map(|kind| Arc::new(Index::new(self.of(kind))));
+    fn with_indexes(self) -> Self {
+        let [rates, leases] = KINDS.map(|kind| Arc::new(Index::new(self.of_kind(kind))));
         Self { rates, leases, ..self }
     }
 
@@ -340,7 +346,7 @@ impl State {
         }
     }
 
-    fn of(&self, kind: Kind) -> impl Iterator<Item = &Arc<Quota>> {
+    fn of_kind(&self, kind: Kind) -> impl Iterator<Item = &Arc<Quota>> {
         self.quotas.values().filter(move |quota| quota.record.limit.kind() == kind)
     }
 }
@@ -363,8 +369,8 @@ fn conflict() -> Error {
     Error::new(Code::Conflict, "the quotas have changed; retry the request")
 }
 
-/// Returns the change that stores a record, with the fields of newer releases that its entry has.
-async fn updated<T: Serialize + DeserializeOwned + Sync>(
+/// Returns the change that stores a record. It keeps the fields that a newer release has stored.
+async fn record_change<T: Serialize + DeserializeOwned + Sync>(
     view: &dyn View,
     key: String,
     record: &T,

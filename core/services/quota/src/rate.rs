@@ -44,6 +44,7 @@ struct Client {
     address: Option<IpAddr>,
 }
 
+/// The request counts of all clients of all quotas, in shards with a lock each.
 #[derive(Default)]
 pub(crate) struct Clients {
     shards: [Mutex<Shard>; SHARDS],
@@ -53,6 +54,7 @@ pub(crate) struct Clients {
 #[derive(Default)]
 struct Shard {
     windows: HashMap<Client, Window>,
+    /// Time at which the ended intervals were last removed.
     swept: Option<Instant>,
 }
 
@@ -95,7 +97,8 @@ impl Clients {
 }
 
 impl Shard {
-    /// Returns the interval of a client. Returns `None` for a new address if the shard is full.
+    /// Returns the interval of a client, after removing the ended ones if that is due. Returns
+    /// `None` for a new address if the shard is full.
     fn window(&mut self, client: Client, now: Instant) -> Option<&mut Window> {
         let pause = if self.is_full() { SWEEP_PAUSE } else { SWEEP_PERIOD };
         if self.swept.is_none_or(|swept| now >= swept + pause) {
@@ -120,9 +123,12 @@ impl Shard {
 }
 
 impl Window {
+    /// Counts a request. Begins a new interval if the last one has ended and the client is not
+    /// blocked. A request above the limit starts the block.
     fn count(&mut self, rule: &RateLimit, now: Instant) -> RateDecision {
         let limit = (rule.rate.round() as u64).max(1);
-        // Threads take the time before they wait for the lock, so `now` may precede the interval.
+        // A new window is recognized by its count and not by its times. Threads take the time
+        // before they wait for the lock, so `now` may precede the window's creation.
         let is_new = self.used == 0;
         let is_blocked = !is_new && self.used >= limit && now < self.blocked_until;
         if is_new || (!is_blocked && now >= self.ends) {

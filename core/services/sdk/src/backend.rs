@@ -38,9 +38,11 @@ pub(crate) fn routes_of<E: Engine>() -> &'static Routes<E> {
     routes
 }
 
+/// One mount of an engine.
 struct Mounted<E: 'static> {
     engine: E,
     routes: &'static Routes<E>,
+    /// The limits for the slow work of this mount's handlers.
     queue: Queue,
 }
 
@@ -57,8 +59,9 @@ impl<E: Engine> Mounted<E> {
         })
     }
 
-    /// Returns the grant of a call, with what the checks of the other names of its object need to
-    /// apply parameter constraints and wrapping limits.
+    /// Returns the grant of a call whose object has several names, such as a name and an ID. With
+    /// this grant, the rules for the other names also apply their parameter constraints and
+    /// wrapping limits.
     fn grant_for_other_names(&self, call: &Call<'_>) -> Grant {
         let info = Backend::endpoint(self, call.path, call.operation);
         let wrap_ttl = call.request.wrap.as_ref().map(|wrap| wrap.ttl);
@@ -81,6 +84,7 @@ impl<E: Engine> Backend for Mounted<E> {
         }
         info.is_patch = operation == Operation::Patch;
         info.consequences = route.map(|route| &route.consequences).unwrap_or_default();
+        // Unless the slash is kept, policies must expect that `a/` leads to the object `a`.
         info.keeps_final_slash =
             route.is_none() || (E::HAS_FOLDERS && pattern.is_some_and(|it| it.0.ends_with('*')));
         if E::needs_sudo(path, operation) {
@@ -119,7 +123,7 @@ impl<E: Engine> Backend for Mounted<E> {
     fn twins(&self, path: &str, parameters: &Data) -> Vec<logical::Twin> {
         match self.find(path) {
             Some((endpoint, pattern)) => endpoint.twins_of(Some(pattern), path, parameters),
-            // The entry of a list may have no endpoint.
+            // A name that a list returns may have no endpoint of its own, but still has twins.
             None => self.endpoints().flat_map(|it| it.twins_of(None, path, parameters)).collect(),
         }
     }
@@ -175,6 +179,7 @@ impl<E: Engine> Backend for Mounted<E> {
         let (endpoint, pattern) = self.find(call.path).ok_or_else(Error::unsupported_path)?;
         let route = endpoint.route(call.operation).ok_or_else(Error::unsupported_operation)?;
 
+        // A `deny` for another name of the object must hold too. Only the engine knows those names.
         let has_other_names = call.grant.has_denials() && E::has_other_names(call.path);
         let grant = has_other_names.then(|| self.grant_for_other_names(&call));
         let call = Call { grant: grant.as_ref().unwrap_or(call.grant), ..call };
@@ -187,6 +192,7 @@ impl<E: Engine> Backend for Mounted<E> {
         let values = Values::convert(&info, &call.request.data, pattern, call.path)?;
 
         let mut context = Context::new(call, call.memo, &self.queue);
+        // Slow work for a login or a read is useless once its client has left.
         context.needs_client = route.renew_login.is_some() || route.writes == Writes::Nothing;
         let mut response = (route.handle)(&self.engine, context, &values).await?;
 
@@ -205,6 +211,7 @@ impl<E: Engine> Backend for Mounted<E> {
     }
 
     async fn renew_login(&self, call: LoginRenewal<'_>) -> Result<LoginTerms> {
+        // All logins of an auth method share one renewal function, so any of them serves.
         let mut routes = self.routes.endpoints.iter().flat_map(|endpoint| &endpoint.routes);
         let renew = routes.find_map(|route| route.renew_login);
         drop(routes);
@@ -221,7 +228,7 @@ impl<E: Engine> Backend for Mounted<E> {
     }
 
     fn lease_destination(&self, _: &str, internal: &Data) -> String {
-        // The revocation reports a corrupt record.
+        // A corrupt record gets the default queue. Its revocation then reports the error.
         let kind = self.routes.lease_kind(internal);
         kind.and_then(|kind| (kind.destination)(internal)).unwrap_or_default()
     }

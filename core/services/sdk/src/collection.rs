@@ -90,14 +90,16 @@ impl<T: Record> Collection<T> {
         .await
     }
 
-    /// Deletes the obsolete records, but at most `max`. Returns the number of records that the commit
-    /// checks, which includes the deleted ones.
+    /// Deletes at most `max` obsolete records. Returns how many records the search has selected,
+    /// because the commit checks each of them. A record that has changed meanwhile counts, but may
+    /// stay.
     pub async fn delete_if(
         &self,
         view: &dyn View,
         max: usize,
         is_obsolete: impl Fn(T) -> bool + Copy + Send + Sync,
     ) -> Result<usize> {
+        // The search only peeks, because a commit can check only a limited number of reads.
         let mut names = self.page(view, "", 0).await?.keys.into_iter();
         let mut obsolete: Vec<String> = Vec::new();
         while obsolete.len() < max && !names.as_slice().is_empty() {

@@ -63,6 +63,7 @@ impl<'a, C> Context<'a, C> {
         F: Future<Output = Result<T>> + Send,
     {
         let call = self.queue.call(destination.to_owned(), call);
+        // The place of the call in the source code keeps different calls with equal inputs apart.
         slow::remember(self.memo, (Location::caller(), input), call)
     }
 }
@@ -111,8 +112,10 @@ impl<'a> Context<'a> {
         )
     }
 
+    /// Returns the tenant under which this request waits for a thread.
     fn requester(&self) -> Requester {
-        // Anybody can send OCSP requests, for example. They take turns with the mount's other work.
+        // Requests without a token, such as OCSP requests, form a tenant of their own. So a flood
+        // of them takes turns with the mount's other work.
         let mount = (&self.call.mount.uuid, self.call.caller.is_some());
         let tenant = Tenant::new(&self.call.request.namespace.uuid, mount);
         Requester { tenant, needs_client: self.needs_client }

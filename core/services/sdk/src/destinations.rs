@@ -11,8 +11,8 @@ const PER_DESTINATION_MAX: usize = 128;
 /// Maximum number of requests that wait for all destinations of a mount.
 const PER_MOUNT_MAX: usize = 1024;
 
-/// Number of slots that must be free for each one that a destination has, before it gets another.
-/// So destinations that hang leave slots for the healthy ones, which need few.
+/// A destination gets another slot only if more than this many are free for each slot that it
+/// holds. So destinations that hang leave slots for the healthy ones, which need few.
 const FREE_PER_TAKEN: usize = 4;
 
 /// The number of waiting requests of a mount, by destination.

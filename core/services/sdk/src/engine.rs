@@ -33,10 +33,11 @@ pub trait Engine: Send + Sync + Sized + 'static {
     /// How a mount is recovered from a snapshot.
     const RECOVERY: RecoveryRules = RecoveryRules::DEFAULT;
 
-    /// Whether all tasks free space, and so may use the reserve of a full storage backend.
+    /// Whether all tasks free space. They may then use the disk space that a full storage backend
+    /// keeps in reserve.
     const TASKS_FREE_SPACE: bool = false;
 
-    /// The warning of each deletion that changes no stored value. Auth methods always warn.
+    /// The warning for a deletion that has found nothing to delete. Auth methods always warn.
     const IF_ABSENT: Option<&'static str> = None;
 
     /// The credentials that the engine rotates in other systems. A restore warns if it discards one.
@@ -55,8 +56,9 @@ pub trait Engine: Send + Sync + Sized + 'static {
         std::future::ready(Ok(Self::HAS_LOGIN_ROLES.then(|| login.role_parameter()).flatten()))
     }
 
-    /// Returns the names under which an auth method keeps the lockout and the tokens of the user who
-    /// logs in as `name`, the canonical one first. Returns none if names count as they are written.
+    /// Returns the names under which an auth method keeps the lockout and the tokens of the user
+    /// who logs in as `name`. The canonical name comes first. The list is empty if the method uses
+    /// names exactly as clients write them.
     fn user_names(
         &self,
         view: &dyn View,

@@ -5,14 +5,15 @@ use std::time::Duration;
 use logical::{Data, Error, LeaseCall, LeaseTerms, Result};
 use serde_json::Value;
 
-use crate::{Engine, Record, Reply, Routes, routes::BoxFuture};
+use crate::{Engine, Record, Reply, Routes, routes::LeaseKind};
 
 /// Member of a lease's stored data that names its kind.
 const KIND: &str = "kind";
 /// Member of a lease's stored data that holds the engine's record.
 const RECORD: &str = "record";
 
-/// What an engine keeps with a lease, to renew and to revoke its secret. Both write only local data.
+/// The record that an engine keeps with a lease, to renew and to revoke its secret. A renewal and a
+/// revocation may write only local data.
 pub trait Leased: Record {
     /// The engine that issues the lease.
     type Engine: Engine;
@@ -20,7 +21,8 @@ pub trait Leased: Record {
     /// Name of this kind of lease. It is stored, so it must never change.
     const KIND: &'static str;
 
-    /// The warning of a revocation, if [`revoke`](Self::revoke) cannot end the secret.
+    /// The warning that a revocation returns if [`revoke`](Self::revoke) cannot invalidate the
+    /// secret.
     const SURVIVOR: Option<&'static str> = None;
 
     /// Returns a name for the system that [`revoke`](Self::revoke) calls. Each name gets its own queue.
@@ -47,15 +49,6 @@ pub trait Leased: Record {
         engine: &Self::Engine,
         call: LeaseCall<'_>,
     ) -> impl Future<Output = Result<()>> + Send;
-}
-
-/// The methods of a [`Leased`] type.
-pub(crate) struct LeaseKind<E> {
-    name: &'static str,
-    pub(crate) survivor: Option<&'static str>,
-    pub(crate) destination: fn(&Data) -> Result<String>,
-    pub(crate) renew: for<'a> fn(&'a E, LeaseCall<'a>, Duration) -> BoxFuture<'a, LeaseTerms>,
-    pub(crate) revoke: for<'a> fn(&'a E, LeaseCall<'a>) -> BoxFuture<'a, ()>,
 }
 
 impl<E: Engine> Routes<E> {

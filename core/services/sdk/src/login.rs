@@ -21,10 +21,7 @@ pub use self::{
     roles::{RoleWrite, WithOldNames},
     token_params::{OldTokenParams, Subject, TokenChoice, TokenParams},
 };
-use crate::{
-    Context, Endpoint, Engine, Handler, Input, Nothing, Record, Renewal,
-    routes::{BoxFuture, Route},
-};
+use crate::{Context, Endpoint, Engine, Handler, Input, Nothing, Record, Renewal, routes::Route};
 
 /// Member of a token's stored data that holds the session.
 const SESSION: &str = "session";
@@ -34,7 +31,7 @@ pub trait AuthMethod: Engine {
     /// What the method keeps with a token for its renewals, such as the name of the user.
     type Session: Record;
 
-    /// Checks that the user may go on, and returns the new terms of the token.
+    /// Checks that the user may keep the token, and returns the new terms of the token.
     fn renew(
         &self,
         cx: Renewal<'_>,
@@ -95,9 +92,6 @@ pub fn session_data(session: &impl Record) -> Result<Data> {
 pub fn session_field<'d>(data: &'d Data, field: &str) -> Option<&'d str> {
     data.get(SESSION)?.get(field)?.as_str()
 }
-
-/// [`AuthMethod::renew`] with a stored session.
-pub(crate) type RenewLogin<E> = for<'a> fn(&'a E, Renewal<'a>) -> BoxFuture<'a, LoginTerms>;
 
 impl<E: AuthMethod> Endpoint<E> {
     /// Handles writes as logins. The endpoint needs no token. It writes only local data, unless

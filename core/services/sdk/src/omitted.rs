@@ -8,8 +8,10 @@ pub fn is_omitted(given: &Data, parameter: &str) -> bool {
     given.get(parameter).is_none_or(Value::is_null)
 }
 
-/// Returns a warning that names the omitted `fields` whose flag says that they were restrictions. It
-/// has no values, because the caller may not be allowed to read them.
+/// Returns a warning about the restrictions that a write resets by omitting them. `fields` has the
+/// name of each restriction, and whether it was set before the write.
+///
+/// The warning has no values, because the caller may not be allowed to read them.
 pub fn reset_warning<'a>(
     given: &Data,
     fields: impl IntoIterator<Item = (&'a str, bool)>,

@@ -87,9 +87,10 @@ impl Document {
                 continue;
             }
 
-            let name = name(place, endpoint.pattern, described.operation);
+            let name = operation_name(place, endpoint.pattern, described.operation);
             let mut object = operation::object(&name, endpoint, described, &mut self.components);
-            object.insert("operationId".into(), unique(&mut self.ids, name, place.context).into());
+            object
+                .insert("operationId".into(), unique_id(&mut self.ids, name, place.context).into());
             object.insert("tags".into(), json!([place.tag]));
             object.insert("x-flags".into(), flags(endpoint, described));
 
@@ -163,7 +164,8 @@ fn path_parameter(name: &str, description: &str, schema: Value) -> Value {
     })
 }
 
-/// Returns the names of the endpoint's flags that apply to an operation.
+/// Returns the names of the endpoint's flags that apply to an operation. A standby forwards each
+/// request that writes or has a binary body, so these lose `OnStandbys`.
 fn flags(endpoint: &EndpointDescription, described: &OperationDescription) -> Value {
     let is_forwarded = described.writes != Writes::Nothing || endpoint.body.is_some();
     let flags = endpoint.flags.iter().filter(|&&flag| !(flag == Flag::OnStandbys && is_forwarded));
@@ -189,7 +191,7 @@ fn add_vault_extensions(
 }
 
 /// Returns the name of an operation, such as `kv-v2-read-data-path`.
-fn name(place: &Placement<'_>, pattern: Pattern, operation: Operation) -> String {
+fn operation_name(place: &Placement<'_>, pattern: Pattern, operation: Operation) -> String {
     let verb = if operation == Operation::Update { "write" } else { operation.name() };
     let words = [place.name, verb, pattern.0].into_iter();
     let words = words.flat_map(|text| text.split(|it: char| !it.is_ascii_alphanumeric()));
@@ -198,7 +200,7 @@ fn name(place: &Placement<'_>, pattern: Pattern, operation: Operation) -> String
 
 /// Returns an operation ID that no other operation has. A name has no underscore, so an ID with a
 /// number never equals another name.
-fn unique(ids: &mut BTreeMap<String, usize>, name: String, context: &str) -> String {
+fn unique_id(ids: &mut BTreeMap<String, usize>, name: String, context: &str) -> String {
     let count = ids.entry(name.clone()).or_default();
     *count += 1;
     let id = if *count == 1 { name } else { format!("{name}_{count}") };

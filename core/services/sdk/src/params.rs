@@ -21,10 +21,15 @@ pub use self::{
 /// The parameters of a handler, including the named segments of the path.
 ///
 /// The doc comment of a field is its help text. A field is required, unless it is an `Option` or has
-/// `#[serde(default)]`. `null` is the empty value of the type. It counts as missing in a patch, and
-/// for durations, enums and required fields other than lists. With `"x-null-resets" = true`, an enum
-/// gets its default. With `"x-keeps-null" = true`, an `Option` gets `None`. A [`Change`] tells `null`
-/// from a missing parameter. With `"x-ignores-null" = true`, `null` always counts as missing.
+/// `#[serde(default)]`.
+///
+/// `null` is the empty value of the type, with these exceptions:
+///
+/// - It counts as missing in a patch, and for durations, enums and required fields other than lists.
+/// - With `"x-ignores-null" = true`, it always counts as missing.
+/// - With `"x-null-resets" = true`, an enum gets its default.
+/// - With `"x-keeps-null" = true`, an `Option` gets `None`.
+/// - A [`Change`] tells `null` from a missing parameter.
 ///
 /// A text that the handler splits needs `#[schemars(extend("format" = "comma-separated"))]`, so that
 /// policies judge its items.

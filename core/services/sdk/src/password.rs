@@ -14,6 +14,8 @@ use crate::{Collection, decode};
 const LENGTHS: RangeInclusive<usize> = 4..=100;
 /// Maximum number of different characters in all rules together.
 const CHARSET_MAX: usize = 256;
+/// Number of labels of a block `rule`. The label is the type of the rule.
+const RULE_LABELS: usize = 1;
 /// Maximum size of the text of a policy.
 const TEXT_BYTES_MAX: usize = 64 << 10;
 
@@ -61,7 +63,7 @@ impl PasswordPolicy {
 
         let mut ignored_keys: BTreeSet<_> = unknown_keys(&body, ["length", "rule"]).collect();
         let mut rules = Vec::new();
-        for block in body.blocks("rule", 1).map_err(invalid)? {
+        for block in body.blocks("rule", RULE_LABELS).map_err(invalid)? {
             if block.labels != ["charset"] {
                 let kind = block.labels.concat();
                 return Err(invalid(format!("unrecognized rule type {kind:?}; use \"charset\"")));
@@ -123,6 +125,7 @@ impl PasswordPolicy {
 
     /// Generates a random password that meets all rules.
     pub fn generate(&self) -> Secret<String> {
+        // Each character gets a charset: first those that the rules require, then the combined one.
         let required = self.rules.iter().flat_map(|it| std::iter::repeat_n(&it.charset, it.count));
         let charsets = required.chain(std::iter::repeat(&self.charset)).take(self.length);
 

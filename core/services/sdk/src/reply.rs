@@ -96,8 +96,9 @@ impl<T> Reply<T> {
         Self::untyped(Response::none())
     }
 
-    /// Asks for one more call of the handler, which no conflict repeats (`cx.memo.is_detached()`).
-    /// That call may change another system. If its lease cannot be stored, the node revokes it.
+    /// Asks the node to call the handler once more, in a call that no conflict repeats.
+    /// `cx.memo.is_detached()` is then true, and the handler may change another system. If the lease
+    /// of its reply cannot be stored, the node revokes the secret.
     pub fn pending() -> Self {
         Self::untyped(Response::pending())
     }
@@ -125,7 +126,7 @@ impl<T> Reply<T> {
         Self::untyped(Response { refusal, ..Response::none() })
     }
 
-    /// Adds a warning. A plain text keeps status 204 of an empty reply.
+    /// Adds a warning. An empty reply keeps its status 204 if the warning is a plain text.
     pub fn with_warning(mut self, warning: impl Into<Warning>) -> Self {
         self.response.warn(warning);
         self

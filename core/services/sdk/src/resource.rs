@@ -11,9 +11,9 @@ use crate::{
 
 /// The records of a collection, with the rules for their names.
 ///
-/// [`Routes::resource`] adds all endpoints for them. An endpoint whose write needs the request, other
-/// records or warnings has its own handler for that, and takes the other operations from methods
-/// such as [`Endpoint::read_record`].
+/// [`Routes::resource`] adds all endpoints for them. Some writes need the request, other records or
+/// warnings. Such an endpoint has its own write handler, and takes the other operations from
+/// methods such as [`Endpoint::read_record`].
 pub struct Resource<T> {
     records: Collection<T>,
     validate: fn(&mut T) -> Result<()>,

@@ -1,15 +1,15 @@
 //! The declaration of an engine's endpoints and tasks.
 
-use std::pin::Pin;
+use std::{pin::Pin, time::Duration};
 
-use logical::{BackgroundCall, Pattern, Result};
+use logical::{BackgroundCall, Data, LeaseCall, LeaseTerms, Pattern, Result};
 
 mod endpoint;
 mod route;
 
 pub use self::endpoint::Endpoint;
 pub(crate) use self::route::Route;
-use crate::{Engine, Record, decode, lease::LeaseKind};
+use crate::{Engine, Record, decode};
 
 pub(crate) type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T>> + Send + 'a>>;
 
@@ -34,8 +34,9 @@ where
     }
 }
 
-/// Keeps a handler for the life of the process, like its route, so that an async block can call it.
-/// A block that captures the handler's future instead is twice as large, and copies that future.
+/// Keeps a handler for the life of the process, so that an async block can call it by reference. A
+/// block that captured the handler's future instead would be twice as large, and would copy that
+/// future.
 pub(crate) fn leak<H: 'static>(handler: H) -> &'static H {
     Box::leak(Box::new(handler))
 }
@@ -43,11 +44,21 @@ pub(crate) fn leak<H: 'static>(handler: H) -> &'static H {
 type RunTask<E> =
     dyn for<'a> Fn(&'a E, BackgroundCall<'a>, &[u8]) -> BoxFuture<'a, ()> + Send + Sync;
 
+/// The methods of a [`Leased`](crate::Leased) type as function pointers.
+pub(crate) struct LeaseKind<E> {
+    pub(crate) name: &'static str,
+    pub(crate) survivor: Option<&'static str>,
+    pub(crate) destination: fn(&Data) -> Result<String>,
+    pub(crate) renew: for<'a> fn(&'a E, LeaseCall<'a>, Duration) -> BoxFuture<'a, LeaseTerms>,
+    pub(crate) revoke: for<'a> fn(&'a E, LeaseCall<'a>) -> BoxFuture<'a, ()>,
+}
+
 /// The endpoints, tasks and kinds of leases of the engine `E`.
 pub struct Routes<E> {
     pub(crate) endpoints: Vec<Endpoint<E>>,
     pub(crate) leases: Vec<LeaseKind<E>>,
     pub(crate) task: Option<Box<RunTask<E>>>,
+    /// Whether the engine has no tasks that change other systems.
     pub(crate) has_internal_tasks: bool,
 }
 
@@ -77,8 +88,8 @@ impl<E: Engine> Routes<E> {
     /// Sets the handler of the tasks that [`add_task`](crate::add_task) stores. `T` is usually an
     /// enum. After a failover a task runs twice, a minute apart, so it must be idempotent.
     ///
-    /// This marks the engine as one that changes other systems. A test copy of a cluster holds its
-    /// tasks, its periodic work, and the renewal and revocation of its leases.
+    /// This marks the engine as one that changes other systems. A test copy of a cluster suspends
+    /// the engine's tasks, its periodic work, and the renewal and revocation of its leases.
     pub fn task<T: Record, H>(&mut self, handler: H)
     where
         H: for<'a> Handler<'a, E, BackgroundCall<'a>, T, ()>,

@@ -1,8 +1,8 @@
-//! Limits for slow work, and its results for repeated handlers.
+//! Limits for slow work, and the reuse of its results when a handler reruns.
 //!
 //! Logins need no token, so anybody can ask for slow work. Each mount has a bounded queue, and
-//! namespaces and mounts share half of the processors fairly. A mount without running work gets a
-//! thread from a reserve, so it does not wait for the work of another one.
+//! namespaces and mounts share half of the processors fairly. A few additional threads are reserved
+//! for mounts without running work, so these do not wait for the work of other mounts.
 //!
 //! The generation of an RSA key can take seconds. It has its own queues and threads, so that no
 //! other slow work waits for it.
@@ -55,6 +55,7 @@ pub(crate) struct Queue {
     places: Semaphore,
     rsa_places: Semaphore,
     destinations: Destinations,
+    /// [`CALL_TIME_MAX`], except in tests.
     call_time_max: Duration,
 }
 
@@ -126,6 +127,8 @@ pub async fn generate_rsa<T: Send + 'static>(
     run(&RSA_THREADS, Requester { tenant, needs_client: false }, work).await
 }
 
+/// Waits for the requester's turn, and runs `work` on a blocking thread. Gives up the wait if the
+/// client that needs the result leaves.
 async fn run<T: Send + 'static>(
     threads: &'static FairSemaphore,
     requester: Requester,
@@ -149,7 +152,8 @@ async fn run<T: Send + 'static>(
     running.await.map_err(Error::internal)?
 }
 
-/// A result that each attempt of a request gets. Only the first attempt gets the cause of an error.
+/// The result of slow work in the memo of a request. An error is kept without its cause, so only
+/// the first attempt gets that cause.
 type Remembered<T> = Result<Arc<T>, Arc<Error>>;
 
 /// Returns the result that `memo` has for `key`, or else awaits `work` and keeps its result.

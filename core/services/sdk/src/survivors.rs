@@ -1,4 +1,5 @@
-//! Declarations of the credentials that survive a revocation, so that its response can name them.
+//! Warnings about *survivors*: credentials that stay valid after a revocation or a deletion.
+//! Endpoints declare them here, so that the response can name them.
 
 use logical::{Data, LiveTokens, Pattern};
 
@@ -12,7 +13,8 @@ pub(crate) const NOT_REVOKED: &str = "This deletion does not revoke the tokens, 
 pub const NOTHING_DELETED: &str =
     "No object matched, so nothing was deleted. Check the namespace and the spelling.";
 
-/// A function of the first named segment of a request's path, and of its parameters.
+/// Selects the tokens that a request leaves valid. It gets the first named segment of the path, and
+/// the parameters.
 pub(crate) type SelectTokens = fn(&str, &Data) -> Option<LiveTokens>;
 
 /// Selects the tokens whose session has `name` in its field `role`.

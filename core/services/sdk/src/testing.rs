@@ -110,9 +110,10 @@ impl Kit {
             };
             backend.handle(call).await
         };
-        let mut response = self.twice(Some(writes), attempt).await?;
+        let mut response = self.run_twice(Some(writes), attempt).await?;
         response.decode()?;
 
+        // The node makes these writes when it creates the token.
         if let Some(login) = &response.login {
             if let Some(key) = &login.failures_key {
                 self.storage.local().delete(key)?;
@@ -155,7 +156,7 @@ impl Kit {
             };
             backend.renew_login(call).await
         };
-        self.twice(Some(Writes::Local), attempt).await
+        self.run_twice(Some(Writes::Local), attempt).await
     }
 
     /// Renews a lease that a response has returned.
@@ -185,14 +186,14 @@ impl Kit {
         let periodic = async |view: &dyn View| {
             backend.periodic(BackgroundCall { mount, view, now, is_primary }).await
         };
-        self.twice(None, periodic).await?;
+        self.run_twice(None, periodic).await?;
 
         while let Some((key, work)) = first_task(&self.storage) {
             let attempt = async |view: &dyn View| {
                 view.delete(&key)?;
                 backend.resume(&work, BackgroundCall { mount, view, now, is_primary }).await
             };
-            self.twice(None, attempt).await?;
+            self.run_twice(None, attempt).await?;
         }
         Ok(())
     }
@@ -229,6 +230,7 @@ impl Kit {
         Ok(endpoint.writes_of(if creates { Operation::Create } else { request.operation }))
     }
 
+    /// Runs a renewal or a revocation with the stored data of a lease.
     async fn with_lease<T>(
         &mut self,
         lease: &LeaseTerms,
@@ -241,11 +243,12 @@ impl Kit {
         let attempt = async |view: &dyn View| {
             run(LeaseCall { path: "", internal, mount: &mount, view, issued: now, now }).await
         };
-        self.twice(Some(Writes::Local), attempt).await
+        self.run_twice(Some(Writes::Local), attempt).await
     }
 
     /// Runs a handler and discards its writes, as after a conflict. Then runs it again and commits.
-    async fn twice<T>(
+    /// `writes` limits what the handler may change; `None` allows everything.
+    async fn run_twice<T>(
         &mut self,
         writes: Option<Writes>,
         attempt: impl AsyncFn(&dyn View) -> Result<T>,

@@ -1,7 +1,14 @@
 //! Twins: paths that reach the same object, so that a `deny` for one must hold for the others.
 //!
-//! Patterns that share a handler are twins without any declaration. The methods here declare the
-//! exceptions, and the twins that have other handlers.
+//! An example is `sys/policy/NAME` and `sys/policies/acl/NAME`. Patterns that share a handler are
+//! twins without any declaration. The methods here declare the exceptions, and the twins that have
+//! other handlers. `docs/reference/access/policies.md` has the rules.
+//!
+//! A policy *closes* a pattern if it denies all its paths, as with `sys/policy/*`. A rule is
+//! *explicit* if it names the requested endpoint, and does not match the denied path.
+//!
+//! [`derive()`] turns the declarations into [`Link`]s once. For each request, `twins_of` follows
+//! the links, and builds the path of each twin.
 
 use logical::{Data, Field, PathAuth, Pattern, Twin};
 
@@ -10,9 +17,11 @@ use crate::{Endpoint, Engine, params::schema::is_same_setting};
 /// What an endpoint declares about its twins, and the result of [`derive()`].
 #[derive(Default)]
 pub(crate) struct Twins {
-    /// Maps a pattern to a name for its object.
+    /// Maps a pattern to a name for its object. Patterns with different names are no twins.
     object: Option<fn(&'static str) -> &'static str>,
+    /// Whether the links to twins with the same handler are [`Strength::Strict`].
     is_strict: bool,
+    /// The patterns that a policy can close without affecting their twins.
     closing_alone: Vec<&'static str>,
     links: Vec<Link>,
 }
@@ -22,6 +31,7 @@ struct Link {
     from: Source,
     to: &'static str,
     strength: Strength,
+    /// Whether a policy can close `to` without affecting this endpoint.
     closes_alone: bool,
 }
 
@@ -32,17 +42,18 @@ enum Source {
     All,
     /// The paths that this pattern of the endpoint serves. The twin has the same handler.
     Route(&'static str),
-    /// The paths that match a pattern that is no route.
+    /// The paths that match this pattern, which need not be one that the endpoint serves.
     Matching(&'static str),
 }
 
+/// How firmly a `deny` for the twin holds for the requested path.
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Strength {
     /// An explicit rule for the requested path makes an exception from the `deny`.
     Yielding,
     /// The `deny` has no such exception.
     Strict,
-    /// The twin is strict, and counts for `Grant::controls_twins`.
+    /// The `deny` has no exception, and the twin also counts for `Grant::controls_twins`.
     Protecting,
 }
 
@@ -111,6 +122,7 @@ impl<E: Engine> Endpoint<E> {
     /// Returns the pairs of an own pattern and its twin in `other`, which may be the same endpoint.
     fn pairs_with(&self, other: &Self) -> Vec<(Pattern, Pattern)> {
         let has = |handler| other.routes.iter().any(|route| route.handler == handler);
+        // `shared` counts the operations whose handlers both endpoints have.
         let shared = self.routes.iter().filter(|route| has(route.handler)).count();
         let are_public = self.info.auth == PathAuth::None && other.info.auth == PathAuth::None;
         if shared == 0 || are_public {
@@ -146,7 +158,7 @@ impl<E: Engine> Endpoint<E> {
             }
 
             let start = link.empty_twin::<E>(own, &values);
-            self.complete(start, link.to, &values, given, &mut twins);
+            self.append_pattern(start, link.to, &values, given, &mut twins);
         }
 
         for twin in &mut twins {
@@ -159,7 +171,7 @@ impl<E: Engine> Endpoint<E> {
     ///
     /// A named segment gets its text from the `values` of the requested path. If it has none, each
     /// parameter for it yields a twin. So does its default, because a handler may ignore the parameter.
-    fn complete(
+    fn append_pattern(
         &self,
         mut twin: Twin,
         mut rest: &'static str,
@@ -180,6 +192,7 @@ impl<E: Engine> Endpoint<E> {
                 continue;
             }
 
+            // The requested path lacks this segment, so a parameter or a default chooses its text.
             twin.selectors.push(name);
             let default = E::SEGMENT_DEFAULTS.iter().find(|it| it.0 == name).map(|it| it.1);
             let fields = self.info.fields;
@@ -189,14 +202,16 @@ impl<E: Engine> Endpoint<E> {
                     continue;
                 }
 
-                // No rule for the requested path names an object in a parameter.
+                // A parameter names the object here. No rule for the requested path can name that
+                // object, so no rule is explicit enough for an exception.
                 let mut chosen = Twin { explicit_segment: None, ..twin.clone() };
                 if field.name != name {
-                    // A policy may close `sign/key/*`, so that clients must use `hash_algorithm`.
+                    // The parameter has another name than the segment. A policy may then close
+                    // `sign/key/*` alone, so that clients must use the parameter `hash_algorithm`.
                     chosen.older_segments = Some(twin.path.split('/').count());
                 }
                 append(&mut chosen, &text);
-                self.complete(chosen, rest, values, given, twins);
+                self.append_pattern(chosen, rest, values, given, twins);
             }
 
             let Some(default) = default else { return };
@@ -207,7 +222,8 @@ impl<E: Engine> Endpoint<E> {
 }
 
 impl Link {
-    /// Returns the twin for a path that matches `own` with these named segments. Its path is empty.
+    /// Returns the twin for a path that matches `own`, whose named segments are `values`. The
+    /// caller still has to append the twin's path.
     fn empty_twin<E: Engine>(&self, own: Pattern, values: &[(&'static str, &str)]) -> Twin {
         // A named segment that the twin's pattern lacks becomes a parameter.
         let parameters = values.iter().filter(|(name, text)| {
@@ -230,6 +246,7 @@ impl Link {
         }
     }
 
+    /// Reports whether the link applies to all paths of the endpoint's pattern `route`.
     fn starts_at(&self, route: Pattern) -> bool {
         match self.from {
             Source::All => true,

@@ -21,8 +21,10 @@ const BURST_MAX: u32 = 5;
 /// Time between fetches after a burst.
 const INTERVAL: Duration = Duration::from_secs(5);
 
+/// The latest version of a document, and the state of its rate limit.
 pub(super) struct Cached<T> {
     state: Mutex<State<T>>,
+    /// Held during a fetch.
     fetching: tokio::sync::Mutex<()>,
 }
 
@@ -31,7 +33,7 @@ struct State<T> {
     /// Time at which the document is fetched again.
     due: Instant,
     /// Time at which the rate limit allows a whole burst again.
-    rested: Instant,
+    burst_restored_at: Instant,
     /// Number of fetches that have ended.
     fetches: u64,
     /// Error of the last fetch, if it has failed.
@@ -41,7 +43,8 @@ struct State<T> {
 impl<T> Cached<T> {
     pub(super) fn new() -> Self {
         let now = Instant::now();
-        let state = State { document: None, due: now, rested: now, fetches: 0, failure: None };
+        let state =
+            State { document: None, due: now, burst_restored_at: now, fetches: 0, failure: None };
         Self { state: Mutex::new(state), fetching: tokio::sync::Mutex::new(()) }
     }
 
@@ -68,6 +71,8 @@ impl<T> Cached<T> {
         self.fetch(Some(known), fetch).await
     }
 
+    /// Fetches the document, unless another caller has replaced `known` or the rate limit is
+    /// reached. Returns the result of the latest fetch, which may be an error.
     async fn fetch(
         &self,
         known: Option<&Arc<T>>,
@@ -84,7 +89,7 @@ impl<T> Cached<T> {
         };
         if may_fetch {
             let result = fetch.await;
-            self.state.lock().note(result, Instant::now());
+            self.state.lock().record_fetch(result, Instant::now());
         }
 
         let state = self.state.lock();
@@ -99,7 +104,8 @@ impl<T> Cached<T> {
 }
 
 impl<T> State<T> {
-    /// Reports to one caller that the document is too old.
+    /// Reports whether the document is too old. Only one caller in each [`RETRY_PAUSE`] gets
+    /// `true`, and the others go on with the old document.
     fn take_due(&mut self, now: Instant) -> bool {
         let is_due = self.due <= now;
         if is_due {
@@ -108,17 +114,18 @@ impl<T> State<T> {
         is_due
     }
 
-    /// Reports whether the rate limit allows a fetch, and counts it.
+    /// Reports whether the rate limit allows a fetch, and counts it. Each fetch moves
+    /// `burst_restored_at` one interval into the future, up to [`BURST_MAX`] intervals from now.
     fn take_fetch(&mut self, now: Instant) -> bool {
-        let rested = self.rested.max(now) + INTERVAL;
-        let is_allowed = rested <= now + INTERVAL * BURST_MAX;
+        let burst_restored_at = self.burst_restored_at.max(now) + INTERVAL;
+        let is_allowed = burst_restored_at <= now + INTERVAL * BURST_MAX;
         if is_allowed {
-            self.rested = rested;
+            self.burst_restored_at = burst_restored_at;
         }
         is_allowed
     }
 
-    fn note(&mut self, result: Result<T>, now: Instant) {
+    fn record_fetch(&mut self, result: Result<T>, now: Instant) {
         self.fetches += 1;
         match result {
             Ok(document) => {
@@ -172,7 +179,7 @@ mod tests {
         cached.state.lock().due = Instant::now();
         assert_eq!(*cached.get(fetched(3)).await.unwrap(), 3);
         assert_eq!(*cached.refresh(&first, fetched(4)).await.unwrap(), 3);
-        cached.state.lock().rested = Instant::now() + AGE_MAX;
+        cached.state.lock().burst_restored_at = Instant::now() + AGE_MAX;
         assert_eq!(*cached.refresh(&cached.last().unwrap(), fetched(5)).await.unwrap(), 3);
     }
 }

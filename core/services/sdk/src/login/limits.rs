@@ -11,8 +11,10 @@ const GROUPS_BYTES_MAX: usize = 2 << 20;
 /// Maximum size of the names of all policies.
 const POLICIES_BYTES_MAX: usize = 256 << 10;
 
-/// The remaining size of one part of a login. Each accepted login is checked. An auth method that
-/// can multiply its input also counts while it collects the part.
+/// The size limit for one part of a login, with the bytes that are counted so far.
+///
+/// The SDK checks each accepted login. An auth method that can produce far more than its input also
+/// counts while it collects the part.
 pub struct LoginLimit {
     part: &'static str,
     bytes_max: usize,

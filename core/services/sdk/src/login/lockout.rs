@@ -1,8 +1,8 @@
 //! Lockout of users after failed logins. The counters are local data of the mount.
 //!
-//! A name without a user is counted and locked like any other. Otherwise the status of the sixth
-//! login, or the time of a commit, would tell which users exist. Such names share a fixed number of
-//! entries, so that clients without a token cannot fill the storage.
+//! A name without a user is counted and locked like any other. Otherwise the status after too many
+//! failures, or the duration of a commit, would tell which users exist. Such names share a fixed
+//! number of entries, so that clients without a token cannot fill the storage.
 
 use std::{
     hash::{DefaultHasher, Hash, Hasher},
@@ -46,6 +46,8 @@ struct Failures {
 }
 
 impl Failures {
+    /// Reports whether the last failure is more recent than `time`. A failure far in the future
+    /// stems from a wrong clock, and does not count.
     fn is_within(&self, time: Duration, now: Timestamp) -> bool {
         let age = Duration::try_from(now.duration_since(self.last)).unwrap_or_default();
         age < time && !is_ahead(self.last, now)
@@ -80,8 +82,11 @@ pub struct Lockout<'a> {
     counters: Collection<Failures>,
     key: String,
     name_hash: u64,
+    /// The name of the user, if `key` is its hash.
     hashed_name: Option<String>,
+    /// The name in the log line about a new lockout.
     logged_name: Option<String>,
+    /// The stored counter, if it belongs to this name.
     failures: Option<Failures>,
 }
 
@@ -112,7 +117,7 @@ impl<'a> Lockout<'a> {
         };
         let (counters, key) = match kind {
             NameKind::Plain => (USERS, name.to_owned()),
-            NameKind::Hashed => (HASHED, hashed(name)),
+            NameKind::Hashed => (HASHED, hashed_key(name)),
             NameKind::Unknown => (UNKNOWN, (name_hash % UNKNOWN_MAX).to_string()),
         };
 
@@ -165,9 +170,9 @@ impl<'a> Lockout<'a> {
         self.counters.delete(&self.call.view.local(), &self.key)
     }
 
-    /// Lets the node forget the failed logins when it creates the token of `login`. Unlike with
-    /// [`reset`](Self::reset), the handler may write shared data, and nothing is written for a user
-    /// without failed logins.
+    /// Makes the node delete the counter when it creates the token of `login`. Unlike
+    /// [`reset`](Self::reset), this lets the handler write shared data, and writes nothing for a
+    /// user without failed logins.
     pub fn reset_with(self, login: &mut Login) -> Result<()> {
         if self.failures.is_some() {
             login.failures_key = Some(self.counters.key(&self.key)?);
@@ -201,7 +206,7 @@ impl<'a> Lockout<'a> {
         let mut failures = Failures { count: u32::MAX.into(), last, name_hash: 0, name: None };
         if is_secret || USERS.key(name).is_err() {
             failures.name = Some(name.to_owned());
-            return HASHED.put(&view.local(), &hashed(name), &failures);
+            return HASHED.put(&view.local(), &hashed_key(name), &failures);
         }
         USERS.put(&view.local(), name, &failures)
     }
@@ -211,7 +216,7 @@ impl<'a> Lockout<'a> {
         if USERS.key(name).is_ok() {
             USERS.delete(&view.local(), name)?;
         }
-        HASHED.delete(&view.local(), &hashed(name))
+        HASHED.delete(&view.local(), &hashed_key(name))
     }
 
     /// Deletes counters that have no effect any more, as many as one commit can.
@@ -244,6 +249,6 @@ fn hash_of_unknown(mount: &MountInfo, name: &str) -> u64 {
     hasher.finish()
 }
 
-fn hashed(name: &str) -> String {
+fn hashed_key(name: &str) -> String {
     crypto::sha256_hex(name.as_bytes())
 }

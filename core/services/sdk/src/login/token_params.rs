@@ -168,10 +168,11 @@ impl TokenParams {
     }
 
     /// Returns the terms for the renewal of a token. Fails if a new login would get other policies
-    /// than the token has. `further` are the present [`Subject::policies`].
+    /// than the token has. `further` are the policies that a new login would get from
+    /// [`Subject::policies`].
     pub fn renew(&self, renewal: &LoginRenewal<'_>, further: &[String]) -> Result<LoginTerms> {
         let present = self.token_policies.0.iter().chain(further);
-        if compared(present) != compared(renewal.policies.iter()) {
+        if normalized_policies(present) != normalized_policies(renewal.policies.iter()) {
             // Vault's text, which clients compare.
             let text = "failed to renew entry: policies have changed, not renewing";
             return Err(Error::listed(Code::InvalidRequest, text));
@@ -192,7 +193,7 @@ impl TokenParams {
 }
 
 /// Returns the names of policies as a renewal compares them. Vault ignores `default`.
-fn compared<'a>(names: impl Iterator<Item = &'a String>) -> BTreeSet<String> {
+fn normalized_policies<'a>(names: impl Iterator<Item = &'a String>) -> BTreeSet<String> {
     let names = names.map(|name| name.trim().to_lowercase());
     names.filter(|name| !matches!(name.as_str(), "" | "default")).collect()
 }
@@ -225,18 +226,23 @@ pub struct OldTokenParams {
 impl OldTokenParams {
     /// Updates the copies after a write with the parameters `sent` has resulted in `params`.
     pub fn update(&mut self, params: &TokenParams, sent: &Data) {
-        copy(&mut self.bound_cidrs, &params.token_bound_cidrs, "bound_cidrs", sent);
-        copy(&mut self.max_ttl, &params.token_max_ttl, "max_ttl", sent);
-        copy(&mut self.num_uses, &params.token_num_uses, "num_uses", sent);
-        copy(&mut self.period, &params.token_period, "period", sent);
-        copy(&mut self.policies, &params.token_policies, "policies", sent);
-        copy(&mut self.ttl, &params.token_ttl, "ttl", sent);
+        update_copy(&mut self.bound_cidrs, &params.token_bound_cidrs, "bound_cidrs", sent);
+        update_copy(&mut self.max_ttl, &params.token_max_ttl, "max_ttl", sent);
+        update_copy(&mut self.num_uses, &params.token_num_uses, "num_uses", sent);
+        update_copy(&mut self.period, &params.token_period, "period", sent);
+        update_copy(&mut self.policies, &params.token_policies, "policies", sent);
+        update_copy(&mut self.ttl, &params.token_ttl, "ttl", sent);
     }
 }
 
 /// Updates the copy `old` of a setting whose older name is `name`. A write under that name shows the
 /// copy, and a write under the current name alone hides it. A default value is never shown.
-fn copy<T: Clone + Default + PartialEq>(old: &mut Option<T>, value: &T, name: &str, sent: &Data) {
+fn update_copy<T: Clone + Default + PartialEq>(
+    old: &mut Option<T>,
+    value: &T,
+    name: &str,
+    sent: &Data,
+) {
     let has = |name: &str| sent.get(name).is_some_and(|value| !value.is_null());
     let is_shown = has(name) || (old.is_some() && !has(&format!("token_{name}")));
     *old = (is_shown && *value != T::default()).then(|| value.clone());

@@ -25,6 +25,7 @@ pub(super) fn object(
         object.insert("requestBody".into(), request_body(body.media_type, schema, true));
     }
 
+    // Parameters go into the query, unless the operation has a JSON body.
     if binary.is_some() || !described.operation.writes() {
         let mut parameters = list_parameters(endpoint, described.operation);
         parameters.extend(query_parameters(&input));

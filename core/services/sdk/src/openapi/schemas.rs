@@ -50,8 +50,8 @@ fn pascal_case(name: &str) -> String {
     result
 }
 
-/// Returns the schema of a request without some parameters. Older names become parameters of their
-/// own.
+/// Returns the published schema of a request, without the parameters named in `without`. Each older
+/// name of a parameter becomes a deprecated parameter of its own.
 pub(crate) fn input<'a>(schema: &Value, without: impl Iterator<Item = &'a str>) -> Data {
     let mut schema = schema.as_object().cloned().unwrap_or_default();
     if let Some(Value::Object(properties)) = schema.get_mut("properties") {

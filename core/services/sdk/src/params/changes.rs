@@ -22,7 +22,7 @@ impl<T: Serialize + DeserializeOwned> Changes<T> {
     /// Returns `before` with the given fields replaced. Without `before`, the other fields get their
     /// defaults.
     pub fn apply(self, before: Option<&T>) -> Result<T> {
-        self.over(before.map(members).transpose()?.unwrap_or_default())
+        self.merge_into(before.map(members).transpose()?.unwrap_or_default())
     }
 
     /// Applies the changes like [`apply`](Self::apply). A field that is `null` in the `request`,
@@ -37,7 +37,7 @@ impl<T: Serialize + DeserializeOwned> Changes<T> {
             let is_null = |name: &str| request.get(name).is_some_and(Value::is_null);
             kept.retain(|name, _| !is_null(name) && !schema::aliases(&schema, name).any(is_null));
         }
-        self.over(kept)
+        self.merge_into(kept)
     }
 
     /// Replaces the value of a field, as if the request had given `value`.
@@ -60,7 +60,8 @@ impl<T: Serialize + DeserializeOwned> Changes<T> {
         self.given.contains_key(name)
     }
 
-    fn over(self, mut members: Data) -> Result<T> {
+    /// Replaces the given fields in `members`, and parses the result as a record.
+    fn merge_into(self, mut members: Data) -> Result<T> {
         members.extend(self.given);
         parse(members.iter().map(|(name, value)| (name.as_str(), value)))
     }

@@ -49,7 +49,7 @@ fn generate(
 pub(crate) fn fields(schema: &Value) -> Vec<Field> {
     let mut fields = Vec::new();
     for (name, property) in schema["properties"].as_object().into_iter().flatten() {
-        let (kind, format) = kind(property);
+        let (kind, format) = type_and_format(property);
         let members = property[MEMBERS].as_array().into_iter().flatten();
         let field = Field {
             name: name.clone().leak(),
@@ -74,7 +74,8 @@ pub(crate) fn fields(schema: &Value) -> Vec<Field> {
     fields
 }
 
-/// Reports whether `field` chooses the same setting as the parameter or path segment `name`.
+/// Reports whether `field` chooses the same setting as the parameter or path segment `name`. One of
+/// them may be an older name of the other, or stand for it in the path.
 pub(crate) fn is_same_setting(all: &[Field], field: &Field, name: &str) -> bool {
     let setting = |it: &Field| it.alias_of.or(it.stands_for).unwrap_or(it.name);
     all.iter().any(|it| it.name == name && setting(it) == setting(field))
@@ -84,6 +85,8 @@ fn leaked(text: &Value) -> Option<&'static str> {
     Some(text.as_str()?.to_owned().leak())
 }
 
+/// Returns what `null` means for the parameter `name` of the schema `input`. `property` is the
+/// parameter's own schema. The comment of [`Input`](super::Input) lists the rules.
 fn null_meaning(input: &Value, name: &str, property: &Value) -> NullMeaning {
     let is_required =
         input["required"].as_array().is_some_and(|all| all.iter().any(|it| it == name));
@@ -122,8 +125,8 @@ pub(super) fn aliases<'a>(
 }
 
 /// Returns the type to which a parameter is converted, and the form in which policies compare it.
-fn kind(schema: &Value) -> (FieldType, ValueFormat) {
-    let item = |keyword: &str| kind(&schema[keyword]).0;
+fn type_and_format(schema: &Value) -> (FieldType, ValueFormat) {
+    let item = |keyword: &str| type_and_format(&schema[keyword]).0;
     let format = schema["format"].as_str().unwrap_or_default();
 
     let kind = match schema["type"].as_str().unwrap_or_default() {
@@ -136,7 +139,11 @@ fn kind(schema: &Value) -> (FieldType, ValueFormat) {
         "object" if item("additionalProperties") == FieldType::String => FieldType::Pairs,
         "object" => FieldType::Map,
         // An enum with documented variants, or an `Option` of one.
-        _ => return alternatives(schema).next().map_or((FieldType::Any, ValueFormat::Plain), kind),
+        _ => {
+            return alternatives(schema)
+                .next()
+                .map_or((FieldType::Any, ValueFormat::Plain), type_and_format);
+        }
     };
 
     let format = match (kind, format) {
@@ -151,6 +158,7 @@ fn kind(schema: &Value) -> (FieldType, ValueFormat) {
     (kind, format)
 }
 
+/// Returns the schemas from which a schema is composed, such as the variants of an enum.
 fn alternatives(schema: &Value) -> impl Iterator<Item = &Value> {
     ["anyOf", "oneOf", "allOf"].into_iter().filter_map(|it| schema[it].as_array()).flatten()
 }

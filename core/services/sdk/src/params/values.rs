@@ -17,6 +17,7 @@ impl From<InvalidParameter> for Error {
 
 /// The converted parameters of a request, including the named segments of its path.
 pub(crate) struct Values<'a> {
+    /// The named segments of the path, followed by the declared parameters.
     known: Vec<(&'static str, Cow<'a, Value>)>,
     unknown: Vec<(&'a str, &'a Value)>,
 }
@@ -49,6 +50,7 @@ impl<'a> Values<'a> {
             let Some(value) = decoded else { continue };
             match field.alias_of {
                 None => values.known.push((field.name, value)),
+                // An older name counts only if the request has no value under the current name.
                 Some(current) if !endpoint.supersedes(field, given) => {
                     aliased.push((current, value))
                 }
@@ -64,7 +66,7 @@ impl<'a> Values<'a> {
         Ok(values)
     }
 
-    /// Returns the first named segment of a path that has one.
+    /// Returns the first named segment of the path. The pattern must have one.
     pub(crate) fn first_segment(&self) -> &str {
         self.known.first().and_then(|(_, value)| value.as_str()).unwrap_or_default()
     }
@@ -98,7 +100,9 @@ pub(super) fn parse<'v, T: DeserializeOwned>(
         Ok(input) => Ok(input),
         Err(error) => {
             let members: Vec<_> = members.collect();
-            Err(explain(&error.to_string(), &members, |some| deserialize::<T>(some).err()))
+            Err(name_wrong_parameter(&error.to_string(), &members, |some| {
+                deserialize::<T>(some).err()
+            }))
         }
     }
 }
@@ -107,9 +111,10 @@ fn deserialize<T: DeserializeOwned>(members: Members<'_, '_>) -> serde_json::Res
     T::deserialize(MapDeserializer::new(members))
 }
 
-/// Converts an error of serde, which does not name the wrong member. `attempt` deserializes a part
-/// of the members, and returns the error.
-fn explain<'v>(
+/// Converts an error of serde into one that names the wrong parameter, which serde does not do.
+/// Finds that parameter by trial: `attempt` deserializes some of the members, and returns the
+/// error.
+fn name_wrong_parameter<'v>(
     error: &str,
     members: &[(&'v str, &'v Value)],
     attempt: fn(Members<'_, 'v>) -> Option<serde_json::Error>,

@@ -1,4 +1,7 @@
 //! The declaration of one endpoint: its patterns, its properties and its handlers.
+//!
+//! Some methods apply to the whole endpoint. Others apply to "the handler before this call", as in
+//! `.write(create).writes(Writes::Local)`.
 
 use logical::{
     BinaryBody, EndpointDescription, EndpointInfo, Field, Flag, Operation, PathAuth, Pattern,
@@ -44,13 +47,15 @@ struct PatternFields {
 
 impl PatternFields {
     /// Marks the parameters that a named segment overrides. For writes, also marks those whose names
-    /// are not in `written`.
-    fn new(pattern: Pattern, fields: &'static [Field], written: &[&str]) -> Self {
+    /// are not in `write_parameters`.
+    fn new(pattern: Pattern, fields: &'static [Field], write_parameters: &[&str]) -> Self {
         let in_path =
             |field: &Field| pattern.names().any(|name| is_same_setting(fields, field, name));
         Self {
-            of_writes: ignoring(fields, |it| in_path(it) || !written.contains(&it.name)),
-            of_others: ignoring(fields, in_path),
+            of_writes: with_ignored(fields, |it| {
+                in_path(it) || !write_parameters.contains(&it.name)
+            }),
+            of_others: with_ignored(fields, in_path),
         }
     }
 }
@@ -128,8 +133,9 @@ impl<E: Engine> Endpoint<E> {
         self.declare(|route| route.writes = writes)
     }
 
-    /// Declares that the handler before this call frees space or blocks access, or undoes such a block.
-    /// It may then use the reserve of a full storage backend, as each deletion may.
+    /// Declares that the handler before this call frees space or blocks access, or undoes such a
+    /// block. Like each deletion, it may then use the disk space that a full storage backend keeps
+    /// in reserve.
     pub fn using_reserve(&mut self) -> &mut Self {
         self.using_reserve_if(|_, _| true)
     }
@@ -236,6 +242,8 @@ impl<E: Engine> Endpoint<E> {
         self
     }
 
+    /// Adds the handler of an operation. A deletion may use the reserve, and gets the engine's
+    /// warning for a missing object.
     pub(crate) fn add(&mut self, mut route: Route<E>) -> &mut Self {
         if route.operation == Operation::Delete {
             route.consequences.may_use_reserve = |_, _| true;
@@ -253,16 +261,19 @@ impl<E: Engine> Endpoint<E> {
         self
     }
 
-    /// Collects the parameters of all handlers, except those that always come from the path.
+    /// Collects the parameters of all handlers, except those that always come from the path. Runs
+    /// once, after the engine has declared its routes.
     pub(crate) fn finish(&mut self) {
         let mut fields: Vec<Field> = Vec::new();
-        let mut written = Vec::new();
+        let mut write_parameters = Vec::new();
         for route in &self.routes {
             for field in schema::fields(&(route.input)()) {
                 if sends_data(route.operation) || self.is_free_form {
-                    written.push(field.name);
+                    write_parameters.push(field.name);
                 }
+                // If handlers disagree about `null`, the later variant of `NullMeaning` holds.
                 match fields.iter_mut().find(|known| known.name == field.name) {
+                    // known.nullXX => x
                     Some(known) => known.null = known.null.max(field.null),
                     None if self.is_always_in_path(field.name) => {}
                     None => fields.push(field),
@@ -271,8 +282,11 @@ impl<E: Engine> Endpoint<E> {
         }
 
         let fields: &'static [Field] = fields.leak();
-        self.fields =
-            self.patterns.iter().map(|&it| PatternFields::new(it, fields, &written)).collect();
+        self.fields = self
+            .patterns
+            .iter()
+            .map(|&it| PatternFields::new(it, fields, &write_parameters))
+            .collect();
         self.info.fields = fields;
     }
 
@@ -281,7 +295,8 @@ impl<E: Engine> Endpoint<E> {
         self.patterns.iter().all(|pattern| pattern.names().any(|it| it == name))
     }
 
-    /// Returns the parameters, with a mark on those that such a request ignores.
+    /// Returns the parameters at a pattern. Those that have no effect for this operation have
+    /// [`Field::is_ignored`] set.
     pub(crate) fn fields(&self, pattern: Pattern, operation: Operation) -> &'static [Field] {
         match self.patterns.iter().zip(&self.fields).find(|(own, _)| own.0 == pattern.0) {
             Some((_, fields)) if sends_data(operation) => fields.of_writes,
@@ -319,7 +334,7 @@ fn sends_data(operation: Operation) -> bool {
 }
 
 /// Returns the parameters with [`Field::is_ignored`] set. A changed list is never freed.
-fn ignoring(fields: &'static [Field], is_ignored: impl Fn(&Field) -> bool) -> &'static [Field] {
+fn with_ignored(fields: &'static [Field], is_ignored: impl Fn(&Field) -> bool) -> &'static [Field] {
     if !fields.iter().any(&is_ignored) {
         return fields;
     }

@@ -2,12 +2,13 @@
 
 use std::any::{Any, TypeId};
 
-use logical::{Consequences, Operation, OperationDescription, PathAuth, Response, Result, Writes};
+use logical::{
+    Consequences, LoginTerms, Operation, OperationDescription, PathAuth, Response, Result, Writes,
+};
 use serde_json::Value;
 
 use crate::{
-    Context, Input, Nothing, Output,
-    login::RenewLogin,
+    Context, Input, Nothing, Output, Renewal,
     params::{Values, schema},
     routes::BoxFuture,
     survivors::SelectTokens,
@@ -16,18 +17,25 @@ use crate::{
 type Handle<E> =
     dyn for<'a> Fn(&'a E, Context<'a>, &Values<'_>) -> BoxFuture<'a, Response> + Send + Sync;
 
+/// A function that decodes the stored session of a token, and calls `AuthMethod::renew`.
+type RenewLogin<E> = for<'a> fn(&'a E, Renewal<'a>) -> BoxFuture<'a, LoginTerms>;
+
 /// The handler of one operation.
 pub(crate) struct Route<E> {
     pub(crate) operation: Operation,
     pub(crate) writes: Writes,
+    /// Whether the response warns that issued credentials stay valid.
     pub(crate) revokes_nothing: bool,
     pub(crate) consequences: Consequences,
+    /// Selects the tokens that stay valid after this operation, for a warning.
     pub(crate) live_tokens: Option<SelectTokens>,
     pub(crate) handle: Box<Handle<E>>,
-    /// Identity of the handler. Each function has a type of its own, and so has a closure around it.
+    /// Identity of the handler, by which `twins` finds the patterns that share it. Each function
+    /// has a type of its own, and so has a closure around it.
     pub(crate) handler: TypeId,
-    /// Set for a login.
+    /// Renews the token of a login. It is set only for login handlers.
     pub(crate) renew_login: Option<RenewLogin<E>>,
+    /// Generates the schema of the input.
     pub(crate) input: fn() -> Value,
     output: Option<fn() -> Value>,
     /// Schema of the output, if it has fields that responses leave out.
