@@ -1,8 +1,9 @@
-//! Time limits that have no configuration key. The tests of `node` replace them.
+//! Time limits that have no configuration key. The tests of `node` replace those in [`Waits`].
 
 use std::time::Duration;
 
-use crate::active::intent_queue::ATTEMPT_TIME;
+/// Maximum duration of one attempt at the background work of an intent.
+pub(crate) const ATTEMPT_TIME: Duration = Duration::from_secs(60);
 
 /// Times for which an activation waits for other clusters and systems.
 #[derive(Clone, Copy)]

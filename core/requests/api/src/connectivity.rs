@@ -15,9 +15,6 @@ use crate::{
     response::HttpResponse, router::Router, run, standby::redirect,
 };
 
-/// API path of the test of the cluster's connections.
-pub(crate) const CONNECTIVITY: &str = "sys/ha-status/connectivity";
-
 impl Router {
     /// Returns the report of the active node, or status 503 with the report of this node. A witness
     /// cannot forward requests, so it redirects the client to the active node.

@@ -20,6 +20,8 @@ mod take_over;
 
 /// API path of the metrics endpoint.
 pub(crate) const METRICS: &str = "sys/metrics";
+/// API path of the test of the cluster's connections.
+pub(crate) const CONNECTIVITY: &str = "sys/ha-status/connectivity";
 
 /// Handles the requests of all connections of a listener. `routes` has the entry point,
 /// [`respond`](Self::respond).

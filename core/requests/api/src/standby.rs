@@ -17,12 +17,11 @@ use tokio::time::Instant;
 
 use crate::{
     client_header,
-    connectivity::CONNECTIVITY,
     decode::RequestHead,
     forwarder::{Link, RequestBody, SendOutcome, Target, full_body},
     monitor::is_log_request,
     response::HttpResponse,
-    router::{METRICS, Router, key_holders::TOKEN_PREFIX},
+    router::{CONNECTIVITY, METRICS, Router, key_holders::TOKEN_PREFIX},
 };
 
 mod reads;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use activation::{
     Active, NamespaceState, WriteOrigin,
     background::catch_panic,
-    performance::{Origin, PrimaryAnswer, PrimaryCall, decode, encode, index},
+    performance::{PrimaryAnswer, PrimaryCall, decode, encode, index},
 };
 use barrier::Transaction;
 use bytes::Bytes;
@@ -23,14 +23,8 @@ use crate::{
     pause::RequestLock,
     placement::{self, Placement},
     serve,
-    stages::{Authorized, Identified, Routed},
+    stages::{Authorized, Identified, Remote, Routed},
 };
-
-/// The secondary that has forwarded a request, and what it says about the request.
-pub(crate) struct Remote {
-    secondary: String,
-    origin: Origin,
-}
 
 /// Carries out a call of the secondary with this ID, and returns the answer.
 pub async fn answer(

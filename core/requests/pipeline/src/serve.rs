@@ -26,12 +26,11 @@ use crate::{
     execute::execute,
     external, headers,
     locate::locate,
-    remote::Remote,
     replica::Replica,
     rerun::{Plan, Rerun, Stop},
     space::Space,
     stages::{
-        Answer, Authorized, Committed, Completed, Decided, Identified, Impact, Received,
+        Answer, Authorized, Committed, Completed, Decided, Identified, Impact, Received, Remote,
         RequestState, Routed, Target, capability,
     },
 };

@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use access::Identity;
-use activation::NamespaceState;
+use activation::{NamespaceState, performance::Origin};
 use audit::{AuditedMount, AuditedRequest, Permission, Trail};
 use jiff::Timestamp;
 use logical::{
@@ -19,8 +19,6 @@ use mount::{Mount, Scope};
 use policy::{Acl, Capability, Grant};
 use sys::TOKEN_REQUIRED;
 
-use crate::remote::Remote;
-
 /// A request whose headers are limited to those that its backend may see.
 pub(crate) struct Received {
     pub(crate) request: Request,
@@ -29,6 +27,12 @@ pub(crate) struct Received {
     pub(crate) namespace: Arc<NamespaceState>,
     /// The performance secondary that has forwarded the request.
     pub(crate) remote: Option<Box<Remote>>,
+}
+
+/// The secondary that has forwarded a request, and what it says about the request.
+pub(crate) struct Remote {
+    pub(crate) secondary: String,
+    pub(crate) origin: Origin,
 }
 
 /// A request with its namespace, and with the mount that handles its path, if there is one.

@@ -10,8 +10,9 @@ use logical::{Error, Result, View};
 
 use crate::{
     Broker, DeclaredDevice,
+    open_device::OpenDevice,
     store::{open, stored_records},
-    trail::{OpenDevice, State},
+    trail::State,
 };
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use std::{future::poll_fn, io, pin::Pin, task::Poll, time::Duration};
 
 use tokio::time::sleep;
 
-use crate::{Device, device::STALL_TIME, trail::OpenDevice};
+use crate::{Device, device::STALL_TIME, open_device::OpenDevice};
 
 /// Time for which the test of a new device waits for a stalled file.
 const TEST_TIME_MAX: Duration = Duration::from_secs(10);

@@ -20,6 +20,7 @@ mod implied;
 pub mod import;
 pub mod info;
 mod json;
+mod open_device;
 pub mod record;
 mod refresh;
 mod remote;

@@ -12,8 +12,8 @@ use crate::{
     device::FailedDevice,
     entry::EntryFormat,
     headers,
-    health::Results,
-    trail::{OpenDevice, State},
+    open_device::{OpenDevice, Results},
+    trail::State,
 };
 
 #[cfg(test)]

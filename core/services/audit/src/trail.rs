@@ -7,11 +7,11 @@ use logical::{Clock, Error, Result, unless_abandoned};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::{
-    AuditedRequest, AuditedResult, Device, DeviceRecord, DeviceRestrictions,
+    AuditedRequest, AuditedResult, DeviceRestrictions,
     delivery::{Delivery, unless_stalled},
     device::{STALL_TIME, stalled},
     entry::{EntryFormat, Headers, SharedFields},
-    health::{EntryPurpose, Results},
+    open_device::OpenDevice,
 };
 
 #[cfg(test)]
@@ -66,16 +66,6 @@ impl State {
         let permit = async { self.reads.acquire().await.map_err(Error::internal) };
         unless_abandoned(true, pin!(permit)).await
     }
-}
-
-/// An open audit device and its entry format.
-pub(crate) struct OpenDevice {
-    pub record: DeviceRecord,
-    /// Whether the configuration declares the audit device.
-    pub declared: bool,
-    pub format: EntryFormat,
-    pub device: Arc<dyn Device>,
-    pub results: Results,
 }
 
 impl Broker {
@@ -254,25 +244,5 @@ impl Meter {
     fn record(&self, began: Instant, accepted: bool) {
         self.milliseconds.record(began.elapsed().as_secs_f64() * 1000.0);
         self.failures.increment(u64::from(!accepted));
-    }
-}
-
-impl OpenDevice {
-    /// Writes an audit entry. Returns whether the device accepted it.
-    pub(crate) async fn write(&self, entry: &[u8], request: &str) -> bool {
-        match self.write_recorded(entry, EntryPurpose::Audit).await {
-            Ok(()) => true,
-            Err(error) => {
-                let device = self.record.path.as_str();
-                tracing::error!(
-                    device,
-                    request,
-                    %error,
-                    "an audit device did not accept an entry; the request fails unless another \
-                     device accepts the entry"
-                );
-                false
-            }
-        }
     }
 }

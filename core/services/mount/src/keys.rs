@@ -33,6 +33,8 @@ const NAMESPACE_IDS: &str = "core/namespace-ids/";
 const NAMESPACE_DELETIONS: &str = "core/namespace-deletions/";
 /// Folder of the last records of removed mounts, by UUID.
 pub const REMOVED_MOUNTS: &str = "core/removed/";
+/// Folder of the registered external plugins. `<kind>/<name>` contains all versions of one plugin.
+pub(crate) const CATALOG: &str = "core/plugin-catalog/";
 
 const MOUNT_CLASSES: [MountClass; 2] = [MountClass::Secret, MountClass::Auth];
 
@@ -74,7 +76,7 @@ const PREFIXES: &[(&str, Class, OnRestore)] = &[
     ("sys/config/cors", Shared, Replaced),
     ("core/ui-headers", Shared, Replaced),
     ("core/audited-headers", Shared, Replaced),
-    (crate::programs::CATALOG, Shared, Replaced),
+    (CATALOG, Shared, Replaced),
     // Namespaces.
     (NAMESPACE_RECORDS, Shared, Replaced),
     (NAMESPACE_IDS, Shared, Replaced),

@@ -3,10 +3,11 @@
 
 use logical::{Error, Program, ProgramKind, Programs, Result, View, read_each};
 
-use crate::{MountClass, keys::REMOVED_MOUNTS, record::record_key};
-
-/// Folder of the registered programs. `<kind>/<name>` contains all versions of one.
-pub(crate) const CATALOG: &str = "core/plugin-catalog/";
+use crate::{
+    MountClass,
+    keys::{CATALOG, REMOVED_MOUNTS},
+    record::record_key,
+};
 
 impl From<MountClass> for ProgramKind {
     fn from(class: MountClass) -> Self {

@@ -19,14 +19,11 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
-use crate::active::Active;
+use crate::{active::Active, waits::ATTEMPT_TIME};
 
 /// Storage folders of the background work for backends, revocations, removed mounts and deleted
 /// namespaces. Each namespace has its own folders, and one queue holds the full keys of all.
 pub(crate) const FOLDERS: [&str; 4] = [INTENTS, REVOKE_INTENTS, PURGE_INTENTS, NAMESPACE_DELETIONS];
-
-/// Maximum duration of one attempt at the background work of an intent.
-pub(crate) const ATTEMPT_TIME: Duration = Duration::from_secs(60);
 
 /// Pause after the first failure of background work. It doubles with each further failure.
 const PAUSE_MIN: Duration = Duration::from_secs(1);

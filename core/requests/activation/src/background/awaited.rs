@@ -12,17 +12,13 @@ use logical::{Code, Error, INTENTS, LOCAL, Result};
 use tokio::time::Instant;
 
 use crate::{
-    active::{
-        Active,
-        hold::recovered,
-        intent_queue::{ATTEMPT_TIME, OpenIntent},
-        namespaces::NamespaceState,
-    },
+    active::{Active, hold::recovered, intent_queue::OpenIntent, namespaces::NamespaceState},
     background::{
         intent_owner::{awaits_release, data_prefix},
         intents,
         work::{Work, run_in_time},
     },
+    waits::ATTEMPT_TIME,
 };
 
 /// Lifetime of a lease whose request could neither finish its intent nor revoke the lease.

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use crate::{
     active::{
         Active,
-        intent_queue::{ATTEMPT_TIME, OpenIntent, written_intents},
+        intent_queue::{OpenIntent, written_intents},
         namespaces::{NamespaceState, WriteOrigin},
     },
     background::{
@@ -27,6 +27,7 @@ use crate::{
         workers::catch_panic,
     },
     performance,
+    waits::ATTEMPT_TIME,
 };
 
 /// Who carries out an intent.

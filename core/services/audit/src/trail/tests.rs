@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use logical::{Namespace, Operation, Peer, Request, Response};
 
 use super::*;
-use crate::{DeviceOptions, Permission};
+use crate::{Device, DeviceOptions, DeviceRecord, Permission, open_device::Results};
 
 /// Audit device that accepts a limited number of entries.
 struct LimitedDevice {
