@@ -1,7 +1,7 @@
 //! Keeps a program that retries an outdated secret ID from locking out its whole role.
 //!
-//! The record of such a secret ID is soon deleted, so it looks like a guess. But a repeated guess
-//! tells an attacker nothing new, and needs to count only once.
+//! The record of an outdated secret ID is soon deleted, so later logins with it look like guesses.
+//! A repeated guess tells an attacker nothing new, so it counts towards the lockout only once.
 
 use std::{collections::HashSet, sync::Arc};
 
@@ -10,7 +10,7 @@ use sdk::View;
 
 use crate::secret::is_uuid;
 
-/// Maximum number of failures that a mount remembers. A forgotten one only counts again.
+/// Maximum number of failures that a mount remembers. A forgotten failure counts once more.
 const REMEMBERED_MAX: usize = 4096;
 
 /// Hashes of the wrong credentials that this node has counted.
@@ -19,7 +19,7 @@ pub(crate) struct CountedFailures(Arc<Mutex<HashSet<String>>>);
 
 impl CountedFailures {
     /// Reports whether a failed login counts towards a lockout, and remembers it after the commit.
-    /// A secret ID that the server cannot have generated counts each time, as in Vault.
+    /// A secret ID that is no UUID cannot be a generated one, and counts each time, as in Vault.
     pub(crate) fn register(&self, view: &dyn View, role_id: &str, secret_id: &str) -> bool {
         if !is_uuid(secret_id) {
             return true;

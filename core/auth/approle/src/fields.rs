@@ -13,8 +13,9 @@ use crate::{
     role::{Named, ROLES, Role, Settings},
 };
 
-/// One setting of a role, as an object with one member.
+/// One setting of a role, as a JSON object with one member.
 trait Field: Record + JsonSchema {
+    /// Name of the parameter.
     const NAME: &'static str;
 
     fn get(settings: &Settings) -> Self;
@@ -22,7 +23,8 @@ trait Field: Record + JsonSchema {
     fn set(self, settings: &mut Settings);
 }
 
-/// Defines a [`Field`] from the name and type of its parameter, and its place in the settings.
+/// Defines a [`Field`]. The arguments are the new type, the name and type of its parameter, and the
+/// path of the value in [`Settings`].
 macro_rules! field {
     ($type:ident, $(#[$meta:meta])* $name:ident: $value:ty, $($place:ident).+) => {
         #[derive(Deserialize, JsonSchema, Serialize)]
@@ -119,25 +121,25 @@ struct Shown<F> {
 
 pub(crate) fn routes(routes: &mut Routes<AppRole>) {
     let help = "Reads, sets or resets one setting of a role.";
-    manage::<BindSecretId>(routes.at("role/:role_name/bind-secret-id", help));
-    manage::<BoundCidrList>(
+    add_handlers::<BindSecretId>(routes.at("role/:role_name/bind-secret-id", help));
+    add_handlers::<BoundCidrList>(
         routes
             .at("role/:role_name/bound-cidr-list", help)
             .part_of(&["role/:role_name/secret-id-bound-cidrs"]),
     );
-    manage::<Period>(routes.at("role/:role_name/period", help));
-    manage::<Policies>(routes.at("role/:role_name/policies", help));
-    manage::<SecretIdBoundCidrs>(
+    add_handlers::<Period>(routes.at("role/:role_name/period", help));
+    add_handlers::<Policies>(routes.at("role/:role_name/policies", help));
+    add_handlers::<SecretIdBoundCidrs>(
         routes
             .at("role/:role_name/secret-id-bound-cidrs", help)
             .part_of(&["role/:role_name/bound-cidr-list"]),
     );
-    manage::<SecretIdNumUses>(routes.at("role/:role_name/secret-id-num-uses", help));
-    manage::<SecretIdTtl>(routes.at("role/:role_name/secret-id-ttl", help));
-    manage::<TokenBoundCidrs>(routes.at("role/:role_name/token-bound-cidrs", help));
-    manage::<TokenMaxTtl>(routes.at("role/:role_name/token-max-ttl", help));
-    manage::<TokenNumUses>(routes.at("role/:role_name/token-num-uses", help));
-    manage::<TokenTtl>(routes.at("role/:role_name/token-ttl", help));
+    add_handlers::<SecretIdNumUses>(routes.at("role/:role_name/secret-id-num-uses", help));
+    add_handlers::<SecretIdTtl>(routes.at("role/:role_name/secret-id-ttl", help));
+    add_handlers::<TokenBoundCidrs>(routes.at("role/:role_name/token-bound-cidrs", help));
+    add_handlers::<TokenMaxTtl>(routes.at("role/:role_name/token-max-ttl", help));
+    add_handlers::<TokenNumUses>(routes.at("role/:role_name/token-num-uses", help));
+    add_handlers::<TokenTtl>(routes.at("role/:role_name/token-ttl", help));
 
     routes
         .at("role/:role_name/local-secret-ids", "Shows whether a role has local secret IDs.")
@@ -145,7 +147,10 @@ pub(crate) fn routes(routes: &mut Routes<AppRole>) {
         .read(read::<LocalSecretIds>);
 }
 
-fn manage<F: Field>(endpoint: &mut Endpoint<AppRole>) {
+/// Adds the handlers that read, set and reset the setting `F`.
+fn add_handlers<F: Field>(endpoint: &mut Endpoint<AppRole>) {
+    // A policy that denies the whole role also denies this endpoint, unless it allows it
+    // explicitly.
     endpoint.part_of(&["role/:role_name"]);
     endpoint.ignoring_case().read(read::<F>).write(write::<F>).delete(reset::<F>);
 }
@@ -153,6 +158,7 @@ fn manage<F: Field>(endpoint: &mut Endpoint<AppRole>) {
 async fn read<F: Field>(_: &AppRole, cx: Context<'_>, name: Named) -> Result<Reply<Shown<F>>> {
     let Some(role) = ROLES.get(cx.view, &name.key()?).await? else { return Ok(Reply::none()) };
     let mut shown = Shown { field: F::get(&role.settings), period: None, policies: None };
+    // `role.old` has the values that a client has set under their deprecated names.
     if F::NAME == Period::NAME {
         shown.period = role.old.period;
     }
@@ -188,6 +194,7 @@ async fn reset<F: Field>(_: &AppRole, cx: Context<'_>, name: Named) -> Result<Re
     store(&cx, role)
 }
 
+/// Stores a changed role, and updates the copies that it shows under deprecated parameter names.
 fn store(cx: &Context<'_>, mut role: Role) -> Result<Reply> {
     role.old.update(&role.settings.token, &cx.request.data);
     role.store(cx.view)?;

@@ -1,4 +1,5 @@
-//! What an import writes in addition to the endpoints.
+//! Support for `operator import`: writes the records that the endpoints of this method cannot
+//! create.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +9,7 @@ use sdk::{Cidr, Data, Error, Result, Seconds, View};
 use crate::{
     login::Session,
     network::{self, Network},
-    role::{OpenRole, Role},
+    role::{PreparedRole, Role},
     secret::{Secret, Secrets, is_uuid},
 };
 
@@ -36,8 +37,9 @@ pub struct SecretId {
     pub token_bound_cidrs: Vec<Cidr>,
 }
 
-/// Creates a role with the key of its secret IDs. `name` is in lower case. A write to the role must
-/// follow in the same transaction, to give it its role ID and its settings.
+/// Creates a role with the HMAC key that its imported secret IDs need. `name` is in lower case. A
+/// write to the role's endpoint must follow in the same transaction, to set its role ID and
+/// settings.
 pub fn role(view: &dyn View, name: &str, hmac_key: &str, has_local_secret_ids: bool) -> Result<()> {
     if hmac_key.is_empty() {
         return Err(Error::invalid("it has no key for its secret IDs; create the role again"));
@@ -49,8 +51,8 @@ pub fn role(view: &dyn View, name: &str, hmac_key: &str, has_local_secret_ids: b
 
 /// Adds a secret ID to a role.
 pub async fn secret_id(view: &dyn View, role: &str, given: SecretId) -> Result<()> {
-    let open = OpenRole::get(view, role).await?;
-    let open = open.ok_or_else(|| Error::invalid("its role does not exist"))?;
+    let prepared = PreparedRole::get(view, role).await?;
+    let prepared = prepared.ok_or_else(|| Error::invalid("its role does not exist"))?;
 
     // Both values become parts of storage keys.
     if !is_hash(&given.hash) || !is_uuid(&given.accessor) {
@@ -71,7 +73,7 @@ pub async fn secret_id(view: &dyn View, role: &str, given: SecretId) -> Result<(
 
     network::check_length("cidr_list", &secret.cidr_list)?;
     network::check_length("token_bound_cidrs", &secret.token_bound_cidrs)?;
-    Secrets::of(view, &open).insert(&given.hash, &secret)
+    Secrets::of(view, &prepared).insert(&given.hash, &secret)
 }
 
 /// Reports whether a text has the length of an HMAC, and only the characters of a UUID.

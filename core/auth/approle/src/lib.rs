@@ -7,7 +7,7 @@
 //! | `local_role/<folder>` | marks an existing role whose secret IDs are local data |
 //! | `secret_id/<folder>/<HMAC of the secret ID>` | a secret ID |
 //! | `accessor/<folder>/<accessor>` | the HMAC of the secret ID |
-//! | `expiry/<second>.<folder>.<HMAC of the secret ID>` | nothing; sorts secret IDs by their end |
+//! | `expiry/<second>.<folder>.<HMAC of the secret ID>` | empty; sorts secret IDs by expiry time |
 //!
 //! `<folder>` is the HMAC of the role's name. Both HMACs use the role's own key, as in Vault. The
 //! last three keys are local data if the role has `local_secret_ids`.
@@ -65,11 +65,12 @@ impl Engine for AppRole {
     }
 
     async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {
+        // Only the primary cluster may change shared data.
         let scopes: &[Scope] =
             if call.is_primary { &[Scope::Shared, Scope::Local] } else { &[Scope::Local] };
         let written = tidy::start(call.view, call.now, scopes).await?;
 
-        // A commit changes shared or local data, and the lockout counters are local.
+        // One commit cannot change both shared and local data, and the lockout counters are local.
         if written != Writes::Shared {
             Lockout::tidy(call).await?;
         }

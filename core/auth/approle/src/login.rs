@@ -1,7 +1,7 @@
 //! Logins, and the renewal of their tokens.
 //!
-//! A correct login writes something only if it counts a use of its secret ID. So other logins never
-//! conflict with each other.
+//! A successful login writes only if its secret ID has a limited number of uses. All other
+//! successful logins therefore never conflict with each other.
 
 use std::net::IpAddr;
 
@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     AppRole,
     network::{self, Network},
-    role::{self, OpenRole, Role, checked_id},
+    role::{self, PreparedRole, Role, checked_id},
     secret::{Secret, Secrets},
 };
 
@@ -28,55 +28,58 @@ pub(crate) struct Credentials {
     secret_id: Sensitive,
 }
 
-/// What is stored with a token.
+/// The data that is stored with a token for its renewal.
 #[derive(Deserialize, Serialize)]
 pub(crate) struct Session {
     pub(crate) role_name: String,
 }
 
+/// Checks a role ID and a secret ID, and counts a failure towards the lockout of the role ID.
 pub(crate) async fn login(
     approle: &AppRole,
     cx: Context<'_>,
     given: Credentials,
 ) -> Result<Verdict<Session>> {
     let role_id = checked_id("role_id", &given.role_id)?;
-    let open = match role::name_of(cx.view, role_id).await? {
-        Some(name) => OpenRole::get(cx.view, &name).await?,
+    let prepared = match role::name_of(cx.view, role_id).await? {
+        Some(name) => PreparedRole::get(cx.view, &name).await?,
         None => None,
     };
-    if let Some(open) = &open
-        && !open.role.settings.bind_secret_id
+    if let Some(prepared) = &prepared
+        && !prepared.role.settings.bind_secret_id
     {
-        let login = admit(&cx, &open.role, None)?;
-        return Ok(accepted(&open.role, login));
+        let login = admit(&cx, &prepared.role, None)?;
+        return Ok(accepted(&prepared.role, login));
     }
 
     // From here on, an unknown role ID gets the same answers as a wrong secret ID.
     let secret_id = checked_id("secret_id", given.secret_id.expose())?;
-    let lockout = Lockout::read_secret(&cx, role_id, open.is_some()).await?;
+    // `read_secret` keeps the role ID out of the storage keys, which are not encrypted.
+    let lockout = Lockout::read_secret(&cx, role_id, prepared.is_some()).await?;
     if lockout.is_locked() {
         return Ok(Verdict::denied());
     }
 
     let mut is_stored = false;
-    if let Some(open) = &open {
-        let secrets = Secrets::of(cx.view, open);
-        let hash = open.hash(secret_id);
+    if let Some(prepared) = &prepared {
+        let secrets = Secrets::of(cx.view, prepared);
+        let hash = prepared.hash(secret_id);
         let stored = secrets.get_cached(&hash).await?;
         is_stored = stored.is_some();
 
         if let Some(mut secret) = stored.filter(|it| it.is_live(cx.now)) {
-            let mut login = admit(&cx, &open.role, Some(&secret))?;
+            let mut login = admit(&cx, &prepared.role, Some(&secret))?;
             secrets.count_use(&hash, &mut secret, cx.now)?;
             lockout.reset_with(&mut login)?;
-            return Ok(accepted(&open.role, login));
+            return Ok(accepted(&prepared.role, login));
         }
     }
 
-    // An expired secret ID is registered too, so that it does not count after its deletion.
-    let counts = approle.failures.register(cx.view, role_id, secret_id);
-    if counts && !is_stored {
-        lockout.logged_as(open.map(|it| it.role.name.clone())).count_failure()?;
+    // An expired secret ID that is still stored never counts. It is registered anyway, so that it
+    // does not count as a guess after its record is deleted.
+    let counts_for_lockout = approle.failures.register(cx.view, role_id, secret_id);
+    if counts_for_lockout && !is_stored {
+        lockout.logged_as(prepared.map(|it| it.role.name.clone())).count_failure()?;
     }
     Ok(Verdict::refused(Code::InvalidRequest, "invalid role or secret ID"))
 }
@@ -104,25 +107,26 @@ fn admit(cx: &Context<'_>, role: &Role, secret: Option<&Secret>) -> Result<Login
     Ok(login)
 }
 
-/// Applies the `token_bound_cidrs` of a secret ID to a login from `address`.
+/// Restricts the token of a login to the `token_bound_cidrs` of its secret ID. With
+/// `token_strictly_bind_ip`, only checks that they contain the client's `address`.
 fn restrict_token(
     login: &mut Login,
-    of_secret: &[Network],
+    secret_networks: &[Network],
     token: &TokenParams,
     address: IpAddr,
 ) -> Result<()> {
-    if of_secret.is_empty() {
+    if secret_networks.is_empty() {
         return Ok(());
     }
     if token.token_strictly_bind_ip {
-        if !network::allows(of_secret, address) {
+        if !network::allows(secret_networks, address) {
             return Err(unauthorized(address, "by token_bound_cidrs of the secret ID"));
         }
         return Ok(());
     }
 
     // The networks of the role may have shrunk since the secret ID was created.
-    let common = network::intersection(of_secret, &token.token_bound_cidrs);
+    let common = network::intersection(secret_networks, &token.token_bound_cidrs);
     if common.is_empty() {
         return Err(Error::invalid(
             "token_bound_cidrs of the secret ID and of the role have no address in common; \
@@ -142,8 +146,8 @@ fn accepted(role: &Role, login: Login) -> Verdict<Session> {
     Verdict::Accepted(Box::new(Accepted { login, session }))
 }
 
-/// Returns the name of the role of a login that has not run yet. The role ID is converted as in the
-/// login, so that no other spelling evades a quota.
+/// Returns the name of the role of a login that has not run yet, for quotas. Converts the role ID
+/// as the login does, so that no other spelling evades a quota.
 pub(crate) async fn role_name(attempt: LoginAttempt<'_>) -> Result<Option<String>> {
     if attempt.path != "login" {
         return Ok(None);
@@ -160,11 +164,12 @@ pub(crate) async fn role_name(attempt: LoginAttempt<'_>) -> Result<Option<String
 impl AuthMethod for AppRole {
     type Session = Session;
 
-    /// As in Vault, a token keeps its policies and stays renewable if those of its role change.
+    /// Renews a token while its role exists. As in Vault, the token keeps its policies if the
+    /// role's change.
     async fn renew(&self, cx: Renewal<'_>, session: Session) -> Result<LoginTerms> {
         let name = session.role_name;
-        match OpenRole::get(cx.view, &name).await? {
-            Some(open) => Ok(open.role.settings.token.terms()),
+        match PreparedRole::get(cx.view, &name).await? {
+            Some(prepared) => Ok(prepared.role.settings.token.terms()),
             None => Err(Error::invalid(format!("role {name:?} does not exist during renewal"))),
         }
     }

@@ -1,4 +1,4 @@
-//! The parameter `metadata` of a secret ID, which is a text that contains pairs.
+//! Parses the parameter `metadata` of a secret ID, a string that encodes key-value pairs.
 
 use std::collections::BTreeMap;
 
@@ -36,8 +36,9 @@ pub(crate) fn parse(text: &str) -> Result<BTreeMap<String, String>> {
     }
 }
 
-/// Returns the metadata as policies judge it.
-pub(crate) fn meaning(text: &str) -> Option<serde_json::Value> {
+/// Returns the parsed metadata, which policies check in place of the text. Returns `None` if the
+/// text is invalid.
+pub(crate) fn parse_for_policies(text: &str) -> Option<serde_json::Value> {
     Some(parse(text).ok()?.into_iter().collect())
 }
 

@@ -29,14 +29,14 @@ pub(crate) fn check_length(field: &str, networks: &[Network]) -> Result<()> {
     sdk::check_size(field, networks.len(), NETWORKS_MAX, "networks")
 }
 
-/// Checks that each network of a secret ID lies within one of the role, if the role has any.
-pub(crate) fn check_subset(field: &str, own: &[Network], of_role: &[Cidr]) -> Result<()> {
-    check_length(field, own)?;
+/// Checks that each network of a secret ID lies within a network of its role, if the role has any.
+pub(crate) fn check_subset(field: &str, of_secret: &[Network], of_role: &[Cidr]) -> Result<()> {
+    check_length(field, of_secret)?;
     if of_role.is_empty() {
         return Ok(());
     }
 
-    match own.iter().find(|network| !is_within(&network.0, of_role)) {
+    match of_secret.iter().find(|network| !is_within(&network.0, of_role)) {
         Some(outside) => Err(Error::invalid(format!(
             "failed to verify subset relationship: {} in {field} is outside the networks of the \
              role; choose a part of them",
@@ -46,14 +46,15 @@ pub(crate) fn check_subset(field: &str, own: &[Network], of_role: &[Cidr]) -> Re
     }
 }
 
-/// Returns the networks of the addresses that both lists allow. `own` must not be empty.
-pub(crate) fn intersection(own: &[Network], of_role: &[Cidr]) -> Vec<Cidr> {
+/// Returns the networks of the addresses that both lists allow. An empty list of the role allows
+/// all addresses. The list of the secret ID must not be empty.
+pub(crate) fn intersection(of_secret: &[Network], of_role: &[Cidr]) -> Vec<Cidr> {
     let mut common = Vec::new();
-    for Network(own) in own {
-        if of_role.is_empty() || is_within(own, of_role) {
-            common.push(*own);
+    for Network(network) in of_secret {
+        if of_role.is_empty() || is_within(network, of_role) {
+            common.push(*network);
         } else {
-            common.extend(of_role.iter().filter(|inner| own.0.contains(&inner.0)));
+            common.extend(of_role.iter().filter(|inner| network.0.contains(&inner.0)));
         }
     }
     common

@@ -13,12 +13,13 @@ use crate::network::{self, Network};
 
 /// The roles, by their names in lower case.
 pub(crate) const ROLES: Collection<Role> = Collection::new("role/");
-/// The roles, as clients name them.
+/// The roles as an API resource, which checks a name from a request and converts it to a key.
 pub(crate) const RESOURCE: Resource<Role> =
     Resource::new(ROLES).ignoring_case().checking_names("a role name");
 /// The names of the roles, by the hashes of their role IDs.
-const NAMES: Collection<String> = Collection::new("role_id/");
-/// The names of the roles with local secret IDs, by their folders.
+const ROLE_ID_INDEX: Collection<String> = Collection::new("role_id/");
+/// The names of the roles with local secret IDs, by [`Role::folder`]. With this index, each cluster
+/// finds its local secret IDs whose role was deleted.
 pub(crate) const LOCAL_ROLES: Collection<String> = Collection::new("local_role/");
 
 /// Maximum length of a role ID or a secret ID.
@@ -28,9 +29,11 @@ pub(crate) const ID_BYTES_MAX: usize = 4096;
 pub(crate) struct Role {
     pub(crate) name: String,
     pub(crate) role_id: String,
-    /// Key of the HMACs of the name and the secret IDs. A new role with the same name has another.
+    /// Key for the HMACs of the role's name and secret IDs. A re-created role gets a new key, so
+    /// the secret IDs of its predecessor do not work.
     pub(crate) hmac_key: Sensitive,
     pub(crate) settings: Settings,
+    /// Token settings that a client has set under their deprecated names. A read shows them.
     #[serde(default)]
     pub(crate) old: OldTokenParams,
 }
@@ -97,7 +100,8 @@ impl Role {
         Self { name, hmac_key: random::uuid().into(), ..Self::default() }
     }
 
-    /// Returns the name of the folder of the role's secret IDs.
+    /// Returns the name of the storage folder with the role's secret IDs: the HMAC of the role's
+    /// name.
     pub(crate) fn folder(&self) -> String {
         self.hmac().sign_hex(self.name.as_bytes())
     }
@@ -114,10 +118,10 @@ impl Role {
         }
 
         if !self.role_id.is_empty() {
-            NAMES.delete(view, &index_key(&self.role_id))?;
+            ROLE_ID_INDEX.delete(view, &index_key(&self.role_id))?;
         }
         role_id.clone_into(&mut self.role_id);
-        NAMES.put(view, &index_key(role_id), &self.name)
+        ROLE_ID_INDEX.put(view, &index_key(role_id), &self.name)
     }
 
     /// Checks the settings, and stores the role.
@@ -134,19 +138,20 @@ impl Role {
         if self.settings.local_secret_ids {
             LOCAL_ROLES.delete(view, &self.folder())?;
         }
-        NAMES.delete(view, &index_key(&self.role_id))?;
+        ROLE_ID_INDEX.delete(view, &index_key(&self.role_id))?;
         ROLES.delete(view, &self.name)
     }
 }
 
-/// A role with the values that each login needs, which are cached while the role is unchanged.
-pub(crate) struct OpenRole {
+/// A role with the values that each login derives from it. It is cached while the role is
+/// unchanged.
+pub(crate) struct PreparedRole {
     pub(crate) role: Role,
     pub(crate) folder: String,
     hmac: Hmac,
 }
 
-impl TryFrom<Role> for OpenRole {
+impl TryFrom<Role> for PreparedRole {
     type Error = Error;
 
     fn try_from(role: Role) -> Result<Self> {
@@ -154,7 +159,7 @@ impl TryFrom<Role> for OpenRole {
     }
 }
 
-impl OpenRole {
+impl PreparedRole {
     pub(crate) async fn get(view: &dyn View, name: &str) -> Result<Option<Arc<Self>>> {
         ROLES.get_parsed(view, name).await
     }
@@ -184,12 +189,12 @@ impl Named {
     }
 }
 
-/// Deletes a role that cannot be read. Its role ID must not lead to a later role with the same name.
-/// Its secret IDs stay, but no role has the key that finds them.
+/// Deletes a role whose record is corrupt, with its index entries. Otherwise its role ID would lead
+/// to a later role with the same name. Its secret IDs stay stored, but no role has their HMAC key.
 pub(crate) async fn delete_damaged(view: &dyn View, name: &str) -> Result<()> {
-    for (key, owner) in NAMES.records(view, "", 0).await? {
+    for (key, owner) in ROLE_ID_INDEX.records(view, "", 0).await? {
         if owner == name {
-            NAMES.delete(view, &key)?;
+            ROLE_ID_INDEX.delete(view, &key)?;
         }
     }
     ROLES.delete(view, name)
@@ -197,7 +202,7 @@ pub(crate) async fn delete_damaged(view: &dyn View, name: &str) -> Result<()> {
 
 /// Returns the name of the role with this role ID.
 pub(crate) async fn name_of(view: &dyn View, role_id: &str) -> Result<Option<String>> {
-    NAMES.get(view, &index_key(role_id)).await
+    ROLE_ID_INDEX.get(view, &index_key(role_id)).await
 }
 
 fn index_key(role_id: &str) -> String {

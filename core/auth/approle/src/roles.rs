@@ -46,6 +46,8 @@ struct SetRoleId {
 
 pub(crate) fn routes(routes: &mut Routes<AppRole>) {
     routes.at("role", "Lists the roles.").list_records(RESOURCE);
+    // The deletion of a role revokes no tokens. `revoking_nothing` and `leaving_tokens` add a
+    // warning that says so and counts them.
     routes
         .at("role/:role_name", "Manages a role.")
         .record_exists(RESOURCE)
@@ -68,6 +70,7 @@ async fn read(_: &AppRole, cx: Context<'_>, name: Named) -> Result<Reply<Shown>>
     Reply::found(role.map(|role| Shown { settings: role.settings, old: role.old }))
 }
 
+/// Creates or updates a role. A new role gets a random role ID unless the request has one.
 async fn write(_: &AppRole, cx: Context<'_>, mut input: Write) -> Result<Reply> {
     let name = input.name.key()?;
     let before = ROLES.get(cx.view, &name).await?;
@@ -76,7 +79,7 @@ async fn write(_: &AppRole, cx: Context<'_>, mut input: Write) -> Result<Reply> 
 
     let mut warnings = Vec::from_iter(adjust_token_type(&cx.request.data, &mut input.settings)?);
     let mut settings = input.settings.apply(Some(&role.settings))?;
-    // `null` means `false` only if the role has another constraint.
+    // A `null` for `bind_secret_id` means `false` only if networks restrict the role.
     let is_null = cx.request.data.get("bind_secret_id").is_some_and(|it| it.is_null());
     settings.bind_secret_id |= is_null && !settings.has_networks();
 
@@ -84,6 +87,7 @@ async fn write(_: &AppRole, cx: Context<'_>, mut input: Write) -> Result<Reply> 
         return Err(Error::invalid("local_secret_ids can only be modified during role creation"));
     }
 
+    // `old` has the token settings that a read also shows under their deprecated names.
     role.old.update(&settings.token, &cx.request.data);
     role.settings = settings;
     let role_id = match input.role_id {
@@ -102,7 +106,8 @@ async fn write(_: &AppRole, cx: Context<'_>, mut input: Write) -> Result<Reply> 
     Ok(Reply::none().with_warnings(warnings.into_iter().map(Warning::in_body)))
 }
 
-/// Accepts the token types of a mount for a role, as Vault does. Returns a warning for them.
+/// Replaces the token types `default-service` and `default-batch`, which are meant for mounts, as
+/// Vault does. Returns a warning if it has replaced one.
 fn adjust_token_type(sent: &Data, changes: &mut Changes<Settings>) -> Result<Option<String>> {
     let given = sent.get("token_type").and_then(|value| value.as_str()).unwrap_or_default();
     let adjusted = match given {
@@ -117,6 +122,7 @@ fn adjust_token_type(sent: &Data, changes: &mut Changes<Settings>) -> Result<Opt
 
 async fn delete(_: &AppRole, cx: Context<'_>, name: Named) -> Result<Reply> {
     let name = name.key()?;
+    // `None` means that the record is corrupt. An operator must still be able to delete it.
     let Some(stored) = Error::unless_damaged(ROLES.get(cx.view, &name).await)? else {
         role::delete_damaged(cx.view, &name).await?;
         return Ok(Reply::none());
@@ -124,7 +130,8 @@ async fn delete(_: &AppRole, cx: Context<'_>, name: Named) -> Result<Reply> {
 
     if let Some(role) = stored {
         role.delete(cx.view)?;
-        // Each cluster finds its local secret IDs without a role in its periodic work.
+        // Local secret IDs need no task here: the periodic work of each cluster finds and deletes
+        // them.
         if !role.settings.local_secret_ids {
             tidy::purge(cx.view, &role.folder(), Scope::Shared)?;
         }

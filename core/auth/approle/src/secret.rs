@@ -8,7 +8,7 @@ use logical::PrefixView;
 use sdk::{Parse, Result, Seconds, View};
 use serde::{Deserialize, Serialize};
 
-use crate::{network::Network, role::OpenRole};
+use crate::{network::Network, role::PreparedRole};
 
 /// Folder of the secret IDs of all roles.
 pub(crate) const SECRETS: &str = "secret_id/";
@@ -47,9 +47,9 @@ impl Secret {
     }
 }
 
-/// A name in the index by expiry time.
+/// The parts of a key in the index by expiry time: `<second>.<folder>.<hash>`.
 pub(crate) struct Expiry<'a> {
-    /// Seconds since 1970 from which the secret ID has expired.
+    /// Unix time from which the secret ID is expired.
     pub(crate) second: i64,
     pub(crate) folder: &'a str,
     pub(crate) hash: &'a str,
@@ -77,6 +77,7 @@ pub(crate) fn is_uuid(text: &str) -> bool {
 /// The part of a mount's data that holds a secret ID.
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) enum Scope {
+    /// Data that replication sends to all clusters.
     Shared,
     /// Data that stays in this cluster.
     Local,
@@ -103,8 +104,12 @@ pub(crate) struct StoredSecret {
 }
 
 impl<'a> Secrets<'a> {
-    pub(crate) fn of(view: &'a dyn View, open: &'a OpenRole) -> Self {
-        Self::in_folder(view, &open.folder, Scope::local_if(open.role.settings.local_secret_ids))
+    pub(crate) fn of(view: &'a dyn View, prepared: &'a PreparedRole) -> Self {
+        Self::in_folder(
+            view,
+            &prepared.folder,
+            Scope::local_if(prepared.role.settings.local_secret_ids),
+        )
     }
 
     pub(crate) fn in_folder(view: &'a dyn View, folder: &'a str, scope: Scope) -> Self {
@@ -169,6 +174,7 @@ impl<'a> Secrets<'a> {
     /// Counts a login. The commit fails if another login has used the secret ID since it was read.
     pub(crate) fn count_use(&self, hash: &str, secret: &mut Secret, now: Timestamp) -> Result<()> {
         match secret.num_uses {
+            // 0 means that the uses are unlimited.
             0 => Ok(()),
             1 => self.remove(hash, secret),
             left => {
@@ -193,6 +199,7 @@ impl<'a> Secrets<'a> {
     }
 
     fn expiry_key(&self, hash: &str, secret: &Secret) -> Option<String> {
+        // The next whole second, so that the index never reports a live secret ID as expired.
         let second = secret.expires?.as_second().saturating_add(1);
         Some(format!("{EXPIRIES}{second:012}.{}.{hash}", self.folder))
     }

@@ -13,16 +13,16 @@ use serde::{Deserialize, Serialize};
 use crate::{
     AppRole, metadata,
     network::{self, Network},
-    role::{Named, OpenRole, Settings, checked_id},
+    role::{Named, PreparedRole, Settings, checked_id},
     secret::{Secret, Secrets},
 };
 
-/// Warning of a revocation that cannot end secret IDs.
-const SURVIVOR: &str = "Secret IDs have no lease. They stay valid until they expire, or until you \
-    destroy them or delete their role.";
+/// Warning for an operator who revokes the leases of the mount, which does not end secret IDs.
+const SECRET_IDS_STAY_VALID: &str = "Secret IDs have no lease. They stay valid until they expire, \
+    or until you destroy them or delete their role.";
 
 /// Time fields of a lookup, which audit entries contain in clear text.
-const TIMES: &[&str] = &["creation_time", "expiration_time", "last_updated_time"];
+const TIME_FIELDS: &[&str] = &["creation_time", "expiration_time", "last_updated_time"];
 /// Expiry time that Vault shows for a secret ID that never expires.
 const NEVER: &str = "0001-01-01T00:00:00Z";
 
@@ -116,15 +116,15 @@ pub(crate) fn routes(routes: &mut Routes<AppRole>) {
         .at("role/:role_name/secret-id", "Generates a secret ID, or lists secret ID accessors.")
         .ignoring_case()
         .list(list)
-        .parsing("metadata", crate::metadata::meaning)
-        .survives_revocation(SURVIVOR)
+        .parsing("metadata", crate::metadata::parse_for_policies)
+        .survives_revocation(SECRET_IDS_STAY_VALID)
         .write(generate)
         .writes(Writes::SharedOrLocal);
     routes
         .at("role/:role_name/custom-secret-id", "Registers a custom secret ID.")
         .ignoring_case()
-        .parsing("metadata", crate::metadata::meaning)
-        .survives_revocation(SURVIVOR)
+        .parsing("metadata", crate::metadata::parse_for_policies)
+        .survives_revocation(SECRET_IDS_STAY_VALID)
         .write(create_custom)
         .writes(Writes::SharedOrLocal);
     routes
@@ -132,6 +132,7 @@ pub(crate) fn routes(routes: &mut Routes<AppRole>) {
         .ignoring_case()
         .write(lookup)
         .writes(Writes::Nothing);
+    // `using_reserve` lets a client destroy a secret ID even if the storage backend is full.
     routes
         .at("role/:role_name/secret-id/destroy", "Destroys a secret ID. Its tokens stay valid.")
         .ignoring_case()
@@ -155,12 +156,12 @@ pub(crate) fn routes(routes: &mut Routes<AppRole>) {
         .writes(Writes::SharedOrLocal);
 }
 
-async fn existing_role(cx: &Context<'_>, name: &Named) -> Result<Arc<OpenRole>> {
-    OpenRole::get(cx.view, &name.key()?).await?.ok_or_else(|| name.missing(Code::NotFound))
+async fn existing_role(cx: &Context<'_>, name: &Named) -> Result<Arc<PreparedRole>> {
+    PreparedRole::get(cx.view, &name.key()?).await?.ok_or_else(|| name.missing(Code::NotFound))
 }
 
 async fn list(_: &AppRole, cx: Context<'_>, input: List) -> Result<Reply<Keys>> {
-    let role = OpenRole::get(cx.view, &input.name.key()?).await?;
+    let role = PreparedRole::get(cx.view, &input.name.key()?).await?;
     let role = role.ok_or_else(|| input.name.missing(Code::InvalidRequest))?;
 
     let secrets = Secrets::of(cx.view, &role);
@@ -180,6 +181,8 @@ async fn create_custom(
     create(&cx, input.create, checked_id("secret_id", input.secret_id.expose())?).await
 }
 
+/// Stores `secret_id` for a role, in place of an expired one with the same value. The maximum TTL
+/// of the mount limits a TTL other than 0.
 async fn create(cx: &Context<'_>, input: Create, secret_id: &str) -> Result<Reply<Created>> {
     let role = existing_role(cx, &input.name).await?;
     let mut secret = new_secret(&role.role.settings, input, cx.now)?;
@@ -209,7 +212,8 @@ async fn create(cx: &Context<'_>, input: Create, secret_id: &str) -> Result<Repl
     Ok(reply.edit(|response| response.data_accessor = Some(secret.accessor.into())))
 }
 
-/// Checks that a request stays within the limits of its role. The record has no expiry time yet.
+/// Returns the record of a new secret ID, without an expiry time. Fails if the request exceeds the
+/// limits of its role.
 fn new_secret(role: &Settings, input: Create, now: Timestamp) -> Result<Secret> {
     if !role.bind_secret_id {
         return Err(Error::invalid("bind_secret_id is not set on the role"));
@@ -311,5 +315,6 @@ fn show(secret: Secret) -> Result<Reply<Shown>> {
         secret_id_ttl: secret.ttl,
         token_bound_cidrs: secret.token_bound_cidrs,
     };
-    Ok(Reply::new(&shown)?.audited(TIMES, &["metadata"]))
+    // Audit entries show the times in plain text, and hash everything in `metadata`.
+    Ok(Reply::new(&shown)?.audited(TIME_FIELDS, &["metadata"]))
 }

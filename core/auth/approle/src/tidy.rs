@@ -14,6 +14,7 @@ use crate::{
 /// Name of the task for expired secret IDs. The name of any other task is the folder of its role.
 const EXPIRED: &str = "expired";
 
+/// A stored background task that deletes secret IDs.
 #[derive(Deserialize, Serialize)]
 struct Task {
     /// Folder of a deleted role; `None` for the expired secret IDs of all roles.
@@ -60,10 +61,11 @@ pub(crate) fn purge(view: &dyn View, folder: &str, scope: Scope) -> Result<()> {
     Task::new(Some(folder.to_owned()), scope).add(view)
 }
 
-/// Adds a task if there are records to delete, and returns which data it has written. A commit
-/// cannot change both shared and local data, so the kind with the older record comes first.
+/// Adds one task if there are records to delete, and returns whether it has written shared or local
+/// data. One commit cannot change both, so the scope with the oldest expired record comes first.
 ///
-/// Only `scopes` are searched for expired secret IDs.
+/// Local secret IDs without a role come before all expired ones. Only `scopes` are searched for
+/// expired secret IDs.
 pub(crate) async fn start(view: &dyn View, now: Timestamp, scopes: &[Scope]) -> Result<Writes> {
     if let Some(folder) = local_folder_without_role(view).await? {
         purge(view, &folder, Scope::Local)?;
@@ -73,7 +75,7 @@ pub(crate) async fn start(view: &dyn View, now: Timestamp, scopes: &[Scope]) -> 
     // A name begins with the expiry time, so the smallest name is the oldest record.
     let mut due = Vec::new();
     for &scope in scopes {
-        let names = expired(&scope.data(view), now, 1).await?;
+        let names = expired_names(&scope.data(view), now, 1).await?;
         due.extend(names.into_iter().map(|name| (name, scope)));
     }
     let Some((_, scope)) = due.into_iter().min() else { return Ok(Writes::Nothing) };
@@ -85,8 +87,10 @@ pub(crate) async fn start(view: &dyn View, now: Timestamp, scopes: &[Scope]) -> 
     })
 }
 
+/// Returns a folder of local secret IDs whose role is deleted, if there is one.
 async fn local_folder_without_role(view: &dyn View) -> Result<Option<String>> {
-    // A role is older than its secret IDs. So in this order, the lists cannot miss a new role.
+    // The folders are listed before the roles. A role is created before its secret IDs, so the
+    // folder of a new role never looks abandoned.
     let folders = view.local().list(SECRETS, "", 0).await?.keys;
     if folders.is_empty() {
         return Ok(None);
@@ -98,7 +102,7 @@ async fn local_folder_without_role(view: &dyn View) -> Result<Option<String>> {
 }
 
 /// Returns at most `limit` names of expired secret IDs from the index, the oldest first.
-async fn expired(data: &dyn View, now: Timestamp, limit: usize) -> Result<Vec<String>> {
+async fn expired_names(data: &dyn View, now: Timestamp, limit: usize) -> Result<Vec<String>> {
     let mut names = data.list(EXPIRIES, "", limit).await?.keys;
     names.retain(|name| Expiry::parse(name).is_some_and(|it| it.second <= now.as_second()));
     Ok(names)
@@ -106,6 +110,7 @@ async fn expired(data: &dyn View, now: Timestamp, limit: usize) -> Result<Vec<St
 
 /// Deletes as many secret IDs as one commit can, and adds the task again if more may be left.
 async fn run(_: &AppRole, call: BackgroundCall<'_>, task: Task) -> Result<()> {
+    // One write of the commit is left for adding the task again.
     let limit = (call.view.writes_max().saturating_sub(1) / KEYS_PER_SECRET).max(1);
     let found = match &task.folder {
         Some(folder) => {
@@ -117,6 +122,7 @@ async fn run(_: &AppRole, call: BackgroundCall<'_>, task: Task) -> Result<()> {
     if found == limit { task.add(call.view) } else { Ok(()) }
 }
 
+/// Deletes at most `limit` secret IDs of one role, and returns how many it has listed.
 async fn delete_all(secrets: &Secrets<'_>, limit: usize) -> Result<usize> {
     let hashes = secrets.hashes(limit).await?;
     let done = sdk::read_each(hashes, |hash| async move {
@@ -128,9 +134,10 @@ async fn delete_all(secrets: &Secrets<'_>, limit: usize) -> Result<usize> {
     Ok(done.await?.len())
 }
 
+/// Deletes at most `limit` expired secret IDs, and returns how many it has listed.
 async fn delete_expired(call: BackgroundCall<'_>, scope: Scope, limit: usize) -> Result<usize> {
     let BackgroundCall { view, now, .. } = call;
-    let names = expired(&scope.data(view), now, limit).await?;
+    let names = expired_names(&scope.data(view), now, limit).await?;
 
     let done = sdk::read_each(&names, |name| async move {
         let Some(Expiry { folder, hash, .. }) = Expiry::parse(name) else { return Ok(None) };

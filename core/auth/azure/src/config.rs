@@ -57,6 +57,7 @@ impl Config {
         Ok(())
     }
 
+    /// Returns the rules for retries. A negative `max_retries` turns them off.
     pub(crate) fn retries(&self) -> Retries {
         Retries {
             count: u32::try_from(self.max_retries).unwrap_or(0).min(RETRIES_MAX),

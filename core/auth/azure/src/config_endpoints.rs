@@ -29,10 +29,10 @@ pub(crate) async fn write(_: &Azure, cx: Context<'_>, changes: Changes<Config>) 
 
     let config = changes.apply(CONFIG.get(cx.view).await?.as_ref())?;
     config.check_delays()?;
-    // This checks the settings, and asks no other system.
+    // `Tenant::new` validates the settings, and sends no request.
     let tenant = Tenant::new(config.clone())?;
     if roles::any_binds_resource(cx.view).await? {
-        reply = tenant.check_for_places(cx.mount, reply)?;
+        reply = tenant.check_resource_bounds(cx.mount, reply)?;
     }
 
     CONFIG.put(cx.view, &config)?;

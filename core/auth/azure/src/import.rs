@@ -1,4 +1,5 @@
-//! What an import writes in addition to the endpoints.
+//! Support for `operator import`: writes the records that the endpoints of this method cannot
+//! create.
 
 use sdk::{Changes, Data, Result, View};
 
@@ -9,8 +10,8 @@ use crate::{
     tenant::Tenant,
 };
 
-/// Stores the parameters of `config` like that endpoint. The tenant and the resource may come from
-/// variables of the server, which an import does not have.
+/// Stores the parameters of `config` as that endpoint does. Accepts an empty tenant or resource,
+/// because the server may get them from environment variables that the import lacks.
 pub fn configure(view: &dyn View, parameters: Data) -> Result<()> {
     let config = Changes::<Config>::from(parameters).apply(None)?;
     config.check_delays()?;
@@ -20,8 +21,8 @@ pub fn configure(view: &dyn View, parameters: Data) -> Result<()> {
     CONFIG.put(view, &config)
 }
 
-/// Returns the data with which the token of an identity can be renewed. `metadata` is that of the
-/// token, with the names of the resource.
+/// Returns the data with which an imported token can be renewed. `metadata` is the token's
+/// metadata, which has the names of the Azure resource.
 pub fn session(role: &str, object_id: &str, metadata: &Data) -> Result<Data> {
     let names = Changes::<Names>::from(metadata.clone()).apply(None)?;
     sdk::session_data(&Session {

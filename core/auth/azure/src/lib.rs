@@ -27,7 +27,7 @@ pub fn open() -> Arc<dyn Backend> {
 }
 
 struct Azure {
-    /// The clients of the last login, with the settings that they were made from.
+    /// The clients of the last login, with the configuration from which they were created.
     tenant: Mutex<Option<Arc<Tenant>>>,
 }
 

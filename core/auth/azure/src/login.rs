@@ -28,7 +28,7 @@ pub(crate) struct Credentials {
     names: Names,
 }
 
-/// What is stored with a token. A renewal compares these facts with the role again.
+/// The data that is stored with a token. A renewal compares it with the role again.
 #[derive(Deserialize, Serialize)]
 pub(crate) struct Session {
     pub(crate) role: String,
@@ -40,6 +40,8 @@ pub(crate) struct Session {
     pub(crate) is_imported: bool,
 }
 
+/// Verifies an access token, and compares its identity with the role. If the role restricts the
+/// Azure resource, Resource Manager must also confirm where the client runs.
 pub(crate) async fn login(
     azure: &Azure,
     cx: Context<'_>,
@@ -61,6 +63,7 @@ pub(crate) async fn login(
     names.validate()?;
     let jwt = Jwt::parse(given.jwt.expose())?;
     let tenant = azure.tenant(CONFIG.get_or_default(cx.view).await?)?;
+    // `once_at` and `once` keep the result of a remote call for a rerun of this handler.
     let token =
         cx.once_at(tenant.destination(&jwt), tenant.config.clone(), tenant.verify(&jwt)).await?;
     token.claims.check_times(cx.now, LEEWAY)?;
@@ -70,7 +73,8 @@ pub(crate) async fn login(
         if names.subscription_id.is_empty() || names.resource_group_name.is_empty() {
             return Err(Error::invalid("subscription_id and resource_group_name are required"));
         }
-        // The server reads only resources that the role could admit.
+        // This check comes first, so that the server reads only resources that the role could
+        // admit.
         role.admit_names(names)?;
         let confirming = names.confirm(&token, tenant.manager(cx.mount)?);
         Placement::clone(&*cx.once(tenant.config.clone(), confirming).await?)
@@ -90,6 +94,8 @@ pub(crate) async fn login(
     Ok(role.token.accept(&cx, subject, session))
 }
 
+/// Returns the user of a login. Its alias is the object ID, and its metadata has the confirmed
+/// names.
 fn subject(role: &str, token: &Token, names: &Names) -> Subject {
     let application = ("app_id", token.claims.text("appid").unwrap_or_default());
     let facts = names.fields().into_iter().chain([application]).filter(|(_, it)| !it.is_empty());

@@ -16,7 +16,7 @@ use tokio::sync::{Mutex, OnceCell};
 
 use crate::{
     error::denied,
-    resource_id::{IDENTITY, MACHINE, ResourceId, SCALE_SET, group_path, same},
+    resource_id::{IDENTITY, MACHINE, ResourceId, SCALE_SET, group_path, same_name},
 };
 
 const COMPUTE_VERSION: &str = "2024-07-01";
@@ -24,8 +24,9 @@ const IDENTITY_VERSION: &str = "2023-01-31";
 /// Maximum number of pages of the identities in a resource group.
 const PAGES_MAX: usize = 50;
 /// Time before its expiry at which the server's token is replaced.
-const MARGIN: Duration = Duration::from_secs(120);
+const EXPIRY_MARGIN: Duration = Duration::from_secs(120);
 
+/// A client of Azure Resource Manager, which caches the server's access token.
 pub(crate) struct Manager {
     url: &'static str,
     login: Login,
@@ -42,10 +43,10 @@ impl Manager {
     /// Returns the description of a resource.
     pub(crate) async fn resource(&self, id: &ResourceId) -> Result<Value> {
         let kind = format!("{}/{}", id.provider, id.types());
-        let version = if same(&kind, MACHINE) || same(&kind, SCALE_SET) {
+        let version = if same_name(&kind, MACHINE) || same_name(&kind, SCALE_SET) {
             COMPUTE_VERSION.to_owned()
         } else {
-            encode(&self.version(id).await?)
+            encode(&self.api_version(id).await?)
         };
         self.get(&format!("{}{}?api-version={version}", self.url, id.path()), &kind).await
     }
@@ -63,7 +64,8 @@ impl Manager {
 
         for _ in 0..PAGES_MAX {
             let page = self.get(&url, IDENTITY).await?;
-            if items(&page, "value").any(|it| same(text(it, "/properties/principalId"), object_id))
+            if items(&page, "value")
+                .any(|it| same_name(text(it, "/properties/principalId"), object_id))
             {
                 return Ok(true);
             }
@@ -77,8 +79,9 @@ impl Manager {
         Err(Error::new(Code::Upstream, "cannot read all identities of the resource group"))
     }
 
-    /// Returns the newest version of the API for the type of a resource, and prefers stable ones.
-    async fn version(&self, id: &ResourceId) -> Result<String> {
+    /// Returns the newest API version for the type of a resource. Prefers stable versions to
+    /// previews.
+    async fn api_version(&self, id: &ResourceId) -> Result<String> {
         let subscription = encode(&id.subscription);
         let provider = encode(&id.provider);
         let path = format!("subscriptions/{subscription}/providers/{provider}");
@@ -87,14 +90,15 @@ impl Manager {
 
         let types = id.types();
         let kind =
-            items(&found, "resourceTypes").find(|it| same(text(it, "/resourceType"), &types));
+            items(&found, "resourceTypes").find(|it| same_name(text(it, "/resourceType"), &types));
         let versions = kind.into_iter().flat_map(|it| items(it, "apiVersions"));
         let best =
             versions.filter_map(Value::as_str).max_by_key(|it| (!it.contains("preview"), *it));
         best.map(str::to_owned).ok_or_else(|| denied("the type of resource_id is unknown"))
     }
 
-    /// Reads a URL. `kind` is the type of the resource, for the name of the permission.
+    /// Reads the JSON at a URL. `kind` is the resource type, with which an error names the missing
+    /// permission.
     async fn get(&self, url: &str, kind: &str) -> Result<Value> {
         let create = || async { Http::new(None, &cloud::process_variables()).await };
         let http = self.http.get_or_try_init(create).await.map_err(upstream)?;
@@ -114,14 +118,18 @@ impl Manager {
         }
     }
 
+    /// Returns the server's access token, and gets a new one shortly before it expires.
     async fn token(&self, http: &Http) -> Result<AccessToken> {
         // Concurrent logins wait here for one request.
         let mut kept = self.token.lock().await;
-        if let Some(token) = kept.as_ref().filter(|it| it.expires > SystemTime::now() + MARGIN) {
+        if let Some(token) =
+            kept.as_ref().filter(|it| it.expires > SystemTime::now() + EXPIRY_MARGIN)
+        {
             return Ok(token.clone());
         }
 
-        let http = http.with_retries(Retries { is_temporary: has_no_token_yet, ..self.retries });
+        let http =
+            http.with_retries(Retries { is_temporary: is_temporary_token_failure, ..self.retries });
         let token =
             self.login.token(&http, "client_id and client_secret").await.map_err(upstream)?;
         Ok(kept.insert(token).clone())
@@ -130,7 +138,7 @@ impl Manager {
 
 /// Reports whether a request for a token should be repeated. The metadata service answers 404 and
 /// 410 during its updates.
-fn has_no_token_yet(response: &Response<Bytes>) -> bool {
+fn is_temporary_token_failure(response: &Response<Bytes>) -> bool {
     let body = serde_json::from_slice(response.body()).unwrap_or_default();
     matches!(response.status().as_u16(), 404 | 410)
         || text(&body, "/error") == "temporarily_unavailable"

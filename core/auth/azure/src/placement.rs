@@ -1,8 +1,10 @@
-//! Finds out where the holder of a token runs.
+//! Finds out on which Azure resource the holder of a token runs. This is the client's *placement*.
 //!
 //! A client names its resource, but one user-assigned identity can belong to machines in several
-//! places. So the names must be those in the token's claims (CVE-2025-3879), and Resource Manager
-//! must confirm that the resource still has the identity.
+//! resource groups. So the names must match the token's claims (CVE-2025-3879), and Resource
+//! Manager must confirm that the resource still has the identity.
+//!
+//! The *host* of a token is the resource that has requested it, such as a virtual machine.
 
 use sdk::{Code, Error, JsonSchema, Result};
 use serde::{Deserialize, Serialize};
@@ -11,8 +13,8 @@ use serde_json::Value;
 use crate::{
     error::denied,
     manager::{Manager, text},
-    resource_id::{MACHINE, ResourceId, SCALE_SET, is_segment, same},
-    tenant::{NO_PLACE, Token},
+    resource_id::{MACHINE, ResourceId, SCALE_SET, is_segment, same_name},
+    tenant::{Token, UNPROVEN_RESOURCE},
 };
 
 /// The names of a resource. In a request, they are only what the client says.
@@ -64,18 +66,20 @@ impl Names {
         Ok(())
     }
 
-    /// Returns the names that the claims of a token confirm. Policy templates can use them.
+    /// Returns the names that the claims of a token confirm, and leaves the others empty. Policy
+    /// templates can use the result, so it must have no name that only the client asserts.
     pub(crate) fn in_claims(&self, token: &Token) -> Self {
         match token.host.as_ref().or(token.identity.as_ref()) {
-            Some(claimed) if self.contains(claimed) => self.confirmed_by(claimed),
+            Some(claimed) if self.group_contains(claimed) => self.confirmed_by(claimed),
             _ => Self::default(),
         }
     }
 
-    /// Returns the names that agree with the ID of a resource in the named resource group.
+    /// Returns these names without the resource names that differ from `claimed`. The caller has
+    /// checked the subscription and the resource group.
     fn confirmed_by(&self, claimed: &ResourceId) -> Self {
         let name = |given: &str, kind| match claimed.name_as(kind) {
-            Some(name) if same(name, given) => given.to_owned(),
+            Some(name) if same_name(name, given) => given.to_owned(),
             _ => String::new(),
         };
         let is_resource =
@@ -90,23 +94,26 @@ impl Names {
 
     /// Confirms the names with the claims of a token and with Resource Manager.
     pub(crate) async fn confirm(&self, token: &Token, manager: &Manager) -> Result<Placement> {
-        let named = self.resource()?;
-        let Some(host) = &token.host else { return self.without_host(named, token, manager).await };
+        let named = self.named_resource()?;
+        let Some(host) = &token.host else {
+            return self.confirm_without_host(named, token, manager).await;
+        };
         let named = named.ok_or_else(|| {
             Error::invalid("one of vm_name, vmss_name and resource_id must be provided")
         })?;
 
-        // A machine of a flexible scale set is a resource of its own, which names the scale set.
-        let is_member = !self.vmss_name.is_empty() && host.name_as(MACHINE).is_some();
-        let is_named = is_member || host.is_within(&named);
-        if !self.contains(host) || !is_named {
+        // A machine of a flexible scale set has its own resource ID. Only its description names the
+        // scale set.
+        let is_set_member = !self.vmss_name.is_empty() && host.name_as(MACHINE).is_some();
+        let is_named = is_set_member || host.is_within(&named);
+        if !self.group_contains(host) || !is_named {
             return Err(denied(
                 "the claims xms_az_rid and xms_mirid of the token do not match the named resource",
             ));
         }
 
-        let resource = manager.resource(if is_member { host } else { &named }).await?;
-        if is_member && !is_in_set(&resource, &named) {
+        let resource = manager.resource(if is_set_member { host } else { &named }).await?;
+        if is_set_member && !is_in_set(&resource, &named) {
             return Err(denied("the machine is not in the scale set vmss_name"));
         }
         if !has_identity(&resource, &token.object_id) {
@@ -117,10 +124,14 @@ impl Names {
         Ok(Placement { names, location: text(&resource, "/location").to_owned() })
     }
 
-    /// Confirms the place for a token that names no host. A system-assigned identity is where its
-    /// resource is. The holder of a workload identity can be anywhere, so the resource group of the
-    /// identity counts, and it has no location and no scale set.
-    async fn without_host(
+    /// Confirms the placement for a token that names no host. Tries these proofs in order:
+    ///
+    /// 1. The named resource has the token's identity as its system-assigned identity.
+    /// 2. If the token is not for Resource Manager: the same holds for a machine in the named scale
+    ///    set.
+    /// 3. Otherwise: the token's identity is a user-assigned one in the named resource group. Its
+    ///    holder can run anywhere, so the result has no location and no scale set.
+    async fn confirm_without_host(
         &self,
         named: Option<ResourceId>,
         token: &Token,
@@ -129,7 +140,7 @@ impl Names {
         let Self { subscription_id: subscription, resource_group_name: group, .. } = self;
         if let Some(id) = named.filter(|it| !it.is_identity()) {
             match manager.resource(&id).await {
-                Ok(it) if same(text(&it, "/identity/principalId"), &token.object_id) => {
+                Ok(it) if same_name(text(&it, "/identity/principalId"), &token.object_id) => {
                     let location = text(&it, "/location").to_owned();
                     return Ok(Placement { names: self.confirmed_by(&id), location });
                 }
@@ -141,9 +152,13 @@ impl Names {
             }
         }
 
-        // With another audience, the holder may be a machine elsewhere that shares the identity.
+        // Only tokens for Resource Manager name a machine. The holder of another token may be a
+        // machine elsewhere that shares the identity, so the third proof does not apply.
         if !token.is_for_manager {
-            return self.in_flexible_set(token, manager).await?.ok_or_else(|| denied(NO_PLACE));
+            return self
+                .confirm_in_flexible_set(token, manager)
+                .await?
+                .ok_or_else(|| denied(UNPROVEN_RESOURCE));
         }
         if !manager.has_identity(subscription, group, &token.object_id).await? {
             return Err(denied(
@@ -159,10 +174,15 @@ impl Names {
         Ok(Placement { names, location: String::new() })
     }
 
-    /// Returns the place of a system-assigned identity whose machine is in a flexible scale set.
-    async fn in_flexible_set(&self, token: &Token, manager: &Manager) -> Result<Option<Placement>> {
+    /// Returns the placement if the machine `vm_name` has the token's identity as its
+    /// system-assigned one, and belongs to the flexible scale set `vmss_name`.
+    async fn confirm_in_flexible_set(
+        &self,
+        token: &Token,
+        manager: &Manager,
+    ) -> Result<Option<Placement>> {
         let of_machine = Self { vmss_name: String::new(), ..self.clone() };
-        let (Some(set), Some(id)) = (self.resource()?, of_machine.resource()?) else {
+        let (Some(set), Some(id)) = (self.named_resource()?, of_machine.named_resource()?) else {
             return Ok(None);
         };
         if self.vm_name.is_empty() || self.vmss_name.is_empty() {
@@ -174,7 +194,7 @@ impl Names {
             machine => machine?,
         };
 
-        let is_confirmed = same(text(&machine, "/identity/principalId"), &token.object_id)
+        let is_confirmed = same_name(text(&machine, "/identity/principalId"), &token.object_id)
             && is_in_set(&machine, &set);
         if !is_confirmed {
             return Ok(None);
@@ -185,12 +205,14 @@ impl Names {
         }))
     }
 
-    fn contains(&self, resource: &ResourceId) -> bool {
+    /// Reports whether a resource is in the named subscription and resource group.
+    fn group_contains(&self, resource: &ResourceId) -> bool {
         resource.is_in(&self.subscription_id, &self.resource_group_name)
     }
 
-    /// Returns the ID of the named resource, which is in the named resource group.
-    fn resource(&self) -> Result<Option<ResourceId>> {
+    /// Returns the ID of the named scale set, or else machine, or else other resource. Fails if the
+    /// ID is outside the named resource group.
+    fn named_resource(&self) -> Result<Option<ResourceId>> {
         let Self { subscription_id: subscription, resource_group_name: group, .. } = self;
         let start = format!("/subscriptions/{subscription}/resourceGroups/{group}/providers");
         let id = match (self.vmss_name.as_str(), self.vm_name.as_str(), self.resource_id.as_str()) {
@@ -201,7 +223,7 @@ impl Names {
         };
 
         match ResourceId::parse(&id) {
-            Some(id) if self.contains(&id) => Ok(Some(id)),
+            Some(id) if self.group_contains(&id) => Ok(Some(id)),
             _ => Err(Error::invalid(
                 "resource_id does not match subscription_id and resource_group_name",
             )),
@@ -220,5 +242,5 @@ fn has_identity(resource: &Value, object_id: &str) -> bool {
     let assigned = resource.pointer("/identity/userAssignedIdentities").and_then(Value::as_object);
     let mut identities =
         assigned.into_iter().flat_map(|it| it.values()).chain(resource.get("identity"));
-    identities.any(|it| same(text(it, "/principalId"), object_id))
+    identities.any(|it| same_name(text(it, "/principalId"), object_id))
 }

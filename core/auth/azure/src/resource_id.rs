@@ -14,7 +14,7 @@ pub(crate) struct ResourceId {
     pub(crate) subscription: String,
     pub(crate) group: String,
     pub(crate) provider: String,
-    /// The type and the name of the resource, after those of its parents.
+    /// The type and the name of each parent, the topmost first, and then of the resource itself.
     levels: Vec<Level>,
 }
 
@@ -31,8 +31,8 @@ impl Level {
     }
 
     const fn is_same(&self, other: &Self) -> bool {
-        same(self.kind.as_str(), other.kind.as_str())
-            && same(self.name.as_str(), other.name.as_str())
+        same_name(self.kind.as_str(), other.kind.as_str())
+            && same_name(self.name.as_str(), other.name.as_str())
     }
 }
 
@@ -49,8 +49,9 @@ impl ResourceId {
         else {
             return None;
         };
-        let has_words =
-            same(a, "subscriptions") && same(b, "resourceGroups") && same(c, "providers");
+        let has_words = same_name(a, "subscriptions")
+            && same_name(b, "resourceGroups")
+            && same_name(c, "providers");
         if !has_words || levels.is_empty() {
             return None;
         }
@@ -68,25 +69,27 @@ impl ResourceId {
         self.levels.iter().map(|level| level.kind.as_str()).collect::<Vec<_>>().join("/")
     }
 
-    /// Returns the name of the resource or of its topmost parent, if it has this provider and type.
+    /// Returns the name at the topmost level, if that level has the type `kind`, such as
+    /// [`MACHINE`].
     pub(crate) fn name_as(&self, kind: &str) -> Option<&str> {
         let top = self.levels.first()?;
         let own_kind = format!("{}/{}", self.provider, top.kind);
-        if same(&own_kind, kind) { Some(&top.name) } else { None }
+        if same_name(&own_kind, kind) { Some(&top.name) } else { None }
     }
 
+    /// Reports whether the ID is that of a user-assigned identity.
     pub(crate) fn is_identity(&self) -> bool {
         self.name_as(IDENTITY).is_some()
     }
 
     pub(crate) fn is_in(&self, subscription: &str, group: &str) -> bool {
-        same(&self.subscription, subscription) && same(&self.group, group)
+        same_name(&self.subscription, subscription) && same_name(&self.group, group)
     }
 
     /// Reports whether this resource is `other`, or a part of it.
     pub(crate) fn is_within(&self, other: &Self) -> bool {
         self.is_in(&other.subscription, &other.group)
-            && same(&self.provider, &other.provider)
+            && same_name(&self.provider, &other.provider)
             && self.levels.len() >= other.levels.len()
             && self.levels.iter().zip(&other.levels).all(|(own, other)| own.is_same(other))
     }
@@ -113,8 +116,8 @@ pub(crate) fn is_segment(name: &str) -> bool {
         && !name.contains(|it: char| matches!(it, '/' | '\\') || it.is_control())
 }
 
-/// Compares two names without the case of ASCII letters. Azure tells some names apart that have the
-/// same lower case in Unicode.
-pub(crate) const fn same(one: &str, other: &str) -> bool {
+/// Compares two names, ignoring the case of ASCII letters only. Azure distinguishes some names that
+/// have the same lower case in Unicode.
+pub(crate) const fn same_name(one: &str, other: &str) -> bool {
     one.eq_ignore_ascii_case(other)
 }

@@ -12,13 +12,13 @@ use crate::{
     config::CONFIG,
     error::denied,
     placement::{Names, Placement},
-    resource_id::same,
+    resource_id::same_name,
     tenant::Tenant,
 };
 
 /// The roles, by their names in lower case.
 pub(crate) const ROLES: Collection<Role> = Collection::new("role/");
-/// The roles, as clients name them.
+/// The roles as an API resource, which converts a name from a request to a key.
 pub(crate) const RESOURCE: Resource<Role> = Resource::new(ROLES).ignoring_case();
 /// Maximum number of values in each list of a role.
 const ITEMS_MAX: usize = 1000;
@@ -53,12 +53,13 @@ type Write = sdk::RoleWrite<Settings>;
 impl Settings {
     /// Reports whether the role has conditions for the resource that logs in.
     pub(crate) fn binds_resource(&self) -> bool {
-        self.of_resource().iter().any(|list| !list.is_empty())
+        self.resource_bounds().iter().any(|list| !list.is_empty())
     }
 
+    /// Fails unless the role allows the identity with this object ID.
     pub(crate) fn admit_principal(&self, object_id: &str) -> Result<()> {
         let principals = &self.bound_service_principal_ids;
-        if !self.names_principals() {
+        if !self.restricts_principals() {
             return Err(denied(NO_PRINCIPALS));
         }
         if *principals != ["*"] && !admits(principals, object_id) {
@@ -67,6 +68,7 @@ impl Settings {
         Ok(())
     }
 
+    /// Fails unless the role allows both the identity and one of its groups.
     pub(crate) fn admit_identity(&self, object_id: &str, groups: &[String]) -> Result<()> {
         self.admit_principal(object_id)?;
         let bound_groups = &self.bound_group_ids;
@@ -77,6 +79,7 @@ impl Settings {
         Err(denied("groups not authorized"))
     }
 
+    /// Fails unless the role allows the subscription, the resource group and the scale set.
     pub(crate) fn admit_names(&self, names: &Names) -> Result<()> {
         for (bound, value, what) in [
             (&self.bound_subscription_ids, &names.subscription_id, "subscription"),
@@ -90,6 +93,7 @@ impl Settings {
         Ok(())
     }
 
+    /// Fails unless the role allows the names and the location of a resource.
     pub(crate) fn admit_placement(&self, placement: &Placement) -> Result<()> {
         self.admit_names(&placement.names)?;
         // Some types of resources have the location `West Europe` in place of `westeurope`.
@@ -100,7 +104,8 @@ impl Settings {
         Err(denied("location not authorized"))
     }
 
-    const fn of_resource(&self) -> [&Vec<String>; 4] {
+    /// Returns the lists that restrict the resource on which a client runs.
+    const fn resource_bounds(&self) -> [&Vec<String>; 4] {
         let Self { bound_subscription_ids, bound_resource_groups, .. } = self;
         [
             bound_subscription_ids,
@@ -110,15 +115,16 @@ impl Settings {
         ]
     }
 
-    /// Vault refuses the logins of a role in which both lists are empty, or both are `*`.
-    fn names_principals(&self) -> bool {
+    /// Reports whether the role restricts the identities. As in Vault, nobody can log in if the
+    /// lists of principals and groups are both empty, or both `*`.
+    fn restricts_principals(&self) -> bool {
         let lists = [&self.bound_service_principal_ids, &self.bound_group_ids];
         !lists.iter().all(|list| list.is_empty()) && !lists.iter().all(|list| **list == ["*"])
     }
 
     fn validate(&self) -> Result<()> {
         let mut lists = vec![&self.bound_service_principal_ids, &self.bound_group_ids];
-        lists.extend(self.of_resource());
+        lists.extend(self.resource_bounds());
 
         if lists.iter().all(|list| list.is_empty()) {
             let text = "must have at least one bound constraint when creating/updating a role";
@@ -133,9 +139,10 @@ impl Settings {
     }
 }
 
-/// Reports whether a list has no condition, or has the value. An empty value is an unknown fact.
+/// Reports whether the list `bound` is empty or contains the value. An empty value is unconfirmed,
+/// and matches no item.
 fn admits(bound: &[String], value: &str) -> bool {
-    bound.is_empty() || (!value.is_empty() && bound.iter().any(|it| same(it, value)))
+    bound.is_empty() || (!value.is_empty() && bound.iter().any(|it| same_name(it, value)))
 }
 
 /// Reports whether a role has conditions for the resource that logs in.
@@ -156,20 +163,21 @@ pub(crate) async fn write(_: &Azure, cx: Context<'_>, input: Write) -> Result<Re
     let settings = input.changes.apply(before.as_ref().map(|role| &role.settings))?;
     settings.validate()?;
 
+    // `old` has the token settings that a read also shows under their deprecated names.
     let mut old = before.map(|role| role.old).unwrap_or_default();
     old.update(&settings.token, &cx.request.data);
 
-    let mut reply = if settings.names_principals() {
+    let mut reply = if settings.restricts_principals() {
         Reply::none()
     } else {
         Reply::warning(format!("nobody can log in with this role: {NO_PRINCIPALS}"))
     };
 
-    // A role may be written before the configuration, whose write then makes this check.
+    // If the mount has no configuration yet, the write of the configuration makes this check.
     if settings.binds_resource()
         && let Some(tenant) = CONFIG.get(cx.view).await?.and_then(|it| Tenant::new(it).ok())
     {
-        reply = tenant.check_for_places(cx.mount, reply)?;
+        reply = tenant.check_resource_bounds(cx.mount, reply)?;
     }
     ROLES.put(cx.view, &name, &Role { settings, old })?;
     Ok(reply)

@@ -12,11 +12,11 @@ use serde_json::Value;
 
 use crate::{config::Config, manager::Manager, resource_id::ResourceId};
 
-/// Difference of the clocks that the server tolerates.
+/// Clock skew that the server tolerates in the times of a token.
 pub(crate) const LEEWAY: Duration = Duration::from_secs(60);
 
-/// The audiences of Resource Manager in all clouds. Their tokens name the machine that has asked for
-/// them. Tokens for an application of the tenant do not.
+/// The audiences of Resource Manager in all clouds. A token for one of them names the machine that
+/// has requested it. A token for an application of the tenant does not.
 const MANAGER_AUDIENCES: [&str; 6] = [
     "https://management.azure.com",
     "https://management.core.windows.net",
@@ -25,10 +25,10 @@ const MANAGER_AUDIENCES: [&str; 6] = [
     "https://management.usgovcloudapi.net",
     "https://management.core.usgovcloudapi.net",
 ];
-/// The consequence of another audience.
-pub(crate) const NO_PLACE: &str = "a token that does not name its machine proves a subscription, \
-    resource group, location or scale set only for the system-assigned identity of the named \
-    resource; for other identities, set resource to the URL of Azure Resource Manager";
+/// Explains what a token cannot prove if its audience is not Resource Manager.
+pub(crate) const UNPROVEN_RESOURCE: &str = "a token that does not name its machine proves a \
+    subscription, resource group, location or scale set only for the system-assigned identity of \
+    the named resource; for other identities, set resource to the URL of Azure Resource Manager";
 
 /// The clients for one configuration.
 pub(crate) struct Tenant {
@@ -104,18 +104,19 @@ impl Tenant {
         Ok(&self.manager)
     }
 
-    /// Checks that roles can bind the place of a resource. Adds a warning to the reply if only some
-    /// identities can prove their place.
-    pub(crate) fn check_for_places(&self, mount: &MountInfo, reply: Reply) -> Result<Reply> {
+    /// Fails if the mount may not call Resource Manager, which roles with resource bounds need.
+    /// Adds a warning to the reply if the audience lets only some identities prove their resource.
+    pub(crate) fn check_resource_bounds(&self, mount: &MountInfo, reply: Reply) -> Result<Reply> {
         self.manager(mount)?;
-        Ok(if self.is_for_manager() { reply } else { reply.with_warning(NO_PLACE) })
+        Ok(if self.is_for_manager() { reply } else { reply.with_warning(UNPROVEN_RESOURCE) })
     }
 
     fn is_for_manager(&self) -> bool {
         MANAGER_AUDIENCES.contains(&self.audience.trim_end_matches('/'))
     }
 
-    /// Returns the destination for `Context::once_at` of the verification of a token.
+    /// Returns the queue in which `Context::once_at` runs the verification of a token. Tokens with
+    /// a cached key have their own queue, so they are accepted while the issuer hangs.
     pub(crate) fn destination(&self, jwt: &Jwt) -> &'static str {
         Issuer::destination(std::slice::from_ref(&self.issuer), jwt)
     }
@@ -140,7 +141,8 @@ impl Tenant {
             return Err(Error::invalid("the token lacks the claim oid or exp"));
         };
 
-        // A system-assigned identity has the ID of its host.
+        // `xms_az_rid` names the host. `xms_mirid` names a user-assigned identity, or the host
+        // itself if the identity is system-assigned.
         let mut host = resource_in(&claims, "xms_az_rid")?;
         let mut identity = None;
         match resource_in(&claims, "xms_mirid")? {

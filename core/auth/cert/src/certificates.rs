@@ -44,21 +44,24 @@ pub(crate) fn lookup_key(name: &Name) -> String {
     key_of(name, str::to_owned)
 }
 
-/// Returns the [`lookup_key`] of a name without repeated spaces, which mean nothing in a chain.
+/// Returns the [`lookup_key`] of a name without repeated spaces, which chain validation ignores.
 pub(crate) fn plain_lookup_key(name: &Name) -> String {
     key_of(name, |text| text.split_ascii_whitespace().collect::<Vec<_>>().join(" "))
 }
 
-fn key_of(name: &Name, spell: fn(&str) -> String) -> String {
+/// Hashes the common name in lower case, or else all values of the name. `normalize` converts each
+/// value first.
+fn key_of(name: &Name, normalize: fn(&str) -> String) -> String {
     let mut values: Vec<_> = match name.common_name() {
-        "" => name.texts().into_iter().map(spell).collect(),
-        name => vec![spell(name)],
+        "" => name.texts().into_iter().map(normalize).collect(),
+        name => vec![normalize(name)],
     };
     values.sort_unstable();
     hex::encode(crypto::hash::sha256(values.join("\0").to_lowercase().as_bytes()))
 }
 
-/// Converts a time. The year 9999 means "never", and its last day is outside the range of the result.
+/// Converts a Unix time. Certificates use the last day of the year 9999 for "never", which becomes
+/// `Timestamp::MAX`.
 pub(crate) fn timestamp(seconds: i64) -> Timestamp {
     Timestamp::from_second(seconds).unwrap_or(Timestamp::MAX)
 }
@@ -68,6 +71,7 @@ pub(crate) fn decimal(serial: &[u8]) -> String {
     const BASE: u64 = 1_000_000_000;
     // Groups of nine digits, the lowest first.
     let mut groups = vec![0_u64];
+    // Each byte multiplies the number by 256, and is then added.
     for byte in serial {
         let mut carry = u64::from(*byte);
         for group in &mut groups {

@@ -62,7 +62,8 @@ impl Constraints {
         Ok(())
     }
 
-    /// Returns the first field that a certificate with these alternative names does not meet.
+    /// Returns the name of the first constraint that a certificate does not meet. `names` are the
+    /// certificate's alternative names.
     pub(crate) fn unmet(&self, client: &Certificate, names: &AltNames) -> Option<&'static str> {
         let subject = &client.subject;
         let common_name = [subject.common_name()];
@@ -100,11 +101,13 @@ pub(crate) fn check_size(field: &str, list: &List) -> Result<()> {
     Ok(())
 }
 
-/// Returns the text of an extension. As in Vault, a value of another type counts as empty.
+/// Returns the text of an extension, if the certificate has it. As in Vault, a value that is no
+/// ASN.1 string counts as empty.
 pub(crate) fn extension_text(client: &Certificate, id: Oid) -> Option<String> {
     client.extension(id).map(|value| text(value).unwrap_or_default())
 }
 
+/// Reports whether a list is empty, or one of its glob patterns matches one of the names.
 fn allows<'a>(patterns: &List, mut names: impl Iterator<Item = &'a str>) -> bool {
     let patterns = patterns.as_deref().unwrap_or_default();
     patterns.is_empty() || names.any(|name| patterns.iter().any(|pattern| glob(pattern, name)))
@@ -126,6 +129,7 @@ impl<'a> Requirement<'a> {
     }
 }
 
+/// Reports whether a certificate meets one item of `required_extensions`.
 fn has_extension(client: &Certificate, item: &str) -> bool {
     let Some(Requirement { id, pattern, is_hex }) = Requirement::parse(item) else { return false };
     if is_hex {

@@ -95,16 +95,18 @@ pub(crate) async fn write(_: &CertMethod, cx: Context<'_>, input: Write) -> Resu
         (false, true) => Bytes::from(input.crl),
         (true, false) => {
             check_url("url", &url)?;
+            // `once_at` keeps the download for a rerun of this handler.
             Bytes::clone(&*cx.once_at(&url, url.clone(), download(&url)).await?)
         }
         _ => return Err(Error::invalid("one of 'crl' or 'url' must be provided")),
     };
 
+    // A large list takes long to parse, so `compute` does that on another thread.
     let parsed = cx.compute(file, ParsedFile::new).await?;
     let mut source = None;
     if !url.is_empty() {
         parsed.check_signature(cx.view).await?;
-        source = Some(Source { url, due: due(&parsed.list.description, cx.now) });
+        source = Some(Source { url, due: next_download(&parsed.list.description, cx.now) });
     }
     parsed.list.store(cx.view, &name, source).await?;
     Ok(Reply::none())
@@ -131,16 +133,18 @@ pub(crate) async fn refresh(_: &CertMethod, call: BackgroundCall<'_>, name: Stri
         return Ok(());
     };
 
-    let fetched = successor(call.view, &url, &before, call.now).await;
-    // The catalog is read for the commit only now, so that downloads of other lists cause no conflict.
+    let fetched = download_replacement(call.view, &url, &before, call.now).await;
+    // The commit checks the catalog only from this read on. So the refresh of another list during
+    // the download causes no conflict.
     let mut catalog = CATALOG.get_or_default(call.view).await?;
+    // The download is dropped if the list was changed or deleted in the meantime.
     let Some(list) = catalog.lists.get_mut(&name).filter(|it| **it == before) else {
         return Ok(());
     };
 
     match fetched {
         Ok(new) => {
-            let due = due(&new.description, call.now);
+            let due = next_download(&new.description, call.now);
             new.store(call.view, &name, Some(Source { url, due })).await
         }
         Err(error) => {
@@ -154,8 +158,8 @@ pub(crate) async fn refresh(_: &CertMethod, call: BackgroundCall<'_>, name: Stri
     }
 }
 
-/// Downloads a list that may replace the list `before`.
-async fn successor(
+/// Downloads the replacement of the list `before`. Fails if it is older or has another issuer.
+async fn download_replacement(
     view: &dyn View,
     url: &str,
     before: &Description,
@@ -177,7 +181,8 @@ async fn successor(
     Ok(parsed.list)
 }
 
-fn due(list: &Description, now: Timestamp) -> Timestamp {
+/// Returns the time of the next download of a list.
+fn next_download(list: &Description, now: Timestamp) -> Timestamp {
     let latest = later(now, REFRESH_TIME_MAX);
     match list.next_update {
         Some(time) if time <= now => later(now, RETRY_TIME),
@@ -231,8 +236,9 @@ impl ParsedFile {
         Ok(Self { list: Prepared::new(&crl)?, issuer: crl.issuer.clone(), der })
     }
 
-    /// Verifies the signature, if a role has an authority with the name of the issuer. Downloads
-    /// usually have no TLS, so somebody on the way could otherwise remove entries.
+    /// Verifies the signature if a role has an authority with the issuer's name, and succeeds
+    /// otherwise. Downloads usually have no TLS, so an attacker on the network could remove
+    /// entries.
     async fn check_signature(&self, view: &dyn View) -> Result<()> {
         let issuer = plain_lookup_key(&self.issuer);
         let mut names = BTreeSet::new();

@@ -1,4 +1,5 @@
-//! What an import writes in addition to the endpoints.
+//! Support for `operator import`: writes the records that the endpoints of this method cannot
+//! create.
 
 use std::collections::BTreeMap;
 
@@ -35,7 +36,8 @@ pub async fn crl(
     })?;
 
     let next_update = download.as_ref().and_then(|it| it.next_update);
-    // Both times are in the past, so a download is due and its list counts as newer.
+    // `due` and the list's `this_update` are in 1970. So a download is due at once, and the
+    // downloaded list counts as newer.
     let source = download.map(|it| Source { url: it.url, due: Timestamp::UNIX_EPOCH });
     if let Some(source) = &source {
         check_url("url", &source.url)?;
@@ -45,7 +47,7 @@ pub async fn crl(
     list.store(view, name, source).await
 }
 
-/// Parses decimal digits. Like a login, it keeps only the last bytes of a longer number.
+/// Parses a serial number in decimal digits. Keeps only the last 20 bytes, as a login does.
 fn serial(digits: &str) -> Option<Serial> {
     let mut serial = Serial::default();
     for digit in digits.chars() {

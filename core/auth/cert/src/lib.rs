@@ -1,4 +1,8 @@
 //! The auth method `cert`: logins with the certificate of a TLS client.
+//!
+//! Start reading in `login`. It finds candidate roles in the index of `role`, checks their
+//! `constraints`, verifies the chain in `trusted`, and asks the CRLs (`revoked`) and OCSP servers
+//! (`responders`).
 
 mod certificates;
 mod config;
@@ -58,6 +62,7 @@ impl Engine for CertMethod {
     }
 
     async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {
+        // The lists are shared data, which only the primary cluster may change.
         if call.is_primary { crls::plan_refreshes(call).await } else { Ok(()) }
     }
 

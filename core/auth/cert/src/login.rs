@@ -25,11 +25,12 @@ use crate::{
     trusted::{Presented, TrustedRole},
 };
 
-/// OpenBao's texts. They do not tell which roles exist.
+/// OpenBao's texts for refused clients. They do not reveal which roles exist.
 const NO_CERTIFICATE: &str = "no client certificate found";
 const NO_ROLE: &str = "invalid certificate or no client certificate supplied";
 
-/// Number of roles that one login reads through the cache. A commit can check only few reads.
+/// Number of roles that one login reads through the cache of parsed values. The commit checks each
+/// such read, and can check only a few.
 const CACHED_READS_MAX: usize = 4;
 
 #[derive(Deserialize, JsonSchema)]
@@ -39,7 +40,7 @@ pub(crate) struct Credentials {
     name: String,
 }
 
-/// What is stored with a token.
+/// The data that is stored with a token for its renewal.
 #[derive(Deserialize, Serialize)]
 pub(crate) struct Session {
     pub(crate) role: String,
@@ -51,9 +52,9 @@ pub(crate) struct Session {
 }
 
 impl Session {
-    /// Reports whether a certificate is that of the login. Anybody can copy the described fields, so
-    /// the caller must also verify the chain.
-    fn is_of(&self, own: &Certificate) -> bool {
+    /// Reports whether a certificate is the one of the login. Anybody can copy the fields in
+    /// `described` into a certificate, so the caller must also verify the chain.
+    fn matches_certificate(&self, own: &Certificate) -> bool {
         match &self.described {
             Some(described) => metadata(own).iter().all(|(key, it)| described.get(key) == Some(it)),
             None => own.fingerprint() == self.fingerprint,
@@ -80,6 +81,7 @@ struct Admission<'a> {
     now: Timestamp,
     /// Names of the roles that may trust the client and are not tried yet.
     candidates: BTreeSet<String>,
+    /// Number of roles that were read so far.
     reads: usize,
     /// Why the roles that were tried have refused the client.
     causes: Vec<String>,
@@ -105,7 +107,7 @@ impl<'a> Admission<'a> {
     }
 
     /// Returns the next role whose constraints the client meets. The chain is not verified yet.
-    async fn next(&mut self) -> Result<Option<Match>> {
+    async fn next_match(&mut self) -> Result<Option<Match>> {
         while let Some(name) = self.candidates.pop_first() {
             self.reads += 1;
             let role = if self.reads <= CACHED_READS_MAX {
@@ -138,7 +140,8 @@ impl<'a> Admission<'a> {
         false
     }
 
-    /// Returns the first role that admits the client, or the text of the refusal.
+    /// Returns the first role that admits the client, or the text of the refusal. A role needs one
+    /// valid certification path that neither a CRL nor an OCSP server revokes.
     async fn decide<C: Sync>(
         mut self,
         method: &CertMethod,
@@ -148,12 +151,13 @@ impl<'a> Admission<'a> {
     ) -> Result<Decision> {
         let now = self.now;
         let mut refusal = NO_ROLE.to_owned();
-        while let Some(Match { name, role }) = self.next().await? {
+        while let Some(Match { name, role }) = self.next_match().await? {
             for path in role.paths(self.client, now) {
                 let path = match path {
                     Ok(path) => path,
                     Err(why) => {
-                        // This role is nearer to a match than those whose constraints have failed.
+                        // The log shows only the first causes, and this one says more than an unmet
+                        // constraint.
                         self.causes.insert(0, format!("role {name}: {why}"));
                         continue;
                     }
@@ -185,6 +189,7 @@ impl<'a> Admission<'a> {
     }
 }
 
+/// Parses the certificates of the TLS handshake. The error is the text for the client.
 fn presented(peer: &Peer) -> Result<Presented, &'static str> {
     let (own, others) = peer.certificates.split_first().ok_or(NO_CERTIFICATE)?;
     let others = others.iter().filter_map(|der| Certificate::parse(der)).collect();
@@ -200,7 +205,8 @@ pub(crate) async fn login(
     let client = presented(&cx.request.peer).map_err(Error::invalid)?;
     let config = CONFIG.get_or_default(cx.view).await?;
 
-    // The client chooses the number of certificates and the sizes of their keys.
+    // The client chooses the number of certificates and their key sizes, so verification may take
+    // long. `spend` lets other tasks run first.
     sdk::budget::spend(sdk::budget::LARGE).await;
     let admission = Admission::new(cx.view, &client, &given.name, cx.now).await?;
     let own = &client.own;
@@ -235,7 +241,7 @@ pub(crate) async fn login(
     Ok(role.token.accept(&cx, subject, session))
 }
 
-/// Returns the role of a login, as far as it is known without revocation checks.
+/// Returns the role of a login that has not run yet, for quotas. Makes no revocation checks.
 pub(crate) async fn role_of(login: LoginAttempt<'_>) -> Result<Option<String>> {
     if login.path.trim_end_matches('/') != "login" {
         return Ok(None);
@@ -246,9 +252,9 @@ pub(crate) async fn role_of(login: LoginAttempt<'_>) -> Result<Option<String>> {
         None => String::new(),
     };
 
-    // The time only decides which quota counts the login, so the clock of the system will do.
+    // The time only decides which quota counts the login, so the system clock is sufficient.
     let mut admission = Admission::new(login.view, &client, &name, Timestamp::now()).await?;
-    while let Some(Match { name, role }) = admission.next().await? {
+    while let Some(Match { name, role }) = admission.next_match().await? {
         if role.paths(&client, admission.now).iter().any(Result::is_ok) {
             return Ok(Some(name));
         }
@@ -256,7 +262,8 @@ pub(crate) async fn role_of(login: LoginAttempt<'_>) -> Result<Option<String>> {
     Ok(None)
 }
 
-/// Returns the common name. Certificates without one, as those of SPIFFE, use their first other name.
+/// Returns the name of the entity alias: the common name, or else the first alternative name, or
+/// else the fingerprint. SPIFFE certificates, for example, have no common name.
 fn alias_name(Presented { own, names, .. }: &Presented) -> String {
     let others = names.uris.iter().chain(&names.dns).chain(&names.emails).map(String::as_str);
     let mut names = [own.subject.common_name()].into_iter().chain(others);
@@ -264,12 +271,13 @@ fn alias_name(Presented { own, names, .. }: &Presented) -> String {
 }
 
 fn metadata(own: &Certificate) -> BTreeMap<String, String> {
-    let pairs = |id: &[u8]| id.iter().map(|it| format!("{it:02x}")).collect::<Vec<_>>().join(":");
+    let colon_hex =
+        |id: &[u8]| id.iter().map(|it| format!("{it:02x}")).collect::<Vec<_>>().join(":");
     [
         ("common_name", own.subject.common_name().to_owned()),
         ("serial_number", decimal(&own.serial)),
-        ("subject_key_id", pairs(own.subject_key_id().unwrap_or_default())),
-        ("authority_key_id", pairs(own.authority_key_id().unwrap_or_default())),
+        ("subject_key_id", colon_hex(own.subject_key_id().unwrap_or_default())),
+        ("authority_key_id", colon_hex(own.authority_key_id().unwrap_or_default())),
     ]
     .map(|(name, value)| (name.to_owned(), value))
     .into()
@@ -286,7 +294,7 @@ impl AuthMethod for CertMethod {
 
         if !config.disable_binding {
             let client = presented(cx.peer).ok();
-            let Some(client) = client.filter(|it| session.is_of(&it.own)) else {
+            let Some(client) = client.filter(|it| session.matches_certificate(&it.own)) else {
                 return Err(Error::invalid(
                     "client identity during renewal not matching client identity used during \
                      login; send the certificate of the login, or set disable_binding",

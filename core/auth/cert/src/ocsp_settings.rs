@@ -54,19 +54,20 @@ impl OcspSettings {
         urls.iter().try_for_each(|url| check_url("ocsp_servers_override", url))
     }
 
-    /// Reports whether a certificate is always refused, because no server can be asked about it.
-    pub(crate) fn lacks_server(&self, own: &Certificate) -> bool {
-        self.ocsp_enabled && !self.ocsp_fail_open && self.servers(own).is_empty()
+    /// Reports whether OCSP always refuses a client certificate, because no server is known for it.
+    pub(crate) fn lacks_server(&self, certificate: &Certificate) -> bool {
+        self.ocsp_enabled && !self.ocsp_fail_open && self.servers(certificate).is_empty()
     }
 
     /// Returns the URLs of the servers to ask about a certificate.
-    pub(crate) fn servers(&self, own: &Certificate) -> Vec<String> {
+    pub(crate) fn servers(&self, certificate: &Certificate) -> Vec<String> {
         let overrides = self.ocsp_servers_override.clone().filter(|urls| !urls.is_empty());
-        overrides.unwrap_or_else(|| own.ocsp_urls()).into_iter().take(SERVERS_MAX).collect()
+        overrides.unwrap_or_else(|| certificate.ocsp_urls()).into_iter().take(SERVERS_MAX).collect()
     }
 
-    /// Returns the time from which an answer is outdated, if there is one.
-    pub(crate) fn end_of(&self, answer: &Answer) -> Option<Timestamp> {
+    /// Returns the time at which an OCSP answer expires: its `nextUpdate` or its maximum age,
+    /// whichever is earlier. Returns `None` if it has neither limit.
+    pub(crate) fn expiry_of(&self, answer: &Answer) -> Option<Timestamp> {
         let age = i64::try_from(self.ocsp_this_update_max_age.0).ok().filter(|age| *age > 0);
         let too_old = age.and_then(|age| answer.this_update.checked_add(age));
         answer.next_update.into_iter().chain(too_old).min().map(timestamp)

@@ -1,10 +1,11 @@
-//! The log of refused certificates. The client gets no cause, because it would reveal the roles.
+//! Logs why a certificate was refused. The client is not told, because that would reveal the roles.
 
 use jiff::Timestamp;
 use parking_lot::Mutex;
 use x509::Certificate;
 
-/// Maximum number of lines of a mount in one minute. Anybody can cause a refusal.
+/// Maximum number of lines at the level `info` per mount and minute, because anybody can cause a
+/// refusal. Further lines have the level `debug`.
 const LINES_MAX: usize = 60;
 /// Maximum number of roles whose causes one line names.
 const CAUSES_MAX: usize = 4;
@@ -21,7 +22,13 @@ struct Window {
 
 impl RefusalLog {
     /// Logs why the roles that were tried have refused a certificate.
-    pub(crate) fn write(&self, mount: &str, own: &Certificate, causes: &[String], now: Timestamp) {
+    pub(crate) fn write(
+        &self,
+        mount: &str,
+        certificate: &Certificate,
+        causes: &[String],
+        now: Timestamp,
+    ) {
         let mut text = causes.get(..CAUSES_MAX).unwrap_or(causes).join(". ");
         if causes.is_empty() {
             text = "no role trusts it or its issuer; check the name of the role, and that the \
@@ -29,8 +36,8 @@ impl RefusalLog {
                 .to_owned();
         }
 
-        let subject = own.subject.label();
-        let issuer = own.issuer.label();
+        let subject = certificate.subject.label();
+        let issuer = certificate.issuer.label();
         let line = format!("{mount} refused the certificate {subject:?} of {issuer:?}: {text}");
         if self.count(now.as_second() / 60) <= LINES_MAX {
             tracing::info!("{line}");

@@ -1,4 +1,4 @@
-//! Questions to OCSP servers, by the settings of a role.
+//! Asks OCSP servers whether a client certificate is revoked, and caches their answers.
 
 use std::{collections::HashMap, sync::OnceLock, time::Duration};
 
@@ -29,7 +29,7 @@ type Outcome = Result<Answer, String>;
 #[derive(Default)]
 pub(crate) struct Responders {
     client: OnceLock<Client>,
-    /// Answers and their ends, by the hash of the request and of the role's settings.
+    /// Answers with their expiry times, by the hash of the OCSP request and the role's settings.
     answers: Mutex<HashMap<[u8; 32], (Answer, Timestamp)>>,
 }
 
@@ -38,6 +38,7 @@ pub(crate) struct Check<'a> {
     pub(crate) role: &'a TrustedRole,
     /// The verified path, which starts with the client's certificate.
     pub(crate) path: &'a [&'a Certificate],
+    /// Maximum number of answers in the cache.
     pub(crate) cache_entries: usize,
     pub(crate) now: Timestamp,
 }
@@ -55,6 +56,7 @@ impl Responders {
         }
         let Some(own) = check.path.first() else { return Ok(None) };
 
+        // The path has no issuer if the role trusts the client's certificate directly.
         let issuer = check.path.get(1).copied().or_else(|| check.role.issuer_of(own));
         let outcome = match issuer.and_then(|issuer| Query::new(own, issuer)) {
             Some(query) => self.status(cx, &check, &query, own).await?,
@@ -72,6 +74,8 @@ impl Responders {
         })
     }
 
+    /// Returns the cached answer for a certificate, or else asks the servers and caches their
+    /// answer.
     async fn status<C: Sync>(
         &self,
         cx: &Context<'_, C>,
@@ -90,14 +94,15 @@ impl Responders {
         let urls = settings.servers(own);
         let client = self.client()?;
         let asking = async { Ok(ask_all(&client, &urls, query, check).await) };
+        // `once_at` keeps the outcome for a rerun of the handler.
         let outcome = Outcome::clone(&*cx.once_at(&urls.join(" "), key, asking).await?);
 
         if let Ok(answer) = outcome
-            && let Some(end) = settings.end_of(&answer)
+            && let Some(end) = settings.expiry_of(&answer)
         {
             let mut answers = self.answers.lock();
             let surplus = (answers.len() + 1).saturating_sub(check.cache_entries);
-            // The order of a hash map is random, so any answers make room.
+            // The order of a hash map is random, so this evicts random answers.
             answers.extract_if(|_, _| true).take(surplus).for_each(drop);
             answers.insert(key, (answer, end));
         }
@@ -114,6 +119,7 @@ impl Responders {
     }
 }
 
+/// Asks all servers at once with `ocsp_query_all_servers`, or else in turn until one answers.
 async fn ask_all(
     client: &Client,
     urls: &[String],
@@ -135,12 +141,14 @@ async fn ask_all(
         }
     }
 
-    // A revocation outranks a good status, which outranks a failure.
+    // The ranks are `Some(true)` for revoked, `Some(false)` for good, and `None` for a failure. The
+    // highest one wins.
     let rank = |outcome: &Outcome| outcome.as_ref().ok().map(|it| it.status != Status::Good);
     let none = "the certificate names no OCSP server; set ocsp_servers_override";
     outcomes.into_iter().max_by_key(rank).unwrap_or_else(|| Err(none.to_owned()))
 }
 
+/// Asks one server, with retries, for at most `time`. Verifies the answer's signature and age.
 async fn ask(
     client: &Client,
     url: &str,
@@ -168,7 +176,7 @@ async fn ask(
         // A revocation is final, so its age does not matter.
         Status::Revoked(_) => Ok(answer),
         Status::Unknown => Err("the server does not know the certificate".to_owned()),
-        Status::Good if settings.end_of(&answer).is_some_and(|end| end < check.now) => {
+        Status::Good if settings.expiry_of(&answer).is_some_and(|end| end < check.now) => {
             Err("the server sent an outdated response".to_owned())
         }
         Status::Good => Ok(answer),

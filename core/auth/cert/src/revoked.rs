@@ -1,7 +1,9 @@
-//! The stored form of the revocation lists, in which a login reads little of a large list.
+//! Stores certificate revocation lists (CRLs) so that a login reads only a small part of a large
+//! list.
 //!
-//! One entry describes all lists. The serial numbers of each list are spread over shards. A login
-//! reads one shard of each list that has the issuer of a certificate.
+//! One entry, the *catalog*, describes all lists. The serial numbers of each list are spread over
+//! entries called *shards*. A login reads one shard of each list that applies to a certificate's
+//! issuer.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +27,8 @@ const SERIALS_MAX: usize = 200_000;
 const SHARDS_MAX: usize = 16;
 /// Number of serial numbers from which a list gets a further shard.
 const SERIALS_PER_SHARD: usize = 1000;
-/// Number of shards that a login reads with a check. A commit can check only few reads.
+/// Number of shard reads that the commit of a login checks for conflicts. A commit can check only a
+/// few reads, so further reads are unchecked.
 const CHECKED_READS_MAX: usize = 6;
 
 /// The last 20 bytes of a serial number, which are all that RFC 5280 allows.
@@ -37,14 +40,16 @@ pub(crate) struct Catalog {
     pub(crate) lists: BTreeMap<String, Description>,
 }
 
+/// The entry of one list in the catalog.
 #[derive(Clone, Deserialize, PartialEq, Serialize)]
 pub(crate) struct Description {
     /// Lookup key of the issuer's name. It is empty for an imported list whose issuer is unknown.
     pub(crate) issuer: String,
     pub(crate) this_update: Timestamp,
     pub(crate) next_update: Option<Timestamp>,
+    /// Number of shards.
     shards: usize,
-    /// Hash of the serial numbers.
+    /// Hash of the serial numbers. If it is unchanged, a write skips the shards.
     hash: String,
     pub(crate) source: Option<Source>,
 }
@@ -71,7 +76,7 @@ pub(crate) struct Prepared {
     shards: Vec<Bytes>,
 }
 
-/// Sorted serial numbers.
+/// The content of a shard: sorted serial numbers, without separators.
 struct Shard(Bytes);
 
 impl Parse for Catalog {
@@ -98,6 +103,8 @@ impl Prepared {
         Self::of_serials(serials, lookup_key(&crl.issuer), this_update, next_update)
     }
 
+    /// Sorts the serial numbers of a list into shards. `issuer` is a lookup key, or empty if
+    /// unknown.
     pub(crate) fn of_serials(
         mut serials: Vec<Serial>,
         issuer: String,
@@ -197,7 +204,8 @@ pub(crate) async fn contains_any(view: &dyn View, path: &[&Certificate]) -> Resu
     let unchecked = PeekView(view);
     let mut reads = 0;
     for certificate in path {
-        // The issuer may write its own name with other spaces than this certificate has.
+        // A CRL has the name as the issuer's own certificate spells it. That may differ in spaces
+        // from the issuer field of this certificate, so both spellings are tried.
         let spellings = path.iter().map(|it| &it.subject).filter(|it| **it == certificate.issuer);
         let issuers: Vec<_> = spellings.chain([&certificate.issuer]).map(lookup_key).collect();
         let wanted = serial(&certificate.serial);
@@ -221,12 +229,14 @@ pub(crate) async fn contains_any(view: &dyn View, path: &[&Certificate]) -> Resu
     Ok(false)
 }
 
+/// Pads a serial number with leading zeros, or keeps its last 20 bytes.
 fn serial(bytes: &[u8]) -> Serial {
     let mut serial = Serial::default();
     serial.iter_mut().rev().zip(bytes.iter().rev()).for_each(|(to, from)| *to = *from);
     serial
 }
 
+/// Returns the number of the shard for a serial number. This is part of the stored format.
 fn shard_of(serial: &Serial, shards: usize) -> usize {
     serial.iter().map(|byte| usize::from(*byte)).sum::<usize>() % shards.max(1)
 }

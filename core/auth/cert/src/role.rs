@@ -14,7 +14,7 @@ use crate::{
 
 /// The roles, by their names in lower case.
 pub(crate) const ROLES: Collection<Stored> = Collection::new("cert/");
-/// The roles, as clients name them.
+/// The roles as an API resource, which checks a name from a request and converts it to a key.
 pub(crate) const RESOURCE: Resource<Stored> =
     Resource::new(ROLES).ignoring_case().checking_names("a name");
 
@@ -90,7 +90,8 @@ pub(crate) async fn indexed(view: &dyn View, key: &str) -> Result<Vec<String>> {
     Ok(view.list(&format!("{INDEX}{key}/"), "", 0).await?.keys)
 }
 
-/// Replaces the entries of a role in the index.
+/// Replaces the entries of a role in the index. `old` and `new` are the role's lookup keys before
+/// and after a change.
 pub(crate) fn index(
     view: &dyn View,
     name: &str,
@@ -108,7 +109,7 @@ pub(crate) fn index(
     for key in old.difference(new) {
         view.delete(&format!("{INDEX}{key}/{name}"))?;
     }
-    // The index of a role from an earlier release can lack some of the old keys.
+    // All keys are written, not only the added ones: an earlier release may have omitted some.
     for key in new {
         view.put(&format!("{INDEX}{key}/{name}"), Bytes::from_static(b"{}"))?;
     }

@@ -11,7 +11,8 @@ use crate::{
     trusted::TrustedRole,
 };
 
-/// The fields that need `ocsp_enabled`. Terraform always sends `ocsp_max_retries`.
+/// The fields that cause a warning if they are set without `ocsp_enabled`. `ocsp_max_retries` is
+/// not among them, because Terraform always sends it.
 const OCSP_FIELDS: &[&str] = &[
     "ocsp_ca_certificates",
     "ocsp_servers_override",
@@ -43,6 +44,7 @@ pub(crate) async fn write(_: &CertMethod, cx: Context<'_>, input: Write) -> Resu
     }
     role.validate()?;
 
+    // `old` has the token settings that a read also shows under their deprecated names.
     let mut old = before.as_ref().map(|it| it.stored.old.clone()).unwrap_or_default();
     old.update(&role.token, &cx.request.data);
     if let Some(lease) = lease {

@@ -1,4 +1,7 @@
 //! The certificates that a role trusts, and the verification of a client's chain against them.
+//!
+//! A role trusts either authorities, or one client certificate. In both cases, the trusted
+//! certificates are its *anchors*.
 
 use std::{collections::BTreeSet, slice};
 
@@ -16,7 +19,8 @@ pub(crate) struct TrustedRole {
     pub(crate) stored: Stored,
     /// The certificates with which a client's chain may end.
     anchors: Vec<Certificate>,
-    /// The certificates in `certificate`, if the first one is no authority. OCSP and CRLs need them.
+    /// For a role that trusts one client certificate: that certificate and all that follow it in
+    /// `certificate`. OCSP and CRLs need its issuers. Empty for a role that trusts authorities.
     pub(crate) others: Vec<Certificate>,
     /// The certificates in `ocsp_ca_certificates`.
     pub(crate) ocsp_signers: Vec<Certificate>,
@@ -28,6 +32,7 @@ pub(crate) struct Presented {
     pub(crate) own: Certificate,
     /// The alternative names of `own`.
     pub(crate) names: AltNames,
+    /// The further certificates, which may be intermediate authorities.
     pub(crate) others: Vec<Certificate>,
 }
 
@@ -39,7 +44,8 @@ impl Presented {
         issuers.chain([self.own.fingerprint()]).collect()
     }
 
-    /// Reports whether `anchor` is the client's own certificate, or an issuer in its chain by name.
+    /// Reports whether `anchor` is the client's own certificate, or an authority that one of the
+    /// client's certificates names as its issuer. Verifies no signature.
     fn refers_to(&self, anchor: &Certificate) -> bool {
         anchor.der == self.own.der
             || (anchor.is_authority() && self.all().any(|it| it.issuer == anchor.subject))
@@ -50,8 +56,8 @@ impl Presented {
     }
 }
 
-/// Returns the index key of the roles that have an authority without trusting all its clients. Logins
-/// do not look at these roles.
+/// Returns the index key for an authority that only follows a trusted client certificate in a role.
+/// The signature check of CRLs looks up these keys, but logins do not.
 pub(crate) fn untrusted_issuer_key(name_key: &str) -> String {
     format!("issuer-{name_key}")
 }
@@ -103,7 +109,8 @@ impl TrustedRole {
             first.insert_str(0, "no client can log in with this role: ");
         }
 
-        // The holder of such a certificate can still log in.
+        // An authority that may not sign certificates is no obstacle above, because its own holder
+        // can still log in.
         let limited = self.authorities().filter(|it| !it.may_sign_certificates());
         warnings.extend(limited.map(|it| Cause::NoCertSign.of(it).to_string()));
         warnings
@@ -131,7 +138,8 @@ impl TrustedRole {
         }
     }
 
-    /// Checks a role that trusts the certificate of one client.
+    /// Fails if the role trusts one client certificate that is not for TLS clients, or whose issuer
+    /// OCSP needs and lacks.
     pub(crate) fn check_single_client(&self) -> Result<()> {
         let Some(certificate) = self.others.first() else { return Ok(()) };
         if !certificate.allows(Purpose::Client) {
@@ -173,8 +181,9 @@ impl TrustedRole {
         known.find(|issuer| certificate.is_issued_by(issuer))
     }
 
-    /// Returns for each trusted certificate that the client names the path to it, with both ends,
-    /// or the reason why there is no valid one. The list is never empty.
+    /// Validates the client's chain against each anchor that it refers to. Each result is a path
+    /// from the client's certificate to the anchor, or the reason for a failure. The list is never
+    /// empty.
     pub(crate) fn paths<'a>(
         &'a self,
         client: &'a Presented,

@@ -26,7 +26,7 @@ pub(crate) struct Member {
     pub(crate) username: String,
     /// Present name of the organization.
     pub(crate) organization: String,
-    /// Names and slugs of the user's teams in the organization.
+    /// Names and slugs of the user's teams in the organization. A mapping may use either.
     pub(crate) teams: BTreeSet<String>,
 }
 
@@ -92,8 +92,8 @@ impl Api {
         Ok(Member { username: user.login, organization: organization.login, teams })
     }
 
-    /// Returns the wanted items of all pages. The URL in the header `Link` is not followed, so that
-    /// the token goes to no other server.
+    /// Returns the wanted items of all pages. Builds the URL of each page itself, because the URL
+    /// in the header `Link` could send the token to another server.
     async fn list<T: DeserializeOwned>(
         &self,
         path: &str,
@@ -110,7 +110,8 @@ impl Api {
             }
         }
 
-        // A missing team could drop a policy that denies something.
+        // An incomplete list is an error, because a missing team could drop a policy that denies
+        // something.
         let text = format!("GitHub lists more than {PAGES_MAX} pages at {path}; check base_url");
         Err(Error::new(Code::Upstream, text))
     }

@@ -30,6 +30,7 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
+    /// Trims and checks the settings, and ends `base_url` with a slash.
     fn validate(&mut self) -> Result<()> {
         self.organization = self.organization.trim().to_owned();
         if self.organization.is_empty() {
@@ -73,17 +74,20 @@ pub(crate) async fn write(
     cx: Context<'_>,
     changes: Changes<Settings>,
 ) -> Result<Reply> {
+    // `old` has the token settings that a read also shows under their deprecated names.
     let Config { settings: before, mut old } = CONFIG.get_or_default(cx.view).await?;
     let has_id = changes.has("organization_id");
     let mut settings = changes.apply(Some(&before))?;
     settings.validate()?;
 
-    // The stored ID would go on admitting the members of the previous organization.
-    let is_other = !settings.organization.eq_ignore_ascii_case(&before.organization)
+    // Logins check only the ID. After a change of the organization, the stored ID would still admit
+    // the members of the previous one.
+    let is_other_organization = !settings.organization.eq_ignore_ascii_case(&before.organization)
         || settings.base_url != before.base_url;
-    if settings.organization_id == 0 || (is_other && !has_id) {
+    if settings.organization_id == 0 || (is_other_organization && !has_id) {
         let Settings { base_url: url, organization: name, .. } = &settings;
         let lookup = async { Api::new(url)?.organization_id(name).await };
+        // `once_at` keeps the result of the lookup for a rerun of this handler.
         let id = *cx.once_at(cx.path, (url.clone(), name.clone()), lookup).await?;
         settings.organization_id = id;
     }

@@ -1,4 +1,4 @@
-//! What an import writes in addition to the endpoints.
+//! Support for `operator import`: creates the renewal data of imported tokens.
 
 use sdk::{Data, Result};
 

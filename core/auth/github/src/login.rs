@@ -23,7 +23,7 @@ pub(crate) struct Credentials {
     token: Sensitive,
 }
 
-/// What is stored with a token.
+/// The data that is stored with a token for its renewal.
 #[derive(Deserialize, Serialize)]
 pub(crate) struct Session {
     pub(crate) username: String,
@@ -51,6 +51,8 @@ impl Organization {
         found.ok_or_else(|| Error::invalid("configuration has not been set; write config first"))
     }
 
+    /// Asks GitHub for the owner of a token, who must be a member. A rerun of the handler reuses
+    /// the answer.
     async fn member<C: Send>(&self, cx: Context<'_, C>, token: &Sensitive) -> Result<Arc<Member>> {
         let Settings { base_url, organization_id: id, .. } = &self.settings;
         let asking = cx.once((base_url.clone(), *id), self.api.member(token, *id));
@@ -110,6 +112,7 @@ impl AuthMethod for GitHub {
         }
 
         let policies = mappings::policies(cx.view, &member).await?;
+        // This fails if a new login would get other policies than the token has.
         let terms = organization.settings.token.renew(&cx, &policies)?;
         Ok(LoginTerms { groups: Some(groups(&member)), ..terms })
     }

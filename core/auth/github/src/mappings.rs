@@ -69,6 +69,7 @@ pub(crate) async fn policies(view: &dyn View, member: &Member) -> Result<Vec<Str
     }
 
     let mut policies = BTreeSet::new();
+    // `limit` fails the login if the policy names together are too long.
     let mut limit = LoginLimit::policies();
     for (collection, name) in mappings {
         // A name that cannot be stored has no policies.
@@ -90,6 +91,8 @@ fn store(view: &dyn View, path: &str, key: String, value: String) -> Result<()> 
 }
 
 pub(crate) fn routes(routes: &mut Routes<GitHub>) {
+    // Teams and users share their handlers. `distinct` declares that the paths still have different
+    // objects, so that a policy for one does not apply to the other.
     for (pattern, help) in [
         ("map/teams", "Lists the teams that have policies."),
         ("map/users", "Lists the users that have policies."),
@@ -97,7 +100,7 @@ pub(crate) fn routes(routes: &mut Routes<GitHub>) {
         routes
             .at(pattern, help)
             .distinct()
-            .read(names)
+            .read(read_names)
             .list_records(Resource::new(collection(pattern)));
     }
     for (pattern, help) in [
@@ -110,13 +113,14 @@ pub(crate) fn routes(routes: &mut Routes<GitHub>) {
 }
 
 /// Returns a reply with status 200 and no data, on which Terraform's provider relies.
-fn empty<T>() -> Reply<T> {
+fn empty_reply<T>() -> Reply<T> {
     Reply::none().edit(|response| response.data = Some(Data::new()))
 }
 
-async fn names(_: &GitHub, cx: Context<'_>, _: Nothing) -> Result<Reply<Keys>> {
+/// Lists the mappings in response to a read, which clients may send in place of a list request.
+async fn read_names(_: &GitHub, cx: Context<'_>, _: Nothing) -> Result<Reply<Keys>> {
     let keys = collection(cx.path).page(cx.view, "", 0).await?.keys;
-    Ok(if keys.is_empty() { empty() } else { Reply::keys(keys) })
+    Ok(if keys.is_empty() { empty_reply() } else { Reply::keys(keys) })
 }
 
 async fn exists(_: &GitHub, target: WriteTarget<'_>, at: Named) -> Result<bool> {
@@ -127,7 +131,7 @@ async fn read(_: &GitHub, cx: Context<'_>, at: Named) -> Result<Reply<Mapping>> 
     let mapping = collection(cx.path).get(cx.view, &stored_name(&at.key)?).await?;
     match &mapping {
         Some(mapping) => Reply::new(mapping),
-        None => Ok(empty()),
+        None => Ok(empty_reply()),
     }
 }
 

@@ -14,9 +14,9 @@ use crate::{
 };
 
 /// Default of `clock_skew_leeway`, in seconds.
-const CLOCK_SKEW: i64 = 60;
+const DEFAULT_CLOCK_SKEW: i64 = 60;
 /// Default of `expiration_leeway` and `not_before_leeway`, in seconds.
-const LIFETIME: i64 = 150;
+const DEFAULT_LIFETIME: i64 = 150;
 /// Maximum number of groups of a user.
 pub(crate) const GROUPS_MAX: usize = 10_000;
 
@@ -43,24 +43,26 @@ pub(crate) fn check_standard(
     Err(Error::invalid(text))
 }
 
-/// Checks the times of a token. As in Vault, a missing start or end is derived from the other times.
+/// Checks the times of a token, and `max_age`. As in Vault, a missing start or end is derived from
+/// the other times.
 fn check_times(claims: &Claims, rules: &Rules, now: Timestamp) -> Result<()> {
     let iat = claims.time("iat")?;
     let nbf = claims.time("nbf")?;
     let exp = claims.time("exp")?;
 
-    let lifetime = leeway(rules.expiration_leeway, LIFETIME);
+    let lifetime = leeway(rules.expiration_leeway, DEFAULT_LIFETIME);
     let Some(end) = exp.or(iat.max(nbf).map(|start| start.saturating_add(lifetime))) else {
         let text = "no issued at (iat), not before (nbf), or expiration time (exp) claims in token";
         return Err(Error::invalid(text));
     };
-    let lifetime = leeway(rules.not_before_leeway, LIFETIME);
+    let lifetime = leeway(rules.not_before_leeway, DEFAULT_LIFETIME);
     let start = nbf.or(iat).unwrap_or(end.saturating_sub(lifetime));
 
+    // `Claims::check_times` does the comparison, so it gets claims with the derived start and end.
     let times = [("iat", iat), ("nbf", Some(start)), ("exp", Some(end))];
     let times =
         Claims(times.map(|(name, time)| (name.to_owned(), time.into())).into_iter().collect());
-    let skew = leeway(rules.clock_skew_leeway, CLOCK_SKEW).unsigned_abs();
+    let skew = leeway(rules.clock_skew_leeway, DEFAULT_CLOCK_SKEW).unsigned_abs();
     times.check_times(now, Duration::from_secs(skew))?;
 
     let oldest = now.as_second().saturating_sub_unsigned(rules.max_age.0.saturating_add(skew));
@@ -109,7 +111,8 @@ pub(crate) fn subject(claims: &Claims, rules: &Rules, role: &str) -> Result<Subj
     };
 
     let mut metadata = BTreeMap::from([("role".to_owned(), role.to_owned())]);
-    // Many pointers can name the same claim.
+    // The size is limited while the metadata grows, because many mappings can copy the same large
+    // claim.
     let mut limit = LoginLimit::metadata();
     for (claim, key) in rules.claim_mappings.iter().flatten() {
         let Some(value) = find(claims, claim) else { continue };
@@ -123,6 +126,7 @@ pub(crate) fn subject(claims: &Claims, rules: &Rules, role: &str) -> Result<Subj
     Ok(Subject { alias, metadata, groups: groups(claims, rules)?, ..Subject::named(name) })
 }
 
+/// Returns the group aliases in the role's `groups_claim`. Fails if the token lacks that claim.
 fn groups(claims: &Claims, rules: &Rules) -> Result<Vec<Alias>> {
     let claim = &rules.groups_claim;
     if claim.is_empty() {

@@ -51,7 +51,8 @@ pub(crate) struct JwksPair {
     pub(crate) jwks_ca_pem: String,
 }
 
-/// Returns the parameters that the items of `jwks_pairs` set.
+/// Returns the values of `jwks_url` and `jwks_ca_pem` in `jwks_pairs`, so that a policy for those
+/// parameters also applies to the pairs.
 pub(crate) fn split_pairs(pairs: &serde_json::Value) -> Option<Implied> {
     let pairs = Vec::<JwksPair>::deserialize(pairs).ok()?.into_iter();
     let all = pairs.flat_map(|it| [("jwks_url", it.jwks_url), ("jwks_ca_pem", it.jwks_ca_pem)]);
@@ -79,6 +80,7 @@ impl Config {
         self.oidc_client_secret = clean(self.oidc_client_secret.expose()).into();
     }
 
+    /// Checks that there is exactly one source of keys, and that the other settings fit it.
     pub(crate) fn validate(&self) -> Result<()> {
         let has_pairs = !self.jwks_pairs.is_empty();
         let has_discovery = !self.oidc_discovery_url.is_empty();

@@ -12,12 +12,15 @@ pub(crate) async fn read(_: &JwtAuth, cx: Context<'_>, _: Nothing) -> Result<Rep
     Reply::found(CONFIG.get(cx.view).await?)
 }
 
-/// Replaces the configuration. As in Vault, only `namespace_in_state` keeps its value.
+/// Replaces the configuration. As in Vault, omitted parameters are reset, except
+/// `namespace_in_state`.
 pub(crate) async fn write(_: &JwtAuth, cx: Context<'_>, mut config: Config) -> Result<Reply> {
     let before = CONFIG.get_or_default(cx.view).await?;
     config.namespace_in_state =
         config.namespace_in_state.or(before.namespace_in_state).or(Some(true));
     let prepared = Prepared::checked(config)?;
+    // An unreachable key set or discovery document is an error. Missing keys behind a discovery
+    // document only cause a warning, because a new issuer may publish them later.
     cx.once_at(cx.path, prepared.config.clone(), prepared.keys.check()).await?;
 
     let mut reply = Reply::none();

@@ -19,15 +19,14 @@ const GRAPH_HOSTS: [(&str, &str); 2] = [
     ("graph.microsoftazure.us", "graph.microsoft.us"),
 ];
 
+/// The form in which a provider reports groups.
 pub(crate) enum Dialect {
+    /// The claim needs no conversion.
     Standard,
     /// The groups are one string with this separator.
     Separated(char),
     /// Entra ID replaces a long list of groups by the URL from which it can be fetched.
-    Azure {
-        client: Client,
-        always_fetches: bool,
-    },
+    Azure { client: Client, always_fetches: bool },
 }
 
 impl Dialect {
@@ -52,7 +51,8 @@ impl Dialect {
         }
     }
 
-    /// Replaces the claim `name` by the list of the user's groups.
+    /// Replaces the claim `name` with the list of the user's groups, if the dialect needs that. A
+    /// rerun of the handler reuses the answer of Microsoft Graph.
     pub(crate) async fn resolve_groups(
         &self,
         cx: Context<'_>,
@@ -66,7 +66,7 @@ impl Dialect {
 
         let groups: Value = match (self, find(claims, name)) {
             (Self::Separated(separator), Some(Value::String(all))) => {
-                // One group beyond the limit is enough for the refusal.
+                // One group beyond the limit is kept, so that `claims::subject` refuses the login.
                 all.split(*separator).filter(|it| !it.is_empty()).take(GROUPS_MAX + 1).collect()
             }
             (Self::Azure { client, always_fetches: true }, _) => {
@@ -112,8 +112,9 @@ fn object_id(claims: &Claims) -> Result<&str> {
     claims.text("oid").filter(is_id).ok_or_else(missing)
 }
 
-/// Fetches the groups of a user. Only the path `me` works with the permission `User.Read`. The access
-/// token may belong to somebody else, so Graph must first confirm its owner.
+/// Fetches the groups of a user from Microsoft Graph. Uses the path `me` if Graph confirms that the
+/// access token is this user's, because only `me` works with the permission `User.Read`. The access
+/// token may belong to somebody else, and then the path names the user.
 pub(crate) async fn groups_of_user(
     client: &Client,
     graph: &str,
@@ -133,7 +134,8 @@ pub(crate) async fn groups_of_user(
     fetch_groups(client, &format!("{graph}/{path}/getMemberObjects"), access_token).await
 }
 
-/// Returns the URL that the issuer has named as the source of a claim.
+/// Returns the URL from which a distributed claim can be fetched (OpenID Connect Core, section
+/// 5.6.2). Replaces a host of the retired Azure AD Graph.
 pub(crate) fn claim_source(claims: &Claims, name: &str) -> Option<String> {
     let source = claims.0.get("_claim_names")?.get(name)?.as_str()?;
     let endpoint = claims.0.get("_claim_sources")?.get(source)?.get("endpoint")?.as_str()?;

@@ -1,4 +1,5 @@
-//! What an import writes in addition to the endpoints.
+//! Support for `operator import`: writes the records that the endpoints of this method cannot
+//! create.
 
 use sdk::{Changes, Data, Result, View};
 

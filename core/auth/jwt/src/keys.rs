@@ -16,10 +16,13 @@ const SOURCES_MAX: usize = 100;
 /// Maximum number of redirects within a provider's origin. Only public documents may leave it.
 const REDIRECTS_MAX: usize = 3;
 
+/// The source of a mount's keys.
 pub(crate) enum Keys {
+    /// The keys of `jwt_validation_pubkeys`.
     Static(Vec<PublicKey>),
     /// The key sets of `jwks_url` or `jwks_pairs`.
     Sets(Vec<Issuer>),
+    /// The keys that the discovery document at `oidc_discovery_url` names.
     Provider(Box<Provider>),
 }
 
@@ -84,8 +87,11 @@ impl Keys {
         allowed: &[Algorithm],
     ) -> Result<Claims> {
         let jwt = Jwt::parse(token)?;
+        // Verification does not yield, so `spend` lets other tasks run first.
         sdk::budget::spend(jwt.verification_units()).await;
 
+        // `once_at` keeps the result for a rerun of the handler. A token with a cached key has its
+        // own destination, so it does not queue behind requests to an issuer that hangs.
         let verified = match self {
             Self::Static(keys) => return jwt.verify(keys, allowed),
             Self::Sets(sets) => {
@@ -116,6 +122,7 @@ impl Provider {
     }
 
     async fn verify(&self, jwt: &Jwt, allowed: &[Algorithm]) -> Result<Claims> {
+        // This fails if the discovery document names another issuer.
         self.discovery().await?;
         self.issuer.verify(jwt, allowed).await
     }

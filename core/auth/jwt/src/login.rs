@@ -26,7 +26,7 @@ pub(crate) struct Credentials {
     distributed_claim_access_token: Sensitive,
 }
 
-/// What is stored with a token.
+/// The data that is stored with a token for its renewal.
 #[derive(Deserialize, Serialize)]
 pub(crate) struct Session {
     pub(crate) role: String,
@@ -35,12 +35,13 @@ pub(crate) struct Session {
 /// A user whose token has a valid signature and valid standard claims.
 pub(crate) struct Authenticated<'a> {
     pub(crate) claims: Claims,
-    /// Token with which the provider tells more about the user. It may be empty.
+    /// Access token with which Microsoft Graph returns the user's groups. It may be empty.
     pub(crate) access_token: &'a str,
 }
 
 impl Authenticated<'_> {
-    /// Checks the remaining rules of the role with this name, and logs the user in.
+    /// Resolves the user's groups, checks `bound_claims`, and logs the user in. `name` is the name
+    /// of `role`.
     pub(crate) async fn admit(
         mut self,
         cx: Context<'_>,
@@ -77,7 +78,7 @@ pub(crate) async fn login(
     claims::check_standard(&claims, &prepared.config, rules, cx.now)
         .map_err(|why| prefixed("error validating token:", why))?;
 
-    // A token for another service must not log its receiver in.
+    // Otherwise, any service that receives a token for itself could log in with it.
     if rules.bound_audiences.as_ref().is_none_or(Vec::is_empty) && !claims.audiences().is_empty() {
         let text = "audience claim found in JWT but no audiences bound to the role";
         return Err(Error::invalid(text));
@@ -103,7 +104,8 @@ pub(crate) async fn role_of(attempt: LoginAttempt<'_>) -> Result<Option<String>>
     }
 }
 
-/// Puts the words that clients of Vault look for before the text of a refusal.
+/// Puts `words` before the text of a refusal, because clients of Vault look for them. Leaves other
+/// errors unchanged.
 pub(crate) fn prefixed(words: &str, error: Error) -> Error {
     match error.code {
         Code::InvalidRequest | Code::Upstream => Error::new(error.code, format!("{words} {error}")),
@@ -114,7 +116,7 @@ pub(crate) fn prefixed(words: &str, error: Error) -> Error {
 impl AuthMethod for JwtAuth {
     type Session = Session;
 
-    /// As in Vault, the role must still exist, but its policies may have changed.
+    /// Renews a token while its role exists. As in Vault, the role's policies may have changed.
     async fn renew(&self, cx: Renewal<'_>, session: Session) -> Result<LoginTerms> {
         let Some(Role { token, .. }) = ROLES.get(cx.view, &session.role).await? else {
             let text = format!("role {} does not exist during renewal", session.role);

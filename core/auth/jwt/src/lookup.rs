@@ -9,6 +9,7 @@ pub(crate) fn find<'a>(claims: &'a Claims, name: &str) -> Option<&'a Value> {
         None => claims.0.get(name),
         Some(pointer) => {
             let (first, rest) = pointer.split_at(pointer.find('/').unwrap_or(pointer.len()));
+            // In a JSON pointer, `~1` stands for `/`, and `~0` for `~` (RFC 6901).
             claims.0.get(&first.replace("~1", "/").replace("~0", "~"))?.pointer(rest)
         }
     };

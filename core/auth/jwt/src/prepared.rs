@@ -27,7 +27,7 @@ impl Prepared {
         Self::try_from(config)
     }
 
-    /// Returns a setting that the other settings leave without effect.
+    /// Returns the name of a setting that has no effect with the other settings, for a warning.
     pub(crate) fn unused_field(&self) -> Option<String> {
         let config = &self.config;
         let is_azure = matches!(self.dialect, Dialect::Azure { .. });

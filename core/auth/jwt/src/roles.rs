@@ -16,7 +16,7 @@ use crate::{JwtAuth, config::Config, lookup::items};
 
 /// The roles, by their names in lower case.
 pub(crate) const ROLES: Collection<Role> = Collection::new("role/");
-/// The roles, as clients name them.
+/// The roles as an API resource, which checks a name from a request and converts it to a key.
 pub(crate) const RESOURCE: Resource<Role> =
     Resource::new(ROLES).ignoring_case().checking_names("a role name");
 
@@ -131,6 +131,7 @@ impl Rules {
         Err(Error::invalid(text))
     }
 
+    /// Checks the values in `bound_claims`, and the metadata keys in `claim_mappings`.
     fn validate_claims(&self) -> Result<()> {
         let is_plain = |it: &Value| it.is_number() || it.is_boolean();
         let is_valid = |it: &Value| it.is_string() || (!self.has_globs() && is_plain(it));
@@ -179,6 +180,7 @@ pub(crate) async fn find(view: &dyn View, config: &Config, given: &str) -> Resul
 
 pub(crate) async fn write(_: &JwtAuth, cx: Context<'_>, input: Write) -> Result<Reply> {
     let name = RESOURCE.key(&input.name)?;
+    // `old` has the token settings that a read also shows under their deprecated names.
     let (before, mut old) = match ROLES.get(cx.view, &name).await? {
         Some(Role { rules, token, old }) => (Some(Settings { rules, token }), old),
         None => (None, OldTokenParams::default()),

@@ -45,12 +45,13 @@ impl Account {
     }
 }
 
-/// Returns a valid name from the claims. A projected token has it at the JSON pointer `pointer`, and
-/// the token of a Secret in a claim that ends in `older`.
-fn name_in(claims: &Claims, pointer: &str, older: &str) -> Option<String> {
+/// Returns a name from the claims, if it is a valid Kubernetes name. A projected token has it at
+/// `pointer` below the claim `kubernetes.io`. The token of a Secret has it in a claim that ends in
+/// `legacy_claim`.
+fn name_in(claims: &Claims, pointer: &str, legacy_claim: &str) -> Option<String> {
     let text = match claims.0.get("kubernetes.io") {
         Some(projected) => projected.pointer(pointer).and_then(Value::as_str),
-        None => claims.text(&format!("kubernetes.io/serviceaccount/{older}")),
+        None => claims.text(&format!("kubernetes.io/serviceaccount/{legacy_claim}")),
     };
     text.filter(|it| is_name(it)).map(str::to_owned)
 }

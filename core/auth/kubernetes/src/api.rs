@@ -18,7 +18,8 @@ const SERVICE: &str = "the Kubernetes API";
 pub(crate) struct Api {
     client: Client,
     url: String,
-    /// The server's own token. Without one, each call uses the token of the login.
+    /// The server's own token, with which it calls the API server. Without one, each call uses the
+    /// client's token.
     reviewer: Option<Sensitive>,
 }
 
@@ -28,7 +29,7 @@ pub(crate) enum Failure {
     Refused(Error),
     /// The cluster cannot be reached, or does not accept the server's token.
     Unanswered(Error),
-    /// The token lacks the permission for the question.
+    /// The calling token lacks the RBAC permission for the call.
     Forbidden(Error),
 }
 
@@ -77,20 +78,21 @@ struct User {
 }
 
 impl Api {
-    /// Creates a client. Reads the files of the server's pod, so it blocks the thread.
+    /// Creates a client. Reads the files of the server's pod, so it blocks the thread. `files`
+    /// records them, so that a change can reload the client.
     pub(crate) fn new(url: String, config: &Config, files: &mut Files) -> Result<Self> {
         let folder = kubernetes::service_account_directory(&plugin_api::variables::get);
-        let is_local = !config.disable_local_ca_jwt;
+        let uses_pod_files = !config.disable_local_ca_jwt;
 
         let mut ca_pem = config.kubernetes_ca_cert.trim().to_owned();
-        if ca_pem.is_empty() && is_local {
+        if ca_pem.is_empty() && uses_pod_files {
             ca_pem = pod_certificate(&folder.join("ca.crt"), files)?;
         }
         let client = Client::new(&Settings { ca_pem: &ca_pem, ..Settings::default() });
         let client = client.map_err(|it| Error::invalid(format!("kubernetes_ca_cert: {it}")))?;
 
         let reviewer = match config.token_reviewer_jwt.expose() {
-            "" if is_local => {
+            "" if uses_pod_files => {
                 files.text(&folder.join("token")).ok().map(|it| it.expose().clone().into())
             }
             _ => Some(config.token_reviewer_jwt.clone()),
@@ -119,8 +121,8 @@ impl Api {
         let request =
             Request::post(format!("{}/apis/authentication.k8s.io/v1/tokenreviews", self.url))
                 .header(header::CONTENT_TYPE, "application/json");
-        let right = "the cluster role system:auth-delegator";
-        let review = self.call::<Review>(request, review.to_string(), jwt, right).await?;
+        let permission = "the cluster role system:auth-delegator";
+        let review = self.call::<Review>(request, review.to_string(), jwt, permission).await?;
         let status = review.ok_or_else(|| unknown_path("TokenReviews"))?.status;
 
         // An API server that ignores the audiences returns none of them.
@@ -152,19 +154,25 @@ impl Api {
         if metadata.uid == account.uid { Ok(metadata) } else { Err(refused()) }
     }
 
-    async fn get(&self, path: &str, jwt: &Sensitive, right: &str) -> Result<Metadata, Failure> {
+    async fn get(
+        &self,
+        path: &str,
+        jwt: &Sensitive,
+        permission: &str,
+    ) -> Result<Metadata, Failure> {
         let request = Request::get(format!("{}/api/v1/{path}", self.url));
-        let object = self.call::<Object>(request, String::new(), jwt, right).await?;
+        let object = self.call::<Object>(request, String::new(), jwt, permission).await?;
         object.map(|it| it.metadata).ok_or_else(refused)
     }
 
-    /// Sends a request, and returns `None` for the status 404. `right` is what the caller needs.
+    /// Sends a request with the reviewer's token, or else with `jwt`. Returns `None` for the status
+    /// 404. An error for the status 403 names `permission`.
     async fn call<T: serde::de::DeserializeOwned>(
         &self,
         request: http::request::Builder,
         body: String,
         jwt: &Sensitive,
-        right: &str,
+        permission: &str,
     ) -> Result<Option<T>, Failure> {
         let bearer = format!("Bearer {}", self.reviewer.as_ref().unwrap_or(jwt).expose().trim());
         let request = request.header(header::AUTHORIZATION, bearer).body(body);
@@ -178,9 +186,11 @@ impl Api {
                 format!("{SERVICE} does not accept the server's token; replace token_reviewer_jwt")
             }
             (StatusCode::FORBIDDEN, false) => {
-                format!("the service account needs {right}, unless token_reviewer_jwt is set")
+                format!("the service account needs {permission}, unless token_reviewer_jwt is set")
             }
-            (StatusCode::FORBIDDEN, true) => format!("the server's service account needs {right}"),
+            (StatusCode::FORBIDDEN, true) => {
+                format!("the server's service account needs {permission}")
+            }
             _ => return parse(SERVICE, &response).map(Some).map_err(Failure::Unanswered),
         };
 
@@ -201,12 +211,14 @@ fn pod_certificate(file: &Path, files: &mut Files) -> Result<String> {
             file.display()
         ))
     })?;
+    // With an empty file, a reload would replace the cluster's CA by the system's authorities.
     if content.expose().is_empty() && files.is_reload() {
         return Err(Error::invalid(format!("{} is empty", file.display())));
     }
     Ok(content.expose().clone())
 }
 
+/// Returns the refusal of a token, which does not tell the client the cause.
 fn refused() -> Failure {
     Failure::Refused(Error::no_token())
 }

@@ -24,7 +24,8 @@ pub(crate) struct Cluster {
     pub(crate) config: Config,
     pub(crate) keys: Vec<PublicKey>,
     url: String,
-    /// The client, which follows the files of the server's pod.
+    /// The client, once a request has needed it. It is created again when the files of the server's
+    /// pod change.
     api: Mutex<Option<Watched<Api>>>,
 }
 
@@ -63,7 +64,8 @@ impl Cluster {
         if self.config.checks_issuer() { Some(&self.config.issuer) } else { None }
     }
 
-    /// Returns the client of the API server, if the mount may use its token.
+    /// Returns the client of the API server. Fails if it would use the token of the server's pod,
+    /// and the operator forbids that for this mount.
     pub(crate) async fn api(&self, mount: &MountInfo) -> Result<Arc<Api>> {
         let api = self.cached_api().await?;
         if api.has_reviewer() && self.config.token_reviewer_jwt.expose().is_empty() {
@@ -74,6 +76,7 @@ impl Cluster {
         Ok(api)
     }
 
+    /// Returns the client, and creates it on the first call.
     async fn cached_api(&self) -> Result<Arc<Api>> {
         let kept = self.api.lock().clone();
         if let Some(api) = kept {
@@ -85,6 +88,8 @@ impl Cluster {
         let had_token = AtomicBool::new(false);
         let load = move |files: &mut Files| {
             let api = Api::new(url.clone(), &config, files)?;
+            // A reload that has lost the pod's token fails, so that the previous client stays in
+            // use.
             if had_token.fetch_or(api.has_reviewer(), Relaxed) && !api.has_reviewer() {
                 return Err(Error::invalid("the token of the server's pod is missing or empty"));
             }
@@ -101,8 +106,9 @@ fn public_key(pem: &str) -> Result<PublicKey> {
     jose::public_key_from_pem(pem).map_err(|it| Error::invalid(format!("pem_keys: {it}")))
 }
 
-/// Returns the check of the files of the server's pod, if a configuration uses them.
-pub(crate) fn pod_files(config: Config) -> Option<Dependency> {
+/// Returns the readiness check of the pod's CA certificate and token, if a configuration uses one
+/// of them.
+pub(crate) fn pod_files_dependency(config: Config) -> Option<Dependency> {
     let needs_certificate = config.kubernetes_ca_cert.trim().is_empty();
     let needs_token = config.token_reviewer_jwt.expose().is_empty();
     if config.disable_local_ca_jwt || !(needs_certificate || needs_token) {

@@ -26,7 +26,7 @@ pub(crate) async fn read(_: &Kubernetes, cx: Context<'_>, _: Nothing) -> Result<
 
 pub(crate) async fn write(_: &Kubernetes, cx: Context<'_>, config: Config) -> Result<Reply> {
     let cluster = Cluster::checked(config)?;
-    // This checks the certificates, and asks no other system.
+    // Creating the client validates the certificates, and sends no request.
     cluster.api(cx.mount).await?;
 
     // A write must be able to replace a damaged record.

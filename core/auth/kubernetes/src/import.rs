@@ -1,4 +1,5 @@
-//! What an import writes in addition to the endpoints.
+//! Support for `operator import`: writes the records that the endpoints of this method cannot
+//! create.
 
 use sdk::{Changes, Data, Result, Sensitive, View};
 
@@ -14,7 +15,7 @@ use crate::{
 /// an import may run on another machine than the server.
 pub fn configure(view: &dyn View, parameters: Data) -> Result<()> {
     let cluster = Cluster::checked(Changes::<Config>::from(parameters).apply(None)?)?;
-    // This checks the certificates.
+    // Creating a client validates `kubernetes_ca_cert`.
     let mut offline = cluster.config.clone();
     offline.disable_local_ca_jwt = true;
     Api::new(String::new(), &offline, &mut watched::Files::default())?;

@@ -32,6 +32,7 @@ impl Engine for Kubernetes {
 
     fn routes(routes: &mut Routes<Self>) {
         routes.at("login", "Logs in with a service account token.").login(login::login);
+        // `changing_dependencies` repeats the readiness check after a write.
         routes
             .at("config", "Configures access to the Kubernetes API.")
             .read(config_endpoints::read)
@@ -42,6 +43,11 @@ impl Engine for Kubernetes {
     }
 
     async fn dependencies(&self, view: &dyn View, _: &MountInfo) -> Result<Vec<Dependency>> {
-        Ok(config::CONFIG.get(view).await?.and_then(cluster::pod_files).into_iter().collect())
+        Ok(config::CONFIG
+            .get(view)
+            .await?
+            .and_then(cluster::pod_files_dependency)
+            .into_iter()
+            .collect())
     }
 }

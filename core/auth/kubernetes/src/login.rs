@@ -20,7 +20,7 @@ use crate::{
     selector::Selector,
 };
 
-/// Difference of the clocks that the API server tolerates, too.
+/// Clock skew that the server tolerates. The API server tolerates the same.
 const LEEWAY: Duration = Duration::from_secs(60);
 /// Time for which a renewal waits for the API server.
 const RENEWAL_TIME_MAX: Duration = Duration::from_secs(5);
@@ -36,7 +36,7 @@ pub(crate) struct Credentials {
     jwt: Sensitive,
 }
 
-/// What is stored with a token. A renewal has `jwt` reviewed again.
+/// The data that is stored with a token. A renewal asks the API server about `jwt` again.
 #[derive(Deserialize, Serialize)]
 pub(crate) struct Session {
     pub(crate) role: String,
@@ -46,13 +46,14 @@ pub(crate) struct Session {
     pub(crate) imported: Option<Account>,
 }
 
-/// A token that has passed the checks which need no call. The API server has not reviewed it yet.
+/// A token that has passed the local checks. The API server has not reviewed it yet.
 struct Candidate<'a> {
     jwt: &'a Sensitive,
     claims: Claims,
     account: Account,
     role: &'a Settings,
-    /// The selector that the account's namespace must meet.
+    /// The label selector that the account's namespace must meet, unless the role lists the
+    /// namespace.
     selector: Option<&'a str>,
 }
 
@@ -64,7 +65,8 @@ enum Validity {
 }
 
 impl<'a> Candidate<'a> {
-    /// Checks all of a token but its times.
+    /// Checks a token's issuer, audience and account, but not its times. Checks the signature only
+    /// if `pem_keys` is set; otherwise the review does that.
     fn new(cluster: &Cluster, role: &'a Settings, jwt: &'a Sensitive) -> Result<Self> {
         let parsed = Jwt::parse(jwt.expose()).map_err(|_| Error::no_token())?;
         let claims = match cluster.keys.as_slice() {
@@ -85,6 +87,7 @@ impl<'a> Candidate<'a> {
         Ok(Self { selector: role.admit(&account)?, jwt, claims, account, role })
     }
 
+    /// Asks the API server whether the token is valid, with a `TokenReview`.
     async fn review(&self, api: &Api) -> Result<(), Failure> {
         let audiences = match self.role.audience.as_str() {
             "" => self.claims.audiences(),
@@ -103,7 +106,7 @@ impl<'a> Candidate<'a> {
     }
 
     /// Asks the API server about a login. Returns the metadata from the account's annotations.
-    async fn confirm(
+    async fn confirm_login(
         &self,
         cluster: &Cluster,
         mount: &MountInfo,
@@ -124,29 +127,36 @@ impl<'a> Candidate<'a> {
         Ok(metadata)
     }
 
-    /// Asks the API server about a renewal. It cannot review a token that has expired, so the
-    /// server then reads the account.
-    async fn ask_again(&self, api: &Api, validity: Validity) -> Result<(), Failure> {
+    /// Asks the API server whether the account and its namespace are still acceptable. An expired
+    /// token cannot be reviewed, so the server then reads the account instead.
+    async fn check_account_and_namespace(
+        &self,
+        api: &Api,
+        validity: Validity,
+    ) -> Result<(), Failure> {
         let account = match validity {
             Validity::Current => self.review(api).await,
             // No valid token is left with which the server could ask.
             Validity::Expired if !api.has_reviewer() => return Ok(()),
             Validity::Expired => match api.account(self.jwt, &self.account).await {
-                // The usual reviewer may not read accounts, which would fill the log.
+                // Most reviewers may not read accounts. A warning for each renewal would fill the
+                // log.
                 Err(Failure::Forbidden(_)) => Ok(()),
                 account => account.map(drop),
             },
         };
 
+        // If the check of the account got no answer, the namespace can still refuse the renewal.
         match account {
             Err(Failure::Refused(_)) => account,
             _ => self.check_namespace(api).await.and(account),
         }
     }
 
-    /// Fails only if the cluster refuses the account. Vault does not ask at all, so its reviewers
-    /// lack the permission, and an outage of the cluster must not end the leases of running pods.
-    async fn confirm_again(
+    /// Checks a renewal. Fails only if the cluster refuses the account, and logs other failures. An
+    /// outage of the cluster must not end the leases of running pods. Also, Vault makes no such
+    /// check, so a reviewer that was set up for Vault may lack the permission.
+    async fn confirm_renewal(
         &self,
         cluster: &Cluster,
         mount: &MountInfo,
@@ -154,7 +164,7 @@ impl<'a> Candidate<'a> {
     ) -> Result<()> {
         let asking = async {
             let api = cluster.api(mount).await.map_err(Failure::Unanswered)?;
-            self.ask_again(&api, validity).await
+            self.check_account_and_namespace(&api, validity).await
         };
 
         let cause = match tokio::time::timeout(RENEWAL_TIME_MAX, asking).await {
@@ -167,8 +177,9 @@ impl<'a> Candidate<'a> {
         Ok(())
     }
 
-    /// Returns the input of the calls, for [`Context::once`].
-    fn question(&self, cluster: &Cluster) -> (Config, String, Option<String>) {
+    /// Returns the settings on which the API server's answers depend. [`Context::once`] reuses the
+    /// answers in a rerun of the handler while these are unchanged.
+    fn memo_key(&self, cluster: &Cluster) -> (Config, String, Option<String>) {
         (cluster.config.clone(), self.role.audience.clone(), self.selector.map(str::to_owned))
     }
 }
@@ -193,12 +204,12 @@ pub(crate) async fn login(
     let cluster = Cluster::of(cx.view).await?;
     let candidate = Candidate::new(&cluster, &role.settings, &jwt)?;
     candidate.claims.check_times(cx.now, LEEWAY).map_err(|error| denied(error.public))?;
-    let annotated =
-        cx.once(candidate.question(&cluster), candidate.confirm(&cluster, cx.mount)).await?;
+    let annotations =
+        cx.once(candidate.memo_key(&cluster), candidate.confirm_login(&cluster, cx.mount)).await?;
 
     let Candidate { account, claims, .. } = candidate;
     let mut metadata = account.metadata(&claims);
-    if let Some(key) = annotated.keys().find(|key| metadata.contains_key(*key)) {
+    if let Some(key) = annotations.keys().find(|key| metadata.contains_key(*key)) {
         return Err(Error::invalid(format!(
             "the annotation {ANNOTATION}{key} of the service account is reserved; remove it"
         )));
@@ -209,7 +220,7 @@ pub(crate) async fn login(
             AliasSource::Uid => account.uid,
             AliasSource::Name => format!("{}/{}", account.namespace, account.name),
         },
-        metadata: (*annotated).clone().into_iter().chain(metadata.clone()).collect(),
+        metadata: (*annotations).clone().into_iter().chain(metadata.clone()).collect(),
     };
 
     metadata.insert("role".to_owned(), name.clone());
@@ -239,8 +250,8 @@ impl AuthMethod for Kubernetes {
             Some(expiry) if expiry <= cx.now.as_second() => Validity::Expired,
             _ => Validity::Current,
         };
-        let confirming = candidate.confirm_again(&cluster, cx.mount, validity);
-        cx.once(candidate.question(&cluster), confirming).await?;
+        let confirming = candidate.confirm_renewal(&cluster, cx.mount, validity);
+        cx.once(candidate.memo_key(&cluster), confirming).await?;
         Ok(terms)
     }
 }

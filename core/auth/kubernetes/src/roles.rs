@@ -10,7 +10,7 @@ use crate::{Kubernetes, account::Account, error::denied, selector::Selector};
 
 /// The roles, by their names in lower case.
 pub(crate) const ROLES: Collection<Role> = Collection::new("role/");
-/// The roles, as clients name them.
+/// The roles as an API resource, which converts a name from a request to a key.
 pub(crate) const RESOURCE: Resource<Role> = Resource::new(ROLES).ignoring_case();
 /// Maximum number of names, and of namespaces, of a role.
 const ITEMS_MAX: usize = 1000;
@@ -52,12 +52,14 @@ impl Settings {
     /// Checks the names of an account. Returns the selector that its namespace must still meet, if
     /// the role does not list the namespace.
     pub(crate) fn admit(&self, account: &Account) -> Result<Option<&str>> {
-        let lists = |patterns: &[String], name| patterns.iter().any(|it| glob(it, name));
-        if !lists(&self.bound_service_account_names, &account.name) {
+        let matches_any = |patterns: &[String], name| patterns.iter().any(|it| glob(it, name));
+        if !matches_any(&self.bound_service_account_names, &account.name) {
             return Err(denied("service account name not authorized"));
         }
         match self.bound_service_account_namespace_selector.as_str() {
-            _ if lists(&self.bound_service_account_namespaces, &account.namespace) => Ok(None),
+            _ if matches_any(&self.bound_service_account_namespaces, &account.namespace) => {
+                Ok(None)
+            }
             "" => Err(denied("namespace not authorized")),
             selector => Ok(Some(selector)),
         }
@@ -95,6 +97,7 @@ impl Settings {
 pub(crate) async fn write(_: &Kubernetes, cx: Context<'_>, input: Write) -> Result<Reply> {
     sdk::check_name("a role name", &input.name)?;
     let name = RESOURCE.key(&input.name)?;
+    // `old` has the token settings that a read also shows under their deprecated names.
     let Role { settings: before, mut old } = ROLES.get(cx.view, &name).await?.unwrap_or_default();
     // As in Vault, an update does not keep the selector.
     let before = Settings { bound_service_account_namespace_selector: String::new(), ..before };

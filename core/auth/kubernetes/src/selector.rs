@@ -19,7 +19,8 @@ pub(crate) struct Selector {
     match_expressions: Option<Expressions>,
 }
 
-/// A list that is measured while it is parsed, because nested aliases can expand to gigabytes.
+/// The list `matchExpressions`. Its parser stops at a size limit, because nested YAML aliases can
+/// expand to gigabytes.
 struct Expressions(Vec<Expression>);
 
 #[derive(Deserialize)]

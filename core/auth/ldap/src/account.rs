@@ -22,8 +22,9 @@ pub(crate) const ATTRIBUTES: [&str; 12] = [
     "nsAccountLock",
 ];
 
-/// Matches an entry whose lock the client would see, if it had one. A comparison and its negation both
-/// fail if the server does not know the attribute, or denies access to it (RFC 4511, section 4.5.1.7).
+/// A filter that matches an entry if the client may read one of the attributes that lock an
+/// account. It tests each optional attribute with a comparison and its negation. Both fail only if
+/// the server does not know the attribute or denies access to it (RFC 4511, section 4.5.1.7).
 pub(crate) const SHOWS_LOCK: &str = "(|(userAccountControl=*)\
     (pwdAccountLockedTime=*)(!(pwdAccountLockedTime=19700101000000Z))\
     (nsAccountLock=*)(!(nsAccountLock=true)))";
@@ -36,9 +37,10 @@ const DISABLED: i64 = 2;
 /// Seconds from 1601, where the times of Active Directory begin, to 1970.
 const SECONDS_BEFORE_1970: i64 = 11_644_473_600;
 /// Number of Active Directory's units of time in a second.
-const TICKS: i64 = 10_000_000;
+const TICKS_PER_SECOND: i64 = 10_000_000;
 
-/// Returns the fact that identifies an entry. Only the DN, which is the last resort, can be reused.
+/// Returns the ID of an entry: `entryUUID:…`, `objectGUID:…`, or else `dn:…`. Only a DN can later
+/// belong to another person.
 pub(crate) fn id(user: &Entry) -> String {
     let uuid = user.texts("entryUUID").map(|it| format!("entryUUID:{}", it.to_ascii_lowercase()));
     let guid = user.values("objectGUID").map(|it| format!("objectGUID:{}", hex::encode(it)));
@@ -50,17 +52,18 @@ pub(crate) fn id_of_dn(dn: &str) -> String {
     format!("{DN_KIND}:{}", names::lower_case(dn))
 }
 
-/// Returns the attribute from which an [`id`] comes.
+/// Returns the kind of an [`id`]: `entryUUID`, `objectGUID` or `dn`.
 pub(crate) fn kind(id: &str) -> &str {
     id.split_once(':').unwrap_or_default().0
 }
 
-/// Returns the time at which an entry was created, or nothing if the directory shows none.
+/// Returns the time at which an entry was created, or an empty text if the directory shows none.
 pub(crate) fn created(user: &Entry) -> String {
     user.texts("createTimestamp").collect()
 }
 
-/// Returns the time of the last change or move of an entry, or nothing if the directory shows none.
+/// Returns the time of an entry's last change or move, or an empty text if the directory shows
+/// none.
 pub(crate) fn modified(user: &Entry) -> String {
     user.texts("modifyTimestamp").collect()
 }
@@ -68,7 +71,8 @@ pub(crate) fn modified(user: &Entry) -> String {
 /// Reports whether an account is disabled, locked, expired or not valid yet.
 pub(crate) fn is_closed(user: &Entry, now: Timestamp) -> bool {
     let number = |name: &str| user.texts(name).next().and_then(|text| text.parse::<i64>().ok());
-    let is_past = |ticks: i64| ticks > 0 && ticks / TICKS - SECONDS_BEFORE_1970 <= now.as_second();
+    let is_past =
+        |ticks: i64| ticks > 0 && ticks / TICKS_PER_SECOND - SECONDS_BEFORE_1970 <= now.as_second();
     number("userAccountControl").is_some_and(|flags| flags & DISABLED != 0)
         || number("accountExpires").is_some_and(is_past)
         || user.values("pwdAccountLockedTime").next().is_some()
@@ -77,17 +81,18 @@ pub(crate) fn is_closed(user: &Entry, now: Timestamp) -> bool {
         || user.texts("nsAccountLock").any(|text| text.eq_ignore_ascii_case("true"))
 }
 
-/// Returns the time of the last change of the password, or nothing if the directory shows none.
+/// Returns the time of the last password change, or an empty text if the directory shows none.
 pub(crate) fn password_changed(user: &Entry) -> String {
     user.texts("pwdLastSet").chain(user.texts("pwdChangedTime")).collect()
 }
 
-/// Reports whether a time from an entry, such as [`created`], is empty or not after `time`.
+/// Reports whether `changed` is empty or not later than `time`. `changed` is a time from an entry,
+/// such as [`created`], in ticks or as a generalized time. An invalid time counts as later.
 pub(crate) fn was_set_until(changed: &str, time: Timestamp) -> bool {
     let second = match changed.parse::<i64>() {
         // Active Directory has 0 for a password that the user must change.
         Ok(..=0) => None,
-        Ok(ticks) => Some(ticks / TICKS - SECONDS_BEFORE_1970),
+        Ok(ticks) => Some(ticks / TICKS_PER_SECOND - SECONDS_BEFORE_1970),
         Err(_) => generalized_time(changed).map(Timestamp::as_second),
     };
     changed.is_empty() || second.is_some_and(|second| second <= time.as_second())

@@ -1,11 +1,19 @@
-//! Binds names to directory entries.
+//! Binds names to directory entries, so that a person who inherits a name does not inherit its
+//! rights.
 //!
-//! 1. An entry is recognized by its ID, or by its DN if the ID is no evidence against it.
-//! 2. A login name or an alias belongs to the first entry that logs in under it, and is lost only by a
-//!    release or a rebind. A login fails if its typed name, its primary name or its alias is another
-//!    entry's, unless an operator has shared the alias.
+//! An *entry* is a user in the directory. An *account* is this mount's record of one entry, with
+//! the login names and entity aliases that are *bound* to it. The *typed* name is the one in the
+//! login request. The *primary* name is the entry's value of the first attribute that `userfilter`
+//! compares.
+//!
+//! 1. An entry is recognized by its ID. Its DN suffices unless the ID shows that it is another
+//!    entry.
+//! 2. A login name or an alias belongs to the first entry that logs in under it, until an operator
+//!    releases or rebinds it. A login fails if its typed name, its primary name or its alias is
+//!    another entry's, unless an operator has shared the alias.
 //! 3. A login gets what Vault gives under the bound names that the entry has now.
-//! 4. The entry's other names grant nothing, but a login fails if it would evade their restrictions.
+//! 4. The entry's other names grant nothing, but a login fails if it would evade their
+//!    restrictions.
 //! 5. A renamed user keeps her entity, until an operator changes its alias or assigns the new name.
 //!
 //! This module has the first two rules, and [`crate::grants`] the others. `disable_name_bindings`
@@ -34,13 +42,13 @@ use crate::{
 /// Maximum number of the names of an account, and of its aliases.
 pub(crate) const NAMES_MAX: usize = 64;
 
-/// The names of a login.
+/// The names that a login may use, and the writes that bind them.
 pub(crate) struct Binding {
     /// The account, as it is after the login.
     pub(crate) account: Account,
     /// The name that the token shows.
     pub(crate) username: String,
-    /// The alias of a new entity.
+    /// The entity alias of the login, unless the user has an entity under another of her aliases.
     pub(crate) alias: BoundAlias,
     /// The login names in the entry that no entry owns.
     pub(crate) unbound: Vec<String>,
@@ -50,16 +58,18 @@ pub(crate) struct Binding {
 
 /// Why an entry cannot log in.
 pub(crate) enum Obstacle {
-    /// The typed or the primary name is another entry's. Without its records, a rebuilt entry would
-    /// lose its restrictions.
+    /// The typed or the primary name is bound to another entry. The login cannot go on without the
+    /// name: a re-created entry would evade the restrictions in its `users/` record.
     Taken { name: String, owner_dn: String, may_rebind: bool },
-    /// The alias is another entry's. A second entity would escape the offboarding of the first.
+    /// The alias is bound to another entry. With a second entity, the user would keep access after
+    /// an operator has disabled the first one.
     AliasTaken { alias: String, owner_dn: String, username: String },
-    /// The account would have over [`NAMES_MAX`] names. The entry no longer has the name `unused`.
+    /// The account would have over [`NAMES_MAX`] names. `unused` is a bound name that the entry no
+    /// longer has, which an operator could release.
     TooManyNames { unused: Option<String> },
 }
 
-/// The work on the binding of one login.
+/// The state of [`Binding::of`] while it binds the names of one login.
 struct Binder<'a> {
     records: Records<'a>,
     config: &'a Config,
@@ -68,7 +78,8 @@ struct Binder<'a> {
 }
 
 impl Binding {
-    /// Works out the names of a user, and writes nothing.
+    /// Returns the names of a login, or the obstacle that refuses it. Writes nothing: the caller
+    /// passes on `records`. The outer error is a failure of the storage.
     pub(crate) async fn of(
         view: &dyn View,
         config: &Config,
@@ -79,11 +90,12 @@ impl Binding {
             return Ok(Ok(Self::as_in_vault(config, member)));
         }
 
+        // The account is the entry's own, or one that a rebind has opened for it, or a new one.
         let mut records = Records::new(view);
         let rebuild = records.rebuild().await?;
         let found = match records.account_of(&member.person).await? {
             Some(account) => Some(account),
-            None => records.take_over(member, &rebuild, now).await?,
+            None => records.account_to_take_over(member, &rebuild, now).await?,
         };
 
         let has_account = found.is_some();
@@ -91,6 +103,8 @@ impl Binding {
         account.assign_to(&member.person, &rebuild, now);
         let mut binder = Binder { records, config, member, account };
 
+        // The primary and the typed name must belong to the account. After a rebind, the account
+        // that has such a name can be merged into this one.
         for name in member.primary.iter().chain([&member.typed]) {
             if binder.claim(name).await? {
                 continue;
@@ -106,7 +120,8 @@ impl Binding {
             binder.records.join(&mut binder.account, owner).await?;
             binder.claim(name).await?;
         }
-        // Otherwise, the name in the DN is only an alias, and may be another user's login name.
+        // Without `username_as_alias`, the name in the DN is only an alias, and may be another
+        // user's login name.
         if config.username_as_alias
             && let Some(in_dn) = member.name_in_dn.as_ref().filter(|it| it.rival == Rival::Nobody)
         {
@@ -114,6 +129,7 @@ impl Binding {
         }
         let unbound = binder.unbound_names().await?;
 
+        // The token shows the primary name, or else the oldest bound name that the entry still has.
         let is_current = |name: &&String| names::has(&member.person.possible_names, name);
         let oldest = binder.account.names.iter().find(is_current);
         let username = member.primary.as_ref().or(oldest).unwrap_or(&member.typed).clone();
@@ -147,12 +163,13 @@ impl Binding {
         }
     }
 
-    /// Reports whether the record in `users/` and the groups of a name are this account's.
+    /// Reports whether a name is bound to the account, so that its `users/` record and its groups
+    /// apply.
     pub(crate) fn has(&self, name: &str) -> bool {
         names::has(&self.account.names, name)
     }
 
-    /// Returns what keeps a login from its entity.
+    /// Returns an obstacle if the alias of the login is another entry's, and is not shared.
     pub(crate) fn alias_obstacle(&self) -> Option<Obstacle> {
         let Standing::Taken { owner_dn } = &self.alias.standing else { return None };
 
@@ -186,17 +203,18 @@ impl Binder<'_> {
             return Ok(false);
         }
 
-        add(&mut self.account.names, name);
+        push_unique(&mut self.account.names, name);
         self.records.bind_name(name, &self.account).await?;
         Ok(true)
     }
 
+    /// Returns the entry's secondary names that no account owns, and adds them to `seen_names`.
     async fn unbound_names(&mut self) -> Result<Vec<String>> {
         let mut unbound = Vec::new();
         for name in self.member.secondary.iter().map(|it| &it.name) {
             if !names::has(&self.account.names, name) && !self.is_taken(name).await? {
                 unbound.push(name.clone());
-                add(&mut self.account.seen_names, name);
+                push_unique(&mut self.account.seen_names, name);
             }
         }
 
@@ -205,7 +223,8 @@ impl Binder<'_> {
     }
 }
 
-fn add(list: &mut Vec<String>, name: &str) {
+/// Appends a name unless the list has it in the same spelling.
+fn push_unique(list: &mut Vec<String>, name: &str) {
     if !list.iter().any(|it| it == name) {
         list.push(name.to_owned());
     }

@@ -19,11 +19,13 @@ use crate::{
     names,
 };
 
-/// The start of 2027. Release 0.4.0 has not stored the time of a binding, but none is older.
+/// The start of 2027, which stands for the time of a binding from release 0.4.0. That release
+/// stored no time, but none of its bindings is older.
 pub(crate) const FIRST_BINDING: Timestamp = Timestamp::constant(1_798_761_600, 0);
 
-/// Reports whether an entry with an unknown ID has probably moved to the DN of a binding from `since`,
-/// on the same server. With several servers, or without a change, it is rather a copy of the bound entry.
+/// Reports whether an entry with an unknown ID is probably another entry that has moved to the DN
+/// of an account bound at `since`. With several servers, or if the entry is unchanged since then,
+/// it is more likely a copy of the bound entry.
 pub(crate) fn may_have_moved_in(person: &Person, since: Timestamp) -> bool {
     // The directory's times have whole seconds.
     let before = since.saturating_sub(SignedDuration::from_secs(1)).unwrap_or(since);
@@ -50,7 +52,8 @@ pub(crate) async fn confirmed_names(
     Ok([known.names, known.former].concat())
 }
 
-/// Fails if a token of a release up to 0.3.0 would lose the groups of an unbound name, which may deny.
+/// Fails if the user has groups through an unbound name that `granted` lacks. A token of a release
+/// up to 0.3.0 would lose these groups at its renewal, and their policies may deny something.
 pub(crate) async fn check_unbound_groups(
     view: &dyn View,
     config: &Config,

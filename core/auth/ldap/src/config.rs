@@ -151,7 +151,7 @@ impl Default for Config {
 }
 
 impl Config {
-    /// Reports whether the mount has its own account in the directory.
+    /// Reports whether the mount has a service account in the directory (`binddn` and `bindpass`).
     pub(crate) fn has_account(&self) -> bool {
         !self.binddn.is_empty() && !self.bindpass.expose().is_empty()
     }

@@ -23,6 +23,8 @@ pub(crate) async fn read(
     Reply::new(&WithUnset::new(CONFIG.get_or_default(cx.view).await?))
 }
 
+/// Updates the configuration, and warns of its problems. An unreachable directory only causes a
+/// warning.
 pub(crate) async fn write(
     _: &LdapMethod,
     cx: Context<'_>,
@@ -46,12 +48,13 @@ pub(crate) async fn write(
 
     let before = before.as_ref().unwrap_or(config);
     if before.binddn != config.binddn || before.bindpass != config.bindpass {
-        // Another account or password ends an unfinished rotation.
+        // A new `binddn` or `bindpass` ends an unfinished rotation.
         rotation::NEXT.delete(cx.view)?;
     } else if before.password_policy != config.password_policy
         && rotation::NEXT.get(cx.view).await?.is_some()
     {
-        // A server may already have that password, so only the operator can give it up.
+        // The directory may already have the rotation's new password, so only the operator can
+        // discard it.
         reply = reply.with_warning(
             "password_policy does not apply to the unfinished rotation; if the directory refuses \
              its password, end it with a change of binddn or bindpass, and rotate again",
@@ -64,7 +67,8 @@ pub(crate) async fn write(
         let next_bindpass = rotation::NEXT.get(cx.view).await?;
         let question =
             Question { directory: Arc::new(directory), name: String::new(), next_bindpass };
-        // The queue may be full of logins that wait for the server which this write replaces.
+        // The check has its own queue. That of logins may be full of requests that wait for the
+        // server which this write replaces.
         let checked = cx.once_at("config", question.clone(), question.check_directory()).await?;
         reply = reply.with_warnings(Vec::clone(&checked));
     }

@@ -121,6 +121,7 @@ pub(crate) struct Connection {
     ldap: Ldap,
     request_time: Duration,
     aliases: DerefAliases,
+    /// The relay and the driver of `ldap3`. Dropping the set ends both.
     tasks: JoinSet<()>,
     was_refused: AtomicBool,
 }
@@ -134,14 +135,16 @@ impl Connection {
             .await
             .map_err(|causes| failed(format!("cannot connect to a server in url: {causes}")))?;
 
-        let (ours, theirs) = UnixStream::pair().map_err(Error::internal)?;
-        let theirs = StdStream::Unix(theirs.into_std().map_err(Error::internal)?);
-        let settings = LdapConnSettings::new().set_std_stream(theirs);
+        // `ldap3` gets one end of a local socket pair. `wire::relay` connects the other end to the
+        // server, and checks the size and nesting of each reply.
+        let (relay_end, library_end) = UnixStream::pair().map_err(Error::internal)?;
+        let library_end = StdStream::Unix(library_end.into_std().map_err(Error::internal)?);
+        let settings = LdapConnSettings::new().set_std_stream(library_end);
         let opened = LdapConnAsync::with_settings(settings, "ldapi:///").await;
         let (connection, ldap) = opened.map_err(Error::internal)?;
 
         let mut tasks = JoinSet::new();
-        tasks.spawn(wire::relay(stream, ours));
+        tasks.spawn(wire::relay(stream, relay_end));
         // A broken connection also fails its requests, which report the error.
         tasks.spawn(async move { drop(connection.drive().await) });
 
@@ -181,6 +184,7 @@ impl Connection {
 
     /// Returns the entry that a search finds, or `None` if it finds none or several.
     pub(crate) async fn search_one(&self, search: Search<'_>) -> Result<Option<Entry>> {
+        // Two entries are enough to know that the result is ambiguous.
         let found = self.entries(search, 2, SearchOptions::new()).await?;
         Ok(<[Entry; 1]>::try_from(found).ok().map(|[entry]| entry))
     }
@@ -190,7 +194,8 @@ impl Connection {
         Ok(self.entries(search, 1, SearchOptions::new().sizelimit(1)).await?.pop())
     }
 
-    /// Runs a search. The size limit of the server is no error after `enough` entries.
+    /// Runs a search. If the server reports its size limit, the search still succeeds with at least
+    /// `enough` entries.
     async fn entries(
         &self,
         search: Search<'_>,
@@ -276,6 +281,7 @@ impl Connection {
         let _ = timeout(Duration::from_secs(1), closing).await;
     }
 
+    /// Awaits a request within the time limit. `what` names it in errors, such as "a bind".
     async fn request<T>(
         &self,
         what: &str,

@@ -1,4 +1,5 @@
-//! Checks that a node reaches the directory of a mount, without a bind.
+//! The readiness check of a mount: whether this node can connect to the directory. It does not
+//! bind.
 
 use std::time::Duration;
 
@@ -9,6 +10,7 @@ use crate::{config::Config, connection::connect_any, servers::servers};
 /// Time for the answer of one server.
 const SERVER_TIME_MAX: Duration = Duration::from_secs(5);
 
+/// Returns the check. Nodes compare a digest of its `settings`, which therefore have no password.
 pub(crate) fn directory(config: Config) -> Dependency {
     let certificates = (&config.certificate, config.client_tls_cert.expose());
     let versions = (&config.tls_min_version, &config.tls_max_version);

@@ -1,10 +1,15 @@
-//! The questions to the directory: is this the user's password, and does the user still exist?
+//! Asks the directory whether a password is correct, and whether a user still exists.
+//!
+//! A login works in one of two ways. With `binddn` or `discoverdn`, it *searches first* for the
+//! user's entry, and then binds as that DN. Otherwise it *binds first* with a name that it builds
+//! from the configuration, and then searches as the user.
 //!
 //! Directories match many spellings of a name, also with other Unicode characters. A login counts
 //! only if the entry has the name as it was typed, except for case and blanks.
 
 mod account_names;
 mod checks;
+mod groups;
 mod person;
 
 use std::sync::Arc;
@@ -18,7 +23,7 @@ use crate::{
     account,
     config::{Config, USER_FILTER},
     connection::{Connection, Entry, Search, failed},
-    groups, names,
+    names,
     servers::{Encryption, Server, servers},
     template::Template,
 };
@@ -31,7 +36,7 @@ const NAMES_BYTES_MAX: usize = 64 << 10;
 /// Maximum number of the names that a login takes from an entry.
 const NAMES_MAX: usize = 32;
 
-/// A checked configuration.
+/// A configuration with its parsed filters and server addresses.
 pub(crate) struct Directory {
     pub(crate) config: Config,
     pub(crate) group_filter: Template,
@@ -44,17 +49,18 @@ pub(crate) struct Directory {
 /// The result of the check of a password.
 pub(crate) enum Check {
     Correct(Box<Member>),
-    /// Has the entry, if a search has shown that the user exists.
+    /// The password is wrong, or the user is unknown. Has the entry if a search has found the user.
     Wrong(Option<Person>),
 }
 
-/// A question about one user.
+/// The input of a lookup of one user in the directory. Its methods make the lookups.
 #[derive(Clone)]
 pub(crate) struct Question {
     pub(crate) directory: Arc<Directory>,
     /// Name of the user, without needless blanks.
     pub(crate) name: String,
-    /// Password that `binddn` may have already, during a rotation.
+    /// The new password of an unfinished rotation, which the directory may already demand for
+    /// `binddn`.
     pub(crate) next_bindpass: Option<Sensitive>,
 }
 
@@ -109,6 +115,7 @@ impl Directory {
     /// Adds the problems of a new configuration to the reply to its write.
     pub(crate) fn warn(&self, mut reply: Reply) -> Reply {
         let config = &self.config;
+        // With an empty `userattr`, these are the attributes that the filter names literally.
         let compared = self.user_filter.name_attributes("");
 
         if !self.user_filter.uses("UserAttr") && !compared.contains(&config.userattr) {
@@ -170,15 +177,15 @@ impl Directory {
             return Ok(filter);
         }
 
-        // The entry must be the one whose password the bind has checked. `userfilter` only
-        // restricts it, and may compare the name without its domain. But every user would pass a
-        // negation with one of the two names.
-        let short = if self.user_filter.negates_name() {
+        // The first comparison selects the entry whose password the bind has checked. `userfilter`
+        // only restricts that entry, and may compare the name with or without its domain. With a
+        // negation, every user would pass for one of the two forms, so only the full form counts.
+        let without_domain = if self.user_filter.negates_name() {
             String::new()
         } else {
             self.render_user_filter(attribute, name)?
         };
-        Ok(format!("(&({attribute}={})(|{filter}{short}))", ldap_escape(value)))
+        Ok(format!("(&({attribute}={})(|{filter}{without_domain}))", ldap_escape(value)))
     }
 
     fn render_user_filter(&self, attribute: &str, value: &str) -> Result<String> {
@@ -211,6 +218,7 @@ impl Directory {
     }
 }
 
+/// A rerun of a handler reuses the directory's answer to an equal question.
 impl PartialEq for Question {
     fn eq(&self, other: &Self) -> bool {
         self.name == other.name && self.directory.config == other.directory.config
@@ -225,17 +233,18 @@ impl Question {
         if let Ok(Check::Correct(member)) = &mut check
             && !self.directory.config.has_account()
         {
-            member.is_renewable = self.is_public(&connection, member, now).await;
+            member.is_renewable = self.is_visible_anonymously(&connection, member, now).await;
         }
         connection.close().await;
         check
     }
 
-    /// Returns the user if the account is still open. Without `binddn`, the searches are anonymous.
+    /// Returns the user for a renewal, unless the entry is missing, disabled, locked or expired.
+    /// Without `binddn`, the searches are anonymous.
     pub(crate) async fn look_up(self, now: Timestamp) -> Result<Option<Member>> {
         let connection = self.directory.connect().await?;
         self.bind_account(&connection).await?;
-        let member = self.open_member(&connection, now).await;
+        let member = self.enabled_member(&connection, now).await;
         let was_refused = connection.was_refused();
         connection.close().await;
         match member {
@@ -245,7 +254,12 @@ impl Question {
         }
     }
 
-    async fn open_member(&self, connection: &Connection, now: Timestamp) -> Result<Option<Member>> {
+    /// Returns the user, unless the entry is missing, disabled, locked or expired.
+    async fn enabled_member(
+        &self,
+        connection: &Connection,
+        now: Timestamp,
+    ) -> Result<Option<Member>> {
         match self.find(connection).await? {
             Some(Found { entry, name }) if !account::is_closed(&entry, now) => {
                 self.member(connection, &entry, name).await.map(Some)
@@ -254,25 +268,33 @@ impl Question {
         }
     }
 
-    /// Reports whether anonymous searches show a user as the login has seen them.
-    async fn is_public(&self, connection: &Connection, member: &Member, now: Timestamp) -> bool {
+    /// Reports whether anonymous searches show the same ID, groups and password time as the login
+    /// has seen. Without `binddn`, a renewal depends on that.
+    async fn is_visible_anonymously(
+        &self,
+        connection: &Connection,
+        member: &Member,
+        now: Timestamp,
+    ) -> bool {
         // A refused bind also leaves the connection anonymous (RFC 4511, section 4.2.1).
         if connection.bind("", "").await.is_err() {
             return false;
         }
-        let Ok(Some(seen)) = self.open_member(connection, now).await else { return false };
+        let Ok(Some(seen)) = self.enabled_member(connection, now).await else { return false };
 
         seen.person.id == member.person.id
             && seen.all_groups() == member.all_groups()
             && seen.password_changed == member.password_changed
     }
 
-    /// Sends the same requests for an unknown user as for a wrong password.
+    /// Checks a password on a connection. Sends the same requests for an unknown user as for a
+    /// wrong password, so that the time does not reveal which users exist.
     async fn check_on(&self, connection: &Connection, password: &str) -> Result<Check> {
         if !self.directory.searches_first() {
             let is_correct = connection.bind(&self.bind_name(), password).await?;
-            // The search also follows a failed bind, after which it may be refused. Otherwise the
-            // time would confirm a password that was sent with a refused spelling of the name.
+            // The search also runs after a failed bind, although the server may refuse it.
+            // Otherwise the time would confirm a correct password under a spelling that `find`
+            // rejects.
             let found = self.find(connection).await;
             if is_correct && let Some(Found { entry, name }) = found? {
                 return Ok(Check::Correct(Box::new(self.member(connection, &entry, name).await?)));
@@ -320,7 +342,7 @@ impl Question {
         }
     }
 
-    /// Returns a DN that no entry has.
+    /// Returns a DN that no entry has, for the bind of an unknown user.
     fn absent_dn(&self) -> String {
         let name = hex::encode(crypto::random::bytes::<16>());
         format!("cn={name},{}", self.directory.config.userdn).trim_end_matches(',').to_owned()
@@ -366,6 +388,7 @@ impl Question {
         }
     }
 
+    /// Collects the names and groups of the entry that the typed `name` has found.
     async fn member(&self, connection: &Connection, entry: &Entry, name: String) -> Result<Member> {
         let config = &self.directory.config;
         let person = self.directory.person(connection, entry, &name)?;

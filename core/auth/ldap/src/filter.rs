@@ -1,6 +1,7 @@
-//! Converts the filters that Vault and the tools of Active Directory take to those of RFC 4515.
+//! Converts LDAP filters from the lenient syntax of Vault and Active Directory to that of RFC 4515.
 //!
-//! They allow a negation without inner parentheses, `(!a=b)`, needless ones, `((a=b))`, and `**`.
+//! The lenient syntax allows a negation without inner parentheses, `(!a=b)`, needless parentheses,
+//! `((a=b))`, and the wildcard `**`.
 
 /// Maximum number of nested parentheses and operators.
 const DEPTH_MAX: usize = 64;
@@ -23,6 +24,7 @@ fn convert<'a>(text: &'a str, filter: &mut String, depth: usize) -> Option<&'a s
         return convert(inner, filter, depth)?.strip_prefix(')');
     }
 
+    // An operator is one character, and its operands follow. A comparison runs up to the next `)`.
     let is_operator = text.starts_with(['!', '&', '|']);
     let length = if is_operator { 1 } else { text.find(')').unwrap_or(text.len()) };
     let (start, mut rest) = text.split_at(length);

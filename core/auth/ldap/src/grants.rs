@@ -1,8 +1,9 @@
-//! What the names of an account give to a login: rights, entities, and restrictions.
+//! Turns the names of a login into its groups, its policies and its candidates for an entity.
 //!
-//! For a typed name, Vault reads the groups and the record in `users/` of that name, and takes the
-//! first value of `userattr` as the alias. With `username_as_alias`, the name in the DN or else the
-//! typed one selects both the record and the alias.
+//! Vault reads the groups and the `users/` record of the typed name, and takes the first value of
+//! `userattr` as the alias. With `username_as_alias`, the name in the DN, or else the typed name,
+//! selects both the record and the alias. This module does the same for all bound names of the
+//! entry (rules 3 to 5 in [`crate::bindings`]).
 
 use std::collections::BTreeSet;
 
@@ -18,7 +19,7 @@ use crate::{
     remedy::Remedies,
 };
 
-/// The names of one login.
+/// The inputs from which the rights of one login follow.
 pub(crate) struct Grants<'a> {
     pub(crate) config: &'a Config,
     pub(crate) member: &'a Member,
@@ -42,21 +43,25 @@ impl Grants<'_> {
         Alias { name, metadata }
     }
 
-    /// Tells the node which existing entities the login may get, in the order of preference.
+    /// Lists the aliases under which the user may have an entity, the preferred one first. The node
+    /// uses the first of them that exists.
     pub(crate) fn add_aliases(&self, login: &mut Login) {
         let alias = &self.binding.alias;
+        // `current` has the aliases that a login under the entry's present names would create.
         let mut current = vec![alias.name.clone()];
         if self.config.username_as_alias && self.member.name_in_dn.is_none() {
             current = self.record_names();
         }
 
-        // A former name comes first, so that a renamed user keeps her entity.
+        // `false` sorts first: names that the entry no longer has, so that a renamed user keeps her
+        // entity, and then the current aliases.
         let mut candidates = self.binding.account.aliases.clone();
         candidates.sort_by_key(|name| (self.member.person.has(name), !names::has(&current, name)));
 
         if let Standing::Shared { owner_aliases } = &alias.standing {
-            // The user gets the owner's entity. Of her own entities, only the restrictions count.
-            login.unbound_names.extend(candidates.iter().map(|name| self.only_entity(name)));
+            // The user gets the owner's entity, preferably under the owner's other aliases. Her own
+            // entities grant nothing, but their restrictions still count.
+            login.unbound_names.extend(candidates.iter().map(|name| self.entity_only_name(name)));
             current = vec![alias.name.clone()];
             candidates.clone_from(owner_aliases);
             if !names::has(&candidates, &alias.name) {
@@ -71,6 +76,8 @@ impl Grants<'_> {
             candidates.sort_by_key(|name| !names::is_same_alias(name, first));
         }
 
+        // The node uses a candidate that is not current only if a login has used that alias, and
+        // nobody has changed it since.
         let kept = candidates.iter().filter(|name| !names::has(&current, name));
         login.kept_aliases = kept.map(|name| self.alias_name(name)).collect();
         login.alias_candidates = candidates.iter().map(|name| self.alias(name)).collect();
@@ -79,8 +86,9 @@ impl Grants<'_> {
         login.has_older_binding = !names::has(newest, &alias.name);
     }
 
-    /// Returns a name that has no record and no groups, but may have an entity.
-    fn only_entity(&self, name: &str) -> UnboundName {
+    /// Returns an unbound name without policies and groups, so that the node checks only its
+    /// entity.
+    fn entity_only_name(&self, name: &str) -> UnboundName {
         UnboundName {
             alias: Some(self.alias_name(name)),
             policies: Vec::new(),
@@ -89,7 +97,8 @@ impl Grants<'_> {
         }
     }
 
-    /// Tells the node what each name that grants nothing would add to the login.
+    /// Lists the entry's names that grant nothing, each with the alias, policies and groups that it
+    /// would add. The node refuses the login if it would evade a restriction in these.
     pub(crate) async fn add_unbound_names(
         &self,
         view: &dyn View,
@@ -104,6 +113,8 @@ impl Grants<'_> {
             member.person.aliases.first()
         };
 
+        // These are the unbound login names, and the bound names and Vault's alias if `used` lacks
+        // them.
         let mut others = binding.unbound.clone();
         let in_dn = member.name_in_dn.iter().map(|it| &it.name);
         let bound = self.login_names().chain(in_dn).filter(|it| binding.has(it));
@@ -125,22 +136,25 @@ impl Grants<'_> {
             let alias = is_alias.then(|| self.alias_name(&name));
 
             if !is_unbound {
-                let added = self.added(view, login, BTreeSet::new(), records).await?;
+                let added = self.additional_rights(view, login, BTreeSet::new(), records).await?;
                 login.unbound_names.push(UnboundName { alias, refusal: unused_record, ..added });
                 continue;
             }
 
-            // A login under the name brings its groups, but its record only if Vault reads that.
-            let is_read = !config.username_as_alias || member.name_in_dn.is_none();
+            // A login under an unbound name would get its groups, but its record only if Vault
+            // reads that. An unread record is listed separately, because its refusal has another
+            // remedy.
+            let is_record_read = !config.username_as_alias || member.name_in_dn.is_none();
             let secondary = member.secondary.iter().find(|it| it.name == name);
             let groups = secondary.map(|it| it.groups.clone()).unwrap_or_default();
-            let added =
-                self.added(view, login, groups, if is_read { records } else { &[] }).await?;
+            let added = self
+                .additional_rights(view, login, groups, if is_record_read { records } else { &[] })
+                .await?;
             let refusal = remedies.unbound_name(&name);
             login.unbound_names.push(UnboundName { alias, refusal, ..added });
 
-            if !is_read {
-                let added = self.added(view, login, BTreeSet::new(), records).await?;
+            if !is_record_read {
+                let added = self.additional_rights(view, login, BTreeSet::new(), records).await?;
                 login.unbound_names.push(UnboundName { refusal: unused_record, ..added });
             }
         }
@@ -148,7 +162,7 @@ impl Grants<'_> {
     }
 
     /// Returns the policies and groups that further groups and records would add to a login.
-    async fn added(
+    async fn additional_rights(
         &self,
         view: &dyn View,
         login: &Login,

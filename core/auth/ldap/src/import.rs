@@ -1,4 +1,4 @@
-//! What an import writes in addition to the endpoints.
+//! Support for `operator import`: writes the records that the endpoints of this method cannot create.
 //!
 //! The names of users and groups keep their case. A name in upper case has no effect while
 //! `case_sensitive_names` is off, and must not give its policies to the name in lower case.
@@ -39,8 +39,10 @@ pub fn lock(view: &dyn View, name: &str, last: Timestamp) -> Result<()> {
     let name = names::lower_case(&names::without_blanks(name));
     // No login accepts a name that has no key.
     let Ok(key) = names::key(&name) else { return Ok(()) };
+    // A known name has a lockout counter of its own.
     KNOWN.put(&view.local(), &key, &Known::default())?;
-    Lockout::lock(view, &name, false, last)
+    let is_name_secret = false;
+    Lockout::lock(view, &name, is_name_secret, last)
 }
 
 /// Returns the data with which the token of a user can be renewed. `groups` are those groups of the

@@ -1,6 +1,8 @@
-//! What this cluster knows about names without a binding: from failed logins, from an import, and
-//! from the logins under release 0.3.0. This chooses lockout counters and the paths of a revocation,
-//! and never gives a name to anybody. All names are in lower case.
+//! Records of names that exist in the directory, but may have no binding.
+//!
+//! They come from logins, from an import, and from release 0.3.0. They only choose the lockout
+//! counter of a name, and the paths that a revocation covers. They never give a name to an entry.
+//! All names are in lower case.
 
 use sdk::Collection;
 use serde::{Deserialize, Serialize};
@@ -9,16 +11,16 @@ use serde::{Deserialize, Serialize};
 /// unknown names share a limited number. This is local data.
 pub(crate) const KNOWN: Collection<Known> = Collection::new("known/");
 
-/// The account that a name has last led to.
+/// The names of the user whom a name has last found.
 #[derive(Default, Deserialize, Serialize)]
 #[serde(default)]
 pub(crate) struct Known {
-    /// Names of the account, that of its lockout counter first. Records of an import and of releases
-    /// before 0.3.0 have none.
+    /// Names of the user. The first one is the name of the lockout counter. Records of an import
+    /// and of releases before 0.3.0 have none.
     pub(crate) names: Vec<String>,
     /// True if the names only choose the lockout counter.
     is_unconfirmed: bool,
-    /// The names that `names` had before. The paths of tokens may still have them.
+    /// Earlier names of the user. Tokens may have been issued under them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) former: Vec<String>,
 }

@@ -1,4 +1,8 @@
 //! The auth method `ldap`: logins with the name and password of a user in a directory.
+//!
+//! Start reading in `login`. `directory` checks the password and finds the user's names and groups.
+//! `bindings` decides which names are this user's, and `grants` turns them into policies and an
+//! entity.
 
 mod account;
 mod bindings;
@@ -10,7 +14,6 @@ mod dependencies;
 mod directory;
 mod filter;
 mod grants;
-mod groups;
 pub mod import;
 mod known;
 mod lockout;
@@ -43,6 +46,7 @@ impl Engine for LdapMethod {
                                 connection at config, and map groups to policies at groups/<name>. \
                                 Users log in at login/<name>.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
+    // The records that hold `bindpass`: the configuration, and the new password during a rotation.
     const ROTATED_CREDENTIALS: &'static [RotatedCredential] = &[
         RotatedCredential {
             kind: CredentialKind::Root,
@@ -68,6 +72,8 @@ impl Engine for LdapMethod {
         routes.at("config/rotate-root", "Rotates the binddn password.").write(rotation::start);
 
         routes.at("groups", "Lists the groups that have policies.").list(mappings::list_groups);
+        // `reaches` and `part_of` extend a policy's `deny` for the named path to the endpoint.
+        // `revoking_nothing` warns that tokens stay valid after a deletion.
         routes
             .at("groups/:name*", "Manages the policies of a group.")
             .ignoring_case()

@@ -1,5 +1,7 @@
-//! Chooses the lockout counter of a login. An account has one, under its oldest name. Without
-//! bindings, each name has its own, as in Vault.
+//! Chooses the counter of failed logins that can lock a user out.
+//!
+//! An account has one counter, under its oldest name, so that several names give no further
+//! guesses. With `disable_name_bindings`, each name has its own counter, as in Vault.
 
 use logical::{Call, PeekView};
 use sdk::{Lockout, Result};
@@ -12,7 +14,8 @@ use crate::{
     mappings, names,
 };
 
-/// Returns the counter of a name in lower case, as far as it is known without the directory.
+/// Returns the counter for a name in lower case, from the stored records alone. A login checks it
+/// before it asks the directory.
 pub(crate) async fn of_name<'a>(
     call: &Call<'a>,
     config: &Config,
@@ -32,8 +35,9 @@ pub(crate) async fn of_name<'a>(
     Lockout::read(call, &names::lower_case(counter), is_known).await
 }
 
-/// Returns the names under which an entry may have a counter, that of new failures first. The others
-/// get one from an import, an earlier release, or failures before the first login.
+/// Returns the names under which an entry may have a counter. New failures count under the first
+/// name. The others may have a counter from an import, an earlier release, or failures before the
+/// first login.
 pub(crate) async fn names(call: &Call<'_>, person: &Person) -> Result<Vec<String>> {
     let mut records = Records::new(call.view);
     let mut all = records.account_of(person).await?.unwrap_or_default().names;
@@ -45,18 +49,21 @@ pub(crate) async fn names(call: &Call<'_>, person: &Person) -> Result<Vec<String
     Ok(all.iter().map(|it| names::lower_case(it)).collect())
 }
 
+/// Reports whether one of the names is locked out. The commit does not check these reads.
 pub(crate) async fn is_any_locked(call: &Call<'_>, names: &[String]) -> Result<bool> {
     let view = PeekView(call.view);
     let call = Call { view: &view, ..*call };
     for name in names {
-        if Lockout::read(&call, name, true).await?.is_locked() {
+        let user_exists = true;
+        if Lockout::read(&call, name, user_exists).await?.is_locked() {
             return Ok(true);
         }
     }
     Ok(false)
 }
 
-/// Notes the counter of a name, so that its lockout keeps further guesses from the directory.
+/// Stores which counter a name uses, so that [`of_name`] finds a lockout before a further guess
+/// reaches the directory. Keeps a confirmed record of release 0.3.0.
 pub(crate) async fn remember(call: &Call<'_>, name: &str, counter: &str) -> Result<()> {
     let key = names::key(&names::lower_case(name))?;
     let local = call.view.local();

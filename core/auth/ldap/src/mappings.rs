@@ -65,7 +65,7 @@ pub(crate) struct Rights {
     pub(crate) policies: Vec<String>,
 }
 
-/// Returns a name in the case in which the mount compares it.
+/// Returns a name in lower case, or unchanged with `case_sensitive_names`.
 pub(crate) fn folded(config: &Config, name: &str) -> String {
     if config.case_sensitive_names { name.to_owned() } else { names::lower_case(name) }
 }
@@ -85,6 +85,7 @@ pub(crate) async fn rights(
         policies.extend(user.policies.0);
     }
 
+    // `limit` fails the login if the policy names together are too long.
     let mut limit = LoginLimit::policies();
     for group in &groups {
         // A group whose name cannot be stored has no policies.
@@ -159,6 +160,7 @@ pub(crate) async fn read_user(
     Reply::found(user.map(|it| ShownUser { groups: it.groups.join(","), policies: it.policies }))
 }
 
+/// Replaces the record of a user. Warns if an omitted parameter has removed groups or policies.
 pub(crate) async fn write_user(
     _: &LdapMethod,
     cx: Context<'_>,

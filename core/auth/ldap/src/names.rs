@@ -5,7 +5,8 @@ use sdk::{Error, Result};
 /// Maximum length of the name of a user or a group. Its key is at most three times as long.
 const NAME_BYTES_MAX: usize = 340;
 
-/// The Kelvin, Angstrom and Ohm signs, and the theta symbol. Each has the lower case of a letter.
+/// The Kelvin, Angstrom and Ohm signs, and the theta symbol. Unicode converts each to the same
+/// lower case as an ordinary letter, such as the Kelvin sign to `k`.
 const SIGNS: [char; 4] = ['\u{212a}', '\u{212b}', '\u{2126}', '\u{3f4}'];
 
 /// Converts a name to lower case, except for the [`SIGNS`]. A directory may treat a name with such a
@@ -24,7 +25,8 @@ pub(crate) fn has(list: &[String], name: &str) -> bool {
     list.iter().any(|it| lower_case(it) == wanted)
 }
 
-/// Returns the form in which entity aliases are compared. They know no final sigma.
+/// Returns the form in which entity aliases are compared: lower case, with `σ` for the final sigma
+/// `ς`.
 pub(crate) fn alias_form(name: &str) -> String {
     lower_case(name).replace('ς', "σ")
 }
@@ -39,7 +41,8 @@ pub(crate) fn without_blanks(name: &str) -> String {
     name.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// Returns the part of `value` that is `name` in any case.
+/// Returns the first part of `value` that equals `name` except for case, in the spelling of
+/// `value`.
 pub(crate) fn spelling(value: &str, name: &str) -> Option<String> {
     let value = without_blanks(value);
     let wanted = lower_case(name);
@@ -49,7 +52,7 @@ pub(crate) fn spelling(value: &str, name: &str) -> Option<String> {
     value.char_indices().filter_map(|(start, _)| part(start)).find(|it| lower_case(it) == wanted)
 }
 
-/// Returns the key of a name in a collection. Names in a directory may contain slashes.
+/// Returns the storage key of a name. Escapes slashes, which names in a directory may contain.
 pub(crate) fn key(name: &str) -> Result<String> {
     if name.is_empty() || name.len() > NAME_BYTES_MAX || name.contains(char::is_control) {
         return Err(Error::invalid(format!(

@@ -8,7 +8,7 @@ use crate::{
     directory::Person,
 };
 
-/// The place of a mount, as a command names it.
+/// Writes the texts for one mount. Its path and namespace appear in the commands.
 pub(crate) struct Remedies {
     mount: String,
     namespace_flag: String,
@@ -34,7 +34,7 @@ impl Remedies {
             Obstacle::TooManyNames { unused } => Error::invalid(format!(
                 "an account can have at most {NAMES_MAX} names; an administrator can release an \
                  unused one with \"{}\"",
-                self.delete("bindings", &unused.unwrap_or_default())
+                self.delete_command("bindings", &unused.unwrap_or_default())
             )),
         };
 
@@ -42,39 +42,44 @@ impl Remedies {
         error
     }
 
+    /// Returns the text for a login name that is bound to another entry.
     fn taken(&self, name: &str, may_rebind: bool) -> String {
         let mut text =
             format!("permission denied: the name {name:?} is bound to another directory entry.");
         if may_rebind {
-            let rebind = self.command("write", &[&self.path("rebind"), &username(name)]);
+            let rebind = self.command("write", &[&self.path("rebind"), &username_argument(name)]);
             text += &format!(" If that entry was yours, an administrator can run \"{rebind}\".");
         }
         text += &format!(
             " To give the name to another person, an administrator renames or removes its entity \
              alias and its record in users/, and runs \"{}\".",
-            self.delete("bindings", name)
+            self.delete_command("bindings", name)
         );
         text
     }
 
+    /// Returns the text for an alias that is bound to another entry. `name` is the refused user.
     fn alias_taken(&self, alias: &str, name: &str) -> String {
-        let argument = format!("alias={}", in_command(alias));
-        let share = self.command("write", &[&self.path("share"), &argument, &username(name)]);
+        let argument = format!("alias={}", safe_argument(alias));
+        let share =
+            self.command("write", &[&self.path("share"), &argument, &username_argument(name)]);
         format!(
             "permission denied: the entity alias {alias:?} is bound to another directory entry. If both \
              entries are yours, an administrator can run \"{share}\", which admits you to the same \
              entity. If another person has this value of userattr too, ask for one of your own in the \
              directory. If it has passed to you, an administrator renames or removes the entity alias, \
              and runs \"{}\".",
-            self.delete("bindings", alias)
+            self.delete_command("bindings", alias)
         )
     }
 
     /// Returns the text for a login that would evade the restrictions of an unbound login name.
     pub(crate) fn unbound_name(&self, name: &str) -> String {
         let path = self.mount.trim_start_matches("auth/").trim_end_matches('/');
-        let login =
-            self.command("login", &["-method=ldap", &format!("-path={path}"), &username(name)]);
+        let login = self.command(
+            "login",
+            &["-method=ldap", &format!("-path={path}"), &username_argument(name)],
+        );
         format!(
             "permission denied: your directory entry also has the name {name:?}, which is bound to no \
              entry yet, and whose record in users/ or groups have restrictions. If someone else had \
@@ -91,7 +96,7 @@ impl Remedies {
             "permission denied: your directory entry has the name {name:?}, whose record in users/ \
              has restrictions, but does not apply to this login. An administrator can {advice}run \
              \"{}\". That also lifts them for any other person with this name.",
-            self.delete("users", name)
+            self.delete_command("users", name)
         )
     }
 
@@ -99,14 +104,15 @@ impl Remedies {
         format!("{}{endpoint}", self.mount)
     }
 
-    fn delete(&self, folder: &str, name: &str) -> String {
-        self.command("delete", &[&self.path(&format!("{folder}/{}", in_command(name)))])
+    fn delete_command(&self, folder: &str, name: &str) -> String {
+        self.command("delete", &[&self.path(&format!("{folder}/{}", safe_argument(name)))])
     }
 
+    /// Returns a command line of the CLI, with its arguments quoted for a shell.
     fn command(&self, verb: &str, arguments: &[&str]) -> String {
         let mut line = format!("strongroom {verb}{}", self.namespace_flag);
         for argument in arguments {
-            // The library would also quote each `=`.
+            // Plain arguments skip `shlex`, which would quote each one that contains `=`.
             let is_plain = argument.chars().all(|it| it.is_alphanumeric() || "-=/@._".contains(it));
             let quoted = shlex::try_quote(argument).unwrap_or_default();
             line.extend([" ", if is_plain { argument } else { &quoted }]);
@@ -115,13 +121,13 @@ impl Remedies {
     }
 }
 
-fn username(name: &str) -> String {
-    format!("username={}", in_command(name))
+fn username_argument(name: &str) -> String {
+    format!("username={}", safe_argument(name))
 }
 
 /// Returns a name, or a placeholder if the CLI would read it as a file or as another path. Users may
 /// choose their names, and administrators paste the commands into a shell.
-fn in_command(name: &str) -> &str {
+fn safe_argument(name: &str) -> &str {
     let is_safe = name.starts_with(char::is_alphanumeric)
         && !name.ends_with('/')
         && logical::path::check("name", name).is_ok();

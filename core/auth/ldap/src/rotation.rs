@@ -25,6 +25,8 @@ const TASK: &str = "rotate-root";
 /// The capability by which a domain controller of Active Directory identifies itself.
 const ACTIVE_DIRECTORY: &str = "1.2.840.113556.1.4.800";
 
+/// Stores a new password, unless an unfinished rotation has one, and adds the task that sets it.
+/// The response waits for that task.
 pub(crate) async fn start(_: &LdapMethod, cx: Context<'_>, _: Nothing) -> Result<Reply> {
     let Some(config) = CONFIG.get(cx.view).await?.filter(Config::has_account) else {
         return Err(Error::invalid("the mount has no account; set binddn and bindpass first"));
@@ -34,6 +36,7 @@ pub(crate) async fn start(_: &LdapMethod, cx: Context<'_>, _: Nothing) -> Result
         return Err(Error::invalid(text));
     }
 
+    // An invalid `rotation_url` must fail before a password is stored.
     Directory::try_from(config.clone())?.rotation_servers()?;
     if NEXT.get(cx.view).await?.is_none() {
         NEXT.put(cx.view, &generate(cx.view, &config.password_policy).await?)?;
@@ -55,6 +58,7 @@ async fn generate(view: &dyn View, policy: &str) -> Result<Sensitive> {
     Ok(found.generate().expose().clone().into())
 }
 
+/// Runs the task: sets the stored new password in the directory, and then makes it `bindpass`.
 pub(crate) async fn run(_: &LdapMethod, call: BackgroundCall<'_>, _: Nothing) -> Result<()> {
     let directory = CONFIG.get_parsed::<Directory>(call.view).await?;
     let next = NEXT.get(call.view).await?;
@@ -67,19 +71,22 @@ pub(crate) async fn run(_: &LdapMethod, call: BackgroundCall<'_>, _: Nothing) ->
     NEXT.delete(call.view)
 }
 
+/// Sets the new password, unless an earlier attempt has done so, and verifies it with a bind.
 async fn set_password(directory: Arc<Directory>, next: Sensitive) -> Result<()> {
     let config = &directory.config;
     let connection = directory.connect_for_rotation().await?;
-    // Active Directory accepts the old password for an hour after a change, so the new one is first.
+    // The new password is tried first, because Active Directory accepts the old one for an hour
+    // after a change.
     if !connection.bind(&config.binddn, next.expose()).await? {
         if !connection.bind(&config.binddn, config.bindpass.expose()).await? {
             return Err(failed("the server refused binddn and bindpass; configure valid ones"));
         }
-        change(&connection, config, next.expose()).await?;
+        write_password(&connection, config, next.expose()).await?;
     }
     connection.close().await;
 
-    // Logins may use another server, and a directory may store an attribute that binds ignore.
+    // The check uses `url`: logins may use another server, and a directory may store an attribute
+    // that binds ignore.
     let connection = directory.connect().await?;
     let is_accepted = connection.bind(&config.binddn, next.expose()).await?;
     connection.close().await;
@@ -92,7 +99,8 @@ async fn set_password(directory: Arc<Directory>, next: Sensitive) -> Result<()> 
     ))
 }
 
-async fn change(connection: &Connection, config: &Config, next: &str) -> Result<()> {
+/// Writes the password attribute: `userPassword`, or `unicodePwd` in Active Directory.
+async fn write_password(connection: &Connection, config: &Config, next: &str) -> Result<()> {
     let dn = &config.binddn;
     if config.schema == Schema::Openldap && !is_active_directory(connection).await {
         let replace = Mod::Replace(b"userPassword".to_vec(), one_value(next));
@@ -106,11 +114,12 @@ async fn change(connection: &Connection, config: &Config, next: &str) -> Result<
         one_value(bytes)
     };
 
-    // Each account may change its own password in this form, but only after the minimum password
-    // age. A reset ignores the age, and needs a permission.
-    let own =
+    // Deleting the old value and adding the new one is a change, which each account may make after
+    // the minimum password age. Replacing the value is a reset, which ignores the age but needs a
+    // permission.
+    let as_change =
         vec![Mod::Delete(name(), quoted(config.bindpass.expose())), Mod::Add(name(), quoted(next))];
-    let Err(refusal) = connection.modify(dn, own).await else { return Ok(()) };
+    let Err(refusal) = connection.modify(dn, as_change).await else { return Ok(()) };
     connection.modify(dn, vec![Mod::Replace(name(), quoted(next))]).await.map_err(|_| {
         let remedy = "Active Directory needs TLS, and before the minimum password age also the \
                       permission to reset the password";

@@ -131,6 +131,7 @@ fn invalid_url(field: &str) -> Error {
     ))
 }
 
+/// Returns the client certificate with its key, if the mount has one.
 fn identity(config: &Config) -> Result<Option<Identity>> {
     match (config.client_tls_cert.expose(), config.client_tls_key.expose()) {
         ("", "") => Ok(None),
@@ -154,6 +155,7 @@ fn versions(config: &Config) -> Result<Vec<&'static SupportedProtocolVersion>> {
             return Err(Error::invalid(format!("invalid '{field}'; use tls12 or tls13")));
         }
     }
+    // The four names sort like their versions.
     if max < min {
         let text = "'tls_max_version' must be greater than or equal to 'tls_min_version'";
         return Err(Error::invalid(text));

@@ -9,7 +9,7 @@ use crate::filter;
 const FILTER_BYTES_MAX: usize = 256 << 10;
 /// Maximum depth of parentheses. The parser of filters is recursive.
 const DEPTH_MAX: usize = 32;
-/// A value that shows where a filter has the name of the user.
+/// A placeholder for the username. In a rendered filter, it shows where the name would be.
 pub(crate) const MARK: &str = "\u{1}";
 
 /// A filter such as `(uid={{.Username}})`.
@@ -39,7 +39,7 @@ impl Template {
             let action =
                 scanner.finish_action().map_err(|_| invalid("\"{{\" has no \"}}\"; add it"))?;
 
-            parts.push(Part::Text(joined(before)));
+            parts.push(Part::Text(without_line_breaks(before)));
             if action.starts_with("/*") && action.ends_with("*/") {
                 continue;
             }
@@ -51,7 +51,7 @@ impl Template {
             parts.push(Part::Variable(found));
         }
 
-        parts.push(Part::Text(joined(scanner.rest())));
+        parts.push(Part::Text(without_line_breaks(scanner.rest())));
         let template = Self { field, parts };
         check_parentheses(&template.fill(&[])?).map_err(|why| invalid(&why))?;
         Ok(template)
@@ -69,6 +69,8 @@ impl Template {
         })
     }
 
+    /// Inserts the escaped values, without a check of the syntax. A variable without a value is
+    /// empty.
     fn fill(&self, values: &[(&str, &str)]) -> Result<String> {
         let mut filter = String::new();
         for part in &self.parts {
@@ -121,7 +123,7 @@ impl Template {
 }
 
 /// Removes the line ends and the indentation of a filter that is written on several lines.
-fn joined(text: &str) -> String {
+fn without_line_breaks(text: &str) -> String {
     let mut result = String::new();
     for character in text.chars() {
         if character == '(' || (character == ')' && result.trim_end().ends_with(')')) {

@@ -1,4 +1,4 @@
-//! The names that a revocation by path or an unlock covers.
+//! Finds all names of a user, so that a revocation by login path or an unlock covers each of them.
 
 use std::time::Duration;
 
@@ -33,6 +33,8 @@ pub(crate) async fn of(view: &dyn View, name: &str) -> Result<Vec<String>> {
     Ok(all.iter().map(|it| names::lower_case(it)).collect())
 }
 
+/// Returns the bound names of the account, and its other known names that no account owns. Asks the
+/// directory only if no stored record has the name.
 async fn of_account(view: &dyn View, name: &str) -> Result<Vec<String>> {
     let mut records = Records::new(view);
     let mut account = records.account(Key::Name(name)).await?;
@@ -57,6 +59,7 @@ async fn of_account(view: &dyn View, name: &str) -> Result<Vec<String>> {
     Ok(all)
 }
 
+/// Asks the directory for the user with this name. Fails if there is none.
 async fn look_up(view: &dyn View, name: &str) -> Result<Person> {
     let asking = isolated(login::question(view, name.to_owned()).await?.person());
     let found = tokio::time::timeout(LOOKUP_TIME_MAX, asking).await;

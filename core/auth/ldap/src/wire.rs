@@ -112,15 +112,18 @@ struct Value<'a> {
     rest: &'a [u8],
 }
 
+/// Parses the tag and the length of a BER value. Returns `None` if the bytes end too early.
 fn header(bytes: &[u8]) -> Option<Header<'_>> {
     let (&[tag, first], rest) = bytes.split_first_chunk()?;
+    // A first byte below 0x80 is the length. Otherwise its low bits count the bytes of the length.
     if first < 0x80 {
         return Some(Header { tag, length: first.into(), rest });
     }
 
     let (digits, rest) = rest.split_at_checked(usize::from(first - 0x80))?;
-    let add = |sum: usize, digit: &u8| sum.saturating_mul(256).saturating_add(usize::from(*digit));
-    Some(Header { tag, length: digits.iter().fold(0, add), rest })
+    let add_digit =
+        |sum: usize, digit: &u8| sum.saturating_mul(256).saturating_add(usize::from(*digit));
+    Some(Header { tag, length: digits.iter().fold(0, add_digit), rest })
 }
 
 fn first_value(bytes: &[u8]) -> Option<Value<'_>> {
@@ -140,6 +143,7 @@ fn is_shallow(mut bytes: &[u8], depth: usize) -> bool {
     bytes.is_empty()
 }
 
+/// Reports whether a reply is the successful response to [`START_TLS`].
 fn confirms_tls(reply: &[u8]) -> bool {
     let Some(message) = first_value(reply) else { return false };
     let Some(message_id) = first_value(message.content) else { return false };

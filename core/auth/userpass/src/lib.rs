@@ -26,6 +26,9 @@ impl Engine for Userpass {
     fn routes(routes: &mut Routes<Self>) {
         routes.at("login/:username", "Authenticates a user.").ignoring_case().login(login::login);
         routes.at("users", "Lists the users.").list_records(users::RESOURCE);
+        // A change or deletion of a user revokes no tokens. `revoking_nothing` and `leaving_tokens`
+        // add warnings about them. With `part_of`, a policy that denies a user's path also denies
+        // the paths below.
         routes
             .at("users/:username", "Manages a user.")
             .record_exists(users::RESOURCE)

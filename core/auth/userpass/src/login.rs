@@ -20,7 +20,7 @@ pub(crate) struct Credentials {
     password: Sensitive,
 }
 
-/// What is stored with a token.
+/// The data that is stored with a token for its renewal.
 #[derive(Deserialize, Serialize)]
 pub(crate) struct Session {
     pub(crate) username: String,
@@ -42,6 +42,8 @@ pub(crate) async fn login(
         return Ok(Verdict::denied());
     }
 
+    // An unknown user also gets a check, so that the time does not reveal which users exist.
+    // `compute` runs bcrypt on another thread.
     let hash = user.as_ref().map(|user| user.password_hash.clone());
     let is_correct = *cx.compute((given.password, hash), password::verify).await?;
     let user = match user {
@@ -63,6 +65,7 @@ impl AuthMethod for Userpass {
 
     async fn renew(&self, cx: Renewal<'_>, session: Session) -> Result<LoginTerms> {
         match USERS.get(cx.view, &session.username).await? {
+            // This fails if the user's policies have changed since the login.
             Some(user) => user.token.renew(&cx, &[]),
             None => Err(Error::invalid("the user of this token was deleted, not renewing")),
         }

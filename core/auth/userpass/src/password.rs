@@ -87,8 +87,8 @@ pub(crate) fn verify((password, hash): &(Sensitive, Option<Sensitive>)) -> Resul
     Ok(false)
 }
 
-/// Returns the costs of further hashes, after which a failed check with the cost `spent` has taken
-/// as long as one with [`COST`].
+/// Returns the costs of the dummy hashes that make a failed check as slow as one with [`COST`].
+/// `spent` is the cost of the hash that was checked, if the user exists.
 fn padding(spent: Option<u32>) -> std::ops::Range<u32> {
     match spent {
         // Each step doubles the time, so the costs `spent..COST` add up to the missing time.

@@ -10,7 +10,7 @@ use crate::{Userpass, password::NewPassword};
 
 /// The users, by their names in lower case.
 pub(crate) const USERS: Collection<User> = Collection::new("user/");
-/// The users, as clients name them.
+/// The users as an API resource, which checks a name from a request and converts it to a key.
 pub(crate) const RESOURCE: Resource<User> =
     Resource::new(USERS).ignoring_case().checking_names("a user name");
 
@@ -71,6 +71,8 @@ pub(crate) async fn write(_: &Userpass, cx: Context<'_>, input: Write) -> Result
     let token = input.token.apply(before.as_ref().map(|user| &user.token))?;
     token.validate()?;
 
+    // An update keeps the password unless it sets one. `old` has the token settings that a read
+    // also shows under their deprecated names.
     let mut kept_hash = None;
     let mut old = OldTokenParams::default();
     if let Some(user) = before {
@@ -115,7 +117,7 @@ pub(crate) async fn set_policies(
     Ok(Reply::none())
 }
 
-/// Selects the tokens of a user.
+/// Selects the tokens of a user, which a warning counts because they stay valid.
 pub(crate) fn tokens(name: &str) -> Option<LiveTokens> {
     Some(LiveTokens::IssuedAt(format!("login/{}", RESOURCE.key(name).ok()?)))
 }

@@ -20,7 +20,8 @@ use crate::{
 // The command line and the user interface of Vault look for these two texts.
 const LOGIN_FAILED: &str = "Vault login failed.";
 const VERIFICATION_FAILED: &str = "Token verification failed.";
-/// The code that stands for the one in the posted form.
+/// Placeholder that the UI sends as `code` after a form post. It selects the code that
+/// [`take_form`] has stored.
 const POSTED_CODE: &str = "no_code";
 
 const CODE_BYTES_MAX: usize = 8 << 10;
@@ -40,7 +41,8 @@ pub(crate) struct Callback {
     client_nonce: Sensitive,
 }
 
-/// Logs the user in. The state is spent even if the login fails.
+/// Logs the user in. Deletes the pending login even if the login fails, so that a state works only
+/// once.
 pub(crate) async fn complete(
     _: &JwtAuth,
     cx: Context<'_>,
@@ -55,13 +57,15 @@ pub(crate) async fn complete(
     login.delete(cx.view)?;
     match authenticate(cx, &prepared, &login, &given).await {
         Err(error) if matches!(error.code, Code::InvalidRequest | Code::Upstream) => {
-            // Clients repeat a request after a status of 500 or more, but the state is spent.
+            // A refusal, unlike an error, commits the deletion. Its status is below 500, so clients
+            // do not retry with the deleted state.
             Ok(Verdict::refused(Code::InvalidRequest, error.public))
         }
         result => result,
     }
 }
 
+/// Gets the ID token of a pending login, verifies it, and checks its claims against the role.
 async fn authenticate(
     cx: Context<'_>,
     prepared: &Prepared,
@@ -85,6 +89,8 @@ async fn authenticate(
         return Err(Error::invalid(format!("{LOGIN_FAILED} No code or id_token received.")));
     } else {
         let redeeming = Box::pin(exchange::redeem(prepared, login, code.expose()));
+        // The provider accepts a code only once. `once_at` keeps the result for a rerun of the
+        // handler.
         let redeemed = cx.once_at("token", code.clone(), redeeming).await;
         let words = format!("{LOGIN_FAILED} Error exchanging oidc code:");
         redeemed.map_err(|why| prefixed(&words, why))?
@@ -138,7 +144,8 @@ async fn verify(
     Err(Error::invalid(text))
 }
 
-/// Adds the claims of the endpoint `userinfo`. As in Vault, the login continues without them.
+/// Adds the claims of the provider's `userinfo` endpoint. As in Vault, a failure does not fail the
+/// login.
 async fn add_user_info(cx: Context<'_>, prepared: &Prepared, claims: &mut Claims, token: &str) {
     let fetched = cx.once_at("userinfo", (), Box::pin(exchange::user_info(prepared, token))).await;
     let cause = match fetched.as_deref() {
@@ -152,8 +159,8 @@ async fn add_user_info(cx: Context<'_>, prepared: &Prepared, claims: &mut Claims
     tracing::warn!("a login at {} ignores the userinfo of the provider: {cause}", cx.mount.path);
 }
 
-/// Keeps the response that the provider has posted, and answers the browser with a page. The pages
-/// contain no text from the request.
+/// Stores the response that the provider has posted as a form, and returns an HTML page for the
+/// browser. The page contains no text from the request.
 pub(crate) async fn take_form(_: &JwtAuth, cx: Context<'_>, given: Callback) -> Result<Reply> {
     let prepared = Prepared::load(cx.view).await.map_err(|why| prefixed(LOGIN_FAILED, why))?;
     if !prepared.config.uses_form_post() {

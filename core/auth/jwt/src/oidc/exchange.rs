@@ -23,6 +23,7 @@ pub(super) struct Tokens {
     pub(super) access_token: Sensitive,
 }
 
+/// The error response of the token endpoint.
 #[derive(Deserialize)]
 struct Refusal {
     error: String,
@@ -42,7 +43,8 @@ pub(super) async fn redeem(prepared: &Prepared, login: &Pending, code: &str) -> 
     let url = discovery.token_endpoint.as_deref().unwrap_or_default();
 
     let mut error = String::new();
-    // A provider accepts the secret in a header or in the form, often depending on the client.
+    // A provider accepts the client secret either in a header or in the form, often depending on
+    // the client. So both are tried.
     for place in [SecretPlace::Header, SecretPlace::Form] {
         let request = token_request(url, &prepared.config, login, code, place)?;
         let response = provider.issuer.client().send(request).await?;

@@ -1,8 +1,9 @@
-//! Browser logins that have begun. They are local data, so they survive a failover.
+//! Browser logins that have begun. They are stored as local data, so they survive a failover.
 //!
-//! Anybody can begin a login. So the logins occupy a fixed number of slots, which needs no counter.
-//! The state of a login begins with its slot. If a new login finds no free slot, it replaces the
-//! oldest one that it has tried. A flood then disturbs logins only while it lasts.
+//! Anybody can begin a login, so their number needs a limit. Each login occupies one of a fixed
+//! number of storage keys, called *slots*, and its OAuth `state` names that slot. A new login tries
+//! a few random slots. If none is free, it replaces the oldest login among them. A flood of logins
+//! therefore disturbs other logins only while it lasts.
 
 use jiff::Timestamp;
 use sdk::{BackgroundCall, Collection, Result, Sensitive, View};
@@ -20,6 +21,7 @@ const LIFETIME: i64 = 600;
 const PREFIX: &str = "st_";
 const SLOT_CHARS: usize = 4;
 
+/// A browser login between `oidc/auth_url` and `oidc/callback`.
 #[derive(Default, Deserialize, Serialize)]
 pub(super) struct Pending {
     pub(super) state: String,
@@ -47,6 +49,7 @@ impl Pending {
         let mut oldest = (i64::MAX, String::new());
         for _ in 0..ATTEMPTS_MAX {
             let slot = format!("{:04x}", u16::from_be_bytes(crypto::random::bytes()) % PENDING_MAX);
+            // An empty slot counts as long expired.
             let expires = PENDING.get(&local, &slot).await?.map_or(0, |other| other.expires);
             oldest = oldest.min((expires, slot));
             if expires <= now.as_second() {
@@ -59,13 +62,14 @@ impl Pending {
             state: format!("{PREFIX}{slot}{}", crypto::random::base62(24)),
             expires: now.as_second().saturating_add(LIFETIME),
             nonce: format!("n_{}", crypto::random::base62(24)),
+            // RFC 7636 demands at least 43 characters.
             verifier: crypto::random::base62(43).into(),
             ..Self::default()
         })
     }
 
-    /// Returns the login with this state, even if it has expired. A namespace after the state is
-    /// ignored.
+    /// Returns the login with this state, even if it has expired. Ignores the suffix
+    /// `,ns=<namespace>` that `oidc/auth_url` may have added.
     pub(super) async fn find(view: &dyn View, state: &str) -> Result<Option<Self>> {
         let state = state.split_once(',').map_or(state, |(state, _)| state);
         let Some(slot) = slot_of(state) else { return Ok(None) };

@@ -32,6 +32,7 @@ pub(crate) struct AuthUrl {
     auth_url: String,
 }
 
+/// Stores a pending login, and returns the provider's URL at which the user authenticates.
 pub(crate) async fn begin(_: &JwtAuth, cx: Context<'_>, given: Start) -> Result<Reply<AuthUrl>> {
     let prepared = Prepared::load(cx.view).await?;
     let provider = provider(&prepared)?;
@@ -57,6 +58,7 @@ pub(crate) async fn begin(_: &JwtAuth, cx: Context<'_>, given: Start) -> Result<
         redirect_uri = redirect_uri.replacen("/ui/vault/", "/v1/", 1);
     }
 
+    // `once` keeps the document for a rerun of this handler.
     let discovery = cx.once((), provider.discovery()).await?;
     let allocated = Pending::allocate(cx.view, cx.now).await?;
     let login = Pending { role: name, redirect_uri, client_nonce: given.client_nonce, ..allocated };
@@ -124,6 +126,7 @@ struct Redirect {
 }
 
 /// Takes the parameter `namespace` out of a redirect URI, because many providers refuse a query.
+/// The caller puts the namespace into the state.
 fn split_namespace(config: &Config, uri: String) -> Redirect {
     if config.namespace_in_state == Some(false) {
         return Redirect { uri, namespace: None };

@@ -1,4 +1,8 @@
 //! An account, and the rules by which a directory entry is recognized as its owner.
+//!
+//! A re-created entry has a new ID, and is not recognized. An operator then requests a *rebind*,
+//! which lets the new entry take over the account. An [`Opening`] is such a request for one
+//! account, and a [`Rebuild`] one for all accounts.
 
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -10,9 +14,9 @@ use crate::{
     names,
 };
 
-/// Time for which an account stays open after a request to rebind it.
-const OPEN_TIME: SignedDuration = SignedDuration::from_hours(30 * 24);
-/// Maximum number of the further IDs of an entry: two for each server in `url`.
+/// Time after a request to rebind in which an entry can take over an account.
+const REBIND_TIME: SignedDuration = SignedDuration::from_hours(30 * 24);
+/// Maximum number of an entry's further IDs: two for each of the up to 16 servers in `url`.
 const OTHER_IDS_MAX: usize = 32;
 
 /// A directory entry with its names. The index leads from each bound name to this account.
@@ -25,10 +29,10 @@ pub(crate) struct Account {
     pub(crate) entry: String,
     /// The IDs that other servers, or other permissions, have shown for the entry.
     other_ids: Vec<String>,
-    /// The [`source`] of each of these IDs, that of the last login first. Releases up to 0.5.0 store
+    /// The [`source`] of each known ID, starting with the last login's. Releases up to 0.5.0 store
     /// none.
     sources: Vec<String>,
-    /// Time at which the entry has got the account.
+    /// Time at which the account was bound to its present entry.
     since: Option<Timestamp>,
     pub(crate) dn: String,
     /// The login names, oldest first.
@@ -38,7 +42,8 @@ pub(crate) struct Account {
     /// The alias that was bound last, unless a release up to 0.5.0 has bound it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) newest_alias: Option<String>,
-    /// Names that the entry has had without a binding. The paths of earlier tokens may have them.
+    /// Names that the entry has had without a binding. A revocation by path covers them, because
+    /// earlier tokens may have been issued under them.
     pub(crate) seen_names: Vec<String>,
     /// The [`Rebuild::count`] at the last login.
     rebuilds: u64,
@@ -56,7 +61,9 @@ pub(super) struct Opening {
 /// The requests to rebind all accounts.
 #[derive(Default, Deserialize, Serialize)]
 pub(super) struct Rebuild {
+    /// Number of requests so far.
     pub(super) count: u64,
+    /// Time of the last request.
     pub(super) last: Timestamp,
 }
 
@@ -84,8 +91,11 @@ impl Account {
         self.other_ids.iter().chain([&self.entry])
     }
 
-    /// Reports whether an entry is that of the account. At the same DN, an unknown ID is evidence of
-    /// another person if it can be compared, unless the entry may be a copy on a further server.
+    /// Reports whether an entry owns the account. It does if its ID is known. An entry with the
+    /// account's DN and an unknown ID does in two cases:
+    ///
+    /// - The account has no ID of the same kind to compare with.
+    /// - The entry may be a copy on another server, which has its own IDs.
     pub(super) fn is_of(&self, person: &Person) -> bool {
         let is_comparable = self.ids().any(|it| account::kind(it) == account::kind(&person.id));
 
@@ -93,7 +103,8 @@ impl Account {
             || (self.has_dn(person) && (!is_comparable || self.may_have_copy(person)))
     }
 
-    /// Reports whether an entry is older than the binding, on a server that has shown no ID for it.
+    /// Reports whether an entry may be a copy of the bound one: it is older than the binding, and
+    /// its server has not shown an ID of this kind for the account.
     fn may_have_copy(&self, person: &Person) -> bool {
         let since = self.since.unwrap_or(FIRST_BINDING);
         let is_same_server = match self.sources.as_slice() {
@@ -108,8 +119,9 @@ impl Account {
         names::lower_case(&self.dn) == names::lower_case(&person.dn)
     }
 
-    /// Gives up a name and an alias, and keeps only the ID of the last login. Another entry may have
-    /// got the account at its former DN.
+    /// Removes a login name and the alias with the same text. Also forgets all IDs but the last
+    /// login's, because one may belong to another entry that was recognized by the account's former
+    /// DN.
     pub(super) fn release(&mut self, name: &str) {
         self.names.retain(|it| !names::is_same_alias(it, name));
         self.aliases.retain(|it| !names::is_same_alias(it, name));
@@ -130,37 +142,41 @@ impl Account {
         self.seen_names.extend(other.seen_names);
     }
 
-    /// Returns what remains of an account that another has absorbed.
+    /// Returns the record that replaces an account after another account has absorbed it.
     pub(super) fn emptied(&self) -> Self {
         Self { id: self.id.clone(), ..Self::default() }
     }
 
-    /// Reports whether an operator lets an entry with one of the names take over the account.
+    /// Reports whether a rebind lets an entry take over the account.
     ///
-    /// The accounts of departed users stay open after a rebuild. So an entry that was created later
-    /// does not get them, and neither does one whose DN shows that it has only inherited a name.
+    /// A rebind of all accounts also opens those of departed users. So it does not apply to an
+    /// entry that was created later, or whose DN shows that it has only inherited a name.
     pub(super) fn may_pass_to(&self, member: &Member, rebuild: &Rebuild, now: Timestamp) -> bool {
-        let admits = |time| admits(time, &member.person, now);
+        let applies = |time| rebind_applies(time, &member.person, now);
         let primary = member.primary.as_ref().unwrap_or(&member.typed);
-        let is_heir = differ_in_first_value(&self.dn, &member.person.dn);
-        let is_successor =
-            self.has_dn(&member.person) || (names::has(&self.names, primary) && !is_heir);
+        let has_inherited_name = differ_in_first_value(&self.dn, &member.person.dn);
+        let is_successor = self.has_dn(&member.person)
+            || (names::has(&self.names, primary) && !has_inherited_name);
 
-        if let Some(opening) = self.opened.as_ref().filter(|it| admits(it.time)) {
+        if let Some(opening) = self.opened.as_ref().filter(|it| applies(it.time)) {
             return is_successor
                 || names::has(&[primary.clone(), member.typed.clone()], &opening.name);
         }
-        is_successor && self.rebuilds < rebuild.count && admits(rebuild.last)
+        is_successor && self.rebuilds < rebuild.count && applies(rebuild.last)
     }
 
-    /// Reports whether an operator lets the entry at this account's DN add it to its own account. A
-    /// user gets two if she is renamed, and then logs in through a server whose ID for her is unknown.
+    /// Reports whether a rebind lets the entry at this account's DN merge this account into its
+    /// own. A user gets two accounts if she is renamed, and then logs in through a server whose ID
+    /// for her is unknown.
     pub(super) fn may_join(&self, person: &Person, now: Timestamp) -> bool {
-        self.has_dn(person) && self.opened.as_ref().is_some_and(|it| admits(it.time, person, now))
+        self.has_dn(person)
+            && self.opened.as_ref().is_some_and(|it| rebind_applies(it.time, person, now))
     }
 
     /// Binds the account to the entry of a login, which ends any rebinding.
     pub(super) fn assign_to(&mut self, person: &Person, rebuild: &Rebuild, now: Timestamp) {
+        // A new or taken-over account starts without further IDs. A known entry keeps its previous
+        // ID.
         if !self.is_of(person) || self.entry.is_empty() {
             self.other_ids.clear();
             self.sources.clear();
@@ -193,9 +209,10 @@ fn source(person: &Person) -> String {
     format!("{}@{}", account::kind(&person.id), person.server)
 }
 
-/// Reports whether a request to rebind from `time` holds for an entry.
-fn admits(time: Timestamp, person: &Person, now: Timestamp) -> bool {
-    now.duration_since(time) < OPEN_TIME && account::was_set_until(&person.created, time)
+/// Reports whether a rebind that was requested at `time` applies to an entry: the request has not
+/// expired, and the entry was not created after it.
+fn rebind_applies(time: Timestamp, person: &Person, now: Timestamp) -> bool {
+    now.duration_since(time) < REBIND_TIME && account::was_set_until(&person.created, time)
 }
 
 /// Reports whether two DNs begin with the same attribute, but with different values.

@@ -1,13 +1,13 @@
 //! Chooses and binds the entity alias of a login.
 //!
-//! Releases up to 0.5.0 gave a user whose alias was another entry's a *substitute*: an alias with
-//! another of her names. An account keeps such an alias, but gets no new one in place of an alias that
-//! is bound.
+//! If a user's alias belonged to another entry, releases up to 0.5.0 gave her a *substitute*: an
+//! alias with another of her names. An account keeps a substitute that it has. It gets no new one,
+//! so its login fails unless an operator shares the other entry's alias with it.
 
 use jiff::Timestamp;
 use sdk::Result;
 
-use super::{Account, Binder, add};
+use super::{Account, Binder, push_unique};
 use crate::{account, directory::Rival, names};
 
 /// The alias of a login.
@@ -18,16 +18,13 @@ pub(crate) struct BoundAlias {
 
 /// The right of an account to an alias.
 pub(crate) enum Standing {
+    /// The alias is bound to this account.
     Own,
     /// The alias is another entry's, and an operator has admitted this account to its entity. After a
     /// rename, that entity is still under one of the owner's other aliases.
-    Shared {
-        owner_aliases: Vec<String>,
-    },
+    Shared { owner_aliases: Vec<String> },
     /// The alias is another entry's.
-    Taken {
-        owner_dn: String,
-    },
+    Taken { owner_dn: String },
 }
 
 impl Binder<'_> {
@@ -41,8 +38,9 @@ impl Binder<'_> {
         let name = usable.unwrap_or_else(|| username.to_owned());
         let is_new = !self.account.has_alias(&name);
 
-        // `name` is a substitute if Vault's alias is taken, which only an account that has it already
-        // may use. A username that stands in for the values of `userattr` can be taken too.
+        // Two aliases can be another entry's: the one that Vault would use, and the chosen one. If
+        // Vault's is taken, `name` is a substitute, and only an account that has it already may use
+        // it.
         for wanted in [self.member.vault_alias(self.config), &name] {
             let Some(owner) = self.other_owner(wanted).await? else { continue };
 
@@ -53,14 +51,15 @@ impl Binder<'_> {
                 return Ok(BoundAlias { name, standing });
             }
 
-            // An entry that is younger than the share must not fall back to a substitute unnoticed.
+            // A share that exists here does not apply, because the entry was created after it. The
+            // login then fails, so that the user does not get a substitute's entity unnoticed.
             if is_new || shared_at.is_some() {
                 return Ok(BoundAlias { name, standing: Standing::Taken { owner_dn: owner.dn } });
             }
         }
 
         self.records.bind_alias(&name, &self.account).await?;
-        add(&mut self.account.aliases, &name);
+        push_unique(&mut self.account.aliases, &name);
         if is_new {
             self.account.newest_alias = Some(name.clone());
         }
@@ -92,14 +91,16 @@ impl Binder<'_> {
         Ok(latest)
     }
 
-    /// Returns the name in the DN, unless the account has a substitute for it, or another user logs in
-    /// with it. If the DN has none, Vault names an alias after the typed name, so each name of the
-    /// account may be an alias.
+    /// Chooses the alias with `username_as_alias`. Returns `None` if the username is the alias.
+    ///
+    /// The alias is the name in the DN, unless the account has a substitute or another user logs in
+    /// with that name. If the DN has no name, Vault uses the typed name. So this adds each login
+    /// name of the account to its aliases, unless it is another entry's.
     async fn alias_from_names(&mut self, username: &str) -> Result<Option<String>> {
         let Some(in_dn) = &self.member.name_in_dn else {
             for name in self.account.names.clone() {
                 if self.other_owner(&name).await?.is_none() {
-                    add(&mut self.account.aliases, &name);
+                    push_unique(&mut self.account.aliases, &name);
                 }
             }
             return Ok(None);
@@ -112,8 +113,12 @@ impl Binder<'_> {
         Ok(if is_usable { Some(in_dn.name.clone()) } else { None })
     }
 
-    /// Returns the first value of `userattr` that the account may use. An account that has an alias
-    /// in these values takes no further one, and one of several login names may be inherited.
+    /// Chooses the alias without `username_as_alias`: the first value of `userattr` that the
+    /// account may use. Returns `None` if there is none.
+    ///
+    /// A value that is not bound to the account yet is skipped if another value is already its
+    /// alias. It is also skipped if it is a secondary name among several values, because it may be
+    /// inherited.
     async fn alias_from_userattr(&mut self, username: &str) -> Result<Option<String>> {
         let member = self.member;
         let values = &member.person.aliases;

@@ -8,13 +8,14 @@ use serde::{Deserialize, Serialize};
 use super::{Key, NAMES_MAX, Records, accounts::Opening, records::Share};
 use crate::{LdapMethod, names};
 
-const UNBOUND: &str = "No entry is bound to this name. The next one that logs in under it gets it.";
-const RELEASED: &str = "The next entry that logs in under this name gets its entity alias and its \
-                        record in users/. Delete them unless that is intended.";
-const DNS_DECIDE: &str = "DNs decide which entry gets an account: one at the former DN, or one with \
-    the same username whose DN begins with the same value or another attribute. Rebind other users by \
-    username. Any entry at the DN of a departed user gets that user's entity and record in users/, so \
-    delete them now.";
+const UNBOUND_WARNING: &str =
+    "No entry is bound to this name. The next one that logs in under it gets it.";
+const RELEASED_WARNING: &str = "The next entry that logs in under this name gets its entity alias \
+    and its record in users/. Delete them unless that is intended.";
+const REBIND_ALL_WARNING: &str = "DNs decide which entry gets an account: one at the former DN, or \
+    one with the same username whose DN begins with the same value or another attribute. Rebind \
+    other users by username. Any entry at the DN of a departed user gets that user's entity and \
+    record in users/, so delete them now.";
 
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct Named {
@@ -69,11 +70,12 @@ pub(crate) struct Sharing {
     username: String,
 }
 
+/// Lists the bound login names and aliases, each with its entry.
 pub(crate) async fn list(_: &LdapMethod, cx: Context<'_>, at: Paging) -> Result<Reply<Listed>> {
     let mut key_info = BTreeMap::new();
     let accounts = Records::new(cx.view).accounts().await?;
 
-    // A login name comes last, and replaces another entry's alias with the same text.
+    // The login names are inserted last, so each replaces another entry's alias with the same text.
     let aliases = accounts.iter().map(|account| (account, &account.aliases));
     let login_names = accounts.iter().map(|account| (account, &account.names));
     for (account, names) in aliases.chain(login_names) {
@@ -102,6 +104,7 @@ pub(crate) async fn read(_: &LdapMethod, cx: Context<'_>, at: Named) -> Result<R
     let mut shared_aliases = Vec::new();
     for name in &account.names {
         for (alias, share) in records.shares(name).await?.aliases {
+            // A share ends when the alias passes to another account.
             if records.holder_of_alias(&alias).await?.is_some_and(|it| it.id == share.owner) {
                 shared_aliases.push(alias);
             }
@@ -117,14 +120,15 @@ pub(crate) async fn read(_: &LdapMethod, cx: Context<'_>, at: Named) -> Result<R
     })
 }
 
+/// Frees a name, both as a login name and as an alias, for the next entry that logs in under it.
 pub(crate) async fn release(_: &LdapMethod, cx: Context<'_>, at: Named) -> Result<Reply> {
     let mut records = Records::new(cx.view);
-    let mut notice = UNBOUND;
+    let mut notice = UNBOUND_WARNING;
     for key in [Key::Name(&at.name), Key::Alias(&at.name)] {
         if let Some(mut account) = records.account(key).await? {
             account.release(&at.name);
             records.put_account(&account).await?;
-            notice = RELEASED;
+            notice = RELEASED_WARNING;
         }
     }
 
@@ -133,13 +137,14 @@ pub(crate) async fn release(_: &LdapMethod, cx: Context<'_>, at: Named) -> Resul
     Ok(Reply::none().with_warning(notice))
 }
 
+/// Lets a re-created entry take over one account, or all accounts, at its next login.
 pub(crate) async fn rebind(_: &LdapMethod, cx: Context<'_>, input: Rebind) -> Result<Reply> {
     let mut records = Records::new(cx.view);
     let mut reply = Reply::none();
     match input.username.as_deref().map(str::trim) {
         None if input.all => {
             records.count_rebuild(cx.now).await?;
-            reply = reply.with_warning(DNS_DECIDE);
+            reply = reply.with_warning(REBIND_ALL_WARNING);
         }
         Some(name) if !name.is_empty() && !input.all => {
             if let Some(mut account) = records.account(Key::Name(name)).await? {
@@ -147,7 +152,7 @@ pub(crate) async fn rebind(_: &LdapMethod, cx: Context<'_>, input: Rebind) -> Re
                 records.put_account(&account).await?;
             } else {
                 records.release(name).await?;
-                reply = reply.with_warning(UNBOUND);
+                reply = reply.with_warning(UNBOUND_WARNING);
             }
         }
         _ => {
@@ -161,6 +166,7 @@ pub(crate) async fn rebind(_: &LdapMethod, cx: Context<'_>, input: Rebind) -> Re
     Ok(reply)
 }
 
+/// Lets the user with a login name use the entity of an alias that is bound to another entry.
 pub(crate) async fn share(_: &LdapMethod, cx: Context<'_>, input: Sharing) -> Result<Reply> {
     let username = names::without_blanks(&input.username);
     names::key(&username)?;

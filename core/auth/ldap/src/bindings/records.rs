@@ -1,4 +1,11 @@
 //! The stored accounts, and their index by entry and by name. All clusters share them.
+//!
+//! | key below [`LoginRecord::FOLDER`] | content |
+//! |---|---|
+//! | `account/<ID>` | an [`Account`] |
+//! | `entry/<hash>`, `name/<hash>`, `alias/<hash>` | the ID of an account; see [`Key`] |
+//! | `shares/<hash>` | the [`Shares`] of a login name |
+//! | `rebuild` | the requests to rebind all accounts |
 
 use std::collections::BTreeMap;
 
@@ -16,9 +23,10 @@ use crate::{
 const REBUILD: &str = "rebuild";
 const ACCOUNTS: &str = "account/";
 
-/// What leads to an account.
+/// A key of the index of accounts.
 #[derive(Clone, Copy)]
 pub(crate) enum Key<'a> {
+    /// Leads to the account of the directory entry with this ID.
     Entry(&'a str),
     /// Leads to the owner of a login name, or else to the owner of an alias with this name.
     Name(&'a str),
@@ -32,7 +40,8 @@ pub(super) struct Shares {
     pub(super) aliases: BTreeMap<String, Share>,
 }
 
-/// The permission to use one alias. It passes neither to the alias's next owner, nor to a later entry.
+/// The permission to use one alias. It does not apply after the alias has passed to another
+/// account, or to an entry that was created after `time`.
 #[derive(Deserialize, Serialize)]
 pub(super) struct Share {
     /// ID of the account that has the alias.
@@ -46,7 +55,8 @@ struct Pointer {
     account: Option<String>,
 }
 
-/// The records as one request has read them, and its changes. Reads do not show the changes.
+/// The records that one request has read, and its pending writes. Reads do not show these writes.
+/// Each write names the value that was read, and conflicts if that has changed.
 pub(crate) struct Records<'a> {
     view: &'a dyn View,
     read: BTreeMap<String, Option<String>>,
@@ -54,7 +64,7 @@ pub(crate) struct Records<'a> {
 }
 
 impl Key<'_> {
-    fn text(self) -> String {
+    fn storage_key(self) -> String {
         match self {
             Self::Entry(id) => format!("entry/{}", crypto::sha256_hex(id.as_bytes())),
             Self::Name(name) => format!("name/{}", name_hash(name)),
@@ -68,17 +78,18 @@ impl<'a> Records<'a> {
         Self { view, read: BTreeMap::new(), written: BTreeMap::new() }
     }
 
+    /// Returns the account to which a key of the index leads.
     pub(crate) async fn account(&mut self, key: Key<'_>) -> Result<Option<Account>> {
-        let Some(Pointer { account: Some(id) }) = self.get(&key.text()).await? else {
+        let Some(Pointer { account: Some(id) }) = self.get(&key.storage_key()).await? else {
             return Ok(None);
         };
         let account = self.get::<Account>(&format!("{ACCOUNTS}{id}")).await?;
 
         Ok(match key {
-            // The index still has the entry from before a rebuild.
+            // After a rebind, the index still has the ID of the former entry.
             Key::Entry(entry) => account.filter(|it| it.has_id(entry)),
             Key::Name(_) => account,
-            // A release does not change this index.
+            // The release of an alias leaves this key in the index.
             Key::Alias(alias) => account.filter(|it| it.has_alias(alias)),
         })
     }
@@ -112,8 +123,8 @@ impl<'a> Records<'a> {
         }
     }
 
-    /// Returns the account that an operator has opened for an entry.
-    pub(super) async fn take_over(
+    /// Returns the account that a rebind lets an entry take over. Changes nothing.
+    pub(super) async fn account_to_take_over(
         &mut self,
         member: &Member,
         rebuild: &Rebuild,
@@ -123,6 +134,7 @@ impl<'a> Records<'a> {
         self.find_by_names(names.collect(), |it| it.may_pass_to(member, rebuild, now)).await
     }
 
+    /// Returns the first wanted account that has one of the names as a login name or an alias.
     async fn find_by_names(
         &mut self,
         names: Vec<&String>,
@@ -156,10 +168,11 @@ impl<'a> Records<'a> {
     }
 
     pub(super) async fn bind(&mut self, key: Key<'_>, account: &Account) -> Result<()> {
-        self.put(key.text(), &Pointer { account: Some(account.id.clone()) }).await
+        self.put(key.storage_key(), &Pointer { account: Some(account.id.clone()) }).await
     }
 
-    /// Binds a login name. Another account keeps an alias with the same text.
+    /// Binds a login name. If another account has an alias with the same text, that alias moves to
+    /// [`Key::Alias`].
     pub(super) async fn bind_name(&mut self, name: &str, account: &Account) -> Result<()> {
         let holder = self.account(Key::Name(name)).await?;
         if let Some(other) = holder.filter(|it| it.id != account.id && !it.has_name(name)) {
@@ -169,7 +182,8 @@ impl<'a> Records<'a> {
         self.bind(Key::Name(name), account).await
     }
 
-    /// Binds an alias. Releases up to 0.5.0 look for its owner only under [`Key::Name`].
+    /// Binds an alias under [`Key::Name`], where releases up to 0.5.0 look for it. Uses
+    /// [`Key::Alias`] only if the text is another account's login name.
     pub(super) async fn bind_alias(&mut self, alias: &str, account: &Account) -> Result<()> {
         match self.owner_of_name(alias).await? {
             Some(other) if other.id != account.id => self.bind(Key::Alias(alias), account).await,
@@ -194,7 +208,7 @@ impl<'a> Records<'a> {
         Ok(())
     }
 
-    /// Frees a name in the index. Its account loses all shared aliases, also those of its other names.
+    /// Frees a name in the index, and ends the shares of all names of its account.
     pub(super) async fn release(&mut self, name: &str) -> Result<()> {
         let account = self.owner_of_name(name).await?.unwrap_or_default();
         for username in account.names.iter().map(String::as_str).chain([name]) {
@@ -203,7 +217,7 @@ impl<'a> Records<'a> {
             }
         }
 
-        self.put(Key::Name(name).text(), &Pointer { account: None }).await
+        self.put(Key::Name(name).storage_key(), &Pointer { account: None }).await
     }
 
     pub(super) async fn shares(&mut self, username: &str) -> Result<Shares> {
@@ -215,7 +229,10 @@ impl<'a> Records<'a> {
     }
 
     pub(crate) async fn was_released(&mut self, name: &str) -> Result<bool> {
-        Ok(matches!(self.get(&Key::Name(name).text()).await?, Some(Pointer { account: None })))
+        Ok(matches!(
+            self.get(&Key::Name(name).storage_key()).await?,
+            Some(Pointer { account: None })
+        ))
     }
 
     pub(super) async fn rebuild(&mut self) -> Result<Rebuild> {
@@ -240,7 +257,8 @@ impl<'a> Records<'a> {
         Ok(())
     }
 
-    async fn text(&mut self, key: &str) -> Result<Option<String>> {
+    /// Returns the JSON of a record. Only the first call for a key reads the storage.
+    async fn read_json(&mut self, key: &str) -> Result<Option<String>> {
         if let Some(text) = self.read.get(key) {
             return Ok(text.clone());
         }
@@ -252,11 +270,12 @@ impl<'a> Records<'a> {
     }
 
     async fn get<T: Record>(&mut self, key: &str) -> Result<Option<T>> {
-        self.text(key).await?.map(|text| sdk::decode(key, text.as_bytes())).transpose()
+        self.read_json(key).await?.map(|text| sdk::decode(key, text.as_bytes())).transpose()
     }
 
+    /// Adds a pending write, unless the record is unchanged.
     async fn put(&mut self, key: String, record: &impl Record) -> Result<()> {
-        let old = self.text(&key).await?;
+        let old = self.read_json(&key).await?;
         let new = serde_json::to_string(record).map_err(Error::internal)?;
         if old.as_ref() != Some(&new) {
             self.written.insert(key.clone(), LoginRecord { key, old, new });
@@ -269,7 +288,7 @@ fn shares_key(username: &str) -> String {
     format!("shares/{}", name_hash(username))
 }
 
-/// Names that share an alias must share a key.
+/// Hashes a name for a key. Spellings that lead to the same entity alias have the same hash.
 fn name_hash(name: &str) -> String {
     crypto::sha256_hex(names::alias_form(name).as_bytes())
 }

@@ -1,6 +1,6 @@
-//! The names in an entry: `userfilter` may accept several, such as an e-mail address.
+//! Finds the login names in an entry. `userfilter` may accept several, such as an e-mail address.
 //!
-//! A name can pass from one entry to another, so only [`crate::bindings`] says whose it is.
+//! A name can pass from one entry to another, so only [`crate::bindings`] decides whose it is.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +16,8 @@ use crate::{
     template::MARK,
 };
 
-/// A part of the filter that compares an attribute with the name. All texts are in lower case.
+/// A part of the filter that compares an attribute with the name. `(mail=x-NAME@example.org)` has
+/// `x-` before the name, and `@example.org` after it. All texts are in lower case.
 struct Comparison {
     attribute: String,
     before: String,
@@ -33,7 +34,7 @@ impl Comparison {
         Some(Self { attribute, before: plain(before)?, after: plain(after)? })
     }
 
-    /// Returns the name that matches a value of the attribute.
+    /// Returns the part of an attribute's value between `before` and `after`.
     fn name_in<'v>(&self, value: &'v str) -> Option<&'v str> {
         let lower_case = value.to_ascii_lowercase();
         let start = lower_case.find(&self.before)? + self.before.len();
@@ -85,8 +86,9 @@ impl Directory {
         })
     }
 
-    /// Returns the name in the first attribute that the filter compares. Several values have no
-    /// order, and any of them may be inherited, so only the DN can mark one as primary.
+    /// Returns the name in the first attribute that the filter compares. If the attribute has
+    /// several values, only the one in the DN is primary: LDAP does not order them, and any may be
+    /// inherited.
     pub(super) fn primary_name(&self, entry: &Entry) -> Result<Option<String>> {
         let comparisons = self.comparisons()?;
         let is_shown = comparisons.iter().any(|it| entry.texts(&it.attribute).next().is_some());
@@ -138,8 +140,8 @@ impl Question {
         Ok(try_join_all(checks).await?.into_iter().flatten().collect())
     }
 
-    /// Returns the name in the DN. With `username_as_alias`, Vault 2 uses it for the alias and for
-    /// `users/`, even if the filter does not accept it.
+    /// Returns the name in the DN, and who else has that name. With `username_as_alias`, Vault 2
+    /// uses it for the alias and for `users/`, even if the filter does not accept it.
     pub(super) async fn name_in_dn(
         &self,
         connection: &Connection,
@@ -154,17 +156,21 @@ impl Question {
 
         let attribute = &directory.config.userattr;
         let value = ldap_escape(name.as_str());
-        // The other conditions of the filter would hide a namesake who cannot log in at present.
+        // These searches use only the filter's comparisons of the name. Its other conditions would
+        // hide a namesake who cannot log in at present.
         let marked = directory.filter(MARK)?;
         let comparisons: Vec<_> = marked.split(['(', ')']).filter(|it| it.contains(MARK)).collect();
         let any_of = |parts: &[&str]| format!("(|({}))", parts.join(")(").replace(MARK, &value));
 
+        // The name has no rival if only this entry has it, in `userattr` or in a compared
+        // attribute.
         let own = format!("{attribute}={MARK}");
         let anywhere = any_of(&[&[own.as_str()], comparisons.as_slice()].concat());
         if self.only_entry(connection, &anywhere).await?.is_some_and(|it| it.dn == entry.dn) {
             return Ok(Some(NameInDn { name, rival: Rival::Nobody }));
         }
 
+        // It is another user's login name if the comparisons alone find exactly one other entry.
         let rival = match self.only_entry(connection, &any_of(&comparisons)).await? {
             Some(user) if user.dn != entry.dn => Rival::User,
             _ => Rival::Namesake,
@@ -172,7 +178,8 @@ impl Question {
         Ok(Some(NameInDn { name, rival }))
     }
 
-    /// Returns the user with the names that find only them, also if the account is closed.
+    /// Looks up a user for a revocation or an unlock, even a disabled one. The result's
+    /// `possible_names` are only the names that find no other entry.
     pub(crate) async fn person(self) -> Result<Option<Person>> {
         let connection = self.directory.connect().await?;
         self.bind_account(&connection).await?;
@@ -192,6 +199,7 @@ impl Question {
     }
 }
 
+/// Reports whether a name can be a storage key, both as it is and in lower case.
 fn is_storable(name: &str) -> bool {
     names::key(name).is_ok() && names::key(&names::lower_case(name)).is_ok()
 }

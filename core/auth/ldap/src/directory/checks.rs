@@ -1,5 +1,7 @@
-//! Checks what the directory shows to a new configuration: the IDs of entries, without which a moved
-//! user is a stranger, and the locks of accounts, without which a disabled user can renew tokens.
+//! Warns if the directory hides attributes from a new configuration.
+//!
+//! Without the IDs of entries, the mount does not recognize a user who has moved to another DN.
+//! Without the attributes that lock an account, a disabled user can still renew tokens.
 
 use std::{slice, time::Duration};
 
@@ -29,9 +31,10 @@ const NO_LOCKS: &str = "The directory shows none of userAccountControl, pwdAccou
 impl Question {
     /// Returns a warning for each fact that the directory does not show as the mount needs it.
     pub(crate) async fn check_directory(self) -> Result<Vec<String>> {
-        let user = match in_time(self.clone().any_user("")).await {
+        let user = match with_time_limit(self.clone().any_user("")).await {
             Ok(Some(user)) => user,
-            // A mount that binds first reads an entry as its user, who may see more.
+            // Only a mount that searches first gets a warning. One that binds first reads an entry
+            // as its user, who may see more than this check.
             Err(error) if self.directory.searches_first() => {
                 let text = "cannot check that the directory shows the IDs and locks of accounts";
                 return Ok(vec![format!("{text}: {}", error.public)]);
@@ -43,6 +46,7 @@ impl Question {
         Ok(of_ids.into_iter().chain(of_locks).map(str::to_owned).collect())
     }
 
+    /// Returns a warning if the entry `user` has no ID, or different IDs on the servers.
     async fn check_ids(&self, user: &Entry) -> Option<&'static str> {
         if self.directory.config.disable_name_bindings {
             return None;
@@ -59,13 +63,15 @@ impl Question {
         }
 
         // A server that does not answer, or lacks the entry, gives no result.
-        let lookups = servers.map(|server| in_time(self.clone().entry_on(server, user.dn.clone())));
+        let lookups =
+            servers.map(|server| with_time_limit(self.clone().entry_on(server, user.dn.clone())));
         let mut copies = join_all(lookups).await.into_iter().flatten().flatten();
         if copies.any(|copy| account::id(&copy) != id) { Some(DIFFERENT_IDS) } else { None }
     }
 
+    /// Returns a warning unless some user shows an attribute that locks an account.
     async fn check_locks(&self) -> Option<&'static str> {
-        match in_time(self.clone().any_user(account::SHOWS_LOCK)).await {
+        match with_time_limit(self.clone().any_user(account::SHOWS_LOCK)).await {
             Ok(Some(_)) => None,
             Ok(None) | Err(_) => Some(NO_LOCKS),
         }
@@ -88,6 +94,7 @@ impl Question {
         self.any_entry(connection, &dn, Scope::Base, "(objectClass=*)").await
     }
 
+    /// Binds as `binddn`, returns one entry that matches the filter, and closes the connection.
     async fn any_entry(
         &self,
         connection: Connection,
@@ -107,7 +114,8 @@ impl Question {
     }
 }
 
-async fn in_time(
+/// Runs a lookup in its own task, for at most [`CHECK_TIME_MAX`].
+async fn with_time_limit(
     lookup: impl Future<Output = Result<Option<Entry>>> + Send + 'static,
 ) -> Result<Option<Entry>> {
     let found = tokio::time::timeout(CHECK_TIME_MAX, isolated(lookup)).await;

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 
 use crate::{account, config::Config, names};
 
-/// The entry that a name has found.
+/// The identity and the names of a directory entry. It is known even after a wrong password.
 pub(crate) struct Person {
     /// See [`account::id`].
     pub(crate) id: String,
@@ -19,13 +19,14 @@ pub(crate) struct Person {
     pub(crate) server: String,
     /// Whether `url` names no other server.
     pub(crate) is_on_only_server: bool,
-    /// The texts that `userfilter` compares with a name. They may be the names of other users.
+    /// The names in the attributes that `userfilter` compares. Other entries may have them too.
     pub(crate) possible_names: Vec<String>,
     /// Values of `userattr`.
     pub(crate) aliases: Vec<String>,
 }
 
-/// A user whom the directory knows.
+/// A user with the checked login names and the groups, as a successful login or a renewal finds
+/// them.
 pub(crate) struct Member {
     pub(crate) person: Person,
     /// Name of the login, in the spelling of the directory.
@@ -37,6 +38,7 @@ pub(crate) struct Member {
     pub(crate) secondary: Vec<Secondary>,
     /// The groups of the DN, the typed name and the primary name.
     pub(crate) groups: BTreeSet<String>,
+    /// See [`account::password_changed`].
     pub(crate) password_changed: String,
     /// Whether a renewal, which does not have the password, can see these facts too.
     pub(crate) is_renewable: bool,
@@ -71,11 +73,12 @@ impl Person {
         self.possible_names.iter().chain(&self.aliases)
     }
 
+    /// Reports whether the entry has a name as a possible login name or as a value of `userattr`.
     pub(crate) fn has(&self, name: &str) -> bool {
         names::has(&self.possible_names, name) || names::has(&self.aliases, name)
     }
 
-    /// Reports whether the directory shows that the entry has existed at a time.
+    /// Reports whether the directory shows a creation time that is not later than `time`.
     pub(crate) fn is_older_than(&self, time: Timestamp) -> bool {
         !self.created.is_empty() && account::was_set_until(&self.created, time)
     }

@@ -6,10 +6,10 @@ use futures_util::future::try_join_all;
 use ldap3::Scope;
 use sdk::Result;
 
+use super::Directory;
 use crate::{
     config::Config,
     connection::{Connection, ENTRIES_MAX, Entry, Search, failed},
-    directory::Directory,
     names,
 };
 
@@ -17,7 +17,7 @@ use crate::{
 const LOOKUPS_MAX: usize = 16;
 
 /// Returns the names of the groups of the user with these login names, whose entry is at `dn`.
-pub(crate) async fn of_user(
+pub(super) async fn of_user(
     directory: &Directory,
     connection: &Connection,
     dn: &str,
@@ -73,8 +73,8 @@ fn group_names(config: &Config, entries: &[Entry]) -> Result<BTreeSet<String>> {
     Ok(groups)
 }
 
-/// Returns the groups that each of these login names adds to `known`.
-pub(crate) async fn added_by(
+/// Returns, for each of these login names, the groups that it adds to `known`.
+pub(super) async fn added_by(
     directory: &Directory,
     connection: &Connection,
     dn: &str,
@@ -82,7 +82,7 @@ pub(crate) async fn added_by(
     known: &BTreeSet<String>,
 ) -> Result<Vec<BTreeSet<String>>> {
     let uses_names = !directory.config.use_token_groups && directory.group_filter.uses("Username");
-    // One search usually shows that there is nothing to tell apart.
+    // One search for all names usually finds no further group, which saves a search for each name.
     if !uses_names
         || login_names.is_empty()
         || of_user(directory, connection, dn, login_names).await?.is_subset(known)
@@ -97,7 +97,8 @@ pub(crate) async fn added_by(
     Ok(added)
 }
 
-/// Returns the first common name in a DN. Any other text is the name itself.
+/// Returns the first common name in a DN. Returns the whole text if it is no DN or has no common
+/// name.
 fn common_name(config: &Config, text: &str) -> String {
     let needs_upper_case = config.use_pre111_group_cn_behavior;
     let is_wanted =
@@ -127,6 +128,7 @@ async fn read(connection: &Connection, base: String, attribute: &str) -> Result<
 
 /// Returns a binary security identifier in the form `S-1-5-21-…` (MS-DTYP, section 2.4.2).
 fn sid(bytes: &[u8]) -> Option<String> {
+    // `a` to `f` are the 48-bit authority. `count` sub-authorities of 32 bits follow.
     let (&[revision, count, a, b, c, d, e, f], rest) = bytes.split_first_chunk()?;
     let mut text = format!("S-{revision}-{}", u64::from_be_bytes([0, 0, a, b, c, d, e, f]));
     for part in rest.as_chunks().0.get(..usize::from(count))? {
