@@ -1,4 +1,4 @@
-//! The functions `include` and `exclude`.
+//! The template functions `include` and `exclude`, which select addresses.
 
 use std::net::IpAddr;
 
@@ -10,7 +10,8 @@ use crate::{machine::InterfaceAddress, networks};
 
 type Condition = Box<dyn Fn(&InterfaceAddress) -> bool>;
 
-/// Keeps the addresses that match. Those in the first of several networks or RFCs come first.
+/// Keeps the addresses that match. If `value` lists several networks or RFCs, sorts the addresses
+/// by the first one that they match.
 pub(crate) fn include(
     mut addresses: Vec<InterfaceAddress>,
     selector: &str,
@@ -34,6 +35,7 @@ pub(crate) fn exclude(
     Ok(addresses)
 }
 
+/// Parses a selector and its value into conditions, of which an address must meet one.
 fn alternatives(selector: &str, value: &str) -> Result<Vec<Condition>, String> {
     let condition: Condition = match selector.to_ascii_lowercase().as_str() {
         "network" => return value.split('|').map(|it| Ok(within(vec![network(it)?]))).collect(),
@@ -78,6 +80,7 @@ fn network(text: &str) -> Result<IpNet, String> {
     parsed.map_err(|_| format!("\"{text}\" is not a network such as 10.0.0.0/8"))
 }
 
+/// Returns the condition for a list of address types, such as `ipv4|ipv6`.
 fn types(names: &str) -> Result<Condition, String> {
     let mut v4 = false;
     let mut v6 = false;
@@ -97,8 +100,9 @@ fn types(names: &str) -> Result<Condition, String> {
     Ok(Box::new(move |it| if it.network.addr().is_ipv4() { v4 } else { v6 }))
 }
 
-/// Returns the condition for a list of flags. As in Vault, an address matches if its interface has
-/// all flags of interfaces in the list, or if the address has one of the properties in the list.
+/// Returns the condition for a list of flags. Some flags describe the interface, and others the
+/// address. As in Vault, an address matches if its interface has all listed interface flags, or if
+/// the address has one of the other listed flags.
 fn flags(names: &str) -> Result<Condition, String> {
     let mut required = InterfaceFlags::empty();
     let mut properties: Vec<fn(&InterfaceAddress) -> bool> = Vec::new();

@@ -91,6 +91,8 @@ impl fmt::Display for Machine {
 fn default_interface() -> Option<String> {
     let mut routes = BufReader::new(File::open(ROUTES).ok()?).lines().map_while(Result::ok);
     routes.find_map(|route| match route.split_whitespace().collect::<Vec<_>>().as_slice() {
+        // The columns are the interface, the destination, five others, and the mask. The default
+        // route has zeros for the destination and the mask.
         [name, "00000000", _, _, _, _, _, "00000000", ..] if *name != "*" => {
             Some((*name).to_owned())
         }

@@ -1,4 +1,4 @@
-//! The function `sort`.
+//! The template function `sort`.
 
 use std::cmp::Ordering;
 
@@ -58,6 +58,7 @@ fn key(text: &str) -> Result<SortKey, String> {
     Ok(SortKey { comparison, is_descending: text.starts_with('-') })
 }
 
+/// Returns `order` if both addresses are IPv4 or both are IPv6, and `Equal` otherwise.
 fn if_same_type(a: &InterfaceAddress, b: &InterfaceAddress, order: Ordering) -> Ordering {
     match a.network.addr().is_ipv4() == b.network.addr().is_ipv4() {
         true => order,

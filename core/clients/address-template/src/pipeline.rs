@@ -1,4 +1,5 @@
-//! Runs the calls of one `{{ … }}`.
+//! Runs the calls of one `{{ … }}`. The first call produces addresses, and each further call gets
+//! the result of the previous one.
 
 use crate::{
     filter::{exclude, include},
@@ -8,8 +9,10 @@ use crate::{
     syntax::Call,
 };
 
+/// The functions that can begin a pipeline, for error messages.
 const SOURCES: &str = "GetPrivateIP, GetPublicIP, GetInterfaceIP \"NAME\", GetAllInterfaces, \
                        GetDefaultInterfaces, GetPrivateInterfaces or GetPublicInterfaces";
+/// The functions that can follow, for error messages.
 const STEPS: &str = "include \"SELECTOR\" \"VALUE\", exclude \"SELECTOR\" \"VALUE\", sort \"KEYS\", \
                      unique \"name\", limit NUMBER, offset NUMBER, attr \"address\" or join \
                      \"address\" \" \"";
@@ -28,8 +31,8 @@ pub(crate) fn run(calls: &[Call<'_>], machine: &Machine) -> Result<Vec<String>, 
         let arguments: Vec<&str> = call.arguments.iter().map(String::as_str).collect();
         let function = call.function;
         value = Some(match value {
-            None => source(function, &arguments, machine.0.clone())?,
-            Some(Value::Addresses(addresses)) => step(function, &arguments, addresses)?,
+            None => run_source(function, &arguments, machine.0.clone())?,
+            Some(Value::Addresses(addresses)) => run_step(function, &arguments, addresses)?,
             Some(Value::Texts(_)) => {
                 return Err(format!(
                     "{function} needs a list of addresses, but gets a text; begin with \
@@ -46,7 +49,7 @@ pub(crate) fn run(calls: &[Call<'_>], machine: &Machine) -> Result<Vec<String>, 
 }
 
 /// Runs the first call of a pipeline.
-fn source(
+fn run_source(
     function: &str,
     arguments: &[&str],
     mut all: Vec<InterfaceAddress>,
@@ -59,18 +62,18 @@ fn source(
         }
         ("GetPrivateInterfaces", []) => Value::Addresses(usable(all, is_private)?),
         ("GetPublicInterfaces", []) => Value::Addresses(usable(all, |it| !is_private(it))?),
-        ("GetPrivateIP", []) => first(&usable(all, is_private)?, "address")?,
-        ("GetPublicIP", []) => first(&usable(all, |it| !is_private(it))?, "address")?,
+        ("GetPrivateIP", []) => attribute_of_first(&usable(all, is_private)?, "address")?,
+        ("GetPublicIP", []) => attribute_of_first(&usable(all, |it| !is_private(it))?, "address")?,
         ("GetInterfaceIP", [name]) => {
             let named = include(include(all, "name", name)?, "flags", "forwardable")?;
-            first(&sort(named, "type,size")?, "address")?
+            attribute_of_first(&sort(named, "type,size")?, "address")?
         }
         _ => return Err(format!("cannot begin with this call of {function}; use {SOURCES}")),
     })
 }
 
 /// Runs a call that gets a list of addresses.
-fn step(
+fn run_step(
     function: &str,
     arguments: &[&str],
     mut addresses: Vec<InterfaceAddress>,
@@ -84,7 +87,7 @@ fn step(
         ("unique", ["address"]) => addresses.dedup_by(|a, b| a.network == b.network),
         ("limit", [count]) => addresses.truncate(count.parse().map_err(not_a_number)?),
         ("offset", [count]) => addresses = offset(&addresses, count.parse().map_err(not_a_number)?),
-        ("attr", [name]) => return first(&addresses, name),
+        ("attr", [name]) => return attribute_of_first(&addresses, name),
         ("join", [name, _]) => {
             return Ok(Value::Texts(addresses.iter().map(attribute(name)?).collect()));
         }
@@ -113,10 +116,12 @@ fn usable(
     sort(usable, "default,type,size")
 }
 
-fn first(addresses: &[InterfaceAddress], name: &str) -> Result<Value, String> {
+/// Returns the attribute `name` of the first address, or no text if there is no address.
+fn attribute_of_first(addresses: &[InterfaceAddress], name: &str) -> Result<Value, String> {
     Ok(Value::Texts(addresses.iter().take(1).map(attribute(name)?).collect()))
 }
 
+/// Returns the function that reads the attribute `name` of an address.
 fn attribute(name: &str) -> Result<fn(&InterfaceAddress) -> String, String> {
     match name.to_ascii_lowercase().as_str() {
         "address" => Ok(|it| it.network.addr().to_string()),

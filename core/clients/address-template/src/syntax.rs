@@ -43,6 +43,7 @@ fn pipeline<'a>(scanner: &mut Scanner<'a>) -> Result<Vec<Call<'a>>, String> {
     }
 }
 
+/// Reads the name of a function, or an argument without quotes.
 fn word<'a>(scanner: &mut Scanner<'a>) -> Result<&'a str, String> {
     let word = scanner.word(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
     match (word, scanner.rest().chars().next()) {
@@ -55,6 +56,7 @@ fn word<'a>(scanner: &mut Scanner<'a>) -> Result<&'a str, String> {
     }
 }
 
+/// Reads a quoted string or an integer.
 fn argument(scanner: &mut Scanner<'_>) -> Result<String, String> {
     if let Some(value) = scanner.string()? {
         return Ok(value);

@@ -9,7 +9,8 @@ pub(crate) fn parse(text: &str) -> Result<Url> {
     let bad =
         |why: &str| Error::Settings(format!("failed to create client: parse {text:?}: {why}"));
 
-    let given = if socket(text).is_some() { "http://localhost" } else { text.trim() };
+    // Requests through a socket still need a URL, whose host is not used for the connection.
+    let given = if socket_path(text).is_some() { "http://localhost" } else { text.trim() };
     if !given.contains("://") {
         return Err(bad("the scheme is missing; begin the address with https:// or http://"));
     }
@@ -35,7 +36,7 @@ pub(crate) fn parse(text: &str) -> Result<Url> {
 pub(crate) fn connect_to_socket(settings: &ClientSettings) -> Option<Result<reqwest::Client>> {
     let builder = dial::http::builder()
         .user_agent(concat!("strongroom/", env!("CARGO_PKG_VERSION")))
-        .unix_socket(socket(&settings.address)?)
+        .unix_socket(socket_path(&settings.address)?)
         .redirect(Policy::none())
         .retry(reqwest::retry::never())
         .timeout(settings.timeout)
@@ -43,6 +44,7 @@ pub(crate) fn connect_to_socket(settings: &ClientSettings) -> Option<Result<reqw
     Some(builder.build().map_err(|error| Error::Settings(error.to_string())))
 }
 
-fn socket(address: &str) -> Option<&str> {
+/// Returns the path in an address such as `unix:///run/strongroom.sock`.
+fn socket_path(address: &str) -> Option<&str> {
     address.trim().strip_prefix("unix://").filter(|path| !path.is_empty())
 }

@@ -110,6 +110,7 @@ impl Client {
 
     /// Returns the health of the node. A node that is not active is not an error.
     pub async fn health(&self) -> Result<Reply> {
+        // Each parameter replaces the error status of one state by 299, which counts as a success.
         let mut request = ApiRequest::get("sys/health");
         for state in ["uninit", "sealed", "standby", "haunhealthy", "removed", "drsecondary"] {
             request = request.query(format!("{state}code"), "299");

@@ -23,14 +23,13 @@ use http::{
 use outbound::Proxies;
 use reqwest::{RequestBuilder, Url};
 
+pub use crate::reply::REPLY_BYTES_MAX;
 use crate::{
     ApiRequest, ClientSettings, Error, Reply, Result, Token, TransportKind, address,
     reports::{self, Listener, Parts, Report},
     transport,
 };
 
-/// Maximum size of a response body.
-pub const REPLY_BYTES_MAX: usize = 64 << 20;
 /// Maximum number of redirects of one request.
 pub const REDIRECTS_MAX: usize = 5;
 /// Maximum wait before a retry, even if the server's `Retry-After` is longer.
@@ -119,7 +118,7 @@ impl Client {
     pub async fn send(&self, request: &ApiRequest) -> Result<Reply> {
         let mut wait = self.settings.retry_wait;
         for _ in 0..self.settings.max_retries {
-            let pause = match self.follow(request, None).await {
+            let pause = match self.send_following_redirects(request, None).await {
                 Ok(reply) if !is_retryable(reply.status, request) => return Ok(reply),
                 Ok(reply) => retry_after(&reply.headers).unwrap_or(wait),
                 Err(Failure::Retryable(_)) => wait,
@@ -128,13 +127,13 @@ impl Client {
             tokio::time::sleep(pause.min(RETRY_WAIT_MAX)).await;
             wait = wait.saturating_mul(3) / 2;
         }
-        self.follow(request, None).await.map_err(Failure::into_error)
+        self.send_following_redirects(request, None).await.map_err(Failure::into_error)
     }
 
     /// Sends a request that transfers a file, without retries, and returns the reply, whatever its
     /// status. The text of a reply whose body went into the file is empty.
     pub async fn transfer(&self, request: &ApiRequest, file: Transfer<'_>) -> Result<Reply> {
-        self.follow(request, Some(file)).await.map_err(Failure::into_error)
+        self.send_following_redirects(request, Some(file)).await.map_err(Failure::into_error)
     }
 
     /// Returns the full URL of a request.
@@ -158,6 +157,7 @@ impl Client {
         headers
     }
 
+    /// Returns the URL of a request at the configured address.
     fn target(&self, request: &ApiRequest) -> Url {
         let mut url = self.base.clone();
 
@@ -176,7 +176,7 @@ impl Client {
     }
 
     /// Sends a request and follows redirects.
-    async fn follow(
+    async fn send_following_redirects(
         &self,
         request: &ApiRequest,
         file: Option<Transfer<'_>>,
@@ -218,8 +218,10 @@ impl Client {
         let response =
             call.send().await.map_err(|error| self.send_failure(request, url, file, &error))?;
 
-        let has_reports =
-            response.headers().get(CONTENT_TYPE).is_some_and(|it| it == reports::LINES);
+        let has_reports = response
+            .headers()
+            .get(CONTENT_TYPE)
+            .is_some_and(|it| it == reports::PROGRESS_MEDIA_TYPE);
         let parts = match &self.listener {
             Some(listener) if has_reports => listener.read(response).await,
             _ => read(response, file).await,
@@ -246,15 +248,15 @@ impl Client {
         file: Option<Transfer<'_>>,
         error: &reqwest::Error,
     ) -> Failure {
-        let nothing_arrived = error.is_connect();
+        let was_not_sent = error.is_connect();
         let mut reason = transport::reason(error);
         // A server that refuses an upload closes the connection, and its answer can get lost.
-        if matches!(file, Some(Transfer::Upload(_))) && !nothing_arrived {
+        if matches!(file, Some(Transfer::Upload(_))) && !was_not_sent {
             reason += "; check that the server is unsealed and accepts the token, and see its log";
         }
 
         let mut kind = transport::kind(error);
-        if nothing_arrived
+        if was_not_sent
             && kind != TransportKind::Untrusted
             && let Some(proxy) = self.proxies.for_url(url).and_then(Url::host_str)
         {
@@ -265,7 +267,7 @@ impl Client {
 
         let failure =
             Error::Transport { method: request.method.clone(), url: url.to_string(), kind, reason };
-        if nothing_arrived || request.idempotent() {
+        if was_not_sent || request.idempotent() {
             Failure::Retryable(failure)
         } else {
             Failure::Final(failure)
@@ -279,9 +281,11 @@ impl Client {
         url: &Url,
         file: Option<Transfer<'_>>,
     ) -> Result<RequestBuilder> {
-        let named = url.scheme() == "https" && !self.settings.tls_server_name.is_empty();
+        // With `tls_server_name`, the URL has that name for the handshake, and `Host` has the real
+        // host.
+        let has_server_name = url.scheme() == "https" && !self.settings.tls_server_name.is_empty();
         let mut headers = self.headers(request)?;
-        let call = if named {
+        let call = if has_server_name {
             let (pool, named_url) = transport::connect_as(&self.settings, &self.proxies, url)?;
             if let Ok(host) = HeaderValue::from_str(url.authority()) {
                 headers.insert(HOST, host);
@@ -305,7 +309,7 @@ impl Client {
 
         let call = call.headers(headers);
         Ok(match self.listener {
-            Some(_) => call.header(reports::WANTED, "true").timeout(TRANSFER_MAX),
+            Some(_) => call.header(reports::PROGRESS_HEADER, "true").timeout(TRANSFER_MAX),
             None => call,
         })
     }
@@ -375,6 +379,8 @@ fn is_redirect(status: StatusCode) -> bool {
 /// Reports whether a retry may succeed after a response with this status, and repeats no write.
 fn is_retryable(status: StatusCode, request: &ApiRequest) -> bool {
     match status {
+        // Vault's clients also retry this status, which means that a node's data is not current
+        // yet.
         StatusCode::PRECONDITION_FAILED => true,
         StatusCode::NOT_IMPLEMENTED => false,
         StatusCode::BAD_GATEWAY | StatusCode::GATEWAY_TIMEOUT => request.idempotent(),
@@ -393,6 +399,7 @@ fn upload(mut file: &File) -> io::Result<(u64, reqwest::Body)> {
     Ok((file.metadata()?.len(), tokio::fs::File::from_std(file.try_clone()?).into()))
 }
 
+/// Reads a response. The body of a successful download goes into its file.
 async fn read(response: reqwest::Response, file: Option<Transfer<'_>>) -> Result<Parts, String> {
     let status = response.status();
     let headers = response.headers().clone();

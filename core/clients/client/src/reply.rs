@@ -5,6 +5,9 @@ use serde_json::Value;
 
 use crate::{ApiError, Error, Reason, Result};
 
+/// Maximum size of a response body.
+pub const REPLY_BYTES_MAX: usize = 64 << 20;
+
 /// Response of the HTTP API with any status.
 #[derive(Clone, Debug)]
 pub struct Reply {
@@ -84,7 +87,8 @@ impl Reply {
         listed.or_else(|| self.header("x-strongroom-ignored-parameters"))
     }
 
-    /// Reports whether the warnings in the header explain why a parameter has no effect.
+    /// Reports whether the server has warned that the parameter `name` has no effect. Older servers
+    /// say so only in the text of the warning.
     pub fn explains_unused(&self, name: &str) -> bool {
         match self.header(codes::UNUSED_HEADER) {
             Some(names) => names.split(' ').any(|it| it == name),
@@ -111,6 +115,7 @@ impl Reply {
             errors.iter().map(|error| error.as_str().unwrap_or_default().to_owned()).collect()
         });
 
+        // Only the texts in `errors` decide the reason, and never those of warnings.
         let text = self.member("errors").and(listed.as_deref()).unwrap_or_default().concat();
         let reason = Reason::of_message(self.header(codes::ERROR_HEADER), &text);
         Error::Api(Box::new(ApiError {

@@ -84,7 +84,8 @@ pub enum ProxyChoice {
 }
 
 impl ProxyChoice {
-    /// Returns the choice for the IP addresses of the host in a URL, which `NO_PROXY` may list by name.
+    /// Returns the choice for requests to the IP addresses of the host in `url`. If `NO_PROXY`
+    /// lists that host by name, its addresses bypass the proxy too.
     pub fn for_addresses_of(url: &str) -> Self {
         match url.parse() {
             Ok(url) if Proxies::of_process().for_url(&url).is_none() => Self::Direct,
@@ -228,14 +229,14 @@ pub fn variable(name: &str) -> Option<String> {
         .map(|value| value.to_string_lossy().into_owned())
 }
 
-fn bad(name: &str, expected: &str) -> Error {
+fn invalid_variable(name: &str, expected: &str) -> Error {
     Error::Settings(format!("environment variable {name} must be {expected}"))
 }
 
 fn flag(name: &str, text: &str) -> Result<bool> {
     match text.trim() {
         "" => Ok(false),
-        text => hcl::units::boolean(text).ok_or_else(|| bad(name, "true or false")),
+        text => hcl::units::boolean(text).ok_or_else(|| invalid_variable(name, "true or false")),
     }
 }
 
@@ -243,7 +244,7 @@ fn retries(name: &str, text: &str) -> Result<Option<u32>> {
     if text.is_empty() {
         return Ok(None);
     }
-    let number: u32 = text.trim().parse().map_err(|_| bad(name, "a whole number"))?;
+    let number: u32 = text.trim().parse().map_err(|_| invalid_variable(name, "a whole number"))?;
     Ok(Some(number.min(RETRIES_MAX)))
 }
 
@@ -251,7 +252,9 @@ fn duration(name: &str, text: &str) -> Result<Option<Duration>> {
     if text.trim().is_empty() {
         return Ok(None);
     }
-    hcl::units::duration(text).map(Some).map_err(|_| bad(name, "a duration such as 60s"))
+    hcl::units::duration(text)
+        .map(Some)
+        .map_err(|_| invalid_variable(name, "a duration such as 60s"))
 }
 
 /// Parses a JSON object whose values are strings or lists of strings.
@@ -260,8 +263,8 @@ fn headers(name: &str, text: &str) -> Result<Vec<(String, String)>> {
         return Ok(Vec::new());
     }
 
-    let parsed: serde_json::Map<String, serde_json::Value> =
-        serde_json::from_str(text).map_err(|_| bad(name, "a JSON object of header values"))?;
+    let parsed: serde_json::Map<String, serde_json::Value> = serde_json::from_str(text)
+        .map_err(|_| invalid_variable(name, "a JSON object of header values"))?;
 
     let mut found = Vec::new();
     for (header, value) in parsed {
@@ -272,7 +275,7 @@ fn headers(name: &str, text: &str) -> Result<Vec<(String, String)>> {
         for value in values {
             match value {
                 serde_json::Value::String(value) => found.push((header.clone(), value)),
-                _ => return Err(bad(name, "a JSON object of header values")),
+                _ => return Err(invalid_variable(name, "a JSON object of header values")),
             }
         }
     }

@@ -104,7 +104,8 @@ fn authorities(settings: &ClientSettings) -> Result<Trust> {
 
 fn identity(settings: &ClientSettings) -> Result<Option<Identity>> {
     if let Some(given) = &settings.client_identity {
-        // The text may come from a join request, so the passphrases of this process do not apply.
+        // The text may come from a join request, so it must not use a passphrase of this process.
+        // `Some("")` prevents that.
         let identity = Identity::from_pem(given.as_bytes(), given.as_bytes(), Some(""));
         return identity.map(Some).map_err(|error| {
             let why = match error.needs_passphrase() {
@@ -169,8 +170,9 @@ pub(crate) fn kind(error: &reqwest::Error) -> TransportKind {
         };
     }
 
-    // `Closed` can let a node found a cluster, so it must be certain. hyper's cancellation and
-    // tokio-rustls's end of file have several causes, which only the library's text tells apart.
+    // A joining node may start a new cluster after `Closed`, so this kind must be certain. A
+    // cancellation in hyper and an end of file in tokio-rustls have several causes, which only
+    // their texts tell apart.
     let text = causes(error).last().unwrap_or(error).to_string();
     let is_closed = |cause: &hyper::Error| {
         cause.is_incomplete_message() || (cause.is_canceled() && text == "connection closed")

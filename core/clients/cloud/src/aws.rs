@@ -69,19 +69,20 @@ impl Environment {
         self.0.region().map(ToString::to_string)
     }
 
-    /// Gets credentials from the variables, a profile, the pod, the task or the instance. `keys`
-    /// says in an error how the user can give credentials directly.
-    pub async fn credentials(&self, keys: &str) -> Result<Credentials> {
+    /// Gets credentials from the variables, a profile, the pod, the task or the instance. `advice`
+    /// ends the error, and tells the user how to give credentials directly.
+    pub async fn credentials(&self, advice: &str) -> Result<Credentials> {
         let provider = self.0.credentials_provider();
-        let provider = provider.ok_or_else(|| no_credentials("no source", keys))?;
+        let provider = provider.ok_or_else(|| no_credentials("no source", advice))?;
 
+        // `NoSubscriber` keeps the SDK from writing requests and profiles to the log.
         let found = provider.provide_credentials().with_subscriber(NoSubscriber::new()).await;
-        found.map_err(|error| no_credentials(&credentials_failure(&error), keys))
+        found.map_err(|error| no_credentials(&credentials_failure(&error), advice))
     }
 }
 
-fn no_credentials(cause: &str, keys: &str) -> Error {
-    failed(format!("cannot get credentials ({cause}); give the machine or pod a role, or {keys}"))
+fn no_credentials(cause: &str, advice: &str) -> Error {
+    failed(format!("cannot get credentials ({cause}); give the machine or pod a role, or {advice}"))
 }
 
 impl Signer<'_> {
@@ -92,6 +93,7 @@ impl Signer<'_> {
         headers: &[(&str, &str)],
         body: String,
     ) -> Result<Request<Bytes>> {
+        // `NoSubscriber` keeps the SDK from writing the request to the log.
         let signing = || self.signed_post(url, headers, body);
         tracing::subscriber::with_default(NoSubscriber::new(), signing)
             .map_err(|error| failed(format!("cannot sign a request: {error}")))

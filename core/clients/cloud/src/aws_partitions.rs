@@ -72,21 +72,22 @@ impl EndpointVariant {
 
     /// Returns the URL of a service in a region.
     pub fn url(self, service: &str, region: &str) -> String {
-        let [ipv4, both] = of_region(region).domains;
+        let [ipv4_domain, dual_stack_domain] = of_region(region).domains;
         let name = format!("{service}{}", if self.fips { "-fips" } else { "" });
 
         match service {
-            // A server may select FIPS for its seal, but few regions have such an endpoint for S3.
+            // S3 ignores `fips`: a server may select FIPS for its seal, but few regions have such
+            // an endpoint for S3.
             "s3" => {
                 let infix = if self.dual_stack { ".dualstack" } else { "" };
-                format!("https://s3{infix}.{region}.{ipv4}")
+                format!("https://s3{infix}.{region}.{ipv4_domain}")
             }
-            _ if self.dual_stack => format!("https://{name}.{region}.{both}"),
+            _ if self.dual_stack => format!("https://{name}.{region}.{dual_stack_domain}"),
             // In GovCloud, the usual endpoints of these services are those for FIPS.
             "dynamodb" | "ec2" if region.starts_with("us-gov-") => {
-                format!("https://{service}.{region}.{ipv4}")
+                format!("https://{service}.{region}.{ipv4_domain}")
             }
-            _ => format!("https://{name}.{region}.{ipv4}"),
+            _ => format!("https://{name}.{region}.{ipv4_domain}"),
         }
     }
 }

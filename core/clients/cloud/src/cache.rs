@@ -25,7 +25,8 @@ const RENEWAL_MARGIN: Duration = Duration::from_mins(5);
 const USE_MARGIN: Duration = Duration::from_secs(20);
 /// Pause between two renewals in the background. A source may return the same credentials again.
 const RENEWAL_PAUSE: Duration = Duration::from_secs(10);
-/// Time for which a request waits for changed credentials, although it has valid ones.
+/// Maximum time for which a request waits for new credentials after their file has changed. It then
+/// uses the previous ones.
 const RELOAD_WAIT: Duration = Duration::from_secs(2);
 /// Time limit for a source. The SDK of AWS waits for a `credential_process` without one.
 const FETCH_TIME_MAX: Duration = Duration::from_secs(30);
@@ -36,7 +37,7 @@ pub type Expiring<T> = (T, Option<SystemTime>);
 type Fetching<T> = Pin<Box<dyn Future<Output = Result<Expiring<T>>> + Send>>;
 type Fetch<T> = Box<dyn Fn() -> Fetching<T> + Send + Sync>;
 
-/// The credentials of a client. No request waits for their source while they are valid.
+/// The cached credentials of a client. While they are valid, they are renewed in the background.
 pub struct Cache<T>(Arc<Shared<T>>);
 
 struct Shared<T> {
@@ -44,6 +45,7 @@ struct Shared<T> {
     /// Returns a number that grows when the files of the source change.
     version: Box<dyn Fn() -> u64 + Send + Sync>,
     current: RwLock<Option<Cached<T>>>,
+    /// Whether the service has rejected the credentials since the last fetch began.
     is_rejected: AtomicBool,
     /// The last version of the files for which a request has waited.
     awaited_version: AtomicU64,
@@ -70,7 +72,8 @@ impl<T> Cache<T> {
         Self::following(|| 0, fetch)
     }
 
-    /// Creates a cache that also replaces its credentials when the `version` of their files grows.
+    /// Creates a cache that also fetches again when the files of the source change. `version`
+    /// returns a number that grows with each such change.
     pub fn following<F>(
         version: impl Fn() -> u64 + Send + Sync + 'static,
         fetch: impl Fn() -> F + Send + Sync + 'static,
@@ -91,7 +94,8 @@ impl<T> Cache<T> {
 }
 
 impl<T: Send + Sync + 'static> Shared<T> {
-    /// Returns the credentials if they last for `margin`, and their files have at least `version`.
+    /// Returns the cached credentials if they stay valid for `margin`, and were read from files
+    /// with at least `version`.
     fn valid_for(&self, margin: Duration, version: u64) -> Option<Arc<T>> {
         let cached = self.current.read().clone().filter(|cached| cached.version >= version)?;
         let lasts = cached.expiry.is_none_or(|expiry| SystemTime::now() + margin < expiry);
@@ -118,7 +122,8 @@ impl<T: Send + Sync + 'static> Shared<T> {
         });
     }
 
-    /// Asks the source, unless another task has got credentials that last for `margin`.
+    /// Fetches new credentials, unless another task has meanwhile fetched ones that stay valid for
+    /// `margin`.
     async fn replace(self: &Arc<Self>, margin: Duration) -> Result<Arc<T>> {
         let fetching = self.fetching.clone().lock_owned().await;
         let version = (self.version)();
@@ -127,7 +132,8 @@ impl<T: Send + Sync + 'static> Shared<T> {
             return Ok(credentials);
         }
 
-        // In a task, a source that is too slow for this request still serves the next one.
+        // The fetch runs in its own task. If this request gives up, the result still serves the
+        // next one.
         let shared = self.clone();
         let task = tokio::spawn(async move {
             let _fetching = fetching;
@@ -161,11 +167,13 @@ impl<T: Send + Sync + 'static> Cache<T> {
     pub async fn get(&self) -> Result<Arc<T>> {
         let shared = &self.0;
         let version = (shared.version)();
+        // Version 0 accepts credentials from outdated files too.
         let Some(credentials) = shared.valid_for(USE_MARGIN, 0) else {
             return shared.replace(USE_MARGIN).await;
         };
 
-        // Credentials without an expiry usually come from the file itself, so requests wait once.
+        // Credentials without an expiry usually come straight from the file, so fetching them is
+        // fast. Requests wait for that until the first wait for this version has ended.
         if shared.has_outdated_static_credentials(version)
             && shared.awaited_version.load(Relaxed) < version
         {
@@ -200,7 +208,8 @@ impl<T> fmt::Debug for Cache<T> {
     }
 }
 
-/// Makes the error of a source final if the source has refused the last request of `http`.
+/// Converts the error of a credential source to `Unauthenticated` if the source has refused the
+/// last request of `http` for good. Returns other errors unchanged.
 pub fn classified(http: &Http, error: Error) -> Error {
     if http.is_refused() { Error::new(ErrorKind::Unauthenticated, error.message) } else { error }
 }

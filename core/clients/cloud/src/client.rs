@@ -119,6 +119,7 @@ fn is_final_refusal(response: &Response<Bytes>) -> bool {
         let body = String::from_utf8_lossy(response.body());
         ["<Code>Throttling<", "<Code>IDPCommunicationError<"].iter().any(|code| body.contains(code))
     };
+    // 408, 429 and 5xx are temporary. Azure's metadata service also answers 410 during its updates.
     !matches!(response.status().as_u16(), ..300 | 408 | 410 | 429 | 500..) && !has_temporary_code()
 }
 
@@ -138,8 +139,8 @@ pub fn endpoint(text: &str, source: &str, schemes: &[&str]) -> Result<String> {
     }
 }
 
-/// Returns the beginning of a service's explanation. Its further lines may repeat the headers of
-/// the request. Its trace ID would make each repeated error look new in the log.
+/// Returns the first line of a service's error text, without the parts that vary. Further lines may
+/// repeat the request's headers, and a trace ID would make each repeated error look new in the log.
 pub fn reason(text: &str) -> String {
     let line = text.split(char::is_control).next().unwrap_or_default();
     let line = line.split("Trace ID").next().unwrap_or_default();

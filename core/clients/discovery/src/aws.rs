@@ -17,6 +17,7 @@ use crate::{
     provider::{Peer, Provider, Session, Variables},
 };
 
+/// The checked settings of a search in AWS.
 #[derive(Clone)]
 pub(crate) struct Aws {
     service: Service,
@@ -24,10 +25,11 @@ pub(crate) struct Aws {
     /// URL that replaces the service's URL in the region.
     endpoint: Option<String>,
     ca_file: Option<String>,
-    /// Credentials from the keys. Without them, the SDK looks for credentials.
+    /// Credentials from the text of `auto_join`. Without them, the SDK looks for credentials.
     credentials: Option<Credentials>,
     /// Environment variables for the SDK. The key `region` replaces `AWS_REGION`.
     variables: Variables,
+    /// The pause that AWS has requested with `Retry-After`. It outlasts a session.
     pause: Arc<Pause>,
 }
 

@@ -25,8 +25,9 @@ const CALL: &str = "the request for network interfaces";
 /// The API of scale sets' network interfaces has no newer version.
 const API_VERSION: &str = "2018-10-01";
 
+/// The checked settings of a search in Azure.
 pub(crate) struct Azure {
-    list: List,
+    list: InterfaceList,
     login: Login,
     ca_file: Option<String>,
     variables: Variables,
@@ -35,7 +36,7 @@ pub(crate) struct Azure {
 
 /// A list of network interfaces in Azure Resource Manager.
 #[derive(Clone)]
-struct List {
+struct InterfaceList {
     /// URL of the first page.
     url: String,
     /// Name and value of the tag that an interface must have.
@@ -45,14 +46,14 @@ struct List {
 }
 
 struct Connection {
-    list: List,
+    list: InterfaceList,
     http: Http,
     token: Secret<String>,
 }
 
 impl Azure {
     pub(crate) fn new(keys: &mut Keys, variables: Variables) -> Result<Self> {
-        // The client sends no telemetry.
+        // This key is accepted and ignored, because the client sends no telemetry.
         keys.take("msft_telemetry_opt_in");
 
         let azure::Endpoints { authority, management, .. } =
@@ -67,8 +68,10 @@ impl Azure {
                 "provider=azure needs subscription_id, or the variable ARM_SUBSCRIPTION_ID",
             )
         })?;
-        let list =
-            List::new(keys, &format!("{endpoint}/subscriptions/{}", segment(&subscription)?))?;
+        let list = InterfaceList::new(
+            keys,
+            &format!("{endpoint}/subscriptions/{}", segment(&subscription)?),
+        )?;
 
         let login =
             Login::new(identity::choose(keys, &variables)?, &variables, authority, management)?;
@@ -93,7 +96,9 @@ impl Provider for Azure {
     }
 }
 
-impl List {
+impl InterfaceList {
+    /// Chooses the interfaces with a tag in the whole subscription, or all interfaces of one scale
+    /// set.
     fn new(keys: &mut Keys, subscription_url: &str) -> Result<Self> {
         let url_of = |path: &str| {
             format!("{subscription_url}/{path}/networkInterfaces?api-version={API_VERSION}")

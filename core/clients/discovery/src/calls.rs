@@ -8,7 +8,8 @@ use crate::provider::failed;
 /// Maximum number of pages of one list.
 pub(crate) const PAGES_MAX: usize = 200;
 
-/// Returns the error for a call that a service has answered with an error status.
+/// Returns the error for a call that a service has answered with an error status. The remedy names
+/// `permission`, which the call needs.
 pub(crate) fn refused(call: &str, status: u16, explanation: &str, permission: &str) -> Error {
     // ECS reports throttling with the status 400.
     let remedy = match matches!(status, 429 | 500..) || explanation.contains("Throttling") {

@@ -84,7 +84,8 @@ impl Session for Connection {
     }
 }
 
-/// Returns the address of a pod, or `None` if the pod cannot accept a node.
+/// Returns the address of a pod, or `None` if the pod is not running and ready. A pod whose
+/// annotation names an unknown port is skipped too.
 fn peer(pod: &Pod, host_network: bool) -> Option<Peer> {
     if pod.phase != "Running" || pod.ready == Some(false) {
         return None;

@@ -11,7 +11,8 @@ pub const SEARCH_BYTES_MAX: usize = 16 << 10;
 
 const FORM: &str = "write key=value, with double quotes around a value that contains a space or =";
 
-/// The keys of a search that nobody has read yet, with their values.
+/// The `key=value` pairs of a search. A provider takes out those that it knows, and the rest are
+/// unknown.
 pub(crate) struct Keys(BTreeMap<String, String>);
 
 impl Keys {

@@ -21,6 +21,7 @@ pub(crate) trait Provider: Send + Sync {
 /// A search with credentials, which expire after some time.
 #[async_trait]
 pub(crate) trait Session: Send + Sync {
+    /// Asks the service for the nodes that match the search.
     async fn peers(&self) -> Result<Vec<Peer>>;
 }
 

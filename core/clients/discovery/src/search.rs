@@ -121,6 +121,8 @@ impl Search {
         Ok(addresses)
     }
 
+    /// Asks the service, with the cached session or a new one. A session is kept only after the
+    /// service has answered.
     async fn run(&self, cache: &mut Cache) -> Result<Vec<Peer>> {
         let (end, session) = match cache.session.take() {
             Some((end, session)) if Instant::now() < end => (end, session),

@@ -39,8 +39,9 @@ pub struct Client {
     pause: Arc<Pause>,
 }
 
-/// The connections with one version of the credentials. The API server checks the client
-/// certificate for each request, so open connections must not outlive it.
+/// An HTTP client with one version of the credentials. Changed files replace the whole client: the
+/// API server checks the certificate for each request, so a connection with an expired one would
+/// fail.
 pub(crate) struct Connection {
     http: BoundedClient,
     pub(crate) settings: Settings,
@@ -96,6 +97,8 @@ impl Client {
         Self::new(resolver, environment, move |files| kubeconfig::settings(files, &path))
     }
 
+    /// Creates a client. `read` loads the settings, and runs again whenever one of its files
+    /// changes.
     fn new(
         resolver: Resolver,
         environment: Environment<'_>,
@@ -217,8 +220,8 @@ fn check_server(server: &str) -> Result<()> {
     Ok(())
 }
 
-/// Fails if changed files are incomplete or name another API server. An HA lock in another cluster
-/// would permit two active nodes.
+/// Fails if reloaded settings name another API server than the `first` ones, or have lost their
+/// credentials or CA. An HA lock in another Kubernetes cluster would permit two active nodes.
 fn check_reload(settings: &Settings, first: &Settings) -> Result<()> {
     if settings.server != first.server {
         return Err(Error::config(

@@ -49,6 +49,7 @@ pub(crate) fn settings(files: &mut Files, server: &str, directory: &Path) -> Res
     let trust = Trust::from_pem(authority.expose())
         .map_err(|error| Error::config(format!("{}: {error}", ca_file.display())))?;
 
+    // This file is read without `files`, so that it is not watched.
     let namespace = read(&mut Files::default(), &directory.join("namespace"), "namespace").ok();
     let namespace = namespace.map(|name| String::from_utf8_lossy(name.expose()).trim().to_owned());
     Ok(Settings {

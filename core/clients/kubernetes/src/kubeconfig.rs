@@ -27,6 +27,7 @@ struct Kubeconfig {
     users: Option<Vec<Named<User>>>,
 }
 
+/// An item of `contexts`, `clusters` or `users`.
 #[derive(Deserialize)]
 struct Named<T> {
     name: String,
@@ -63,6 +64,7 @@ struct User {
     client_certificate_data: String,
     client_key: String,
     client_key_data: String,
+    /// The remaining keys, among which [`OTHER_LOGINS`] are refused.
     #[serde(flatten)]
     other: BTreeMap<String, Option<IgnoredAny>>,
 }
@@ -143,6 +145,7 @@ impl Cluster {
         }
     }
 
+    /// Returns the proxy of `proxy-url`, which is parsed like the variable `ALL_PROXY`.
     fn proxy(&self) -> Result<Option<Proxies>> {
         if self.proxy_url.is_empty() {
             return Ok(None);

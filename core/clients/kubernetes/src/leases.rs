@@ -59,7 +59,8 @@ impl Client {
             "spec": {"holderIdentity": holder, "leaseDurationSeconds": seconds, "renewTime": renewed},
         });
 
-        // For a new object, 404 means that the namespace is missing.
+        // 409 means that the Lease exists or has another version, and 404 that it was deleted. For
+        // a new Lease, 404 is an error, because it means that the namespace is missing.
         let (call, conflicts): (_, &[u16]) = match version {
             None => (request(Method::POST, "create", namespace, String::new(), &body), &[409]),
             Some(_) => (request(Method::PATCH, "patch", namespace, suffix, &body), &[404, 409]),
@@ -104,6 +105,7 @@ fn parse(body: &[u8]) -> Result<Object> {
         .map_err(|_| Error::config("the response is no Lease; check the address of the API server"))
 }
 
+/// Returns the end of the URL of the Lease with this name.
 fn suffix(name: &str) -> Result<String> {
     check_name("Lease", name).map(|()| format!("/{name}"))
 }

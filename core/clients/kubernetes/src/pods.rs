@@ -118,13 +118,15 @@ impl Client {
     }
 }
 
-/// Returns the query for the page that begins at `position`.
+/// Returns the query for one page. `position` is the `continue` token of the previous page, or
+/// empty.
 fn query(selectors: &Selectors<'_>, position: &str) -> String {
     let pairs = [
         ("labelSelector", selectors.labels),
         ("fieldSelector", selectors.fields),
         ("continue", position),
     ];
+    // The query starts at offset 1, after the `?`.
     let mut query = form_urlencoded::Serializer::for_suffix(format!("?limit={PAGE_SIZE}"), 1);
     query.extend_pairs(pairs.iter().filter(|(_, value)| !value.is_empty())).finish()
 }

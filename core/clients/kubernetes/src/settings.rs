@@ -23,6 +23,7 @@ pub(crate) struct Settings {
     /// URL of the API server, without a slash at its end.
     pub(crate) server: String,
     pub(crate) trust: Trust,
+    /// Whether `trust` has the system's authorities, because the settings name none.
     pub(crate) trusts_system: bool,
     pub(crate) identity: Option<Identity>,
     pub(crate) token: Option<Token>,
@@ -34,7 +35,8 @@ pub(crate) struct Settings {
 /// The header `Authorization`. An unusable token file fails the requests, and not the start.
 pub(crate) type Token = Watched<Result<HeaderValue>>;
 
-/// Follows a token file, even while the other files are unusable. Blocks the thread.
+/// Reads a token file, and again after each change. A failed first read becomes the value, and a
+/// failed reload keeps the previous token. Blocks the thread.
 pub(crate) fn watch_token(path: PathBuf) -> Result<Token> {
     Watched::new(move |files| match read_token(files, &path) {
         Err(error) if files.is_reload() => Err(error),

@@ -14,10 +14,11 @@ use crate::{
     service::{self, Context},
 };
 
-/// Default time after which the system gives up data that the service has not acknowledged.
+/// Default time after which the operating system gives up data that the service has not
+/// acknowledged.
 const SEND_TIMEOUT: Duration = Duration::from_secs(30);
-/// Longest pause after `Retry-After`. The pause also holds back the HA lock and the lease, and MinIO
-/// asks for 60 s while it starts.
+/// Longest pause after `Retry-After`. It is short, because a pause also delays the renewals of the
+/// HA lock and the lease. MinIO asks for 60 s while it starts.
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 
 /// The client of a bucket, or of a container in Azure. Clones share the connections.
@@ -31,8 +32,10 @@ pub struct Bucket {
     pause: Arc<Pause>,
     /// Whether the service may list folders whose objects are deleted.
     pub(crate) keeps_empty_folders: bool,
-    /// Whether the ETag in a condition must have no quotes. The check of the service finds this out.
+    /// Whether the ETag in a condition must have no quotes, as for Ceph. `storage/conditions.rs`
+    /// finds this out.
     pub(crate) needs_bare_etags: Arc<AtomicBool>,
+    /// The client for deletions, if the service is Azure.
     #[cfg(feature = "azure")]
     pub(crate) container: Option<Arc<service::azure::Container>>,
 }
@@ -130,7 +133,8 @@ impl Bucket {
         Error { maybe_applied: false, ..self.write_error(action, &error) }
     }
 
-    /// Converts the error of a write, and marks it unless the write has certainly had no effect.
+    /// Converts the error of a write. Sets `maybe_applied` unless the write has certainly had no
+    /// effect.
     pub(crate) fn write_error(&self, action: &str, error: &object_store::Error) -> Error {
         let cause = failure::cause(error);
         Error { message: format!("cannot {action} in {}: {}", self.url, cause.message), ..cause }

@@ -21,14 +21,15 @@ const LOGIN_CODES: [&str; 9] = [
 const REGION_CODES: [&str; 2] =
     ["AuthorizationHeaderMalformed", "IllegalLocationConstraintException"];
 
-/// An error on its way from the transport through `object_store`.
+/// An error of our transport, wrapped so that it passes through `object_store`. [`cause`] unwraps
+/// it.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(crate) struct Failure(pub(crate) Error);
 
-/// Reports whether a response says that an object is missing or that a condition does not hold.
-/// The answer to `HEAD` has no code.
-pub(crate) fn is_result(status: u16, code: &str) -> bool {
+/// Reports whether an error response is an ordinary outcome, which `object_store` must see: a
+/// missing object or a failed condition. `code` is empty in the response to `HEAD`.
+pub(crate) fn is_ordinary_outcome(status: u16, code: &str) -> bool {
     matches!(
         (status, code),
         (304, _)
@@ -38,7 +39,7 @@ pub(crate) fn is_result(status: u16, code: &str) -> bool {
     )
 }
 
-/// Returns the error for a refusal. `maybe_applied` is set as for a write.
+/// Returns the error for an error response. Sets `maybe_applied` as if the request were a write.
 pub(crate) fn of_response(status: u16, code: &str) -> Error {
     use ErrorKind::{
         ConfigInvalid, Full, PermissionDenied, RateLimited, TooLarge, Unauthenticated, Unavailable,
@@ -89,7 +90,7 @@ pub(crate) fn of_connection(context: &str, error: &(dyn StdError + 'static)) -> 
     error
 }
 
-/// Returns the cause of an error of `object_store`. `maybe_applied` is set as for a write.
+/// Converts an error of `object_store`. Sets `maybe_applied` as if the request were a write.
 pub(crate) fn cause(error: &object_store::Error) -> Error {
     let chain = || successors(Some(error as &(dyn StdError + 'static)), |&error| error.source());
     if let Some(Failure(error)) = chain().find_map(|it| it.downcast_ref::<Failure>()) {

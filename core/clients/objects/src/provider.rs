@@ -32,6 +32,7 @@ pub struct ObjectProvider {
     cloud: Cloud,
     environment: EnvironmentLookup,
     holder: Arc<Holder>,
+    /// Whether `open` has succeeded, so that the server has its own instance of the storage.
     has_opened: AtomicBool,
 }
 
@@ -83,7 +84,8 @@ impl Provider for ObjectProvider {
         Ok(opened)
     }
 
-    /// Opens the storage. Beside a server's own instance, as for its restart check, this only reads.
+    /// Opens the storage. If the server already has its own instance, as during its restart check,
+    /// this writes nothing: the test of conditional writes waits for the first write.
     async fn open_existing(&self, settings: Settings) -> Result<Existing> {
         let has_opened = self.has_opened.load(Ordering::Relaxed);
         let check = if has_opened { ServiceCheck::AtFirstWrite } else { ServiceCheck::AtOpen };

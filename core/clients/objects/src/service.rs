@@ -26,8 +26,8 @@ use crate::{failure::Failure, transport::Transport};
 
 /// Maximum length of the name of a bucket, an account or a region. GCS allows 222 bytes.
 const NAME_BYTES_MAX: usize = 222;
-/// Time for which an unused connection stays open. A write that meets the service's closing of a
-/// connection has an unknown outcome, so the client closes first.
+/// Time for which an unused connection stays open. The client must close it before the service
+/// does, because a write on a closing connection has an unknown outcome.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The API of an object storage.
@@ -57,7 +57,7 @@ pub(crate) struct Context {
     pub(crate) environment: EnvironmentLookup,
     pub(crate) ca_file: Option<String>,
     pub(crate) resolver: Resolver,
-    /// Time after which the system gives up data that the service has not acknowledged.
+    /// Time after which the operating system gives up data that the service has not acknowledged.
     pub(crate) send_timeout: Duration,
     pub(crate) pause: Arc<Pause>,
 }
@@ -106,7 +106,8 @@ impl Context {
         Network { trust, proxies }: Network,
         on_rejection: impl Fn() + Send + Sync + 'static,
     ) -> Result<Transport> {
-        // Without ALPN, the client uses HTTP/1.1. So a reset ends only one request.
+        // Without ALPN, the client uses HTTP/1.1. Resetting a connection then aborts only one
+        // request.
         let tls = tls::client_config(Verification::Full(trust), None)
             .map_err(|error| Error::config(format!("cannot create an HTTP client: {error}")))?;
 

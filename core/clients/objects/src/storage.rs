@@ -1,8 +1,9 @@
-//! The storage contract in a bucket: one object for each key, without batches. A put can check
-//! only its own key.
+//! Implements the storage interface in a bucket, with one object for each key. It has no batches,
+//! and a put can check only its own key.
 //!
-//! The version of an entry is the digest of its value, because ETags differ between services and
-//! can repeat. ETags and generations serve only as conditions of writes.
+//! The *version* of an entry is the digest of its value, because ETags differ between services and
+//! can repeat. The *tag* of an object is its ETag or generation, and serves only as the condition
+//! of a write.
 
 mod conditions;
 mod lease;
@@ -76,8 +77,9 @@ pub(crate) struct ObjectStorage {
     names: Names,
     capabilities: Capabilities,
     lease: Arc<Lease>,
+    /// The task that renews the lease.
     renewal: AbortHandle,
-    /// The last known state of each object. An outdated one costs two more requests.
+    /// The last known state of each object. An outdated state costs a write two more requests.
     seen: Mutex<HashMap<Path, Seen>>,
     unconfirmed: Unconfirmed,
     /// A lock for each object that is being written. A repeated write must not undo another one.
@@ -96,7 +98,8 @@ struct Seen {
 }
 
 impl ObjectStorage {
-    /// Opens the storage. Leaves nothing in the bucket, and writes nothing beside Vault's data.
+    /// Opens the storage, after any lease of another server has ended. Leaves no object behind, and
+    /// writes nothing to a bucket whose data may be Vault's.
     pub(crate) async fn open(
         cloud: Cloud,
         bucket: Bucket,
@@ -129,7 +132,7 @@ impl ObjectStorage {
         let basic = Capabilities::basic();
         Ok(Self {
             capabilities: basic.with_entry_limits(names.key_bytes_max(), basic.max_value_bytes),
-            renewal: tokio::spawn(lease.clone().keep()).abort_handle(),
+            renewal: tokio::spawn(lease.clone().keep_renewing()).abort_handle(),
             unconfirmed: Unconfirmed::new(tenancy.send_timeout()),
             seen: Mutex::default(),
             writing: KeyedLimiter::default(),
@@ -154,12 +157,15 @@ impl ObjectStorage {
         };
     }
 
+    /// Returns the client for a key. The HA lock and the write gate bypass the limit of concurrent
+    /// requests.
     fn remote_for(&self, key: &str) -> &Remote {
         if is_lock_entry(key) { &self.urgent } else { &self.remote }
     }
 
-    /// Writes an object on the condition that it is unchanged. So a request that the network has
-    /// delayed cannot replace a newer value, also on a single server, which has no write gate.
+    /// Writes an object whatever its value is. Each request still has the last known tag as its
+    /// condition, and is repeated with the new tag after a conflict. So a request that the network
+    /// has delayed cannot replace a newer value, even on a single server, which has no write gate.
     async fn put_object(&self, op: Op, path: &Path, value: &Bytes) -> Result<Version> {
         let mut expected = self.seen.lock().get(path).map(|seen| seen.tag.clone());
 
@@ -203,6 +209,7 @@ impl ObjectStorage {
             }
         };
 
+        // 0 is the index of the failed check. There is only one.
         let tag = written.ok_or_else(|| Error::check_failed(0))?;
         self.remember(path, Some(Seen { tag, version: Some(version) }));
         Ok(version)
@@ -248,7 +255,7 @@ impl ObjectStorage {
         write: &Write,
     ) -> Result<Version> {
         let is_only_writer = self.lease.watch_writers();
-        let mut result = self.attempt(op, path, check, write).await;
+        let mut result = self.write_once(op, path, check, write).await;
 
         for pause in RETRY_PAUSES {
             if !result.as_ref().is_err_and(should_retry) || op.remaining() <= pause {
@@ -256,12 +263,13 @@ impl ObjectStorage {
             }
             sleep(pause).await;
 
-            // The lease excludes other servers, but not a second storage that this server has opened.
+            // A retry could undo another writer's newer value. The lease excludes other servers,
+            // but not a second storage that this server has opened.
             if !is_only_writer() {
                 break;
             }
 
-            match self.attempt(op, path, check, write).await {
+            match self.write_once(op, path, check, write).await {
                 // An earlier attempt may be the reason why the check has failed.
                 Err(error) if check.is_some() && error.kind == ErrorKind::Conflict => {
                     return self.stored_version(op, write).await.map_or(result, Ok);
@@ -273,7 +281,7 @@ impl ObjectStorage {
         result
     }
 
-    /// Returns the version of a put if a read shows its value.
+    /// Returns the version of a put if the storage now has its value, and `None` otherwise.
     async fn stored_version(&self, op: Op, write: &Write) -> Option<Version> {
         let Write::Put(key, value) = write else { return None };
         let entry = self.get(op, key).await.ok()??;
@@ -281,7 +289,7 @@ impl ObjectStorage {
     }
 
     /// Sends a write once while the lease is valid. Records it if its outcome stays unknown.
-    async fn attempt(
+    async fn write_once(
         &self,
         op: Op,
         path: &Path,
@@ -331,8 +339,8 @@ fn is_lock_entry(key: &str) -> bool {
     [key::LOCK_KEY, key::WRITER_KEY].contains(&key)
 }
 
-/// Reports whether a write is a swap of the HA lock or the write gate. Its caller expects that it may
-/// arrive late, and repeats it itself.
+/// Reports whether a write is a compare-and-swap of the HA lock or the write gate. Their code
+/// expects that such a write may arrive late, and retries it itself.
 fn is_lock_swap(check: Option<&Check>) -> bool {
     check.is_some_and(|check| is_lock_entry(check.key()))
 }
@@ -396,7 +404,7 @@ impl Storage for ObjectStorage {
 
         let check = checks.first();
         let written = if is_lock_swap(check) {
-            self.attempt(op, &path, check, write).await
+            self.write_once(op, &path, check, write).await
         } else {
             self.write_with_retries(op, &path, check, write).await
         };

@@ -82,12 +82,13 @@ impl Transport {
         let code = header("x-ms-error-code").map(str::to_owned);
         let (parts, body) = response.into_parts();
         let code = error_code(body).await.or(code).filter(|it| is_code(it)).unwrap_or_default();
-        if failure::is_result(status, &code) {
+        if failure::is_ordinary_outcome(status, &code) {
             return Ok(HttpResponse::from_parts(parts, String::new().into()));
         }
 
         let error = failure::of_response(status, &code);
-        // The response to HEAD has no code that tells these two apart.
+        // Both kinds renew the credentials, because a response to `HEAD` has no code that tells
+        // them apart.
         if matches!(error.kind, ErrorKind::Unauthenticated | ErrorKind::PermissionDenied) {
             (self.on_rejection)();
         }

@@ -117,6 +117,7 @@ impl BoundedClient {
         Ok(response)
     }
 
+    /// Converts an error of `reqwest`. The message has only the `origin` of the URL.
     fn failure(&self, origin: &str, error: reqwest::Error) -> Error {
         const REMEDY: &str = "check the address, the proxy, and that the service is running";
         if error.is_timeout() {

@@ -11,7 +11,7 @@ use crate::Proxies;
 
 /// Time limit for a connection to a cloud service.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// The header of requests that have no other. Firewalls such as AWS WAF refuse requests without one.
+/// The default of the header `User-Agent`. Firewalls such as AWS WAF refuse requests without one.
 const USER_AGENT: &str = concat!("strongroom/", env!("CARGO_PKG_VERSION"));
 
 /// Reads the trusted certificates from a file, or else those of the system. `source` names the

@@ -1,12 +1,13 @@
 //! The pause that a service requests with the header `Retry-After`.
 
-use std::time::{Duration, Instant, SystemTime};
+use std::{
+    hash::{BuildHasher, RandomState},
+    time::{Duration, Instant, SystemTime},
+};
 
 use parking_lot::Mutex;
 use plugin_api::{Error, ErrorKind, Op, Result};
 use tokio::time::sleep_until;
-
-use crate::retries::with_jitter;
 
 #[cfg(test)]
 mod tests;
@@ -75,6 +76,13 @@ impl Pause {
             sleep_until(end.into()).await;
         }
     }
+}
+
+/// Shortens a pause by up to a half, so that requests that were throttled together return apart.
+pub(crate) fn with_jitter(pause: Duration) -> Duration {
+    // A random byte is below 256, so `random / 512` is below a half.
+    let [random, ..] = RandomState::new().hash_one(0_u8).to_le_bytes();
+    pause.saturating_sub(pause / 512 * u32::from(random))
 }
 
 /// Returns the length of the pause in the headers. `Retry-After` contains seconds or a date.

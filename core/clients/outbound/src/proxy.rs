@@ -9,8 +9,9 @@ use reqwest::Url;
 #[cfg(test)]
 mod tests;
 
-/// The hosts that need no entry in `NO_PROXY`: this machine and its metadata services. A proxy would
-/// reach its own service at such an address, and return the credentials of another machine.
+/// The networks that always bypass the proxy: this machine and its metadata services. A proxy would
+/// reach its own metadata service at such an address, and return the credentials of another
+/// machine.
 const LOCAL_NETWORKS: [&str; 5] =
     ["127.0.0.0/8", "::1/128", "169.254.0.0/16", "fe80::/10", "fd00:ec2::/32"];
 
@@ -112,8 +113,8 @@ impl Proxies {
         reqwest::Proxy::custom(move |url| self.for_url(url).cloned())
     }
 
-    /// Converts these proxies for a client of a service at `port`. The result has no form for ports, so
-    /// it omits the exceptions for other ports.
+    /// Converts these proxies for a client of a service at `port`. [`PlainProxies`] cannot express
+    /// ports, so the exceptions for other ports are omitted.
     pub fn into_plain(self, port: u16) -> PlainProxies {
         let exceptions = self.exceptions.iter().filter(|it| it.port.is_none_or(|it| it == port));
         let hosts = exceptions.map(|exception| match &exception.hosts {

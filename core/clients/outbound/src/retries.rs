@@ -1,16 +1,14 @@
-//! Repetition of requests that change nothing, for callers that the server does not retry.
+//! Retries of requests that are safe to repeat, for callers such as engines whose calls the server
+//! does not retry itself.
 
-use std::{
-    hash::{BuildHasher, RandomState},
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
 use backoff::Backoff;
 use bytes::Bytes;
 use http::Response;
 use plugin_api::Result;
 
-use crate::pause::requested_length;
+use crate::pause::{requested_length, with_jitter};
 
 /// Time after the first attempt at which no further one begins. A login gives up after 30 s, and its
 /// client should get the error of the service before that.
@@ -62,25 +60,27 @@ impl Retries {
             let result = send().await;
 
             let pause = backoff.next_pause();
-            let (left, pause) = match &result {
+            // Throttled requests and other failures have separate counts of remaining retries.
+            let (retries_left, pause) = match &result {
                 Ok(response) if (self.is_throttled)(response) => {
                     (&mut throttled_count, with_jitter(pause))
                 }
-                Ok(response) if self.repeats(response) => (&mut count, pause),
+                Ok(response) if self.is_retryable(response) => (&mut count, pause),
                 Err(error) if error.retryable => (&mut count, pause),
                 _ => return result,
             };
             let pause = pause.max(requested_pause(&result).unwrap_or_default());
 
-            if *left == 0 || !has_time(start.elapsed(), pause, attempt.elapsed()) {
+            if *retries_left == 0 || !has_time(start.elapsed(), pause, attempt.elapsed()) {
                 return result;
             }
-            *left -= 1;
+            *retries_left -= 1;
             tokio::time::sleep(pause).await;
         }
     }
 
-    fn repeats(&self, response: &Response<Bytes>) -> bool {
+    /// Reports whether a response is a temporary error.
+    fn is_retryable(&self, response: &Response<Bytes>) -> bool {
         match response.status().as_u16() {
             ..400 => false,
             408 | 429 | 500.. => true,
@@ -95,14 +95,8 @@ fn requested_pause(result: &Result<Response<Bytes>>) -> Option<Duration> {
     requested_length(|name| headers.get(name)?.to_str().ok())
 }
 
-/// Shortens a pause by up to a half, so that requests that were throttled together return apart.
-pub(crate) fn with_jitter(pause: Duration) -> Duration {
-    let [random, ..] = RandomState::new().hash_one(0_u8).to_le_bytes();
-    pause.saturating_sub(pause / 512 * u32::from(random))
-}
-
-/// Reports whether a pause and an attempt as long as the last one end in time. So an unreachable
-/// issuer leaves a login the time to use the cached keys.
+/// Reports whether a pause and another attempt, as long as the last one, end within [`TIME_MAX`].
+/// So a login whose issuer is unreachable still has time to use the cached keys.
 fn has_time(elapsed: Duration, pause: Duration, attempt: Duration) -> bool {
     elapsed.saturating_add(pause).saturating_add(attempt) <= TIME_MAX
 }

@@ -39,10 +39,11 @@ use crate::{Proxies, client::creation_error};
 /// Time after which a relay closes a tunnel that the client has not used.
 const ACCEPT_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Makes a client reach the host of `url`, with the DNS name `name` in the TLS handshake. Also returns
-/// the URL that requests must use; their `Host` header should keep the real host.
+/// Makes a client reach the host of `url`, with the DNS name `name` in the TLS handshake. Also
+/// returns the URL that requests must use. Their `Host` header should keep the real host.
 ///
-/// The builder must get no proxy setting. The last argument applies to a proxy that has TLS itself.
+/// The caller must not give the builder a proxy. `verification` and `identity` apply only to the
+/// connection to a proxy with an `https` URL.
 pub fn with_server_name(
     builder: ClientBuilder,
     resolver: Resolver,
@@ -102,6 +103,7 @@ where
     let route = route.ok_or_else(|| io::Error::other("the URL of the proxy is invalid"))?;
     let address = route.uri().clone();
 
+    // The proxy clients of hyper take a connector, so this one hands out the open stream once.
     let mut stream = Some(TokioIo::new(stream));
     let connector = service_fn(move |_: Uri| {
         ready(stream.take().ok_or_else(|| io::Error::from(io::ErrorKind::NotConnected)))

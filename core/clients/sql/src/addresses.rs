@@ -1,4 +1,4 @@
-//! Logins at the addresses of a host.
+//! Logs in to a database whose host name has several IP addresses.
 
 use std::{io, net::IpAddr, time::Duration};
 
@@ -12,7 +12,8 @@ const LOGINS_MAX: usize = 8;
 /// Calls `log_in` for the addresses of a host, for drivers that open their sockets themselves.
 /// Returns the first success or the last failure. The outer error is that of the DNS lookup.
 ///
-/// The address is `None` for a Unix socket, and for an IPv6 address, which would lose its zone.
+/// `log_in` gets `None` if the driver must use `host` itself: for a Unix socket, and for an IPv6
+/// address, whose zone an `IpAddr` cannot hold.
 pub async fn log_in_at_any<T, E, F: Future<Output = Result<T, E>>>(
     resolver: Resolver,
     host: &str,

@@ -66,7 +66,8 @@ impl<T: Send + 'static> IdleConnections<T> {
 }
 
 impl<T> Stack<T> {
-    /// Drops the expired connections. Returns the time of the next check, if one is necessary.
+    /// Drops the expired connections, except the most recently used one. Returns the time of the
+    /// next check, if one is necessary.
     fn drop_expired(&mut self, now: Instant) -> Option<Instant> {
         let expired = self.entries.partition_point(|(_, end)| *end <= now);
         self.entries.drain(..expired.min(self.entries.len().saturating_sub(1)));
@@ -76,6 +77,7 @@ impl<T> Stack<T> {
     }
 }
 
+/// Runs the timer task. It ends when at most one connection is left, or the stack is dropped.
 async fn expire<T>(stack: Weak<Mutex<Stack<T>>>) {
     while let Some(next) =
         stack.upgrade().and_then(|stack| stack.lock().drop_expired(Instant::now()))

@@ -11,8 +11,9 @@ pub const CONNECTIONS_MAX: u32 = 2;
 pub const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Time before the deadline at which a wait ends, to return in time.
 const DEADLINE_MARGIN: Duration = Duration::from_millis(100);
-/// Maximum time that is reserved for an attempt. The previous one may have had to connect.
-const RESERVE_MAX: Duration = Duration::from_secs(4);
+/// Maximum time that must be left for the next attempt. Twice the last attempt's time could be too
+/// much, because that attempt may have had to connect.
+const TIME_NEEDED_MAX: Duration = Duration::from_secs(4);
 
 /// Waits for `pause` after an attempt that took `attempt_time`, and reports whether another attempt
 /// fits before the deadline. If none fits, this returns shortly before the deadline.
@@ -24,10 +25,10 @@ pub async fn wait_for_next_attempt(
     pause: impl Future,
 ) -> bool {
     let time_left = || deadline.saturating_duration_since(Instant::now() + DEADLINE_MARGIN);
-    let reserve = (attempt_time * 2).min(RESERVE_MAX);
+    let time_needed = (attempt_time * 2).min(TIME_NEEDED_MAX);
 
     timeout(time_left(), pause).await.ok();
-    if time_left() > reserve {
+    if time_left() > time_needed {
         return true;
     }
 

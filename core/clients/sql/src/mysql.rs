@@ -60,7 +60,8 @@ pub async fn connect(
         async move {
             match login.await {
                 Err(error @ mysql_async::Error::Io(_)) => Err(error),
-                // A refused login is final, because more attempts could lock the account.
+                // A refused login counts as a result, so that no other address is tried: more
+                // attempts could lock the account.
                 answer => Ok(answer),
             }
         }

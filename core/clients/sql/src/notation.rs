@@ -6,7 +6,7 @@ pub struct Pair<'a> {
     pub name: &'a str,
     /// The value without its quotes and backslashes.
     pub value: String,
-    /// The value as the text has it.
+    /// The value with its quotes and backslashes.
     pub written: &'a str,
     /// The white space after the value.
     pub gap: &'a str,
@@ -38,7 +38,8 @@ pub fn is_name(text: &str) -> bool {
     !text.is_empty() && text.chars().all(|it| it.is_ascii_alphanumeric() || "_.".contains(it))
 }
 
-/// Splits the hosts of a URL into the values of the parameters `host` and `port`.
+/// Splits the hosts of a URL, such as `a:1,b:2`, into the values of the parameters `host` (`a,b`)
+/// and `port` (`1,2`).
 pub fn split_hosts(hosts: &str) -> Option<(String, String)> {
     let split: Vec<_> = hosts.split(',').map(split_port).collect::<Option<_>>()?;
     let (names, ports): (Vec<&str>, Vec<&str>) = split.into_iter().unzip();

@@ -39,12 +39,14 @@ pub enum Authorities {
     Own,
 }
 
-/// The rules for a mode that does not fit the authorities.
+/// The rules by which [`Mode::effective`] strengthens a mode.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Rules {
-    /// Those of libpq, for the storage: its connection string also serves `psql` and Vault.
+    /// The rules of libpq, for the storage backend, whose connection string also serves `psql` and
+    /// Vault.
     Libpq,
-    /// For the engine: named authorities are always checked, and public ones always with the name.
+    /// The rules of the database engine. With its own authorities, `prefer` also checks the
+    /// certificate. With the system's authorities, `verify-ca` also checks the name.
     Strict,
 }
 
@@ -102,7 +104,8 @@ impl Mode {
     }
 }
 
-/// Connects to the one host of `config`, and logs in.
+/// Connects to the one host of `config`, and logs in. With `prefer`, retries a refused login
+/// without TLS.
 pub async fn connect(config: &Config, tls: &MakeRustlsConnect) -> Result<(Client, Driver), Error> {
     let connected = config.connect(tls.clone()).await;
     // A `hostnossl` line in pg_hba.conf permits the login only without TLS.

@@ -1,4 +1,5 @@
-//! The search for credentials: variables, profiles, a web identity, the container, the instance.
+//! Configures the AWS SDK's search for credentials, which tries the variables, the profiles, a web
+//! identity, the container and the instance.
 
 use aws_config::{
     BehaviorVersion, SdkConfig, profile::Profile, retry::RetryConfig, timeout::TimeoutConfig,
@@ -48,11 +49,11 @@ const VARIABLES: [&str; 29] = [
     "HOME",
 ];
 
-/// Variables with an older name, which Vault also reads.
+/// Pairs of a variable and its older name, which Vault also reads.
 const OLD_NAMES: [(&str, &str); 2] =
     [("AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY"), ("AWS_SECRET_ACCESS_KEY", "AWS_SECRET_KEY")];
 
-/// Returns the variables for the SDK from an environment that can only be asked by name.
+/// Collects the variables that the SDK needs. `environment` returns one variable by its name.
 pub fn variables(environment: &dyn Fn(&str) -> Option<String>) -> Variables {
     // The old names come first, so that the current names replace their values.
     let names = OLD_NAMES.into_iter().chain(VARIABLES.map(|name| (name, name)));
@@ -71,8 +72,9 @@ pub fn variables(environment: &dyn Fn(&str) -> Option<String>) -> Variables {
 pub async fn sdk_config(variables: Variables, http: impl SdkSender) -> SdkConfig {
     let variant = login_variant(&variables);
     let transport = Transport::new(http, metadata_limits(&variables));
-    // Each client of the SDK waits for credentials twice as long as for a connection, times the number
-    // of attempts. Only this value also reaches the clients that the SDK creates for itself.
+    // Each client of the SDK waits for credentials twice as long as for a connection, times the
+    // number of attempts. So half of `RESPONSE_TIME_MAX` gives credentials the whole time. Only the
+    // connect timeout also reaches the clients that the SDK creates for itself.
     let timeouts = TimeoutConfig::builder().connect_timeout(RESPONSE_TIME_MAX / 2).build();
 
     let loader = aws_config::defaults(BehaviorVersion::latest())
@@ -103,8 +105,8 @@ fn metadata_limits(variables: &Variables) -> MetadataLimits {
     }
 }
 
-/// Returns the variant that the variables or the profile select. Returns the default if they give
-/// the SDK's client for `service` an explicit endpoint, because the SDK rejects that combination.
+/// Returns whether the variables or the profile select FIPS or dual-stack endpoints. Returns
+/// neither if they give `service` an explicit endpoint, because the SDK rejects that combination.
 pub fn endpoint_variant(variables: &Variables, service: Option<&str>) -> EndpointVariant {
     let profiles = last_complete_profiles(variables);
     let environment = variables.clone().into();
@@ -130,8 +132,8 @@ pub fn endpoint_variant(variables: &Variables, service: Option<&str>) -> Endpoin
     }
 }
 
-/// Returns the one variant that the SDK uses for all services that issue credentials. The explicit
-/// endpoint of one service never turns off FIPS for another.
+/// Returns the variant for STS and SSO, which share one setting in the SDK. It has FIPS if one
+/// service needs it, and dual-stack only if all services allow it.
 fn login_variant(variables: &Variables) -> EndpointVariant {
     let is_sso = |it: &Profile| it.get("sso_session").or(it.get("sso_start_url")).is_some();
     let profiles = last_complete_profiles(variables);

@@ -1,4 +1,8 @@
-//! Reads the files with AWS profiles, and keeps a mistake in them from selecting another identity.
+//! Reads the files with AWS profiles.
+//!
+//! If a profile is broken, the SDK goes on to the role of the machine, which may have more rights.
+//! This module prevents that. A profile is *complete* if it leads to credentials, directly or
+//! through its `source_profile`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -56,17 +60,18 @@ struct ProfileSource {
     profile: Option<String>,
 }
 
-/// The last content of the files in which a profile was complete. It belongs to the process, because
+/// The last content of the files in which the selected profile was complete. It is static, because
 /// clients are created again after errors, reloads and failovers.
 static LAST_COMPLETE: Mutex<BTreeMap<ProfileSource, EnvConfigFiles>> = Mutex::new(BTreeMap::new());
 
-/// The files about which the log has a warning. Each search for credentials reads them again.
+/// The files about which a warning was logged. Each search for credentials reads the files again,
+/// and would repeat the warning.
 static REPORTED: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
 
 /// Reports whether the selected profile names a source of credentials. If so, changes the variables
-/// so that the SDK tries no later source. It would take the role of the machine after a mistake in the
-/// profile. For the same reason, an unreadable file is an error if it may hide the only source.
-pub(super) fn keep_to_profile(variables: &mut Variables) -> Result<bool> {
+/// so that the SDK cannot fall back to the role of the pod, the container or the machine. Fails if
+/// the profile names no source and a file is unreadable, because that file may have the source.
+pub(super) fn restrict_to_profile(variables: &mut Variables) -> Result<bool> {
     let unreadable = check_files(variables)?;
     let profiles = current_profiles(variables, &mut Files::default()).ok_or_else(|| {
         Error::config(
@@ -177,6 +182,7 @@ pub(super) fn current_profiles(variables: &Variables, files: &mut Files) -> Opti
 }
 
 fn parse(variables: &Variables, files: &EnvConfigFiles) -> Option<ProfileSet> {
+    // `fs` is the SDK's handle of the real file system.
     let fs = Default::default();
     let variables = variables.clone().into();
     let loading = aws_config::profile::load(&fs, &variables, files, None);
@@ -189,8 +195,8 @@ fn parse(variables: &Variables, files: &EnvConfigFiles) -> Option<ProfileSet> {
     }
 }
 
-/// Reads the two files with profiles, because the SDK refuses UTF-16 and a byte order mark. The SDK
-/// gets the other cases, such as a missing file.
+/// Reads the two files with profiles for the SDK, which cannot read UTF-16 or a byte order mark. A
+/// file that is missing or unreadable is left to the SDK.
 fn profile_files(variables: &Variables, files: &mut Files) -> EnvConfigFiles {
     let builder = EnvConfigFiles::builder();
     let builder = match read_file(variables, CONFIG_FILE, files) {

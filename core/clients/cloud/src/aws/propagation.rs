@@ -22,6 +22,7 @@ impl Propagation {
             return false;
         }
 
+        // Each pause is as long as all earlier ones together, within the limits.
         let pause = self.waited.clamp(PAUSE_MIN, PAUSE_MAX);
         self.waited += pause;
         tokio::time::sleep(pause).await;

@@ -1,4 +1,5 @@
-//! The credentials of a storage: an access key in its stanza or in variables, a profile, or a role.
+//! Finds the AWS credentials of a storage backend: an access key in its stanza or in variables, a
+//! profile, or a role.
 
 use std::future::ready;
 
@@ -7,7 +8,7 @@ use watched::{Credential, Watched};
 
 use super::{
     Credentials, Environment,
-    profiles::{keep_to_profile, profile_changes},
+    profiles::{profile_changes, restrict_to_profile},
 };
 use crate::{
     Http, Variables,
@@ -28,11 +29,13 @@ pub async fn storage_credentials(
 
     match access_key(settings, &variables, environment)? {
         Some(key) => {
+            // The cache fetches the key again when one of its files changes. `None` means no
+            // expiry.
             let changes = key.clone();
             let fetch = move || ready(Ok((Credentials::clone(&key.get()), None)));
             Ok(Cache::following(move || changes.version(), fetch))
         }
-        None => search(variables, http),
+        None => cache_of_profile_or_role(variables, http),
     }
 }
 
@@ -74,13 +77,13 @@ fn access_key(
     let key = Watched::new(move |files| {
         let token = token.as_ref().map(|token| token.read(files));
         let token = token.as_ref().map(|token| token.expose().as_str());
-        checked(id.read(files).expose(), secret.read(files).expose(), token)
+        checked_credentials(id.read(files).expose(), secret.read(files).expose(), token)
     });
     key.map(Some)
 }
 
 /// Returns credentials without surrounding white space. Fails if a header cannot contain them.
-fn checked(id: &str, secret: &str, token: Option<&str>) -> Result<Credentials> {
+fn checked_credentials(id: &str, secret: &str, token: Option<&str>) -> Result<Credentials> {
     let id = header_value("the ID of the access key", id)?;
     let token = token.map(|token| header_value("the session token", token)).transpose()?;
     Ok(Credentials::new(id, secret.trim(), token, None, "storage"))
@@ -95,9 +98,9 @@ fn header_value(name: &str, value: &str) -> Result<String> {
     Err(Error::config(format!("{name} has a blank or a character that is not ASCII; correct it")))
 }
 
-/// Returns the credentials of a profile or a role. The first request gets them.
-fn search(mut variables: Variables, http: Http) -> Result<Cache<Credentials>> {
-    if !keep_to_profile(&mut variables)? {
+/// Returns a cache for the credentials of a profile or a role. Its first use fetches them.
+fn cache_of_profile_or_role(mut variables: Variables, http: Http) -> Result<Cache<Credentials>> {
+    if !restrict_to_profile(&mut variables)? {
         check_role(&variables)?;
     }
 
@@ -110,10 +113,14 @@ fn search(mut variables: Variables, http: Http) -> Result<Cache<Credentials>> {
 async fn fetch_with_sdk(http: Http, variables: Variables) -> Result<Expiring<Credentials>> {
     let environment = Environment::load(&http, variables).await;
     let found = environment.credentials("correct the profile, or configure an access key").await;
+    // `classified` makes the error final if the source has refused the request.
     let found = found.map_err(|error| classified(&http, error))?;
 
-    let credentials =
-        checked(found.access_key_id(), found.secret_access_key(), found.session_token())?;
+    let credentials = checked_credentials(
+        found.access_key_id(),
+        found.secret_access_key(),
+        found.session_token(),
+    )?;
     Ok((credentials, found.expiry()))
 }
 

@@ -51,7 +51,8 @@ pub(super) struct MetadataLimits {
 pub(super) struct Transport<S> {
     http: S,
     metadata: MetadataLimits,
-    /// The SDK has short time limits for metadata services, which most machines do not have.
+    /// Time limit for one request, from the SDK's settings. It is short for metadata services,
+    /// which most machines do not have.
     time_limit: Duration,
 }
 
@@ -69,7 +70,8 @@ impl<S: SdkSender> Transport<S> {
     }
 
     async fn send(self, mut request: HttpRequest) -> Result<HttpResponse, ConnectorError> {
-        // If the body is only copied, the SDK takes the upload for stalled, and gives up after 5 s.
+        // The body must be read as a stream. If it is only copied, the SDK takes the upload for
+        // stalled, and gives up after 5 s.
         let body = ByteStream::new(request.take_body()).collect().await;
         let body = body.map_err(|error| ConnectorError::user(error.into()))?;
         *request.body_mut() = SdkBody::from(body.into_bytes());
@@ -80,6 +82,7 @@ impl<S: SdkSender> Transport<S> {
             return self.send_once(request, self.time_limit).await;
         }
 
+        // The setting applies once to the connection, and once more to the response.
         let configured = self.metadata.seconds.map(|it| 2 * Duration::from_secs(it.get().into()));
         let time_limit = configured.unwrap_or(self.time_limit);
         let attempts = self.metadata.attempts.map_or(1, NonZeroU32::get).min(METADATA_ATTEMPTS_MAX);

@@ -2,6 +2,8 @@
 //!
 //! The agent on the machine refuses a first request, and names a file that only members of its
 //! group can read. The second request contains the content of this file.
+//!
+//! The file is called the *challenge*.
 
 use std::{fs::File, io::Read, path::Path, sync::Arc};
 
@@ -76,7 +78,8 @@ impl ArcCredential {
 
         let mut secret = String::new();
         let read = |file: File| file.take(CHALLENGE_BYTES_MAX + 1).read_to_string(&mut secret);
-        // The name of the file changes with each request, and would repeat the line in the log.
+        // The error names only the folder. The file's name changes with each request, so each error
+        // would look new in the log.
         let length = File::open(path).and_then(read).map_err(|error| {
             refusal(&format!(
                 "cannot read the challenge in {}: {error}; add the server's user to the group \

@@ -55,6 +55,7 @@ impl CertificateAssertion {
         let key = rsa_signing_key(&key)?;
         let certificate = certificate_of_key(certificates, &key)?;
 
+        // Microsoft Entra finds the certificate by its SHA-256 thumbprint in the JWT header.
         let thumbprint = base64::encode_url_safe(plugin_api::digest::sha256(&certificate));
         let header = json!({ "alg": "PS256", "typ": "JWT", "x5t#S256": thumbprint });
         let authority = authority.trim_end_matches('/');

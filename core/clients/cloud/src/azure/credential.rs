@@ -19,8 +19,9 @@ use super::{
 };
 
 impl Identity {
-    /// Creates a credential without an access token, and reads its files. `entra` is the client for
-    /// Microsoft Entra at `authority`. `machine` is an [`IdentityClient`](super::IdentityClient).
+    /// Creates the SDK's credential for this identity. Reads its files, but requests no token yet.
+    /// `entra` is the client for Microsoft Entra at `authority`. `machine` is the
+    /// [`IdentityClient`](super::IdentityClient) for the endpoint of managed identities.
     pub fn credential(
         &self,
         authority: &str,

@@ -81,7 +81,8 @@ struct Source<'a> {
 }
 
 impl Identity {
-    /// Chooses an identity, and removes its settings. They have the names of Vault's seal.
+    /// Chooses an identity, and removes its settings from `settings`. They have the same names as
+    /// in Vault's seal `azurekeyvault`.
     pub fn choose(
         settings: &mut Settings,
         environment: &dyn Fn(&str) -> Option<String>,
@@ -96,7 +97,8 @@ impl Identity {
         let mut settings = BTreeMap::new();
         for name in ["tenant_id", "client_id", "client_secret"] {
             let value = variables.get(&format!("AZURE_{}", name.to_ascii_uppercase()));
-            // A client of the API may have given the value, and must not name a file of the server.
+            // A client of the API may have given the value. The prefix `string://` keeps it from
+            // naming a file or a variable of the server.
             settings.extend(value.map(|value| (name.to_owned(), format!("string://{value}"))));
         }
         if !(settings.contains_key("tenant_id") && settings.contains_key("client_id")) {
@@ -105,7 +107,8 @@ impl Identity {
 
         let is_ignored = |name: &str| match name {
             "AZURE_CLIENT_CERTIFICATE_PATH" => variables.contains_key("AZURE_FEDERATED_TOKEN_FILE"),
-            // With Azure Arc, a client ID must fail only when a token is needed. The SDK refuses it then.
+            // `managed_or_arc` would refuse a client ID with Azure Arc at once. Hiding this
+            // variable delays the error until a token is needed, when the SDK refuses the ID.
             "IMDS_ENDPOINT" => variables.contains_key("AZURE_CLIENT_ID"),
             _ => false,
         };
@@ -126,6 +129,8 @@ impl Source<'_> {
         Ok(value.map(|value| value.expose().clone()))
     }
 
+    /// Removes a setting that holds a secret. The result follows changes of the file that it may
+    /// name.
     fn credential(&mut self, name: &str) -> Result<Option<Credential>> {
         Credential::take(self.settings, name, self.environment)
     }
@@ -175,7 +180,8 @@ impl Source<'_> {
             }
         };
 
-        // These settings may be left over, because an environment variable has precedence.
+        // The chosen identity may not need these settings. They are removed, so that they do not
+        // count as unknown.
         for unused in
             ["tenant_id", "client_id", "resource_id", "managed_id_kind", "arc_token_directory"]
         {
@@ -234,6 +240,7 @@ impl Source<'_> {
         }
     }
 
+    /// Chooses a managed identity by `client_id` or `resource_id`, or else the machine's own.
     fn managed(&mut self) -> Result<ManagedIdentity> {
         let kind = self.take("managed_id_kind")?.unwrap_or_default().to_ascii_lowercase();
         let client = self.take("client_id")?;

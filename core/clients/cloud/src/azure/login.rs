@@ -79,8 +79,9 @@ impl Login {
         &self.authority
     }
 
-    /// Gets a new access token. `keys` names the settings of a client secret, for errors.
-    pub async fn token(&self, http: &Http, keys: &str) -> Result<AccessToken> {
+    /// Gets a new access token. An error advises the user to check `secret_settings`, the names of
+    /// the settings for a client secret.
+    pub async fn token(&self, http: &Http, secret_settings: &str) -> Result<AccessToken> {
         let client: Arc<dyn HttpClient> = Arc::new(IdentityClient {
             client: Arc::new(http.clone()),
             endpoint: self.identity_url.clone(),
@@ -94,7 +95,7 @@ impl Login {
         // The SDK would write its requests to the log.
         let token = token.with_subscriber(NoSubscriber::new()).await.map_err(|error| {
             let cause = cause(&error);
-            let remedy = self.remedy(keys);
+            let remedy = self.remedy(secret_settings);
             failed(format!("cannot get an access token ({cause}); {remedy}"))
         })?;
 
@@ -102,14 +103,16 @@ impl Login {
         Ok(AccessToken { secret, expires: token.expires_on.into() })
     }
 
-    /// Returns the advice for a failed login. `keys` names the settings of a client secret.
-    fn remedy(&self, keys: &str) -> String {
+    /// Returns the advice for a failed login.
+    fn remedy(&self, secret_settings: &str) -> String {
         match self.identity {
-            Identity::Secret(..) => format!("check {keys}"),
+            Identity::Secret(..) => format!("check {secret_settings}"),
             Identity::Certificate(..) => "check the certificate of the application".to_owned(),
             Identity::Workload(..) => "check the workload identity of the pod".to_owned(),
             Identity::Arc(_) => "check the agent of Azure Arc".to_owned(),
-            Identity::Managed(_) => format!("give the machine a managed identity, or set {keys}"),
+            Identity::Managed(_) => {
+                format!("give the machine a managed identity, or set {secret_settings}")
+            }
         }
     }
 

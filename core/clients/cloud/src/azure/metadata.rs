@@ -1,6 +1,8 @@
-//! The managed identity of a virtual machine, for a process with the variable `MSI_ENDPOINT`.
+//! Gets the tokens of a virtual machine's managed identity if the process has the variable
+//! `MSI_ENDPOINT`.
 //!
-//! The SDK reads this variable itself. It then assumes Cloud Shell, which it does not support.
+//! With this variable, the SDK assumes that it runs in Cloud Shell, which it does not support. It
+//! reads the variable from the process itself, so this module replaces the SDK's credential.
 
 use std::{
     env,
@@ -31,7 +33,8 @@ impl MetadataCredential {
         env::var("MSI_ENDPOINT").is_ok() && env::var("IDENTITY_ENDPOINT").is_err()
     }
 
-    /// Logs one warning if the variable is ignored. `new` cannot, because logging is off during a login.
+    /// Logs once that `MSI_ENDPOINT` is ignored. `new` cannot log this, because logging is off
+    /// during a login.
     pub(super) fn warn_if_needed() {
         static WARNING: Once = Once::new();
         if !Self::is_needed() {

@@ -53,8 +53,8 @@ enum Source {
 }
 
 impl CredentialSettings {
-    /// Chooses the JSON in `text` or the file at `path`, which come from the two `settings`. Without
-    /// both, looks for credentials in the order of Google's libraries.
+    /// Chooses the JSON in `text` or the file at `path`. Without both, looks for credentials in the
+    /// order of Google's libraries. The array has the names of the two settings, for errors.
     pub fn find(
         text: Option<Credential>,
         path: Option<String>,
@@ -116,14 +116,14 @@ impl CredentialSettings {
     /// Returns the domain of the cloud to which the credentials belong. Fails if they are invalid.
     pub fn universe(&self) -> Result<String> {
         let document =
-            self.document(&mut Files::default()).map_err(|problem| self.unusable(&problem))?;
+            self.checked_json(&mut Files::default()).map_err(|problem| self.unusable(&problem))?;
         let domain = document.as_ref().and_then(|it| it.get("universe_domain")?.as_str());
         Ok(domain.filter(|domain| !domain.is_empty()).unwrap_or(DEFAULT_UNIVERSE).to_owned())
     }
 
     /// Fails if the credentials are invalid, or are an incomplete key. Sends no request.
     pub fn check(&self) -> Result<()> {
-        let checked = self.document(&mut Files::default()).and_then(|document| {
+        let checked = self.checked_json(&mut Files::default()).and_then(|document| {
             match document.as_ref().map(type_of) {
                 // A service account signs its own tokens.
                 Some("service_account") => self.start().map(drop),
@@ -133,11 +133,11 @@ impl CredentialSettings {
         checked.map_err(|problem| self.unusable(&problem))
     }
 
-    /// Watches the file of the credentials.
+    /// Watches the file of the credentials. A change counts only if the new content is valid.
     pub(super) fn changes(&self) -> Watched<()> {
         let settings = self.clone();
         Watched::changes(move |files| {
-            settings.document(files)?;
+            settings.checked_json(files)?;
             if files.is_reload() { settings.check().map_err(|error| error.message) } else { Ok(()) }
         })
     }
@@ -146,15 +146,16 @@ impl CredentialSettings {
         Error::config(format!("cannot use {}: {problem}", self.name()))
     }
 
-    /// Reads the credentials, and starts the task that gets access tokens for them. The error is a
-    /// sentence without secrets.
+    /// Reads the credentials, and starts the library's task that gets access tokens for them. The
+    /// error is a sentence without secrets.
     pub(super) fn start(&self) -> Result<Credentials, String> {
-        // The library panics if the process has no default. An error means that it has one.
+        // Google's library panics if the process has no default crypto provider. An error here
+        // means that it already has one.
         let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
 
         let scopes =
             if self.scopes.is_empty() { vec![DEFAULT_SCOPE.into()] } else { self.scopes.clone() };
-        let built = match self.document(&mut Files::default())? {
+        let built = match self.checked_json(&mut Files::default())? {
             None => self.machine().build(),
             Some(json) => match type_of(&json) {
                 "service_account" => service_account::Builder::new(json)
@@ -179,6 +180,7 @@ impl CredentialSettings {
         })
     }
 
+    /// Returns the builder of credentials from the metadata server.
     fn machine(&self) -> mds::Builder {
         let mut builder = mds::Builder::default();
         if let Source::Machine { host: Some(host), .. } = &self.source {
@@ -189,12 +191,12 @@ impl CredentialSettings {
 
     /// Reports whether the credentials have `"disable_oauth": true`, as keys for emulators do.
     pub fn disables_oauth(&self) -> bool {
-        let document = self.json(&mut Files::default()).ok().flatten();
+        let document = self.read_json(&mut Files::default()).ok().flatten();
         document.is_some_and(|it| it.get("disable_oauth") == Some(&Value::Bool(true)))
     }
 
     /// Reads the JSON of the credentials. Returns `None` for the machine's identity.
-    fn json(&self, files: &mut Files) -> Result<Option<Value>, String> {
+    fn read_json(&self, files: &mut Files) -> Result<Option<Value>, String> {
         let text = match &self.source {
             Source::File(path) => files.text(path).map_err(|it| it.to_string())?,
             Source::Text(text, _) => text.read(files),
@@ -207,8 +209,8 @@ impl CredentialSettings {
     }
 
     /// Reads and checks the JSON of the credentials. Returns `None` for the machine's identity.
-    fn document(&self, files: &mut Files) -> Result<Option<Value>, String> {
-        let Some(mut document) = self.json(files)? else { return Ok(None) };
+    fn checked_json(&self, files: &mut Files) -> Result<Option<Value>, String> {
+        let Some(mut document) = self.read_json(files)? else { return Ok(None) };
 
         let found = type_of(&document);
         if !TYPES.contains(&found) {
@@ -236,7 +238,7 @@ impl CredentialSettings {
     }
 }
 
-/// Returns a private key in the only form that the library reads.
+/// Converts a private key to PKCS#8 in PEM, the only form that Google's library reads.
 fn as_pkcs8(pem: &str) -> Option<String> {
     /// The version of PKCS#8, and the algorithm RSA, in DER.
     const RSA: &[u8] = b"\x02\x01\x00\x30\x0d\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01\x01\x05\x00";
@@ -251,6 +253,7 @@ fn as_pkcs8(pem: &str) -> Option<String> {
 /// Encodes an element of DER with a length of two bytes. Returns `None` if the content is longer.
 fn der_element(tag: u8, content: &[u8]) -> Option<Vec<u8>> {
     let length = u16::try_from(content.len()).ok()?.to_be_bytes();
+    // 0x82 announces that two bytes of length follow.
     Some([&[tag, 0x82], &length, content].concat())
 }
 

@@ -21,9 +21,9 @@ use watched::Watched;
 
 use super::CredentialSettings;
 
-/// Sentences that the library appends to its messages. They are wrong here, because the next call
-/// tries again.
-const OUTLOOKS: [&str; 2] =
+/// Predictions that the library appends to its messages. They are removed, because the next call
+/// always tries again.
+const RETRY_PREDICTIONS: [&str; 2] =
     ["but future attempts may succeed", "and future attempts will not succeed"];
 
 /// The source of a provider's access tokens.
@@ -54,6 +54,7 @@ impl Login {
         let mut current = self.current.lock().await;
         let version = self.changes.version();
         let is_rejected = self.is_rejected.swap(false, Relaxed);
+        // The credentials are taken out, and put back only after a success.
         let kept = current.take().filter(|working| working.version == version && !is_rejected);
 
         // The library panics in some cases, so it runs in a task. Dropping the set ends the task.
@@ -81,6 +82,7 @@ impl Login {
     }
 }
 
+/// Returns credentials and their headers. Uses `current`, or else reads the credentials again.
 async fn authenticate(
     settings: CredentialSettings,
     current: Option<Credentials>,
@@ -97,6 +99,7 @@ fn refusal(message: impl Into<String>) -> Error {
     Error { retryable: true, ..Error::new(ErrorKind::Unauthenticated, message) }
 }
 
+/// Converts an error of the library, with its innermost causes as the message.
 fn convert(error: &CredentialsError) -> Error {
     let first: &(dyn StdError + 'static) = error;
     let chain: Vec<_> = successors(Some(first), |&error| error.source()).collect();
@@ -111,13 +114,15 @@ fn convert(error: &CredentialsError) -> Error {
 
     match error.is_transient() {
         true if root.is::<io::Error>() => Error::new(ErrorKind::Unavailable, message),
-        // The flag tells the server that the service answers, so that it does not poll quickly.
+        // `maybe_applied` tells the server that the service has answered, so that it does not retry
+        // quickly.
         true => Error::new(ErrorKind::Unavailable, message).maybe_applied(),
         false => refusal(message),
     }
 }
 
 fn describe(error: &dyn StdError) -> String {
-    let text = OUTLOOKS.iter().fold(error.to_string(), |text, outlook| text.replace(outlook, ""));
+    let text =
+        RETRY_PREDICTIONS.iter().fold(error.to_string(), |text, outlook| text.replace(outlook, ""));
     outbound::excerpt(&text)
 }

@@ -27,7 +27,8 @@ impl Client {
         };
         let http = Http::new(ca_file, &aws.variables).await?.with_pause(aws.pause.clone());
 
-        // This adds the access key if its variables have the older names, which the seal accepts.
+        // `aws::variables` also accepts the older names of the access key's variables, as the seal
+        // does.
         let mut variables = aws.variables.clone();
         variables.extend(aws::variables(&|name| aws.variables.get(name).cloned()));
         let environment = Environment::load(&http, variables).await;
@@ -39,10 +40,10 @@ impl Client {
         })?;
         aws::check_region(&region)?;
 
-        let keys = "add the keys access_key_id and secret_access_key";
+        let advice = "add the keys access_key_id and secret_access_key";
         let credentials = match &aws.credentials {
             Some(credentials) => credentials.clone(),
-            None => environment.credentials(keys).await?,
+            None => environment.credentials(advice).await?,
         };
 
         let service = aws.service.name();

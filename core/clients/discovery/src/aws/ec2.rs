@@ -29,6 +29,7 @@ impl AddressType {
     }
 }
 
+/// Returns the addresses of the running instances that have the tag.
 pub(super) async fn peers(client: &Client, tag: &Tag, kind: AddressType) -> Result<Vec<Peer>> {
     let path =
         format!("DescribeInstancesResponse/reservationSet/item/instancesSet/item/{}", kind.0);
@@ -48,6 +49,7 @@ pub(super) async fn peers(client: &Client, tag: &Tag, kind: AddressType) -> Resu
     Err(too_many_pages(CALL))
 }
 
+/// Requests one page of instances. `token` is the `nextToken` of the previous page.
 async fn page(client: &Client, tag: &Tag, token: Option<&str>) -> Result<Bytes> {
     let form = form_urlencoded::Serializer::new(String::new())
         .extend_pairs([("Action", CALL), ("Version", "2016-11-15"), ("MaxResults", "500")])

@@ -26,6 +26,7 @@ impl Scope {
     }
 }
 
+/// Returns the addresses of the running tasks that have the tag.
 pub(super) async fn peers(client: &Client, tag: &Tag, scope: &Scope) -> Result<Vec<Peer>> {
     let clusters = match &scope.cluster {
         Some(cluster) => vec![json!(cluster)],
@@ -62,7 +63,7 @@ fn peer(task: &Value, tag: &Tag) -> Option<Peer> {
     Peer::parse(details.find(|it| has(it, "name", "privateIPv4Address"))?.get("value")?.as_str()?)
 }
 
-/// Returns the items of the list `member` in all pages of a call.
+/// Repeats the API call `name` for all pages, and returns the items of the array `member` in each.
 async fn list(
     client: &Client,
     name: &str,
@@ -81,6 +82,7 @@ async fn list(
     Err(too_many_pages(name))
 }
 
+/// Makes one API call, such as `ListTasks`, and returns its JSON response.
 async fn call(client: &Client, name: &str, request: &Value) -> Result<Value> {
     let target = format!("AmazonEC2ContainerServiceV20141113.{name}");
     let headers = [("content-type", "application/x-amz-json-1.1"), ("x-amz-target", &target)];

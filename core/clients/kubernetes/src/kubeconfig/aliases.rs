@@ -1,4 +1,5 @@
-//! Measures a YAML document as if its aliases were replaced, without building it.
+//! Measures a YAML document as if its aliases were expanded, without building it. Nested aliases
+//! can make a small file expand to gigabytes.
 
 use std::{cell::Cell, fmt};
 
@@ -16,6 +17,7 @@ pub(super) fn fits(content: &[u8]) -> Result<bool, serde_norway::Error> {
     if bytes.get() > EXPANDED_BYTES_MAX { Ok(false) } else { measured.map(|()| true) }
 }
 
+/// A visitor that adds up the size of all values, and fails at the limit.
 #[derive(Clone, Copy)]
 struct Counter<'a>(&'a Cell<usize>);
 
@@ -35,6 +37,7 @@ impl<'de> DeserializeSeed<'de> for Counter<'_> {
     }
 }
 
+/// Defines visitor methods for scalars that need no memory beyond [`VALUE_BYTES`].
 macro_rules! skip {
     ($($method:ident($($kind:ty)?)),*) => {
         $(fn $method<E: Error>(self $(, _: $kind)?) -> Result<(), E> { Ok(()) })*

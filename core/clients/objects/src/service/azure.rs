@@ -56,11 +56,12 @@ pub(crate) fn open(settings: &mut Settings, context: &Context) -> Result<Bucket>
     let network = context.network(None)?;
 
     let client_id = settings.take_filled("client_id");
+    // An account key takes precedence over the identity of the machine, pod or application.
     let credentials = match context.secret(settings, "accountKey")? {
         Some(key) => account_key(key)?,
         None => {
-            let login = login(client_id, cloud.authority, context)?;
-            tokens(login, context.login_client(&network)?)
+            let login = choose_login(client_id, cloud.authority, context)?;
+            token_cache(login, context.login_client(&network)?)
         }
     };
 
@@ -118,12 +119,13 @@ fn account_key(text: Credential) -> Result<Cache<AzureCredential>> {
     })?;
 
     let changes = key.clone();
+    // `None` means that the key does not expire.
     let fetch = move || ready(Ok((AzureCredential::AccessKey((*key.get()).clone()), None)));
     Ok(Cache::following(move || changes.version(), fetch))
 }
 
 /// Chooses the identity by the variables. The setting `client_id` replaces `AZURE_CLIENT_ID`.
-fn login(client_id: Option<String>, authority: &str, context: &Context) -> Result<Login> {
+fn choose_login(client_id: Option<String>, authority: &str, context: &Context) -> Result<Login> {
     let found = |name: &str| Some((name.to_owned(), context.variable(name)?));
     let mut variables: Variables = LOGIN_VARIABLES.into_iter().filter_map(found).collect();
     variables.extend(client_id.map(|id| ("AZURE_CLIENT_ID".to_owned(), id.trim().to_owned())));
@@ -152,14 +154,17 @@ fn login(client_id: Option<String>, authority: &str, context: &Context) -> Resul
 }
 
 /// Returns the cache of the identity's access tokens.
-fn tokens(login: Login, http: Http) -> Cache<AzureCredential> {
+fn token_cache(login: Login, http: Http) -> Cache<AzureCredential> {
     let login = Arc::new(login);
     Cache::new(move || {
         let http = http.clone();
         let login = login.clone();
         async move {
-            let keys = "AZURE_TENANT_ID, AZURE_CLIENT_ID and AZURE_CLIENT_SECRET";
-            let token = login.token(&http, keys).await.map_err(|error| classified(&http, error))?;
+            let secret_settings = "AZURE_TENANT_ID, AZURE_CLIENT_ID and AZURE_CLIENT_SECRET";
+            let token = login
+                .token(&http, secret_settings)
+                .await
+                .map_err(|error| classified(&http, error))?;
             let text = header_value("the access token", token.secret.expose())?;
             Ok((AzureCredential::BearerToken(text), Some(token.expires)))
         }

@@ -17,10 +17,11 @@ use plugin_api::{Error, Result, Settings};
 use super::{Context, base, no_retries, parse_endpoint, take_name, tokens::Tokens};
 use crate::Bucket;
 
-/// Assumed remaining lifetime of a token. Google's library hides the expiry, and keeps a token until
-/// its end if renewals fail.
+/// Lifetime that the cache assumes for a token, because Google's library hides the real expiry. It
+/// must be short: if renewals fail, the library returns a token until it expires.
 const TOKEN_TIME: Duration = Duration::from_secs(40);
 
+/// Creates the client of a bucket. Sends no request.
 pub(crate) fn open(settings: &mut Settings, context: &Context) -> Result<Bucket> {
     let name = take_name(settings, "bucket")?;
     let url = parse_endpoint(&settings.require_filled("endpoint")?, "https")?;
@@ -28,7 +29,7 @@ pub(crate) fn open(settings: &mut Settings, context: &Context) -> Result<Bucket>
     let credentials = credentials(settings, context)?;
     let login = Arc::new(Login::new(credentials.clone()));
     let tokens = Tokens(match credentials.check() {
-        Ok(()) => tokens(login.clone()),
+        Ok(()) => token_cache(login.clone()),
         Err(_) if credentials.disables_oauth() => {
             tracing::warn!(
                 "requests to gs://{name} have no access token, because the key has \
@@ -56,19 +57,22 @@ fn credentials(settings: &mut Settings, context: &Context) -> Result<CredentialS
 
     let is_inline = text.is_some();
     let mut found = CredentialSettings::find(text, path, names, &|name| context.variable(name))?;
-    // A client of the API may have given the text. The other types name files, URLs and programs.
+    // A client of the API may have given the JSON. Other types of credentials could make the server
+    // read files, call URLs or run programs.
     if is_inline {
         found.permit_only("service_account".to_owned(), "a key outside a file");
     }
     Ok(found)
 }
 
-/// Returns the cache of access tokens. [`TOKEN_TIME`] is so short that it keeps asking `login`.
-fn tokens(login: Arc<Login>) -> Cache<GcpCredential> {
+/// Returns the cache of access tokens. With the short [`TOKEN_TIME`], it regularly asks `login`,
+/// which has the real cache.
+fn token_cache(login: Arc<Login>) -> Cache<GcpCredential> {
     Cache::new(move || {
         let login = login.clone();
         async move {
-            // The seal repeats a refused login. A storage reports it at once.
+            // The new error drops the `retryable` flag of a refused login, which only the seal
+            // wants.
             let headers = login.headers().await.map_err(|it| Error::new(it.kind, it.message))?;
             let value = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
             let bearer = value.and_then(|value| value.split(' ').next_back()).unwrap_or_default();

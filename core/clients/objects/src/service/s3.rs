@@ -48,6 +48,7 @@ pub(crate) async fn open(settings: &mut Settings, context: &Context) -> Result<B
     let mut bucket = Bucket::new(store, format!("s3://{name}"), context);
     let host = url.host_str().unwrap_or_default();
     let is_amazon = aws::domains().any(|domain| host.ends_with(&format!(".{domain}")));
+    // Other services with this API may list a folder after its last object is deleted.
     bucket.keeps_empty_folders = !is_amazon;
     Ok(bucket)
 }

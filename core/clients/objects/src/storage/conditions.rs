@@ -22,20 +22,21 @@ pub(super) async fn check(remote: &Remote, op: Op, path: &Path) -> Result<()> {
         // An earlier check was interrupted.
         None => remote.head(op, path).await?,
     };
-    let tag = created.ok_or_else(|| unsuitable(remote))?;
+    let tag = created.ok_or_else(|| no_conditional_writes(remote))?;
 
     // The object is deleted even if the check fails.
     let checked = check_swaps(remote, op, path, tag).await;
-    let deleted = unthrottled(op, || remote.delete(op, path)).await;
+    let deleted = retry_while_throttled(op, || remote.delete(op, path)).await;
     checked.and(deleted)
 }
 
 /// Tries one write that must succeed and two that must fail, on an object that has this `tag`.
 async fn check_swaps(remote: &Remote, op: Op, path: &Path, tag: UpdateVersion) -> Result<()> {
+    // The write that must succeed is tried with a quoted ETag first, and then without the quotes.
     remote.use_bare_etags(false);
     if put(remote, op, path, Some(tag.clone())).await?.is_none() {
         remote.use_bare_etags(true);
-        put(remote, op, path, Some(tag)).await?.ok_or_else(|| unsuitable(remote))?;
+        put(remote, op, path, Some(tag)).await?.ok_or_else(|| no_conditional_writes(remote))?;
     }
 
     let wrong = UpdateVersion {
@@ -46,7 +47,7 @@ async fn check_swaps(remote: &Remote, op: Op, path: &Path, tag: UpdateVersion) -
     // The first write requires a missing object, and the second one requires another version.
     for expected in [None, Some(wrong)] {
         if put(remote, op, path, expected).await?.is_some() {
-            return Err(unsuitable(remote));
+            return Err(no_conditional_writes(remote));
         }
     }
     Ok(())
@@ -59,14 +60,14 @@ async fn put(
     path: &Path,
     expected: Option<UpdateVersion>,
 ) -> Result<Option<UpdateVersion>> {
-    match unthrottled(op, || remote.put(op, path, CONTENT, expected.clone())).await {
-        Err(error) if error.kind == ErrorKind::Unsupported => Err(unsuitable(remote)),
+    match retry_while_throttled(op, || remote.put(op, path, CONTENT, expected.clone())).await {
+        Err(error) if error.kind == ErrorKind::Unsupported => Err(no_conditional_writes(remote)),
         result => result,
     }
 }
 
 /// Repeats a request while the service throttles it and the deadline allows.
-async fn unthrottled<T, F>(op: Op, request: impl Fn() -> F) -> Result<T>
+async fn retry_while_throttled<T, F>(op: Op, request: impl Fn() -> F) -> Result<T>
 where
     F: Future<Output = Result<T>>,
 {
@@ -79,7 +80,7 @@ where
     }
 }
 
-fn unsuitable(remote: &Remote) -> Error {
+fn no_conditional_writes(remote: &Remote) -> Error {
     let message = format!(
         "the service of {} has no conditional writes, so a second server could damage the data \
          unnoticed; update the service, or use another storage",

@@ -1,7 +1,7 @@
 //! The lease that keeps a second server away from the bucket.
 //!
-//! The barrier checks its claim only in the cache if a storage has no checks, and its journal
-//! assumes a single writer. The object `!!owner` provides this, with three rules:
+//! On a storage without checks, the barrier cannot detect a second writer, and its journal assumes
+//! that there is none. The lease in the object `!!owner` ensures a single writer, with three rules:
 //!
 //! 1. Before its first read, a server waits until the object is missing, released, or unchanged for
 //!    the time to live. If the object is renewed instead, the storage does not open.
@@ -49,7 +49,7 @@ pub(crate) const TTL_MAX: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Time between two attempts to renew or release.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// Error of an object's age. The service reports whole seconds, from several machines.
+/// Maximum inaccuracy of an object's age. The service reports whole seconds, from several clocks.
 const AGE_ERROR_MAX: Duration = Duration::from_secs(3);
 /// Maximum number of writes for one renewal.
 const ATTEMPTS_MAX: u32 = 8;
@@ -67,6 +67,13 @@ struct FirstRead {
     received: Instant,
 }
 
+/// The purpose of a write of the lease record.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Intent {
+    Hold,
+    Release,
+}
+
 /// The results of the renewals.
 #[derive(Default)]
 struct State {
@@ -74,6 +81,7 @@ struct State {
     renewed: Option<Moment>,
     /// Error of the last renewal.
     failure: Option<Error>,
+    /// Whether another server has taken the lease. This is final.
     is_lost: bool,
     /// Keys of the writes that had no answer when the lease ran out, since the last renewal.
     late_keys: BTreeSet<String>,
@@ -188,7 +196,8 @@ impl Lease {
     /// Decodes the object. The lease of a cluster becomes a record of the holder [`CLUSTER`].
     fn parse(&self, content: &[u8]) -> Result<Record> {
         if serde_json::from_slice::<ClusterRecord>(content).is_ok() {
-            return Ok(Record::new(CLUSTER, CLUSTER_TTL, false));
+            let released = false;
+            return Ok(Record::new(CLUSTER, CLUSTER_TTL, released));
         }
 
         serde_json::from_slice(content).map_err(|_| {
@@ -201,8 +210,9 @@ impl Lease {
         })
     }
 
-    /// Checks the conditional writes of the service. For data that may be Vault's, and for existing
-    /// data that this server can only read, the check waits for the first write.
+    /// Tests the conditional writes of the service. The test waits for the first write if the data
+    /// may be Vault's (`may_be_foreign`, and no lease object exists). It also waits if a lease
+    /// object exists and this server cannot write now.
     pub(super) async fn check_service(&self, op: Op, may_be_foreign: bool) -> Result<()> {
         let has_owner = self.seen.lock().await.is_some();
         if may_be_foreign && !has_owner {
@@ -221,7 +231,7 @@ impl Lease {
     }
 
     /// Returns the time until the last renewal has this age. It is zero before the first renewal.
-    fn time_until(&self, age: Duration) -> Duration {
+    fn time_until_age(&self, age: Duration) -> Duration {
         self.state.lock().renewed.map_or(Duration::ZERO, |it| age.saturating_sub(it.elapsed()))
     }
 
@@ -246,15 +256,16 @@ impl Lease {
         Err(Error { retryable: false, ..Error::new(ErrorKind::Unavailable, message) })
     }
 
-    /// Takes or renews the lease, unless it leaves enough time for a write.
+    /// Prepares a write: takes or renews the lease, unless more than half of its time to live is
+    /// left.
     pub(super) async fn hold(&self, op: Op) -> Result<()> {
         self.check_not_lost()?;
         *self.last_write.lock() = Instant::now();
-        if !self.time_until(self.ttl / 2).is_zero() {
+        if !self.time_until_age(self.ttl / 2).is_zero() {
             return Ok(());
         }
 
-        // The write of the caller has not begun.
+        // The caller's write has not begun, so it cannot have been applied.
         self.renew(op).await.map_err(|error| Error { maybe_applied: false, ..error })
     }
 
@@ -265,7 +276,7 @@ impl Lease {
         write: impl Future<Output = Result<T>>,
     ) -> Result<T> {
         // The last third of the time to live is for requests on their way (rule 3).
-        let time_left = || self.time_until(self.ttl - self.ttl / 3);
+        let time_left = || self.time_until_age(self.ttl - self.ttl / 3);
         let expiry = async {
             while !time_left().is_zero() {
                 sleep(time_left()).await;
@@ -289,10 +300,11 @@ impl Lease {
         Err(Error::new(ErrorKind::Timeout, message).maybe_applied())
     }
 
-    /// Renews the lease from the first write on, until it is lost.
-    pub(super) async fn keep(self: Arc<Self>) {
+    /// Runs the background task that renews the lease from the first write on, until the lease is
+    /// lost.
+    pub(super) async fn keep_renewing(self: Arc<Self>) {
         while self.check_not_lost().is_ok() {
-            let wait = self.time_until(self.ttl / 3);
+            let wait = self.time_until_age(self.ttl / 3);
             sleep(if wait.is_zero() { RETRY_INTERVAL } else { wait }).await;
 
             // A node that has become a standby leaves the lease to the active one.
@@ -319,7 +331,7 @@ impl Lease {
         let mut seen = self.lock(op).await?;
         self.check_not_lost()?;
         // Another task may have renewed the lease while this one waited for the lock.
-        if !self.time_until(self.ttl / 3).is_zero() {
+        if !self.time_until_age(self.ttl / 3).is_zero() {
             return Ok(());
         }
 
@@ -331,9 +343,10 @@ impl Lease {
             self.holder.add_writer();
         }
 
-        // The lease counts from before the request, so it ends here earlier than for other servers.
+        // The time is taken before the request, so the lease ends earlier for this server than for
+        // others.
         let start = Moment::now();
-        self.replace(op, &mut seen, false).await?;
+        self.write_record(op, &mut seen, Intent::Hold).await?;
         *self.state.lock() = State { renewed: Some(start), ..State::default() };
         Ok(())
     }
@@ -349,8 +362,9 @@ impl Lease {
         })
     }
 
-    /// Replaces the object, unless another server has changed it.
-    async fn replace(&self, op: Op, seen: &mut Option<Seen>, released: bool) -> Result<()> {
+    /// Writes a new lease record, unless another server has changed the object.
+    async fn write_record(&self, op: Op, seen: &mut Option<Seen>, intent: Intent) -> Result<()> {
+        let released = intent == Intent::Release;
         let content = match self.tenancy {
             Tenancy::Server { ttl } => serde_json::to_vec(&Record::new(self.id(), ttl, released)),
             Tenancy::Cluster => serde_json::to_vec(&ClusterRecord::new()),
@@ -406,7 +420,8 @@ impl Lease {
         result
     }
 
-    /// Ends the use of the lease. Reports whether this was the last writer of its server.
+    /// Stops the renewals of this storage until its next write. Reports whether it was the last
+    /// writer of its server.
     pub(super) fn abandon(&self) -> bool {
         if !self.is_writer.swap(false, Ordering::Relaxed) {
             return false;
@@ -414,7 +429,8 @@ impl Lease {
         self.holder.remove_writer()
     }
 
-    /// Returns a test of whether this storage has been the only writer of its server since this call.
+    /// Returns a function that reports whether this storage has been its server's only writer since
+    /// this call.
     pub(super) fn watch_writers(&self) -> impl Fn() -> bool {
         self.holder.watch_writers()
     }
@@ -430,7 +446,7 @@ impl Lease {
 
         // GCS takes one write of an object per second, and a renewal may just have happened.
         loop {
-            match self.replace(op, &mut seen, true).await {
+            match self.write_record(op, &mut seen, Intent::Release).await {
                 Err(error)
                     if error.kind == ErrorKind::RateLimited && op.remaining() > RETRY_INTERVAL =>
                 {

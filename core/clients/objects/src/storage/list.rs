@@ -1,7 +1,8 @@
-//! Listings in byte order, from the pages of a service.
+//! Lists the keys of a folder in byte order, from the pages of a service.
 //!
-//! The service lists most names in the right order, so a page begins at `after`. Escaped names are
-//! out of order. They are rare, and each page reads all of them.
+//! The service lists most names in the right order, so a listing can start at `after`. Escaped
+//! names (see `names.rs`) are out of order. They are rare, so each call reads all of them in a
+//! second pass.
 //!
 //! With versioning or soft delete, a service answers with empty pages while it walks over deleted
 //! names. A listing follows them until the caller's deadline, which may be hours away. A later call
@@ -54,17 +55,20 @@ pub(super) async fn page(
 ) -> Result<Page> {
     let limit = if limit == 0 { REQUEST_NAMES_MAX - EXTRA_NAMES } else { limit };
     let folder = names.folder(prefix);
-    let Some(room) = NAME_BYTES_MAX.checked_sub(folder.len()) else { return Ok(Page::default()) };
+    let Some(name_bytes_left) = NAME_BYTES_MAX.checked_sub(folder.len()) else {
+        return Ok(Page::default());
+    };
 
+    // The start of the listing is cut to the bytes that a name in this folder can have.
     let bound = names.lower_bound(after);
-    let bound = bound.get(..bound.floor_char_boundary(room)).unwrap_or_default();
+    let bound = bound.get(..bound.floor_char_boundary(name_bytes_left)).unwrap_or_default();
     let mut listing = Listing { remote, names, op, folder, after, limit, found: BTreeSet::new() };
 
     let has_reached_end = listing.read("", bound).await?;
 
     // A pass over the whole folder has already seen the escaped names.
     let has_read_all = has_reached_end && bound.is_empty();
-    if !has_read_all && room > ESCAPED.len() {
+    if !has_read_all && name_bytes_left > ESCAPED.len() {
         listing.read(ESCAPED, "").await?;
     }
 
@@ -73,8 +77,8 @@ pub(super) async fn page(
 }
 
 impl Listing<'_> {
-    /// Reads the objects that begin with `start` and follow `bound`, until enough names that are not
-    /// escaped are found. Reports whether it has read all of them.
+    /// Adds the objects whose names begin with `start` and follow `bound`. Stops when it has more
+    /// unescaped names than `limit`, and reports whether it has reached the end.
     async fn read(&mut self, start: &str, bound: &str) -> Result<bool> {
         let prefix = format!("{}{start}", self.folder);
         let mut options = PaginatedListOptions {
@@ -84,13 +88,13 @@ impl Listing<'_> {
             ..PaginatedListOptions::default()
         };
 
-        let mut ordered = 0;
+        let mut unescaped_count = 0;
         loop {
             let page = self.remote.list(self.op, &prefix, options.clone()).await?;
-            ordered += self.add(page.result).await?;
+            unescaped_count += self.add(page.result).await?;
 
             options.page_token = page.page_token.filter(|token| !token.is_empty());
-            if options.page_token.is_none() || ordered > self.limit {
+            if options.page_token.is_none() || unescaped_count > self.limit {
                 return Ok(options.page_token.is_none());
             }
 
@@ -116,11 +120,11 @@ impl Listing<'_> {
         }
         let children = try_join_all(candidates).await?;
 
-        let mut ordered = 0;
+        let mut unescaped_count = 0;
         for Child { name, is_escaped } in children.into_iter().flatten() {
             let is_new = self.found.insert(name);
             if is_new && !is_escaped {
-                ordered += 1;
+                unescaped_count += 1;
             }
 
             // One name beyond the limit stays, because it shows that another page follows.
@@ -128,7 +132,7 @@ impl Listing<'_> {
                 self.found.pop_last();
             }
         }
-        Ok(ordered)
+        Ok(unescaped_count)
     }
 
     /// Returns `child`, unless its `path` is a folder without objects.

@@ -44,6 +44,8 @@ impl Names {
     /// Returns the length up to which each key without an escaped segment has an object.
     pub(super) fn key_bytes_max(&self) -> usize {
         let room = NAME_BYTES_MAX - self.root.len();
+        // A key can have a segment for every two bytes. Azure limits the number of segments, and a
+        // mark adds two bytes to each.
         match self.layout {
             Layout::Plain => room,
             Layout::Azure => room.min(2 * (SEGMENTS_MAX - self.root.matches('/').count())),
@@ -83,8 +85,8 @@ impl Names {
         (!segment.is_empty()).then(|| if is_folder { segment + "/" } else { segment })
     }
 
-    /// Returns a prefix of `after` from which a listing can start. The object of each greater name
-    /// sorts after this prefix, unless the name is escaped.
+    /// Returns a prefix of `after` from which a listing can start. The objects of all later names
+    /// sort after this prefix, except the escaped ones.
     pub(super) fn lower_bound<'a>(&self, after: &'a str) -> &'a str {
         let segment = after.split('/').next().unwrap_or_default();
         let end = self.first_special(segment).unwrap_or(segment.len());
@@ -116,6 +118,7 @@ impl Names {
             (_, '\u{fffe}' | '\u{ffff}') => true,
             (Layout::Azure | Layout::Marked, '\\') | (Layout::Azure, '\u{e000}'..) => true,
             (Layout::Azure, '.') => next.is_none(),
+            // Such a segment would look like a marked folder, or sort after it.
             (Layout::Marked, '.') => next.is_some_and(|next| next >= '~'),
             _ => c.is_control(),
         }

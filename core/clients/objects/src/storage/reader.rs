@@ -46,8 +46,8 @@ impl Reader {
             return Ok(Some(found.content));
         }
 
-        // `object_store` removes a final slash from a listed name. An empty segment restores it.
-        // The client of Azure removes one such segment again.
+        // The real name may end in a slash, which `object_store` removes from a listing. An empty
+        // segment restores the slash. Azure needs two, because its client removes one again.
         let path = object.0.location.clone().join("");
         let path = if self.cloud == Cloud::Azure { path.join("") } else { path };
         Ok(self.remote.get(op, &path).await?.map(|found| found.content))

@@ -52,7 +52,7 @@ impl Remote {
         Self { bucket, permits: Semaphore::new(parallel) }
     }
 
-    /// Returns a client whose requests do not wait for those of this one.
+    /// Returns a client of the same bucket without a limit of concurrent requests.
     pub(super) fn unlimited(&self) -> Self {
         Self::new(self.bucket.clone(), Semaphore::MAX_PERMITS)
     }
@@ -137,8 +137,9 @@ impl Remote {
         self.run(op, Action::Delete, path.as_ref(), self.bucket.delete(path)).await
     }
 
-    /// Returns one page of a listing. Retries each page but the first after a temporary failure,
-    /// because the server could only start the whole listing again.
+    /// Returns one page of a listing. Retries a later page after a temporary failure, because the
+    /// server's own retry would start the whole listing again. The first page is left to that
+    /// retry.
     pub(super) async fn list(
         &self,
         op: Op,

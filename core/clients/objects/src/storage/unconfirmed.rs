@@ -1,9 +1,11 @@
-//! Writes without an answer, which may still reach the service.
+//! Tracks writes that got no answer, and may still reach the service.
 //!
-//! The condition of a put protects a later put. But a late put could undo a later deletion, and a
-//! deletion has no condition. So after such a write, a write of the other kind to the same key
-//! waits until the first one can no longer arrive. Other nodes do not know these writes, so the
-//! handover to another node waits for all of them.
+//! A late put cannot undo a later put, because its condition fails. But a late put can undo a later
+//! deletion, and a late deletion, which has no condition, can undo a later put. So a write waits
+//! until an unconfirmed write of the other kind to the same key can no longer arrive.
+//!
+//! Other nodes do not know these writes. So a write of the write gate's key, which hands the
+//! storage over to another node, waits for all of them.
 
 use std::{
     collections::HashMap,
@@ -19,7 +21,7 @@ pub(super) struct Unconfirmed {
     /// Time after which a request that was given up no longer arrives.
     delay_max: Duration,
     /// The time until which each write may still arrive.
-    ends: Mutex<HashMap<WriteId, Instant>>,
+    arrival_deadlines: Mutex<HashMap<WriteId, Instant>>,
 }
 
 /// The key and the kind of a write.
@@ -32,25 +34,26 @@ struct WriteId {
 /// A running write. It counts as unconfirmed if its call is cancelled.
 pub(super) struct Attempt<'a> {
     unconfirmed: &'a Unconfirmed,
+    /// The write, or `None` once its outcome is known.
     write: Option<&'a Write>,
 }
 
 impl Unconfirmed {
     pub(super) fn new(delay_max: Duration) -> Self {
-        Self { delay_max, ends: Mutex::default() }
+        Self { delay_max, arrival_deadlines: Mutex::default() }
     }
 
     /// Reports whether no write can still arrive.
     pub(super) fn is_empty(&self) -> bool {
-        self.ends.lock().values().all(|end| *end <= Instant::now())
+        self.arrival_deadlines.lock().values().all(|end| *end <= Instant::now())
     }
 
     /// Waits until no earlier write can undo this one.
     pub(super) async fn wait(&self, op: Op, write: &Write) -> Result<()> {
         let opposite = WriteId { key: write.key().to_owned(), is_deletion: !is_deletion(write) };
         let end = match write.key() {
-            WRITER_KEY => self.ends.lock().values().max().copied(),
-            _ => self.ends.lock().get(&opposite).copied(),
+            WRITER_KEY => self.arrival_deadlines.lock().values().max().copied(),
+            _ => self.arrival_deadlines.lock().get(&opposite).copied(),
         };
 
         let Some(end) = end else { return Ok(()) };
@@ -83,12 +86,12 @@ impl Drop for Attempt<'_> {
     fn drop(&mut self) {
         let Some(write) = self.write else { return };
 
-        let mut ends = self.unconfirmed.ends.lock();
+        let mut arrival_deadlines = self.unconfirmed.arrival_deadlines.lock();
         let now = Instant::now();
-        ends.retain(|_, end| *end > now);
+        arrival_deadlines.retain(|_, end| *end > now);
 
         let id = WriteId { key: write.key().to_owned(), is_deletion: is_deletion(write) };
-        ends.insert(id, now + self.unconfirmed.delay_max);
+        arrival_deadlines.insert(id, now + self.unconfirmed.delay_max);
     }
 }
 

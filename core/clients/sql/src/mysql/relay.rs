@@ -31,10 +31,12 @@ const TLS_FLAG: u8 = CapabilityFlags::CLIENT_SSL.bits().to_le_bytes()[1];
 const TLS_FLAG_OFFSET: usize = 15;
 const OK: u8 = 0;
 const ERROR: u8 = 0xff;
-/// The packet of `caching_sha2_password` that the client does not answer.
+/// The packet with which `caching_sha2_password` reports a successful fast login. The client does
+/// not answer it.
 const FAST_LOGIN: &[u8] = &[1, 3];
 
 struct Packet {
+    /// Sequence number of the packet within the login.
     number: u8,
     payload: Zeroizing<Vec<u8>>,
 }
@@ -58,6 +60,8 @@ pub(super) async fn connect(
 
     let path = new_socket_path();
     let listener = UnixListener::bind(&path)?;
+    // The packets of the login are the greeting (0), the request for TLS (1) and the login packet
+    // (2). A greeting that is an error is only passed on, so that the library reports it.
     let relay = async {
         let mut client = accept(listener).await?;
         write(&mut client, 0, &greeting).await?;
@@ -147,6 +151,7 @@ async fn forward(mut client: UnixStream, server: TlsStream<TcpStream>) {
     }
 }
 
+/// Reads a packet. Its header has three bytes of length, and then the sequence number.
 async fn read(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Packet> {
     let [low, middle, high, number] = stream.read_u32_le().await?.to_le_bytes();
     let length = usize::try_from(u32::from_le_bytes([low, middle, high, 0])).ok();

@@ -29,7 +29,8 @@ pub(crate) struct Holder {
 }
 
 impl Tenancy {
-    /// Returns the time for which a request may be on its way after the storage has given it up.
+    /// Returns the time for which a request may still reach the service after the storage has given
+    /// it up. For a single server, this is the last third of the lease.
     pub(crate) fn send_timeout(self) -> Duration {
         match self {
             Self::Server { ttl } => ttl / 3,

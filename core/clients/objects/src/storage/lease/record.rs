@@ -17,8 +17,8 @@ pub(super) struct Record {
     pub(super) released: bool,
 }
 
-/// The lease of a cluster. Releases without clusters on buckets cannot parse it, so they do not
-/// start.
+/// The lease of a cluster. Its format differs on purpose: a release that does not support clusters
+/// in a bucket cannot parse it, and so does not start.
 #[derive(Deserialize, Serialize)]
 pub(super) struct ClusterRecord {
     cluster_nonce: String,
@@ -39,6 +39,7 @@ impl ClusterRecord {
 
 /// Returns 32 hexadecimal digits that no other server chooses. They are not secret.
 pub(super) fn random_id() -> String {
+    // Each `RandomState` has its own random keys.
     let half = || RandomState::new().hash_one((SystemTime::now(), std::process::id()));
     format!("{:016x}{:016x}", half(), half())
 }
