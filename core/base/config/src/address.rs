@@ -56,6 +56,7 @@ impl Address {
         })
     }
 
+    /// Implements [`resolve`](Self::resolve). `has_ipv6` reports whether the kernel supports IPv6.
     fn resolve_with(&self, has_ipv6: fn() -> bool) -> io::Result<Vec<SocketAddr>> {
         let host = if self.host.is_empty() { "::" } else { self.host.as_str() };
         if host.parse::<Ipv6Addr>().is_ok_and(|ip| ip.is_unspecified()) && !has_ipv6() {
@@ -82,7 +83,7 @@ impl fmt::Display for Address {
 
 /// Checks a node's URL for clients and removes a trailing slash.
 pub(crate) fn api_addr(text: &str) -> Result<String, String> {
-    let (scheme, authority) = split(text)?;
+    let (scheme, authority) = split_url(text)?;
     Ok(format!("{scheme}://{authority}"))
 }
 
@@ -92,15 +93,15 @@ pub(crate) fn cluster_addr(text: &str) -> Result<String, String> {
     let text = text.trim();
     let has_scheme = text.contains("://");
     let url = if has_scheme { text.to_owned() } else { format!("https://{text}") };
-    let (_, authority) = split(&url)?;
+    let (_, authority) = split_url(&url)?;
     match has_port(authority) {
         true => Ok(format!("https://{authority}")),
         false => Ok(format!("https://{authority}:8201")),
     }
 }
 
-/// Returns the plain form of a node's URL that Vault tolerates: with a path, with another or no
-/// scheme, or without a host.
+/// Repairs a node's URL that is invalid here, but that Vault tolerates: one with a path, with
+/// another or no scheme, or without a host. Returns `None` if no repair is possible.
 pub(crate) fn repaired(text: &str) -> Option<String> {
     let (scheme, rest) = text.trim().split_once("://").unwrap_or(("", text.trim()));
     let authority = rest.split(['/', '?', '#']).next()?;
@@ -116,7 +117,7 @@ pub(crate) fn repaired(text: &str) -> Option<String> {
 
 /// Returns a URL with the host of `url`, and with the given scheme and port.
 pub(crate) fn same_host(url: &str, scheme: &str, port: u16) -> Option<String> {
-    let (_, authority) = split(url).ok()?;
+    let (_, authority) = split_url(url).ok()?;
     let host = match has_port(authority) {
         true => authority.rsplit_once(':')?.0,
         false => authority,
@@ -133,7 +134,7 @@ pub(crate) fn local_url(address: &Address, scheme: &str) -> String {
 }
 
 /// Splits a URL into its scheme and `host[:port]`. Refuses URLs with more parts.
-fn split(text: &str) -> Result<(&str, &str), String> {
+fn split_url(text: &str) -> Result<(&str, &str), String> {
     let error = |why: &str| {
         format!("{why}; write a URL like https://vault.example.com:8200, not \"{text}\"")
     };
@@ -164,6 +165,8 @@ fn split(text: &str) -> Result<(&str, &str), String> {
     Ok((scheme, authority))
 }
 
+/// Reports whether `host[:port]` has a port. A colon inside the brackets of an IPv6 address does
+/// not count.
 fn has_port(authority: &str) -> bool {
     authority.rsplit_once(':').is_some_and(|(_, port)| !port.contains(']'))
 }

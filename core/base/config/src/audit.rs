@@ -40,13 +40,14 @@ impl fmt::Debug for AuditStanza {
     }
 }
 
+/// Reads all `audit` stanzas. Each has two labels: the type and the path of the device.
 pub(crate) fn read(root: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<Vec<AuditStanza>> {
     let sections = root.sections("audit", 2)?;
-    sections.into_iter().map(|mut section| device(&mut section, warnings)).collect()
+    sections.into_iter().map(|mut section| read_device(&mut section, warnings)).collect()
 }
 
-fn device(section: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<AuditStanza> {
-    let options = options(section)?;
+fn read_device(section: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<AuditStanza> {
+    let options = read_options(section)?;
     check_filters(section, &options, warnings)?;
 
     let stanza = AuditStanza {
@@ -61,7 +62,7 @@ fn device(section: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<Audit
     Ok(stanza)
 }
 
-fn options(section: &mut Section<'_>) -> Result<BTreeMap<String, String>> {
+fn read_options(section: &mut Section<'_>) -> Result<BTreeMap<String, String>> {
     let Some(entry) = section.entry("options") else { return Ok(BTreeMap::new()) };
     match &entry.item.value {
         Value::Object(body) => scalars(entry, body),
@@ -74,7 +75,8 @@ fn options(section: &mut Section<'_>) -> Result<BTreeMap<String, String>> {
     }
 }
 
-/// Warns of the options that would filter the log. Fails if the device then logs secrets.
+/// Warns that the options `filter` and `exclude` have no effect. Fails if `log_raw` is set too,
+/// because the device would then log the secrets that the operator wants to leave out.
 fn check_filters(
     section: &Section<'_>,
     options: &BTreeMap<String, String>,

@@ -1,5 +1,7 @@
-//! The storage backends whose nodes replicate the data. Their stanzas take the same keys as that of
-//! Raft, such as `retry_join`, so they must be known before any storage stanza is read.
+//! Finds out which storage backends are clustered: their nodes replicate the data themselves.
+//!
+//! Their stanzas take the same keys as a `raft` stanza, such as `retry_join`. So the parser must
+//! know these backends before it reads any storage stanza.
 
 use std::path::Path;
 

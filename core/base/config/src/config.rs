@@ -172,11 +172,13 @@ const WITHOUT_EFFECT: &[&str] = &[
     "unsafe_relative_paths",
 ];
 
+/// Durations for which Vault accepts a negative value. Here, such a value is ignored with a
+/// warning.
 const SIGNED_DURATIONS: &[&str] = &["default_lease_ttl", "default_max_request_duration"];
 const SERVER_IDENTITY: &str = "disable_server_identity_in_namespaces";
-const LEASE_TTL: Duration = Duration::from_secs(768 * 3600);
-const REQUEST_DURATION: Duration = RequestLimits::DEFAULT.max_request_duration;
-const CACHE_SIZE: u64 = 131_072;
+const LEASE_TTL_DEFAULT: Duration = Duration::from_secs(768 * 3600);
+const REQUEST_DURATION_DEFAULT: Duration = RequestLimits::DEFAULT.max_request_duration;
+const CACHE_SIZE_DEFAULT: u64 = 131_072;
 
 impl Config {
     /// Reports whether each node has its own copy of the data, as with `storage "raft"`.
@@ -197,11 +199,12 @@ impl Config {
         let seals = seal::read(root, &plugins, env, &mut warnings)?;
         let (default_lease_ttl, max_lease_ttl) = lease_ttls(root)?;
 
-        let duration =
-            root.nonzero_duration("default_max_request_duration")?.unwrap_or(REQUEST_DURATION);
+        let duration = root
+            .nonzero_duration("default_max_request_duration")?
+            .unwrap_or(REQUEST_DURATION_DEFAULT);
         let listeners = listener::read(root, duration, env, &mut warnings)?;
         let NodeUrls { api_addr, cluster_addr } =
-            addresses(root, &storages, &listeners, env, &mut warnings)?;
+            read_node_urls(root, &storages, &listeners, env, &mut warnings)?;
         let telemetry = telemetry::read(root, &mut warnings)?;
 
         let config = Self {
@@ -230,8 +233,8 @@ impl Config {
             user_lockout: lockout::read(root, env, &mut warnings)?,
             disable_server_identity_in_namespaces: root.is_on(SERVER_IDENTITY)?,
             disable_cache: root.is_on("disable_cache")?,
-            cache_size: root.limit("cache_size", CACHE_SIZE)?,
-            ui: ui(root, env)?,
+            cache_size: root.limit("cache_size", CACHE_SIZE_DEFAULT)?,
+            ui: read_ui(root, env)?,
             introspection_endpoint: root.is_on("introspection_endpoint")?,
             raw_storage_endpoint: root.is_on("raw_storage_endpoint")?,
             unsafe_allow_api_audit_creation: root.is_on("unsafe_allow_api_audit_creation")?,
@@ -256,6 +259,7 @@ impl Config {
         };
 
         permissions::check_plugins(root, &config, env, &mut warnings)?;
+        // These checks come last, because each key that has not been read by now counts as unknown.
         root.warn_without_effect(WITHOUT_EFFECT, &mut warnings);
         root.warn_unknown(&mut warnings);
         root.refuse_misspelled(&[SERVER_IDENTITY])?;
@@ -267,12 +271,12 @@ impl Config {
 pub(crate) fn lease_ttls(root: &mut Section<'_>) -> Result<(Duration, Duration)> {
     let max = root.nonzero_duration("max_lease_ttl")?;
     let default = root.nonzero_duration("default_lease_ttl")?;
-    let max = max.unwrap_or(LEASE_TTL);
+    let max = max.unwrap_or(LEASE_TTL_DEFAULT);
     match (default, root.entry("default_lease_ttl")) {
         (Some(default), Some(entry)) if default > max => {
             Err(entry.error("must not be longer than max_lease_ttl (768h if that is not set)"))
         }
-        (default, _) => Ok((default.unwrap_or(LEASE_TTL.min(max)), max)),
+        (default, _) => Ok((default.unwrap_or(LEASE_TTL_DEFAULT.min(max)), max)),
     }
 }
 
@@ -284,7 +288,7 @@ struct NodeUrls {
 
 /// Returns `api_addr` and `cluster_addr`. The environment takes precedence over the top-level keys,
 /// and these over the storage stanza.
-fn addresses(
+fn read_node_urls(
     root: &mut Section<'_>,
     storages: &storage::Storages,
     listeners: &[ListenerStanza],
@@ -294,8 +298,8 @@ fn addresses(
     let api = env.api_addr().or(root.located("api_addr")?).or(storages.api_addr.clone());
     let cluster =
         env.cluster_addr().or(root.located("cluster_addr")?).or(storages.cluster_addr.clone());
-    let api = checked("api_addr", api, env, address::api_addr, warnings)?;
-    let cluster = checked("cluster_addr", cluster, env, address::cluster_addr, warnings)?;
+    let api = check_node_url("api_addr", api, env, address::api_addr, warnings)?;
+    let cluster = check_node_url("cluster_addr", cluster, env, address::cluster_addr, warnings)?;
 
     let api_addr = match api {
         // A single node with a clustered storage needs both addresses, but should need no settings.
@@ -321,12 +325,12 @@ fn default_api_addr(listeners: &[ListenerStanza], cluster_addr: Option<&str>) ->
 }
 
 /// Reads `ui`. The environment takes precedence.
-fn ui(root: &mut Section<'_>, env: Environment<'_>) -> Result<bool> {
+fn read_ui(root: &mut Section<'_>, env: Environment<'_>) -> Result<bool> {
     let configured = root.is_on("ui")?;
     Ok(env.parsed("UI", section::flag)?.unwrap_or(configured))
 }
 
-/// Reads `disable_standby_reads`, and Vault's name for it. One of them is enough.
+/// Reads `disable_standby_reads`, and Vault's `disable_performance_standby`. Either is enough.
 fn disable_standby_reads(root: &mut Section<'_>) -> Result<bool> {
     let vault = root.is_on("disable_performance_standby")?;
     Ok(root.is_on("disable_standby_reads")? || vault)
@@ -349,8 +353,9 @@ fn disable_clustering(root: &mut Section<'_>, storages: &storage::Storages) -> R
     Ok(is_disabled)
 }
 
-/// Checks the URL of this node. Repairs the forms that Vault tolerates, with a warning.
-fn checked(
+/// Expands the templates in a URL of this node, and validates the URL with `check`. Repairs the
+/// forms that Vault tolerates, with a warning.
+fn check_node_url(
     key: &str,
     given: Option<(String, Location)>,
     env: Environment<'_>,

@@ -21,8 +21,8 @@ pub(crate) struct Environment<'e> {
 }
 
 impl Environment<'_> {
-    /// Reports whether the nodes of a storage backend replicate the data themselves. Vault's format
-    /// defines the stanza `raft`, so it parses alike in a binary without that backend.
+    /// Reports whether the nodes of a storage backend replicate the data themselves. `raft` always
+    /// counts, so that its stanza is parsed in the same way in a binary without that backend.
     pub(crate) fn is_clustered(self, label: &str) -> bool {
         label == "raft" || self.clustered.iter().any(|it| it == label)
     }
@@ -39,12 +39,12 @@ impl Environment<'_> {
     /// Returns an environment variable of the server by its name without prefix, such as
     /// `API_ADDR`.
     pub(crate) fn get(self, name: &str) -> Option<String> {
-        self.named(name).map(|(_, value)| value)
+        self.find_prefixed(name).map(|(_, value)| value)
     }
 
     /// Looks up an environment variable under each supported prefix. Returns the full name and the
     /// value of the first match. An empty value counts as unset, and hides the later prefixes.
-    fn named(self, name: &str) -> Option<(String, String)> {
+    fn find_prefixed(self, name: &str) -> Option<(String, String)> {
         hcl::VARIABLE_PREFIXES
             .iter()
             .map(|prefix| format!("{prefix}{name}"))
@@ -59,7 +59,7 @@ impl Environment<'_> {
         name: &str,
         parse: impl FnOnce(&str) -> Result<T, String>,
     ) -> Result<Option<T>> {
-        let Some((key, value)) = self.named(name) else { return Ok(None) };
+        let Some((key, value)) = self.find_prefixed(name) else { return Ok(None) };
         parse(&value).map(Some).map_err(|problem| Error::Setting {
             location: location(),
             key,
@@ -80,11 +80,13 @@ impl Environment<'_> {
         self.get("CLUSTER_ADDR").map(|addr| (addr, location()))
     }
 
-    /// Returns the full name and the value of a provider's variable, unless the value is empty. A
-    /// name with a leading `_` stands for the names with the server's prefixes.
+    /// Returns the full name and the value of a provider's variable, unless the value is empty.
+    ///
+    /// A leading `_` stands for each of the server's prefixes. For example, `_RAFT_PATH` finds both
+    /// `STRONGROOM_RAFT_PATH` and `VAULT_RAFT_PATH`.
     pub(crate) fn variable(self, name: &str) -> Option<(String, String)> {
         match name.strip_prefix('_') {
-            Some(name) => self.named(name),
+            Some(name) => self.find_prefixed(name),
             None => Some((name.to_owned(), (self.lookup)(name).filter(|value| !value.is_empty())?)),
         }
     }
@@ -129,6 +131,7 @@ pub(crate) struct Variable {
     setting: &'static str,
 }
 
+/// Declares that the variable `name` replaces `setting` in the storage stanzas with this label.
 const fn overrides(label: &'static str, name: &'static str, setting: &'static str) -> Variable {
     Variable { label, name, setting }
 }

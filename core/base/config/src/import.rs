@@ -41,11 +41,11 @@ impl SourceConfig {
             .flat_map(|(file, body)| body.items.iter().map(move |item| Entry { file, item }));
         let mut root = Section::root(entries.collect());
 
-        let storage = last(&mut root, ["backend", "storage"])?;
+        let storage = last_storage(&mut root, ["backend", "storage"])?;
         let missing = || key_case::explain(Error::NoStorage(path.display().to_string()), &root);
         let mut config = Self {
             storage: storage.ok_or_else(missing)?,
-            ha_storage: last(&mut root, ["ha_backend", "ha_storage"])?,
+            ha_storage: last_storage(&mut root, ["ha_backend", "ha_storage"])?,
             seals: Vec::new(),
             listeners: Vec::new(),
             lease_ttls: lease_ttls(&mut root).ok(),
@@ -63,9 +63,10 @@ impl SourceConfig {
 }
 
 /// Returns the last storage stanza with one of these keys, because in Vault a later file wins.
-fn last(root: &mut Section<'_>, [old, name]: [&'static str; 2]) -> Result<Option<Stanza>> {
+fn last_storage(root: &mut Section<'_>, [old, name]: [&'static str; 2]) -> Result<Option<Stanza>> {
     let Some((_, mut section)) = by_precedence(root, name, old)?.pop() else { return Ok(None) };
-    // These blocks say nothing about the stored data, and may be nested.
+    // Marks the `retry_join` blocks as read, so that `rest_of` skips them. They say nothing about
+    // the stored data, and may have nested blocks, which `rest_of` rejects.
     section.entry("retry_join");
     Stanza::rest_of(&section).map(Some)
 }

@@ -142,13 +142,14 @@ pub enum EvalType {
     Any,
 }
 
-/// The names of the stanza and of the request, for each request that has been read.
+/// The requests that have been read so far, each as the names of its stanza and of itself. A value
+/// may refer only to these requests.
 type KnownRequests = BTreeSet<(String, String)>;
 
 /// Reads all `initialize` stanzas. Returns `None` if there are none, and an empty list if one of them
 /// has a mistake.
 pub(crate) fn read(root: &mut Section<'_>, warnings: &mut Vec<String>) -> Option<Vec<InitStanza>> {
-    match stanzas(root).and_then(|found| refuse_stray(root).map(|()| found)) {
+    match read_stanzas(root).and_then(|found| refuse_stray(root).map(|()| found)) {
         Ok(found) => (!found.is_empty()).then_some(found),
         Err(error) => {
             warnings.push(format!(
@@ -160,7 +161,8 @@ pub(crate) fn read(root: &mut Section<'_>, warnings: &mut Vec<String>) -> Option
     }
 }
 
-/// Fails for a stanza whose name is misspelled, or that a misplaced brace has moved into another one.
+/// Fails if an `initialize` stanza is not recognized as one: its key is misspelled, or a misplaced
+/// brace has moved it into another stanza.
 fn refuse_stray(root: &Section<'_>) -> Result<()> {
     let is_request =
         |item: &Item| item.key == "request" && contains(item, &|it| it.key == "operation");
@@ -180,17 +182,17 @@ fn contains(item: &Item, test: &dyn Fn(&Item) -> bool) -> bool {
         || bodies(&item.value).into_iter().flat_map(|it| &it.items).any(|it| contains(it, test))
 }
 
-fn stanzas(root: &mut Section<'_>) -> Result<Vec<InitStanza>> {
+fn read_stanzas(root: &mut Section<'_>) -> Result<Vec<InitStanza>> {
     let mut stanzas = Vec::<InitStanza>::new();
     let mut known = KnownRequests::new();
     for mut section in root.sections(KEY, 1)? {
-        let name = name(&section, KEY)?;
+        let name = checked_name(&section, KEY)?;
         if stanzas.iter().any(|earlier| earlier.name == name) {
             return Err(section.error(KEY, format!("the name {name:?} is used twice; rename one")));
         }
 
-        let when = optional(&mut section, "when", &known)?;
-        let requests = requests(&mut section, &name, &mut known)?;
+        let when = read_expression(&mut section, "when", &known)?;
+        let requests = read_requests(&mut section, &name, &mut known)?;
         refuse_unknown(&section)?;
         if requests.is_empty() {
             return Err(section.error(KEY, "must contain a block request \"NAME\" { … }"));
@@ -202,14 +204,14 @@ fn stanzas(root: &mut Section<'_>) -> Result<Vec<InitStanza>> {
 }
 
 /// Reads the requests of one stanza, and adds each to `known` so that later ones can refer to it.
-fn requests(
+fn read_requests(
     section: &mut Section<'_>,
     stanza: &str,
     known: &mut KnownRequests,
 ) -> Result<Vec<InitRequestBlock>> {
     let mut requests = Vec::new();
     for mut block in section.sections("request", 1)? {
-        let request = request(&mut block, known)?;
+        let request = read_request(&mut block, known)?;
         if !known.insert((stanza.to_owned(), request.name.clone())) {
             let problem = format!("the name {:?} is used twice; rename one", request.name);
             return Err(block.error("request", problem));
@@ -223,28 +225,29 @@ fn requests(
     Ok(requests)
 }
 
-fn request(block: &mut Section<'_>, known: &KnownRequests) -> Result<InitRequestBlock> {
+fn read_request(block: &mut Section<'_>, known: &KnownRequests) -> Result<InitRequestBlock> {
     let mut required =
-        |key| optional(block, key, known)?.ok_or_else(|| block.error(key, "is missing"));
+        |key| read_expression(block, key, known)?.ok_or_else(|| block.error(key, "is missing"));
     let operation = required("operation")?;
     let path = required("path")?;
 
     let request = InitRequestBlock {
-        name: name(block, "request")?,
+        name: checked_name(block, "request")?,
         operation,
         path,
-        token: optional(block, "token", known)?,
-        data: optional(block, "data", known)?,
-        headers: optional(block, "headers", known)?,
-        allow_failure: optional(block, "allow_failure", known)?,
-        when: optional(block, "when", known)?,
+        token: read_expression(block, "token", known)?,
+        data: read_expression(block, "data", known)?,
+        headers: read_expression(block, "headers", known)?,
+        allow_failure: read_expression(block, "allow_failure", known)?,
+        when: read_expression(block, "when", known)?,
         location: block.location(),
     };
     refuse_unknown(block)?;
     Ok(request)
 }
 
-fn name(section: &Section<'_>, key: &str) -> Result<String> {
+/// Returns the label of a stanza or request, if the label is a valid name.
+fn checked_name(section: &Section<'_>, key: &str) -> Result<String> {
     let name = section.label(0);
     let is_valid = name.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_')
         && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte));
@@ -257,40 +260,48 @@ fn refuse_unknown(section: &Section<'_>) -> Result<()> {
     section.rest().next().map_or(Ok(()), |entry| Err(entry.error("is not a known key here")))
 }
 
-fn optional(
+/// Reads the value of an optional key.
+fn read_expression(
     section: &mut Section<'_>,
     key: &'static str,
     known: &KnownRequests,
 ) -> Result<Option<Expression>> {
-    section.entry(key).map(|entry| of_entry(entry, known)).transpose()
+    section.entry(key).map(|entry| convert_entry(entry, known)).transpose()
 }
 
 /// Converts the value of an entry. The labels of a block become nested objects.
-fn of_entry(entry: Entry<'_>, known: &KnownRequests) -> Result<Expression> {
+fn convert_entry(entry: Entry<'_>, known: &KnownRequests) -> Result<Expression> {
     let Item { labels, value, .. } = entry.item;
     let nest = |inner, label: &String| Expression::Object(vec![(label.clone(), inner)]);
-    Ok(labels.iter().rev().fold(expression(entry, value, known)?, nest))
+    Ok(labels.iter().rev().fold(convert_value(entry, value, known)?, nest))
 }
 
-fn expression<'a>(entry: Entry<'a>, value: &'a Value, known: &KnownRequests) -> Result<Expression> {
+fn convert_value<'a>(
+    entry: Entry<'a>,
+    value: &'a Value,
+    known: &KnownRequests,
+) -> Result<Expression> {
     Ok(match value {
         Value::String(text) => Expression::Text(text.clone()),
         Value::Number(text) => Expression::Number(text.clone()),
         Value::Bool(value) => Expression::Bool(*value),
         Value::List(values) => Expression::List(
-            values.iter().map(|value| expression(entry, value, known)).collect::<Result<_>>()?,
+            values.iter().map(|value| convert_value(entry, value, known)).collect::<Result<_>>()?,
         ),
-        Value::Object(body) if body.last("eval_source").is_some() => source(entry, body, known)?,
+        Value::Object(body) if body.last("eval_source").is_some() => {
+            read_source(entry, body, known)?
+        }
         Value::Object(body) => {
             let member = |item: &Item| {
-                Ok((item.key.clone(), of_entry(Entry { file: entry.file, item }, known)?))
+                Ok((item.key.clone(), convert_entry(Entry { file: entry.file, item }, known)?))
             };
             Expression::Object(body.items.iter().map(member).collect::<Result<_>>()?)
         }
     })
 }
 
-fn source<'a>(entry: Entry<'a>, body: &'a Body, known: &KnownRequests) -> Result<Expression> {
+/// Reads an object with the key `eval_source`, which says where the server gets a value from.
+fn read_source<'a>(entry: Entry<'a>, body: &'a Body, known: &KnownRequests) -> Result<Expression> {
     let section = &mut Section::of_object(entry, body);
     let source = match required_text(section, "eval_source")?.as_str() {
         "env" => ValueSource::Variable {
@@ -298,8 +309,8 @@ fn source<'a>(entry: Entry<'a>, body: &'a Body, known: &KnownRequests) -> Result
             is_required: section.is_on("require_present")?,
         },
         "file" => ValueSource::File(required_text(section, "path")?.into()),
-        "request" => earlier(section, "request_name", known)?,
-        "response" => earlier(section, "response_name", known)?,
+        "request" => read_reference(section, "request_name", known)?,
+        "response" => read_reference(section, "response_name", known)?,
         other => {
             let problem = format!("{other:?} is not supported; use env, file, request or response");
             return Err(section.error("eval_source", problem));
@@ -310,7 +321,9 @@ fn source<'a>(entry: Entry<'a>, body: &'a Body, known: &KnownRequests) -> Result
     Ok(Expression::Source(source, kind))
 }
 
-fn earlier(
+/// Reads a reference to a field of an earlier request or of its response. `key` is `request_name`
+/// or `response_name`, and selects between the two.
+fn read_reference(
     section: &mut Section<'_>,
     key: &'static str,
     known: &KnownRequests,

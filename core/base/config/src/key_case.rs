@@ -13,10 +13,13 @@ use crate::{
     section::{Entry, Section},
 };
 
-/// Adds a hint to an error that names a key which the files have with upper-case letters.
+/// Adds a hint to an error that asks for a key, such as `storage`, if the files have this key with
+/// upper-case letters, such as `Storage`.
 pub(crate) fn explain(error: Error, root: &Section<'_>) -> Error {
     let message = error.to_string();
     let words: BTreeSet<_> = message.split(|c: char| !c.is_alphanumeric() && c != '_').collect();
+    // The key itself must not be in the message, or else the error would already be about this
+    // spelling.
     let is_meant = |key: &str| !words.contains(key) && words.contains(key.to_lowercase().as_str());
 
     for &Entry { file, item } in root.entries() {

@@ -113,9 +113,10 @@ pub struct UnixSocket {
     pub group: Option<String>,
 }
 
-/// Settings of the `listener` stanza that Vault or OpenBao know and that this server ignores. A
-/// setting that restricts access must not be in this list. These either allow more, or concern
-/// features and endpoints that this server does not have.
+/// Settings of the `listener` stanza that Vault or OpenBao know and that this server ignores.
+///
+/// A setting that restricts access must not be in this list. The listed settings either allow more,
+/// or concern features and endpoints that this server does not have.
 const WITHOUT_EFFECT: &[&str] = &[
     "agent_api",
     "cors_allow_credentials",
@@ -143,7 +144,8 @@ const WITHOUT_EFFECT: &[&str] = &[
     "x_forwarded_for_client_cert_keep_unauthorized",
 ];
 
-/// Settings that keep clients out, or that tell them from their proxy.
+/// Settings that keep clients out, or that identify the client behind a proxy. A misspelling of
+/// these keys is an error, because the listener would run without the protection.
 const PROTECTIONS: &[&str] = &[
     "chroot_namespace",
     "proxy_protocol_behavior",
@@ -163,17 +165,17 @@ pub(crate) fn read(
     let sections = root.sections("listener", 1)?;
     sections
         .into_iter()
-        .map(|mut section| listener(&mut section, request_duration, env, warnings))
+        .map(|mut section| read_listener(&mut section, request_duration, env, warnings))
         .collect()
 }
 
-fn listener(
+fn read_listener(
     section: &mut Section<'_>,
     request_duration: Duration,
     env: Environment<'_>,
     warnings: &mut Vec<String>,
 ) -> Result<ListenerStanza> {
-    let bind = bind(section, env, warnings)?;
+    let bind = read_bind(section, env, warnings)?;
     let given = section.parsed("cluster_address", |text| env.address(text, Address::parse))?;
     let cluster_address = match (given, &bind) {
         (None, Bind::Tcp(address)) => address.next_port(),
@@ -181,8 +183,8 @@ fn listener(
     };
 
     let is_for_metrics = section.parsed("role", is_metrics_role)?;
-    section.parsed("chroot_namespace", root_namespace)?;
-    let mut metrics = metrics(section, warnings)?;
+    section.parsed("chroot_namespace", require_root_namespace)?;
+    let mut metrics = read_metrics(section, warnings)?;
     metrics.only |= is_for_metrics == Some(true);
 
     let proxy_protocol = proxy::read(section, &bind, warnings)?;
@@ -240,7 +242,7 @@ fn is_metrics_role(role: &str) -> Result<bool, String> {
 }
 
 /// Refuses every namespace but the root. Ignoring the setting would give clients access to all data.
-fn root_namespace(name: &str) -> Result<(), String> {
+fn require_root_namespace(name: &str) -> Result<(), String> {
     match name.trim_matches('/') {
         "" | "root" => Ok(()),
         _ => Err(format!(
@@ -256,7 +258,7 @@ fn warn(section: &mut Section<'_>, key: &'static str, text: &str, warnings: &mut
 }
 
 /// Reads the `telemetry` block of a listener.
-fn metrics(section: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<MetricsSettings> {
+fn read_metrics(section: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<MetricsSettings> {
     let Some(mut inner) = section.merged("telemetry")? else { return Ok(Default::default()) };
     let metrics = MetricsSettings {
         unauthenticated: inner.is_on("unauthenticated_metrics_access")?,
@@ -269,12 +271,13 @@ fn metrics(section: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<Metr
     Ok(metrics)
 }
 
-fn bind(
+/// Reads the address or the socket of a listener, depending on its type.
+fn read_bind(
     section: &mut Section<'_>,
     env: Environment<'_>,
     warnings: &mut Vec<String>,
 ) -> Result<Bind> {
-    match kind(section, warnings).as_str() {
+    match read_type(section, warnings).as_str() {
         "tcp" => {
             section.warn_without_effect(&["socket_mode", "socket_user", "socket_group"], warnings);
             let address = section.parsed("address", |text| env.address(text, Address::parse))?;
@@ -299,7 +302,7 @@ fn socket_mode(text: &str) -> Result<u32, String> {
 }
 
 /// Returns the type of a listener in lower case. A valid key `type` takes precedence over the label.
-fn kind(section: &mut Section<'_>, warnings: &mut Vec<String>) -> String {
+fn read_type(section: &mut Section<'_>, warnings: &mut Vec<String>) -> String {
     let given = section.text("type").unwrap_or_default().unwrap_or_default().to_lowercase();
     if matches!(given.as_str(), "tcp" | "unix") {
         return given;

@@ -67,6 +67,7 @@ impl Config {
         Self::from_sources(&sources, env, &OnlyRaft)
     }
 
+    /// Reads one configuration from the parsed files, each of which comes with its name.
     fn from_sources(
         sources: &[(Arc<str>, Body)],
         env: Environment<'_>,
@@ -78,6 +79,7 @@ impl Config {
             .flat_map(|(file, body)| body.items.iter().map(move |item| Entry { file, item }));
         let mut root = Section::root(entries.collect());
 
+        // The clustered backends must be known first, because their stanzas take further keys.
         let loaded = backends::clustered(&mut root, backends).and_then(|clustered| {
             Self::read(&mut root, &names.join(", "), Environment { clustered: &clustered, ..env })
         });
@@ -91,7 +93,7 @@ impl Config {
 }
 
 /// Returns the configuration files at `paths`, and checks their permissions. A file that is named
-/// twice keeps only its last place.
+/// twice is read once, at its last position in the order.
 fn unique_files(paths: &[PathBuf], expected: Option<Expected>) -> Result<Vec<PathBuf>> {
     let check = |path: &Path| expected.map_or(Ok(()), |expected| expected.check(path));
 
@@ -100,7 +102,8 @@ fn unique_files(paths: &[PathBuf], expected: Option<Expected>) -> Result<Vec<Pat
         check(path)?;
         for file in files(path)? {
             check(&file)?;
-            // The entry points of container images add the folder of a file that -config names.
+            // The entry points of container images pass a whole folder. It may contain the file
+            // that `-config` names, under another path.
             let real = fs::canonicalize(&file).unwrap_or_else(|_| file.clone());
             unique.retain(|(earlier, _)| *earlier != real);
             unique.push((real, file));

@@ -73,9 +73,9 @@ pub(crate) fn read(
         *earlier = stanza.or(*earlier);
     }
 
-    let of = |label: &str| stanzas.get(label).copied().unwrap_or_default();
+    let stanza_of = |label: &str| stanzas.get(label).copied().unwrap_or_default();
     Ok(UserLockout {
-        by_kind: KINDS.map(|kind| (kind, of(kind).or(of(ALL)))).into(),
+        by_kind: KINDS.map(|kind| (kind, stanza_of(kind).or(stanza_of(ALL)))).into(),
         is_disabled: env.parsed("DISABLE_USER_LOCKOUT", section::flag)?.unwrap_or(false),
     })
 }

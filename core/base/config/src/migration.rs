@@ -42,16 +42,18 @@ impl MigrationConfig {
         let (file, body) = load::source(path)?;
 
         let entries = || body.items.iter().map(|item| Entry { file: &file, item });
-        let is_of_server = |entry: &Entry<'_>| {
+        let is_server_storage = |entry: &Entry<'_>| {
             matches!(entry.item.key.as_str(), "storage" | "backend" | "ha_storage" | "ha_backend")
         };
-        if let Some(entry) = entries().find(is_of_server) {
+        if let Some(entry) = entries().find(is_server_storage) {
             return Err(entry.error(
                 "belongs to the configuration of a server; a migration needs only storage_source \
                  and storage_destination",
             ));
         }
 
+        // `Config::read` reads the other keys, but requires a `storage` stanza. So it gets a dummy
+        // one.
         let placeholder = hcl::parse("storage \"inmem\" {}")
             .map_err(|cause| Error::Syntax { file: file.to_string(), cause })?;
         let added = placeholder.items.iter().map(|item| Entry { file: &file, item });
@@ -62,7 +64,8 @@ impl MigrationConfig {
 
         let mut warnings = Vec::new();
         let mut read = |key| {
-            storage(&mut root, key, &file, env).map_err(|error| key_case::explain(error, &root))
+            read_storage(&mut root, key, &file, env)
+                .map_err(|error| key_case::explain(error, &root))
         };
         let source = read("storage_source")?;
         let destination = read("storage_destination")?;
@@ -74,7 +77,7 @@ impl MigrationConfig {
 }
 
 /// Reads one of the two storage stanzas, which may be a copy from the configuration of a server.
-fn storage(
+fn read_storage(
     root: &mut Section<'_>,
     key: &'static str,
     file: &Arc<str>,
@@ -86,15 +89,18 @@ fn storage(
         problem: format!("is missing; add a stanza such as {key} \"file\" {{ path = \"…\" }}"),
     })?;
 
-    for of_node in ["redirect_addr", "cluster_addr", "disable_clustering"] {
-        section.entry(of_node);
+    // Marks the settings of a server's node and those for joining a cluster as read, so that the
+    // provider does not get them.
+    for node_setting in ["redirect_addr", "cluster_addr", "disable_clustering"] {
+        section.entry(node_setting);
     }
     raft::read(&mut section, env, &mut Vec::new())?;
 
     let mut written = Stanza::rest_of(&section)?;
     crate::placeholder::fill(env, &mut written, &mut Vec::new());
 
-    // A variable only fills a gap. Otherwise it could make both stanzas name the same storage.
+    // A variable only supplies a missing setting, so the written settings are applied last.
+    // Otherwise a variable could make both stanzas name the same storage.
     let mut stanza = written.clone();
     env.apply(env::STORAGES, &mut stanza);
     stanza.settings.extend(written.settings);

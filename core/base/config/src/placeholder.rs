@@ -6,8 +6,11 @@ use crate::{env::Environment, stanza::Stanza};
 
 const AWS: &[&str] = &["awskms", "s3", "dynamodb"];
 
-/// Providers, a setting that can take precedence over its variables, and these variables. Names of
-/// keys, buckets and paths do not belong here: a server may already use a placeholder as such a name.
+/// The settings in which a placeholder is replaced. Each row has the labels of providers, a setting
+/// that can take precedence over its environment variables, and these variables.
+///
+/// Names of keys, buckets and paths do not belong here: a server may already use the text of a
+/// placeholder as such a name.
 const SETTINGS: &[(&[&str], &str, &[&str])] = &[
     (AWS, "region", &["AWS_REGION", "AWS_DEFAULT_REGION"]),
     (AWS, "access_key", &["AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY"]),
@@ -30,7 +33,10 @@ const SETTINGS: &[(&[&str], &str, &[&str])] = &[
     (&["transit"], "tls_server_name", &["_TLS_SERVER_NAME"]),
 ];
 
-/// Replaces each setting that is only a placeholder for its own variable, if the variable is set.
+/// Replaces a placeholder with the value of its variable, if the variable is set. For example,
+/// `region = "${AWS_REGION}"` gets the value of `AWS_REGION`.
+///
+/// Only the variables that [`SETTINGS`] lists for a setting are expanded.
 pub(crate) fn fill(env: Environment<'_>, stanza: &mut Stanza, warnings: &mut Vec<String>) {
     let Stanza { label, settings, location, .. } = stanza;
     for &(_, setting, variables) in SETTINGS.iter().filter(|row| row.0.contains(&label.as_str())) {

@@ -71,6 +71,7 @@ impl fmt::Debug for PluginGrant {
     }
 }
 
+/// Reads the `plugin` stanzas that declare providers. The module `program` reads the other ones.
 pub(crate) fn read(root: &mut Section<'_>) -> Result<Vec<PluginStanza>> {
     let mut sections = root.sections("plugin", 2)?;
     sections.retain(|section| !crate::program::KINDS.contains(&section.label(0).as_str()));
@@ -80,11 +81,11 @@ pub(crate) fn read(root: &mut Section<'_>) -> Result<Vec<PluginStanza>> {
 fn plugin(section: &mut Section<'_>) -> Result<PluginStanza> {
     let grants = section.sections("grant", 2)?;
     let limits = section.section("limits", 0)?;
-    let limits = limits.map(|limits| flat(&limits)).transpose()?.unwrap_or_default();
+    let limits = limits.map(|limits| remaining_settings(&limits)).transpose()?.unwrap_or_default();
     Ok(PluginStanza {
         kind: section.label(0),
         name: section.label(1),
-        settings: flat(section)?,
+        settings: remaining_settings(section)?,
         grants: grants.iter().map(grant).collect::<Result<_>>()?,
         limits,
         location: section.location(),
@@ -95,13 +96,13 @@ fn grant(section: &Section<'_>) -> Result<PluginGrant> {
     Ok(PluginGrant {
         kind: section.label(0),
         name: section.label(1),
-        settings: flat(section)?,
+        settings: remaining_settings(section)?,
         location: section.location(),
     })
 }
 
 /// Returns the remaining settings of a stanza, which must have no more blocks.
-fn flat(section: &Section<'_>) -> Result<BTreeMap<String, String>> {
+fn remaining_settings(section: &Section<'_>) -> Result<BTreeMap<String, String>> {
     let is_block = |value: &hcl::Value| matches!(value, hcl::Value::Object(_));
     for entry in section.rest() {
         let value = &entry.item.value;

@@ -1,4 +1,7 @@
-//! The `plugin` stanzas of the kinds `secret`, `auth`, `database` and `kms`, which declare external plugins.
+//! The `plugin` stanzas of the kinds `secret`, `auth`, `database` and `kms`.
+//!
+//! They declare external plugins: programs that run in a process of their own. The module `plugin`
+//! reads the stanzas of all other kinds.
 
 use std::{collections::BTreeSet, fmt, path::PathBuf, time::Duration};
 
@@ -9,13 +12,13 @@ use crate::{
     section::Section,
 };
 
-/// The first labels of the stanzas.
+/// The kinds of external plugins. The kind is the first label of a `plugin` stanza.
 pub(crate) const KINDS: [&str; 4] = ["auth", "database", "kms", "secret"];
 
-const MEMORY_BYTES: u64 = 1 << 30;
-const CALL_TIME: Duration = Duration::from_secs(30);
+const MEMORY_BYTES_DEFAULT: u64 = 1 << 30;
+const CALL_TIME_DEFAULT: Duration = Duration::from_secs(30);
 const CALL_TIME_MAX: Duration = Duration::from_secs(3_600);
-const LOG_LINES_PER_SECOND: u64 = 100;
+const LOG_LINES_PER_SECOND_DEFAULT: u64 = 100;
 
 /// An external plugin, such as `plugin "secret" "ldap" { … }`.
 #[derive(Clone, Eq, PartialEq)]
@@ -49,7 +52,7 @@ pub struct ProgramRights {
     pub ports: BTreeSet<u16>,
     /// Whether it may connect to all TCP ports.
     pub has_all_ports: bool,
-    /// The folders that it may read, each with the right to write.
+    /// The folders that it may read, each with whether it may also write there.
     pub folders: Vec<(PathBuf, bool)>,
     /// Names of the server's environment variables that it gets.
     pub variables: Vec<String>,
@@ -83,8 +86,10 @@ fn program(section: &mut Section<'_>) -> Result<ProgramStanza> {
     }
 
     let api_registration = section.is_on("api_registration")?;
-    let file = match (either(section, "path", "command")?, either(section, "sha256", "sha256sum")?)
-    {
+    let file = match (
+        read_either_name(section, "path", "command")?,
+        read_either_name(section, "sha256", "sha256sum")?,
+    ) {
         (Some(path), Some(digest)) => Some((path, digest.to_ascii_lowercase())),
         (None, None) if api_registration => None,
         (None, _) => return Err(section.error("path", "is missing; name the program's file")),
@@ -99,17 +104,17 @@ fn program(section: &mut Section<'_>) -> Result<ProgramStanza> {
         args: section.list("args")?,
         env: section.list("env")?,
         api_registration,
-        rights: rights(section)?,
+        rights: read_rights(section)?,
         location: section.location(),
     };
     if stanza.file.is_none() && !(stanza.args.is_empty() && stanza.env.is_empty()) {
         return Err(section.error("path", "is missing, but args and env apply only to that file"));
     }
-    finish(section).map(|()| stanza)
+    refuse_unknown(section).map(|()| stanza)
 }
 
 /// Reads a setting that has another name in OpenBao.
-fn either(
+fn read_either_name(
     section: &mut Section<'_>,
     own: &'static str,
     other: &'static str,
@@ -120,25 +125,26 @@ fn either(
     }
 }
 
-fn rights(section: &mut Section<'_>) -> Result<ProgramRights> {
+/// Reads `trust`, the `grant` blocks and the `limits` block.
+fn read_rights(section: &mut Section<'_>) -> Result<ProgramRights> {
     let mut rights = ProgramRights {
         is_trusted: section.parsed("trust", full_trust)?.is_some(),
-        memory_bytes: MEMORY_BYTES,
-        call_time: CALL_TIME,
-        log_lines_per_second: LOG_LINES_PER_SECOND,
+        memory_bytes: MEMORY_BYTES_DEFAULT,
+        call_time: CALL_TIME_DEFAULT,
+        log_lines_per_second: LOG_LINES_PER_SECOND_DEFAULT,
         ..ProgramRights::default()
     };
 
     for mut grant in section.sections("grant", 2)? {
         add_grant(&mut rights, &mut grant)?;
-        finish(&grant)?;
+        refuse_unknown(&grant)?;
     }
     if let Some(mut limits) = section.section("limits", 0)? {
-        rights.memory_bytes = limits.parsed("memory", memory_size)?.unwrap_or(MEMORY_BYTES);
-        rights.call_time = limits.parsed("call_time", call_time)?.unwrap_or(CALL_TIME);
+        rights.memory_bytes = limits.parsed("memory", memory_size)?.unwrap_or(MEMORY_BYTES_DEFAULT);
+        rights.call_time = limits.parsed("call_time", call_time)?.unwrap_or(CALL_TIME_DEFAULT);
         let lines = limits.count("log_lines_per_second")?;
-        rights.log_lines_per_second = lines.unwrap_or(LOG_LINES_PER_SECOND);
-        finish(&limits)?;
+        rights.log_lines_per_second = lines.unwrap_or(LOG_LINES_PER_SECOND_DEFAULT);
+        refuse_unknown(&limits)?;
     }
     Ok(rights)
 }
@@ -164,18 +170,19 @@ fn call_time(text: &str) -> Result<Duration, String> {
     }
 }
 
+/// Adds the right that one `grant` block gives. Of an address or an origin, only the port counts.
 fn add_grant(rights: &mut ProgramRights, grant: &mut Section<'_>) -> Result<()> {
     match grant.label(0).as_str() {
         "tcp" => match grant.text("address")?.unwrap_or_default().as_str() {
             "*:*" => rights.has_all_ports = true,
             address => {
                 let wrong = || grant.error("address", "must be like host:port, or *:* for all");
-                rights.ports.insert(port(address).ok_or_else(wrong)?);
+                rights.ports.insert(port_of_address(address).ok_or_else(wrong)?);
             }
         },
         "http" => {
             let ports: Option<Vec<u16>> =
-                grant.list("origins")?.iter().map(|it| origin(it)).collect();
+                grant.list("origins")?.iter().map(|it| port_of_origin(it)).collect();
             let wrong = || grant.error("origins", "must be like [\"https://example.com:8443\"]");
             rights.ports.extend(ports.filter(|ports| !ports.is_empty()).ok_or_else(wrong)?);
         }
@@ -190,24 +197,24 @@ fn add_grant(rights: &mut ProgramRights, grant: &mut Section<'_>) -> Result<()> 
     Ok(())
 }
 
-fn port(address: &str) -> Option<u16> {
+fn port_of_address(address: &str) -> Option<u16> {
     address.rsplit_once(':')?.1.parse().ok().filter(|port| *port != 0)
 }
 
 /// Returns the port of an origin.
-fn origin(text: &str) -> Option<u16> {
+fn port_of_origin(text: &str) -> Option<u16> {
     let (scheme, host) = text.trim_end_matches('/').split_once("://")?;
     let default = [("http", 80), ("https", 443)].into_iter().find(|it| it.0 == scheme)?.1;
     let has_port = host.rsplit(']').next().is_some_and(|end| end.contains(':'));
     match host.is_empty() || host.contains(['/', '@']) {
         true => None,
-        false if has_port => port(host),
+        false if has_port => port_of_address(host),
         false => Some(default),
     }
 }
 
 /// Refuses the settings that were not read, because their author may expect a restriction.
-fn finish(section: &Section<'_>) -> Result<()> {
+fn refuse_unknown(section: &Section<'_>) -> Result<()> {
     match section.rest().next() {
         Some(entry) => Err(entry.error("is unknown for a plugin that is a program; remove it")),
         None => Ok(()),

@@ -104,10 +104,15 @@ impl RetryJoin {
         let entries = body.items.iter().map(|item| Entry { file: &file, item }).collect();
         let mut section = Section::root(entries);
         let mut ignored = Vec::new();
-        let join = block(&mut section, &mut ignored).and_then(|join| match section.rest().next() {
-            Some(unknown) => Err(unknown.error("is not known in a retry_join block; remove it")),
-            None => ignored.pop().map_or(Ok(join), Err),
-        });
+        // A request is stricter than a file: unknown keys and the `ignored` mistakes are errors
+        // here.
+        let join =
+            read_block(&mut section, &mut ignored).and_then(|join| match section.rest().next() {
+                Some(unknown) => {
+                    Err(unknown.error("is not known in a retry_join block; remove it"))
+                }
+                None => ignored.pop().map_or(Ok(join), Err),
+            });
         join.map_err(|error| match error {
             Error::Setting { key, problem, .. } => format!("{key}: {problem}"),
             other => other.to_string(),
@@ -127,8 +132,8 @@ pub(crate) fn read(
 
     let entry = storage.entry("retry_join");
     let retry_join = match entry.zip(entry.and_then(|it| it.item.value.scalar())) {
-        Some((entry, text)) => blocks_of_text(entry, text, warnings)?,
-        None => blocks(storage, warnings)?,
+        Some((entry, text)) => read_blocks_from_json(entry, text, warnings)?,
+        None => read_blocks(storage, warnings)?,
     };
 
     let non_voter = storage.flag("retry_join_as_non_voter")?;
@@ -142,24 +147,25 @@ pub(crate) fn read(
 }
 
 /// Reads `retry_join` in the form of a string with a JSON list, which Vault accepts too.
-fn blocks_of_text(
+fn read_blocks_from_json(
     entry: Entry<'_>,
     text: &str,
     warnings: &mut Vec<String>,
 ) -> Result<Vec<RetryJoin>> {
     let body = hcl::parse_json(&format!("{{\"retry_join\": {text}}}"))
         .map_err(|_| entry.error(NOT_A_BLOCK))?;
-    blocks(&mut Section::of_object(entry, &body), warnings)
+    read_blocks(&mut Section::of_object(entry, &body), warnings)
 }
 
-fn blocks(storage: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<Vec<RetryJoin>> {
+/// Reads the `retry_join` blocks of a storage stanza.
+fn read_blocks(storage: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<Vec<RetryJoin>> {
     let sections = storage.sections("retry_join", 0);
     let sections = sections.map_err(|_| storage.error("retry_join", NOT_A_BLOCK))?;
 
     let mut joins = Vec::new();
     let mut ignored = Vec::new();
     for mut section in sections {
-        joins.push(block(&mut section, &mut ignored)?);
+        joins.push(read_block(&mut section, &mut ignored)?);
         section.warn_unknown(warnings);
     }
     warnings.extend(ignored.iter().map(Error::to_string));
@@ -167,13 +173,13 @@ fn blocks(storage: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<Vec<R
 }
 
 /// Reads a `retry_join` block. `ignored` receives the mistakes that only cause a warning in a file.
-fn block(block: &mut Section<'_>, ignored: &mut Vec<Error>) -> Result<RetryJoin> {
-    let leader = leader(block, ignored)?;
+fn read_block(block: &mut Section<'_>, ignored: &mut Vec<Error>) -> Result<RetryJoin> {
+    let leader = read_join_address(block, ignored)?;
     let leader_tls_servername = block.text("leader_tls_servername")?;
-    let leader_ca_cert = pem(block, "leader_ca_cert", "leader_ca_cert_file", ignored)?;
+    let leader_ca_cert = read_pem(block, "leader_ca_cert", "leader_ca_cert_file", ignored)?;
 
-    let certificate = pem(block, "leader_client_cert", "leader_client_cert_file", ignored)?;
-    let key = pem(block, "leader_client_key", "leader_client_key_file", ignored)?;
+    let certificate = read_pem(block, "leader_client_cert", "leader_client_cert_file", ignored)?;
+    let key = read_pem(block, "leader_client_key", "leader_client_key_file", ignored)?;
     let leader_client_cert = match (certificate, key) {
         (Some(certificate), Some(key)) => Some((certificate, key)),
         (None, None) => None,
@@ -191,8 +197,9 @@ fn block(block: &mut Section<'_>, ignored: &mut Vec<Error>) -> Result<RetryJoin>
     Ok(RetryJoin { leader, leader_tls_servername, leader_ca_cert, leader_client_cert, location })
 }
 
-fn leader(block: &mut Section<'_>, ignored: &mut Vec<Error>) -> Result<JoinAddress> {
-    let api = leader_url(block, ignored)?;
+/// Reads where a `retry_join` block looks for the cluster: `leader_api_addr` or `auto_join`.
+fn read_join_address(block: &mut Section<'_>, ignored: &mut Vec<Error>) -> Result<JoinAddress> {
+    let api = read_leader_url(block, ignored)?;
     let name = block.parsed("auto_join", host_name_or_search)?;
     let scheme = block.parsed("auto_join_scheme", |scheme| match scheme {
         "http" | "https" => Ok(scheme.to_owned()),
@@ -233,8 +240,9 @@ fn leader(block: &mut Section<'_>, ignored: &mut Vec<Error>) -> Result<JoinAddre
     }
 }
 
-/// Reads `leader_api_addr`. Vault starts with `host:port`, which here means HTTPS, as in `api_addr`.
-fn leader_url(block: &mut Section<'_>, ignored: &mut Vec<Error>) -> Result<Option<String>> {
+/// Reads `leader_api_addr`. Vault also accepts `host:port` without a scheme. Here that means HTTPS,
+/// and adds a mistake to `ignored`.
+fn read_leader_url(block: &mut Section<'_>, ignored: &mut Vec<Error>) -> Result<Option<String>> {
     let Some((entry, text)) = block.scalar("leader_api_addr")? else { return Ok(None) };
 
     let mut url = text.trim().to_owned();
@@ -249,6 +257,7 @@ fn leader_url(block: &mut Section<'_>, ignored: &mut Vec<Error>) -> Result<Optio
     address::api_addr(&url).map(Some).map_err(|problem| entry.error(problem))
 }
 
+/// Reports whether `auto_join` is a search such as `provider=k8s`, instead of a host name.
 fn is_search(auto_join: &str) -> bool {
     auto_join.contains('=')
 }
@@ -265,8 +274,9 @@ fn host_name_or_search(text: &str) -> Result<String, String> {
     Ok(text.to_owned())
 }
 
-/// Reads a setting that is given either as PEM text or as the path of a PEM file.
-fn pem(
+/// Reads a setting that is given as PEM text under the key `text`, or as a path under the key
+/// `file`. If both keys are set, the file wins.
+fn read_pem(
     block: &mut Section<'_>,
     text: &'static str,
     file: &'static str,

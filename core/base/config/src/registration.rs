@@ -21,7 +21,7 @@ pub(crate) fn read(
     env: Environment<'_>,
     warnings: &mut Vec<String>,
 ) -> Option<PodRegistration> {
-    try_read(root, env, warnings).unwrap_or_else(|error| {
+    read_kubernetes(root, env, warnings).unwrap_or_else(|error| {
         warnings.push(format!("{error}; {KEY} has no effect, and the server labels no pod"));
         None
     })
@@ -29,7 +29,8 @@ pub(crate) fn read(
 
 /// Reads the last stanza `service_registration "consul"`.
 pub(crate) fn read_consul(root: &mut Section<'_>, warnings: &mut Vec<String>) -> Option<Stanza> {
-    // `read` reports a stanza without a label.
+    // An error is dropped here, because the function `read` already warns of a stanza without a
+    // label.
     let section = last_of_type(root.sections(KEY, 1).ok()?, "consul", warnings)?;
     let warn = |error| warnings.push(format!("{error}; {KEY} \"consul\" has no effect"));
     Stanza::rest_of(&section).map_err(warn).ok()
@@ -49,7 +50,7 @@ fn last_of_type<'a>(
     last
 }
 
-fn try_read(
+fn read_kubernetes(
     root: &mut Section<'_>,
     env: Environment<'_>,
     warnings: &mut Vec<String>,

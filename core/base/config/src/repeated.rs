@@ -5,7 +5,7 @@
 
 use hcl::{Body, Item, Value};
 
-/// Blocks of which only the last one counts. All other blocks complement each other, or the code
+/// Blocks of which only the last one counts. Other repeated blocks add to each other, or the code
 /// that reads them reports the repetition.
 const SINGLE_BLOCKS: [&str; 1] = ["options"];
 
@@ -25,6 +25,8 @@ pub(crate) fn warn(file: &str, body: &Body, warnings: &mut Vec<String>) {
     }
 }
 
+/// Reports whether an item replaces an earlier one with the same key. Plain values do, and most
+/// blocks do not.
 fn replaces_earlier(item: &Item) -> bool {
     bodies(&item.value).is_empty() || SINGLE_BLOCKS.contains(&item.key.as_str())
 }

@@ -24,7 +24,7 @@ pub struct SealStanza {
     pub name: String,
     /// Priority of the seal. Seals with lower numbers are tried first.
     pub priority: u64,
-    /// Whether the server only uses this seal until another one has replaced it.
+    /// Whether this is the old seal of a migration, which is used only until it is replaced.
     pub disabled: bool,
     /// When the server checks whether the seal works. `None` means never.
     pub health_checks: Option<HealthChecks>,
@@ -83,7 +83,8 @@ pub(crate) fn read(
     }
     apply_seal_type(env, &mut seals);
 
-    // A variable such as AZURE_CLIENT_SECRET would give the plugin the server's credential.
+    // A plugin with a grant for a cloud key must not see the server's credential. A variable such
+    // as AZURE_CLIENT_SECRET would copy the credential into the plugin's settings.
     for seal in &mut seals {
         let mut named = plugins.iter().filter(|plugin| plugin.name == seal.stanza.label);
         seal.ignores_variables |= named.any(PluginStanza::grants_key);
@@ -109,11 +110,13 @@ fn read_one(section: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<Sea
     Ok(SealStanza { stanza, name, priority, disabled, health_checks, ignores_variables })
 }
 
-/// Names the new seal of a migration between two unnamed seals of one type.
+/// Gives the new seal a temporary name, in a migration between two unnamed seals of one type.
 ///
-/// The disabled seal keeps the default name, under which it is stored. The new seal takes over that
-/// name once the disabled stanza is gone. Another migration may come first, so the temporary name
-/// depends on the key. It is stored, so its calculation must not change.
+/// Both seals have their type as their default name. The disabled seal keeps this name, because it
+/// is stored under it. The new seal takes over the name once the disabled stanza is gone.
+///
+/// Another migration may follow before that, so the temporary name contains a hash of the settings
+/// that identify the key. The name is stored, so its calculation must not change.
 fn name_successor(seals: &mut [SealStanza]) {
     let (disabled, enabled): (Vec<_>, Vec<_>) = seals.iter_mut().partition(|seal| seal.disabled);
     for SealStanza { stanza, name, .. } in enabled {
@@ -121,8 +124,9 @@ fn name_successor(seals: &mut [SealStanza]) {
         if *name == stanza.label && stanza.label != "shamir" {
             let key = joined_values(stanza, KEY_NAMES);
             let hash = key.iter().fold(0_u32, |hash, &it| hash.wrapping_mul(257) ^ u32::from(it));
-            // Two services can have keys of one name, and a rollback needs another temporary name.
-            // Only the order of the locations counts, because each node may have its own address.
+            // Both seals may have keys of the same name, in different services. A migration back
+            // then needs another temporary name, so one direction inverts the hash. The locations
+            // are only compared and not hashed, because each node may have its own address.
             let is_reversed = key == joined_values(&old.stanza, KEY_NAMES)
                 && joined_values(stanza, KEY_LOCATIONS) < joined_values(&old.stanza, KEY_LOCATIONS);
             *name = format!("{}-{:08x}", stanza.label, if is_reversed { !hash } else { hash });
@@ -136,7 +140,8 @@ fn joined_values(stanza: &Stanza, keys: &str) -> Vec<u8> {
     values.flat_map(|value| value.bytes().chain([0])).collect()
 }
 
-/// Applies the variable `SEAL_TYPE`, which sets the type of the seal, unless there are several.
+/// Applies the variable `SEAL_TYPE`. It creates a seal of this type if there is none, and changes
+/// the type of a single seal. With several seals, it has no effect.
 fn apply_seal_type(env: Environment<'_>, seals: &mut Vec<SealStanza>) {
     let Some(label) = env.get("SEAL_TYPE") else { return };
     match seals.as_mut_slice() {

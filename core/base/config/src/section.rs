@@ -8,7 +8,7 @@ use hcl::{Block, Body, Item, Value, units};
 
 use crate::error::{Error, Location, Result};
 
-/// The storage backends and seals that this server shares with Vault or OpenBao.
+/// The labels of the storage backends and seals that this server shares with Vault or OpenBao.
 const PROVIDERS: &str = "azure consul dynamodb etcd file gcs inmem mysql postgresql raft s3 \
                          awskms azurekeyvault gcpckms pkcs11 shamir static transit";
 
@@ -37,6 +37,7 @@ impl Entry<'_> {
 /// A configuration stanza, or the top level of all configuration files together.
 pub(crate) struct Section<'a> {
     entries: Vec<Entry<'a>>,
+    /// The keys that a caller has asked for, whether or not the stanza has them.
     read: BTreeSet<&'a str>,
     labels: Vec<&'a str>,
     location: Location,
@@ -97,13 +98,16 @@ impl<'a> Section<'a> {
         }));
     }
 
-    /// Fails if one of `protections` is missing because its key is misspelled. The caller must have
-    /// read all known keys.
+    /// Fails if an unknown key looks like a misspelling of one of `protections`. These are the keys
+    /// without which the server would be less secure. The caller must have read all known keys.
+    ///
+    /// A misspelled key is harmless if its value is off, or if the correct key is set too.
     pub(crate) fn refuse_misspelled(&self, protections: &[&str]) -> Result<()> {
         for entry in self.rest() {
             let Item { key, value, .. } = entry.item;
             let Some(meant) = hcl::nearest(key, self.read.iter().copied()) else { continue };
-            // A key with a whole further word is no typing error.
+            // If the lengths differ by more than two letters, the key is a different word and no
+            // typo.
             let is_typo = protections.contains(&meant) && key.len().abs_diff(meant.len()) <= 2;
             let is_off = value.scalar().is_some_and(|it| it.is_empty() || flag(it) == Ok(false));
             if is_typo && !is_off && self.entries.iter().all(|it| it.item.key != meant) {
@@ -116,8 +120,8 @@ impl<'a> Section<'a> {
         Ok(())
     }
 
-    /// Adds a "has no effect" warning for each of `keys` that the configuration section has, and
-    /// marks the keys as read.
+    /// Adds a "has no effect" warning for each of `keys` that the section has. Marks the keys as
+    /// read.
     pub(crate) fn warn_without_effect(
         &mut self,
         keys: &[&'static str],
@@ -153,7 +157,8 @@ impl<'a> Section<'a> {
         self.entries.retain(|entry| !keys.contains(&entry.item.key.as_str()));
     }
 
-    /// Removes the negative durations among `keys`, with which Vault starts. Returns the warnings.
+    /// Removes the entries with one of `keys` whose value is a negative duration, because Vault
+    /// starts with such values. Returns a warning for each.
     pub(crate) fn discard_negative(&mut self, keys: &[&str]) -> Vec<String> {
         let mut warnings = Vec::new();
         self.entries.retain(|entry| {
@@ -169,7 +174,7 @@ impl<'a> Section<'a> {
         warnings
     }
 
-    /// Returns the last configuration entry with this key.
+    /// Returns the last entry with this key, and marks the key as read.
     pub(crate) fn entry(&mut self, key: &'static str) -> Option<Entry<'a>> {
         self.read.insert(key);
         self.entries.iter().rev().copied().find(|entry| entry.item.key == key)
@@ -290,8 +295,10 @@ impl<'a> Section<'a> {
         }))
     }
 
-    /// Returns the stanzas of providers with this key. Vault's types may have upper-case letters,
-    /// unless a plugin has exactly this name.
+    /// Returns the stanzas of providers with this key, such as `storage`.
+    ///
+    /// A label from [`PROVIDERS`] may have upper-case letters, as in Vault, and is converted to
+    /// lower case. It stays as written if a plugin has exactly this name.
     pub(crate) fn providers(&mut self, key: &'static str) -> Result<Vec<Self>> {
         let plugins = self.sections("plugin", 2).unwrap_or_default();
         let mut sections = self.sections(key, 1)?;
@@ -333,10 +340,12 @@ fn label_keys(stanza: &str) -> Option<&'static [&'static str]> {
     }
 }
 
-/// Reads stanzas such as `listener { type = "tcp" }`, and ignores the labels that they have.
+/// Reads stanzas that give their labels as keys, such as `listener { type = "tcp" }`. Any written
+/// labels are replaced. Returns `None` if the item does not have this form.
 fn labeled_by_keys(item: &Item) -> Option<Vec<Block<'_>>> {
     let keys = label_keys(&item.key)?;
-    // In JSON, a label is one more level of objects.
+    // In JSON, a written label is a nested object and is not in `item.labels`. So a second attempt
+    // assumes one label.
     [item.labels.len(), 1].into_iter().find_map(|labels| {
         let mut blocks = item.blocks(labels).ok()?;
         for block in &mut blocks {
@@ -348,7 +357,8 @@ fn labeled_by_keys(item: &Item) -> Option<Vec<Block<'_>>> {
     })
 }
 
-/// Returns the keys of a stanza that only state its labels.
+/// Returns the keys that only repeat a label of their stanza, such as `type = "tcp"`. They count as
+/// read from the start, so that they cause no warning.
 fn keys_of_labels<'a>(stanza: &str, block: &Block<'a>) -> BTreeSet<&'a str> {
     let mut keys = BTreeSet::new();
     for (&key, &label) in label_keys(stanza).unwrap_or_default().iter().zip(&block.labels) {

@@ -75,6 +75,8 @@ impl Stanza {
         Ok(stanza)
     }
 
+    /// Adds an entry as a setting, or as nested blocks if its value is an object or a list of
+    /// objects.
     fn add(&mut self, entry: Entry<'_>) -> Result<()> {
         let key = &entry.item.key;
         if !entry.item.labels.is_empty() {
@@ -108,6 +110,7 @@ pub(crate) fn scalars(entry: Entry<'_>, body: &Body) -> Result<BTreeMap<String, 
         .collect()
 }
 
+/// Returns a value as the text of a setting. A list is joined with commas.
 fn text(entry: Entry<'_>, value: &Value) -> Result<String> {
     if let Some(text) = value.scalar() {
         return Ok(text.to_owned());

@@ -36,10 +36,11 @@ pub(crate) fn read(
     env: Environment<'_>,
     warnings: &mut Vec<String>,
 ) -> Result<Storages> {
-    let storage = either(root, "storage", "backend", warnings)?;
+    let storage = effective_stanza(root, "storage", "backend", warnings)?;
     let mut section = storage.ok_or_else(|| Error::NoStorage(files.to_owned()))?;
-    let mut ha = either(root, "ha_storage", "ha_backend", warnings)?;
+    let mut ha = effective_stanza(root, "ha_storage", "ha_backend", warnings)?;
 
+    // The order of the fields matters: `rest_of` gives the provider all keys that are still unread.
     let mut storages = Storages {
         api_addr: section.located("redirect_addr")?,
         cluster_addr: section.located("cluster_addr")?,
@@ -82,8 +83,8 @@ fn advertised(stanza: &Stanza) -> Option<(String, Location)> {
     Some((url, stanza.location.clone()))
 }
 
-/// Returns the stanzas with this name or with its old name, each with its key. Vault uses the last
-/// one: a later file takes precedence, and within a file the present name does.
+/// Returns the stanzas with the key `name` or its deprecated form `old`, each with its key. The
+/// last one takes precedence, as in Vault: a later file wins, and within a file `name` wins.
 pub(crate) fn by_precedence<'a>(
     root: &mut Section<'a>,
     name: &'static str,
@@ -100,8 +101,9 @@ pub(crate) fn by_precedence<'a>(
     Ok(sections)
 }
 
-/// Returns the stanza that takes precedence, and adds a warning for each other one.
-fn either<'a>(
+/// Returns the stanza that takes precedence, and adds a warning for each other one. Fails if one
+/// file has the same key twice.
+fn effective_stanza<'a>(
     root: &mut Section<'a>,
     name: &'static str,
     old: &'static str,

@@ -44,9 +44,9 @@ const WITHOUT_EFFECT: &[&str] = &[
 const FILTERS: &[(&str, &str)] = &[("filter_default", ALL_METRICS), ("prefix_filter", ALL_METRICS)];
 const ALL_METRICS: &str = "each client that may read sys/metrics gets all metrics";
 
-const USAGE_PERIOD: Duration = Duration::from_mins(10);
+const USAGE_PERIOD_DEFAULT: Duration = Duration::from_mins(10);
 const USAGE_PERIOD_MIN: Duration = Duration::from_secs(1);
-const CARDINALITY: usize = 500;
+const CARDINALITY_DEFAULT: usize = 500;
 const CARDINALITY_MAX: usize = 100_000;
 
 /// Settings of the `telemetry` stanza.
@@ -80,11 +80,12 @@ pub(crate) fn read(root: &mut Section<'_>, warnings: &mut Vec<String>) -> Result
     section.warn_unknown(warnings);
     Ok(Telemetry {
         prometheus_metrics: retention != Some(Duration::ZERO),
-        usage_gauge_period: period.unwrap_or_default().unwrap_or(Some(USAGE_PERIOD)),
-        maximum_gauge_cardinality: cardinality.unwrap_or_default().unwrap_or(CARDINALITY),
+        usage_gauge_period: period.unwrap_or_default().unwrap_or(Some(USAGE_PERIOD_DEFAULT)),
+        maximum_gauge_cardinality: cardinality.unwrap_or_default().unwrap_or(CARDINALITY_DEFAULT),
     })
 }
 
+/// Parses `usage_gauge_period`. Returns `None` for `none` and zero, which turn the counts off.
 fn parse_period(text: &str) -> Result<Option<Duration>, String> {
     match units::duration(text) {
         Ok(Duration::ZERO) => Ok(None),
@@ -96,7 +97,7 @@ fn parse_period(text: &str) -> Result<Option<Duration>, String> {
 
 fn parse_cardinality(text: &str) -> Result<usize, String> {
     match text.parse() {
-        Ok(0) => Ok(CARDINALITY),
+        Ok(0) => Ok(CARDINALITY_DEFAULT),
         Ok(count @ 1..=CARDINALITY_MAX) => Ok(count),
         _ => Err(format!("must be a number from 1 to {CARDINALITY_MAX}, not \"{text}\"")),
     }

@@ -1,4 +1,6 @@
 //! The key `witness`, and the settings that a witness must not have.
+//!
+//! A witness is a Raft voter without a seal. It stores encrypted data, and never becomes active.
 
 use crate::{
     error::{Error, Result},

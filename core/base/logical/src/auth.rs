@@ -92,17 +92,20 @@ pub struct Login {
     pub internal: crate::Data,
     /// Name of the user in the auth method, which links the login to an identity.
     pub alias: Option<Alias>,
-    /// All names of a user who has several, the preferred one first. The first of them that is an
-    /// entity alias already replaces `alias`.
+    /// All names of a user who has several, the preferred one first. If an entity already has an
+    /// alias with one of these names, the first such name normally replaces `alias`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub alias_candidates: Vec<Alias>,
-    /// The candidates that count only if a login has used the alias, and nobody has changed it since.
+    /// The names in `alias_candidates` that are former names of the user. The entity alias with
+    /// such a name counts only if it is unchanged since a login used it. An operator may have
+    /// prepared it for the next owner of the name.
     #[serde(skip)]
     pub kept_aliases: Vec<String>,
-    /// Whether the user has had the name of `alias` under a release up to 0.5.0 already.
+    /// Whether a release up to 0.5.0 had already tied the name in `alias` to this user. An upgrade
+    /// must not change the entity of such a user.
     #[serde(skip)]
     pub has_older_binding: bool,
-    /// Further names that may or may not be the user's.
+    /// Further names that may or may not be the user's; see [`UnboundName`].
     #[serde(skip)]
     pub unbound_names: Vec<UnboundName>,
     /// Shared records that the node stores for a handler that can write only local data.
@@ -125,8 +128,10 @@ pub struct Login {
     pub quota_role: String,
 }
 
-/// A name that grants nothing, because it may have been another user's. A login must still not evade
-/// the restrictions of this name.
+/// A name of which the auth method cannot tell whether it belongs to the user who logs in.
+///
+/// The name grants nothing, because it may have been another user's. But the login must not evade
+/// the restrictions that a login under this name would have.
 #[derive(Clone, Debug)]
 pub struct UnboundName {
     /// The entity alias that a login under this name would use.

@@ -50,9 +50,10 @@ pub trait Backend: Send + Sync {
         self.describe().endpoints.into_iter().find(|it| it.pattern.matches(path, |_, _| ()))
     }
 
-    /// Returns the paths of other endpoints that reach the same object. A policy that denies one of
-    /// them also denies `path`. All paths are relative to the mount. The `parameters` of the request
-    /// can name the object too.
+    /// Returns the *twins* of a path: the paths of other endpoints that reach the same object.
+    ///
+    /// A policy that denies a twin also denies `path`. All paths are relative to the mount. The
+    /// `parameters` of the request can name the object too.
     fn twins(&self, path: &str, parameters: &crate::Data) -> Vec<crate::Twin> {
         let _ = (path, parameters);
         Vec::new()
@@ -105,8 +106,9 @@ pub trait Backend: Send + Sync {
         Ok(None)
     }
 
-    /// Returns the names under which an auth method keeps the lockout and the tokens of the user who
-    /// logs in as `name`, the canonical one first. Returns none if names count as they are written.
+    /// Returns the names under which an auth method keeps the lockout and the tokens of the user
+    /// who logs in as `name`. The canonical name is first. An empty list means that only `name`
+    /// itself counts.
     async fn user_names(&self, view: &dyn View, name: &str) -> Result<Vec<String>> {
         let _ = (view, name);
         Ok(Vec::new())
@@ -121,7 +123,7 @@ pub trait Backend: Send + Sync {
         Err(Error::invalid("lease is not renewable"))
     }
 
-    /// Checks that the user of a login may go on, and returns the new terms of the token.
+    /// Checks that the user of a login still has access, and returns the terms of the renewed token.
     async fn renew_login(&self, call: LoginRenewal<'_>) -> Result<LoginTerms> {
         let _ = call;
         Err(Error::invalid("lease is not renewable"))
@@ -135,8 +137,9 @@ pub trait Backend: Send + Sync {
         Ok(())
     }
 
-    /// Returns a name for the system that the revocation of a lease calls. Each name gets its own queue,
-    /// so their number must not grow with the leases. `path` is that of the lease's request.
+    /// Returns a name for the external system that the revocation of a lease calls. Each name gets
+    /// its own queue, so the number of names must not grow with the leases. `path` is the path of
+    /// the request that created the lease.
     fn lease_destination(&self, path: &str, internal: &Data) -> String {
         let _ = (path, internal);
         String::new()
@@ -187,7 +190,8 @@ pub trait Backend: Send + Sync {
         RecoveryRules::DEFAULT
     }
 
-    /// Reports whether all intents free space, and so may use the reserve of a full storage backend.
+    /// Reports whether all intents of this backend free space. They may then use the reserve: the
+    /// space that a full storage backend keeps for deletions and revocations.
     fn intents_free_space(&self) -> bool {
         false
     }

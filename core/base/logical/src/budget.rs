@@ -52,6 +52,7 @@ fn subtract_members(left: usize, members: &Data) -> Option<usize> {
         .try_fold(left, |left, (name, value)| subtract(left.checked_sub(name.len())?, value))
 }
 
+/// Subtracts the estimated size of a value from `left`. Returns `None` if the value is larger.
 fn subtract(left: usize, value: &Value) -> Option<usize> {
     match value {
         Value::String(text) => left.checked_sub(size(text)),

@@ -37,7 +37,7 @@ const EARLY_NAMES_MAX: usize = 65_536;
 
 static SHARED: Load = Load::new();
 
-/// The concurrent reads of all callers.
+/// The counters of the concurrent reads of all callers in the process.
 struct Load {
     /// Number of callers that have wanted to run more than one read.
     callers: AtomicUsize,
@@ -50,7 +50,7 @@ impl Load {
     }
 }
 
-/// The part of a [`Load`] that belongs to one caller.
+/// One caller's part of a [`Load`]. The caller counts in `Load::callers` until this is dropped.
 struct Share<'a> {
     load: &'a Load,
     reads: usize,
@@ -68,6 +68,8 @@ impl<'a> Share<'a> {
         self.load.reads.fetch_sub(std::mem::replace(&mut self.reads, reads), Relaxed);
     }
 
+    /// Reports whether the caller may start another read. It must be below its equal part of the
+    /// limit, and all callers together must be below the limit.
     fn has_room(&self) -> bool {
         let limit = limit_after(backoff::throttling::elapsed());
         self.reads * self.load.callers.load(Relaxed) < limit
@@ -82,7 +84,8 @@ impl Drop for Share<'_> {
     }
 }
 
-/// Returns the number of concurrent reads at this time after the last throttled read.
+/// Returns the limit on concurrent reads. `throttled` is the time since the storage backend last
+/// throttled a read. The limit starts again at 1 then, and grows with each [`RECOVERY_STEP`].
 fn limit_after(throttled: Option<Duration>) -> usize {
     let steps = throttled.map_or(usize::MAX, |time| time.div_duration_f64(RECOVERY_STEP) as usize);
     steps.clamp(1, READS_MAX)
@@ -105,6 +108,8 @@ where
     run(&SHARED, items.into_iter().map(read))
 }
 
+/// Implements [`read_each`]. Each poll collects the finished reads, and then starts as many new
+/// ones as the caller's [`Share`] allows.
 fn run<'a, T, F>(
     load: &'a Load,
     reads: impl Iterator<Item = F> + Send + 'a,
@@ -126,7 +131,8 @@ where
             }
 
             let has_more = finished.errors.is_empty() && waiting.size_hint().1 != Some(0);
-            // Without budget, the running reads wait for the scheduler and not for the storage.
+            // A further read helps only if the running ones wait for the storage. Once the task has
+            // used up its budget (see `budget`), they wait for Tokio's scheduler instead.
             let wants_more = has_more && !running.is_empty() && has_budget_remaining();
             if wants_more && share.is_none() {
                 share = Some(Share::new(load));
@@ -136,6 +142,7 @@ where
             }
 
             let has_room = wants_more && share.as_ref().is_some_and(Share::has_room);
+            // One read may always run, so that no caller waits for another.
             let may_start = has_room || (has_more && running.is_empty());
             if !may_start {
                 break;
@@ -204,7 +211,9 @@ struct Folders {
     unlisted: BTreeSet<String>,
     /// First pages that the walk has not asked for yet.
     early: BTreeMap<String, Page>,
+    /// Total number of names in `early`.
     early_names: usize,
+    /// Number of folders that the walk has entered.
     visited: usize,
 }
 
@@ -220,7 +229,7 @@ impl Folders {
 
     /// Removes and returns the folders to list together with `folder`.
     fn take_following(&mut self, folder: &str) -> Vec<String> {
-        // A walk passes the root and one subfolder even if it needs only one key.
+        // The first two folders do not count: a walk enters them even if it needs only one key.
         let count = self.visited.saturating_sub(2).min(READS_MAX - 1);
         let count = if self.early_names < EARLY_NAMES_MAX { count } else { 0 };
         let following: Vec<String> =
@@ -259,6 +268,7 @@ impl<T: KeyTree<Error = Error> + ?Sized> KeyTree for ReadAhead<'_, T> {
 
     async fn children(&self, folder: &str, after: &str, limit: usize) -> Result<Page> {
         let mut listed = vec![folder.to_owned()];
+        // Only the first page of a folder is read in advance.
         if after.is_empty() {
             let mut folders = self.folders();
             if let Some(page) = folders.enter(folder) {
@@ -270,7 +280,8 @@ impl<T: KeyTree<Error = Error> + ?Sized> KeyTree for ReadAhead<'_, T> {
         let pages = read_each(listed, |name| async move {
             let limit = if name == folder { limit } else { limit.min(EARLY_PAGE_MAX) };
             let page = self.tree.children(&name, after, limit).await;
-            // The walk may never reach another folder. Otherwise it repeats the failed listing.
+            // The error of a listing in advance is dropped, because the walk may never reach that
+            // folder. If it does, it repeats the listing.
             if name != folder && page.is_err() {
                 return Ok(None);
             }

@@ -13,12 +13,14 @@ use jiff::{SignedDuration, Timestamp};
 /// Time by which the clock of another node may be ahead without being wrong.
 pub const AHEAD_MAX: SignedDuration = SignedDuration::from_mins(5);
 
-/// Reports whether a stored time stems from a wrong clock, so that nothing may wait for it.
+/// Reports whether a stored time is so far ahead of `now` that a wrong clock must have produced it.
+/// Callers must not wait for such a time.
 pub fn is_ahead(time: Timestamp, now: Timestamp) -> bool {
     time.duration_since(now) > AHEAD_MAX
 }
 
-/// Reports whether a Unix time has the digits of a date, such as 20301231 or 203012312359.
+/// Reports whether a number that should be a Unix time looks like a date in digits. The forms are
+/// `YYYYMMDD`, `YYYYMMDDhh` and `YYYYMMDDhhmm`.
 pub fn resembles_date(seconds: i64) -> bool {
     match seconds {
         19_700_101..=99_991_231 | 197_001_010_000..=219_912_312_359 => true,

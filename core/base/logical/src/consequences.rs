@@ -8,10 +8,11 @@ pub type Condition = fn(&EndpointInfo, &Data) -> bool;
 /// The declared consequences of one operation of an endpoint.
 #[derive(Clone, Copy, Debug)]
 pub struct Consequences {
-    /// Selects the requests that free space or block access. They may use the reserve of a full
-    /// storage backend.
+    /// Selects the requests that free space or block access. They may use the reserve: the space
+    /// that a full storage backend keeps for such writes.
     pub may_use_reserve: Condition,
-    /// Whether the operation may leave [tokens](crate::Backend::live_tokens) valid.
+    /// Whether [tokens](crate::Backend::live_tokens) may stay valid although the operation changes
+    /// their user or role.
     pub leaves_tokens: bool,
     /// Warning about what stays valid on the other clusters of a performance replication.
     pub on_other_clusters: Option<&'static str>,

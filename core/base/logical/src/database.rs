@@ -57,7 +57,7 @@ pub trait DatabasePlugins: Send + Sync {
 /// A plugin that is set up for one connection. Dropping it closes the connection.
 #[async_trait]
 pub trait DatabasePlugin: Send + Sync {
-    /// Reports whether the plugin still runs, answers, and is the one of the catalog.
+    /// Reports whether the plugin still runs and answers, and is still the program in the catalog.
     async fn is_current(&self) -> Result<bool>;
 
     /// Creates a user, and returns the name that the plugin has chosen. So the call must not be
@@ -73,7 +73,7 @@ pub trait DatabasePlugin: Send + Sync {
     ) -> Result<()>;
 }
 
-/// The order to create a user of a database.
+/// The parameters for creating a user of a database.
 #[derive(Clone, Copy)]
 pub struct NewDatabaseUser<'a> {
     /// Display name of the client's token, for the name of the user.
@@ -88,8 +88,8 @@ pub struct NewDatabaseUser<'a> {
     pub statements: &'a [String],
     /// Statements that undo a failed creation.
     pub rollback_statements: &'a [String],
-    /// Memo of the request. After a timeout, it has the name of the user as a [late](Memo::take_late)
-    /// `String`.
+    /// Memo of the request. If the call times out, it continues, and [`Memo::take_late`] returns it
+    /// as a `Late<String>` that yields the name of the user.
     pub memo: &'a Memo,
 }
 

@@ -1,4 +1,7 @@
 //! The properties of an endpoint that the node needs in order to authorize a request.
+//!
+//! Policies can restrict parameters. So [`EndpointInfo`] also converts each parameter to the form
+//! that the handler uses, and policies judge that form.
 
 use policy::{Parameter, ParameterConverter, PathAuth, Verbatim};
 use serde_json::Value;
@@ -23,7 +26,7 @@ pub struct EndpointInfo {
     pub ignores_case: bool,
     /// Whether the path `a/` never leads to the object `a`.
     pub keeps_final_slash: bool,
-    /// Whether the endpoint may have [twins](crate::Backend::twins).
+    /// Whether other endpoints may reach the same object ([twins](crate::Backend::twins)).
     pub has_twins: bool,
     /// Whether the twins also matter for a caller whose policies deny nothing.
     pub has_protecting_twins: bool,
@@ -31,7 +34,8 @@ pub struct EndpointInfo {
     pub is_patch: bool,
     /// What the requested operation declares about its consequences.
     pub consequences: &'static crate::Consequences,
-    /// Whether a write or a deletion may change what the readiness check tries.
+    /// Whether a write or a deletion may change the mount's
+    /// [dependencies](crate::Backend::dependencies), which the readiness check probes.
     pub changes_dependencies: bool,
     /// Whether the endpoint takes a wrapping token, either as the parameter `token` or as the token
     /// of the request.
@@ -63,8 +67,8 @@ impl EndpointInfo {
         self.fields.iter().find(|field| field.name == name)
     }
 
-    /// Reports whether `field` is an older name, and the request also has a value under the current
-    /// name. As in Vault, an empty list is such a value, but an empty text is not.
+    /// Reports whether `field` is a deprecated name, and the request `given` also has a value under
+    /// the current name. As in Vault, an empty list counts as a value, but an empty text does not.
     pub fn supersedes(&self, field: &Field, given: &Data) -> bool {
         let current = field.alias_of.and_then(|name| given.get(name));
         let current = current.and_then(|value| field.decode(value, self.is_patch).ok()?);
@@ -81,7 +85,8 @@ impl EndpointInfo {
 
     /// Converts a parameter that the endpoint does not declare under this name.
     fn convert_undeclared(&self, name: &str, value: &Value) -> Parameter {
-        // A rule may use the name that a setting has at another endpoint.
+        // A policy may name a setting that this endpoint takes under another name. The value is
+        // then converted like that of the endpoint's own parameter.
         if let Some(own) = self.fields.iter().find(|it| it.stands_for == Some(name)) {
             let name = name.to_owned();
             return Parameter { name, is_set: false, ..self.convert(own.name, value) };
@@ -94,7 +99,7 @@ impl EndpointInfo {
     /// Returns a value in the form in which the handler uses it.
     fn used_value(&self, field: &Field, value: &Value) -> Value {
         let used = match field.decode(value, self.is_patch) {
-            Ok(Some(decoded)) => meaning(field, decoded.into_owned()),
+            Ok(Some(decoded)) => normalize(field, decoded.into_owned()),
             // The endpoint rejects a value that cannot be decoded.
             Ok(None) | Err(_) => value.clone(),
         };
@@ -103,13 +108,14 @@ impl EndpointInfo {
         parser.and_then(|(_, parse)| parse(used.as_str()?)).unwrap_or(used)
     }
 
-    /// Reports whether the result of [`used_value`](Self::used_value) sets anything.
+    /// Reports whether the result of [`used_value`](Self::used_value) sets anything. If it does
+    /// not, the parameter does not meet the `required_parameters` of a policy.
     fn has_content(&self, field: &Field, used: &Value) -> bool {
         match used.as_object() {
             Some(members) if !field.members.is_empty() => {
                 members.iter().any(|(member, value)| self.is_member_set(field.name, member, value))
             }
-            // A secret may be empty.
+            // The data of a secret counts even if it is an empty object.
             Some(members) => field.format == ValueFormat::Parameters || !members.is_empty(),
             None => !is_empty(used),
         }
@@ -171,7 +177,8 @@ impl ParameterConverter for EndpointInfo {
         let other = field.stands_for?;
         let value = field.decode(value, self.is_patch).ok()??;
 
-        // A duration of zero sets another duration, but no point in time.
+        // Zero is a valid value for another duration. If the other parameter has another type, such
+        // as a point in time, zero means that nothing is set.
         let has_other_type = self.field(other).is_some_and(|it| it.kind != field.kind);
         let is_unset = *value == "" || (has_other_type && *value == 0);
         (!is_unset).then_some(other)
@@ -198,12 +205,14 @@ impl ParameterConverter for EndpointInfo {
     }
 }
 
+/// Reports whether a value is `null`, an empty text, or a list of only such values.
 fn is_empty(value: &Value) -> bool {
     value.is_null() || value == "" || value.as_array().is_some_and(|all| all.iter().all(is_empty))
 }
 
-/// Returns what a decoded value means in the format of its field.
-fn meaning(field: &Field, decoded: Value) -> Value {
+/// Returns a decoded value in the one form that its field's format gives to all equal spellings.
+/// For example, the duration `"1m"` becomes 60.
+fn normalize(field: &Field, decoded: Value) -> Value {
     match (field.format, decoded) {
         (ValueFormat::Duration, Value::String(text)) => {
             duration::seconds(&text).map_or(Value::String(text), Value::from)

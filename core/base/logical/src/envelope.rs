@@ -33,6 +33,7 @@ impl Serialize for Envelope<'_> {
         }
 
         let mut map = serializer.serialize_map(None)?;
+        // `members` is `None` unless the data must be repeated at the top level.
         for (name, value) in members.as_deref().into_iter().flatten() {
             map.serialize_entry(name, value)?;
         }

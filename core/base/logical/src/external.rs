@@ -28,7 +28,8 @@ pub trait Programs: Send + Sync {
     /// Returns the kinds and names under which clients may register programs.
     fn registrable(&self) -> Vec<(ProgramKind, String)>;
 
-    /// Makes each mount look its program up again before its next call.
+    /// Marks the programs that the mounts have looked up as outdated. Each mount then looks its
+    /// program up again before its next call.
     fn outdate(&self);
 
     /// Makes each mount of a plugin start a new process before its next call. Reports whether the
@@ -97,7 +98,8 @@ pub struct PluginState {
 /// The further operations of a [`Backend`] that an external plugin serves.
 #[async_trait]
 pub trait PluginBackend: Send + Sync {
-    /// Starts the plugin unless it runs. Only then does the backend know which paths need a token.
+    /// Starts the plugin unless it runs. Before that, the backend does not know which paths need a
+    /// token.
     async fn ready(&self) -> Result<()>;
 
     /// Starts the plugin in a new process, after its running calls.
@@ -106,8 +108,8 @@ pub trait PluginBackend: Send + Sync {
     /// Reports whether the plugin has stored entries of its write-ahead log. Does not start it.
     async fn has_unfinished_work(&self) -> Result<bool>;
 
-    /// Asks the plugin to undo the work of all these entries, however new they are. So the mount must
-    /// have no running requests.
+    /// Asks the plugin to undo the work of all entries in its write-ahead log, even the newest. So
+    /// the mount must have no running requests.
     async fn roll_back_all(&self, mount: &MountInfo) -> Result<()>;
 
     /// Returns the plugin's OpenAPI document, whose paths are relative to the mount.

@@ -23,7 +23,8 @@ pub struct Field {
     pub alias_of: Option<&'static str>,
     /// What `null` means as the value of the parameter.
     pub null: NullMeaning,
-    /// Another parameter for the same setting. Unlike with `alias_of`, the handler gets both.
+    /// Another parameter that chooses the same setting, so that a policy's restrictions for it hold
+    /// for this parameter too. Unlike with `alias_of`, the handler gets both parameters.
     pub stands_for: Option<&'static str>,
     /// The members of an object that take effect. If this is empty, all do.
     pub members: &'static [&'static str],
@@ -37,7 +38,7 @@ pub struct Field {
 pub enum NullMeaning {
     /// The empty value of the type, as in Vault: `""`, 0, `false`, `[]` or `{}`.
     Empty,
-    /// The default of a choice of words.
+    /// This word, which is the default of a parameter that takes one of several words.
     Word(&'static str),
     /// The parameter counts as missing.
     Missing,
@@ -58,13 +59,14 @@ impl Field {
         Ok(match (self.kind, value) {
             (_, Value::Null) => self.decode_null(value, is_patch),
             (_, Value::String(text)) if self.format == ValueFormat::CommaSeparated => {
-                check_items(text)?;
+                check_item_count(text)?;
                 Some(Cow::Borrowed(value))
             }
             (FieldType::String, Value::String(_))
             | (FieldType::Map, Value::Object(_))
             | (FieldType::Any, _) => Some(Cow::Borrowed(value)),
-            // A name in a path may end in a blank.
+            // Unlike the items of other lists, paths are not trimmed, because a name may end in a
+            // space.
             (FieldType::List, Value::Array(items)) if self.format == ValueFormat::Path => {
                 Some(Cow::Owned(convert_all(items, text)?.into()))
             }
@@ -145,10 +147,10 @@ impl FieldType {
             Self::List => list(value).map(Value::from),
             Self::IntList => match value {
                 Value::Array(items) => convert_all(items, int),
-                other => convert_all(&list(other)?, |text| digits(text)),
+                other => convert_all(&list(other)?, |text| parse_integer(text)),
             }
             .map(Value::from),
-            Self::Map => merged(value)
+            Self::Map => merge_objects(value)
                 .map(Value::Object)
                 .ok_or_else(|| unconvertible("map[string]interface {}", value)),
             Self::Pairs => pairs(value),
@@ -169,11 +171,11 @@ impl FieldType {
 }
 
 /// Returns the members of an object, or of a list of objects. Of equal names, the last one counts.
-fn merged(value: &Value) -> Option<Data> {
+fn merge_objects(value: &Value) -> Option<Data> {
     match value {
         Value::Object(members) => Some(members.clone()),
         Value::Array(items) => {
-            let objects = items.iter().filter(|item| !item.is_null()).map(merged);
+            let objects = items.iter().filter(|item| !item.is_null()).map(merge_objects);
             Some(objects.collect::<Option<Vec<_>>>()?.into_iter().flatten().collect())
         }
         _ => None,
@@ -185,6 +187,7 @@ fn inner_text(value: &Value) -> Result<String, String> {
     if value.is_null() { Ok(String::new()) } else { text(value) }
 }
 
+/// Converts a scalar to a string. Booleans become `1` and `0`.
 fn text(value: &Value) -> Result<String, String> {
     match value {
         Value::String(text) => Ok(text.clone()),
@@ -201,7 +204,7 @@ fn int(value: &Value) -> Result<i64, String> {
             .as_i64()
             .or_else(|| exact_integer(number.as_f64()?))
             .ok_or_else(|| format!("'' cannot parse value as 'int': {number} is out of range")),
-        Value::String(text) => digits(text),
+        Value::String(text) => parse_integer(text),
         Value::Bool(flag) => Ok(i64::from(*flag)),
         other => Err(unconvertible("int", other)),
     }
@@ -214,7 +217,8 @@ fn exact_integer(number: f64) -> Option<i64> {
     (number.fract() == 0.0 && number.abs() < 9.0e15).then_some(number as i64)
 }
 
-fn digits(text: &str) -> Result<i64, String> {
+/// Parses an integer, which may have the prefix `0x`, `0o` or `0b`. An empty text is 0.
+fn parse_integer(text: &str) -> Result<i64, String> {
     if text.is_empty() {
         return Ok(0);
     }
@@ -252,6 +256,7 @@ fn seconds(value: &Value) -> Result<i64, String> {
     }
 }
 
+/// Converts a list, a comma-separated string or a single value to trimmed strings.
 fn list(value: &Value) -> Result<Vec<String>, String> {
     match value {
         Value::Array(items) => convert_all(items, |item| Ok(inner_text(item)?.trim().to_owned())),
@@ -259,14 +264,14 @@ fn list(value: &Value) -> Result<Vec<String>, String> {
         Value::Object(members) if members.is_empty() => Ok(Vec::new()),
         Value::String(text) if text.trim().is_empty() => Ok(Vec::new()),
         Value::String(text) => {
-            check_items(text)?;
+            check_item_count(text)?;
             Ok(text.split(',').map(|item| item.trim().to_owned()).collect())
         }
         other => convert_all(std::slice::from_ref(other), text),
     }
 }
 
-fn check_items(text: &str) -> Result<(), String> {
+fn check_item_count(text: &str) -> Result<(), String> {
     match text.split(',').nth(LIST_ITEMS_MAX) {
         Some(_) => Err(format!("the list has more than {LIST_ITEMS_MAX} items")),
         None => Ok(()),
@@ -293,8 +298,9 @@ fn convert_all<T, U>(
     Err(format!("decoding failed due to the following error(s):\n\n{}", errors.join("\n")))
 }
 
+/// Converts objects, or a list of `key=value` strings, to an object with string values.
 fn pairs(value: &Value) -> Result<Value, String> {
-    if let Some(members) = merged(value) {
+    if let Some(members) = merge_objects(value) {
         let pair = |(key, member): (String, Value)| Ok((key, inner_text(&member)?));
         return members.into_iter().map(pair).collect();
     }
@@ -305,6 +311,7 @@ fn pairs(value: &Value) -> Result<Value, String> {
     list(value)?.iter().filter(|pair| !pair.is_empty()).map(split).collect()
 }
 
+/// Returns Vault's error text for a value of the wrong type, with the type names of Go.
 fn unconvertible(want: &str, value: &Value) -> String {
     format!("'' expected type '{want}', got unconvertible type '{}'", type_name(value))
 }

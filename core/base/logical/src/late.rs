@@ -1,4 +1,7 @@
-//! Results that reach no client, because they come too late. The node revokes their secrets.
+//! Handling of requests whose client has left, or whose result comes after a timeout.
+//!
+//! A *late* call continues after its request has failed, and may still create a secret. No client
+//! gets that secret, so the node revokes it.
 
 use std::{
     future::poll_fn,
@@ -32,8 +35,11 @@ tokio::task_local! {
 }
 
 impl Memo {
-    /// Passes a call that still runs to the caller, at most once for each type `T`. If a detached
-    /// call fails, the node waits for its [`LateSecret`] and revokes it.
+    /// Stores a call that still runs, so that the caller of the handler can [take](Self::take_late)
+    /// it. Call this at most once for each type `T`.
+    ///
+    /// If a [detached](Self::is_detached) call fails, the node waits for its [`LateSecret`] and
+    /// revokes it.
     pub fn set_late<T: 'static>(&self, result: Late<T>) {
         self.insert(LateKey, Arc::new(Mutex::new(Some(result))));
     }
@@ -45,7 +51,8 @@ impl Memo {
     }
 }
 
-/// Completes a request whose client has disconnected or has got a timeout.
+/// Wraps the rest of a request whose client has disconnected or has got a timeout. Inside the
+/// returned future, [`has_client_left`] is true.
 pub fn without_client<F: Future>(request: F) -> impl Future<Output = F::Output> {
     WITHOUT_CLIENT.scope((), request)
 }

@@ -5,7 +5,9 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-/// The results that a request keeps when a conflict repeats its handler.
+/// A cache for one request. It keeps the results of slow work when a conflict repeats the handler.
+///
+/// An entry is found by its key, and by the types of its key and its value.
 #[derive(Default)]
 pub struct Memo {
     entries: Mutex<Vec<Box<dyn Any + Send>>>,
@@ -16,8 +18,10 @@ pub struct Memo {
 struct Detached;
 
 impl Memo {
-    /// Reports whether this is the last call of the handler, which no conflict repeats. Such a call
-    /// may change other systems, but cannot write to its view.
+    /// Reports whether this call of the handler is *detached*: it is the last call, and no conflict
+    /// repeats it. Such a call may change other systems, but cannot write to its view.
+    ///
+    /// A handler asks for such a call with [`Response::pending`](crate::Response::pending).
     pub fn is_detached(&self) -> bool {
         self.get::<_, ()>(&Detached).is_some()
     }

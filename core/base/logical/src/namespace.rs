@@ -29,7 +29,8 @@ impl Namespace {
         Self { id: Arc::from(ROOT_NAMESPACE), path: Arc::default(), uuid: Arc::default() }
     }
 
-    /// Returns the flag, after a space, with which a suggested command reaches this namespace.
+    /// Returns ` -namespace=PATH`, with its leading space, for a command that a message suggests.
+    /// Returns an empty text for the root namespace.
     pub fn flag(&self) -> String {
         match &*self.path {
             "" => String::new(),

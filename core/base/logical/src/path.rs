@@ -1,4 +1,4 @@
-//! The checks of an API path, whether a URL or a parameter has it.
+//! Checks of API paths, both in URLs and in parameters.
 
 use crate::{Error, Result};
 
@@ -16,7 +16,7 @@ pub fn is_relative(path: &str) -> bool {
     path.split_terminator('/').any(|segment| matches!(segment, "" | "." | ".."))
 }
 
-/// Returns a warning if no URL can have this path.
+/// Returns a warning if no request can have this path, because [`check`] rejects it.
 pub fn warning(path: &str) -> Option<String> {
     let error = check("a path", path).err()?;
     Some(format!("This path matches no request, because {}.", error.public))

@@ -25,13 +25,14 @@ impl Pattern {
         let mut pattern = self.0;
         let mut rest = path;
         loop {
-            if let Some((name, tail)) = rest_name(pattern) {
-                let text = if tail.is_empty() { Some(rest) } else { before(rest, tail) };
+            if let Some((name, tail)) = split_wildcard(pattern) {
+                let text = if tail.is_empty() { Some(rest) } else { before_suffix(rest, tail) };
                 return text.inspect(|text| capture(name, text)).is_some();
             }
 
-            let (want, want_rest) = split(pattern);
-            let (got, got_rest) = split(rest);
+            // `want` is the next segment of the pattern, and `got` is the next segment of the path.
+            let (want, want_rest) = split_first_segment(pattern);
+            let (got, got_rest) = split_first_segment(rest);
             match want.strip_prefix(':') {
                 Some(_) if got.is_empty() => return false,
                 Some(name) => capture(name, got),
@@ -43,7 +44,7 @@ impl Pattern {
                 (None, None | Some("")) => return true,
                 (None, Some(_)) => return false,
                 // `data/:path*` also matches `data`, with an empty `path`.
-                (Some(next), None) => match rest_name(next) {
+                (Some(next), None) => match split_wildcard(next) {
                     Some((name, "")) => {
                         capture(name, "");
                         return true;
@@ -66,7 +67,7 @@ impl Pattern {
 }
 
 /// Splits a pattern that starts with `:name*` into the name and the literal text that follows.
-fn rest_name(pattern: &'static str) -> Option<(&'static str, &'static str)> {
+fn split_wildcard(pattern: &'static str) -> Option<(&'static str, &'static str)> {
     let named = pattern.strip_prefix(':')?;
     let end = named.bytes().position(|byte| matches!(byte, b'*' | b'/'))?;
     let (name, tail) = named.split_at_checked(end)?;
@@ -74,12 +75,13 @@ fn rest_name(pattern: &'static str) -> Option<(&'static str, &'static str)> {
 }
 
 /// Returns the part of `path` before the suffix `tail`, if that part is not empty.
-fn before<'p>(path: &'p str, tail: &str) -> Option<&'p str> {
+fn before_suffix<'p>(path: &'p str, tail: &str) -> Option<&'p str> {
     let path = path.strip_suffix('/').unwrap_or(path);
     path.strip_suffix(tail).filter(|middle| !middle.is_empty())
 }
 
-fn split(text: &str) -> (&str, Option<&str>) {
+/// Returns the first segment, and the text after the first slash if there is one.
+fn split_first_segment(text: &str) -> (&str, Option<&str>) {
     // Segments are short, so a plain loop is faster than `split_once`.
     match text.bytes().position(|byte| byte == b'/').and_then(|end| text.split_at_checked(end)) {
         Some((head, tail)) => (head, tail.get(1..)),

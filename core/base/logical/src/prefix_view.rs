@@ -20,12 +20,14 @@ pub const LOCAL: &str = "local/";
 pub struct PrefixView<'a> {
     inner: &'a dyn View,
     prefix: Cow<'a, str>,
+    /// Whether this is a view of local data, which lies below [`LOCAL`].
     is_local: bool,
     /// Whether [`View::get`] reads like [`View::peek`].
     peeks: bool,
     /// The only data that may be written. `None` allows shared and local data.
     writes: Option<Writes>,
-    /// With [`Writes::SharedOrLocal`], the data of the first write to this view or its local view.
+    /// With [`Writes::SharedOrLocal`], which of the two the first write has changed. This view and
+    /// its local view share the cell, so that later writes cannot change the other kind.
     chosen: Option<Arc<OnceLock<Writes>>>,
 }
 
@@ -41,7 +43,8 @@ impl<'a> PrefixView<'a> {
         Self { is_local: true, ..Self::new(storage, LOCAL) }
     }
 
-    /// Makes the view refuse all writes that an endpoint has not declared.
+    /// Makes the view reject all writes that an endpoint has not declared. If the view already has
+    /// a different restriction, it becomes read-only.
     #[must_use]
     pub fn allowing(self, writes: Writes) -> Self {
         let agrees = self.writes.is_none_or(|before| before == writes);
@@ -67,6 +70,8 @@ impl<'a> PrefixView<'a> {
         full
     }
 
+    /// Returns the full key for a write. Fails if the view does not allow writes to its kind of
+    /// data. With [`Writes::SharedOrLocal`], the first call fixes the allowed kind.
     fn writable_key(&self, key: &str) -> Result<String> {
         let needed = if self.is_local { Writes::Local } else { Writes::Shared };
         let chosen = self.chosen.as_ref().map(|chosen| *chosen.get_or_init(|| needed));
@@ -137,6 +142,8 @@ impl View for PrefixView<'_> {
         if self.is_local {
             return self.clone();
         }
+        // The local view has the same prefix below `local/`, and inherits the restriction of
+        // writes.
         let mut local = self.inner.local();
         local.prefix.to_mut().push_str(&self.prefix);
         local.chosen = local.chosen.or_else(|| self.chosen.clone());

@@ -1,11 +1,14 @@
 //! Writes JSON records, and keeps the fields that only a newer release knows.
 //!
-//! The type of a record decides what is unknown. A member is a candidate if decoding and encoding
-//! the old record loses it. That also happens to known members, such as a default value or a former
-//! name. So a candidate is kept only if the type ignores it even when it appears twice, which serde
-//! rejects for each declared field. serde offers no list of a type's fields that covers `flatten`.
+//! serde drops unknown fields, and offers no list of a type's fields that covers `flatten`. So this
+//! module finds the unknown fields by experiment:
 //!
-//! Kept members are inserted into the text of the new record, so all its other bytes stay the same.
+//! 1. It decodes the old record and encodes it again. Each member that gets lost is a *candidate*.
+//! 2. Known members can get lost too, such as a default value or a former name. So each candidate
+//!    is inserted twice into the new record. serde rejects that for a declared field, but ignores
+//!    an unknown one.
+//! 3. The ignored candidates are inserted into the text of the new record, whose other bytes stay
+//!    the same.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,7 +26,8 @@ mod tests;
 const VALUE_BYTES: usize = 1024;
 /// Maximum number of distinct names that a record keeps. The check of each name decodes the record.
 const NAMES_MAX: usize = 256;
-/// Members that identify an object. An object with another identity inherits no fields.
+/// Names of the members that identify an object. If the new object has another identity than the
+/// old one, it is a different object and inherits no fields.
 const IDENTITY: [&str; 5] = ["id", "uuid", "kid", "pkcs8", "created"];
 
 /// Decodes a record and encodes it again. Only this step is compiled for each type of record.
@@ -74,7 +78,8 @@ pub fn keep_unknown(old: Option<&[u8]>, new: Bytes, recode: Recode) -> Bytes {
     old.and_then(|old| merge(old, &new, recode)).map_or(new, Bytes::from)
 }
 
-/// Returns `None` if there is nothing to keep.
+/// Returns the text of `new` with the unknown fields of `old`, or `None` if there is nothing to
+/// keep.
 fn merge(old: &[u8], new: &[u8], recode: Recode) -> Option<String> {
     let old = str::from_utf8(old).ok()?;
     let new = str::from_utf8(new).ok()?;
@@ -83,35 +88,38 @@ fn merge(old: &[u8], new: &[u8], recode: Recode) -> Option<String> {
     }
 
     let mut found = Vec::new();
-    collect(old.trim(), str::from_utf8(&recode(old)?).ok()?, new, &mut found);
+    find_candidates(old.trim(), str::from_utf8(&recode(old)?).ok()?, new, &mut found);
     if found.is_empty() {
         return None;
     }
+    // `insert` needs the candidates in the order of their positions in the new record.
     found.sort_by_key(|it| closing_brace(new, it.object));
 
     let expected = recode(new)?;
     let means_the_same = |json: &String| recode(json).is_some_and(|it| it == expected);
     let is_ignored = |name: &&str| {
         let named = found.iter().filter(|it| it.name == *name);
-        // A declared field rejects the second member. A map rejects one of the values, or changes.
+        // The probe inserts the member twice, with values of different types. A declared field
+        // rejects the repetition. A map rejects one of the values, or gains an entry.
         let probe = insert(new, named.flat_map(|it| [(it, "true"), (it, "[[]]")]));
         probe.as_ref().is_some_and(means_the_same)
     };
     let names = BTreeSet::from_iter(found.iter().map(|it| it.name.as_str()));
     let unknown = BTreeSet::from_iter(names.into_iter().take(NAMES_MAX).filter(is_ignored));
 
+    // The last filter makes sure that the kept members do not change what the record decodes to.
     let kept = found.iter().filter(|it| unknown.contains(it.name.as_str()));
     insert(new, kept.map(|it| (it, it.value))).filter(means_the_same)
 }
 
 /// Finds the candidates in a value. `known` is the old value after decoding and encoding. The
 /// recursion follows only values that serde has decoded, so serde limits its depth.
-fn collect<'a>(old: &'a str, known: &str, new: &'a str, found: &mut Vec<Candidate<'a>>) {
+fn find_candidates<'a>(old: &'a str, known: &str, new: &'a str, found: &mut Vec<Candidate<'a>>) {
     if old == known {
         return;
     }
     if old.starts_with('[') {
-        return collect_in_array(old, known, new, found);
+        return find_candidates_in_array(old, known, new, found);
     }
 
     let object = new;
@@ -122,8 +130,9 @@ fn collect<'a>(old: &'a str, known: &str, new: &'a str, found: &mut Vec<Candidat
         return;
     }
     for (name, value) in old {
+        // A member is a candidate if neither the recoded old record nor the new record has it.
         match (known.get(&name), new.get(&name)) {
-            (Some(known), Some(new)) => collect(value.get(), known.get(), new.get(), found),
+            (Some(known), Some(new)) => find_candidates(value.get(), known.get(), new.get(), found),
             (None, None) => {
                 let name = Value::String(name).to_string();
                 found.push(Candidate { object, name, value: value.get() });
@@ -133,8 +142,14 @@ fn collect<'a>(old: &'a str, known: &str, new: &'a str, found: &mut Vec<Candidat
     }
 }
 
-/// Pairs the elements by their identity, or else by their content, because positions can change.
-fn collect_in_array<'a>(old: &'a str, known: &str, new: &'a str, found: &mut Vec<Candidate<'a>>) {
+/// Finds the candidates in the elements of an array. Positions can change, so old and new elements
+/// are paired by their identity, or else by their content.
+fn find_candidates_in_array<'a>(
+    old: &'a str,
+    known: &str,
+    new: &'a str,
+    found: &mut Vec<Candidate<'a>>,
+) {
     let old = elements(old);
     let known = elements(known);
     if old.len() != known.len() {
@@ -142,13 +157,15 @@ fn collect_in_array<'a>(old: &'a str, known: &str, new: &'a str, found: &mut Vec
     }
 
     let mut by_key = BTreeMap::<&str, Vec<&str>>::new();
+    // The order is reversed, so that `pop` returns elements with equal keys in their original
+    // order.
     for element in elements(new).into_iter().rev() {
         by_key.entry(element_key(element)).or_default().push(element);
     }
 
     for (old, known) in old.into_iter().zip(known) {
         if let Some(new) = by_key.get_mut(element_key(known)).and_then(Vec::pop) {
-            collect(old, known, new, found);
+            find_candidates(old, known, new, found);
         }
     }
 }
@@ -166,6 +183,7 @@ fn element_key(json: &str) -> &str {
     members(json).and_then(|all| identity(&all)).unwrap_or(json)
 }
 
+/// Returns the value of the first member in [`IDENTITY`] that an object has.
 fn identity<'a>(members: &Members<'a>) -> Option<&'a str> {
     let values = IDENTITY.iter().filter_map(|name| members.get(*name).copied());
     // In a map of objects, a user may have given one of these names to an entry.

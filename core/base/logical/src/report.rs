@@ -40,6 +40,7 @@ pub fn warn_early(text: impl AsRef<str>) -> Option<String> {
     Some(Vec::from_iter(text.lines().map(str::trim)).join(" "))
 }
 
+/// Sends a report without waiting. Returns `false` if no client listens, or its queue is full.
 fn send(report: Report) -> bool {
     LISTENER.try_with(|listener| listener.try_send(report).is_ok()).unwrap_or(false)
 }

@@ -37,8 +37,8 @@ pub struct Response {
     /// Whether the members of `data` also appear at the top level of the body, as older `sys/`
     /// endpoints do.
     pub top_level_data: bool,
-    /// Whether the response body consists of the members of `data` only, as for the endpoints of
-    /// key holders. Such a response is wrapped only if a policy requires that.
+    /// Whether the response body consists of the members of `data` only, as for the endpoints
+    /// that take unseal keys. Such a response is wrapped only if a policy requires that.
     pub only_data: bool,
     /// Lease terms of the secret in `data`.
     pub lease: Option<LeaseTerms>,
@@ -94,11 +94,12 @@ pub struct Response {
     pub is_repeatable: bool,
     /// Type of the mount that has answered. The pipeline sets it.
     pub mount_type: Option<Box<str>>,
-    /// Action that the node takes after the request is committed and audited.
+    /// Action that the node takes after the request is committed and audited, such as sealing
+    /// itself.
     pub then: Option<NodeAction>,
 }
 
-/// The revocation of a prefix for which a response waits.
+/// The revocation of all leases below a prefix, for which a response waits.
 #[derive(Clone, Debug)]
 pub struct AwaitedRevocation {
     /// Prefix of lease IDs.
@@ -112,6 +113,7 @@ pub struct AwaitedRevocation {
 impl AwaitedRevocation {
     /// Starts the time limit, or continues the limit of an earlier attempt of the request.
     pub fn start(memo: &Memo, prefix: &str, must_finish: bool) -> Self {
+        // The key `()` is enough, because the memo also finds an entry by the type of its value.
         memo.get(&()).unwrap_or_else(|| {
             let prefix = prefix.trim_matches('/').to_owned();
             let revocation = Self { prefix, must_finish, started: Instant::now() };
@@ -169,7 +171,8 @@ impl Response {
         Self::default()
     }
 
-    /// Creates the response of a handler that needs a detached call.
+    /// Creates the response of a handler that has only checked its request. The pipeline then calls
+    /// the handler once more, [detached](Memo::is_detached).
     pub fn pending() -> Self {
         Self { is_pending: true, ..Self::default() }
     }

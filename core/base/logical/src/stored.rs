@@ -10,7 +10,7 @@ pub struct StoredFeature {
     pub format: u32,
     /// Storage key within the mount, or a folder with a trailing `/`.
     pub prefix: &'static str,
-    /// Examines the key within the mount, and the value.
+    /// Reports whether an entry uses the feature. Gets the key within the mount, and the value.
     pub is_used: fn(&str, &[u8]) -> bool,
 }
 

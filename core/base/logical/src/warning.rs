@@ -82,7 +82,8 @@ impl Warnings {
         self.at(Place::Body).map(|it| it.text.as_str()).collect()
     }
 
-    /// Returns the codes of the warnings in the body, as the value of their header.
+    /// Returns the codes of the warnings in the body, as the value of their header. Returns `None`
+    /// if there are no such warnings, or too many for a header.
     pub fn codes(&self) -> Option<String> {
         let names = Vec::from_iter(self.at(Place::Body).map(|it| it.reason.name()));
         (1..=CODES_MAX).contains(&names.len()).then(|| names.join(","))
@@ -152,22 +153,24 @@ impl Response {
 
 tokio::task_local! {
     /// Set while a request runs the task that it waits for.
-    static OF_TASK: Cell<Option<Warning>>;
+    static TASK_WARNING: Cell<Option<Warning>>;
 }
 
 /// Passes a warning from a backend's task to the request that waits for the task, if there is one.
 /// A later warning replaces an earlier one.
 pub fn warn_from_task(warning: impl Into<Warning>) {
-    let _ = OF_TASK.try_with(|slot| slot.set(Some(warning.into())));
+    let _ = TASK_WARNING.try_with(|slot| slot.set(Some(warning.into())));
 }
 
 impl Memo {
     /// Runs the task that a request waits for, and keeps its [warning](warn_from_task) until the
     /// final response exists.
     pub async fn run_task<T>(&self, task: impl Future<Output = T>) -> T {
-        let noted = async { (task.await, OF_TASK.with(Cell::take)) };
-        let (result, warning) = OF_TASK.scope(Cell::new(None), noted).await;
+        let noted = async { (task.await, TASK_WARNING.with(Cell::take)) };
+        let (result, warning) = TASK_WARNING.scope(Cell::new(None), noted).await;
         if let Some(warning) = warning {
+            // The key `()` is enough, because the memo also finds an entry by the type of its
+            // value.
             self.insert((), warning);
         }
         result

@@ -34,14 +34,18 @@ pub enum CertificateDecoder {
     Pem,
 }
 
-/// Reads the settings. Unusable ones disable only the logins with a certificate, not the server.
+/// Reads the settings. Returns `None` if the listener names no such header.
+///
+/// Unusable settings do not stop the server. They cause a warning, and give rules under which no
+/// certificate can log in at this listener.
 pub(super) fn read(
     section: &mut Section<'_>,
     forwarded_for: Option<&ForwardedFor>,
     proxy_protocol: Option<&ProxyProtocol>,
     warnings: &mut Vec<String>,
 ) -> Result<Option<CertificateHeader>> {
-    let decoders = decoders(&section.list(VAULT_DECODERS)?, &section.list(OPENBAO_DECODERS)?);
+    let decoders =
+        choose_decoders(&section.list(VAULT_DECODERS)?, &section.list(OPENBAO_DECODERS)?);
     let Some(name) = section.text(HEADER)? else {
         for key in [VAULT_DECODERS, OPENBAO_DECODERS] {
             warn(section, key, &format!("has no effect without {HEADER}"), warnings);
@@ -74,7 +78,7 @@ pub(super) fn read(
 }
 
 /// Returns the decoders of Vault's key, or else those of OpenBao's. Returns `None` for an unknown name.
-fn decoders(vault: &[String], openbao: &[String]) -> Option<Vec<CertificateDecoder>> {
+fn choose_decoders(vault: &[String], openbao: &[String]) -> Option<Vec<CertificateDecoder>> {
     let parse = |name: &String| match name.to_ascii_uppercase().as_str() {
         "URL" => Some(CertificateDecoder::Url),
         "BASE64" | "RFC9440" => Some(CertificateDecoder::Base64),

@@ -48,7 +48,8 @@ pub(super) fn read(
         return Ok(None);
     }
 
-    // Vault's documentation says that both are on by default, but Vault has them off.
+    // Vault's documentation says that both `reject_*` settings are on by default, but Vault has
+    // them off. So an operator who omits them may wrongly expect that other clients are rejected.
     if not_present.is_none() || not_present == Some(true) && not_authorized.is_none() {
         let text = format!(
             "does not keep other clients out; set {NOT_PRESENT} and {NOT_AUTHORIZED} to true to \

@@ -59,10 +59,11 @@ pub(super) fn read(
     warnings: &mut Vec<String>,
 ) -> Result<Vec<ResponseHeaders>> {
     let blocks = section.sections("custom_response_headers", 1)?;
-    blocks.iter().map(|block| by_status(block, warnings)).collect()
+    blocks.iter().map(|block| read_status_block(block, warnings)).collect()
 }
 
-fn by_status(block: &Section<'_>, warnings: &mut Vec<String>) -> Result<ResponseHeaders> {
+/// Reads the headers for one status pattern. Skips the headers with unusable names, with a warning.
+fn read_status_block(block: &Section<'_>, warnings: &mut Vec<String>) -> Result<ResponseHeaders> {
     let label = block.label(0);
     let status = StatusPattern::parse(&label).ok_or_else(|| {
         block.error(&label, "must be \"default\", a class like \"4xx\" or a status like \"404\"")
@@ -71,7 +72,7 @@ fn by_status(block: &Section<'_>, warnings: &mut Vec<String>) -> Result<Response
     let mut headers = Vec::new();
     for entry in block.rest() {
         let name = &entry.item.key;
-        let value = value(entry)?;
+        let value = read_value(entry)?;
         let problem = if name.to_ascii_lowercase().starts_with("x-vault-") {
             "headers that begin with X-Vault- are the server's own"
         } else if name.is_empty() || !name.bytes().all(is_token) {
@@ -86,7 +87,7 @@ fn by_status(block: &Section<'_>, warnings: &mut Vec<String>) -> Result<Response
 }
 
 /// Returns the value of a header. Line breaks, such as those of a heredoc, become spaces.
-fn value(entry: Entry<'_>) -> Result<String> {
+fn read_value(entry: Entry<'_>) -> Result<String> {
     // A string is not split at commas, because a header value may contain them.
     let values = match &entry.item.value {
         list @ Value::List(_) => texts(list),
@@ -97,6 +98,7 @@ fn value(entry: Entry<'_>) -> Result<String> {
     Ok(values.join("; "))
 }
 
+/// Reports whether a header name may contain this byte (`tchar` in RFC 9110).
 fn is_token(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&byte)
 }

@@ -66,9 +66,9 @@ pub(super) fn timeouts(
     section: &mut Section<'_>,
     warnings: &mut Vec<String>,
 ) -> Result<HttpTimeouts> {
-    let mut timeout = |key: &'static str, default: u64| -> Result<Option<Duration>> {
+    let mut timeout = |key: &'static str, default_seconds: u64| -> Result<Option<Duration>> {
         warnings.extend(section.discard_negative(&[key]));
-        let timeout = section.duration(key)?.unwrap_or(Duration::from_secs(default));
+        let timeout = section.duration(key)?.unwrap_or(Duration::from_secs(default_seconds));
         Ok(Some(timeout).filter(|timeout| !timeout.is_zero()))
     };
     Ok(HttpTimeouts {

@@ -103,11 +103,14 @@ pub(super) fn read(
     warnings: &mut Vec<String>,
 ) -> Result<Option<TlsSettings>> {
     let disabled = section.is_on("tls_disable")?;
+    // Without TLS, an invalid value of these keys must not stop the server.
     if disabled {
         section.discard(&["tls_min_version", "tls_max_version", "tls_disable_client_certs"]);
     }
 
-    let certificate = certificate(section);
+    // All keys are read even without TLS, so that none is reported as unknown. An error about the
+    // certificate counts only below, if the listener needs these files.
+    let certificate = read_certificate_files(section);
     let min_version = min_version(section, warnings)?;
     let max_version = section.parsed("tls_max_version", version)?.unwrap_or(TlsVersion::Tls13);
     let cipher_suites = section.list("tls_cipher_suites")?;
@@ -125,8 +128,10 @@ pub(super) fn read(
         return Ok(None);
     }
 
-    // Vault never uses TLS on a Unix socket.
-    let is_plain = matches!(bind, Bind::Unix(_)) && key_vault.is_none() && lacks_files(section);
+    // Vault never uses TLS on a Unix socket. So such a listener needs no `tls_disable`, unless it
+    // has a certificate or requires client certificates.
+    let is_plain =
+        matches!(bind, Bind::Unix(_)) && key_vault.is_none() && lacks_certificate_files(section);
     if is_plain && client_certificates != ClientCertificates::Required {
         return Ok(None);
     }
@@ -135,6 +140,8 @@ pub(super) fn read(
         return Err(section.error("tls_min_version", problem));
     }
 
+    // The server downloads a certificate from Key Vault into one file, together with its key. The
+    // listener must then notice each new version of this file.
     let (certificate, auto_reload) = match key_vault.map(|it| &it.cache_file) {
         Some(file) => {
             let files = CertificateFiles::Pem { cert_file: file.clone(), key_file: file.clone() };
@@ -154,11 +161,11 @@ pub(super) fn read(
     }))
 }
 
-fn lacks_files(section: &mut Section<'_>) -> bool {
-    matches!(certificate(section), Err(Error::NoCertificate { .. }))
+fn lacks_certificate_files(section: &mut Section<'_>) -> bool {
+    matches!(read_certificate_files(section), Err(Error::NoCertificate { .. }))
 }
 
-fn certificate(section: &mut Section<'_>) -> Result<CertificateFiles> {
+fn read_certificate_files(section: &mut Section<'_>) -> Result<CertificateFiles> {
     let cert_file = section.path("tls_cert_file")?;
     let key_file = section.path("tls_key_file")?;
     let pkcs12_file = section.path("tls_pkcs12_file")?;

@@ -1,8 +1,11 @@
 //! Environment variables for the settings of seals.
 //!
-//! As in Vault, a variable with the suffix `_<name>` belongs to the seal with this name. A variable
-//! without the suffix replaces a setting only in the preferred seal of its type. Otherwise it could
-//! give all seals of this type the same key.
+//! As in Vault, a variable with the suffix `_<name>` belongs to the seal with this name, and always
+//! applies. A variable without a suffix follows its `Rule`.
+//!
+//! The *preferred* seal of a type is the first one by priority, with disabled seals last. Only
+//! there may a variable without a suffix replace a setting. Otherwise the variable could give all
+//! seals of this type the same key.
 
 use std::collections::BTreeMap;
 
@@ -32,8 +35,8 @@ enum Rule {
     ProviderReads,
 }
 
-/// A setting, its variables in the order of precedence, and their rule. A name with a leading `_`
-/// stands for the names with the server's prefixes.
+/// A setting, its variables in the order of precedence, and their rule. A leading `_` in a
+/// variable's name stands for each of the server's prefixes, such as `VAULT_`.
 type Row = (&'static str, &'static [&'static str], Rule);
 
 const STATIC: &[Row] = &[
@@ -106,8 +109,8 @@ const GOOGLE: &[Row] = &[
     ("crypto_key", &["GCPCKMS_WRAPPER_CRYPTO_KEY", "_GCPCKMS_SEAL_CRYPTO_KEY"], Override),
 ];
 
-/// Groups of settings that give the same thing in different forms. If a stanza has one of them, no
-/// variable with the rule [`Fallback`] supplies another one.
+/// Groups of settings that give the same thing in different forms. If a stanza has one setting of a
+/// group, no variable with the rule [`Fallback`] supplies another setting of that group.
 const ALTERNATIVES: [&[&str]; 3] = [
     &["tls_ca_cert", "tls_ca_cert_bytes", "tls_ca_path"],
     &["tls_client_cert", "tls_client_cert_bytes"],
@@ -163,14 +166,15 @@ pub(super) fn exist_for(label: &str) -> bool {
 /// because these may be secrets.
 pub(super) fn apply(env: Environment<'_>, seals: &mut [SealStanza], warnings: &mut Vec<String>) {
     let mut seals: Vec<_> = seals.iter_mut().collect();
+    // In this order, the first seal of each type is the preferred one.
     seals.sort_by_key(|seal| (seal.disabled, seal.priority));
 
-    let mut labels = Vec::new();
+    let mut seen_types = Vec::new();
     // The variables that have selected the key of a seal, each with the name of the seal.
     let mut keys: Vec<(String, String)> = Vec::new();
     for seal in seals {
-        let is_preferred = !labels.contains(&seal.stanza.label);
-        labels.push(seal.stanza.label.clone());
+        let is_preferred = !seen_types.contains(&seal.stanza.label);
+        seen_types.push(seal.stanza.label.clone());
         if seal.ignores_variables {
             continue;
         }
@@ -204,6 +208,7 @@ fn apply_to(
 ) -> Vec<(&'static str, String)> {
     let SealStanza { stanza, name, .. } = seal;
     let mut applied: Vec<(&'static str, String)> = Vec::new();
+    // The variables for this seal's name come first, because the first one that applies wins.
     for suffix in [format!("_{name}"), String::new()] {
         for &(setting, variables, rule) in rows(&stanza.label) {
             if applied.iter().any(|(done, _)| *done == setting) {
@@ -212,7 +217,7 @@ fn apply_to(
             let found = variables.iter().find_map(|it| env.variable(&format!("{it}{suffix}")));
             let Some((variable, value)) = found else { continue };
 
-            let key = key_in(stanza, setting);
+            let key = key_or_alias(stanza, setting);
             let written = stanza.settings.get(key).filter(|written| !written.is_empty());
             let applies = match (rule, written) {
                 _ if !suffix.is_empty() => true,
@@ -221,7 +226,7 @@ fn apply_to(
                 (_, None) => supplies(stanza, setting, rule),
             };
 
-            if written.is_some_and(|written| differ(written, &variable, &value)) {
+            if written.is_some_and(|written| differs_from_variable(written, &variable, &value)) {
                 let outcome = match applies {
                     true => "the seal uses the variable".to_owned(),
                     false => format!("the seal uses the setting; {variable}_{name} replaces it"),
@@ -241,7 +246,8 @@ fn apply_to(
     applied
 }
 
-/// Returns the settings of a plugin's key grant, completed like those of the seal `label`.
+/// Returns the settings of a plugin's grant for a cloud key, completed from the environment
+/// variables of the bundled seal `label`, such as `awskms`.
 ///
 /// A variable may be meant for another seal of the same type. So no variable replaces a setting, and
 /// a grant that names its key gets only the variables for its login.
@@ -302,7 +308,7 @@ fn completes_access_key(stanza: &Stanza, setting: &str) -> bool {
 }
 
 /// Returns the key under which a stanza contains a setting: its name, or an alias.
-fn key_in(stanza: &Stanza, setting: &'static str) -> &'static str {
+fn key_or_alias(stanza: &Stanza, setting: &'static str) -> &'static str {
     let has = |key: &str| stanza.settings.contains_key(key);
     let alias = PKCS11_ALIASES.into_iter().find(|&(name, alias)| {
         stanza.label == "pkcs11" && name == setting && !has(name) && has(alias)
@@ -312,6 +318,6 @@ fn key_in(stanza: &Stanza, setting: &'static str) -> &'static str {
 
 /// Reports whether the text of a setting differs from a variable. `env://NAME` equals the variable
 /// `NAME`.
-fn differ(written: &str, variable: &str, value: &str) -> bool {
+fn differs_from_variable(written: &str, variable: &str, value: &str) -> bool {
     written != value && written.strip_prefix("env://") != Some(variable)
 }

@@ -1,4 +1,7 @@
-//! A scan that shows for most writes, without decoding, that the old record has no unknown field.
+//! A fast check that lets most writes skip the search for unknown fields.
+//!
+//! If the new record has every member of the old one, the write loses nothing. The scan compares
+//! the *paths* of members, such as `config.ttl`, and decodes no values.
 
 /// The multiplier of the 64-bit FNV hash.
 const FNV_PRIME: u64 = 0x0100_0000_01b3;
@@ -32,14 +35,17 @@ fn paths(json: &str) -> Vec<u64> {
         next += 1;
         match byte {
             b'"' => {
-                text = string(json.as_bytes().get(next..).unwrap_or_default());
+                text = string_content(json.as_bytes().get(next..).unwrap_or_default());
                 next += text.len() + 1;
             }
             b':' => {
+                // Leading digits are skipped, so that numbered members share one path.
                 let name = text.iter().copied().skip_while(u8::is_ascii_digit);
                 path = name.fold(mix(parent, b'"'), mix);
                 found.push(path);
             }
+            // An object's members have the path of its own member as their parent. After the
+            // object, that path is current again, for the next element of an array.
             b'{' => outer.push(std::mem::replace(&mut parent, path)),
             b'}' => path = std::mem::replace(&mut parent, outer.pop().unwrap_or_default()),
             _ => {}
@@ -53,7 +59,7 @@ fn mix(hash: u64, byte: u8) -> u64 {
 }
 
 /// Returns the text before the first quote that is not escaped.
-fn string(rest: &[u8]) -> &[u8] {
+fn string_content(rest: &[u8]) -> &[u8] {
     // Most texts are short names, for which a plain loop is faster than a search.
     let mut end = 0;
     while let Some(&byte) = rest.get(end).filter(|byte| **byte != b'"') {
