@@ -127,7 +127,8 @@ fn copy_access(old: &fs::Metadata, file: &File) -> io::Result<bool> {
 
     let mut mode = old.mode() & 0o777;
     if !keeps_group {
-        // A different group gets no more access than all other users had.
+        // The file now has another group, which must get no more access than all other users had.
+        // `mode << 3` moves the bits of the other users to the position of the group's bits.
         mode &= 0o707 | (mode << 3);
     }
     file.set_permissions(Permissions::from_mode(mode))?;
@@ -136,6 +137,7 @@ fn copy_access(old: &fs::Metadata, file: &File) -> io::Result<bool> {
     Ok(keeps_owner && keeps_group)
 }
 
+/// Returns the directory that contains `path`, which is `.` for a bare file name.
 fn directory(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }

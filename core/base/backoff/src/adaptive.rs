@@ -12,8 +12,9 @@ const CALM_PERIOD: Duration = Duration::from_secs(20);
 pub struct AdaptiveTimeout {
     min: Duration,
     max: Duration,
-    /// The timeout at the time `needed_at`.
+    /// The timeout at the time `needed_at`. The present timeout decays from this value.
     peak: Duration,
+    /// Time at which a measurement last needed more than half of the timeout.
     needed_at: Instant,
 }
 
@@ -23,9 +24,10 @@ impl AdaptiveTimeout {
         Self { min, max: max.max(min), peak: min, needed_at: Instant::now() }
     }
 
-    /// Returns the present timeout.
+    /// Returns the present timeout: the peak, halved once for each calm period since then.
     pub fn get(&self) -> Duration {
         let calm_periods = self.needed_at.elapsed().as_secs() / CALM_PERIOD.as_secs();
+        // The limit of 16 halvings keeps the shift from overflowing.
         self.round_up(self.peak / (1 << calm_periods.min(16)))
     }
 
@@ -44,6 +46,7 @@ impl AdaptiveTimeout {
         self.require(self.max);
     }
 
+    /// Rounds a time up to a multiple of the minimum, within the limits.
     fn round_up(&self, time: Duration) -> Duration {
         let steps = time.as_nanos().div_ceil(self.min.as_nanos().max(1));
         self.min.saturating_mul(u32::try_from(steps).unwrap_or(u32::MAX)).clamp(self.min, self.max)

@@ -1,9 +1,11 @@
-//! The start of a permission that must not outlast its time.
+//! A start time for measuring how long a time-limited permission, such as a lease, has run.
 
 use std::time::{Duration, Instant, SystemTime};
 
-/// A time on two clocks. The monotonic clock stands still while the machine is suspended, and the
-/// system's clock can be set back.
+/// A point in time, read from both the monotonic clock and the system's clock.
+///
+/// Either clock alone can show too little elapsed time. The monotonic clock stands still while the
+/// machine is suspended, and the system's clock can be set back.
 #[derive(Clone, Copy, Debug)]
 pub struct Moment(Instant, SystemTime);
 

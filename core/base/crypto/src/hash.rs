@@ -85,6 +85,7 @@ impl Default for Sha256 {
     }
 }
 
+/// Copies a hash into an array. `N` must be the length of the algorithm's output.
 fn to_array<const N: usize>(digest: &digest::Digest) -> [u8; N] {
     let mut out = [0; N];
     out.copy_from_slice(digest.as_ref());

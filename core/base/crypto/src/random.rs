@@ -45,8 +45,9 @@ pub fn secret(length: usize) -> Secret<Vec<u8>> {
 pub fn base62(length: usize) -> String {
     let mut out = String::with_capacity(length);
     while out.len() < length {
-        // Six bits select a character, and the two other values are rejected. With the spare
-        // bytes, one call of the generator is nearly always enough.
+        // Six bits of a byte give 64 values. 62 of them select a character, and the other two are
+        // skipped, which avoids a bias. The spare bytes make up for skipped ones, so one call of
+        // the generator is nearly always enough.
         let missing = length - out.len();
         let drawn = secret(missing + missing / 16 + 7);
         let digits = drawn.expose().iter().filter_map(|byte| BASE62.get(usize::from(byte % 64)));
@@ -90,7 +91,7 @@ pub fn indices(lengths: &[usize]) -> Vec<usize> {
     numbers.zip(lengths).map(|(&random, &length)| index_from(random, length)).collect()
 }
 
-/// 128 random bits leave no measurable bias.
+/// Reduces 128 random bits to an index below `length`. So many bits leave no measurable bias.
 fn index_from(random: [u8; 16], length: usize) -> usize {
     let index = u128::from_le_bytes(random).checked_rem(length as u128);
     index.and_then(|index| usize::try_from(index).ok()).unwrap_or(0)

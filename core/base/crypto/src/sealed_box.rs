@@ -9,6 +9,7 @@ use crate::{Aead, Error, Hmac, Result, Secret, aead::NONCE_BYTES, random};
 
 /// Length of a private or public key.
 pub const KEY_BYTES: usize = 32;
+/// Label in the derivation of the AES key, which separates it from other uses of the secret.
 const CONTEXT: &[u8] = b"strongroom sealed box";
 
 /// Returns the public key of a private key. Any 32 random bytes are a private key.
@@ -23,6 +24,7 @@ pub fn seal(recipient: &[u8; KEY_BYTES], message: &[u8]) -> Result<Vec<u8>> {
     let sender = public_key(&private)?;
     let aead = shared_key(&private, recipient, [&sender, recipient])?;
     let mut sealed = sender.to_vec();
+    // A fixed nonce is safe, because each message has its own AES key.
     aead.seal_onto([0; NONCE_BYTES], &[], message, &mut sealed)?;
     Ok(sealed)
 }
@@ -38,6 +40,8 @@ fn load(private: &Secret<[u8; KEY_BYTES]>) -> Result<PrivateKey> {
     PrivateKey::from_private_key(&X25519, private.expose()).map_err(|_| Error::AgreementKey)
 }
 
+/// Derives the AES key of one message from our private key and the `other` side's public key. Both
+/// sides pass the public keys of the sender and the recipient in this order.
 fn shared_key(
     private: &Secret<[u8; KEY_BYTES]>,
     other: &[u8; KEY_BYTES],

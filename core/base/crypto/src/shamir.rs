@@ -30,6 +30,8 @@ pub fn split(secret: &[u8], shares: usize, threshold: usize) -> Result<Vec<Secre
     let mut parts: Vec<(u8, Vec<u8>)> =
         xs.into_iter().take(shares).map(|x| (x, Vec::with_capacity(secret.len() + 1))).collect();
 
+    // Each byte of the secret is the constant term of its own random polynomial. A share gets the
+    // value of this polynomial at its x coordinate.
     let mut polynomial = Zeroizing::new(vec![0; threshold]);
     for &byte in secret {
         random::fill(&mut polynomial);
@@ -56,6 +58,8 @@ pub fn combine(shares: &[Secret<Vec<u8>>]) -> Result<Secret<Vec<u8>>> {
     let parts = parse(shares)?;
     let length = parts.first().map_or(0, |(_, ys)| ys.len());
     let mut secret = vec![0; length];
+    // Lagrange interpolation at x = 0: the secret is a weighted sum of the shares. In GF(2⁸), both
+    // addition and subtraction are XOR.
     for (at, &(x, ys)) in parts.iter().enumerate() {
         let others = parts.iter().enumerate().filter(|&(other, _)| other != at);
         // The Lagrange basis polynomial of this share, at zero.

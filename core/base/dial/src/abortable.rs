@@ -21,8 +21,8 @@ use tokio::{
 #[cfg(all(test, target_os = "linux"))]
 mod tests;
 
-/// Time after its deadline in which a write to a cluster's storage must arrive, or never. The write
-/// gate assumes this limit.
+/// Maximum time after its deadline at which a write may still arrive at a cluster's storage. The
+/// write gate relies on this limit.
 pub const WRITE_DELAY_MAX: Duration = Duration::from_secs(5);
 /// Amount of unsent data above which the kernel accepts no more. On a slow link, a paused process
 /// would otherwise keep sending megabytes.
@@ -54,8 +54,10 @@ struct State {
 }
 
 impl Abortable {
-    /// Takes over a connection, with [`OnClose::Discard`]. On Linux, the kernel also gives it up
-    /// before unacknowledged data is older than `delay_max`. That works while the process is paused.
+    /// Takes over a connection, with [`OnClose::Discard`].
+    ///
+    /// On Linux, the kernel also aborts the connection before unacknowledged data is older than
+    /// `delay_max`. That works even while the process is paused.
     pub fn new(stream: TcpStream, delay_max: Duration) -> io::Result<Self> {
         stream.set_zero_linger()?;
         limit_resending(&stream, delay_max)?;
@@ -133,7 +135,8 @@ fn limit_resending(stream: &TcpStream, delay_max: Duration) -> io::Result<()> {
 
     // Some sandboxes that emulate Linux lack this option. It only shortens a delay.
     let _ = socket.set_tcp_notsent_lowat(UNSENT_BYTES_MAX);
-    // The last fifth remains for the way to the service.
+    // The kernel stops resending after four fifths of the limit. The last fifth is left for a
+    // packet that is already on its way to the service.
     socket.set_tcp_user_timeout(Some(delay_max / 5 * 4))
 }
 
@@ -142,6 +145,7 @@ fn limit_resending(_: &TcpStream, _: Duration) -> io::Result<()> {
     Ok(())
 }
 
+/// Closes the socket with a TCP reset, and wakes the waiting tasks so that their operations fail.
 fn reset(state: &Mutex<State>) {
     let mut state = state.lock();
     if let Some(stream) = state.stream.take() {

@@ -21,7 +21,8 @@ pub async fn first_host<T, E>(
             .push(async { crate::timeout(limit, attempt).await.unwrap_or_else(|_| Err(late())) });
     }
 
-    // Without the margin, the head start and the timeout of one host could each start another host.
+    // A host's timeout already starts the next host. If the head start were equal to `limit`, both
+    // would fire together and start two hosts. So the head start is slightly longer.
     first_success(limited, limit.saturating_add(crate::HEAD_START), HOSTS_MAX).await
 }
 
@@ -90,7 +91,7 @@ mod tests {
         };
         let attempts = vec![hanging.boxed(), ready(Ok(2)).boxed(), ready(Ok(3)).boxed()];
         let connecting = first_host(attempts, SHORT, || ());
-        let limit = crate::lookup::LOOKUP_TIME_MAX / 2;
+        let limit = crate::time_limit::LOOKUP_TIME_MAX / 2;
         assert_eq!(tokio::time::timeout(limit, connecting).await, Ok(Ok(2)));
     }
 

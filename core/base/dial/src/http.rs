@@ -27,7 +27,8 @@ use crate::Resolver;
 #[cfg(test)]
 mod tests;
 
-/// Ratio of the connect timeout of `reqwest` to ours. The difference leaves time for the lookup.
+/// Ratio of the connect timeout that `reqwest` gets to the one that the caller has asked for. Only
+/// the timeout of `reqwest` includes the lookup, so it must be longer.
 const TIMEOUT_FACTOR: u8 = 4;
 
 /// Whether the IPv6 sockets of this system can use IPv4-mapped addresses.
@@ -86,6 +87,7 @@ async fn within<T>(
     crate::timeout(limit, connecting).await.map_err(io::Error::from)?
 }
 
+/// Adapts a lookup function to the resolver interface of `reqwest`.
 struct AddressSource<F>(F);
 
 impl<F> Resolve for AddressSource<F>
@@ -98,7 +100,11 @@ where
     }
 }
 
-/// Gives the first IPv4 address the whole timeout, while the other addresses take turns beside it.
+/// Rewrites a list of addresses, so that `reqwest` tries all of them within our timeout.
+///
+/// `reqwest` tries one address of each family at a time. So the IPv4 addresses after the first
+/// become IPv4-mapped IPv6 addresses. The first one then has the whole timeout, while the others
+/// are tried in parallel to it.
 fn arrange(mut addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
     for address in addresses.iter_mut().filter(|address| address.is_ipv4()).skip(1) {
         if let SocketAddr::V4(plain) = *address
@@ -108,7 +114,8 @@ fn arrange(mut addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
         }
     }
 
-    // Repetition shortens the turns, so that each address gets one within our timeout.
+    // `reqwest` divides its timeout, which is `TIMEOUT_FACTOR` times ours, among the addresses of a
+    // family. Repeating the list shortens each attempt by the same factor.
     let (ipv4, ipv6): (Vec<SocketAddr>, _) = addresses.iter().partition(|it| it.is_ipv4());
     for family in [ipv4, ipv6].iter().filter(|family| family.len() > 1) {
         addresses.extend(family.repeat(usize::from(TIMEOUT_FACTOR - 1)));

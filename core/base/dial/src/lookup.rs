@@ -15,24 +15,24 @@ use dns_lookup::{AddrInfoHints, LookupErrorKind, SockType};
 use parking_lot::Mutex;
 use tokio::{sync::watch, time::timeout};
 
-use crate::time_limit::StoppedClocks;
+use crate::time_limit::{LOOKUP_TIME_MAX, StoppedClocks};
 
 #[cfg(test)]
 mod tests;
 
-/// Maximum time that a caller waits for a lookup.
-pub(crate) const LOOKUP_TIME_MAX: Duration = Duration::from_secs(30);
 /// Maximum number of different names that are looked up at the same time.
 const RUNNING_MAX: usize = 512;
-/// Maximum number of names whose addresses are kept.
+/// Maximum number of names whose last known addresses are kept.
 const KNOWN_MAX: usize = 4096;
 /// Time for which a name counts as recently looked up.
 const RECENT: Duration = Duration::from_secs(60);
-/// Duration of a lookup after which callers use the known addresses of a recent name.
+/// Time after which a caller stops waiting for a lookup and uses the last known addresses, if the
+/// name was looked up recently.
 const WAIT_IF_RECENT: Duration = Duration::from_millis(250);
-/// The wait for other names. Their addresses have more likely changed, and left the DNS caches.
+/// The wait for a name that is not recent. Its addresses have more likely changed, and its lookup
+/// is slower because it has left the DNS caches.
 const WAIT_IF_OLD: Duration = Duration::from_secs(1);
-/// Age of an answer from which its addresses may well belong to another machine.
+/// Age at which the last known addresses are stale: they may well belong to another machine.
 const STALE: Duration = Duration::from_hours(1);
 /// The wait before stale addresses are used. The system's resolver repeats a lost query after 5 s.
 const WAIT_IF_STALE: Duration = Duration::from_secs(6);
@@ -42,7 +42,7 @@ const KEEP_IF_MISSING: Duration = Duration::from_mins(15);
 static SYSTEM: Lookups = Lookups::new(ask_system);
 
 /// The addresses of a name. The error kind `NotFound` stands for the answer "no such name".
-type Found = io::Result<Vec<SocketAddr>>;
+type LookupResult = io::Result<Vec<SocketAddr>>;
 
 /// The rule for the last known addresses of a name after the answer "no such name".
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -78,7 +78,7 @@ pub(crate) fn no_address() -> io::Error {
     io::Error::new(io::ErrorKind::NotFound, "the host has no address")
 }
 
-fn ask_system(host: &str) -> Found {
+fn ask_system(host: &str) -> LookupResult {
     let hints = AddrInfoHints { socktype: SockType::Stream.into(), ..AddrInfoHints::default() };
     let found = dns_lookup::getaddrinfo(Some(host), None, Some(hints)).map_err(|error| {
         let kind = match error.kind() {
@@ -92,6 +92,7 @@ fn ask_system(host: &str) -> Found {
     if addresses.is_empty() { Err(no_address()) } else { Ok(addresses) }
 }
 
+/// The addresses that a caller accepts as the result of a lookup.
 #[derive(Clone, Copy)]
 enum Accept {
     LastKnown(Resolver),
@@ -101,18 +102,20 @@ enum Accept {
 /// The running lookups and the last known addresses, by host name.
 struct Lookups {
     running: Mutex<BTreeMap<String, Running>>,
-    known: Mutex<BTreeMap<String, Known>>,
-    resolve: fn(&str) -> Found,
+    known: Mutex<BTreeMap<String, LastKnown>>,
+    resolve: fn(&str) -> LookupResult,
 }
 
+/// A lookup in its own thread. `result` is `None` until the lookup has finished.
 #[derive(Clone)]
 struct Running {
     start: Instant,
-    result: watch::Receiver<Option<Found>>,
+    result: watch::Receiver<Option<LookupResult>>,
 }
 
+/// The addresses from the last successful lookup of a name.
 #[derive(Clone)]
-struct Known {
+struct LastKnown {
     addresses: Vec<SocketAddr>,
     /// End of the last lookup, even if it failed.
     asked: Instant,
@@ -122,7 +125,7 @@ struct Known {
     missing_since: Option<Instant>,
 }
 
-impl Known {
+impl LastKnown {
     /// Reports whether a resolver may use these addresses.
     fn is_usable(&self, resolver: Resolver, now: Instant) -> bool {
         self.missing_since.is_none_or(|since| {
@@ -130,7 +133,7 @@ impl Known {
         })
     }
 
-    /// Returns the duration of a lookup after which callers use these addresses.
+    /// Returns how long callers wait for a new lookup before they use these addresses.
     fn wait(&self, now: Instant) -> Duration {
         // A recent failure counts too, so that a long DNS outage does not delay each connection.
         if now.duration_since(self.asked) < RECENT {
@@ -144,11 +147,12 @@ impl Known {
 }
 
 impl Lookups {
-    const fn new(resolve: fn(&str) -> Found) -> Self {
+    const fn new(resolve: fn(&str) -> LookupResult) -> Self {
         Self { running: Mutex::new(BTreeMap::new()), known: Mutex::new(BTreeMap::new()), resolve }
     }
 
-    async fn find(&'static self, host: &str, port: u16, accept: Accept) -> Found {
+    /// Returns the addresses of a host, each with this port. An IP address needs no lookup.
+    async fn find(&'static self, host: &str, port: u16, accept: Accept) -> LookupResult {
         let host = host.trim_matches(['[', ']']);
         if let Ok(address) = host.parse::<IpAddr>() {
             return Ok(vec![SocketAddr::new(address, port)]);
@@ -163,7 +167,8 @@ impl Lookups {
         Ok(addresses)
     }
 
-    async fn ask_or_recall(&'static self, host: &str, resolver: Resolver) -> Found {
+    /// Looks a name up. Returns its last known addresses if the lookup is slow or fails.
+    async fn ask_or_recall(&'static self, host: &str, resolver: Resolver) -> LookupResult {
         let recall = || {
             let known = self.known.lock();
             known.get(host).filter(|known| known.is_usable(resolver, Instant::now())).cloned()
@@ -171,11 +176,13 @@ impl Lookups {
 
         let wait = recall().map_or(LOOKUP_TIME_MAX, |known| known.wait(Instant::now()));
         let found = self.ask(host, wait).await;
+        // The known addresses are read again, because the answer "no such name" may have just made
+        // them unusable.
         found.or_else(|error| Ok(recall().ok_or(error)?.addresses))
     }
 
     /// Waits until the lookup of a name has finished, or has run for the time `wait`.
-    async fn ask(&'static self, host: &str, wait: Duration) -> Found {
+    async fn ask(&'static self, host: &str, wait: Duration) -> LookupResult {
         let Running { start, mut result } = self.start(host)?;
         let left = wait.saturating_sub(start.elapsed());
         let _ = timeout(left, result.changed()).await;
@@ -212,11 +219,13 @@ impl Lookups {
         Ok(lookup)
     }
 
-    fn remember(&self, host: &str, found: &Found) {
+    /// Records the result of a lookup. A failure keeps the previous addresses. If the table is
+    /// full, the name with the oldest lookup is dropped.
+    fn remember(&self, host: &str, found: &LookupResult) {
         let mut known = self.known.lock();
         let now = Instant::now();
         let entry = match (found, known.remove(host)) {
-            (Ok(addresses), _) => Known {
+            (Ok(addresses), _) => LastKnown {
                 addresses: addresses.clone(),
                 asked: now,
                 answered: now,
@@ -224,7 +233,7 @@ impl Lookups {
             },
             (Err(error), Some(last)) => {
                 let missing_now = (error.kind() == io::ErrorKind::NotFound).then_some(now);
-                Known { asked: now, missing_since: last.missing_since.or(missing_now), ..last }
+                LastKnown { asked: now, missing_since: last.missing_since.or(missing_now), ..last }
             }
             (Err(_), None) => return,
         };

@@ -7,7 +7,8 @@ use tokio::{
     time::{self, Instant, error::Elapsed},
 };
 
-use crate::lookup::LOOKUP_TIME_MAX;
+/// Maximum time that a caller waits for a lookup.
+pub(crate) const LOOKUP_TIME_MAX: Duration = Duration::from_secs(30);
 
 tokio::task_local! {
     /// The number of running lookups inside each enclosing [`timeout`].
@@ -29,6 +30,7 @@ pub async fn timeout<T>(limit: Duration, work: impl Future<Output = T>) -> Resul
     }
 }
 
+/// Completes once the time `left` has passed. Time counts only while no lookup is running.
 async fn count_down(mut left: Duration, mut lookups: watch::Receiver<usize>) -> Elapsed {
     while lookups.wait_for(|count| *count == 0).await.is_ok() {
         let start = Instant::now();
@@ -37,6 +39,7 @@ async fn count_down(mut left: Duration, mut lookups: watch::Receiver<usize>) -> 
         }
         left = left.saturating_sub(start.elapsed());
     }
+    // The counter is gone, so the work has ended and `timeout` returns its result.
     pending().await
 }
 

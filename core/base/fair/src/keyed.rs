@@ -40,7 +40,8 @@ struct Entry {
     semaphore: Option<Arc<Semaphore>>,
 }
 
-/// The numbers of the existing tickets, from which a caller decides about a new one.
+/// The present numbers of tickets, from which a caller of `try_enter` decides whether there is
+/// room.
 #[derive(Clone, Copy)]
 pub struct Load {
     /// Tickets with the key of the new one.
@@ -49,7 +50,8 @@ pub struct Load {
     pub total: usize,
 }
 
-/// Work that counts for its key, and keeps its permits, until this value is dropped.
+/// A guard for one piece of work. The work counts for its key, and keeps its permits, until the
+/// guard is dropped.
 #[must_use]
 pub struct Ticket {
     shared: Arc<Shared>,
@@ -127,6 +129,7 @@ impl Ticket {
         self
     }
 
+    /// Returns the semaphore of this ticket's key, and creates it at the first use.
     fn semaphore(&self) -> Arc<Semaphore> {
         let new = || Arc::new(Semaphore::new(self.shared.permits_per_key as usize));
         let mut entries = self.shared.entries.lock();

@@ -1,11 +1,12 @@
 //! A semaphore that shares its permits fairly among tenants, and the [`KeyedLimiter`].
 //!
-//! One tenant can use all shared permits. A released permit goes to the waiting namespace that holds
-//! the fewest, and there to the mount that holds the fewest. Equal tenants take turns.
+//! A tenant is a mount in a namespace. One tenant can use all *shared* permits. A released permit
+//! goes to the waiting namespace that holds the fewest, and there to the mount that holds the
+//! fewest. Equal tenants take turns.
 //!
-//! Running work cannot be interrupted, and may take seconds. So a tenant that holds no permit gets
-//! one from a reserve at once. Half of the reserve is only for namespaces that hold no permit, so
-//! that a namespace cannot use it up with many mounts.
+//! Running work cannot be interrupted, and may take seconds. So there are extra permits, the
+//! *reserve*, from which a tenant that holds no permit gets one at once. Half of the reserve is
+//! only for namespaces that hold no permit, so that a namespace cannot use it up with many mounts.
 
 use std::{
     cell::Cell,
@@ -48,8 +49,10 @@ pub struct Permit<'a> {
 
 #[derive(Default)]
 struct State {
+    /// Number of the permits that are held, by all tenants and without a tenant.
     held: usize,
-    /// Counter that orders tickets and releases.
+    /// A logical clock, which advances with each new ticket and each release. A *ticket* is the
+    /// value of the clock at which a task has joined its queue.
     clock: u64,
     /// The namespaces that hold or await a permit, each with its mounts that do so.
     namespaces: BTreeMap<u64, Account<Mount>>,
@@ -58,10 +61,12 @@ struct State {
 /// The account of a mount, with its waiting tasks by ticket.
 type Mount = Account<Waker>;
 
+/// The permits that a namespace or a mount holds, and its members.
 struct Account<T> {
     held: usize,
     /// Value of the clock at the last release, or else at the first ticket.
     since: u64,
+    /// The mounts of a namespace by their hash, or the waiting tasks of a mount by their ticket.
     members: BTreeMap<u64, T>,
 }
 
@@ -72,8 +77,8 @@ pub fn set_polls_need_permits() {
     POLLS_NEED_PERMITS.set(true);
 }
 
-/// Reports whether the calling task waits for a permit before each poll. It must then leave work
-/// that other tenants wait for to another task.
+/// Reports whether the calling task waits for a permit before each poll. Such a task can be held up
+/// by its tenant's other work. So it must not run work that other tenants wait for.
 pub fn polls_need_permits() -> bool {
     POLLS_NEED_PERMITS.get()
 }
@@ -102,6 +107,8 @@ impl Tenant {
 /// one tenant keep their order, and the first item stays first.
 pub fn interleave<T>(queue: &mut Vec<T>, tenant_of: impl Fn(&T) -> Tenant) {
     let mut items: Vec<_> = queue.drain(..).map(|item| (0, tenant_of(&item), item)).collect();
+    // Each pass numbers the items of a group as rounds 0, 1, 2, …, and sorts by round. The sort is
+    // stable, so the pass by namespace keeps the order of the mounts from the first pass.
     for by_mount in [true, false] {
         let mut counts = BTreeMap::<_, usize>::new();
         for (round, tenant, _) in &mut items {
@@ -135,6 +142,7 @@ impl FairSemaphore {
     /// Waits for a permit. Dropping the future removes it from the queue.
     pub async fn acquire(&self, tenant: Tenant) -> Permit<'_> {
         let ticket = self.change(|state| state.enqueue(tenant));
+        // The permit is created before it is granted, so that dropping it also cancels the wait.
         let permit = Permit { semaphore: self, ticket: Some((tenant, ticket)) };
         poll_fn(|context| match self.state.lock().waker(tenant, ticket) {
             Some(waker) => {
@@ -152,7 +160,8 @@ impl FairSemaphore {
         let mut state = self.state.lock();
         let result = change(&mut state);
         while let Some(waker) = self.grant(&mut state) {
-            // A waker may drop its task, and so another permit.
+            // The lock is released first: waking may drop the task with another permit, which locks
+            // again.
             drop(state);
             waker.wake();
             state = self.state.lock();
@@ -166,6 +175,7 @@ impl FairSemaphore {
             let waiting = namespace.members.iter().filter(|(_, mount)| !mount.members.is_empty());
             let (mount_id, mount) = waiting.min_by_key(|(_, mount)| mount.rank())?;
 
+            // The part of the reserve that this tenant may use.
             let reserve = match (namespace.held, mount.held) {
                 (0, _) => self.reserve,
                 (_, 0) => self.reserve / 2,
@@ -245,7 +255,8 @@ impl<T> Account<T> {
         Self { held: 0, since, members: BTreeMap::new() }
     }
 
-    /// Returns the sort key. The lowest one gets the next permit.
+    /// Returns the sort key: the fewest permits first, and then the account that has waited
+    /// longest.
     fn rank(&self) -> (usize, u64) {
         (self.held, self.since)
     }

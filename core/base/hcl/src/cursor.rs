@@ -30,6 +30,7 @@ impl<'a> Cursor<'a> {
         self.rest.clone().next()
     }
 
+    /// Consumes and returns the next character.
     pub(crate) fn bump(&mut self) -> Option<char> {
         let next = self.rest.next()?;
         if next == '\n' {

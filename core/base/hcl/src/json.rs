@@ -35,6 +35,7 @@ impl Reader<'_> {
         self.cursor.take_while(|c| matches!(c, ' ' | '\t' | '\r' | '\n'));
     }
 
+    /// Skips white space and consumes `sign`. `what` names the expected text in the error.
     fn expect(&mut self, sign: &str, what: &'static str) -> Result<()> {
         self.skip_blank();
         if self.cursor.eat(sign) { Ok(()) } else { Err(self.cursor.error(Cause::Json(what))) }
@@ -46,6 +47,7 @@ impl Reader<'_> {
         Ok(Body { items: self.elements("}", "',' or '}'", Self::member)? })
     }
 
+    /// Parses one member of an object. Returns `None` if its value is `null`.
     fn member(&mut self) -> Result<Option<Item>> {
         self.skip_blank();
         let at = self.cursor.pos();
@@ -106,6 +108,7 @@ impl Reader<'_> {
         Ok(elements)
     }
 
+    /// Parses a string. This only finds its end; `serde_json` resolves the escape sequences.
     fn string(&mut self) -> Result<String> {
         let invalid = self.cursor.error(Cause::Json("a string"));
         let start = self.cursor.rest();
@@ -136,6 +139,8 @@ impl Reader<'_> {
         }
     }
 
+    /// Enters an object or a list, and checks the nesting limit. [`Self::elements`] leaves it
+    /// again.
     fn descend(&mut self) -> Result<()> {
         self.depth += 1;
         if self.depth > NESTING_MAX {

@@ -92,8 +92,10 @@ impl Item {
     }
 }
 
-/// Collects the HCL blocks in nested objects and lists. Uses nested keys as labels until a block
-/// has enough.
+/// Collects the blocks in nested objects and lists. `names` has the labels found so far. The keys
+/// of nested objects are added to them, until there are `labels` of them.
+///
+/// Returns `None` if the value does not consist of blocks with that many labels.
 fn descend<'a>(
     item: &'a Item,
     names: Vec<&'a str>,

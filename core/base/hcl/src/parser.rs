@@ -52,6 +52,8 @@ impl Parser<'_> {
         Ok(&self.peeked.insert(token).kind)
     }
 
+    /// Parses assignments and blocks up to the end of their scope. Does not consume a closing
+    /// brace.
     fn items(&mut self, scope: Scope) -> Result<Body> {
         let mut body = Body::default();
         loop {
@@ -121,6 +123,7 @@ impl Parser<'_> {
         })
     }
 
+    /// Parses the rest of an object whose opening brace is at `at`.
     fn object(&mut self, at: Pos) -> Result<Body> {
         self.descend(at)?;
         let body = self.items(Scope::Block)?;
@@ -132,6 +135,7 @@ impl Parser<'_> {
         Ok(body)
     }
 
+    /// Parses the rest of a list whose opening bracket is at `at`.
     fn list(&mut self, at: Pos) -> Result<Vec<Value>> {
         self.descend(at)?;
 
@@ -156,6 +160,7 @@ impl Parser<'_> {
         Ok(values)
     }
 
+    /// Enters an object or a list, and checks the nesting limit.
     fn descend(&mut self, at: Pos) -> Result<()> {
         self.depth += 1;
         if self.depth > NESTING_MAX {
@@ -175,6 +180,7 @@ struct Keys {
 }
 
 impl Keys {
+    /// Adds the key, or else a label. `written` is the spelling of `name` in the source.
     fn push(&mut self, written: String, name: String, at: Pos) {
         if self.first.is_none() {
             self.written = written;

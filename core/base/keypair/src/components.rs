@@ -11,7 +11,7 @@ use zeroize::Zeroizing;
 
 use crate::{
     Components, Curve, Error, Format, PrivateKey, PublicKey, Result, private_key::Pair,
-    signing::ecdsa_signer,
+    scheme::ecdsa_signer,
 };
 
 /// Maximum length of a number: 8192 bits and a leading zero.

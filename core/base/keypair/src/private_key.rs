@@ -15,7 +15,7 @@ use zeroize::Zeroizing;
 
 use crate::{
     Components, Curve, Error, Format, KeyKind, PublicKey, Result, pem, public_key::SEQUENCE,
-    signing::ecdsa_signer,
+    scheme::ecdsa_signer,
 };
 
 /// A private key with its public key. Clones share the key.
@@ -27,7 +27,7 @@ struct Halves {
     public: PublicKey,
 }
 
-/// The key in the library.
+/// The key pair in the types of `aws-lc-rs`.
 pub(crate) enum Pair {
     /// The library has another type for decryption, which is made at its first use.
     Rsa(rsa::KeyPair, OnceLock<PrivateDecryptingKey>),
@@ -138,6 +138,7 @@ impl PrivateKey {
         &self.0.pair
     }
 
+    /// Derives the public key of a pair. Fails if [`PublicKey`] rejects that key.
     pub(crate) fn new(pair: Pair) -> Result<Self> {
         let public = match &pair {
             Pair::Rsa(pair, _) => PublicKey::from_der(pair.public_key().as_ref()),

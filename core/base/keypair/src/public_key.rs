@@ -16,7 +16,7 @@ pub(crate) const SEQUENCE: u8 = 0x30;
 pub struct PublicKey {
     key: crypto::signature::PublicKey,
     kind: KeyKind,
-    /// Length of the key itself, which is the end of its DER form.
+    /// Length of the raw key bytes, which are at the end of the DER form.
     key_length: usize,
 }
 
@@ -27,7 +27,8 @@ impl PublicKey {
             let is_der = input.first() == Some(&SEQUENCE);
             return if is_der { Self::from_der(input) } else { Err(Error::NoPublicKey) };
         }
-        // This reports a damaged block.
+        // Only the error matters here: a damaged block gets its own message instead of
+        // `NoPublicKey`.
         pem::blocks(input)?;
         Self::from_der(&tls::public_key(input).map_err(|_| Error::NoPublicKey)?)
     }

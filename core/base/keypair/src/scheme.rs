@@ -1,6 +1,8 @@
 //! Parameters of a signature.
 
-use crate::Digest;
+use aws_lc_rs::signature::{self, EcdsaSigningAlgorithm};
+
+use crate::{Curve, Digest};
 
 /// The parameters of a signature. A key ignores those of other algorithms, and Ed25519 has none.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -51,5 +53,18 @@ impl Scheme {
     /// Returns the scheme with RSA-PSS and a salt that is as long as the hash.
     pub const fn pss(digest: Digest) -> Self {
         Self { digest, padding: Padding::Pss(Salt::Digest), format: Format::Der }
+    }
+}
+
+/// Returns the ECDSA algorithm of `aws-lc-rs` for a curve and a format. It has the default digest of
+/// the curve, so `signing.rs` adapts other hashes to that length.
+pub(crate) fn ecdsa_signer(curve: Curve, format: Format) -> &'static EcdsaSigningAlgorithm {
+    match (curve, format) {
+        (Curve::P256, Format::Der) => &signature::ECDSA_P256_SHA256_ASN1_SIGNING,
+        (Curve::P384, Format::Der) => &signature::ECDSA_P384_SHA384_ASN1_SIGNING,
+        (Curve::P521, Format::Der) => &signature::ECDSA_P521_SHA512_ASN1_SIGNING,
+        (Curve::P256, Format::Fixed) => &signature::ECDSA_P256_SHA256_FIXED_SIGNING,
+        (Curve::P384, Format::Fixed) => &signature::ECDSA_P384_SHA384_FIXED_SIGNING,
+        (Curve::P521, Format::Fixed) => &signature::ECDSA_P521_SHA512_FIXED_SIGNING,
     }
 }

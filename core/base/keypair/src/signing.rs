@@ -4,14 +4,14 @@ use aws_lc_rs::{
     digest,
     rsa::{self, KeySize},
     signature::{
-        self, EcdsaSigningAlgorithm, EcdsaVerificationAlgorithm, RsaParameters, RsaPssSaltLength,
-        RsaSignatureEncoding, RsaSignaturePadding, VerificationAlgorithm,
+        self, EcdsaVerificationAlgorithm, RsaParameters, RsaPssSaltLength, RsaSignatureEncoding,
+        RsaSignaturePadding, VerificationAlgorithm,
     },
 };
 
 use crate::{
     Components, Curve, Digest, Error, Format, KeyKind, Padding, PrivateKey, PublicKey, Result,
-    Salt, Scheme, private_key::Pair, salt,
+    Salt, Scheme, private_key::Pair, salt, scheme::ecdsa_signer,
 };
 
 /// Length of the longest hash.
@@ -57,7 +57,7 @@ impl PublicKey {
 
     /// Reports whether a signature is valid for the hash of a message. With Ed25519, it never is.
     pub fn verify_prehashed(&self, scheme: Scheme, hash: &[u8], signature: &[u8]) -> bool {
-        self.check(scheme, hash, signature).is_ok()
+        self.check_prehashed(scheme, hash, signature).is_ok()
     }
 
     /// Fails if this key cannot verify any signature of the scheme. A caller can then report the
@@ -72,7 +72,8 @@ impl PublicKey {
         }
     }
 
-    fn check(&self, mut scheme: Scheme, hash: &[u8], signature: &[u8]) -> Result<()> {
+    /// Fails unless a signature is valid for the hash of a message.
+    fn check_prehashed(&self, mut scheme: Scheme, hash: &[u8], signature: &[u8]) -> Result<()> {
         let kind = self.kind();
         let key = self.key_bytes();
 
@@ -101,22 +102,10 @@ impl PublicKey {
 
 // === ECDSA ===
 
-/// Returns the algorithm with the default digest of the curve. [`ecdsa_hash`] adapts other hashes.
-pub(crate) fn ecdsa_signer(curve: Curve, format: Format) -> &'static EcdsaSigningAlgorithm {
-    match (curve, format) {
-        (Curve::P256, Format::Der) => &signature::ECDSA_P256_SHA256_ASN1_SIGNING,
-        (Curve::P384, Format::Der) => &signature::ECDSA_P384_SHA384_ASN1_SIGNING,
-        (Curve::P521, Format::Der) => &signature::ECDSA_P521_SHA512_ASN1_SIGNING,
-        (Curve::P256, Format::Fixed) => &signature::ECDSA_P256_SHA256_FIXED_SIGNING,
-        (Curve::P384, Format::Fixed) => &signature::ECDSA_P384_SHA384_FIXED_SIGNING,
-        (Curve::P521, Format::Fixed) => &signature::ECDSA_P521_SHA512_FIXED_SIGNING,
-    }
-}
-
-/// Returns a hash with the length of the curve's default digest.
+/// Pads or cuts a hash to the length of the curve's default digest, which `aws-lc-rs` requires.
 ///
 /// ECDSA reads a hash as a number, from at most as many leading bits as the curve has (FIPS 186-5,
-/// section 6.4.1). So leading zeros and a shorter end do not change the signature.
+/// section 6.4.1). So adding leading zeros or cutting the end does not change the signature.
 fn ecdsa_hash(curve: Curve, digest: Digest, hash: &[u8]) -> Result<digest::Digest> {
     if hash.is_empty() || hash.len() > HASH_BYTES_MAX {
         return Err(Error::HashLength { digest, bytes: hash.len() });
@@ -161,6 +150,8 @@ fn rsa_padding(scheme: Scheme) -> RsaSignaturePadding {
     }
 }
 
+/// Returns the salt length of a scheme in the form of `aws-lc-rs`. Fails if the salt is too long
+/// for a modulus of `bits` bits.
 fn salt_length(bits: u32, scheme: Scheme) -> Result<RsaPssSaltLength> {
     match scheme.padding {
         Padding::Pkcs1 | Padding::Pss(Salt::Digest) => Ok(RsaPssSaltLength::Digest),

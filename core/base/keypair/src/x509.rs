@@ -120,7 +120,8 @@ pub fn digest_info(der: &[u8]) -> Option<(Digest, &[u8])> {
     let fields = Vec::<AnyRef<'_>>::from_der(der).ok()?;
     let [algorithm, hash] = fields.as_slice() else { return None };
     let algorithm: AlgorithmIdentifierOwned = algorithm.decode_as().ok()?;
-    // The library writes the structure itself, always with these parameters.
+    // `aws-lc-rs` builds the `DigestInfo` itself, always with `NULL` parameters. So it cannot sign
+    // any other form.
     let is_standard = algorithm.parameters == Some(Any::null()) && hash.tag() == Tag::OctetString;
     Some((digest_of(HASHES, &algorithm)?, hash.value())).filter(|_| is_standard)
 }

@@ -23,6 +23,7 @@ pub fn outlined(_: TokenStream, item: TokenStream) -> TokenStream {
     };
     let prefix = name.ident.to_string().to_lowercase();
 
+    // `async_trait` has already run, so the async methods are those with its lifetime parameter.
     let mut bodies = Vec::new();
     for item in &mut implementation.items {
         if let ImplItem::Fn(method) = item

@@ -5,6 +5,8 @@ pub fn glob(pattern: &str, text: &str) -> bool {
     let Some((start, rest)) = pattern.split_once('*') else { return pattern == text };
     let (middle, end) = rest.rsplit_once('*').unwrap_or(("", rest));
     let inner = text.strip_prefix(start).and_then(|text| text.strip_suffix(end));
+    // The parts between the stars must occur in order. Taking the first occurrence of each leaves
+    // the most text for the later parts.
     let find_parts = |inner| {
         middle.split('*').try_fold(inner, |rest: &str, part| Some(rest.split_once(part)?.1))
     };

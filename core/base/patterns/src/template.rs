@@ -65,7 +65,7 @@ impl<'a> Scanner<'a> {
         Ok(action.trim())
     }
 
-    /// Skips white space, and then `symbol` if it follows.
+    /// Skips white space, and then `symbol` if it follows. Reports whether it did follow.
     pub fn symbol(&mut self, symbol: &str) -> bool {
         self.rest = self.rest.trim_start();
         self.rest.strip_prefix(symbol).map(|rest| self.rest = rest).is_some()
@@ -96,6 +96,8 @@ impl<'a> Scanner<'a> {
         Ok(Some(value))
     }
 
+    /// Reads up to and including `end`, and returns the text before `end`. Reads nothing if `end`
+    /// is missing.
     fn until(&mut self, end: &str) -> Option<&'a str> {
         let (before, after) = self.rest.split_once(end)?;
         self.rest = after;

@@ -31,7 +31,7 @@ pub struct Record {
     pub owner: String,
     /// Time for which each write of the owner excludes all others.
     pub ttl: Duration,
-    /// Version that the service has given to this write. It never comes back.
+    /// Version that the service has given to this write. No later write gets the same version.
     pub version: String,
 }
 
@@ -77,12 +77,14 @@ pub struct RecordLock<R> {
 }
 
 impl<R: Records> RecordLock<R> {
-    /// Creates a lock. It first waits for the whole time to live of a record that it finds.
+    /// Creates a lock. It knows no records yet, so it waits for the whole time to live of the first
+    /// record of another owner that it finds.
     pub fn new(records: R) -> Self {
         Self { records, seen: Mutex::default() }
     }
 
-    /// Returns the time until a record expires. Call this after the read.
+    /// Notes a record that was just read, and returns the time until it expires. The time to live
+    /// counts from the moment at which this node first saw the record's version.
     fn time_left(&self, key: &str, record: &Record) -> Duration {
         let mut seen = self.seen.lock();
         let since = match seen.get(key) {
@@ -144,12 +146,16 @@ impl<R: Records> HaLock for RecordLock<R> {
             let other = record.as_ref().filter(|it| !it.owner.is_empty() && it.owner != owner);
             let left = other.map(|other| self.time_left(key, other)).unwrap_or_default();
             if left.is_zero() {
+                // The lock is free, expired or already ours. The write fails if another node is
+                // faster.
                 let attempt = Op::within(op.remaining().min(ATTEMPT_TIME_MAX));
                 if in_time(attempt, self.replace(attempt, key, record.as_ref(), owner, ttl)).await?
                 {
                     return Ok(Some(ttl));
                 }
             } else if let Some(other) = other {
+                // Waits for a change of the record. The sleep limits the rate of reads, because
+                // `wait_for_change` may return at once.
                 let time = left.min(op.remaining().saturating_sub(DEADLINE_MARGIN));
                 let change = self.records.wait_for_change(Op::within(time), key, &other.version);
                 tokio::join!(change, sleep(time.min(POLL_INTERVAL)));
@@ -172,6 +178,7 @@ impl<R: Records> HaLock for RecordLock<R> {
         key::check_key(key)?;
         let known = self.seen.lock().get(key).map(|(record, _)| record.clone());
         let renewal = async {
+            // The version of this node's last write usually still holds, which saves a read.
             if let Some(known) = known.filter(|known| known.owner == owner)
                 && self.replace(op, key, Some(&known), owner, ttl).await?
             {

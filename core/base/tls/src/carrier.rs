@@ -1,7 +1,8 @@
-//! Hands the key and the host names of a peer's certificate to rustls.
+//! Builds a minimal certificate, the *carrier*, that hands a peer's key and host names to rustls.
 //!
 //! rustls checks handshake signatures and host names, but refuses to read certificates of version 1
-//! or with critical extensions that it does not know. So it gets a certificate with only these parts.
+//! or with critical extensions that it does not know. So it gets the carrier instead of the peer's
+//! real certificate. The crate `x509` validates the real one.
 
 use rustls::pki_types::CertificateDer;
 use x509::{
@@ -10,8 +11,10 @@ use x509::{
     oid,
 };
 
+/// The DER fields for X.509 version 3 and the serial number 1.
 const VERSION_AND_SERIAL: &[u8] = &[FIELD_0, 3, INTEGER, 1, 2, INTEGER, 1, 1];
 const EMPTY: &[u8] = &[SEQUENCE, 0];
+/// The tags of a `dNSName` and an `iPAddress` in the extension `subjectAltName`.
 const DNS_NAME: u8 = 0x82;
 const IP_ADDRESS: u8 = 0x87;
 
@@ -27,6 +30,7 @@ pub(crate) fn carrier(peer: &Certificate, names: &[GeneralName]) -> CertificateD
         let extension = Extension { id, is_critical: false, value }.encode();
         fields.extend(encode(FIELD_0 + 3, &[&encode(SEQUENCE, &[&extension])]));
     }
+    // An empty signature algorithm and an empty signature follow the fields.
     encode(SEQUENCE, &[&encode(SEQUENCE, &[&fields]), EMPTY, &[BIT_STRING, 1, 0]]).into()
 }
 

@@ -18,7 +18,7 @@ const NO_CLIENT_CERTIFICATE: &str =
 pub fn explain(mut error: &(dyn StdError + 'static)) -> Option<String> {
     loop {
         if let Some(error) = error.downcast_ref::<rustls::Error>() {
-            return Some(handshake(error));
+            return Some(explain_handshake_error(error));
         }
         // The `source` of an I/O error skips the error that it wraps.
         error = match error.downcast_ref::<io::Error>().and_then(io::Error::get_ref) {
@@ -28,12 +28,12 @@ pub fn explain(mut error: &(dyn StdError + 'static)) -> Option<String> {
     }
 }
 
-fn handshake(error: &rustls::Error) -> String {
+fn explain_handshake_error(error: &rustls::Error) -> String {
     use PeerIncompatible as Peer;
     use rustls::Error;
     let text = match error {
-        Error::InvalidCertificate(error) => return certificate(error),
-        Error::AlertReceived(description) => return alert(*description),
+        Error::InvalidCertificate(error) => return explain_certificate_error(error),
+        Error::AlertReceived(description) => return explain_alert(*description),
         Error::NoCertificatesPresented => NO_CLIENT_CERTIFICATE,
         Error::PeerIncompatible(
             Peer::ServerDoesNotSupportTls12Or13
@@ -56,7 +56,8 @@ fn handshake(error: &rustls::Error) -> String {
     text.to_owned()
 }
 
-fn alert(description: AlertDescription) -> String {
+/// Explains an alert with which the other side has ended the handshake.
+fn explain_alert(description: AlertDescription) -> String {
     use AlertDescription as Alert;
     let text = match description {
         Alert::ProtocolVersion => OLD_VERSION,
@@ -92,7 +93,7 @@ fn alert(description: AlertDescription) -> String {
     text.to_owned()
 }
 
-fn certificate(error: &CertificateError) -> String {
+fn explain_certificate_error(error: &CertificateError) -> String {
     use CertificateError as Error;
     let text = match error {
         Error::UnknownIssuer => {
@@ -130,6 +131,7 @@ fn certificate(error: &CertificateError) -> String {
 const UNSUPPORTED: &str = "has an unsupported form or algorithm; issue an X.509 version 3 \
                            certificate with RSA or ECDSA, and SHA-256";
 
+/// Returns the end of a sentence about a certificate that has other names than `expected`.
 fn wrong_name(expected: &str, presented: &[String]) -> String {
     // The library writes a name as `DnsName("a.example")` or `IpAddress(192.0.2.1)`.
     let names = presented.iter().filter_map(|name| {

@@ -37,8 +37,10 @@ impl Identity {
         Watched::new(move |files| load(files).map(|it| CertifiedKey::clone(&it.0.get()))).map(Self)
     }
 
-    /// Loads an identity from two files, and follows them like [`Self::watch`]. `settings` names the
-    /// settings of the chain and the key. `unusable` gets the setting and path of a faulty file.
+    /// Loads an identity from two files, and reloads it like [`Self::watch`].
+    ///
+    /// `settings` has the names of the settings for the chain and the key. `unusable` creates the
+    /// error for a faulty file, from the name of its setting, its path and the cause.
     pub fn watch_files<E: Display + 'static>(
         (chain_file, key_file): (PathBuf, PathBuf),
         passphrase: Option<String>,

@@ -63,6 +63,8 @@ impl Identity {
 
         let key = self.certified_key();
         let Some((own, issuers)) = key.cert.split_first() else { return Ok(()) };
+        // Without `trust`, the certificate is trusted by itself, which skips the checks of its
+        // issuers.
         let itself = Trust::from_pem(own).map_err(|error| rejection(error.to_string()))?;
         let trust = trust.unwrap_or(&itself);
 

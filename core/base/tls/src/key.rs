@@ -46,8 +46,9 @@ fn passphrases(given: Option<&str>) -> Vec<Zeroizing<String>> {
 /// Returns the first private key of PEM or DER input.
 ///
 /// An encrypted key needs a passphrase. With `None`, the function tries those of
-/// [`remember_passphrase`] and of the variable `STRONGROOM_TLS_KEY_PASSPHRASE`. With an empty
-/// passphrase, it refuses an encrypted key without any work, as keys from the network require.
+/// [`remember_passphrase`] and of the variable `STRONGROOM_TLS_KEY_PASSPHRASE`. Pass an empty
+/// passphrase for a key from the network: an encrypted key is then rejected without any costly
+/// decryption.
 pub fn private_key(input: &[u8], passphrase: Option<&str>) -> Result<PrivateKeyDer<'static>> {
     if let Some(key) = parse(input) {
         return Ok(key);
@@ -61,6 +62,7 @@ pub fn private_key(input: &[u8], passphrase: Option<&str>) -> Result<PrivateKeyD
     let block = blocks.iter().find(is_key).ok_or_else(|| Error::NoKey(pem::describe(&blocks)))?;
     let der = block.decode()?;
 
+    // OpenSSL's traditional encryption has this header. PKCS #8 has the label ENCRYPTED instead.
     let traditional = block.header("DEK-Info:");
     if traditional.is_none() && !block.label.starts_with("ENCRYPTED") {
         return parse(&der).ok_or(Error::UnsupportedKey);
@@ -72,7 +74,8 @@ pub fn private_key(input: &[u8], passphrase: Option<&str>) -> Result<PrivateKeyD
             Some(parameters) => decrypt_traditional(&der, parameters, &passphrase),
             None => decrypt_pkcs8(&der, &passphrase),
         };
-        // With a wrong passphrase, the padding is correct by chance in one of 256 cases.
+        // A wrong passphrase gives a correct padding in one of 256 cases. So a plaintext that is no
+        // key also means a wrong passphrase.
         match plain.and_then(|plain| parse(&plain).ok_or(Error::PassphraseWrong)) {
             Ok(key) => return Ok(key),
             Err(error) => failure = error,
@@ -93,7 +96,8 @@ pub fn private_key_pem(input: &[u8], passphrase: Option<&str>) -> Result<Zeroizi
     Ok(Zeroizing::new(pem::encode(label, key.secret_der())))
 }
 
-/// Recognizes the format by the content, because some tools write a wrong label.
+/// Parses an unencrypted key in DER. The content decides the format, because some tools write a
+/// wrong PEM label.
 fn parse(der: &[u8]) -> Option<PrivateKeyDer<'static>> {
     items(der)?;
     Some(PrivateKeyDer::try_from(der).ok()?.clone_key())
@@ -139,6 +143,7 @@ where
     let salt = iv.get(..8).ok_or(Error::UnsupportedKey)?;
     let mut key = Zeroizing::new(Vec::new());
     while key.len() < C::key_size() {
+        // Each round hashes the result of the previous round, which has 16 bytes.
         let previous = key.rchunks(16).next().unwrap_or_default();
         let hash = Md5::new().chain_update(previous).chain_update(passphrase).chain_update(salt);
         key.extend_from_slice(&hash.finalize());

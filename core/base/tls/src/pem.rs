@@ -149,6 +149,7 @@ impl Block<'_> {
         let mut base64 = Zeroizing::new(String::with_capacity(self.body.len()));
         let mut words = self.body.split_whitespace();
         while let Some(word) = words.next() {
+            // A header such as `DEK-Info:` and its value are not part of the base64 text.
             if word.ends_with(':') {
                 words.next();
             } else {
@@ -185,8 +186,8 @@ pub(crate) fn blocks(mut text: &str) -> Result<Vec<Block<'_>>> {
         line += before.matches('\n').count();
         text = rest;
 
-        // Other text before the marker is a comment sign. A certificate that was commented out
-        // must not be trusted.
+        // A marker counts only after indentation or quotes. Any other text may be a comment sign,
+        // and a certificate that was commented out must not be trusted.
         let indentation = before.rsplit('\n').next().unwrap_or_default();
         if !indentation.chars().all(|c| c.is_whitespace() || matches!(c, '"' | '\'')) {
             continue;
@@ -209,7 +210,8 @@ pub(crate) fn blocks(mut text: &str) -> Result<Vec<Block<'_>>> {
     Ok(found)
 }
 
-/// Says what an input has instead of the expected block.
+/// Returns the second half of an error message: what the input has instead of the expected block,
+/// and the remedy.
 pub(crate) fn describe(blocks: &[Block<'_>]) -> String {
     let Some(Block { label, .. }) = blocks.first() else {
         return "and no line that starts with -----BEGIN; name a file in PEM format".to_owned();

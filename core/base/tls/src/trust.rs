@@ -116,13 +116,16 @@ impl Trust {
         !self.certificates.is_fixed()
     }
 
+    /// Returns the trusted certificates. The first call loads those of the system, if they are
+    /// used.
     fn certificates(&self) -> &Watched<Vec<Certificate>> {
         self.system.as_deref().map_or(&self.certificates, LazyLock::force)
     }
 
     /// Returns the names from which a TLS client chooses its certificate. An empty list means any.
     pub(crate) fn issuer_names(&self) -> Vec<DistinguishedName> {
-        // A client would not send a certificate that is trusted by itself, if its issuer is missing.
+        // A trusted certificate that is no authority has no issuer in this list, so its client
+        // would not send it. One such certificate therefore makes the list empty.
         let name = |it: &Certificate| it.can_be_root().then(|| it.subject.der.clone().into());
         self.certificates().get().iter().map(name).collect::<Option<_>>().unwrap_or_default()
     }
@@ -151,7 +154,8 @@ impl Trust {
             };
             validation.path(&own).map(drop).map_err(|refusal| convert(refusal, now))
         };
-        // For the certificates of the system, only a rejection causes a check for changed files.
+        // `get` checks the files for changes, and `cached` does not. The files of the system are
+        // large, so they are checked only after the cached certificates have rejected the peer.
         if self.system.is_none() || validate(&self.certificates().cached()).is_err() {
             validate(&self.certificates().get())?;
         }
@@ -187,7 +191,8 @@ fn read_all_files(files: &mut Files, path: &Path) -> Result<Vec<Certificate>, St
 }
 
 fn system_certificates(files: &mut Files) -> Result<Vec<Certificate>> {
-    // The library does not tell which files it reads, so these reads stand for them.
+    // `rustls_native_certs` does not tell which files it reads. So the likely files are read here
+    // too, only to let `files` watch them for changes.
     let mut sources: Vec<PathBuf> =
         env::var_os("SSL_CERT_DIR").iter().flat_map(env::split_paths).collect();
     sources.extend(SYSTEM_BUNDLES.map(PathBuf::from).into_iter().find(|path| path.exists()));
@@ -197,7 +202,8 @@ fn system_certificates(files: &mut Files) -> Result<Vec<Certificate>> {
         }
     }
 
-    // The library skips certificates after a byte order mark.
+    // `rustls_native_certs` skips certificates after a byte order mark, so this file is also parsed
+    // here.
     let file = env::var_os("SSL_CERT_FILE")
         .and_then(|path| pem::read_watched(files, Path::new(&path)).ok());
     let mut found = rustls_native_certs::load_native_certs().certs;
@@ -205,10 +211,12 @@ fn system_certificates(files: &mut Files) -> Result<Vec<Certificate>> {
 
     // One damaged certificate of the system must not disable the others.
     let all: Vec<_> = found.iter().filter_map(|der| Certificate::parse(der)).collect();
+    // On a reload, an error keeps the previous certificates in use.
     if all.is_empty() && files.is_reload() { Err(Error::NoSystemTrust) } else { Ok(all) }
 }
 
-/// Parses a peer's certificate. Refuses a short key here, because later only a signature fails.
+/// Parses a peer's certificate. Rejects a short RSA key here, because the later error would only
+/// say that a signature is invalid.
 pub(crate) fn parse_peer(der: &[u8]) -> Result<Certificate, CertificateError> {
     let certificate = Certificate::parse(der).ok_or(CertificateError::BadEncoding)?;
     match certificate.short_key_bits() {
@@ -227,7 +235,7 @@ fn implied_host(own: &Certificate) -> Option<GeneralName> {
     Some(name.parse::<IpAddr>().map_or_else(|_| GeneralName::Dns(name.to_owned()), Into::into))
 }
 
-/// Converts a refusal. From the variant, rustls chooses the alert for the peer.
+/// Converts a refusal to an error of rustls, whose variant decides which alert the peer gets.
 fn convert(refusal: Refusal, time: UnixTime) -> CertificateError {
     let at = |seconds: i64| UnixTime::since_unix_epoch(Duration::from_secs(seconds.unsigned_abs()));
     match refusal.cause {

@@ -35,6 +35,7 @@ const LAYOUT: [(&str, &str); 22] = [
     ("2", "%-d"),
 ];
 
+/// Evaluates a function of a template. A false condition is an empty text.
 pub(super) fn call(function: &str, arguments: &[String], now: Timestamp) -> Evaluated<String> {
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let truth = |is_true: bool| if is_true { "true" } else { "" }.to_owned();
@@ -47,7 +48,7 @@ pub(super) fn call(function: &str, arguments: &[String], now: Timestamp) -> Eval
         }
         ("uppercase", [text]) => text.to_uppercase(),
         ("lowercase", [text]) => text.to_lowercase(),
-        // More replacements than these would exceed the limit anyway.
+        // The count bounds the memory. With more replacements, the result would be too long anyway.
         ("replace", [old, new, text]) => {
             let count = NAME_BYTES_MAX.checked_div(new.len()).map_or(usize::MAX, |most| most + 1);
             text.replacen(old, new, count)
@@ -73,6 +74,7 @@ pub(super) fn call(function: &str, arguments: &[String], now: Timestamp) -> Eval
     }
 }
 
+/// Parses an argument that is a length, from `min` to [`NAME_BYTES_MAX`].
 fn length(text: &str, min: usize) -> Evaluated<usize> {
     let length = text.parse().ok().filter(|length| (min..=NAME_BYTES_MAX).contains(length));
     length.ok_or_else(|| format!("a length must be a number from {min} to {NAME_BYTES_MAX}"))

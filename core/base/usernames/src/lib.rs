@@ -25,7 +25,7 @@ pub struct Inputs<'a> {
     pub now: Timestamp,
 }
 
-/// Reads a template and evaluates it in one pass. All values are texts, and "false" is empty.
+/// Reads a template and evaluates it in one pass. All values are texts, and an empty text is false.
 struct Evaluator<'a> {
     scanner: Scanner<'a>,
     inputs: Inputs<'a>,
@@ -33,6 +33,7 @@ struct Evaluator<'a> {
 
 /// An open `if`.
 struct Condition {
+    /// Whether the current branch is the one whose text goes into the name.
     is_active: bool,
     /// Whether an earlier branch was active.
     is_done: bool,
@@ -57,7 +58,8 @@ impl<'a> Evaluator<'a> {
         Ok(String::new())
     }
 
-    /// Evaluates commands with `|` between them. Each result is the last argument of the next.
+    /// Evaluates commands with `|` between them. Each result is the last argument of the next
+    /// command. `depth` is the number of enclosing parentheses.
     fn pipeline(&mut self, depth: usize) -> Evaluated<String> {
         let mut piped = None;
         loop {
@@ -89,7 +91,8 @@ impl<'a> Evaluator<'a> {
         functions::call(function, &arguments, self.inputs.now)
     }
 
-    /// Evaluates a string, a number, a field or parentheses. Returns `None` before a function.
+    /// Evaluates a string, a number, a field or parentheses. Returns `None` if none of these
+    /// follows, as at the name of a function.
     fn operand(&mut self, depth: usize) -> Evaluated<Option<String>> {
         if depth < DEPTH_MAX && self.scanner.symbol("(") {
             let value = self.pipeline(depth + 1)?;
@@ -127,6 +130,7 @@ impl<'a> Evaluator<'a> {
         word.ok_or_else(|| "an action is incomplete, or uses a variable or a comment".to_owned())
     }
 
+    /// Consumes `keyword` if it follows as a whole word, and reports whether it did.
     fn keyword(&mut self, keyword: &str) -> bool {
         let rest = self.scanner.rest().trim_start().strip_prefix(keyword);
         rest.is_some_and(|rest| !rest.starts_with(is_word)) && self.scanner.symbol(keyword)
@@ -145,7 +149,7 @@ pub fn generate<'a>(template: &'a str, inputs: Inputs<'a>) -> Evaluated<String> 
     while let Some(text) = evaluator.scanner.open_action() {
         let is_active = conditions.iter().all(|condition| condition.is_active);
         let value = evaluator.action(&mut conditions)?;
-        // A name that is too long already stops growing, and fails the check at the end.
+        // A name that is already too long stops growing. The check at the end rejects it.
         if is_active && name.len() <= NAME_BYTES_MAX {
             name.extend([text, &value]);
         }

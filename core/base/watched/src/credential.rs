@@ -20,6 +20,7 @@ impl Credential {
         name: &str,
         environment: &dyn Fn(&str) -> Option<String>,
     ) -> Result<Option<Self>> {
+        // Looks at a copy, because `take_secret` still needs the setting if it names no file.
         let value = Secret::new(settings.clone().take(name).unwrap_or_default());
         let Some(path) = value.expose().strip_prefix("file://") else {
             let text = settings.take_secret(name, environment)?;
@@ -34,7 +35,8 @@ impl Credential {
     fn from_file(path: PathBuf) -> io::Result<Self> {
         let file = path.clone();
         let text = Watched::new(move |files| match files.text(&file)? {
-            // A program that rewrites a file truncates it first.
+            // A program that rewrites a file truncates it first. The error keeps the previous text
+            // in use.
             text if text.expose().is_empty() && files.is_reload() => {
                 Err(io::Error::other("it is empty"))
             }
@@ -48,11 +50,12 @@ impl Credential {
         Secret::clone(&self.text.get())
     }
 
-    /// Returns the current text to the loader of another value, which then follows the file too.
+    /// Returns the current text for use in the loader of another [`Watched`] value. The file is
+    /// read through `files`, so that value is also reloaded when the file changes.
     pub fn read(&self, files: &mut Files) -> Secret<String> {
         let path = self.path.as_ref().filter(|_| !self.is_fixed());
         let text = path.and_then(|path| files.text(path).ok());
-        // This also updates the text that replaces an unusable file.
+        // `get` runs even if the file is usable, so that this fallback stays up to date.
         let last_good = self.get();
         text.filter(|text| !text.expose().is_empty()).unwrap_or(last_good)
     }

@@ -79,10 +79,12 @@ impl Files {
         self.is_reload
     }
 
+    /// Reports whether the loader has read nothing that can change. Pipes do not count.
     pub(crate) fn is_empty(&self) -> bool {
         self.seen.is_empty()
     }
 
+    /// Returns an empty record for the next run of the loader. It keeps the content of pipes.
     pub(crate) fn for_reload(&self) -> Self {
         Self { seen: Vec::new(), pipes: self.pipes.clone(), is_reload: true }
     }

@@ -51,6 +51,7 @@ impl<T> Watched<T> {
         Ok(Self::loaded(load(&mut files)?, files, load))
     }
 
+    /// Wraps the result of a loader's first run. A value that was read from no file stays fixed.
     fn loaded<E: fmt::Display>(
         value: T,
         files: Files,
@@ -68,6 +69,7 @@ impl<T> Watched<T> {
 
     /// Returns the value. Loads it again first if a file has changed.
     pub fn get(&self) -> Arc<T> {
+        // `version` does the reload.
         self.version();
         self.cached()
     }

@@ -15,9 +15,12 @@ pub const RSA_BITS_MIN: usize = 2048;
 /// Maximum length of a serial number. RFC 5280 allows 20 bytes, but some authorities use more.
 pub(crate) const SERIAL_BYTES_MAX: usize = 64;
 
+/// The identifier `rsaEncryption` (1.2.840.113549.1.1.1) in DER.
 const RSA_ENCRYPTION: &[u8] = &[OID, 9, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 1, 1];
+/// The field `version` of an X.509 version 3 certificate in DER. Versions count from 0.
 const VERSION_3: &[u8] = &[FIELD_0, 3, INTEGER, 1, 2];
-/// The tags of the fields of a `TBSCertificate`.
+/// The tags of the fields of a `TBSCertificate`: version, serial number, signature algorithm,
+/// issuer, validity, subject, public key, the two unique IDs, and extensions.
 const TAGS: [u8; 10] = [
     FIELD_0,
     INTEGER,

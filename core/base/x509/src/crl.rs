@@ -30,6 +30,8 @@ impl<'a> Crl<'a> {
     /// Parses a CRL of version 1 or 2 in DER.
     pub fn parse(der: &'a [u8]) -> Option<Self> {
         let mut fields = items(Signed::parse(der)?.data)?.into_iter().peekable();
+        // The fields are: an optional version, the signature algorithm, the issuer, `thisUpdate`,
+        // an optional `nextUpdate`, and the optional list of revoked certificates.
         fields.next_if(|version| version.starts_with(&[INTEGER]));
         let issuer = Name::parse(fields.nth(1)?)?;
         let this_update = time(fields.next()?)?;
@@ -40,6 +42,7 @@ impl<'a> Crl<'a> {
         let mut is_indirect = false;
         let entries = fields.next_if(|field| field.starts_with(&[SEQUENCE]));
         for entry in optional(entries, items)?.unwrap_or_default() {
+            // An entry has a serial number, the time of the revocation, and optional extensions.
             let fields = items(entry)?;
             let serial =
                 tagged(INTEGER, fields.first()?).filter(|it| it.len() <= SERIAL_BYTES_MAX)?;

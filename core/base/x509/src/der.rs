@@ -34,7 +34,9 @@ fn split(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     match bytes {
         // X.509 has no tags of several bytes.
         [tag, ..] if tag & 0x1f == 0x1f => None,
+        // A length below 128 is one byte.
         [_, length @ 0..=0x7f, rest @ ..] => rest.split_at_checked(usize::from(*length)),
+        // Otherwise, the byte gives the number of length bytes. DER allows only the shortest form.
         [_, count @ 0x81..=0x84, rest @ ..] => {
             let (digits, rest) = rest.split_at_checked(usize::from(count & 0x7f))?;
             let length = digits.iter().fold(0, |sum, digit| sum << 8 | usize::from(*digit));
@@ -71,14 +73,16 @@ pub(crate) fn items_of(tag: u8, value: &[u8]) -> Option<Vec<&[u8]>> {
     Some(found)
 }
 
-/// Returns the fields of a sequence by their tags, or `None` if it has others or another order.
+/// Returns the fields of a sequence, one for each of `tags`. An absent field is `None`. Returns
+/// `None` if the sequence has other fields, or another order.
 pub(crate) fn fields<const N: usize>(tags: [u8; N], value: &[u8]) -> Option<[Option<&[u8]>; N]> {
     let mut rest = items(value)?.into_iter().peekable();
     let found = tags.map(|tag| rest.next_if(|field| field.starts_with(&[tag])));
     rest.next().is_none().then_some(found)
 }
 
-/// Parses a field that may be absent. Returns `None` if the field is damaged.
+/// Parses a field that may be absent. Returns `Some(None)` if it is absent, and `None` if it is
+/// damaged.
 pub(crate) fn optional<'a, T>(
     field: Option<&'a [u8]>,
     parse: impl FnOnce(&'a [u8]) -> Option<T>,
@@ -112,6 +116,7 @@ pub(crate) fn time(value: &[u8]) -> Option<i64> {
     let digits = content(value)?.strip_suffix(b"Z")?.split(|it| *it == b'.').next()?;
     let pairs: Vec<u8> = digits.chunks(2).map(two_digits).collect::<Option<_>>()?;
 
+    // A UTCTime has a year of two digits, which stands for 1950 to 2049.
     let (century, rest) = match *value.first()? {
         UTC_TIME => (if *pairs.first()? < 50 { &20 } else { &19 }, pairs.as_slice()),
         GENERALIZED_TIME => pairs.split_first()?,
@@ -179,9 +184,10 @@ pub fn encode(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
     }
 }
 
-/// Returns the content of an object identifier. A padded one is refused, so equal identifiers have
-/// equal bytes.
+/// Returns the content of an object identifier. Rejects a number with leading zeros, so that equal
+/// identifiers have equal bytes.
 pub(crate) fn identifier(value: &[u8]) -> Option<&[u8]> {
+    // Each number has 7 bits per byte, and ends with a byte below 0x80.
     let bytes @ [.., 0..0x80] = tagged(OID, value)? else { return None };
     let mut numbers = bytes.split_inclusive(|byte| *byte < 0x80);
     numbers.all(|number| !number.starts_with(&[0x80])).then_some(bytes)

@@ -31,7 +31,8 @@ const CERT_SIGN: u16 = 1 << 5;
 /// Reports whether the value of an extension is intact.
 type IsIntact = fn(&[u8]) -> bool;
 
-/// The extensions that may be critical.
+/// The extensions that this crate understands, each with the check of its value. Only these may be
+/// critical.
 const KNOWN: [(Oid, IsIntact); 12] = [
     (oid::BASIC_CONSTRAINTS, |it| basic_constraints(it).is_some()),
     (oid::KEY_USAGE, |it| key_usage(it).is_some()),
@@ -87,11 +88,13 @@ impl Extension {
 
     /// Returns the identifier in dotted form, or in hex if it has a very large number.
     fn label(&self) -> String {
+        // Each number has 7 bits per byte, and ends with a byte below 0x80.
         let push = |sum: u128, byte: &u8| Some(sum.checked_mul(128)? | u128::from(byte & 0x7f));
         let numbers = self.id.split_inclusive(|byte| *byte < 0x80);
         let numbers: Option<Vec<_>> = numbers.map(|it| it.iter().try_fold(0, push)).collect();
         crate::name::shortened(&match numbers.as_deref() {
             Some([first, rest @ ..]) => {
+                // The first number holds the first two parts, as 40 * first + second.
                 let top = (first / 40).min(2);
                 let start = format!("{top}.{}", first - top * 40);
                 rest.iter().fold(start, |text, number| text + &format!(".{number}"))
@@ -122,7 +125,7 @@ impl Certificate {
         for extension in &self.extensions {
             let damaged = || Err(Cause::DamagedExtension(extension.label()));
             match KNOWN.iter().find(|(id, _)| extension.is(*id)) {
-                // Other readers would ignore the extension.
+                // Only version 3 may have extensions. Other programs would ignore this one.
                 _ if !self.is_version_3 => return damaged(),
                 Some((id, is_intact)) if is_intact(&extension.value) && !seen.contains(id) => {
                     seen.push(*id);
@@ -206,6 +209,8 @@ fn basic_constraints(value: &[u8]) -> Option<(bool, Option<usize>)> {
     Some((flag(is_authority)?, optional(length, count)?))
 }
 
+/// Parses the value of the extension `keyUsage`. DER puts the first flag into the highest bit, so
+/// the bits are reversed.
 fn key_usage(value: &[u8]) -> Option<u16> {
     let [unused @ 0..8, bytes @ ..] = tagged(BIT_STRING, value)? else { return None };
     let byte = |index: usize| {
@@ -215,6 +220,7 @@ fn key_usage(value: &[u8]) -> Option<u16> {
     Some(u16::from_be_bytes([byte(0), byte(1)]).reverse_bits())
 }
 
+/// Parses the value of the extension `extKeyUsage` into its identifiers.
 fn purposes(value: &[u8]) -> Option<Vec<&[u8]>> {
     items(value)?.into_iter().map(identifier).collect()
 }

@@ -35,6 +35,7 @@ impl GeneralName {
     pub(crate) fn parse(value: &[u8]) -> Option<Self> {
         let bytes = content(value)?;
         let text = || String::from_utf8_lossy(bytes).into_owned();
+        // The low bits of the tag are the number of the alternative in RFC 5280, section 4.2.1.6.
         Some(match *value.first()? {
             0xa0 => {
                 let [id, value] = items_of(FIELD_0, value)?.try_into().ok()?;
@@ -45,6 +46,7 @@ impl GeneralName {
             0xa4 => Self::Directory(Name::parse(bytes)?),
             0x86 => Self::Uri(text()),
             0x87 => Self::Ip(bytes.to_vec()),
+            // x400Address, ediPartyName and registeredID
             tag @ (0xa3 | 0xa5 | 0x88) => Self::Unsupported(tag),
             _ => return None,
         })

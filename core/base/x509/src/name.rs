@@ -40,7 +40,8 @@ impl Name {
 
                 let words: Vec<_> = text.split_ascii_whitespace().collect();
                 members.push([id, words.join(" ").to_ascii_lowercase().as_bytes()].concat());
-                // Stored keys of CRLs and roles depend on exactly these attributes.
+                // The storage keys of CRLs and roles are derived from these attributes, so the
+                // selection must not change.
                 attributes.extend(Oid::from_bytes(tagged(OID, id)?).ok().map(|id| (id, text)));
             }
 
@@ -80,6 +81,8 @@ impl Name {
         self.canonical.is_empty()
     }
 
+    /// Reports whether this name lies in the subtree `base`: it begins with the same attribute
+    /// sets.
     pub(crate) fn starts_with(&self, base: &Self) -> bool {
         self.canonical.starts_with(&base.canonical)
     }

@@ -21,6 +21,7 @@ pub struct NameConstraints {
     excluded: Vec<Subtree>,
 }
 
+/// One permitted or excluded entry: a name, which stands for itself and the names below it.
 #[derive(Clone, Debug)]
 struct Subtree {
     base: GeneralName,
@@ -108,10 +109,12 @@ impl Subtree {
     fn parse(value: &[u8]) -> Option<Self> {
         let parts = items(value)?;
         let (base, rest) = parts.split_first()?;
+        // An explicit `minimum` of 0 is only the default.
         let has_distance = !matches!(rest, [] | [[PLAIN_0, 1, 0]]);
         Some(Self { base: GeneralName::parse(base)?, has_distance })
     }
 
+    /// Reports whether a name has the type that this subtree restricts.
     fn applies_to(&self, name: &GeneralName) -> bool {
         match (&self.base, name) {
             (GeneralName::Other(own, _), GeneralName::Other(other, _)) => own == other,
@@ -146,23 +149,23 @@ impl Subtree {
     fn overlaps(&self, name: &GeneralName) -> bool {
         if let (GeneralName::Dns(host), GeneralName::Dns(base)) = (name, &self.base) {
             let parents = host.strip_prefix("*.").zip(base.split_once('.'));
-            return parents.is_some_and(|(own, (_, other))| prefix(own, other) == Some(""));
+            return parents.is_some_and(|(own, (_, other))| strip_domain(own, other) == Some(""));
         }
         name.address().is_some_and(|it| self.contains(&it.to_canonical().into()) == Some(true))
     }
 }
 
 /// Reports whether a DNS name is `base` or lies below it. Returns `None` for a name that other
-/// programs would end early, for example at a null byte.
+/// programs could cut short, for example at a null byte.
 fn contains_host(base: &str, host: &str) -> Option<bool> {
     if !is_graphic(host) {
         return None;
     }
-    Some(is_host(host, base) || prefix(host, base).is_some_and(|it| it.ends_with('.')))
+    Some(matches_host(host, base) || strip_domain(host, base).is_some_and(|it| it.ends_with('.')))
 }
 
 /// Reports whether an e-mail address matches `base`, which is a mailbox, a host or a domain.
-/// Returns `None` for an address without a host, or one that other programs would end early.
+/// Returns `None` for an address without a host, or one that other programs could cut short.
 fn contains_email(base: &str, address: &str) -> Option<bool> {
     let (user, host) = address.rsplit_once('@')?;
     if address.contains(char::is_control) || !is_graphic(host) {
@@ -170,18 +173,18 @@ fn contains_email(base: &str, address: &str) -> Option<bool> {
     }
 
     let Some((base_user, base_host)) = base.rsplit_once('@') else {
-        return Some(is_host(host, base));
+        return Some(matches_host(host, base));
     };
-    Some((base_user.is_empty() || base_user == user) && prefix(host, base_host) == Some(""))
+    Some((base_user.is_empty() || base_user == user) && strip_domain(host, base_host) == Some(""))
 }
 
 /// Reports whether the host of a URI matches `base`. Returns `None` for a URI without a plain
-/// domain, or one that other programs would end early.
+/// domain, or one that other programs could cut short.
 fn contains_uri(base: &str, uri: &str) -> Option<bool> {
     if uri.contains(char::is_control) {
         return None;
     }
-    Some(is_host(domain_of(uri)?, base))
+    Some(matches_host(domain_of(uri)?, base))
 }
 
 /// Reports whether an IP address lies in `base`, which is a network followed by its mask. Returns
@@ -196,8 +199,11 @@ fn contains_ip(base: &[u8], address: &[u8]) -> Option<bool> {
     Some(address.len() == network.len() && bytes.all(|((a, b), mask)| (a ^ b) & mask == 0))
 }
 
-/// Returns a user principal name as an e-mail address with the user in lower case, because Windows
-/// ignores that case. The host stays, because the lower case of the Kelvin sign is the letter k.
+/// Returns a user principal name as an e-mail address. The user is converted to lower case, because
+/// Windows ignores its case.
+///
+/// The host is not converted: Unicode would turn the Kelvin sign into the letter k, and so change
+/// the host.
 fn principal_address(value: &[u8]) -> Option<String> {
     let name = text(value)?;
     match name.rsplit_once('@') {
@@ -211,12 +217,13 @@ fn is_graphic(host: &str) -> bool {
 }
 
 /// Reports whether `host` is `base`, or lies below a `base` that starts with a dot.
-fn is_host(host: &str, base: &str) -> bool {
-    prefix(host, base).is_some_and(|it| it.is_empty() || base.is_empty() || base.starts_with('.'))
+fn matches_host(host: &str, base: &str) -> bool {
+    strip_domain(host, base)
+        .is_some_and(|it| it.is_empty() || base.is_empty() || base.starts_with('.'))
 }
 
 /// Returns the part of `host` before `end`. Case and final dots do not matter.
-fn prefix<'a>(host: &'a str, end: &str) -> Option<&'a str> {
+fn strip_domain<'a>(host: &'a str, end: &str) -> Option<&'a str> {
     let host = host.trim_end_matches('.');
     let end = end.trim_end_matches('.');
     let (start, rest) = host.split_at_checked(host.len().checked_sub(end.len())?)?;
@@ -232,8 +239,10 @@ fn domain_of(uri: &str) -> Option<&str> {
     (is_plain && !host.is_empty() && host.parse::<IpAddr>().is_err()).then_some(host)
 }
 
-/// Reports whether a common name has the form of a host name with at least two labels. OpenSSL
-/// overlooks wildcards here, although it matches hosts against them. A null byte can hide a host.
+/// Reports whether a common name has the form of a host name with at least two labels.
+///
+/// Unlike in OpenSSL, wildcards count, because clients match hosts against them. A name with a null
+/// byte counts too, because a client may read the part before it as a host.
 fn looks_like_host(name: &str) -> bool {
     let is_label = |label: &str| {
         !label.is_empty()

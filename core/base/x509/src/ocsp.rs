@@ -18,7 +18,7 @@ const CLOCK_SKEW_MAX: i64 = 300;
 /// Number of certificates in a response that are tried as its signer.
 const SIGNERS_MAX: usize = 8;
 
-/// The question whether one certificate is revoked.
+/// An OCSP query for the status of one certificate.
 pub struct Query<'a> {
     issuer: &'a Certificate,
     id: CertId,
@@ -35,8 +35,11 @@ impl<'a> Query<'a> {
         self.id.request()
     }
 
-    /// Verifies a response. The issuer or one of `trusted` must have signed it, or a responder to
-    /// which one of them has issued a certificate for this purpose. An error completes "the server".
+    /// Verifies a response, and returns the status of the certificate.
+    ///
+    /// The signer must be the issuer, one of `trusted`, or a responder that one of these has
+    /// certified for OCSP signing. The text of an error continues a sentence that begins with "the
+    /// server".
     pub fn verify(
         &self,
         response: &[u8],

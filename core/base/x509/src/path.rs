@@ -11,7 +11,8 @@ use crate::{
 const SIGNATURES_MAX: usize = 32;
 /// Maximum number of comparisons between a name and a constraint in one validation.
 const COMPARISONS_MAX: usize = 250_000;
-/// Each this many bytes of a certificate count as a further name, because long names take longer.
+/// Number of bytes of a certificate that count as one further name towards [`COMPARISONS_MAX`],
+/// because long names take longer to compare.
 const BYTES_PER_NAME: usize = 64;
 
 /// The conditions under which a peer's certificate is validated.
@@ -63,7 +64,9 @@ struct Search<'a, 'b> {
     own: &'a Certificate,
     /// The certificates from `own` upwards. Each has signed the one before it.
     path: Vec<&'a Certificate>,
+    /// Number of signatures verified so far, in all attempted paths.
     signatures: usize,
+    /// Number of comparisons of names so far, in all attempted paths.
     comparisons: usize,
 }
 
@@ -93,6 +96,7 @@ impl<'a> Search<'a, '_> {
 
             self.path.pop();
             refusal =
+                // Keeps the most informative refusal. Of equal ones, the first stays.
                 refusal.filter(|it| weight(&it.cause) >= weight(&found.cause)).or(Some(found));
         }
         Err(refusal.unwrap_or_else(|| Cause::UnknownIssuer(last.issuer.label()).of(last)))
@@ -161,7 +165,8 @@ impl<'a> Search<'a, '_> {
         let Some(constraints) = constraints else { return Ok(()) };
 
         for (depth, certificate) in below.iter().enumerate() {
-            // An authority that certifies its next key keeps its name.
+            // RFC 5280 exempts a self-issued intermediate, with which an authority certifies its
+            // next key.
             if depth > 0 && certificate.is_self_issued() {
                 continue;
             }
@@ -186,6 +191,7 @@ impl<'a> Search<'a, '_> {
     }
 }
 
+/// Fails unless `issuer` has signed the certificate. The refusal names the most specific cause.
 fn check_signature(certificate: &Certificate, issuer: &Certificate) -> Result<(), Refusal> {
     if certificate.is_issued_by(issuer) {
         Ok(())

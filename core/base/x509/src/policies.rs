@@ -1,7 +1,7 @@
 //! Certificate policies (RFC 5280, section 6.1). They matter only if a certificate requires one.
 //!
-//! Callers accept any policy. So the last level of the RFC's tree is enough, and it is a set. The
-//! whole tree could grow exponentially.
+//! The RFC builds a tree of valid policies, which can grow exponentially. Our callers accept any
+//! policy, so this module keeps only the last level of that tree, as a set.
 
 use std::collections::BTreeSet;
 
@@ -11,6 +11,7 @@ use crate::{
     oid,
 };
 
+/// The identifier `anyPolicy` (2.5.29.32.0).
 const ANY_POLICY: &[u8] = &[0x55, 0x1d, 32, 0];
 
 /// Identifiers of policies.
@@ -23,6 +24,7 @@ pub(crate) fn are_met(path: &[&Certificate]) -> bool {
     // The policies with which the next certificate can continue the path.
     let mut expected = PolicySet::from([ANY_POLICY]);
 
+    // The RFC processes a path from the trusted end down to the peer.
     for (depth, certificate) in path.iter().enumerate().rev() {
         let is_peer = depth == 0;
         let is_counted = is_peer || !certificate.is_self_issued();

@@ -6,6 +6,7 @@ pub(super) fn multiply(a: u8, b: u8) -> u8 {
     let mut shifted = a;
     for bit in 0..8 {
         product ^= shifted & mask(b >> bit);
+        // Multiplies by x. On an overflow, 0x1b (x⁴+x³+x+1) replaces the term x⁸.
         shifted = (shifted << 1) ^ (0x1b & mask(shifted >> 7));
     }
     product
@@ -13,7 +14,7 @@ pub(super) fn multiply(a: u8, b: u8) -> u8 {
 
 /// Returns the multiplicative inverse in GF(2⁸), and zero for zero.
 pub(super) fn invert(a: u8) -> u8 {
-    // a²⁵⁴, as the product of a to the powers 2, 4, …, 128.
+    // The inverse is a²⁵⁴, because a²⁵⁵ = 1. That is the product of a², a⁴, …, a¹²⁸.
     let mut power = a;
     let mut inverse = 1;
     for _ in 0..7 {

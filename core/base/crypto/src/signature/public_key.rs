@@ -53,7 +53,9 @@ impl PublicKey {
     /// Checks the numbers of a key. Leading zeros may be missing or superfluous.
     pub fn new(components: Components) -> Result<Self> {
         match components {
-            Components::Rsa { n, e } => Self::rsa(without_zeros(&n), without_zeros(&e)),
+            Components::Rsa { n, e } => {
+                Self::rsa(without_leading_zeros(&n), without_leading_zeros(&e))
+            }
             Components::Ecdsa { curve, x, y } => Self::ecdsa(curve, &x, &y),
             Components::Ed25519(bytes) => Self::ed25519(&bytes),
         }
@@ -150,7 +152,7 @@ fn normalized(algorithm: &'static dyn VerificationAlgorithm, key: &[u8]) -> Opti
     Some(der.as_ref().to_vec())
 }
 
-/// Returns the bytes of a key, which are the last `length` bytes of its DER form.
+/// Returns the raw bytes of a key, which are the last `length` bytes of its `SubjectPublicKeyInfo`.
 fn key_bytes(
     algorithm: &'static dyn VerificationAlgorithm,
     der: &[u8],
@@ -162,12 +164,12 @@ fn key_bytes(
 
 /// Returns a number in exactly `length` bytes, or `None` if it is too large.
 fn padded(number: &[u8], length: usize) -> Option<Vec<u8>> {
-    let number = without_zeros(number);
+    let number = without_leading_zeros(number);
     let zeros = vec![0; length.checked_sub(number.len())?];
     Some([zeros.as_slice(), number].concat())
 }
 
-fn without_zeros(mut number: &[u8]) -> &[u8] {
+fn without_leading_zeros(mut number: &[u8]) -> &[u8] {
     while let [0, rest @ ..] = number {
         number = rest;
     }

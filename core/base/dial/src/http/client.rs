@@ -35,7 +35,7 @@ use crate::ResetHandle;
 #[cfg(test)]
 mod tests;
 
-/// The header of requests that have no other. Firewalls such as AWS WAF refuse requests without one.
+/// The default `User-Agent` header. Firewalls such as AWS WAF reject requests without one.
 const AGENT: &str = concat!("strongroom/", env!("CARGO_PKG_VERSION"));
 
 /// A function that returns the addresses of a host name or an IP address. Their ports are ignored.
@@ -52,7 +52,7 @@ pub struct ClientOptions {
     pub proxy: FindProxy,
     /// The TLS settings. The client uses HTTP/2 if they offer it and the service agrees.
     pub tls: Arc<ClientConfig>,
-    /// The argument of [`Abortable::new`](crate::Abortable::new).
+    /// Maximum age of unacknowledged data; see [`Abortable::new`](crate::Abortable::new).
     pub delay_max: Duration,
     /// Time for which an unused connection stays open.
     pub idle_timeout: Duration,
@@ -79,11 +79,14 @@ pub enum SendError {
     Unanswered(BoxError),
 }
 
-/// A request without a response. Dropping this value keeps later requests off its connection.
+/// A guard for a request that has no response yet. Dropping it keeps later requests off the
+/// request's connection.
 struct AbandonOnDrop {
+    /// The connection of the request. `None` disarms the guard.
     connection: Option<CaptureConnection>,
-    /// Whether the connection is also reset. A late read does no harm, so it spares other requests.
-    is_write: bool,
+    /// Whether the connection is also reset, which only a write needs. A read that arrives late
+    /// does no harm, and a reset would fail the other requests on the connection.
+    must_reset: bool,
 }
 
 /// The user and the password in a URL.
@@ -110,16 +113,17 @@ impl AbortingClient {
     pub async fn send(&self, mut request: Request<Body>) -> Result<Response<Body>, SendError> {
         self.complete(&mut request).map_err(SendError::NotSent)?;
         let connection = Some(capture_connection(&mut request));
-        let is_write = !request.method().is_safe();
+        let must_reset = !request.method().is_safe();
 
-        // The guard is dropped before the future, which could return the connection to the pool.
+        // The guard is declared last, so it is dropped first. Dropping the future could otherwise
+        // return the connection to the pool.
         let mut sending = self.pool.request(request);
-        let mut unanswered = AbandonOnDrop { connection, is_write };
+        let mut unanswered = AbandonOnDrop { connection, must_reset };
 
         match (&mut sending).await {
             Ok(response) if closes_silently(&response) => {
                 // The guard keeps later requests off the connection, and the body stays readable.
-                unanswered.is_write = false;
+                unanswered.must_reset = false;
                 Ok(response.map(Body::wrap))
             }
             Ok(response) => {
@@ -129,7 +133,7 @@ impl AbortingClient {
             Err(error) if error.is_connect() => Err(SendError::NotSent(error.into())),
             Err(error) if is_refusal(&error) => {
                 // The service may still be answering other requests on this connection.
-                unanswered.is_write = false;
+                unanswered.must_reset = false;
                 Err(SendError::Refused(error.into()))
             }
             Err(error) => Err(SendError::Unanswered(error.into())),
@@ -185,7 +189,7 @@ impl Drop for AbandonOnDrop {
             connection.poison();
             connection.get_extras(&mut extras);
         }
-        if self.is_write
+        if self.must_reset
             && let Some(handle) = extras.get::<ResetHandle>()
         {
             handle.reset();

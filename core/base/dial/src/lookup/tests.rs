@@ -87,12 +87,12 @@ async fn a_slow_lookup_does_not_use_up_a_timeout() {
 fn older_addresses_wait_longer_for_an_answer() {
     let start = Instant::now();
     let known =
-        Known { addresses: loopback(1), asked: start, answered: start, missing_since: None };
+        LastKnown { addresses: loopback(1), asked: start, answered: start, missing_since: None };
     assert_eq!(known.wait(start), WAIT_IF_RECENT);
     assert_eq!(known.wait(start + RECENT), WAIT_IF_OLD);
     assert_eq!(known.wait(start + STALE), WAIT_IF_STALE);
 
-    let failed = Known { asked: start + STALE, ..known };
+    let failed = LastKnown { asked: start + STALE, ..known };
     assert_eq!(failed.wait(start + STALE), WAIT_IF_RECENT);
     assert_eq!(failed.wait(start + STALE + RECENT), WAIT_IF_STALE);
 }

@@ -45,6 +45,7 @@ fn interpolation<'a>(cursor: &mut Cursor<'a>) -> Result<&'a str> {
     }
 }
 
+/// Reads an escape sequence from its backslash.
 fn escape(cursor: &mut Cursor<'_>) -> Result<char> {
     cursor.bump();
     let plain = match cursor.peek() {
@@ -72,6 +73,7 @@ fn hexadecimal(cursor: &mut Cursor<'_>, digits: u32) -> Result<char> {
     code_point(cursor, 16, digits)
 }
 
+/// Reads a character that is written as exactly `digits` digits in the base `radix`.
 fn code_point(cursor: &mut Cursor<'_>, radix: u32, digits: u32) -> Result<char> {
     let mut code = 0_u32;
     for _ in 0..digits {
@@ -89,6 +91,7 @@ pub(super) fn heredoc(cursor: &mut Cursor<'_>) -> Result<String> {
         return Err(cursor.error(Cause::Character));
     }
 
+    // After `<<-`, the closing name may be indented, and its indentation is removed from the text.
     let indented = cursor.eat("-");
     let name = line(cursor).trim_end_matches('\r');
     if name.is_empty() || !name.chars().all(|c| c == '_' || c.is_alphanumeric()) {

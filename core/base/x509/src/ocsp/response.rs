@@ -11,6 +11,7 @@ use crate::{
 };
 
 const SUCCESSFUL: &[u8] = &[ENUMERATED, 1, 0];
+/// The tags of the three alternatives of `CertStatus`.
 const GOOD: u8 = PLAIN_0;
 const REVOKED: u8 = FIELD_0 + 1;
 const UNKNOWN: u8 = PLAIN_0 + 2;
@@ -131,6 +132,7 @@ pub(super) fn signed(response: &[u8]) -> Option<Signed<'_>> {
 
 /// Returns the answer for a certificate in an encoded [`ResponseData`].
 pub(super) fn find(data: &[u8], wanted: &CertId) -> Option<Answer> {
+    // The list of answers is the first field that is a plain sequence.
     let list = items(data)?.into_iter().find_map(items)?;
     list.into_iter().filter_map(Answer::parse).find(|(id, _)| id == wanted).map(|(_, it)| it)
 }

@@ -34,10 +34,11 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Silence after which the kernel tests a connection, and the time between two tests.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
 
+/// The service with which the pool of `hyper-util` opens a connection to an origin.
 #[derive(Clone)]
 pub(super) struct Connector(pub(super) Arc<ClientOptions>);
 
-/// The way to a service. Each URL is that of a proxy.
+/// The route to a service: direct, or through the proxy with this URL.
 pub(super) enum Route {
     Direct,
     /// The proxy reads each request, and forwards it.
@@ -50,6 +51,7 @@ pub(super) enum Route {
 struct Opened(Option<Layers>);
 
 impl Route {
+    /// Returns the route for a URL. Only an HTTP proxy can forward requests, and only plain ones.
     pub(super) fn to(url: &Url, options: &ClientOptions) -> Self {
         let Some(proxy) = (options.proxy)(url) else { return Self::Direct };
 
@@ -79,6 +81,8 @@ impl Service<Uri> for Connector {
     }
 }
 
+/// Opens a TCP connection to the first hop, and adds the layers that the route needs: TLS to the
+/// proxy, a tunnel, and TLS to the origin.
 async fn connect(options: &ClientOptions, origin: &Url) -> Result<Stream, BoxError> {
     let route = Route::to(origin, options);
     let first_hop = match &route {
