@@ -35,6 +35,7 @@ pub async fn check_in(folder: &PeerFolder, enrollment: &Enrollment) -> Result<Re
     if let Some(certificate) = &response.certificate {
         folder.write(&folder.cert_file(), certificate, PUBLIC).map_err(local)?;
     }
+    // The file is rewritten only for a new address, and not for a change of the order.
     let addresses = with_first(address, response.addresses);
     if addresses.iter().any(|address| !enrollment.addresses.contains(address)) {
         folder.store_enrollment(&Enrollment { addresses, ..enrollment.clone() }).map_err(local)?;
@@ -44,7 +45,7 @@ pub async fn check_in(folder: &PeerFolder, enrollment: &Enrollment) -> Result<Re
     Ok(Renewal { certificate: response.certificate, interval })
 }
 
-/// What a cluster thinks of the enrollment of a node.
+/// The status of a node's enrollment, as its cluster reports it.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Standing {
     /// The enrollment is valid, and a clustered storage has a member with the node's ID.

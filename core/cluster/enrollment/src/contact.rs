@@ -1,8 +1,10 @@
 //! Requests to the addresses of a cluster, with retries.
 //!
-//! A new node has no authority to verify a certificate with, and an old node must get a renewal
-//! even after all certificates have expired. So the requests accept any certificate by default. The
-//! encryption with the ticket proves the cluster instead, and no secret is sent outside it.
+//! The requests accept any TLS certificate by default. A new node has no CA certificate yet, and an
+//! old node must get a renewal even after all certificates have expired.
+//!
+//! Instead, messages are encrypted with a `Ticket`: a key that only the node and its cluster know.
+//! A valid response proves the cluster's identity, and no secret is sent outside such a message.
 
 use std::time::Duration;
 
@@ -77,10 +79,12 @@ pub(crate) async fn exchange<T: DeserializeOwned>(
     ticket.response(&request, &data).ok_or_else(|| unproven(address))
 }
 
+/// Returns the failure for a server whose response does not prove that it knows the key.
 pub(crate) fn unproven(address: &str) -> Failure {
     Failure::Foreign(format!("{address} does not prove that it belongs to the cluster"))
 }
 
+/// Decides whether a failed request can be retried, needs another address, or is finally rejected.
 pub(crate) fn classify(address: &str, error: &client::Error) -> Failure {
     let text = printable(&error.errors().join(", "));
     let at = |problem: &str| format!("{address}: {}", printable(problem));

@@ -1,4 +1,8 @@
-//! Steps of the first node of a cluster: before its first start, and after its initialization.
+//! Founds a cluster: the steps of its first node before the first start, and after the
+//! initialization.
+//!
+//! The *authority* is the cluster's own certificate authority, which issues the nodes'
+//! certificates.
 
 use std::time::Duration;
 
@@ -40,6 +44,7 @@ pub fn prepare_authority(folder: &PeerFolder, node: &NewNode, settings: &SharedS
     let certificate = authority.issue(&node.node_id, &key, &names, now, CERTIFICATE_TTL)?;
     folder.write(&folder.cert_file(), &certificate, PUBLIC)?;
 
+    // A CA file that already has the authority's certificate stays as it is.
     let present = folder::read(&folder.ca_file(), tls::certificates_pem).unwrap_or_default();
     if present.is_some_and(|pem| authority.is_in(&pem)) {
         return Ok(());
@@ -63,11 +68,13 @@ pub async fn found(
     let body = config_body(folder, settings, stored)?;
     send(root, &ApiRequest::put(CONFIG, body)).await?;
 
+    // The cluster now has the authority that it needs, so the key must not stay on the disk.
     let path = folder.authority_file();
     folder::remove(&path).map_err(|error| {
         Error(format!("cannot delete {}: {}", path.display(), folder::reason(&error)))
     })?;
 
+    // The first node enrolls like any other node, with a credential that it creates for itself.
     let own = json!({ "node_id": node.node_id, "addresses": [node.api_addr] });
     let credential = Credential::parse(&request_credential(root, own).await?);
     let credential = credential.map_err(|error| Error(error.to_string()))?;
@@ -117,7 +124,8 @@ fn merged(mut new: SharedSettings, stored: &SharedSettings) -> SharedSettings {
     if new.snapshot_folder.is_empty() {
         new.snapshot_folder.clone_from(&stored.snapshot_folder);
     }
-    // Only an empty kind removes a stored lock.
+    // Omitting the HA lock would keep the stored one. A provider with
+    // an empty kind removes it.
     if stored.ha_storage.is_some() {
         new.ha_storage.get_or_insert_default();
     }

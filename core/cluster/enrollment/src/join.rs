@@ -54,6 +54,8 @@ impl Proof<'_> {
     }
 
     /// Sends a request to one address. Returns the ID of the cluster with its response.
+    ///
+    /// `request` builds the request from the key that the node will share with this cluster.
     async fn send(
         &self,
         address: &str,
@@ -82,7 +84,7 @@ fn url_of(address: &str) -> Result<String> {
     Ok(format!("https://{address}"))
 }
 
-/// The way in which a node comes into its cluster.
+/// Whether a node founds its cluster, or joins an existing one.
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(crate) enum Arrival {
     /// The node is the first one of the cluster.
@@ -130,6 +132,7 @@ pub async fn ask(
     Ok(preview_with(folder, proof, false, Some(question), patience).await?.answer)
 }
 
+/// Sends a preview request. A node without a key uses a temporary one, so that no file is written.
 async fn preview_with(
     folder: &PeerFolder,
     proof: Proof<'_>,
@@ -160,6 +163,7 @@ pub async fn enroll(
     enroll_at(&addresses, folder, proof, node, patience, Arrival::Joining).await
 }
 
+/// Enrolls a node at the first of `addresses` that leads to the cluster, and stores the result.
 pub(crate) async fn enroll_at(
     addresses: &[String],
     folder: &PeerFolder,
@@ -170,13 +174,15 @@ pub(crate) async fn enroll_at(
 ) -> Result<Enrollment> {
     node.check()?;
     let is_new = folder.key()?.is_none();
-    // The key is on the disk before the cluster binds the credential to it.
+    // The cluster ties the credential to this key. So the key is stored first, and an interrupted
+    // enrollment can be repeated with it.
     let node_key = folder.ensure_key()?;
     let request =
         |key| EnrollRequest::Enroll { key, node: node.clone(), public_key: node_key.public_key() };
     let attempt = |address| proof.send(address, &node_key, &request);
 
     let answer = patience.persist(addresses, attempt).await;
+    // After a temporary failure the key stays, because the request may have taken effect.
     if is_new && matches!(answer, Err(Failure::Refused(_) | Failure::Foreign(_))) {
         folder.discard_key();
     }
@@ -197,12 +203,13 @@ pub(crate) async fn enroll_at(
         settings: response.settings,
         founder: arrival == Arrival::Founding,
     };
+    // The record is written last, because it marks the enrollment as complete.
     folder.store_enrollment(&enrollment)?;
     Ok(enrollment)
 }
 
-/// Returns the cluster's addresses behind one that has worked. This one may be a load balancer, and
-/// the only address that the node can reach.
+/// Returns `address`, followed by the cluster's other addresses. `address` has just worked, and may
+/// be a load balancer that is the node's only way to the cluster.
 pub(crate) fn with_first(address: &str, others: Vec<String>) -> Vec<String> {
     let others = others.into_iter().filter(|other| other != address);
     std::iter::once(address.to_owned()).chain(others).collect()

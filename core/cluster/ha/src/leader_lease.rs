@@ -38,7 +38,7 @@ pub struct LeaderLease {
     granted_at: AtomicU64,
     /// Time at which the latest request began to wait for a renewal, in nanoseconds on [`CLOCK`].
     asked_at: AtomicU64,
-    /// Wakes the task that renews the HA lock when a request begins to wait.
+    /// Wakes the task that renews the HA lock when a request begins to wait for a renewal.
     question: Notify,
     /// Wakes the tasks that wait for a renewal or for the end.
     change: Notify,
@@ -133,6 +133,7 @@ impl LeaderLease {
     pub(crate) fn extend(&self, start: CallStart, grant: Grant) {
         debug_assert!(start <= CallStart::now(), "a lease counts from a call that has begun");
 
+        // Renewals can overlap. Only the one that began last sets the deadline.
         if self.granted_at.fetch_max(start.0, SeqCst) > start.0 {
             return;
         }
@@ -160,11 +161,11 @@ impl LeaderLease {
         debug_assert_eq!(self.state(), LeaderLeaseState::Ended, "the end of a lease is final");
     }
 
-    /// Reports whether no other node has become active before this call. `has_claim` must begin its
-    /// read of the stored claim only when it is polled.
+    /// Reports whether this node was still the active one at the time of this call.
     ///
-    /// The claim counts only if the lock guarantees no time. It cannot end a lapse, because a node
-    /// that is cut off may read it from a copy that the others have left behind.
+    /// `has_claim` checks the claim (fencing token) in the storage, and must begin its read only
+    /// when it is polled. It runs only if the lock guarantees no time. After a lapse the claim
+    /// proves nothing, because a node that is cut off may read it from an outdated copy.
     pub async fn confirm<E>(
         &self,
         has_claim: impl Future<Output = Result<bool, E>>,
@@ -184,12 +185,14 @@ impl LeaderLease {
             self.question.notify_one();
         }
 
-        // A renewal that began after this call is an answer, even if its time has passed already.
+        // A successful renewal that began after this call proves ownership at the time of this
+        // call. That holds even if the granted time has already passed.
         let is_renewed_since = || self.granted_at.load(SeqCst) > asked_at;
         self.wait_until(|state| state.allows_changes() || is_renewed_since()).await
     }
 
-    /// Reports whether a request has asked for a renewal that a call from `start` cannot answer.
+    /// Reports whether a request has begun to wait for a renewal at or after `start`. A renewal
+    /// that began at `start` is too early for that request.
     pub(crate) fn is_asked_since(&self, start: CallStart) -> bool {
         self.asked_at.load(SeqCst) >= start.0
     }

@@ -25,7 +25,8 @@ const POLL: Duration = Duration::from_millis(200);
 /// Limits of the timeout for renewing or releasing the HA lock.
 const CALL_TIMEOUT_MIN: Duration = Duration::from_secs(5);
 const CALL_TIMEOUT_MAX: Duration = Duration::from_secs(20);
-/// Time to live that the lock of a clustered storage is asked for. Its leader's lease limits it.
+/// Time to live that a node requests for the lock of a clustered storage. The storage grants only
+/// as much as its own leader lease allows.
 const CLUSTERED_TTL: Duration = Duration::from_hours(365 * 24);
 /// Limit up to which the time to live grows if the lock service is slow.
 pub(crate) const TTL_MAX: Duration = Duration::from_secs(30);
@@ -34,11 +35,14 @@ pub(crate) const TTL_MAX: Duration = Duration::from_secs(30);
 #[derive(Clone)]
 pub struct Lock {
     pub(crate) provider: Arc<dyn HaLock>,
-    /// What the provider means if it grants no time.
+    /// The meaning of a granted time of zero: no guarantee, or a lease that has already lapsed.
     zero_grant: Grant,
+    /// The time to live to request. It grows while the lock service is slow.
     pub(crate) ttl: Arc<Mutex<AdaptiveTimeout>>,
+    /// The timeout of a call of the provider. It also grows while the lock service is slow.
     pub(crate) call_timeout: Arc<Mutex<AdaptiveTimeout>>,
-    /// Owners of this node that may still hold the HA lock, because it is not released yet.
+    /// The owners of this node's earlier attempts that the service may still list as holder of the
+    /// lock.
     unreleased: Arc<Mutex<Vec<Owner>>>,
 }
 
@@ -46,8 +50,8 @@ pub struct Lock {
 #[derive(Clone)]
 struct Owner {
     id: String,
-    /// Whether the lock service has confirmed the lock. An attempt that has failed is released
-    /// too, because only its answer may be lost.
+    /// Whether the lock service has confirmed the lock. An unconfirmed owner is released too,
+    /// because the service may have granted the lock although its response got lost.
     is_confirmed: bool,
 }
 
@@ -97,7 +101,8 @@ impl Lock {
     /// Creates the HA lock of a clustered storage, which decides itself for how long it grants the
     /// lock. The only voter of a cluster never loses it, however long the process stands still.
     pub fn clustered(provider: Arc<dyn HaLock>) -> Self {
-        // The claim is no substitute for such a lock, because a deposed leader reads its own copy.
+        // A grant of zero counts as a lapse. Reading the claim instead would be unsafe, because a
+        // deposed leader reads its own outdated copy.
         Self { zero_grant: Grant::For(Duration::ZERO), ..Self::new(provider, CLUSTERED_TTL) }
     }
 
@@ -116,16 +121,16 @@ impl Lock {
         self.ttl.lock().get()
     }
 
-    /// Interprets the time that the provider has granted. The node never relies on more than `ttl`,
-    /// so no answer of a provider makes a lease unlimited and ends its renewals.
+    /// Interprets the time that the provider has granted. The node never relies on more than the
+    /// requested `ttl`. So a provider cannot make a lease unlimited, which would stop its renewals.
     pub(crate) fn grant(&self, granted: Duration, ttl: Duration) -> Grant {
         if granted.is_zero() { self.zero_grant } else { Grant::For(granted.min(ttl)) }
     }
 
     /// Waits up to `wait` for the HA lock. Returns `None` if another node still holds it.
     pub async fn acquire(&self, wait: Duration) -> Result<Option<HeldLock>> {
-        // After an outage, etcd counts the TTL of all locks from its restart. Without this call,
-        // the node would wait until its own previous lock expires.
+        // Earlier locks of this node are released first, or it would wait until they expire. After
+        // an outage, etcd even counts the TTL of all locks anew from its restart.
         let limit = self.call_timeout.lock().get();
         self.release_previous(limit).await?;
 
@@ -180,12 +185,14 @@ impl Lock {
     ) -> Result<Option<Acquisition>> {
         let round = Op::within(wait);
         loop {
-            // The last call of a round needs as much time for its answer as the others.
+            // A call near the end of `wait` still gets the full call timeout, or `wait` if that is
+            // shorter.
             let op = Op::within(round.remaining().max(call_timeout.min(wait)));
             let start = CallStart::now();
             let answer = self.provider.acquire(op, KEY, owner, ttl).await;
 
-            // The lock may have expired during a slow call.
+            // A slow call may have failed because the lock expired meanwhile. So the next attempt
+            // requests a longer time to live.
             let granted = answer.inspect_err(|_| self.ttl.lock().require(start.elapsed()))?;
             if let Some(granted) = granted {
                 return Ok(Some(Acquisition { start, grant: self.grant(granted, ttl) }));
@@ -216,6 +223,7 @@ impl Lock {
 
             let start = CallStart::now();
             let released = self.provider.release(Op::within(limit), KEY, &owner.id).await;
+            // Raises the timeout of later calls towards twice the duration of this one.
             self.call_timeout.lock().require(2 * start.elapsed());
 
             match released {

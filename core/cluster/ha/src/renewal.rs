@@ -1,8 +1,10 @@
-//! Renews the HA lock, for a time that follows the speed of the lock service.
+//! Renews the HA lock, and adapts its time to live to the speed of the lock service.
 //!
-//! A slow renewal is not cancelled: the next one starts beside it, if the provider allows that. The
-//! node gives up the lock only when its leader lease has lapsed and the renewals since the last
+//! A slow renewal is not cancelled: the next one starts in parallel, if the provider allows that.
+//! The node gives up the lock only when its leader lease has lapsed and the renewals since the last
 //! success have failed. During a lapse, a request that waits for a renewal starts one.
+//!
+//! The module `attempts` decides when to renew or give up, and this module makes the calls.
 
 mod attempts;
 
@@ -29,11 +31,13 @@ const TTL_PER_RENEWAL: u32 = 4;
 const TIMEOUT_PER_RENEWAL: u32 = 8;
 /// Shortest interval of renewals. Raft grants ever less time while no majority answers.
 const INTERVAL_MIN: Duration = Duration::from_millis(20);
-/// Time after its deadline in which a provider can still report its own, more exact error.
+/// Extra time after the deadline of a call, in which the provider can still return its own error.
+/// That error is more exact than our timeout.
 const REPORT_TIME: Duration = Duration::from_millis(250);
 /// Granted time above which a leader lease is long. Only a node without competitors gets one.
 const LONG_LEASE: Duration = Duration::from_hours(1);
-/// Interval of the renewals of a long lease. The provider shortens it before a competitor appears.
+/// Interval of the renewals of a long lease. It is short, because the provider shortens the lease
+/// before a competitor appears, and the node learns that from a renewal.
 const LONG_LEASE_RENEWAL: Duration = Duration::from_millis(200);
 
 /// Renews one acquisition of the HA lock.
@@ -53,8 +57,8 @@ struct Renewals {
     last_ttl: Duration,
     /// What the last successful call has granted.
     grant: Grant,
-    /// Number of renewals that are running or have failed, by their time to live. Each of them may
-    /// still arrive at the service, and replace a longer time to live.
+    /// Number of the *unsettled* renewals, by their time to live. These are running or have failed.
+    /// Each may still arrive at the service, and replace a longer time to live.
     unsettled: BTreeMap<Duration, usize>,
 }
 
@@ -64,11 +68,13 @@ impl Renewals {
         match self.grant {
             Grant::NotGuaranteed => self.first_ttl / 3,
             Grant::For(granted) if granted > LONG_LEASE => LONG_LEASE_RENEWAL,
+            // The leader lease is nine tenths of the granted time.
             Grant::For(granted) => (granted * 3 / 10).max(INTERVAL_MIN),
         }
     }
 
-    /// Returns the time until the next renewal may start.
+    /// Returns the time until the next renewal may start. A retry waits a fifth of the interval,
+    /// and a renewal for a waiting request starts at once.
     fn pause(&self, now: CallStart, reason: Reason) -> Duration {
         let interval = match reason {
             Reason::Interval => self.interval(),
@@ -108,8 +114,8 @@ impl Renewals {
         self.unsettled.retain(|_, count| *count > 0);
     }
 
-    /// Returns the time to live for the next renewal. It never ends before that of an earlier call,
-    /// because the node may rely on that call.
+    /// Returns the time to live for the next renewal: `wanted`, or more if the previous call has
+    /// more time left. The node may rely on that call, so a renewal must not shorten the lock.
     fn next_ttl(&self, now: CallStart, wanted: Duration) -> Duration {
         let left = self.last_ttl.saturating_sub(now.since(self.last_start));
         let whole_seconds = Duration::from_secs(left.as_secs().saturating_add(1));
@@ -152,6 +158,7 @@ impl Renewer {
         loss
     }
 
+    /// Starts renewals as [`Attempts`] decides, until the lock is lost or the lease has ended.
     async fn renew_repeatedly(&self) -> LockLoss {
         let mut running = FuturesUnordered::new();
         let mut attempts = Attempts::new(CallStart::now());
@@ -208,7 +215,8 @@ impl Renewer {
         self.renewals.lock().pause(now, reason)
     }
 
-    /// Logs a long lapse. Returns a reason to give up the lock although its renewals succeed.
+    /// Logs a long lapse. Returns an error if the node should give up the lock and acquire it anew,
+    /// because the time to live that it needs has grown.
     fn report_long_lapse(&self) -> Option<Error> {
         tracing::warn!(
             "the HA lock is not renewed in time, so revocations, rotations and external plugins \
@@ -233,6 +241,7 @@ impl Renewer {
 
         async move {
             let answer = self.ask_provider(ttl).await;
+            // A slow renewal raises the time to live of later ones, even if it has failed.
             self.lock.ttl.lock().require(start.elapsed() * TTL_PER_RENEWAL);
 
             let grant = match answer {

@@ -51,7 +51,8 @@ impl TestLocks {
             Ok(None) | Err(_) => LockMatch::Unknown,
         };
 
-        // A lock that its service has lost would look free to both nodes.
+        // The other node also finds the test lock free if a shared service has lost it. So `Other`
+        // counts only if this node can still renew the test lock.
         let is_lost = found == LockMatch::Other
             && !matches!(self.0.renew(op(), &key, &owner, TTL).await, Ok(Some(_)));
 
@@ -59,7 +60,7 @@ impl TestLocks {
         if is_lost { LockMatch::Unknown } else { found }
     }
 
-    /// Finds out whether this provider knows the test lock that another node holds.
+    /// Finds out whether this node's provider has the test lock that another node holds as `owner`.
     pub async fn examine(&self, owner: &str) -> LockMatch {
         let is_uuid = owner.len() == OWNER_CHARS
             && owner.chars().all(|it| it.is_ascii_hexdigit() || it == '-');
@@ -67,7 +68,8 @@ impl TestLocks {
             return LockMatch::Unknown;
         }
 
-        // A slow service also denies a lock, so only a renewal proves that it is the same one.
+        // Only a successful renewal for the other node's owner proves that the lock is the same. A
+        // failed `acquire` would not, because a slow service also denies a lock.
         let key = key_of(owner);
         match self.0.renew(op(), &key, owner, TTL).await {
             Ok(Some(_)) => return LockMatch::Same,
@@ -75,6 +77,7 @@ impl TestLocks {
             Err(_) => return LockMatch::Unknown,
         }
 
+        // The locks differ if this node can acquire the test lock while the other node holds it.
         let rival = crypto::random::uuid();
         let acquired = self.0.acquire(op(), &key, &rival, TTL).await;
         self.release(&key, &rival).await;

@@ -148,6 +148,7 @@ impl Authority {
         let mut params = CertificateParams::default();
         let name = format!("Strongroom cluster authority {digest:.16}");
         params.distinguished_name.push(DnType::CommonName, name);
+        // A path length of 0 allows no intermediate authorities.
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         params
@@ -174,6 +175,7 @@ fn generate() -> Result<KeyPair> {
 }
 
 fn parse(pem: &[u8]) -> Result<KeyPair> {
+    // The empty passphrase rejects an encrypted key.
     let der = tls::private_key(pem, Some("")).ok();
     let key = der.and_then(|der| KeyPair::try_from(der.secret_der()).ok());
     key.filter(|key| key.is_compatible(&PKCS_ECDSA_P256_SHA256))

@@ -1,7 +1,7 @@
-//! The peer credential: one string that lets one machine join a cluster.
+//! The peer credential, or join token: one string that lets one machine join a cluster.
 //!
-//! The string is [`PREFIX`] and these parts in base64: the ID, the secret, the cluster's ID and
-//! addresses as words, and a checksum.
+//! The string is [`PREFIX`], followed by these parts in base64: the ID, the secret, a text, and a
+//! checksum. The text has the cluster's ID and addresses, separated by spaces.
 
 use std::fmt;
 

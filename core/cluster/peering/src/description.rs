@@ -127,6 +127,8 @@ impl NewNode {
     /// Returns the names for the node's certificate, sorted. A witness does not get the shared names,
     /// because it must not pass for the cluster behind a load balancer.
     pub fn certificate_names(&self, shared: &[String]) -> Vec<String> {
+        // A shared name is dropped from the node's own names, so that a witness cannot get it that
+        // way.
         let own = self.names.iter().filter(|name| !shared.contains(name));
         let granted = if self.witness { &[] } else { shared };
         let names = own.chain(granted).map(String::as_str);
@@ -150,14 +152,14 @@ pub fn check_node_id(id: &str) -> Result<()> {
 /// Checks the URL of a node or a load balancer.
 pub fn check_url(url: &str) -> Result<()> {
     let expected = "a URL such as https://node-1.example.com:8200";
-    url_host(url).map(drop).ok_or_else(|| not_a(url, expected))
+    url_host(url).map(drop).ok_or_else(|| invalid_value(url, expected))
 }
 
 /// Checks an address of the form `host:port`.
 pub fn check_host_port(address: &str) -> Result<()> {
     match split(address) {
         Some((_, Some(_))) => Ok(()),
-        _ => Err(not_a(address, "an address such as node-1.example.com:8201")),
+        _ => Err(invalid_value(address, "an address such as node-1.example.com:8201")),
     }
 }
 
@@ -166,12 +168,12 @@ fn check_names<'a>(mut names: impl ExactSizeIterator<Item = &'a str>) -> Result<
         return Err(Error(format!("a certificate can have at most {NAMES_MAX} further names")));
     }
     match names.find(|name| !is_host(name)) {
-        Some(name) => Err(not_a(name, "a host name or an IP address")),
+        Some(name) => Err(invalid_value(name, "a host name or an IP address")),
         None => Ok(()),
     }
 }
 
-fn not_a(text: &str, expected: &str) -> Error {
+fn invalid_value(text: &str, expected: &str) -> Error {
     let shown: String = text.chars().take(NAME_BYTES_MAX).collect();
     Error(format!("{shown:?} is not {expected}"))
 }

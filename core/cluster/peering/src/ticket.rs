@@ -37,6 +37,8 @@ impl SharedKey {
         self.0.expose()
     }
 
+    /// Encrypts a message, and returns the nonce and the ciphertext in base64. `context` is
+    /// authenticated too, so the message can be opened only with an equal context.
     fn seal(&self, context: &Value, content: &impl Serialize) -> Result<String> {
         let failed = |why: String| Error(format!("cannot encrypt a message for a peer: {why}"));
         let plain = Secret::new(serde_json::to_vec(content).map_err(|it| failed(it.to_string()))?);
@@ -49,6 +51,7 @@ impl SharedKey {
         Ok(STANDARD.encode(sealed))
     }
 
+    /// Decrypts a message from [`Self::seal`]. Returns `None` if the key or the context differs.
     fn open<T: DeserializeOwned>(&self, context: &Value, message: &str) -> Option<T> {
         let sealed = STANDARD.decode(message).ok()?;
         let (&nonce, ciphertext) = sealed.split_first_chunk()?;
@@ -137,11 +140,14 @@ impl Envelope {
         key.seal(&self.response_context(), content)
     }
 
+    /// Returns the associated data that binds a request to its endpoint, its cluster and its
+    /// sender.
     fn context(&self, path: &str) -> Value {
         json!(["request", path, self.cluster_id, self.id])
     }
 
-    /// The request contains a random nonce, so no earlier response has this context.
+    /// Returns the associated data that binds a response to this request. The request contains a
+    /// random nonce, so no earlier response can be replayed.
     fn response_context(&self) -> Value {
         json!(["response", self.message])
     }

@@ -91,7 +91,8 @@ where
             match connection.try_send_request(request).await {
                 Ok(response) => return Ok(response),
                 Err(mut error) => match error.take_message() {
-                    // The other node had closed the connection.
+                    // The other node had closed the connection before the request was sent, so a
+                    // retry is safe.
                     Some(unsent) => request = unsent,
                     None => {
                         let address = self.address.clone();
@@ -141,7 +142,7 @@ where
         Self::start(connect(&address, &secret, CONNECT_MAX).await?, address).await
     }
 
-    /// Starts HTTP/2 on a connection.
+    /// Starts HTTP/2 on a connection, and spawns the task that drives it.
     async fn start(stream: Stream, address: String) -> Result<SendRequest<B>, ConnectError> {
         let opened = http2::client().handshake(TokioIo::new(stream)).await;
         let (sender, connection) =

@@ -1,8 +1,12 @@
-//! Opens and accepts connections: TLS, and the proofs of nodes that forward requests.
+//! Opens and accepts connections on the cluster port.
 //!
-//! The server sends its proof first. The client verifies it, and only then sends its own. It answers
-//! a wrong proof with [`REJECTION`], so that the server can tell a node of another cluster from a node
-//! that has stopped.
+//! There are three kinds of clients: *members* forward requests, *peers* are the nodes of a
+//! clustered storage, and *links* come from other clusters. All begin with TLS. Members then
+//! exchange proofs of the cluster secret (`secret.rs`).
+//!
+//! The server sends its proof first. The client verifies it, and only then sends its own. It
+//! answers a wrong proof with [`REJECTION`], so that the server can tell a node of another cluster
+//! from a node that has stopped.
 
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -63,6 +67,8 @@ pub(crate) async fn connect_to_peer(
     within(timeout, address, connecting).await
 }
 
+/// Limits the time of a connection attempt, not counting DNS lookups. Adds the address to a
+/// failure.
 pub(crate) async fn within<T>(
     timeout: Duration,
     address: &str,
@@ -112,6 +118,7 @@ pub(crate) async fn accept(
     }
 }
 
+/// Runs the server's side of the handshake for the protocol that the client offers.
 async fn verify_client(tcp: TcpStream, keys: ServerKeys) -> Result<Option<Client>, Failure> {
     set_options(&tcp)?;
     let hello = LazyConfigAcceptor::new(Acceptor::default(), tcp).await?;
@@ -126,7 +133,8 @@ async fn verify_client(tcp: TcpStream, keys: ServerKeys) -> Result<Option<Client
             let (stream, fingerprint) = with_fingerprint(accept_tls(hello, &key).await?.into())?;
             Ok(Some(Client::Peer(stream, fingerprint)))
         }
-        // If the client speaks another protocol, this sends the right error to it.
+        // A client with an unknown protocol also ends up here, so that TLS sends it the right
+        // alert.
         ServerKeys { secret: Some(secret), .. } if !is_peer => {
             verify_member(accept_tls(hello, &secret.key).await?, &secret).await.map(Some)
         }
@@ -185,11 +193,13 @@ fn set_options(tcp: &TcpStream) -> io::Result<()> {
     tcp.set_nodelay(true)
 }
 
+/// Returns the connection together with the fingerprint of the other node's key.
 fn with_fingerprint(tls: TlsStream<TcpStream>) -> Result<(Stream, String), Failure> {
     let fingerprint = peer_fingerprint(tls.get_ref().1).ok_or(Failure::OtherProtocol)?;
     Ok((Stream::new(tls)?, fingerprint))
 }
 
+/// Exchanges the proofs of the cluster secret as the client.
 async fn verify_server(
     mut tls: client::TlsStream<TcpStream>,
     secret: &ClusterSecret,
@@ -198,7 +208,7 @@ async fn verify_server(
     let mut received = [0; 32];
     tls.read_exact(&mut received).await?;
     if !crypto::ct_eq(&received, &server) {
-        // This only lets the server log the cause.
+        // The rejection only lets the server log the cause, so an error does not matter.
         let _ = tls.write_all(&REJECTION).await.and(tls.flush().await);
         return Err(Failure::WrongProof);
     }
@@ -208,6 +218,7 @@ async fn verify_server(
     Ok(Stream::new(tls.into())?)
 }
 
+/// Exchanges the proofs of the cluster secret as the server.
 async fn verify_member(
     mut tls: server::TlsStream<TcpStream>,
     secret: &ClusterSecret,

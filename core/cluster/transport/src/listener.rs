@@ -35,7 +35,8 @@ const HANDSHAKES_MAX: usize = if cfg!(test) { 16 } else { 1024 };
 /// Maximum number of open connections of a clustered storage. Every host can connect, but the
 /// storage closes the connections of nodes that it does not trust.
 const PEERS_MAX: usize = if cfg!(test) { 16 } else { 256 };
-/// Maximum number of open connections of other clusters. Those without a secret end at once.
+/// Maximum number of open connections of other clusters. A client without a link's secret is
+/// disconnected at once.
 const LINKS_MAX: usize = 1024;
 /// Pause after an error of the operating system, which often lasts for a while.
 const ERROR_PAUSE: Duration = Duration::from_millis(100);
@@ -81,7 +82,7 @@ impl ClusterListener {
     /// Handshakes run at the same time, so a silent client delays nobody.
     pub async fn run(self, on_error: impl Fn(AcceptError)) {
         let mut handshakes = JoinSet::new();
-        let mut serving = JoinSet::new();
+        let mut peers = JoinSet::new();
         let mut links = JoinSet::new();
 
         loop {
@@ -90,6 +91,7 @@ impl ClusterListener {
                     Ok((tcp, address)) => {
                         if handshakes.len() >= HANDSHAKES_MAX {
                             on_error(AcceptError::TooManyClients { clients: handshakes.len() });
+                            // Dropping the old set aborts all of its handshakes.
                             handshakes = JoinSet::new();
                         }
                         handshakes.spawn(accept(tcp, address, self.keys(), HANDSHAKE_MAX));
@@ -102,18 +104,19 @@ impl ClusterListener {
                 },
                 Some(ended) = handshakes.join_next() => {
                     let passed_on = match ended {
-                        Ok(Ok(Some(client))) => self.pass_on(client, &mut serving, &mut links),
+                        Ok(Ok(Some(client))) => self.pass_on(client, &mut peers, &mut links),
                         Ok(Err(error)) => Err(error),
                         Ok(Ok(None)) | Err(_) => Ok(()),
                     };
                     passed_on.unwrap_or_else(&on_error);
                 }
-                Some(_) = serving.join_next() => {}
+                Some(_) = peers.join_next() => {}
                 Some(_) = links.join_next() => {}
             }
         }
     }
 
+    /// Returns the keys for the protocols that this node accepts at present.
     fn keys(&self) -> ServerKeys {
         ServerKeys {
             secret: self.members.borrow().as_ref().map(|members| members.secret.clone()),
@@ -126,10 +129,12 @@ impl ClusterListener {
         self.peers.as_ref()?.node()
     }
 
+    /// Hands a client to the receiver for its protocol. `peers` and `links` are the tasks that
+    /// serve the open connections. The connection is closed if its receiver has gone meanwhile.
     fn pass_on(
         &self,
         client: Client,
-        serving: &mut JoinSet<()>,
+        peers: &mut JoinSet<()>,
         links: &mut JoinSet<()>,
     ) -> Result<(), AcceptError> {
         match client {
@@ -148,15 +153,15 @@ impl ClusterListener {
                     links.spawn(async move { acceptor.accept(request).await });
                 }
             }
-            Client::Peer(stream, _) if serving.len() >= PEERS_MAX => {
+            Client::Peer(stream, _) if peers.len() >= PEERS_MAX => {
                 let address = stream.peer_address();
-                let connections = serving.len();
+                let connections = peers.len();
                 return Err(AcceptError::TooManyPeers { address, connections });
             }
             Client::Peer(stream, fingerprint) => {
                 if let Some(PeerNode { service, .. }) = self.node() {
                     let connection = messages::connection(stream, fingerprint);
-                    serving.spawn(async move { service.serve(connection).await });
+                    peers.spawn(async move { service.serve(connection).await });
                 }
             }
         }

@@ -46,6 +46,8 @@ impl MessageSender for Sender {
             let problem = format!("a message of {length} bytes is longer than {MESSAGE_BYTES_MAX}");
             return Err(Error::new(ErrorKind::TooLarge, problem));
         }
+        // The flag is set before the write and cleared after it, so an error or a cancellation
+        // leaves it set.
         if mem::replace(&mut self.is_broken, true) {
             let problem = "the last message was sent only in part, so the connection is unusable";
             return Err(Error::new(ErrorKind::Unavailable, problem));

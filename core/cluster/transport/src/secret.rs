@@ -61,6 +61,7 @@ impl Proofs {
     }
 }
 
+/// Exports the [`Binding`] of a TLS session.
 pub(crate) fn binding<Side>(session: &ConnectionCommon<Side>) -> io::Result<Binding> {
     session.export_keying_material([0; 32], EXPORTER_LABEL, None).map_err(io::Error::other)
 }

@@ -6,8 +6,8 @@ use crate::{leader_lease::CallStart, lock::TTL_MAX};
 
 /// The renewals since the last successful one.
 pub(super) struct Attempts {
-    /// Start time of each running renewal that began after the last successful one. Earlier ones no
-    /// longer matter.
+    /// Start time of each *awaited* renewal: one that still runs, and began after the last
+    /// successful one. Earlier renewals no longer matter.
     awaited: Vec<CallStart>,
     /// Start time of the last renewal that a client's request has asked for.
     requested: Option<CallStart>,
@@ -21,8 +21,8 @@ pub(super) struct Attempts {
 enum Phase {
     /// The lease holds. Renewals start at their interval, even while earlier ones run.
     Holding,
-    /// The lease has lapsed. With overlapping renewals, one would always be running, and the node
-    /// would never give up. So only a client's request starts one beside a running one.
+    /// The lease has lapsed. Renewals no longer overlap, or one would always be running and the
+    /// node would never give up. Only a client's request still starts one in parallel.
     Lapsed,
     /// The lease has lapsed, and a renewal has failed. Only the running ones can still save the lock.
     Failing(Error),
@@ -37,14 +37,18 @@ pub(super) enum Step {
     /// Waits for the end of a running renewal, or for a request.
     Wait,
     GiveUp(Error),
+    /// Logs that the lease has lapsed for a long time.
     ReportLongLapse,
 }
 
 /// Why a renewal starts.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Reason {
+    /// The regular interval has passed.
     Interval,
+    /// A renewal has failed while the lease still holds.
     Retry,
+    /// A client's request waits for a renewal.
     Request,
 }
 
@@ -60,6 +64,7 @@ impl Attempts {
             self.held_at = now;
         }
 
+        // At most one renewal runs for waiting requests.
         let serves_request = self.requested.is_some_and(|start| self.awaited.contains(&start));
         match self.phase(now, holds) {
             Phase::Holding if self.failure.is_some() => Step::Renew(Reason::Retry),
@@ -75,6 +80,7 @@ impl Attempts {
         }
     }
 
+    /// Records the start of a renewal.
     pub(super) fn begin(&mut self, start: CallStart, reason: Reason) {
         self.awaited.push(start);
         self.requested = (reason == Reason::Request).then_some(start);
@@ -86,7 +92,8 @@ impl Attempts {
         self.failure = None;
     }
 
-    /// Records a failed renewal. Returns `true` if it is the first one since a success.
+    /// Records a failed renewal. Returns `true` for the first failure since a success. Ignores a
+    /// renewal that is no longer awaited.
     pub(super) fn fail(&mut self, start: CallStart, error: &Error) -> bool {
         if !self.awaited.contains(&start) {
             return false;

@@ -20,7 +20,7 @@ use crate::{
 /// streams are dropped.
 pub struct LinkClient {
     requests: SendRequest<Outgoing>,
-    /// Has no receiver after the connection has ended.
+    /// Signals the end of the connection: the task that drives it holds the only receiver.
     running: watch::Sender<()>,
 }
 
@@ -57,9 +57,9 @@ impl LinkClient {
     /// Sends a call at most once, and waits for its response. There is no time limit.
     pub async fn call(&self, name: &str, request: Bytes) -> Result<Bytes, CallError> {
         check_length(request.len()).map_err(|error| CallError::NotSent(error.to_string()))?;
-        let response = self.send(&format!("{CALL_PATH}{name}"), Outgoing::only(request)).await?;
+        let response = self.send(&format!("{CALL_PATH}{name}"), Outgoing::single(request)).await?;
         let status = response.status();
-        let body = DuplexReceiver::only(response.into_body()).await;
+        let body = DuplexReceiver::receive_single(response.into_body()).await;
         let body = body.map_err(|error| CallError::UnknownOutcome(error.to_string()))?;
 
         let text = || String::from_utf8_lossy(&body).into_owned();
@@ -77,6 +77,7 @@ impl LinkClient {
         Ok(Duplex { sender, receiver: DuplexReceiver::new(response.into_body()) })
     }
 
+    /// Sends a request on the open connection. The host in its URL is only a placeholder.
     async fn send(&self, path: &str, body: Outgoing) -> Result<Response<Incoming>, CallError> {
         let request = Request::post(format!("https://primary{path}")).body(body);
         let request = request.map_err(|error| CallError::NotSent(error.to_string()))?;

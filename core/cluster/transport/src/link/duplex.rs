@@ -74,7 +74,7 @@ impl DuplexReceiver {
     }
 
     /// Waits for the only message of a call or its response.
-    pub(super) async fn only(body: Incoming) -> io::Result<Bytes> {
+    pub(super) async fn receive_single(body: Incoming) -> io::Result<Bytes> {
         let mut receiver = Self::new(body);
         let message = receiver.receive().await?.ok_or_else(closed)?;
         // A body that is dropped before its end resets its stream, and HTTP/2 limits such resets.
@@ -96,13 +96,14 @@ impl DuplexReceiver {
 }
 
 impl Outgoing {
+    /// Creates a body, and the sender that fills it with messages.
     pub(super) fn stream() -> (DuplexSender, Self) {
         let (sender, receiver) = mpsc::channel(WAITING_MAX);
         (DuplexSender(sender), Self(receiver))
     }
 
     /// Creates a body with one message.
-    pub(super) fn only(message: Bytes) -> Self {
+    pub(super) fn single(message: Bytes) -> Self {
         let (sender, body) = Self::stream();
         // A new channel has room.
         let _ = sender.0.try_send(message);

@@ -35,6 +35,7 @@ pub trait LinkAcceptor: Send + Sync {
 /// A connection of another cluster whose greeting has arrived. Its proof is not verified yet.
 pub struct LinkRequest {
     stream: Stream,
+    /// The value of this TLS session from which the proofs are computed.
     binding: Binding,
     proof: [u8; 32],
     greeting: Vec<u8>,
@@ -62,8 +63,8 @@ pub async fn connect(
         let Proofs { client, server } = proofs(secret, &binding(tls.get_ref().1)?);
         let mut stream = Stream::new(tls.into())?;
 
-        write(&mut stream, &client, greeting).await?;
-        let (proof, reply) = read(&mut stream).await?;
+        write_frame(&mut stream, &client, greeting).await?;
+        let (proof, reply) = read_frame(&mut stream).await?;
         Ok(match crypto::ct_eq(&proof, &server) {
             true => LinkReply::Proven(reply, Box::new(stream)),
             false => LinkReply::Unproven(reply),
@@ -77,7 +78,7 @@ pub(crate) async fn accept(hello: StartHandshake<TcpStream>) -> Result<LinkReque
     let tls = accept_tls(hello, key()?).await?;
     let binding = binding(tls.get_ref().1)?;
     let mut stream = Stream::new(tls.into())?;
-    let (proof, greeting) = read(&mut stream).await?;
+    let (proof, greeting) = read_frame(&mut stream).await?;
     Ok(LinkRequest { stream, binding, proof, greeting })
 }
 
@@ -103,14 +104,14 @@ impl LinkRequest {
         if !self.proves(secret) {
             return Err(io::Error::other("the other cluster has not proved the link's secret"));
         }
-        write(&mut self.stream, &proofs(secret, &self.binding).server, reply).await?;
+        write_frame(&mut self.stream, &proofs(secret, &self.binding).server, reply).await?;
         Ok(self.stream)
     }
 
     /// Sends a reply without a proof, and closes the connection.
     pub async fn refuse(mut self, reply: &[u8]) {
         // A client that has left needs no reply.
-        let _ = write(&mut self.stream, &NO_PROOF, reply).await;
+        let _ = write_frame(&mut self.stream, &NO_PROOF, reply).await;
     }
 }
 
@@ -128,13 +129,15 @@ fn proofs(secret: &Secret<[u8; 32]>, binding: &Binding) -> Proofs {
     Proofs::new(&Hmac::new(secret.expose()), binding)
 }
 
-async fn write(stream: &mut Stream, proof: &[u8; 32], content: &[u8]) -> io::Result<()> {
+/// Sends a greeting or a reply: the proof, the length of the content, and the content.
+async fn write_frame(stream: &mut Stream, proof: &[u8; 32], content: &[u8]) -> io::Result<()> {
     let length = u16::try_from(content.len()).map_err(io::Error::other)?;
     stream.write_all(&[proof.as_slice(), &length.to_be_bytes(), content].concat()).await?;
     stream.flush().await
 }
 
-async fn read(stream: &mut Stream) -> io::Result<([u8; 32], Vec<u8>)> {
+/// Receives a greeting or a reply, and returns its proof and its content.
+async fn read_frame(stream: &mut Stream) -> io::Result<([u8; 32], Vec<u8>)> {
     let mut proof = [0; 32];
     stream.read_exact(&mut proof).await?;
     let mut content = vec![0; usize::from(stream.read_u16().await?)];

@@ -36,6 +36,7 @@ pub async fn serve(stream: Stream, service: Arc<dyn LinkService>) -> io::Result<
     http2::serve(stream, service, pending()).await.map_err(|error| failed(&error))
 }
 
+/// Opens a stream, or answers a call. Status 400 tells the client that the call had no effect.
 async fn respond(service: Arc<dyn LinkService>, request: Request<Incoming>) -> Response<Outgoing> {
     let (head, body) = request.into_parts();
     if head.uri.path() == STREAM_PATH {
@@ -45,8 +46,9 @@ async fn respond(service: Arc<dyn LinkService>, request: Request<Incoming>) -> R
     }
 
     let name = head.uri.path().strip_prefix(CALL_PATH).unwrap_or_default().to_owned();
-    let (status, body) = match DuplexReceiver::only(body).await {
+    let (status, body) = match DuplexReceiver::receive_single(body).await {
         Err(error) => (StatusCode::BAD_REQUEST, error.to_string().into()),
+        // The call has its own task, so that it runs to its end even if the connection fails.
         Ok(call) => match tokio::spawn(async move { service.call(&name, call).await }).await {
             Ok(Ok(response)) => (StatusCode::OK, response),
             Ok(Err(refusal)) => (StatusCode::BAD_REQUEST, refusal.into()),
@@ -54,7 +56,7 @@ async fn respond(service: Arc<dyn LinkService>, request: Request<Incoming>) -> R
         },
     };
 
-    let mut response = Response::new(Outgoing::only(body));
+    let mut response = Response::new(Outgoing::single(body));
     *response.status_mut() = status;
     response
 }
