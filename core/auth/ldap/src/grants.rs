@@ -58,12 +58,12 @@ impl Grants<'_> {
         let mut candidates = self.binding.account.aliases.clone();
         candidates.sort_by_key(|name| (self.member.person.has(name), !names::has(&current, name)));
 
-        if let Standing::Shared { owner_aliases } = &alias.standing {
+        if let Standing::Shared(sharing) = &alias.standing {
             // The user gets the owner's entity, preferably under the owner's other aliases. Her own
             // entities grant nothing, but their restrictions still count.
             login.unbound_names.extend(candidates.iter().map(|name| self.entity_only_name(name)));
             current = vec![alias.name.clone()];
-            candidates.clone_from(owner_aliases);
+            candidates.clone_from(&sharing.owner_aliases);
             if !names::has(&candidates, &alias.name) {
                 candidates.push(alias.name.clone());
             }

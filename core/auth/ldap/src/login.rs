@@ -57,6 +57,9 @@ pub(crate) struct Session {
     /// The alias of another entry, whose entity the login has got through a share.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) shared_alias: Option<String>,
+    /// The ID of the account that had `shared_alias` at the login.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) alias_owner: Option<String>,
     /// What an imported token has in place of `dn`, `password_changed` and `groups_hash`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) imported: Option<Imported>,
@@ -100,8 +103,13 @@ impl Session {
         let is_current = names::is_same_alias(shared, &binding.alias.name);
 
         match &binding.alias.standing {
-            // The owner keeps her entity when she gets a new alias.
-            Standing::Shared { owner_aliases } => is_current || names::has(owner_aliases, shared),
+            // The owner keeps her entity when she gets a new alias. Another share may lead to
+            // another entity, so it does not replace the share of the login.
+            Standing::Shared(sharing) => {
+                let has_same_owner = self.alias_owner.as_ref() == Some(&sharing.owner_id);
+                let is_still_hers = is_current || names::has(&sharing.owner_aliases, shared);
+                has_same_owner && is_still_hers && sharing.includes(shared)
+            }
             Standing::Own => is_current && config.disable_name_bindings,
             Standing::Taken { .. } => false,
         }
@@ -232,7 +240,10 @@ async fn accept(cx: Context<'_>, config: &Config, member: &Member) -> Result<Ver
         policies: rights.policies,
     };
 
-    let is_shared = matches!(binding.alias.standing, Standing::Shared { .. });
+    let alias_owner = match &binding.alias.standing {
+        Standing::Shared(sharing) => Some(sharing.owner_id.clone()),
+        Standing::Own | Standing::Taken { .. } => None,
+    };
     let session = Session {
         username: typed,
         entry: Some(member.person.id.clone()),
@@ -240,7 +251,8 @@ async fn accept(cx: Context<'_>, config: &Config, member: &Member) -> Result<Ver
         password_changed: member.password_changed.clone(),
         groups_hash: hash(&member.all_groups()),
         origin: config.disable_name_bindings.then(|| Origin::of(&member.person, cx.now)),
-        shared_alias: is_shared.then(|| binding.alias.name.clone()),
+        shared_alias: alias_owner.is_some().then(|| binding.alias.name.clone()),
+        alias_owner,
         imported: None,
     };
 

@@ -4,6 +4,8 @@
 //! alias with another of her names. An account keeps a substitute that it has. It gets no new one,
 //! so its login fails unless an operator shares the other entry's alias with it.
 
+use std::collections::BTreeMap;
+
 use jiff::Timestamp;
 use sdk::Result;
 
@@ -20,11 +22,28 @@ pub(crate) struct BoundAlias {
 pub(crate) enum Standing {
     /// The alias is bound to this account.
     Own,
-    /// The alias is another entry's, and an operator has admitted this account to its entity. After a
-    /// rename, that entity is still under one of the owner's other aliases.
-    Shared { owner_aliases: Vec<String> },
+    /// The alias is another entry's, and an operator has admitted this account to its entity.
+    Shared(Sharing),
     /// The alias is another entry's.
     Taken { owner_dn: String },
+}
+
+/// What an account may use of another account, the *owner*.
+pub(crate) struct Sharing {
+    pub(crate) owner_id: String,
+    /// After a rename, the owner's entity is still under one of these.
+    pub(crate) owner_aliases: Vec<String>,
+    shares: ShareTimes,
+}
+
+/// The time at which an operator has last shared each alias, by its [`names::alias_form`].
+type ShareTimes = BTreeMap<String, Timestamp>;
+
+impl Sharing {
+    /// Reports whether an operator's share of this alias of the owner is in force.
+    pub(crate) fn includes(&self, alias: &str) -> bool {
+        self.shares.contains_key(&names::alias_form(alias))
+    }
 }
 
 impl Binder<'_> {
@@ -45,10 +64,11 @@ impl Binder<'_> {
             let Some(owner) = self.other_owner(wanted).await? else { continue };
 
             let name = wanted.to_owned();
-            let shared_at = self.shared_at(wanted, &owner).await?;
+            let shares = self.shares_of(&owner).await?;
+            let shared_at = shares.get(&names::alias_form(wanted)).copied();
             if shared_at.is_some_and(|it| account::was_set_until(&self.member.person.created, it)) {
-                let standing = Standing::Shared { owner_aliases: owner.aliases };
-                return Ok(BoundAlias { name, standing });
+                let sharing = Sharing { owner_id: owner.id, owner_aliases: owner.aliases, shares };
+                return Ok(BoundAlias { name, standing: Standing::Shared(sharing) });
             }
 
             // A share that exists here does not apply, because the entry was created after it. The
@@ -80,15 +100,18 @@ impl Binder<'_> {
         Ok(owner.filter(|it| it.id != self.account.id))
     }
 
-    /// Returns when an operator has last shared an alias of `owner` with one of the account's names.
-    async fn shared_at(&mut self, alias: &str, owner: &Account) -> Result<Option<Timestamp>> {
-        let mut latest = None;
+    /// Returns the aliases of `owner` that an operator has shared with one of the account's names.
+    async fn shares_of(&mut self, owner: &Account) -> Result<ShareTimes> {
+        let mut times = ShareTimes::new();
         for name in &self.account.names {
-            let shares = self.records.shares(name).await?;
-            let share = shares.aliases.get(&names::alias_form(alias));
-            latest = latest.max(share.filter(|it| it.owner == owner.id).map(|it| it.time));
+            for (alias, share) in self.records.shares(name).await?.aliases {
+                if share.owner == owner.id {
+                    let latest = times.entry(alias).or_insert(share.time);
+                    *latest = share.time.max(*latest);
+                }
+            }
         }
-        Ok(latest)
+        Ok(times)
     }
 
     /// Chooses the alias with `username_as_alias`. Returns `None` if the username is the alias.

@@ -145,6 +145,43 @@ async fn a_shared_token_is_renewed_while_an_alias_of_its_owner_is_shared() {
 }
 
 #[tokio::test]
+async fn a_share_of_a_new_owner_does_not_renew_the_token_of_the_former_one() {
+    let slapd = Slapd::start();
+    let mut kit = with_one_address(&slapd).await;
+    share(&mut kit).await;
+    let token = login(&mut kit, "bob").await.unwrap();
+
+    release(&mut kit, HERS).await;
+    slapd.rename("cy", "dee");
+    slapd.set("dee", "mail", HERS);
+    login(&mut kit, "dee").await.unwrap();
+    share(&mut kit).await;
+
+    assert_fails(kit.renew_login("login/bob", &token).await, "cannot be bound");
+    let token = login(&mut kit, "bob").await.unwrap();
+    kit.renew_login("login/bob", &token).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_share_of_another_alias_does_not_renew_the_token_of_an_ended_share() {
+    let slapd = Slapd::start();
+    let mut kit = with_one_address(&slapd).await;
+    share(&mut kit).await;
+    let token = login(&mut kit, "bob").await.unwrap();
+
+    release(&mut kit, "bob").await;
+    for dn in [ADA, BOB] {
+        set(&slapd, dn, "mail", &["new@example.org"]).await;
+    }
+    login(&mut kit, "ada").await.unwrap();
+    kit.now = Timestamp::now();
+    kit.write("share", json!({"alias": "new@example.org", "username": "bob"})).await.unwrap();
+
+    login(&mut kit, "bob").await.unwrap();
+    assert_fails(kit.renew_login("login/bob", &token).await, "cannot be bound");
+}
+
+#[tokio::test]
 async fn an_entry_that_is_younger_than_the_sharing_is_refused() {
     let slapd = Slapd::start();
     let mut kit = with_one_address(&slapd).await;
