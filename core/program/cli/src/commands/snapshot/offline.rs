@@ -83,7 +83,12 @@ fn repeat_as(user: u32, group: u32, archive: File) -> Failure {
         Ok(program) => {
             let mut command = Command::new(program);
             command.args(env::args_os().skip(1)).uid(user).gid(group);
-            command.env_remove("STRONGROOM_TOKEN").env_remove("VAULT_TOKEN");
+
+            // That user can read the environment, and must not get root's token.
+            for prefix in client::settings::PREFIXES {
+                command.env_remove(format!("{prefix}TOKEN"));
+            }
+
             command.env(ON_STDIN, "1").stdin(archive).exec()
         }
         Err(error) => error,
