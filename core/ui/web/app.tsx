@@ -22,7 +22,7 @@ export function App(): VNode {
   const isHeld = useStore(setupIsHeld);
   const hadPage = useRef(false);
   const needsSetup = !seal?.initialized || seal.sealed || isHeld;
-  // A page stays below the dialog for a seal, so that no typed text is lost.
+  // If the node is sealed while a page is open, that page stays below the unseal dialog. So no typed text is lost.
   hadPage.current = user !== undefined && (hadPage.current || !needsSetup);
 
   if (!browserKeepsDigits)

@@ -56,7 +56,7 @@ function describeMetadata({ metadata, custom_metadata }: Alias): VNode[] {
 }
 
 export function Aliases({ kind, owner, onChange }: AliasesProps): VNode {
-  // The dialog for a new alias is open while the auth methods are here.
+  // The dialog for a new alias is open while this state holds the loaded auth methods.
   const [methods, setMethods] = useState<Methods>();
   const start = useAction(async () => setMethods(await loadMethods()));
   const aliases = aliasesOf(owner);

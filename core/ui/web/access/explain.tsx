@@ -67,6 +67,7 @@ function toCommand({ path, operation, subject, name, policies, wrap }: Question,
   return command("policy explain", ...flags, ...operand(operation), path || "PATH", parameters && "@parameters.json");
 }
 
+/** Asks the server to explain a request. Returns null while the question has no path. */
 async function ask(question: Question, parameters?: JsonObject): Promise<(Decision & { entity?: Summary }) | null> {
   const { path, operation, subject, name, policies, wrap } = question;
   if (!path) return null;
@@ -111,6 +112,7 @@ export function Explain({ tabs }: { tabs: VNode }): VNode {
     go(toLink(question));
   }, [question, parameterText]);
   const change = (part: Partial<Question>): void => setQuestion({ ...question, ...part });
+  // The answer is shown only while the form still has the question that was sent.
   const isCurrent = toLink(question) === toLink(asked) && parameterText === sent.text;
   return (
     <Page

@@ -89,6 +89,7 @@ export async function listIdentities(kind: Kind): Promise<Summary[]> {
   const { keys, key_info } = await api.list<Omit<Summary, "id">>(identityPath(kind, ""));
   const { compare } = new Intl.Collator("en", { numeric: true });
   const all = keys.map((id): Summary => ({ id, name: id, ...key_info?.[id] }));
+  // The aliases of these auth methods are named by an ID, so `loginName` needs their metadata.
   const opaque = all
     .flatMap(aliasesOf)
     .filter(({ mount_type }) => mount_type === "approle" || mount_type === "kubernetes");

@@ -5,7 +5,10 @@ import { useLoad } from "../lib/load";
 import { useRoute } from "../lib/router";
 import { readOwnToken } from "./token-api";
 
-/** Takes the name of a policy, or the API path of an auth method (with a trailing slash) or of a user. */
+/**
+ * Shows a warning if the user's own token has `policy`, or comes from a login at `path`. `path` is the API path of an
+ * auth method (with a trailing slash) or of a user.
+ */
 export function LockoutWarning({ policy, path }: { policy?: string; path?: string }): VNode | null {
   const { namespace } = useRoute();
   const token = useLoad(readOwnToken, []).data;

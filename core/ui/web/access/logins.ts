@@ -3,7 +3,7 @@
 import { AUTH_METHODS, loadMounts } from "../engines/mounts";
 import { api } from "../lib/api";
 
-/** Each user or role needs its own request. */
+/** The maximum number of users, groups and roles to read, because each needs its own request. */
 export const LOGINS_MAX = 200;
 const PARALLEL_READS = 4;
 
@@ -15,6 +15,7 @@ export interface Login {
   policies: string[];
 }
 
+/** Returns the paths below an auth method that list its users, groups or roles. */
 function listsOf(type: string): string[] {
   if (type === "userpass") return ["users"];
   if (type === "ldap") return ["users", "groups"];

@@ -33,6 +33,7 @@ export type Names = Map<string, string>;
 
 export const isUuid = (text: string): boolean => /^[\da-f-]{36}$/.test(text);
 
+/** Reads the identities one by one, or lists them all if that is the only way to cover every ID. */
 async function loadNames(kind: Kind, ids: string[]): Promise<Names> {
   if (ids.length === 0) return new Map();
   const first = ids.slice(0, READS_MAX);

@@ -11,6 +11,7 @@ export interface Token {
 }
 
 const KINDS = ["comment", "text", "word", "space", "sign"] as const;
+/** Matches one token. The groups are in the order of `KINDS`. */
 const TOKEN = /(#.*|\/\/.*|\/\*[\s\S]*?(?:\*\/|$))|("(?:[^"\\\n]|\\.)*"?)|([\w.-]+)|(\s+)|([\s\S])/g;
 const CAPABILITY = /^"(create|read|update|patch|delete|list|scan|sudo|deny|subscribe|recover)"$/;
 /** The keys that `core/base/policy/src/parse.rs` accepts in a rule. */
@@ -46,7 +47,7 @@ export function findFault(text: string): Fault | undefined {
   return unclosed && { line: unclosed.line, message: `This ${unclosed.text} is never closed.` };
 }
 
-/** `open` has the positions of the brackets around the token. */
+/** Returns the message for a mistake at the token `at`. `open` has the positions of the enclosing brackets. */
 function mistakeAt(code: Token[], at: number, open: number[]): string | undefined {
   const textAt = (position: number): string => code[position]?.text ?? "";
   const [text, kind, inner] = [textAt(at), code[at]?.kind, open.at(-1) ?? -1];

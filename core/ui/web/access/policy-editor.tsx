@@ -32,7 +32,10 @@ path "secret/metadata/app/*" {
 
 const writeCommand = (name: string): string => command("policy write", ...operand(name), "policy.hcl");
 
-/** Holds a policy's text and the error that a check or the server has found in it. The mark ends with the next edit. */
+/**
+ * Holds a policy's text, and the error that a check or the server has found in it. The next edit removes the mark from
+ * the faulty line.
+ */
 function useDraft(initial: string) {
   const [text, setText] = useState(initial);
   const [refusal, setRefusal] = useState<{ error?: unknown; text: string; fault?: Fault }>();

@@ -36,6 +36,7 @@ export interface Finding {
   corrected: string;
 }
 
+/** Returns the `path` blocks of a policy. The older setting `policy` is converted to capabilities. */
 function rulesOf(text: string): Rule[] {
   const [code, rules] = [codeOf(text), [] as Rule[]];
   let [depth, key, capabilities] = [0, "", [] as string[]];
@@ -105,6 +106,7 @@ function withCapabilities(body: string, capabilities: string[]): string {
   return result + body.slice(from);
 }
 
+/** Returns a finding if a granting rule lacks a prefix such as `data/`, and so matches no secret. */
 function checkGrant(text: string, rule: Rule, mount: string, rules: Rule[]): Finding | undefined {
   const { path, pathToken, end, capabilities } = rule;
   const [rest, { line, offset }] = [path.slice(mount.length), pathToken];
@@ -129,6 +131,7 @@ function checkGrant(text: string, rule: Rule, mount: string, rules: Rule[]): Fin
   };
 }
 
+/** Returns a finding if a deny rule leaves API paths open through which its secrets can be read or changed. */
 function checkDenial(text: string, { path, pathToken, end }: Rule, mount: string, rules: Rule[]): Finding | undefined {
   const [rest, { line, offset }] = [path.slice(mount.length), pathToken];
   const isDead = lacksPrefix(rest);

@@ -38,6 +38,7 @@ export interface TokenName {
   token?: string;
 }
 
+/** Returns the API path for an operation on a token: by its accessor, by its text, or on the user's own. */
 export function endpoint(verb: "lookup" | "renew" | "revoke", { accessor, token }: TokenName): string {
   return `auth/token/${verb}${accessor !== undefined ? "-accessor" : token !== undefined ? "" : "-self"}`;
 }

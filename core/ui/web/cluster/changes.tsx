@@ -23,6 +23,7 @@ interface Change {
   role: string;
 }
 
+/** Compares each report with the previous one, and returns the changes of roles, the newest first. */
 function useChanges(report?: Report): Change[] {
   const [changes, setChanges] = useState<Change[]>([]);
   const known = useRef<Map<string, string> | undefined>(undefined);

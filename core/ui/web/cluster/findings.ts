@@ -34,6 +34,7 @@ function ofOlderReport(report: Report): Finding[] {
   ];
 }
 
+/** Returns the findings in the connectivity report. */
 function ofReport({ report, leader }: Cluster): Finding[] {
   if (!report.data || !leader.data) return [];
   const all = report.data.findings ?? ofOlderReport(report.data);
@@ -43,7 +44,7 @@ function ofReport({ report, leader }: Cluster): Finding[] {
   return all.filter(({ code }) => code !== "no-ha-lock").map((finding) => ({ ...finding, nodes: [] }));
 }
 
-/** Returns what the endpoints without a token say, unless the report of the active node has it. */
+/** Returns the findings from the status endpoints. Returns none if a current report of the active node has them. */
 function ofStatus({ report, seal, sealHealth, replication }: Cluster): Finding[] {
   if (report.data?.conditions && !report.data.isLocal && !report.isOld) return [];
   // An unsealed node has a warning for its seals.

@@ -155,6 +155,7 @@ export function nameOf(node: ClusterNode): string {
   return node.name || node.node_id || hostOf(node.cluster_address) || node.hostname || node.api_address || "this node";
 }
 
+/** Reports whether a node does not answer at all. */
 export function isSilent(node: ClusterNode): boolean {
   const mayBeSilent = node.role === "unknown" || node.role === "witness";
   return mayBeSilent && node.round_trip_ms === null && node.connection_error !== null;

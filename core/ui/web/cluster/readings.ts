@@ -24,6 +24,7 @@ const TIMEOUT_MS = 70_000;
 /** A Raft node knows after 5 s of silence that it has no majority. */
 const SECOND_ASK_MS = 5500;
 
+/** The latest answer of one endpoint that the page polls. */
 export interface Reading<T> extends Loaded<T> {
   path: string;
   isDenied: boolean;
@@ -99,6 +100,7 @@ function useClock(): void {
   }, []);
 }
 
+/** Reports whether `sys/leader` and the report name different active nodes, as during a failover. */
 function disagree(leader?: Leader, report?: Report): boolean {
   if (!leader?.ha_enabled || !report || report.isLocal) return false;
   const { leader_address = "", leader_cluster_address } = leader;

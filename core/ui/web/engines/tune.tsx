@@ -62,6 +62,7 @@ function fieldsOf({ kind, mount }: MountProps): Property[] {
   return [...FIELDS, ...LOGIN_FIELDS, ...(/^(approle|ldap|userpass)$/.test(mount.type) ? LOCKOUT_FIELDS : [])];
 }
 
+/** Returns a mount's settings under the names of the form's fields. */
 function storedOf({ config = {}, description }: Mount): JsonObject {
   return {
     ...Object.fromEntries([...FIELDS, ...LOCKOUT_FIELDS].map(({ name }) => [name, null])),
@@ -72,6 +73,7 @@ function storedOf({ config = {}, description }: Mount): JsonObject {
   };
 }
 
+/** Returns the request body for changed fields. The API takes the lockout settings in a nested object. */
 function bodyOf(flags: JsonObject): JsonObject {
   const entries = Object.entries(flags);
   const lockout = entries.filter(([name]) => name.startsWith("user_lockout_"));
@@ -80,6 +82,7 @@ function bodyOf(flags: JsonObject): JsonObject {
   return lockout.length > 0 ? { ...body, user_lockout_config: config } : body;
 }
 
+/** Returns the API path at which the token may tune a mount, if any, and whether it may disable the mount. */
 function useRights({ kind, mount }: MountProps) {
   const entry = entryPath(kind, mount);
   // `sys/mounts` also tunes auth methods, and needs no `sudo` for that.

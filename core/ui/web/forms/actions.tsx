@@ -82,7 +82,10 @@ function send(verb: Verb, path: string, body: JsonObject): Promise<Partial<Answe
   return api.call(verb === "read" ? "GET" : "DELETE", path, { query });
 }
 
-/** Returns the buttons of an action. A second way to send the same fields, which would put them into a URL, is left out. */
+/**
+ * Returns the operations that get a button. A read or delete with parameters is left out if the endpoint also has a
+ * write, because it would put the same fields into a URL.
+ */
 function verbsOf(endpoint: Endpoint): Verb[] {
   const isAlias = (verb: Verb) =>
     (verb === "read" || verb === "delete") && endpoint.write && endpoint[verb]?.input.length;
@@ -192,6 +195,7 @@ function Question({ place, endpoint, title, path, verb, item, ...handlers }: Que
   );
 }
 
+/** The results that have already taken the focus once. */
 const announced = new WeakSet<object>();
 
 /** A result takes the focus, because it can appear below the end of the screen. */

@@ -41,6 +41,7 @@ function checkAltNames(names: string[]): void {
   if (misplaced) throw new Error(`Enter ${misplaced} under "${titleOf(fieldOf(misplaced))}" instead.`);
 }
 
+/** Returns the state of one field. It has a `value` only if the user has changed it to something valid. */
 function entryOf(property: Property, stored: Json | undefined, typed: Draft | undefined, isEncoded: boolean): Entry {
   const { schema } = property;
   const kind = kindOf(property, stored);
@@ -56,7 +57,10 @@ function entryOf(property: Property, stored: Json | undefined, typed: Draft | un
   }
 }
 
-/** `stored` has the current values if the form changes a record. A function chooses the fields by the typed values. */
+/**
+ * Holds the state of a generated form, and renders its fields. `stored` has the current values if the form changes a
+ * record. If `properties` is a function, it chooses the fields by the typed values.
+ */
 export function useFields(properties: Property[] | ((typed: JsonObject) => Property[]), stored?: JsonObject): Fields {
   const [typed, setTyped] = useState(new Map<string, Draft>());
   const [encoded, setEncoded] = useState<string[]>([]);

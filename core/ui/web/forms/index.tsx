@@ -139,6 +139,7 @@ function listTabs(props: MountProps): Tab[] {
   });
 }
 
+/** Returns the tabs of a mount that the token may use. `wanted` is the parameter `tab` of the address. */
 function tabsOf(props: MountProps, wanted: string | null): Tab[] {
   const {
     place,

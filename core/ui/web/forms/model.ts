@@ -110,7 +110,10 @@ function isForPeople(endpoint: Endpoint): boolean {
   return !endpoint.write && !!endpoint.read?.output && !/\/(der|pem)$/.test(endpoint.template);
 }
 
-/** The page of a setting reads it at once, which a path such as `creds` would take as an order. */
+/**
+ * Reports whether an endpoint is a setting: it can be read and written, and has no parameter in its path. Daily actions
+ * do not count, because a setting's page reads it at once, and a read of `creds` creates credentials.
+ */
 function isSetting({ template, read, write, parameters }: Endpoint): boolean {
   return dailyRank(template) < 0 && !!write && read?.input.length === 0 && parameters.length === 0;
 }

@@ -9,6 +9,7 @@ import { below, type Rule } from "../secrets/rules";
 import { type Model, modelOf } from "./model";
 import { type Endpoint, endpointsOf, fill, isParameter, type OpenApi, type Verb } from "./openapi";
 
+/** A mount as the generated pages see it: its endpoints, and the token's access to them. */
 export interface Place {
   /** API path of the mount, such as `auth/userpass/`. */
   path: string;

@@ -61,12 +61,16 @@ export function unreadable(editor: Endpoint): Property[] {
   return (editor.write?.input ?? []).filter((it) => !isObsolete(it) && !isReturned(it));
 }
 
-/** Reports whether a write makes a new record in the place of the old one, as for a generated key. */
+/**
+ * Reports whether a write makes a new record in place of the old one, as for a generated key. The sign is that a write
+ * must resend its fields, although the server returns fewer than half of them.
+ */
 export function isReplacedWhole(editor: Endpoint): boolean {
   const fields = (editor.write?.input ?? []).filter((it) => !isObsolete(it));
   return methodOf(editor, true) === "resend" && unreadable(editor).length * 2 > fields.length;
 }
 
+/** Returns the request body that applies `changes` to the `stored` values with this method. */
 export function bodyOf(method: Method, input: Property[], stored: JsonObject, changes: JsonObject): JsonObject {
   if (method === "merge") return changes;
   if (method === "resend") {

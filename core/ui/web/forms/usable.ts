@@ -22,6 +22,7 @@ const NAMES_PER_CHECK = 500;
 /** A made-up name, which stands for the names that a wildcard matches. */
 const ANY = "-";
 
+/** Returns the names that the token's rules mention for these uses. A wildcard gives `ANY`. */
 function namesInRules({ rules }: Place, uses: Uses): string[] {
   if (!rules) return [ANY];
   return Object.entries(uses).flatMap(([template, verbs]) => {
@@ -35,7 +36,7 @@ function namesInRules({ rules }: Place, uses: Uses): string[] {
   });
 }
 
-/** Asks the server, because only the server knows which rule wins. */
+/** Returns the names that allow one of the `uses`. It asks the server, which alone knows the rule that wins. */
 async function allowed({ path }: Place, names: string[], uses: Uses): Promise<string[]> {
   const checks = (name: string) =>
     Object.entries(uses).flatMap(([template, verbs]) =>

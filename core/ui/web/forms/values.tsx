@@ -28,6 +28,7 @@ interface ShownProps {
   isUntyped?: boolean;
 }
 
+/** Shows one value in the form that suits its name and schema, such as a masked secret, a list or a time. */
 export function Shown({ name, value, schema, isResult, isUntyped }: ShownProps): VNode {
   const what = lowered(titleOf(name));
   if (isUntyped && (isEmpty(value) || typeof value === "boolean")) return <Value>{value}</Value>;

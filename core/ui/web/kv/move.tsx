@@ -132,6 +132,7 @@ function linkToResult({ source, destination }: Transfer, plan: Outcome): string 
   return link(`secrets/${isFolder(source) ? folder : plan.secrets[0]?.destination}`);
 }
 
+/** Shows the preview of a transfer, and runs the transfer. A large folder takes several requests. */
 function PlanDialog(props: { transfer: Transfer; preview: Answer<Outcome>; onBack(): void; onClose(): void }): VNode {
   const { transfer, preview, onBack, onClose } = props;
   const plan = preview.data;

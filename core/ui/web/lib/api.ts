@@ -36,6 +36,7 @@ export async function checkToken({ token, namespace }: Session): Promise<boolean
   }
 }
 
+/** Sends a request with the session's token. A failure also checks for an expired token or a sealed node. */
 async function raw(method: string, path: string, options: RequestOptions = {}): Promise<Response> {
   const current = session.value;
   try {
@@ -60,6 +61,7 @@ function warningsOf(body: unknown, headers?: Headers): string[] {
   ].filter((it) => typeof it === "string");
 }
 
+/** Sends a request and returns its JSON. Also reports its warnings, and counts the tokens and leases it creates. */
 async function call<T = Answer>(method: string, path: string, options: RequestOptions = {}): Promise<T> {
   const page = route.value;
   const token = options.token ?? session.value?.token;
@@ -67,7 +69,7 @@ async function call<T = Answer>(method: string, path: string, options: RequestOp
   const settle = (warnings: string[], codes?: string[]): void => {
     const isRelevant = method !== "GET" || route.value === page;
     if (isRelevant && session.value && !options.isQuiet) reportWarnings(source, warnings, codes);
-    // Otherwise the next request of an action would go to the other namespace.
+    // The error stops an action of several requests, whose next request would go to the new namespace.
     if (options.namespace === undefined && route.value.namespace !== page.namespace)
       throw new Error("The namespace changed during the request.");
   };

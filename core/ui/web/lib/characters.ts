@@ -12,7 +12,7 @@ const SYMBOLS: Record<string, string> = { " ": "␣", "\t": "⇥", "\n": "↵", 
 const NAME_SHOWN_MAX = 300;
 const PROSE_SHOWN_MAX = 2000;
 
-/** Splits a value so that each second part is hidden. */
+/** A pattern for `split`, after which every second part of a value consists of hidden characters. */
 export const HIDDEN_IN_VALUE = new RegExp(String.raw`(^\s+|${AT_END}|${INVISIBLE.source})`, "u");
 /** Splits one line of a longer text in the same way. Its indentation is visible already. */
 export const HIDDEN_IN_LINE = new RegExp(`(${AT_END}|${INVISIBLE.source})`, "u");

@@ -2,6 +2,7 @@
 
 import { route } from "./router";
 
+/** Quotes a word for a shell, if it needs that. */
 export function quote(word: string): string {
   if (/^[\w@%+=:,./-]+$/.test(word)) return word;
   const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;

@@ -16,6 +16,7 @@ function marked(kind: DiffLine["kind"], lines: string[]): DiffLine[] {
 function align(before: string[], after: string[]): DiffLine[] {
   if (before.length * after.length > CELLS_MAX) return [...marked("removed", before), ...marked("added", after)];
   const width = after.length + 1;
+  // A cell holds the length of the longest common subsequence of `before` from line i and `after` from line j.
   const table = new Uint16Array((before.length + 1) * width);
   const common = (i: number, j: number): number => table[i * width + j] ?? 0;
   for (let i = before.length - 1; i >= 0; i--) {

@@ -79,6 +79,7 @@ export function useResult<T>(key: unknown[]): [T | undefined, (result: T | undef
   return [result, setResult];
 }
 
+/** Holds a value that is returned only while `key` equals the key under which it was set. */
 function useKeyed<T>(key: unknown[]): [T | undefined, (result: T | undefined) => void] {
   const id = JSON.stringify(key);
   const [state, setState] = useState<{ id: string; result?: T }>({ id });

@@ -73,6 +73,7 @@ export function go(target: string, options: { replace?: boolean } = {}): void {
   show();
 }
 
+/** Keeps the calling component in a set of forms while `isMember` is true. */
 function useMembership(forms: Set<object>, isMember: boolean): void {
   useLayoutEffect(() => {
     const form = {};

@@ -33,6 +33,7 @@ const POLL_MS = 5000;
 const WAITING_POLL_MS = 1000;
 
 export const nodeStatus = new Store<NodeStatus>({ isReachable: true });
+/** The number of the newest request. The answer to an older one is ignored. */
 let latest = 0;
 
 export async function refreshStatus(): Promise<void> {

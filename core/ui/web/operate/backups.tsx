@@ -29,6 +29,7 @@ const PREFIXES: Record<string, string> = {
 const MAIN =
   /^(interval|retain|storage_type|path_prefix|aws_s3_region|azure_account_(name|key))$|_bucket$|_container_name$/;
 
+/** Returns the fields of a schedule, without those of other types of storage. */
 function fieldsOf(all: Property[], { storage_type }: JsonObject): Property[] {
   const foreign = Object.entries(PREFIXES).filter(([type]) => type !== storage_type);
   const isCloud = (name: string): number => Number(Object.values(PREFIXES).some((it) => name.startsWith(it)));

@@ -48,10 +48,14 @@ export interface ListProps extends Omit<Labelled, "remark"> {
   split?(text: string): string[];
 }
 
-/** Typed entries are part of the value at once, so a save cannot miss them. Other entries are never split again. */
+/**
+ * The input for a list of texts. Typed entries are part of the value at once, so a save cannot miss them. Only the
+ * typed text is split, so an existing entry may contain a comma.
+ */
 export function ListField(props: ListProps): VNode {
   const { value, onChange, offers = [], placeholder, required, split = entriesOf, ...labelled } = props;
   const element = useRef<HTMLInputElement>(null);
+  // `settled` has the finished entries, and `typed` is the text in the input. Together they give the value.
   const [edit, setEdit] = useState({ settled: value, typed: "" });
 
   const joined = (first: string[], added: string[]) => [

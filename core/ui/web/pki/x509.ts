@@ -53,6 +53,7 @@ const hex = (element?: Element, separator = ""): string =>
 const textOf = (element?: Element): string =>
   new TextDecoder(element?.tag === BMP_STRING ? "utf-16be" : "utf-8").decode(element?.content);
 
+/** Splits the content of a DER value into the values that it contains. */
 function childrenOf(parent?: Pick<Element, "content">): Element[] {
   const elements: Element[] = [];
   for (let rest = parent?.content ?? new Uint8Array(); rest.length >= 2; ) {

@@ -40,6 +40,7 @@ function EditForm({ secret, first, onRebase }: { secret: Secret; first: Snapshot
   const state = useDraft(() => ({ rows: rowsOf(first.data ?? {}) }));
   const rights = useRights(secret);
   const { put, patch } = waysToWrite(secret, rights, base);
+  // An edit is blind if the token may write the secret, but cannot read its values.
   const isBlind = base.state === "unreadable";
   const isPatch = patch && (!put || (isBlind && keepsOthers));
   useUnsaved(!isSame(state.checked.data, base.data ?? {}));

@@ -46,6 +46,7 @@ async function verify(secret: Secret, { base, data }: Write, reason: string): Pr
   throw new Error(`It is not known whether the secret was saved. ${advice}\n${reason}`);
 }
 
+/** Writes a secret, unless another writer has changed it since `write.base`. Then returns their version. */
 export async function save(secret: Secret, write: Write): Promise<Outcome> {
   const { base, data } = write;
   const { namespace } = route.value;

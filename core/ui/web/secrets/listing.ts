@@ -5,6 +5,7 @@ import { api } from "../lib/api";
 import { isForbidden } from "../lib/http";
 import { hintsIn, mayTry, pageLimit, type Reach } from "./rules";
 
+/** A folder or secret in a mount, together with the token's rules for that mount. */
 export interface Place {
   reach: Reach;
   /** The path of a folder or secret below the mount. */

@@ -41,6 +41,7 @@ export function SearchResults({ folders }: { folders: Place[] }): VNode {
   return <Await loaded={loaded}>{(collection) => <Matches collection={collection} />}</Await>;
 }
 
+/** Returns a text in the form that the search compares. */
 function fold(text: string): string {
   return text.normalize().toLowerCase();
 }

@@ -66,6 +66,7 @@ async function loadSide(place: Place, signal: AbortSignal): Promise<Side> {
   return { secrets, unlisted: denied };
 }
 
+/** Returns one row for each key of each secret that exists on either side. */
 function rowsOf(places: Place[], sides: Side[]): Row[] {
   const names = new Set(sides.flatMap(({ secrets }) => [...secrets.keys()]));
   return [...names].sort().flatMap((secret) => {

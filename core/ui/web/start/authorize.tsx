@@ -29,6 +29,7 @@ export function authorizeTarget(): Target | undefined {
   return provider ? { namespace: decode(namespace), provider: decode(provider) } : undefined;
 }
 
+/** Asks the server for an authorization code. An error becomes a decision too. */
 async function decide({ namespace, provider }: Target, { token }: Session, isNewLogin: boolean): Promise<Decision> {
   const query = Object.fromEntries(new URLSearchParams(location.search));
   // No token meets `max_age=0`. The form has just asked for a login, but also accepts an old token.
@@ -42,6 +43,7 @@ async function decide({ namespace, provider }: Target, { token }: Session, isNew
   }
 }
 
+/** Sends the browser back to the application, with the decision in the query string. */
 function leave({ redirect_uri = "", ...answer }: Decision): void {
   const url = new URL(redirect_uri);
   for (const [name, value] of Object.entries(answer)) if (value) url.searchParams.set(name, value);

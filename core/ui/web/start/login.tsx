@@ -43,7 +43,10 @@ function useMounts(namespace: string): { mounts?: Mounts; error?: unknown } {
   return { mounts: last.current, error };
 }
 
-/** Starts the session. The address stays if the token is valid in its namespace, or has the last token's namespace. */
+/**
+ * Starts the session after a login in the namespace `wanted`. The page moves to a namespace in which the token is
+ * valid, unless it is in one already or the previous token had the same namespace.
+ */
 function enter(user: Session, wanted: string): void {
   const isWithin = (path: string, parent: string): boolean => !parent || `${path}/`.startsWith(`${parent}/`);
   const { section, path, query, namespace } = route.value;
@@ -168,6 +171,7 @@ function LoginForm({ namespace, mounts, children }: LoginFormProps): VNode {
   );
 }
 
+/** Runs a login. `secondStep` is the form for the MFA codes, if the server asks for them. */
 function useLogin(attempt: Attempt, isKept: boolean): { action: Action<[]>; cancel(): void; secondStep?: VNode } {
   const [requirement, setRequirement] = useState<Requirement>();
   const control = useRef<AbortController | undefined>(undefined);

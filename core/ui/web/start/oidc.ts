@@ -40,6 +40,7 @@ async function askForUrl(
   return new Error(data.auth_url ? reason : `${reason}\n${callback.origin}${callback.pathname}`);
 }
 
+/** Returns the provider's login URL. In a namespace, it may try a second form of the callback URL. */
 async function providerUrl(login: BrowserLogin, nonce: string): Promise<URL> {
   const { mount, namespace } = login;
   const path = `auth/${encodePath(mount)}/oidc/callback`;
@@ -54,6 +55,7 @@ async function providerUrl(login: BrowserLogin, nonce: string): Promise<URL> {
   return url;
 }
 
+/** Waits until the callback page reports the provider's answer for this `state`. */
 function answerFor(state: string, signal: AbortSignal): Promise<ProviderAnswer> {
   const channel = new BroadcastChannel(CHANNEL);
   const done = new AbortController();

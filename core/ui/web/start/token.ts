@@ -30,6 +30,7 @@ const pause = (milliseconds: number): Promise<void> => new Promise((resolve) => 
 
 const isInUse = (token: string): boolean => session.value?.token === token && !session.value.isExpired;
 
+/** Waits until the user presses a key, clicks or scrolls. */
 function nextActivity(): Promise<void> {
   const control = new AbortController();
   return new Promise<void>((resolve) => {
@@ -87,6 +88,7 @@ async function watchEnd(user: Session, expiry: Expiry): Promise<void> {
 
 let watched: string | undefined;
 
+/** Starts the renewal and the expiry check once for each new token. */
 function watchToken(): void {
   const user = session.value?.isExpired ? undefined : session.value;
   if (user && user.token !== watched) {

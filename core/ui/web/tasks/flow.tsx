@@ -66,6 +66,7 @@ async function checkRights(paths: string[]): Promise<void> {
   if (denied.length > 0) throw new Error(`Nothing was changed. Your token cannot write to ${denied.join(", ")}.`);
 }
 
+/** Runs its steps in order, after it has checked the values, the token's rights and that no item exists. */
 export function Flow<Results>({ submit, check, onDone, actions, children, ...props }: FlowProps<Results>): VNode {
   const [progress, setProgress] = useState<{ steps: Step<Results>[]; done: number }>();
   const { current: results } = useRef<Partial<Results>>({});

@@ -10,6 +10,7 @@ export interface SshCertificate {
   extensions: string[];
 }
 
+/** Reads the SSH wire format, in which a text or a list begins with its length in four bytes. */
 class Reader {
   constructor(private rest: Uint8Array) {}
 
