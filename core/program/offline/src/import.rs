@@ -191,7 +191,6 @@ impl Import {
 
         let check_unchanged =
             async || Ok(self.source.check_unchanged(&copied).await.map_err(Error::of)?);
-        // This comes first, because the copy of a source in use can look damaged.
         if !options.is_dry_run {
             // This error takes precedence, because the copy of a source in use can look damaged.
             check_unchanged().await?;

@@ -14,8 +14,8 @@ pub(crate) trait Registry: Send + 'static {
     /// Returns the time after which an unchanged state is sent again.
     fn refresh_interval(&self) -> Duration;
 
-    /// Sends the state of the node. `is_dr_secondary` is false for a cluster that has moved, because
-    /// its nodes still serve clients.
+    /// Sends the state of the node. `is_dr_secondary` is false for a cluster that has moved,
+    /// because its nodes still serve clients.
     async fn update(&mut self, state: HealthState, is_dr_secondary: bool) -> Result<()>;
 
     /// Tells the service that the node stops. `last` is the state in which the node ends.

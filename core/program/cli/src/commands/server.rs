@@ -148,7 +148,6 @@ fn run(args: &Args) -> Outcome {
     // With a configuration, a dev server may have durable storage, so its printed key must not be
     // lost.
     if options.dev.is_some() && args.flags.has("config") {
-        // The configuration can make the data durable, and then the keys matter.
         stdout::check(args, Content::Secret)?;
     }
 

@@ -89,7 +89,6 @@ async fn store_built_in(part: &Part<'_>) -> Result {
     let transaction = part.run.new.begin();
     let view = NamespaceView::new(&transaction, part.namespace.storage_prefix());
 
-    // If `-skip` names the source's policy, ours could allow what an operator has removed from it.
     let key = format!("{POLICIES}default");
     // If the source has a policy `default`, ours starts empty. Should `-skip` name the source's
     // policy, our usual text could allow what an operator has removed from it.

@@ -61,8 +61,8 @@ pub(super) fn listener(stanza: &ListenerStanza, has_cluster_port: bool, time: Du
                 && is_strongroom_server(op, api_address, &stanza).await
             {
                 return Ok(warning(format!(
-                    "a Strongroom server already listens on {api_address}; if it is the server of this \
-                     configuration, add -skip=listener"
+                    "a Strongroom server already listens on {api_address}; if it is the server \
+                     of this configuration, add -skip=listener"
                 )));
             }
             return Err(bind_failure(api_address, &error));

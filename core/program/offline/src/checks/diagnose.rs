@@ -205,9 +205,8 @@ impl Diagnosis<'_> {
         value
     }
 
-    /// Runs one of the server's own startup checks, so that the diagnosis misses nothing that stops
-    /// a start. Does nothing if any check has failed, or if the matching check has warned or was
-    /// skipped.
+    /// Runs one of the server's own startup checks, to find problems that the detailed checks miss.
+    /// Does nothing if any check has failed, or if the matching check has warned or was skipped.
     fn check_requirement(&mut self, requirement: Requirement, config: &Config) {
         let check = match requirement {
             Requirement::Settings => Check::Cluster,

@@ -41,7 +41,8 @@ pub(super) type Chunk = Vec<(String, Bytes)>;
 pub(crate) struct Source {
     storage: Arc<dyn Storage>,
     parallel: usize,
-    /// Digest of the [`FINGERPRINT_KEYS`] entries. It identifies the data, as long as only servers write it.
+    /// Digest of the [`FINGERPRINT_KEYS`] entries. It identifies the data, as long as only servers
+    /// write it.
     pub(super) fingerprint: String,
 }
 

@@ -2,8 +2,9 @@
 //!
 //! The program replaces this process. So it gets all signals, and its exit code needs no forwarding.
 //!
-//! The program does not inherit the caller's credentials, unless `-pass-token` is given. A secret
-//! also must not set a variable that makes the program send the caller's token to another server.
+//! The program does not inherit the variables with the caller's credentials for the server.
+//! `-pass-token` passes only the token and the settings that a request with it needs. A secret also
+//! must not set a variable that makes the program send the caller's token to another server.
 
 mod names;
 
