@@ -1,13 +1,15 @@
 //! Chooses and binds the entity alias of a login.
 //!
-//! Releases up to 0.5.0 gave a user whose alias was another entry's a *substitute*: an alias with
-//! another of her names. An account keeps such an alias, but gets no new one in place of an alias that
-//! is bound.
+//! If a user's alias belonged to another entry, releases up to 0.5.0 gave her a *substitute*: an
+//! alias with another of her names. An account keeps a substitute that it has. It gets no new one,
+//! so its login fails unless an operator shares the other entry's alias with it.
+
+use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use sdk::Result;
 
-use super::{Account, Binder, add};
+use super::{Account, Binder, push_unique};
 use crate::{account, directory::Rival, names};
 
 /// The alias of a login.
@@ -18,16 +20,30 @@ pub(crate) struct BoundAlias {
 
 /// The right of an account to an alias.
 pub(crate) enum Standing {
+    /// The alias is bound to this account.
     Own,
-    /// The alias is another entry's, and an operator has admitted this account to its entity. After a
-    /// rename, that entity is still under one of the owner's other aliases.
-    Shared {
-        owner_aliases: Vec<String>,
-    },
+    /// The alias is another entry's, and an operator has admitted this account to its entity.
+    Shared(Sharing),
     /// The alias is another entry's.
-    Taken {
-        owner_dn: String,
-    },
+    Taken { owner_dn: String },
+}
+
+/// What an account may use of another account, the *owner*.
+pub(crate) struct Sharing {
+    pub(crate) owner_id: String,
+    /// After a rename, the owner's entity is still under one of these.
+    pub(crate) owner_aliases: Vec<String>,
+    shares: ShareTimes,
+}
+
+/// The time at which an operator has last shared each alias, by its [`names::alias_form`].
+type ShareTimes = BTreeMap<String, Timestamp>;
+
+impl Sharing {
+    /// Reports whether an operator's share of this alias of the owner is in force.
+    pub(crate) fn includes(&self, alias: &str) -> bool {
+        self.shares.contains_key(&names::alias_form(alias))
+    }
 }
 
 impl Binder<'_> {
@@ -41,26 +57,29 @@ impl Binder<'_> {
         let name = usable.unwrap_or_else(|| username.to_owned());
         let is_new = !self.account.has_alias(&name);
 
-        // `name` is a substitute if Vault's alias is taken, which only an account that has it already
-        // may use. A username that stands in for the values of `userattr` can be taken too.
+        // Two aliases can be another entry's: the one that Vault would use, and the chosen one. If
+        // Vault's is taken, `name` is a substitute, and only an account that has it already may use
+        // it.
         for wanted in [self.member.vault_alias(self.config), &name] {
             let Some(owner) = self.other_owner(wanted).await? else { continue };
 
             let name = wanted.to_owned();
-            let shared_at = self.shared_at(wanted, &owner).await?;
+            let shares = self.shares_of(&owner).await?;
+            let shared_at = shares.get(&names::alias_form(wanted)).copied();
             if shared_at.is_some_and(|it| account::was_set_until(&self.member.person.created, it)) {
-                let standing = Standing::Shared { owner_aliases: owner.aliases };
-                return Ok(BoundAlias { name, standing });
+                let sharing = Sharing { owner_id: owner.id, owner_aliases: owner.aliases, shares };
+                return Ok(BoundAlias { name, standing: Standing::Shared(sharing) });
             }
 
-            // An entry that is younger than the share must not fall back to a substitute unnoticed.
+            // A share that exists here does not apply, because the entry was created after it. The
+            // login then fails, so that the user does not get a substitute's entity unnoticed.
             if is_new || shared_at.is_some() {
                 return Ok(BoundAlias { name, standing: Standing::Taken { owner_dn: owner.dn } });
             }
         }
 
         self.records.bind_alias(&name, &self.account).await?;
-        add(&mut self.account.aliases, &name);
+        push_unique(&mut self.account.aliases, &name);
         if is_new {
             self.account.newest_alias = Some(name.clone());
         }
@@ -81,25 +100,30 @@ impl Binder<'_> {
         Ok(owner.filter(|it| it.id != self.account.id))
     }
 
-    /// Returns when an operator has last shared an alias of `owner` with one of the account's names.
-    async fn shared_at(&mut self, alias: &str, owner: &Account) -> Result<Option<Timestamp>> {
-        let mut latest = None;
+    /// Returns the aliases of `owner` that an operator has shared with one of the account's names.
+    async fn shares_of(&mut self, owner: &Account) -> Result<ShareTimes> {
+        let mut times = ShareTimes::new();
         for name in &self.account.names {
-            let shares = self.records.shares(name).await?;
-            let share = shares.aliases.get(&names::alias_form(alias));
-            latest = latest.max(share.filter(|it| it.owner == owner.id).map(|it| it.time));
+            for (alias, share) in self.records.shares(name).await?.aliases {
+                if share.owner == owner.id {
+                    let latest = times.entry(alias).or_insert(share.time);
+                    *latest = share.time.max(*latest);
+                }
+            }
         }
-        Ok(latest)
+        Ok(times)
     }
 
-    /// Returns the name in the DN, unless the account has a substitute for it, or another user logs in
-    /// with it. If the DN has none, Vault names an alias after the typed name, so each name of the
-    /// account may be an alias.
+    /// Chooses the alias with `username_as_alias`. Returns `None` if the username is the alias.
+    ///
+    /// The alias is the name in the DN, unless the account has a substitute or another user logs in
+    /// with that name. If the DN has no name, Vault uses the typed name. So this adds each login
+    /// name of the account to its aliases, unless it is another entry's.
     async fn alias_from_names(&mut self, username: &str) -> Result<Option<String>> {
         let Some(in_dn) = &self.member.name_in_dn else {
             for name in self.account.names.clone() {
                 if self.other_owner(&name).await?.is_none() {
-                    add(&mut self.account.aliases, &name);
+                    push_unique(&mut self.account.aliases, &name);
                 }
             }
             return Ok(None);
@@ -112,8 +136,12 @@ impl Binder<'_> {
         Ok(if is_usable { Some(in_dn.name.clone()) } else { None })
     }
 
-    /// Returns the first value of `userattr` that the account may use. An account that has an alias
-    /// in these values takes no further one, and one of several login names may be inherited.
+    /// Chooses the alias without `username_as_alias`: the first value of `userattr` that the
+    /// account may use. Returns `None` if there is none.
+    ///
+    /// A value that is not bound to the account yet is skipped if another value is already its
+    /// alias. It is also skipped if it is a secondary name among several values, because it may be
+    /// inherited.
     async fn alias_from_userattr(&mut self, username: &str) -> Result<Option<String>> {
         let member = self.member;
         let values = &member.person.aliases;
