@@ -39,6 +39,8 @@ pub struct Lock {
     zero_grant: Grant,
     /// The time to live to request. It grows while the lock service is slow.
     pub(crate) ttl: Arc<Mutex<AdaptiveTimeout>>,
+    /// Whether this node has lost the lock or failed to acquire it, and has had no success since.
+    has_failed: Arc<AtomicBool>,
     /// The timeout of a call of the provider. It also grows while the lock service is slow.
     pub(crate) call_timeout: Arc<Mutex<AdaptiveTimeout>>,
     /// The owners of this node's earlier attempts that the service may still list as holder of the
@@ -93,6 +95,7 @@ impl Lock {
             provider,
             zero_grant: Grant::NotGuaranteed,
             ttl: adaptive(ttl, TTL_MAX),
+            has_failed: Arc::default(),
             call_timeout: adaptive(CALL_TIMEOUT_MIN, CALL_TIMEOUT_MAX),
             unreleased: Arc::default(),
         }
@@ -119,6 +122,22 @@ impl Lock {
     /// Returns the time to live that suits the present speed of the lock service.
     pub(crate) fn ttl(&self) -> Duration {
         self.ttl.lock().get()
+    }
+
+    /// Records that this node has lost the lock or failed to acquire it. From the second failure in
+    /// a row, the time to live grows towards `needed`.
+    ///
+    /// A pause or a partition causes only one failure, because the next attempt begins after the
+    /// service has answered the release. If that attempt fails too, the service is too slow.
+    pub(crate) fn note_failure(&self, needed: Duration) {
+        if self.has_failed.swap(true, Ordering::SeqCst) {
+            self.ttl.lock().require(needed);
+        }
+    }
+
+    /// Records that this node has renewed the lock, or has learned that another node holds it.
+    pub(crate) fn note_success(&self) {
+        self.has_failed.store(false, Ordering::SeqCst);
     }
 
     /// Interprets the time that the provider has granted. The node never relies on more than the
@@ -150,6 +169,7 @@ impl Lock {
         else {
             // Each call was answered with a refusal, so there is nothing to release.
             held.is_released.store(true, Ordering::SeqCst);
+            self.note_success();
             return Ok(None);
         };
 
@@ -191,9 +211,8 @@ impl Lock {
             let start = CallStart::now();
             let answer = self.provider.acquire(op, KEY, owner, ttl).await;
 
-            // A slow call may have failed because the lock expired meanwhile. So the next attempt
-            // requests a longer time to live.
-            let granted = answer.inspect_err(|_| self.ttl.lock().require(start.elapsed()))?;
+            // A slow call may have failed because the lock expired meanwhile.
+            let granted = answer.inspect_err(|_| self.note_failure(start.elapsed()))?;
             if let Some(granted) = granted {
                 return Ok(Some(Acquisition { start, grant: self.grant(granted, ttl) }));
             }

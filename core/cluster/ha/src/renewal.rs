@@ -20,7 +20,7 @@ use self::attempts::{Attempts, Step};
 use crate::{
     LeaderLease, LeaderLeaseState,
     leader_lease::{CallStart, Grant},
-    lock::{KEY, Lock, LockLoss},
+    lock::{KEY, Lock, LockLoss, TTL_MAX},
 };
 
 /// Maximum number of renewals that run at the same time.
@@ -148,9 +148,9 @@ impl Renewer {
     pub(crate) async fn run(self) -> LockLoss {
         let loss = self.renew_repeatedly().await;
 
-        // If this node has not given up the lock itself, its next acquisition gets more time.
+        // The lease has already ended if this node has given up the lock itself.
         if self.lease.state() != LeaderLeaseState::Ended {
-            self.lock.ttl.lock().back_off();
+            self.lock.note_failure(TTL_MAX);
             self.lock.call_timeout.lock().back_off();
         }
 
@@ -240,16 +240,16 @@ impl Renewer {
         let reliable = if self.lock.provider.renews_in_any_order() { ttl } else { shortest };
 
         async move {
-            let answer = self.ask_provider(ttl).await;
-            // A slow renewal raises the time to live of later ones, even if it has failed.
+            let answer = self.ask_provider(ttl).await.map_err(LockLoss::Expired)?;
+
+            // A slow answer raises the time to live of later renewals. A timeout does not, because
+            // it may as well come from a partition.
             self.lock.ttl.lock().require(start.elapsed() * TTL_PER_RENEWAL);
 
-            let grant = match answer {
-                Ok(Some(granted)) => self.lock.grant(granted, reliable),
-                Ok(None) => return Err(LockLoss::Taken),
-                Err(error) => return Err(LockLoss::Expired(error)),
-            };
+            let granted = answer.ok_or(LockLoss::Taken)?;
+            let grant = self.lock.grant(granted, reliable);
 
+            self.lock.note_success();
             self.lock.call_timeout.lock().require(start.elapsed() * TIMEOUT_PER_RENEWAL);
             self.renewals.lock().succeed(ttl, grant);
             self.lease.extend(start, grant);

@@ -9,6 +9,8 @@ use tokio::time::timeout;
 use super::*;
 use crate::LeaderLeaseState;
 
+mod growth;
+
 const TTL: Duration = Duration::from_secs(3600);
 /// Maximum time that a test waits for an expected event.
 const TEST_TIMEOUT: Duration = Duration::from_secs(30);
