@@ -125,7 +125,7 @@ impl Node {
     /// Reports whether this node may serve a request despite a loss. Also records a loss that the
     /// request reveals.
     ///
-    /// Only the first append request of a connection passes this check. That is enough, because a
+    /// Of a connection's append requests, only the first is checked. That is enough, because a
     /// disk can return to an older image only between two connections.
     pub(crate) fn may_serve_despite_loss(&self, request: &RequestBody) -> bool {
         let term = match request {

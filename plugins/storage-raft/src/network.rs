@@ -131,7 +131,7 @@ struct Pipeline<'s, S> {
     client: &'s mut PeerClient,
     /// Connection to the Raft member. `None` after an error.
     open: Option<OpenLink>,
-    /// Raft append requests that are still to be unanswered. `None` when all are unanswered.
+    /// Raft append requests that are still to be sent. `None` when all are sent.
     input: Option<S>,
     /// Times at which the requests were sent that the Raft member has not answered yet.
     unanswered: VecDeque<Instant>,

@@ -18,8 +18,8 @@ pub const HEARTBEAT_KEY: &str = "core/in-use";
 /// The top-level folders in which the server stores its data.
 pub const OWN_PREFIXES: [&str; 7] =
     ["audit/", "auth/", "core/", "local/", "logical/", "namespaces/", "sys/"];
-/// Names of the folder in which a cluster stores its keyring. The `s3` backend appends `.~` to
-/// folders, and another backend on the same bucket lists that name.
+/// Names of the folder in which a cluster stores its keyring. In a bucket with the marked layout,
+/// each folder ends in `.~`. A cluster with the plain layout sees such a neighbor under that name.
 pub(crate) const CORE_FOLDERS: [&str; 2] = ["core/", "core.~/"];
 /// Names of the entries in `core/` that reveal a cluster. Each cluster of this server, Vault or
 /// OpenBao has at least one of them unencrypted, even during an initialization, migration or

@@ -1,8 +1,8 @@
 //! Recovery of the Raft log when it is opened.
 //!
 //! The log consists of segment files, which contain numbered groups of records. Recovery replays
-//! all complete groups in order. It removes an incomplete last group, which was never acknowledged,
-//! and fails on any other damage.
+//! all complete groups in order. It takes an incomplete last group for an interrupted write, which
+//! was never acknowledged, and removes it. It fails on any other damage.
 
 use std::{
     collections::BTreeMap,

@@ -146,7 +146,8 @@ pub(super) fn common_parts(sent: &messages::Response) -> Result<Response, String
     Ok(Response { data, forced_wrap, warnings, ..Response::none() })
 }
 
-/// Converts the response to a client's request. `is_unauthenticated` tells whether its path needs no token.
+/// Converts the response to a client's request. `is_unauthenticated` tells whether its path needs
+/// no token.
 pub(super) fn for_client(
     sent: messages::Response,
     call: &Call<'_>,

@@ -71,7 +71,8 @@ pub(super) fn restrict(has_network: bool, filters_ioctl: bool) -> Result<(), sec
         rules.insert(libc::SYS_ioctl, vec![other]);
     }
     rules.extend(REFUSED.iter().chain(OLDER).chain(&NEWER).map(|call| (*call, Vec::new())));
-    // A filter cannot read the flags of these calls. After `ENOSYS`, programs use `clone` and `openat`.
+    // A filter cannot read the flags of these calls. After `ENOSYS`, programs use `clone` and
+    // `openat`.
     refuse(
         [libc::SYS_clone3, libc::SYS_openat2].map(|call| (call, Vec::new())).into(),
         libc::ENOSYS,

@@ -273,7 +273,6 @@ impl<E: Engine> Endpoint<E> {
                 }
                 // If handlers disagree about `null`, the later variant of `NullMeaning` holds.
                 match fields.iter_mut().find(|known| known.name == field.name) {
-                    // known.nullXX => x
                     Some(known) => known.null = known.null.max(field.null),
                     None if self.is_always_in_path(field.name) => {}
                     None => fields.push(field),
