@@ -56,8 +56,8 @@ impl Scheme {
     }
 }
 
-/// Returns the ECDSA algorithm of `aws-lc-rs` for a curve and a format. It has the default digest of
-/// the curve, so `signing.rs` adapts other hashes to that length.
+/// Returns the ECDSA algorithm of `aws-lc-rs` for a curve and a format. It has the default digest
+/// of the curve, so `signing.rs` adapts other hashes to that length.
 pub(crate) fn ecdsa_signer(curve: Curve, format: Format) -> &'static EcdsaSigningAlgorithm {
     match (curve, format) {
         (Curve::P256, Format::Der) => &signature::ECDSA_P256_SHA256_ASN1_SIGNING,

@@ -123,7 +123,7 @@ pub trait Backend: Send + Sync {
         Err(Error::invalid("lease is not renewable"))
     }
 
-    /// Checks that the user of a login still has access, and returns the terms of the renewed token.
+    /// Checks that the user of a login still has access, and returns the token's new terms.
     async fn renew_login(&self, call: LoginRenewal<'_>) -> Result<LoginTerms> {
         let _ = call;
         Err(Error::invalid("lease is not renewable"))

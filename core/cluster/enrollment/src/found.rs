@@ -124,8 +124,7 @@ fn merged(mut new: SharedSettings, stored: &SharedSettings) -> SharedSettings {
     if new.snapshot_folder.is_empty() {
         new.snapshot_folder.clone_from(&stored.snapshot_folder);
     }
-    // Omitting the HA lock would keep the stored one. A provider with
-    // an empty kind removes it.
+    // Omitting the HA lock would keep the stored one. A provider with an empty kind removes it.
     if stored.ha_storage.is_some() {
         new.ha_storage.get_or_insert_default();
     }

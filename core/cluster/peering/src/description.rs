@@ -127,8 +127,7 @@ impl NewNode {
     /// Returns the names for the node's certificate, sorted. A witness does not get the shared names,
     /// because it must not pass for the cluster behind a load balancer.
     pub fn certificate_names(&self, shared: &[String]) -> Vec<String> {
-        // A shared name is dropped from the node's own names, so that a witness cannot get it that
-        // way.
+        // Drops the node's own names that exactly match a shared one. `granted` decides on those.
         let own = self.names.iter().filter(|name| !shared.contains(name));
         let granted = if self.witness { &[] } else { shared };
         let names = own.chain(granted).map(String::as_str);

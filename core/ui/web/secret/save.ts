@@ -46,7 +46,10 @@ async function verify(secret: Secret, { base, data }: Write, reason: string): Pr
   throw new Error(`It is not known whether the secret was saved. ${advice}\n${reason}`);
 }
 
-/** Writes a secret, unless another writer has changed it since `write.base`. Then returns their version. */
+/**
+ * Writes a secret. If it finds that another writer has changed the secret since `write.base`, it returns their version
+ * instead. KV 1 has no check-and-set, so a change can go unnoticed there.
+ */
 export async function save(secret: Secret, write: Write): Promise<Outcome> {
   const { base, data } = write;
   const { namespace } = route.value;

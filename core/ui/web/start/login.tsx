@@ -44,8 +44,8 @@ function useMounts(namespace: string): { mounts?: Mounts; error?: unknown } {
 }
 
 /**
- * Starts the session after a login in the namespace `wanted`. The page moves to a namespace in which the token is
- * valid, unless it is in one already or the previous token had the same namespace.
+ * Starts the session after a login in the namespace `wanted`. The page moves to a namespace within both `wanted` and
+ * the token's namespace. It stays if it is in one already, or if the previous token had the same namespace.
  */
 function enter(user: Session, wanted: string): void {
   const isWithin = (path: string, parent: string): boolean => !parent || `${path}/`.startsWith(`${parent}/`);
