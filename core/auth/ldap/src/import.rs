@@ -1,4 +1,5 @@
-//! Support for `operator import`: writes the records that the endpoints of this method cannot create.
+//! Support for `operator import`: writes the records that the endpoints of this method cannot
+//! create.
 //!
 //! The names of users and groups keep their case. A name in upper case has no effect while
 //! `case_sensitive_names` is off, and must not give its policies to the name in lower case.

@@ -103,8 +103,8 @@ impl Session {
         let is_current = names::is_same_alias(shared, &binding.alias.name);
 
         match &binding.alias.standing {
-            // The owner keeps her entity when she gets a new alias. Another share may lead to
-            // another entity, so it does not replace the share of the login.
+            // The owner keeps her entity when she gets a new alias. The alias of the login must
+            // still be shared and have the same owner: another share may lead to another entity.
             Standing::Shared(sharing) => {
                 let has_same_owner = self.alias_owner.as_ref() == Some(&sharing.owner_id);
                 let is_still_hers = is_current || names::has(&sharing.owner_aliases, shared);

@@ -46,7 +46,7 @@ pub enum Rules {
     /// Vault.
     Libpq,
     /// The rules of the database engine. With its own authorities, `prefer` also checks the
-    /// certificate. With the system's authorities, `verify-ca` also checks the name.
+    /// certificate. If the settings name no authorities, `verify-ca` also checks the name.
     Strict,
 }
 

@@ -21,8 +21,8 @@ use crate::{
 };
 
 /// Warning of a revocation that cannot end the keys of static roles.
-const REVOCATION_WARNING: &str = "The access keys of static roles have no lease. They stay valid until they \
-    are rotated or deleted.";
+const REVOCATION_WARNING: &str = "The access keys of static roles have no lease. They stay valid \
+    until they are rotated or deleted.";
 
 pub(crate) const STATIC_ROLES: Collection<StaticRole> = Collection::new("static-role/");
 /// The names of the roles, by the names of their users in lower case.

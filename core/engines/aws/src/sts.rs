@@ -14,8 +14,8 @@ use crate::{
 };
 
 /// The warning for a client that revokes temporary credentials.
-pub(crate) const REVOCATION_WARNING: &str = "STS credentials cannot be revoked, and stay valid until they \
-    expire. To block them, add a deny policy in IAM.";
+pub(crate) const REVOCATION_WARNING: &str = "STS credentials cannot be revoked, and stay valid \
+    until they expire. To block them, add a deny policy in IAM.";
 
 const DEFAULT_TTL: Seconds = Seconds(3600);
 /// Maximum length of `role_session_name` and of `mfa_code`.

@@ -17,17 +17,17 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 /// Maximum number of connections, and of static roles, that are compared in each mount.
 const RECORDS_MAX: usize = 1000;
 
-const STORAGE_USER_ERROR: &str = "the storage backend of this server logs in as this database user, so the \
-    server could not start again after a rotation; nothing was changed; create a separate \
-    database user for the secrets engine";
-const OTHER_PORT_WARNING: &str = "The storage backend logs in with the same user name at another port of \
-    this host. If both ports lead to one database, set the previous password again before the \
-    server restarts.";
-const UNKNOWN_HOST_WARNING: &str = "The server could not check whether its storage backend logs in as this \
-    database user, because it cannot compare the hosts. If so, set the previous password again \
-    before the server restarts.";
-const INCOMPLETE_WARNING: &str = "The server could not check all other connections and static roles. The \
-    password of those with the same database user no longer works.";
+const STORAGE_USER_ERROR: &str = "the storage backend of this server logs in as this database \
+    user, so the server could not start again after a rotation; nothing was changed; create a \
+    separate database user for the secrets engine";
+const OTHER_PORT_WARNING: &str = "The storage backend logs in with the same user name at another \
+    port of this host. If both ports lead to one database, set the previous password again before \
+    the server restarts.";
+const UNKNOWN_HOST_WARNING: &str = "The server could not check whether its storage backend logs in \
+    as this database user, because it cannot compare the hosts. If so, set the previous password \
+    again before the server restarts.";
+const INCOMPLETE_WARNING: &str = "The server could not check all other connections and static \
+    roles. The password of those with the same database user no longer works.";
 
 /// A user of a database server.
 struct Account {

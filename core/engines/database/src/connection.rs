@@ -82,8 +82,8 @@ impl Connection {
     }
 
     /// Fails for a Unix socket if the mount must not use the server's identity. On a socket, a
-    /// database can admit the server's system user without a password. Renewals and revocations
-    /// skip this check.
+    /// database can admit the server's system user without a password. Renewals, revocations and
+    /// rotations skip this check.
     pub(crate) fn check_socket(&self, mount: &MountInfo) -> Result<()> {
         if mount.denies_server_identity
             && !self.is_external()

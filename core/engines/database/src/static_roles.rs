@@ -16,8 +16,8 @@ use crate::{
 };
 
 /// The warning for a client that revokes the leases of this path or mount.
-const REVOCATION_WARNING: &str = "The passwords of static roles have no lease. They stay valid until they \
-    are changed.";
+const REVOCATION_WARNING: &str = "The passwords of static roles have no lease. They stay valid \
+    until they are changed.";
 
 /// The shortest `rotation_period`. The node looks for due rotations at this interval.
 const PERIOD_MIN: Seconds = Seconds(5);

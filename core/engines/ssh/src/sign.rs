@@ -17,8 +17,8 @@ use crate::{
 };
 
 /// The warning for a client that revokes the leases of these paths or of the mount.
-const REVOCATION_WARNING: &str = "SSH certificates cannot be revoked. They stay valid until they expire, or \
-    until the hosts stop trusting their CA.";
+const REVOCATION_WARNING: &str = "SSH certificates cannot be revoked. They stay valid until they \
+    expire, or until the hosts stop trusting their CA.";
 
 /// The parameters that `sign` and `issue` share.
 #[derive(Default, Deserialize, JsonSchema)]

@@ -23,15 +23,15 @@ pub(crate) enum Standing {
     /// The alias is bound to this account.
     Own,
     /// The alias is another entry's, and an operator has admitted this account to its entity.
-    Shared(Sharing),
+    Shared(SharedAccess),
     /// The alias is another entry's.
     Taken { owner_dn: String },
 }
 
-/// What an account may use of another account, the *owner*.
-pub(crate) struct Sharing {
+/// The access of an account to the entity of another account, the *owner*.
+pub(crate) struct SharedAccess {
     pub(crate) owner_id: String,
-    /// After a rename, the owner's entity is still under one of these.
+    /// After a rename, the owner's entity is still under one of these aliases.
     pub(crate) owner_aliases: Vec<String>,
     shares: ShareTimes,
 }
@@ -39,7 +39,7 @@ pub(crate) struct Sharing {
 /// The time at which an operator has last shared each alias, by its [`names::alias_form`].
 type ShareTimes = BTreeMap<String, Timestamp>;
 
-impl Sharing {
+impl SharedAccess {
     /// Reports whether an operator's share of this alias of the owner is in force.
     pub(crate) fn includes(&self, alias: &str) -> bool {
         self.shares.contains_key(&names::alias_form(alias))
@@ -67,7 +67,8 @@ impl Binder<'_> {
             let shares = self.shares_of(&owner).await?;
             let shared_at = shares.get(&names::alias_form(wanted)).copied();
             if shared_at.is_some_and(|it| account::was_set_until(&self.member.person.created, it)) {
-                let sharing = Sharing { owner_id: owner.id, owner_aliases: owner.aliases, shares };
+                let sharing =
+                    SharedAccess { owner_id: owner.id, owner_aliases: owner.aliases, shares };
                 return Ok(BoundAlias { name, standing: Standing::Shared(sharing) });
             }
 

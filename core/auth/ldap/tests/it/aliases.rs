@@ -127,7 +127,7 @@ async fn the_end_of_the_sharing_holds_for_a_renamed_user_and_for_renewals() {
 }
 
 #[tokio::test]
-async fn a_shared_token_is_renewed_while_an_alias_of_its_owner_is_shared() {
+async fn a_shared_token_is_renewed_after_its_owner_gets_a_new_shared_alias() {
     let slapd = Slapd::start();
     let mut kit = with_one_address(&slapd).await;
     share(&mut kit).await;

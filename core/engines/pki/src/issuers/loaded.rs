@@ -202,8 +202,8 @@ fn chain<'a>(start: &'a ParsedRecord, all: &'a [ParsedRecord]) -> Vec<&'a Parsed
     chain
 }
 
-/// Returns the issuer and its ancestors, as far as each has exactly one parent. Every chain to a
-/// root contains these issuers, so their name constraints always apply.
+/// Returns the issuer and its ancestors, as far as each has exactly one parent. Every chain that
+/// the mount knows contains these issuers, so their name constraints apply.
 fn unambiguous_path<'a>(start: &'a ParsedRecord, all: &'a [ParsedRecord]) -> Vec<&'a ParsedRecord> {
     let mut path = vec![start];
     let mut last = start;
