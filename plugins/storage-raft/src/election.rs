@@ -121,8 +121,8 @@ impl Node {
             return;
         }
 
-        // All followers lose the leader at once. They stand one after the other, so that they do not
-        // split the votes.
+        // All followers lose the leader at once. They stand one after the other, so that they do
+        // not split the votes. Each waits an eighth of a promise longer than the one before.
         let candidates = self.candidates();
         let survivors = candidates.iter().filter(|id| *id != peer);
         let rank = survivors.take_while(|id| **id != self.id).count();

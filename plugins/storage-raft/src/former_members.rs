@@ -249,7 +249,8 @@ impl Node {
     /// Tells a former member that it was removed, and records a split brain if the reply shows that
     /// it runs a second cluster.
     async fn tell_removal(&self, member: &FormerMember) {
-        // A new node often gets the address of the lost one.
+        // A new node often gets the address of the lost one. The former member is not contacted
+        // then, because a present member would get the connection.
         if self.members().nodes().any(|(_, info)| info.address == member.address) {
             return;
         }
@@ -264,6 +265,7 @@ impl Node {
             Ok(ReplyBody::Refused(refusal)) => refusal
                 .members_at
                 .is_some_and(|at| (at.term, at.index) > (member.term, member.index)),
+            // Only a former member that leads a majority replies with its members.
             Ok(ReplyBody::Members(_)) => true,
             _ => false,
         };

@@ -34,7 +34,9 @@ impl Node {
         self.last_leadership().filter(|it| !it.remaining.is_zero())
     }
 
-    /// Returns the leadership of this node, even if its lease has lapsed.
+    /// Returns the leadership of this node, even if its lease has lapsed. Returns `None` unless
+    /// this node leads, has applied an entry of its term, and has not given up that term. With
+    /// other voters, a majority must also have confirmed the term.
     fn last_leadership(&self) -> Option<Leadership> {
         let resumed_at = self.lock.suspensions.last_end();
         let metrics = self.metrics.borrow_watched();
@@ -62,6 +64,9 @@ impl Node {
 
     /// Returns until when this leader can rely on a follower's promise. Returns `None` if this
     /// machine has resumed from a suspension since the promise began.
+    ///
+    /// The server uses only nine tenths of each grant of the HA lock, which allows for a clock that
+    /// is a ninth faster. The drift below is that ninth.
     fn end_of_promise(
         &self,
         confirmation: Confirmation,

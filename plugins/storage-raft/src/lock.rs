@@ -115,7 +115,8 @@ impl HaLock for RaftLock {
         }
     }
 
-    /// Extends the lock, but only in the Raft term in which `owner` has acquired it.
+    /// Extends the lock, but only in the Raft term in which `owner` has acquired it. Fails if
+    /// another voter is to take over because this node has a bad disk.
     async fn renew(
         &self,
         op: Op,

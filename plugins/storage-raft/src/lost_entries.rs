@@ -123,7 +123,8 @@ fn parse(text: &[u8]) -> Option<LogId> {
 
 impl Node {
     /// Reports whether this node may serve a request despite a loss. Also records a loss that the
-    /// request reveals.
+    /// request reveals. Requests for votes pass here, because
+    /// [`loss_forbids_vote`](Self::loss_forbids_vote) decides them.
     ///
     /// Of a connection's append requests, only the first is checked. That is enough, because a
     /// disk can return to an older image only between two connections.

@@ -28,9 +28,9 @@ const ENTRIES_MAX: usize = 256;
 /// the checkpoint, the changes can reach twice this size. Larger checkpoints write fewer pages per
 /// change, but need more memory.
 const UNSAVED_BYTES_MAX: usize = 20 << 20;
-/// Size of the unsaved changes at which a running checkpoint writes at full speed, in bytes. The
-/// checkpoint should end before the changes reach twice [`UNSAVED_BYTES_MAX`], where all writes
-/// wait for it.
+/// Size of the unsaved changes at which a running checkpoint writes at full speed: 1.75 times
+/// [`UNSAVED_BYTES_MAX`]. The checkpoint should end before the changes reach twice that limit,
+/// where all writes wait for it.
 pub(crate) const URGENT_BYTES: usize = UNSAVED_BYTES_MAX / 4 * 7;
 
 /// Handle of an openraft node that uses this crate's state machine.

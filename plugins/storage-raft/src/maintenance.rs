@@ -94,7 +94,8 @@ impl Node {
         }
     }
 
-    /// Deletes the Raft recovery file `peers.json` once this node has received the new members.
+    /// Deletes the Raft recovery file `peers.json` once this node has received the new members. If
+    /// the checkpoint or the clearing of lost entries fails, the next round tries again.
     async fn complete_recovery(&self) {
         let stored = self.state.position().membership_log_id.map(LogId::from);
         if self.recovery.lock().as_ref().is_none_or(|recovery| stored <= recovery.last) {
@@ -120,7 +121,8 @@ impl Node {
         }
     }
 
-    /// Drops the reports and the idle connections of nodes that have left the cluster.
+    /// Drops the reports and the idle connections of nodes that have left the cluster. This does
+    /// not touch the list in `former_members.rs`.
     fn forget_former_members(&self) {
         let members = self.known_members.newest();
         self.followers.retain(|id| members.get_node(id).is_some());

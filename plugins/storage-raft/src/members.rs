@@ -127,8 +127,8 @@ impl KnownMembers {
         let Some(refusal_entry) = refusal.members_at.map(LogId::from) else { return };
         let Some(listed_at) = self.listed_at() else { return };
 
-        // While a majority confirms this leader, later members can only come from a forced
-        // recovery. That is a split brain, and no removal.
+        // While a majority confirms this leader, a later list of members can only come from a
+        // take-over or a recovery with `peers.json`. That is a split brain, and no removal.
         if self.is_confirmed_leader() {
             return;
         }

@@ -109,7 +109,7 @@ impl Peers {
             let Ok(ReplyBody::Members(_)) = reply else { continue };
             self.open_spares(id);
 
-            // Together with this node, half of the others are a majority.
+            // Half of the other voters, rounded up, form a majority together with this node.
             answered += 1;
             if answered == others.len().div_ceil(2) {
                 self.record_delay(start.elapsed());

@@ -80,6 +80,7 @@ impl Node {
         let start = Instant::now();
         let no_response = |error: Error| format!("does not respond ({})", error.message);
         let reply = self.ping(id, address).await.map_err(no_response)?;
+        // A member that still has its reserve of disk space accepts entries, and so passes.
         if self.followers.with_less_space(Space::Reserve).contains(id) {
             return Err("has a full disk".to_owned());
         }

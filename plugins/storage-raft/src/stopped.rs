@@ -36,9 +36,10 @@ struct StoppedNode {
     _lock: Option<File>,
 }
 
-/// Opens the data of a stopped node for reading. Fails with `conflict` if a server uses the folder,
-/// and with `invalid_argument` only if the cluster has other voters.
-/// Blocks the thread while it reads the log.
+/// Opens the data of a stopped node for reading. Blocks the thread while it reads the log.
+///
+/// Fails with `conflict` if a server uses the folder. Fails with `invalid_argument` only if the
+/// cluster has other voters, because `operator import` recognizes that case by this kind.
 pub async fn open_stopped(settings: Settings) -> Result<Arc<dyn Storage>> {
     let settings = RaftSettings::read(settings)?;
     NodeFolder::inspect(&settings.path, settings.node_id.as_deref())?;

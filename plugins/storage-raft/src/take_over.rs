@@ -90,8 +90,9 @@ impl Node {
     }
 
     /// Reports whether this node stays in contact with a majority, as the leader or through a
-    /// leader. A contact that has just ended looks valid for up to one promise, so it must last for
-    /// two promises.
+    /// leader. A contact that has just ended looks valid for up to the duration of a promise. So
+    /// this call watches the contact for twice that duration, and returns `false` as soon as it
+    /// ends.
     async fn keeps_majority(&self) -> bool {
         let start = Instant::now();
         let lease = self.leadership().map_or(Duration::ZERO, |it| it.remaining.min(TIMEOUT_MAX));

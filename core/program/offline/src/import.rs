@@ -271,7 +271,8 @@ fn load_source(from: &Path) -> Result<(Source, Option<SourceConfig>)> {
     Ok((source.map_err(|error| Error::at(&config.storage.location, error))?, Some(config)))
 }
 
-/// Returns `TMPDIR`, or else `/var/tmp`, because many systems keep `/tmp` in memory.
+/// Returns `TMPDIR` if it is set. Otherwise prefers a writable `/var/tmp` to `/tmp`, which many
+/// systems keep in memory.
 fn default_work_folder() -> PathBuf {
     let on_disk = "/var/tmp";
     if std::env::var_os("TMPDIR").is_none() && tempfile::tempfile_in(on_disk).is_ok() {
@@ -281,7 +282,7 @@ fn default_work_folder() -> PathBuf {
 }
 
 /// Converts `old` into `new`. If the report has no problem, also unseals and loads the result as a
-/// test.
+/// test. For a test copy, then adds the marker of the hold to `new`.
 async fn convert(
     old: &Scratch,
     new: &Scratch,

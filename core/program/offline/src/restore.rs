@@ -73,7 +73,8 @@ impl Restore {
         Ok(Self { config, catalog })
     }
 
-    /// Returns the user and group IDs of most files of a local storage, unless root owns them.
+    /// Returns the user and group IDs of most files of a local storage, unless root owns them. If
+    /// root runs the restore, the command repeats itself as this user.
     pub fn owner(&self) -> Option<(u32, u32)> {
         let files = open::folder(&self.catalog, &self.config.storage)?.read_dir().ok()?;
         let mut counts = BTreeMap::<_, usize>::new();

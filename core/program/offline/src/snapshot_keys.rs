@@ -28,7 +28,8 @@ pub struct KmsKey {
 }
 
 impl SnapshotKeys {
-    /// Adds an entry of the snapshot, if it is a key record.
+    /// Adds an entry of the snapshot, if it is a key record. Beyond the size limit, further records
+    /// are dropped, and [`list`](Self::list) fails.
     pub fn add(&mut self, key: &str, value: &Bytes) {
         if StoredKeys::includes(key) && self.bytes <= BYTES_MAX {
             self.bytes += key.len() + value.len();

@@ -485,8 +485,8 @@ fn write_mount_fields(object: &mut ObjectWriter<'_>, info: &AuditedRequest<'_>) 
     object.text("mount_class", mount.class);
 }
 
-/// Reports whether the audit entry has the error text in `response.data`. Errors that no engine
-/// returned have no data.
+/// Reports whether the audit entry has the error text in `response.data`. The text is left out if a
+/// permitted request to a mount fails with one of the codes below.
 fn has_error_in_data(info: &AuditedRequest<'_>, error: &Error) -> bool {
     let unhandled = matches!(
         error.code,

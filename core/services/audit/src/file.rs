@@ -90,7 +90,8 @@ impl Location {
         fs::metadata(path).is_ok_and(|metadata| metadata.file_type().is_fifo())
     }
 
-    /// Checks that the audit file can be opened, and keeps the mode of an existing file. Blocks.
+    /// Checks that the audit file can be opened, and creates it if it is missing. An existing file
+    /// keeps its mode. Pipes and standard streams pass without a test. Blocks.
     pub(crate) fn probe(&self, mode: Option<u32>) -> io::Result<()> {
         let path = match self {
             Self::Anywhere(path) if !self.is_pipe() => path.clone(),
@@ -102,7 +103,8 @@ impl Location {
             std::thread::sleep(ROTATION_TIME);
         }
 
-        // A probe must not change the mode of an existing file.
+        // A probe must not change the mode of an existing file. The owner may always set the mode,
+        // so that permission needs no test for a file of this user.
         let mode = match fs::metadata(path) {
             Ok(found) if found.uid() == rustix::process::geteuid().as_raw() => None,
             // The device sets the mode, which can fail for another user's file. Setting the current

@@ -28,7 +28,7 @@ pub struct DeviceRecord {
     pub uuid: String,
     /// Operator's description of the audit device.
     pub description: String,
-    /// Whether the audit device is not replicated. Has no effect; stored for clients.
+    /// Whether the audit device is local data, which performance secondaries do not receive.
     pub local: bool,
     /// Options of the audit device type, such as `file_path`.
     pub options: BTreeMap<String, String>,
@@ -41,7 +41,7 @@ pub struct DeviceOptions {
     pub kind: String,
     /// Operator's description of the audit device.
     pub description: String,
-    /// Whether the audit device is not replicated. Has no effect; stored for clients.
+    /// Whether the audit device is local data, which performance secondaries do not receive.
     pub local: bool,
     /// Options of the audit device type, such as `file_path`.
     pub options: BTreeMap<String, String>,

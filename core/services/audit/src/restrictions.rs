@@ -92,7 +92,8 @@ fn below(folder: &Path, path: &Path) -> Option<PathBuf> {
     (below.components().all(is_name) && below.file_name().is_some()).then(|| below.to_owned())
 }
 
-/// Resolves the symbolic links of a path, as far as the path exists.
+/// Resolves the symbolic links of an existing path. A path that does not exist is only made
+/// absolute.
 fn real(path: &Path) -> PathBuf {
     path.canonicalize().or_else(|_| absolute(path)).unwrap_or_else(|_| path.to_owned())
 }

@@ -183,7 +183,8 @@ impl Broker {
     }
 }
 
-/// Returns the device with this name. If a local and a shared device have it, returns the local one.
+/// Returns the device with this name. On a performance secondary, a local device and a device of
+/// the primary can have the same name. The local one is returned then.
 fn find<'s>(state: &'s State, path: &str) -> Option<&'s Arc<OpenDevice>> {
     let path = path.trim_matches('/');
     let named = state.devices.iter().filter(|it| it.record.path.trim_end_matches('/') == path);
@@ -234,7 +235,8 @@ pub(crate) async fn stored_record(view: &dyn View, uuid: &str) -> Result<Option<
     })
 }
 
-/// Opens an audit device. `limits` is `None` for a device of the configuration.
+/// Opens an audit device. `limits` is `None` for a device of the configuration. If the device
+/// cannot be opened, the result is a placeholder that fails each write.
 pub(crate) async fn open(
     view: &dyn View,
     record: DeviceRecord,
@@ -297,7 +299,9 @@ pub(crate) fn salt_key(uuid: &str) -> String {
     format!("audit/{uuid}/salt")
 }
 
-/// Fails if a new device would log secrets that its options exclude. A stored device must still open.
+/// Fails if a new device has `log_raw` together with `filter` or `exclude`. These two options are
+/// not supported, so the device would log the secrets that they exclude. Only `enable` checks this,
+/// so a device that is already stored still opens.
 fn refuse_raw_filters(record: &DeviceRecord) -> Result<()> {
     if logical::boolean(record.option("log_raw")) != Some(true) {
         return Ok(());

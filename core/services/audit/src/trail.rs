@@ -214,8 +214,9 @@ impl Trail {
         }
     }
 
-    /// Closes the trail of a request that a standby forwards. The active node writes its own entries,
-    /// so the request may continue even if no device accepts this one.
+    /// Closes the trail of a request that a standby forwards. The active node writes its own
+    /// entries, so the request may continue even if no device accepts this one. For that reason,
+    /// the call does not ask `Delivery::finish` for the result.
     pub async fn close_as_forwarded(mut self) {
         let Some(open) = self.open.take() else { return };
 

@@ -48,7 +48,8 @@ impl DeviceTrial {
         device.reach().await.map_err(|error| Error::invalid(format!("{error}; check the receiver")))
     }
 
-    /// Opens the device, writes a test entry, and closes the device.
+    /// Opens the device, writes a test entry, and closes the device. A named pipe passes without a
+    /// test.
     pub async fn write_entry(&self, now: Timestamp) -> Result<()> {
         let Some(device) = self.open().map_err(|error| self.failure(error))? else { return Ok(()) };
         let entry = EntryFormat::test_entry(now);

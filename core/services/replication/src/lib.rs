@@ -4,6 +4,9 @@
 //! builds change sets, and the [`Receiver`] applies only complete ones. So a secondary always holds
 //! data that its primary has had. [`link`] connects the two, and [`Roles`] says which one runs.
 //!
+//! The *stage* is the part of a secondary's storage that collects a change set that is too large
+//! for one commit. A stage is *marked* once it is complete, and must then be applied.
+//!
 //! Start with `message.rs`, then read `sender/sets.rs` and `receiver/session.rs`.
 
 #[cfg(fuzzing)]

@@ -266,7 +266,9 @@ impl Progress {
         self.change(|state| state.last = Some(last));
     }
 
-    /// Records that the secondary has stored a change set.
+    /// Records that the secondary has stored a change set. If that set ends a catch-up or a copy,
+    /// the phase becomes [`Phase::Streaming`]. The last problem is cleared if the position is new,
+    /// or if the secondary lacks no commit.
     pub(crate) fn advance(&self, position: Position) {
         self.change(|state| {
             let has_moved = state.status.position.replace(position) != Some(position);

@@ -39,8 +39,12 @@ impl Role {
         Self::new(if has_position { Mode::Secondary } else { Mode::Primary }, None)
     }
 
-    /// Returns the role with which a cluster continues in `mode` on the data of a snapshot. Fails if
-    /// a primary would serve incomplete data.
+    /// Returns the role with which a cluster continues in `mode` on the data of a snapshot. Fails
+    /// if a primary would serve incomplete data.
+    ///
+    /// If the snapshot has another mode, the role may name unfinished work for the next activation.
+    /// A secondary continues as a demoted primary. A cluster without replication must still delete
+    /// the link and the position that the snapshot of a secondary contains.
     pub fn restored(snapshot: &PlainEntries, kind: Kind, mode: Mode) -> Result<Self> {
         let saved = Self::among(snapshot, kind);
         if saved.mode == mode {
@@ -63,7 +67,8 @@ impl Role {
 }
 
 /// Reports whether the snapshot of a secondary holds consistent data: its first copy has ended, and
-/// no stage is partly applied. An unreadable record counts as complete, so it prevents no restore.
+/// no stage is partly applied. Without a record of the position, the first copy has not ended. An
+/// unreadable record counts as complete, so it prevents no restore.
 fn is_complete(snapshot: &PlainEntries, kind: Kind) -> bool {
     let key = state::state_key(kind);
     let Some(record) = snapshot.get(&key) else { return false };

@@ -69,8 +69,9 @@ pub struct Role {
     pub relays: bool,
 }
 
-/// A change of role whose commit has succeeded. The activation of that commit may still have
-/// written afterwards, so only the next activation knows the final position.
+/// A change of role that is committed, and that the next activation must complete. The activation
+/// that has committed the change may write afterwards, so only the next one knows the final
+/// position.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Unfinished {

@@ -105,7 +105,8 @@ impl Sender {
     }
 
     /// Returns the position in this cluster's history that has the same data as the secondary.
-    /// `None` if there is none, and the secondary may get a full copy.
+    /// `None` if there is none, and the secondary may get a full copy. Fails if that copy could
+    /// discard commits of the secondary, and no operator has consented.
     async fn find_start(
         &self,
         hello: &Hello,
@@ -150,9 +151,11 @@ impl Sender {
         !is_before_promotion
     }
 
-    /// Returns the last position of a demoted primary, as long as its data is at that position.
+    /// Returns the last position of a demoted primary. Fails with [`Error::Following`] once this
+    /// cluster has begun to apply the changes of another primary.
     async fn last_position(&self) -> Result<Position> {
-        // A demoted DR primary also sends its remaining commits to its performance secondaries.
+        // The DR position comes first for both kinds, because a demoted DR primary also sends its
+        // remaining commits to its performance secondaries.
         let mut state = State::load(self.source.barrier(), Kind::Dr).await?;
         if state.position.is_none() {
             state = State::load(self.source.barrier(), self.kind).await?;

@@ -96,7 +96,8 @@ impl Node {
         }
 
         // `is_non_voter` forbids autopilot to promote the member. It is stored before the vote
-        // changes, because an interrupted removal leaves a member without a vote.
+        // changes. An interrupted removal leaves a member without a vote, which autopilot would
+        // otherwise promote again.
         let is_non_voter = role != NewRole::Voter;
         if member.is_non_voter != is_non_voter {
             let changed = [(id.clone(), NodeInfo { is_non_voter, ..member })].into();
@@ -186,7 +187,7 @@ impl Node {
 }
 
 /// Reports whether a member has this role already, in each group of voters. There are two groups,
-/// the old and the new one, while the voters change.
+/// the old and the new one, while the voters change. A member never has the role `Removed`.
 fn has_role(members: &Membership, id: &NodeId, role: NewRole) -> bool {
     members.get_joint_config().iter().all(|voters| match role {
         NewRole::Voter => voters.contains(id),

@@ -81,6 +81,10 @@ impl Queue {
 
     /// Adds a Raft log record to the open group. If there is no room for it in the segment,
     /// completes this group with `state` and opens one in the next segment.
+    ///
+    /// `is_command` is set for an entry with a command for the state machine. Such a record must
+    /// not use the reserve at the end of a segment. A node on a full disk needs that reserve for
+    /// its vote and for the entries that Raft itself creates.
     pub(super) fn add(
         &mut self,
         kind: RecordKind,

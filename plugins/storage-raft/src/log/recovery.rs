@@ -184,7 +184,8 @@ impl Recovery {
         // A group is written after all previous ones are durable. So only the last group can be
         // incomplete, and a record of a later group proves damage.
         match self.find_later_group(id, bytes, end) {
-            // This segment is intact, but the end of the previous one is damaged.
+            // The later group begins this segment. So the missing group belongs at the end of the
+            // previous segment, and the error names that place.
             Some(0) => match &self.last {
                 Some(last) => Err(last.segment.damaged(last.end)),
                 None => Err(Segment::open(disk, self.first)?.damaged(0)),
@@ -201,8 +202,8 @@ impl Recovery {
         }
     }
 
-    /// Returns the offset of the first record from `start` on whose group comes after the next
-    /// expected group.
+    /// Returns the offset of the first record from `start` on whose group number is greater than
+    /// `self.group`, the number that the replay expects next.
     fn find_later_group(&self, id: SegmentId, bytes: &Bytes, start: usize) -> Option<usize> {
         let later = self.group + 1..=self.group + GROUPS_MAX;
         let is_later = |offset: &usize| record::read(bytes, *offset, id, &later).is_some();

@@ -1,7 +1,8 @@
 //! Reads what is left of a damaged Raft log, and writes it to a new log.
 //!
-//! Only the last vote and the entries after the checkpoint are needed. So damage costs no entry
-//! if the readable records after it begin no later than with the first needed entry.
+//! The *checkpoint* is the state in `state.redb`, which contains the log up to some entry. Only the
+//! last vote and the entries after the checkpoint are needed. So damage costs no entry if the
+//! readable records after it begin no later than with the first needed entry.
 
 use std::{io, ops::RangeInclusive, path::Path, sync::mpsc};
 
@@ -28,8 +29,8 @@ pub(crate) struct Salvaged {
     /// The entries that follow `applied` without a gap.
     pub(crate) entries: Vec<Entry>,
     vote: Option<Vote>,
-    /// Whether entries after the checkpoint may be lost. Damage sets this flag. A later entry
-    /// clears it if no needed entry comes before that entry.
+    /// Whether entries after the checkpoint may be lost. The flag is set at the start and by
+    /// damage. A later entry clears it if no needed entry comes before that entry.
     lacks_entries: bool,
     /// Whether a later vote may be lost. Each state record has the vote, and so clears this flag.
     lacks_vote: bool,

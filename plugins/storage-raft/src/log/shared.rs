@@ -194,7 +194,8 @@ impl SharedLog {
 }
 
 impl Log {
-    /// Adds an entry to the contents in memory, and its record to the write queue.
+    /// Adds an entry to the contents in memory, and its record to the write queue. A command must
+    /// not use the reserve at the end of a segment (see [`Queue::add`]).
     fn append(&mut self, entry: Entry) -> Result<(), LogError> {
         let record = codec::Entry::from(entry.clone());
         let id = codec::LogId { term: record.term, index: record.index };

@@ -23,8 +23,8 @@ use redb::{BackendError, StorageBackend};
 #[cfg(test)]
 mod tests;
 
-/// Number of written bytes after which the file is synced. Half of this size costs a tenth of the
-/// write throughput, and shortens the slowest writes only a little.
+/// Number of written bytes after which the file is synced. Steps of half this size lower the write
+/// throughput by a tenth, and shorten the slowest writes only a little.
 pub(super) const STEP_BYTES: usize = 1 << 20;
 /// Duration of a sync at which the next step becomes twice as large. On a disk with slow syncs,
 /// small steps would prolong a checkpoint too much.
@@ -69,7 +69,8 @@ impl<B: StorageBackend> PacedFile<B> {
         Ok(())
     }
 
-    /// Returns the size of the step that follows a step of this size and duration.
+    /// Returns the size of the next step. It doubles after a slow sync, and otherwise halves, down
+    /// to `step_min`.
     fn next_step_bytes(&self, step_bytes: usize, duration: Duration) -> usize {
         if duration < SLOW_STEP {
             self.step_min.max(step_bytes / 2)

@@ -18,8 +18,9 @@ pub(crate) struct Record {
     pub(crate) value: Bytes,
 }
 
-/// Encodes a version and a value for the database. A checksum protects them, because redb does not
-/// check the pages that it reads.
+/// Encodes a version and a value for the database: the version (8 bytes), a CRC-32 (4 bytes), and
+/// the value. Numbers are big-endian. The checksum also covers the key. It is needed because redb
+/// does not check the pages that it reads.
 pub(crate) fn encode(key: &str, version: u64, value: &[u8]) -> Vec<u8> {
     let checksum = checksum(key, version, value).to_be_bytes();
     [version.to_be_bytes().as_slice(), &checksum, value].concat()

@@ -30,7 +30,7 @@ static RUNTIME: LazyLock<std::io::Result<Runtime>> =
     LazyLock::new(|| Builder::new_multi_thread().worker_threads(2).enable_all().build());
 
 /// Runs a check within a time limit. `subject` names what did not answer. Warnings that a provider
-/// logs meanwhile become part of the outcome.
+/// logs meanwhile become part of the outcome, and turn a success into a warning.
 pub(super) fn run<F>(
     subject: &str,
     limit: Duration,
@@ -52,7 +52,8 @@ where
             warning(format!("{}, but {}", outcome.message(), logged.join("; ")))
         }
         outcome if outcome.is_failure() => {
-            // A misspelled setting may be the cause. Other warnings only repeat the failure.
+            // Only warnings about settings stay, because a misspelled setting may be the cause.
+            // Other warnings only repeat the failure.
             logged.retain(|text| settings::has_message(text));
             with_warnings(outcome, &logged)
         }

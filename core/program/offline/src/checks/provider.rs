@@ -212,8 +212,9 @@ pub(crate) fn lock(catalog: &Catalog, stanza: &Stanza, time: Duration) -> Findin
     })
 }
 
-/// Reports whether a test of the provider's lock leaves no trace. That is not so for a bucket: any
-/// write would claim the bucket for a cluster, which stops a single server.
+/// Reports whether a test of the provider's lock leaves no trace. That is not so for the bucket of
+/// an object storage, which `own_key_checks` identifies here. Any write would claim the bucket for
+/// a cluster, which stops a single server.
 const fn can_test_lock(properties: Properties) -> bool {
     !properties.own_key_checks
 }

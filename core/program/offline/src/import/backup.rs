@@ -35,10 +35,10 @@ pub struct VerifiedSnapshot {
 }
 
 /// Checks a snapshot with the seals of the configuration in `options`. Without a configuration, the
-/// snapshot must have a Shamir seal or an emergency seal.
+/// snapshot must have a Shamir seal, either alone or as an *emergency seal* beside an auto-unseal.
 ///
 /// `seal` names the seal to which the keys belong, and `path` names the file in errors. `force`
-/// accepts a file without sealed checksums.
+/// accepts a file without *sealed checksums*, which are the checksums that its seal has encrypted.
 ///
 /// Blocks the calling thread, and must not be called from an async runtime.
 pub fn verify_snapshot(

@@ -200,7 +200,7 @@ impl OpenSeal {
     }
 }
 
-/// The entry of unseal keys for one Shamir seal of the source.
+/// Enters unseal keys, from a file or from the prompt, into one Shamir seal of the source.
 struct KeyEntry<'a> {
     protection: &'a Protection,
     old: &'a Scratch,

@@ -120,11 +120,13 @@ impl Destination {
         KeyScan::new(self.storage.clone(), 1).next().await.map_err(|error| failed(READ, error))
     }
 
-    /// Reads the marker, and reports whether there is one. A damaged marker belongs to no source.
+    /// Reads the marker of an incomplete copy, and reports whether there is one. A damaged marker
+    /// belongs to no source.
     pub(super) async fn load_marker(&mut self) -> Result<bool> {
         let stored = self.storage.get(op(), MIGRATION_MARKER).await;
         let Some(stored) = stored.map_err(|error| failed(READ, error))? else { return Ok(false) };
-        // The source of an earlier migration is no incomplete copy, so its data is never deleted.
+        // This storage is the marked source of an earlier migration, and no incomplete copy. With
+        // `false`, a copy refuses it as not empty, and a reset deletes nothing.
         if stored.value == MIGRATED {
             return Ok(false);
         }

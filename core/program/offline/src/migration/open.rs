@@ -84,6 +84,9 @@ fn is_clustered(catalog: &Catalog, stanza: &Stanza) -> bool {
 
 /// Reports whether a Raft destination is in a subfolder that its `file` source ignores, as on a
 /// machine with one volume. The backend `file` uses only names that begin with `_`.
+///
+/// For a source at `/data`, the destination path `/data/new` qualifies, but `/data` and
+/// `/data/_new` do not.
 fn is_raft_inside_files(catalog: &Catalog, source: &Stanza, destination: &Stanza) -> bool {
     let is_skipped = |rest: &Path| {
         // The last part is the folder `raft` below the configured path.
@@ -179,8 +182,9 @@ pub(crate) async fn writable(
         Arc::new(PeerTransport::new(address.trim_start_matches("https://"))) as Arc<dyn Transport>
     });
 
-    // A command has no write gate. So it opens a bucket as a single server does, and not as one of
-    // several nodes.
+    // `own_key_checks` identifies an object storage here. Its nodes need the write gate to share a
+    // bucket, and a command has no write gate. So the command opens the bucket as a single server
+    // does.
     let mut settings = stanza.flat();
     if properties(catalog, stanza).own_key_checks {
         settings.remove("ha_enabled");
@@ -242,7 +246,8 @@ pub(crate) async fn close(storage: &dyn Storage, stanza: &str) {
     }
 }
 
-/// Adds deadlines and retries. The scans and the writes limit their concurrency themselves.
+/// Adds deadlines and retries. The limit of concurrent calls is generous, because the scans and the
+/// writes limit their concurrency themselves.
 pub(crate) fn with_layers(storage: Arc<dyn Storage>) -> Arc<dyn Storage> {
     Arc::new(Limits::new(Arc::new(Retry::new(storage)), 4 * PARALLEL_MAX))
 }

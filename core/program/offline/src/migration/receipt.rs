@@ -42,6 +42,7 @@ impl Migration {
     }
 
     /// Fails unless the destination has received a verified copy of the present data of `source`.
+    /// Only warns if a server has locked a destination that keeps its receipt as an entry.
     pub(super) async fn check_receipt(&self, source: &Source) -> Result {
         let stanza = &self.config.destination;
         if open::is_unused_folder(&self.catalog, stanza) {
@@ -68,8 +69,9 @@ impl Migration {
                 checked
             }
             Ok(_) => Err(not_verified(EMPTY)),
-            // A server has locked the destination. A bucket then hides its receipt, but no server
-            // starts on an incomplete copy.
+            // A server has locked the destination. If the receipt is a file, it was read above and
+            // did not match. If the receipt is an entry, as in a bucket, it cannot be read now. The
+            // check then passes, because no server starts on an incomplete copy.
             Err(plugin_host::Error::Open { source: error, .. })
                 if error.kind == ErrorKind::Conflict =>
             {
@@ -94,8 +96,8 @@ impl Migration {
     }
 }
 
-/// Fails unless an open destination is complete, and has the receipt of `source` or is its unused
-/// copy.
+/// Fails unless an open destination is complete, and has the receipt of `source`. Releases up to
+/// 0.3.0 wrote no receipt, so a copy that no server has used yet passes too.
 async fn check_entries(source: &Source, destination: &dyn Storage) -> Result {
     let read = async |key| {
         let entry = destination.get(op(), key).await;

@@ -133,7 +133,8 @@ impl Source {
 /// Fails if a server is active on a storage, which the messages call `role`.
 ///
 /// A stored heartbeat may stem from a crashed server, so this function watches for changes. It
-/// waits for two more heartbeats, or in a cluster until a standby would have taken over.
+/// waits for two and a half heartbeat periods. If the servers use an HA lock, it waits until a
+/// standby would have taken over.
 pub(crate) async fn check_no_server_is_active(
     storage: &dyn Storage,
     role: &str,

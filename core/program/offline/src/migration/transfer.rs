@@ -64,7 +64,8 @@ pub(super) async fn copy(
 
     let mut chunks = source.chunks(&after);
     let mut chunk = chunks.next().await?;
-    // The scan skips the entries of other clusters and programs, so this entry must skip them too.
+    // The scan skips the entries of other clusters and programs, which `in_source` describes. The
+    // entry that `-start` names is read separately, so it needs the same test.
     if let Some(first) = first_entry(source, start).await?
         && !in_source.has(&first.0, &first.1)
     {

@@ -53,7 +53,8 @@ impl EntryFormat {
         }
     }
 
-    /// Returns the text of an error for an audit entry.
+    /// Returns the text of an error for an audit entry, with the client's values hashed. A text
+    /// that is too long, or repeats too many values, is hashed as a whole.
     pub(super) fn error<'e>(&self, info: &AuditedRequest<'_>, error: &'e Error) -> Cow<'e, str> {
         let text = error.public.as_ref();
         if self.raw || text.is_empty() {

@@ -12,8 +12,9 @@ const SELECTORS: [&str; 3] = ["help", "list", "scan"];
 /// Length of a 128-bit key in base64.
 const KEY_CHARS_MIN: usize = 24;
 
-/// Reports whether the name of a request parameter is hashed. A name that the endpoint declares or
-/// the operator exempts is never hashed.
+/// Reports whether the name of a request parameter is hashed. That is so if the name looks like a
+/// value, or may come from a query string or a form. A name that the endpoint declares or the
+/// operator exempts is never hashed.
 pub(super) fn is_hidden(info: &AuditedRequest<'_>, name: &str, value: &Value) -> bool {
     (name_looks_like_value(name, value) || is_url_encoded(info)) && !is_declared(info, name)
 }
@@ -30,7 +31,8 @@ fn is_document(name: &str) -> bool {
     name.contains('\n') || (name.contains('{') && name.contains(':'))
 }
 
-/// Reports whether a member is a key in base64 that a command line has split at its padding.
+/// Reports whether a field looks like a key in base64 that a command line has split at its padding.
+/// The argument `QUJD…Rg==` becomes the name `QUJD…Rg` with the value `=`.
 fn is_split_base64(name: &str, value: &Value) -> bool {
     let Some(rest @ ("" | "=")) = value.as_str() else { return false };
     let length = name.len() + "=".len() + rest.len();
@@ -47,7 +49,8 @@ fn is_declared(info: &AuditedRequest<'_>, name: &str) -> bool {
         })
 }
 
-/// Reports whether the parameters may come from a query string or a form.
+/// Reports whether the parameters may come from a query string or a form. Only a write has
+/// parameters in its body, and only if that body is neither an upload nor binary.
 fn is_url_encoded(info: &AuditedRequest<'_>) -> bool {
     let request = info.request;
     !request.operation.writes()

@@ -56,6 +56,7 @@ pub(super) fn from_options(record: &DeviceRecord) -> Result<SocketDevice> {
     }
 
     let mut device = SocketDevice::new(Transport::AnyUnix, option("socket_path", SOCKET_PATH));
+    // The number in angle brackets is the priority of RFC 3164: facility * 8 + severity.
     // The header has no time, so the daemon adds its local time.
     device.header = format!("<{}>{tag}[{}]: ", code * 8 + SEVERITY, std::process::id());
     Ok(device)

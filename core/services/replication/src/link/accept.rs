@@ -1,7 +1,8 @@
 //! Answers the greeting, which is the first message of another cluster on a new connection.
 //!
 //! The "client" in this file is the connecting cluster. It proves that it has the secret of its
-//! link, and this cluster proves the same with its reply.
+//! link, and this cluster proves the same with its reply. A *member* is a cluster in this primary's
+//! table of links (`records.rs`).
 
 use std::time::Duration;
 
@@ -160,7 +161,8 @@ impl Links {
         Ok(Verdict { reply, secret: Some(found.secret) })
     }
 
-    /// Returns the reply to a client that has proved no secret, or for which this cluster has no role.
+    /// Returns the reply to a client that has proved no secret, or for which this cluster has no
+    /// role. The reply names no address.
     fn reply_to_stranger(
         &self,
         request: &LinkRequest,
@@ -237,6 +239,7 @@ impl Links {
             let problem = "its activation token has expired; create a new one";
             return refusal(Reply::TokenExpired, problem);
         }
+        // A demoted primary no longer changes its table, so it cannot redeem an activation token.
         if primary == PrimaryState::Demoted && !is_registered {
             return Some(Reply::Secondary(Vec::new()));
         }

@@ -90,7 +90,8 @@ impl Links {
     }
 }
 
-/// Greets one node as a secondary would. Only a cluster that sends data replies with a welcome.
+/// Greets one node as a secondary would. Only a cluster that sends data replies with a welcome. A
+/// node that is sealed, is a standby, or refuses the greeting counts as [`Answer::Silent`].
 async fn ask_node(address: &str, own: &Own, greeting: &[u8], limit: Duration) -> Answer {
     let reply = cluster::link::connect(host_port(address), &own.secret.0, greeting, limit);
     // The limit of the connection does not include the DNS lookup.

@@ -1,4 +1,6 @@
 //! The worker of a secondary: it finds the primary, receives its data, and connects again.
+//!
+//! A *proof* is a test that this secondary could serve as the primary (see `readiness.rs`).
 
 use std::{mem, sync::Arc, time::Duration};
 
@@ -151,6 +153,10 @@ impl Follower<'_> {
     }
 
     /// Continues a search until it succeeds, and shows its failures meanwhile.
+    ///
+    /// A demoted primary expects to find only unreachable or inactive nodes until another cluster
+    /// is promoted. If it has chosen a successor, it logs these failures only after
+    /// [`SWITCH_TIME`].
     async fn find_primary(&self, search: &mut Search, own: &Own) -> Found {
         let began = Instant::now();
         loop {
@@ -175,7 +181,8 @@ impl Follower<'_> {
         Kind::ALL.into_iter().filter(|kind| self.kind == Kind::Dr || *kind == self.kind)
     }
 
-    /// Waits until the other secondaries of this demoted primary have its last commit.
+    /// Waits until the other secondaries of this demoted primary have its last commit, but at most
+    /// for [`DRAIN_MAX`].
     async fn drain(&self, successor: &str) {
         let mut waits = Vec::new();
         for kind in self.served_kinds() {
@@ -214,7 +221,8 @@ impl Follower<'_> {
             own.learned = vec![address.clone()];
         }
 
-        // The connection needs only this part in the storage. The rest may wait for a later heartbeat.
+        // The connection needs only the fields above in the storage. If just the addresses, duties
+        // or profile below are new and the write fails, the connection continues.
         let essential = own.clone();
         if !primary.addresses.is_empty() {
             own.learned.clone_from(&primary.addresses);

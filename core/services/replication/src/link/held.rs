@@ -1,4 +1,5 @@
-//! Keeps all links closed on a cluster that is a copy of another one.
+//! Keeps all links closed on a cluster that is a copy of another one. The copy has the same IDs and
+//! secrets as the original.
 
 use crate::link::{ConnectionState, Kind, Links};
 

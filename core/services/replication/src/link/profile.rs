@@ -1,7 +1,10 @@
 //! The profile of a node: the facts that decide whether it could replace the active node.
 //!
-//! Heartbeats carry profiles, and all releases accept heartbeats of 64 KiB. The crate `supervision` creates
-//! and compares profiles (`readiness.rs`).
+//! Heartbeats carry profiles, and all releases accept heartbeats of 64 KiB. The crate `supervision`
+//! creates and compares profiles (`readiness.rs`).
+//!
+//! A *probe* tests whether a node can use something that it would need as the active node, such as
+//! a database or an audit device.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -156,7 +159,8 @@ impl Profile {
         }
     }
 
-    /// Returns the failures that the `active` node does not have too.
+    /// Returns the failures that the `active` node does not have too. Failures of the kinds
+    /// `Outage`, `Seal` and `Standby` are always returned.
     pub fn failures_beyond<'a>(&'a self, active: &'a Self) -> impl Iterator<Item = &'a Failure> {
         self.failures.iter().filter(|own| {
             // Equal names of seals and standbys mean different things in two clusters.

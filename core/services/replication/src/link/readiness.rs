@@ -21,7 +21,7 @@ const PROOF_MAX: Duration = Duration::from_secs(40);
 #[derive(Clone, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default)]
 pub(super) struct Report {
-    /// Older releases send and read `duties` and `obstacle` instead.
+    /// `None` from an older release, which sends and reads `duties` and `obstacle` instead.
     profile: Option<Profile>,
     duties: Duties,
     /// The first failure that prevents a planned switch.
@@ -55,8 +55,9 @@ impl Report {
 }
 
 impl Links {
-    /// Asks a connected secondary to load its data on trial. The error completes a sentence that
-    /// begins with the secondary. A secondary of an older release passes with a warning.
+    /// Asks a connected secondary for a proof, and waits for the result. The error completes a
+    /// sentence that begins with the secondary. A secondary of an older release sends no reports,
+    /// and passes with a warning.
     pub async fn demand_proof(&self, kind: Kind, id: &str) -> Result<(), String> {
         let secondary = self.state.of(kind).secondary(id);
         let mut reports = secondary.report.subscribe();

@@ -64,7 +64,8 @@ pub(super) struct Own {
     pub(super) learned: Vec<String>,
     /// ID of the secondary that takes over from this demoted primary.
     pub(super) successor: Option<String>,
-    /// The duties of the primary. After a promotion, these are those of the former primary.
+    /// The names of the primary's snapshot schedules and audit devices. After a promotion, these
+    /// are those of the former primary.
     #[serde(default)]
     pub(super) primary_duties: Duties,
     /// The profile of that primary, unless it runs an older release. The warnings of a promotion
@@ -151,7 +152,7 @@ impl Own {
         }
     }
 
-    /// Returns all known addresses of the primary.
+    /// Returns all known addresses of the primary, those from an operator first.
     pub(super) fn primary_addresses(&self) -> Vec<String> {
         let learned = self.learned.iter().filter(|address| !self.given.contains(address));
         self.given.iter().chain(learned).cloned().collect()

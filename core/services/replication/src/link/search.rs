@@ -140,7 +140,11 @@ impl Search {
                 continue;
             }
 
+            // Addresses that an operator has given replace those in the table.
             let addresses = if own.given.is_empty() { &member.addresses } else { &own.given };
+            // A promoted DR secondary has a copy of this table, which lists this cluster with its
+            // own secret. A promoted performance secondary has no copy, and lists this cluster with
+            // the secret of the link between the two (`update_members_for_promotion`).
             let secret = if records.kind == Kind::Dr { &own.secret } else { &member.secret };
             self.add(addresses, secret);
         }

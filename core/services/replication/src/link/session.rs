@@ -285,7 +285,8 @@ impl Session {
     fn update_members(&self, records: Option<&mut Records>, heartbeat: &Heartbeat) -> Result<()> {
         let records = self.require_acting_primary(records)?;
 
-        // A promoted secondary then respects the limits of this cluster, even while it is away.
+        // Only the DR table lists this cluster itself. A secondary that is promoted later finds the
+        // limits of this cluster there, and respects them even while this cluster is disconnected.
         if let Some(own) = records.members.get_mut(&records.own.id) {
             own.limits = self.links.host.log().map(CommitLog::own_entry_limits);
         }

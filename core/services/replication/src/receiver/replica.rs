@@ -206,8 +206,8 @@ impl Replica {
             return Ok(());
         }
 
-        // The state of a DR secondary is private, and the barrier does not notice lost commits
-        // during a private commit. `settled` makes that check before the new state is stored.
+        // The barrier does not notice lost commits during a commit of only private keys, and the
+        // state of a DR secondary is private. So `settled` looks for lost commits first.
         if self.kind == Kind::Dr {
             self.target.log().settled().await?;
         }
@@ -244,7 +244,7 @@ impl Replica {
     }
 
     /// Drops the changes that would harm another cluster, whose data is in a folder of the same
-    /// storage.
+    /// storage. In a folder that has an unknown keyring, only the deletions are dropped.
     ///
     /// Only keys outside the server's own top-level folders are checked, such as those from
     /// `sys/raw`. An error instead would stop the replication of all secrets because of one such

@@ -228,6 +228,8 @@ impl Session {
     }
 
     /// Deletes the stored entries that the primary lacks, up to the key `before` or to the end.
+    /// After a change of the path filter, the primary may only withhold such an entry, so the
+    /// target can add a marker for it.
     async fn delete_missing(
         &mut self,
         comparison: &mut Comparison,
@@ -281,7 +283,8 @@ impl Session {
         Ok(())
     }
 
-    /// Moves the changes of the open set from memory to the storage.
+    /// Moves the changes of the open set from memory to the stage. The first copy writes them in
+    /// place instead.
     async fn spill(&mut self) -> Result<()> {
         self.commit_complete().await?;
         let changes = mem::take(&mut self.open).list;
@@ -294,13 +297,15 @@ impl Session {
             return self.replica.apply_in_pieces(changes).await;
         }
 
-        // The stage counts as used even if the first parts fail, so that `run` discards them.
+        // `parts` is not 0 during the write. So after a failure, `run` discards the parts that were
+        // already stored.
         let next = mem::replace(&mut self.parts, u64::MAX);
         self.parts = stage::append(&self.replica, next, &changes).await?;
         Ok(())
     }
 
-    /// Completes the open set, which leads to `position`.
+    /// Completes the open set, which leads to `position`. If the first set of a connection is
+    /// neither a catch-up nor a copy, the phase becomes [`Phase::Streaming`] at once.
     async fn end(&mut self, position: Position) -> Result<()> {
         if mem::take(&mut self.is_catching_up) {
             self.replica.progress.end_set_at(position.number);

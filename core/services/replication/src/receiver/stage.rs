@@ -92,6 +92,7 @@ async fn count_parts(replica: &Replica) -> Result<u64> {
 /// Applies the marked stage and removes the mark. The caller has paused the target.
 pub(super) async fn apply(replica: &mut Replica) -> Result<()> {
     let Some(Mark { mut next, parts }) = replica.state.mark else { return Ok(()) };
+    // The target of a performance secondary must see the whole set first (`Target::prepare`).
     if replica.kind == Kind::Performance {
         prepare(replica, next..parts).await?;
     }

@@ -138,8 +138,8 @@ impl<'a> Outbox<'a> {
         Ok(())
     }
 
-    /// Ends a change set at `position`. An empty set only moves the end of a set that is not sent
-    /// yet.
+    /// Ends a change set at `position`. If this set is empty and the previous one is not sent yet,
+    /// the previous set ends at `position` instead.
     pub(super) fn end(&mut self, position: Position) {
         debug_assert!(
             !matches!(self.steps.last(), Some(Step::End(it)) if it.number > position.number),
