@@ -195,7 +195,8 @@ impl Rules {
     /// Decides a request by the rule for one spelling of its path.
     fn grant(&self, request: &AccessRequest<'_>) -> Result<Grant, Refusal> {
         let permissions = match self.permitting(request.path, request.capability) {
-            // The handler of such an endpoint checks the policies itself.
+            // An `AnyToken` endpoint needs no rule, because its handler checks the policies itself.
+            // A `deny` still applies.
             Err(Refusal::NoRule | Refusal::MissingCapability(_))
                 if request.auth == PathAuth::AnyToken =>
             {
@@ -261,6 +262,7 @@ impl Rules {
                 let exact = self.find_exact(path).or_else(|| self.find_exact(bare));
                 exact.or_else(|| prefer_denial(self.find_wildcard(path), self.find_wildcard(bare)))
             }
+            // For other requests to `a/`, the rule for `a` counts only if it denies.
             _ => self.lookup(bare).filter(|found| found.set.denies()).or_else(|| self.lookup(path)),
         }
     }

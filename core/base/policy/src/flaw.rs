@@ -52,6 +52,8 @@ impl Policy {
 impl Flaw {
     /// Returns the first flaw in the text of a valid policy.
     pub fn find(text: &str) -> Option<Self> {
+        // `shown` has LF in place of CR line ends. If it means something else, a comment has hidden
+        // lines.
         if let Cow::Owned(shown) = hcl::text::with_line_feeds(text)
             && Policy::parse("", &shown) != Policy::parse("", text)
         {

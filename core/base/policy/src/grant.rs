@@ -33,7 +33,8 @@ pub(crate) struct Denials {
     pub(crate) acl: Acl,
     /// The capability of the request.
     pub(crate) capability: Capability,
-    /// The patterns that [`Grant::with_restrictions`] has found.
+    /// The patterns of the rules whose restrictions the request violates. Empty until
+    /// [`Grant::with_restrictions`] is called.
     pub(crate) violated: Vec<String>,
 }
 
@@ -156,9 +157,10 @@ impl Grant {
         restrictions.is_some_and(|restrictions| restrictions.forbids(name, value))
     }
 
-    /// Returns a grant for which a rule also denies another name of the object if the request violates
-    /// its parameter constraints or wrapping limits. Rules need not list the `selectors`, which are the
-    /// parameters that name the object.
+    /// Returns a grant whose checks of other names also apply restrictions. A rule then counts as a
+    /// `deny` if the request violates its parameter constraints or wrapping limits.
+    ///
+    /// Rules need not list the `selectors`, which are the parameters that name the object.
     #[must_use]
     pub fn with_restrictions(
         &self,

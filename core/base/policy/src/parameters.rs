@@ -146,6 +146,10 @@ enum Unlisted {
 
 /// Which empty lists count if a rule lists a parameter under both its current and a deprecated
 /// name. An empty list matches any value.
+///
+/// For example, a rule denies `policies = []` and allows `token_policies`, the current name of that
+/// parameter. A request that sends `token_policies` then has a *permitted name*. With
+/// `OfPermittedName`, the empty list under `policies` does not deny it.
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum EmptyLists {
     /// An empty list counts under each name of the parameter.
@@ -243,6 +247,7 @@ impl Parameters {
         unlisted: Unlisted,
     ) -> bool {
         let is_listed = parameter.permitted_name.is_some_and(|name| self.0.contains_key(name));
+        // The rule lists the parameter that the client has sent, and that entry decides instead.
         if parameter.is_copy && is_listed {
             return true;
         }
@@ -252,6 +257,7 @@ impl Parameters {
         let passes = match &allowed {
             Some(allowed) => allowed.is_empty() || is_allowed(allowed, parameter),
             None => {
+                // A copy need not be listed. A parameter with fields is judged by its fields below.
                 unlisted == Unlisted::Allowed || parameter.is_copy || !parameter.members.is_empty()
             }
         };
@@ -299,7 +305,8 @@ struct RuleValue<'p> {
 }
 
 impl RuleValue<'_> {
-    /// Reports whether a request parameter contains this denied value.
+    /// Reports whether a request parameter contains this denied value. A parameter that restores a
+    /// default always matches, because the default may be the denied value.
     fn denies(&self, parameter: &RequestParameter<'_>) -> bool {
         let is_match = |denied, sent| is_untyped_match(denied, sent, parameter.is_interpreted);
         let matches = match &self.converted {

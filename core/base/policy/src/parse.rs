@@ -69,6 +69,7 @@ fn rule(block: &Block<'_>) -> Result<Rule> {
 
     let capabilities = source.capabilities(&capability_names)?;
     let line = block.at.line;
+    // A `deny` keeps no restrictions, and its wrapping limits and list filter are not parsed.
     if capabilities.denies() {
         let restrictions = Restrictions::default();
         return Ok(Rule { path, line, capabilities, restrictions, expiration });

@@ -66,9 +66,11 @@ pub struct Twin {
     /// For a twin with the same handler, whose parameter constraints and wrapping limits hold too:
     /// the index of the segment that a rule must spell out to make an exception from them.
     pub exempting_segment: Option<usize>,
-    /// The named segments of the requested path that the twin takes as parameters.
+    /// The named segments of the requested path that the twin takes as parameters, with their
+    /// values. If `role/a` has the twin `role` with a parameter `name`, this has `("name", "a")`.
     pub parameters: Vec<(&'static str, String)>,
-    /// The named segments of the twin that the requested path takes as parameters.
+    /// The named segments of the twin that the requested path takes as parameters. If `role` with
+    /// `name=a` has the twin `role/a`, this has `name`.
     pub selectors: Vec<&'static str>,
     /// Whether the twin counts for [`Grant::controls_twins`](crate::Grant::controls_twins).
     pub is_protecting: bool,

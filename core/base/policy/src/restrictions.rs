@@ -61,6 +61,9 @@ impl Restrictions {
 
     /// Checks a request against a policy rule's restrictions. Returns the page size that replaces
     /// the `limit` of a list request, if any.
+    ///
+    /// The wrapping limits apply to every request. The parameter constraints apply only to
+    /// `create`, `read`, `update` and `patch`, and the page limit only to `list` and `scan`.
     pub(crate) fn check(&self, request: &AccessRequest<'_>) -> Result<Option<u64>, Refusal> {
         self.check_wrapping(request.wrap_ttl)?;
 

@@ -29,10 +29,16 @@ pub const FORMER_KEYS: &str = "sys/token/former-keys";
 const FORMER_KEYS_MAX: usize = 512;
 /// Maximum number of shared keys. A further rotation drops the oldest one, and so its tokens.
 const KEYS_MAX: usize = 1000;
-/// First byte of both stored records. The origin follows, and at the end the keys.
+/// First byte of both stored records. Their layouts, with big-endian numbers:
+///
+/// ```text
+/// BATCH_KEYS: format, origin (32 bytes), then for each key: number (4), key (32)
+/// FORMER_KEYS: format, origin (32 bytes), expiry in Unix seconds (8), exported keys
+/// ```
 const FORMAT: u8 = 1;
 const KEY_BYTES: usize = 32;
-/// Start of an encrypted token. A blob of the barrier starts with its term, which is never 0.
+/// Start of a token that a shared key has encrypted. The number of the key (4 bytes), the salt and
+/// the ciphertext follow. A blob of the barrier starts with its key term, which is never 0.
 const HEADER: [u8; 5] = [0, 0, 0, 0, 1];
 /// Each token has its own key, derived from a random salt. So no cluster has to count encryptions.
 const SALT_BYTES: usize = 24;
@@ -104,7 +110,8 @@ impl BatchKeys {
         root.put(FORMER_KEYS, parts.concat().into())
     }
 
-    /// Deletes the former keys once their tokens have ended, or if their cluster serves again.
+    /// Deletes the former keys once their tokens have ended. Also deletes them if this cluster is
+    /// the origin, whose own barrier decrypts these tokens.
     pub async fn expire_former(self: &Arc<Self>, root: &dyn View, now: Timestamp) -> Result<()> {
         let has_ended = |former: &FormerKeys| former.expiry < now || self.accepts_older_tokens();
         if self.former.load().as_deref().is_some_and(has_ended) {

@@ -341,6 +341,9 @@ impl Policies {
             policies.push(filled);
         }
 
+        // If possible, the entity's list adds only the filled rules to the shared list, and only
+        // the policies with templates count for its size. Otherwise all policies are compiled
+        // again.
         let extended = shared.acl.with_filled(&policies, now);
         let own_bytes = if extended.is_some() { copied_bytes } else { shared.bytes };
         let acl = match extended {

@@ -138,7 +138,8 @@ impl Backend for ExternalBackend {
         let Some(failure) = error else { return Ok(is_checked.then_some(exists)) };
         let blames_client = failure.kind == USER_ERROR;
         match failures::convert(&failure, blames_client, ErrorForm::Plain) {
-            // The request itself gets this error, after it is authorized.
+            // `None` means that the path has no existence check. The client gets this error later
+            // from the plugin's handler, after the request is authorized.
             Error { code: Code::UnsupportedPath, .. } => Ok(None),
             error => Err(error),
         }
@@ -151,7 +152,8 @@ impl Backend for ExternalBackend {
     async fn login_role(&self, login: LoginAttempt<'_>) -> Result<Option<String>> {
         let mount = self.manager.host.facts()?.mount;
         let request = requests::new("resolve-role", &mount, login.path, login.data)?;
-        // The login itself reports what is wrong with it.
+        // After an error, the login has no role. The login request that follows reports its own
+        // errors.
         let Ok(response) = self.send_repeatable(requests::from_peer(request, login.peer)).await
         else {
             return Ok(None);
@@ -260,7 +262,8 @@ impl Backend for ExternalBackend {
         if !call.is_primary {
             return Ok(());
         }
-        // The catalog of a secondary changes without a request.
+        // A local mount also gets here on a performance secondary. Replication changes the plugin
+        // catalog there without a request, so the program is looked up again.
         self.manager.outdate();
         self.roll_back(call.mount, &Data::new()).await
     }

@@ -121,6 +121,7 @@ impl Databases {
     /// Looks a program up, and notes whether it is missing.
     async fn find_program(&self, name: &str, version: &str) -> Result<LaunchSpec> {
         let found = self.catalog.find_program(name, version).await;
+        // The code `Upstream` marks a program that the catalog lacks or the configuration forbids.
         let missing = found.as_ref().err().filter(|error| error.code == Code::Upstream);
         self.starts(name, version).history.set_missing(missing.map(ToString::to_string));
         found

@@ -70,9 +70,11 @@ impl GrantedPaths {
         self.rules.iter().any(|rule| rule.path == path && rule.inode.is_none())
     }
 
-    /// Returns a path that exists, but that the rules of the process no longer cover.
+    /// Returns a path that exists, but that the rules of the process no longer cover. Also returns
+    /// `None` if the check times out or is skipped.
     pub(crate) async fn replaced(&self) -> Option<PathBuf> {
-        // A hanging file system must not delay each call, because the plugin may not need the path.
+        // The file system still hangs if the last check has timed out and a check is still running.
+        // That must not delay each call, because the plugin may not need the path.
         let hangs =
             self.has_timed_out.load(Relaxed) && self.checks.available_permits() < CHECKS_MAX;
         if self.rules.is_empty() || hangs {

@@ -162,6 +162,8 @@ fn check_type(reported: i64, declared: ProgramKind) -> Result<(), StartError> {
         (SECRETS_ENGINE, ProgramKind::Auth) => {
             Err("it is a secrets engine; declare it as \"secret\"".into())
         }
+        // `try_undeclared` starts a program as a secrets engine first. After `OtherKind`, it goes
+        // on to start the program as an auth method.
         (AUTH_METHOD, ProgramKind::Secret) => {
             let cause = "it is an auth method; declare it as \"auth\"";
             Err(StartError::OtherKind(cause.to_owned()))

@@ -110,6 +110,7 @@ impl KmsSeal {
         state.wrapper = None;
 
         let KmsProvider { shared, launch } = &self.provider;
+        // A seal has no mount, so it uses the same kind of host as a trial run.
         let host = Arc::new(TrialHost::new(MountInfo::default()));
         let opened = state.restarts.open(shared, launch.clone(), host).await;
         let link = opened.map_err(|cause| self.failure("does not run", &cause))?;

@@ -74,6 +74,7 @@ impl LaunchSpec {
     }
 
     /// Reports whether the process could get the credentials of the server's cloud or pod identity.
+    /// Each folder or environment variable that the plugin is given counts, whatever it contains.
     fn may_reach_server_identity(&self) -> bool {
         let ProgramRights { is_trusted, has_all_ports, ports, folders, variables, .. } =
             &self.rights;

@@ -59,6 +59,8 @@ impl Restarts {
 
         if let Some((life, started)) = self.latest.take_if(|(life, _)| !life.is_running()) {
             let end = life.ended().await;
+            // After a long run, the earlier failures are forgotten. A crash then counts as the
+            // first.
             if end.is_intended || end.time.duration_since(started) >= STEADY_TIME {
                 self.reset();
             }

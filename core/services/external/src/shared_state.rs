@@ -1,7 +1,10 @@
 //! The state that all users of external plugins share: the stanzas, and the running processes.
 //!
-//! The host of a plugin names a *group* (`ProcessHost::group`). Only mounts of one group may share a
-//! process.
+//! Only users in one *group* may share a process (`ProcessHost::group`). The mounts and database
+//! connections of one namespace form a group, for one activation of the node. Each trial run and
+//! each start of a KMS plugin has a group of its own.
+//!
+//! A *trial run* starts a program only to test it, for example before it is registered or mounted.
 
 use std::{
     collections::HashMap,
@@ -18,10 +21,12 @@ use tokio::sync::{Mutex, Semaphore};
 
 use crate::{launch_spec::LaunchSpec, process::Process, stanzas::Stanzas, start_error::StartError};
 
-/// Maximum number of the processes of all plugins. One namespace gets at most half of those that the
-/// others leave.
+/// Maximum number of the processes of all plugins.
+///
+/// A group may start a process only while it has fewer processes than are still free. So a single
+/// group can have 256 processes, and a second group then 128.
 const PROCESSES_MAX: usize = 512;
-/// Maximum number of programs that are tried out at the same time.
+/// Maximum number of concurrent trial runs.
 const TRIALS_MAX: usize = 2;
 
 /// The latest process of one [`LaunchSpec`] in one group. The mutex lets only one caller start a

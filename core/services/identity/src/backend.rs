@@ -70,7 +70,7 @@ impl Engine for IdentityBackend {
     }
 
     fn selectors(path: &str, data: &logical::Data) -> &'static [&'static str] {
-        // Beside an ID, `name` renames the object.
+        // In a request with an ID, `name` does not select the object, but renames it.
         let has_id = path.contains("/id/")
             || data.get("id").is_some_and(|id| !id.is_null() && id.as_str() != Some(""));
         if has_id { &["id"] } else { &["id", "name"] }

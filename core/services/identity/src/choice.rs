@@ -3,6 +3,12 @@
 //! The auth method reports *candidates*, which are the user's own names, and *unbound names*, which
 //! may belong to someone else. The login gets the entity of at most one candidate. The entities of
 //! the other names still count, so that a user cannot evade their restrictions.
+//!
+//! A candidate is a *current* name or a *former* one, such as the name before a rename.
+//! `Login::kept_aliases` lists the former names. A former name is ignored, together with its
+//! entity, unless its alias is [unchanged since a login](EntityAlias::is_as_logged_in).
+//!
+//! An alias is *assigned* if an operator, and not a login, has given its name to the entity.
 
 use std::sync::Arc;
 
@@ -40,6 +46,7 @@ impl Identities {
         let candidates = std::mem::take(&mut pending.login.alias_candidates);
         let unbound = pending.login.unbound_names.iter().filter_map(|it| it.alias.clone());
         let unbound: Vec<String> = unbound.collect();
+        // There is nothing to choose if the user has no name besides that of the login's alias.
         if candidates.iter().map(|it| &it.name).chain(&unbound).all(|it| pending.has_alias(it)) {
             return Ok(Vec::new());
         }
@@ -81,6 +88,8 @@ impl Identities {
         }
         let Some(link) = pending.link() else { return Ok(Vec::new()) };
 
+        // Without a chosen entity, the ID is empty and finds no profile. The user then counts as a
+        // new entity, which has only the groups that this login reports.
         let own = match self.profile_after_login(view, &chosen.unwrap_or_default(), &link).await? {
             Some(profile) => profile,
             None => {
@@ -141,6 +150,7 @@ impl EntityAlias {
 }
 
 /// Returns the entities of a login's candidates, in their order. Fails if one of them is disabled.
+/// Skips a former name unless its alias is unchanged since a login.
 async fn own_entities(
     mount: &dyn View,
     namespace: &Namespace,
@@ -153,7 +163,7 @@ async fn own_entities(
         else {
             continue;
         };
-        // An operator may have prepared a former name for its next owner.
+        // An operator may have created, renamed or moved this alias for the next owner of the name.
         if pending.login.kept_aliases.contains(&candidate.name) && !alias.is_as_logged_in() {
             continue;
         }
@@ -169,20 +179,28 @@ async fn own_entities(
 
 /// Returns the entity that the login gets, which is normally that of the first candidate.
 ///
-/// The exception is a first candidate that is a former name of the user (`Login::kept_aliases`). A
-/// later candidate then wins if an operator has assigned its alias. An alias that only a login has
-/// created does not win, because that login may have been another person's.
+/// The exception is a first candidate that is a former name. The first of these then wins:
+///
+/// - The first current name, if its alias is assigned. Later current names are not considered.
+/// - The last former name whose alias is assigned.
+/// - The first candidate.
+///
+/// An alias that only a login has created does not replace the first candidate, because that login
+/// may have been another person's.
 fn preferred<'a>(own: &'a [OwnEntity], login: &Login) -> Option<&'a OwnEntity> {
     let is_former = |it: &&OwnEntity| login.kept_aliases.contains(&it.candidate.name);
     let Some(first) = own.first().filter(is_former) else { return own.first() };
 
-    // This decides for an alias that does not record who has assigned it. Release 0.5.0 ignored
-    // such an alias for a user with an older binding, and the upgrade must not change the user's
-    // entity.
+    // An alias from an import or from a release up to 0.5.0 may not record whether it is assigned.
+    // It then counts as assigned unless it is unchanged since a login. But if such a release had
+    // already tied the current name to this user (`has_older_binding`), it ignored that alias. The
+    // alias then does not count, because an upgrade must not change the user's entity.
     let was_prepared = |alias: &EntityAlias| !login.has_older_binding && !alias.is_as_logged_in();
     let present = own.iter().find(|it| !is_former(it));
     let present = present.filter(|it| it.alias.is_assigned.unwrap_or(was_prepared(&it.alias)));
 
+    // The LDAP auth method lists the names that a user has lost from the oldest to the newest. So
+    // the search from the end prefers the newer name.
     let former = own.iter().filter(is_former).rfind(|it| it.alias.is_assigned == Some(true));
     present.or(former).or(Some(first))
 }

@@ -10,7 +10,8 @@ use crate::{
     store,
 };
 
-/// Maximum number of keys that one chore writes, or reads with a check.
+/// Maximum number of keys that one step of a chore writes. The same limit holds for its reads that
+/// the commit checks.
 const CHORE_KEYS_MAX: usize = 2;
 
 /// A task of the identity mount.

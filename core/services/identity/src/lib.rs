@@ -5,6 +5,10 @@
 //!
 //! Every change takes effect with one commit of a few keys. Indexes that do not fit into this commit
 //! are corrected by tasks, and readers do not depend on that.
+//!
+//! A commit *checks* the values that its transaction has read, and fails if one has changed. Reads
+//! through a `PeekView` are not checked. After such a failure the request runs again, and only its
+//! *memo* keeps values from the earlier attempt.
 
 mod backend;
 mod cache;

@@ -74,6 +74,7 @@ impl Link {
     }
 
     /// Reports whether storing the link, with these external groups, would leave an alias as it is.
+    /// A link with metadata always changes a moved alias, because `store_link` clears `is_moved`.
     fn is_stored_in(&self, alias: &EntityAlias, groups: &BTreeMap<String, String>) -> bool {
         if self.keeps_alias {
             return true;
@@ -120,6 +121,7 @@ impl Identities {
         let Some((entity, alias)) = Entity::of_login(view, &link.alias_key()).await? else {
             return if link.creates { Err(Error::needs(change())) } else { Ok(None) };
         };
+        // The caller rejects the request, so the alias is not updated.
         if entity.disabled && link.creates {
             return Ok(Some(entity));
         }

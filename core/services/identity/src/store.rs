@@ -19,6 +19,7 @@ pub(crate) fn is_id(text: &str) -> bool {
 }
 
 /// Reads the record with an ID. Text that is no ID finds nothing, so it cannot address other keys.
+/// That includes the empty text, which callers pass when an index has no entry.
 pub(crate) async fn get<T: Record>(view: &dyn View, folder: &str, id: &str) -> Result<Option<T>> {
     if !is_id(id) {
         return Ok(None);
@@ -48,7 +49,8 @@ pub(crate) fn name_key(name: &str) -> String {
     crypto::sha256_hex(folded(name).as_bytes())
 }
 
-/// Returns the index key of the name of an alias within its auth method.
+/// Returns the index key of the name of an alias within its auth method. The length of the accessor
+/// comes first, so that the boundary between the accessor and the name is unambiguous.
 pub(crate) fn alias_key(mount_accessor: &str, name: &str) -> String {
     name_key(&format!("{}:{mount_accessor}{name}", mount_accessor.len()))
 }
@@ -63,6 +65,8 @@ pub(crate) fn folded(name: &str) -> String {
     name.chars().map(folded_letter).collect()
 }
 
+/// Returns a letter in lower case, if converting the result to upper case gives the letter again.
+/// Otherwise returns the letter unchanged.
 fn folded_letter(letter: char) -> char {
     let lower = letter.to_lowercase().next().unwrap_or(letter);
     if lower.to_uppercase().eq([letter]) { lower } else { letter }

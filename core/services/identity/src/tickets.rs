@@ -12,7 +12,8 @@ use serde::{Deserialize, Serialize};
 use crate::store;
 
 const LIFE_SECONDS: u64 = 300;
-/// Number of hexadecimal digits at the start of an ID, which name the record of its entity.
+/// Length of the name of a slot, which is the start of the hexadecimal digest of its entity's ID.
+/// The ID of a ticket is this name, followed by 32 random characters.
 const SLOT_DIGITS: usize = 12;
 /// Maximum number of records that one run of [`Tickets::tidy`] looks at.
 const TIDIED_MAX: usize = 256;
@@ -66,6 +67,7 @@ impl<T: Record> Tickets<T> {
         let id = format!("{slot}{}", crypto::random::base62(32));
 
         let mut all = self.read(view, &slot, now).await?;
+        // The oldest tickets make room, so that at most `per_entity` remain with the new one.
         all.drain(..(all.len() + 1).saturating_sub(self.per_entity));
         all.push(Ticket { digest: digest(&id), issued: now, content });
 

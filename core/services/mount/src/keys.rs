@@ -1,6 +1,22 @@
 //! The layout of the storage, as replication and restores need it: the class of each key, what a
 //! restore does to it, and its mount and namespace.
 //!
+//! The [`Class`] of a key says who receives it. All secondaries get a *shared* key, only disaster
+//! recovery secondaries get a *local* key, and a *private* key never leaves its cluster.
+//!
+//! A secrets engine has these keys, after the storage prefix of its namespace. An auth method has
+//! `core/auth/` in place of `core/mounts/`, and `auth/` in place of `logical/`.
+//!
+//! ```text
+//! core/mounts/<uuid>                    its record
+//! logical/<uuid>/…                      its shared data
+//! local/logical/<uuid>/…                its local data
+//! core/intents/logical/<uuid>/…         its shared tasks
+//! core/intents/local/logical/<uuid>/…   its local tasks
+//! core/removed/<uuid>                   its last record, after its removal
+//! core/purge/<uuid>                     the task that deletes its data
+//! ```
+//!
 //! A key is shared only while its mount and its namespace exist. After their removal, each cluster
 //! revokes its own leases and then deletes the data itself.
 //!
@@ -211,7 +227,8 @@ fn rule_in_namespace(key: &str, inner: &str) -> Option<Rule> {
     Some(Rule { is_owner: key.starts_with(NAMESPACE_RECORDS), ..Rule::fixed(*class) })
 }
 
-/// Returns what the restore of a cluster's own snapshot does to a storage key.
+/// Returns what the restore of a cluster's own snapshot does to a storage key. The whole key is
+/// compared, so only keys of the root namespace can be kept.
 pub fn on_restore(key: &str) -> OnRestore {
     match PREFIXES.iter().find(|(prefix, ..)| key.starts_with(prefix)) {
         Some((_, _, on_restore)) => *on_restore,

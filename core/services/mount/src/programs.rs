@@ -52,6 +52,7 @@ pub async fn versions(
         all.extend(registered(root, kind, name).await?);
     }
 
+    // The sort is stable, so a declared version stays before a registered one, and is the one kept.
     all.sort_by_key(Program::rank);
     all.dedup_by(|later, earlier| later.version == earlier.version);
     Ok(all)

@@ -37,6 +37,8 @@ impl MountTable {
         let values = read_each(keys, |key| async move { view.peek(&key).await.map(Some) }).await?;
 
         for (&(class, uuid), value) in changed.iter().zip(values) {
+            // A mount leaves the table here, and stays out if its record is deleted or is a staging
+            // record.
             let before = by_uuid.remove(uuid);
             let Some(value) = value else { continue };
             let record = MountRecord::decode(&record_key(class, uuid), &value)?;

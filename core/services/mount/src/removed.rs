@@ -51,7 +51,9 @@ impl RemovedMounts {
 /// Deletes shared and local data of a removed mount, as much as one transaction can. `key` is the
 /// storage key of the intent, which is written again if there is more to delete. The caller makes
 /// sure that the backend has no leases left, and no intents that this cluster carries out.
-/// With `keeps_local`, the local data stays.
+///
+/// With `keeps_local`, the local data stays. A performance secondary asks for that if a path filter
+/// has removed the mount.
 pub async fn purge(view: &dyn View, key: &str, keeps_local: bool) -> Result<()> {
     let Some(value) = view.get(key).await? else { return Ok(()) };
     let prefix = String::from_utf8_lossy(&value);

@@ -38,7 +38,7 @@ impl Routes {
         &self.hidden
     }
 
-    /// Returns all mounts, and then the hidden ones.
+    /// Returns the mounts that requests can reach, and then the hidden ones.
     pub fn with_hidden(&self) -> impl Iterator<Item = &Arc<Mount>> {
         self.mounts.iter().chain(&self.hidden)
     }
@@ -92,7 +92,7 @@ impl Routes {
         self.mounts.iter().find(|mount| mount.record.accessor == accessor)
     }
 
-    /// Returns all mounts, sorted by path.
+    /// Returns all mounts except the [hidden](Self::hidden) ones, sorted by path.
     pub fn all(&self) -> &[Arc<Mount>] {
         &self.mounts
     }

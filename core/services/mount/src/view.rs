@@ -61,7 +61,8 @@ impl View for TransactionView<'_> {
         loop {
             let from = all.keys.last().map_or(after, String::as_str);
             let remaining = limit.saturating_sub(all.keys.len());
-            // A storage may return fewer names than the limit.
+            // A storage may return fewer names than the limit, so this reads several pages. A
+            // `limit` of 0 means no limit, and `remaining` is then 0 too.
             let page = self.0.list(prefix, from, remaining).await.map_err(translate)?;
             budget::spend(1 + budget::of_names(&page.keys)).await;
 

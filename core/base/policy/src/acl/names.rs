@@ -49,6 +49,8 @@ impl Acl {
         case: NameCase,
     ) -> NameVerdict {
         let name_index = self.name_index(folder);
+        // A pattern spells the name if that segment has literal text: `a` and `a*` do, `+` and `*`
+        // do not.
         let spells_name = |pattern: &str| spelled_lengths(pattern).nth(name_index) != Some(0);
 
         let slash = if rest.is_empty() { "" } else { "/" };
@@ -128,6 +130,8 @@ impl Acl {
         let patterns = self.patterns_where(|rule| rule.restrictions.limits_twins());
 
         patterns.iter().any(|pattern| {
+            // `rest` is the part of the pattern after the name. With all these patterns passed as
+            // violated, `judge_name` denies if one of them, or a `deny`, applies to this name.
             let rest = pattern.splitn(skipped + 1, '/').nth(skipped).unwrap_or("*");
             let path = NamedPath { folder, name, rest };
             let verdict = self.judge_name(path, Capability::Update, &patterns, NameCase::Exact);

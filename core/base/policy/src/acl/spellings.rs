@@ -109,10 +109,11 @@ impl Acl {
         Ok(grant)
     }
 
-    /// Reports whether a capability that [`capabilities`](Self::capabilities) names also holds in the
-    /// other spellings of the path.
+    /// Reports whether a capability that [`capabilities`](Self::capabilities) names also holds in
+    /// the other spellings of the path, and no rule denies a twin.
     pub fn keeps(&self, path: &str, capability: Capability, spellings: &Spellings) -> bool {
-        // A path that can only name a folder has all capabilities of the rule for that folder.
+        // `kind` selects how the rule is looked up. A path that can only name a folder is looked up
+        // as for a list request, and has all capabilities of the rule for that folder.
         let kind = if spellings.keeps_final_slash { Capability::List } else { capability };
 
         let is_open = |twin: &Twin| self.check_twin(path, twin, kind, spellings, |_| ()).is_ok();

@@ -83,10 +83,13 @@ impl Acl {
         }
 
         let depth = self.namespace_depth();
+        // A policy may close an older endpoint as a whole without denying its twins.
         if twin.older_segments.is_some_and(|older| closes_endpoint(denial.pattern, older + depth)) {
             return false;
         }
 
+        // The `deny` holds, unless the twin permits an exception and the rule for the request makes
+        // one.
         let Some(segment) = twin.explicit_segment else { return true };
         let Some(own) = reading.rules.find(&requested, capability) else { return true };
         let own = Match { pattern: &own.pattern, path: &requested };
@@ -109,6 +112,8 @@ impl Acl {
         self.each_reading(&twin.path, request.capability, spellings, |reading| {
             let requested = reading.spell(&self.full_path(request.path));
             let own = reading.rules.find(&requested, request.capability);
+            // `own` is the rule for the requested path. If it has a wildcard, its parameter
+            // constraints also apply to the segments that the twin takes as parameters.
             if let Some(own) = own.filter(|own| own.pattern.contains(['*', '+'])) {
                 own.restrictions.check_segments(request, twin, RuleFor::RequestedPath)?;
             }
@@ -231,6 +236,8 @@ fn is_exception(own: Match<'_>, twin: Match<'_>, endpoint: usize) -> bool {
         return false;
     }
 
+    // `needed` and `length` count the literal bytes that each pattern has for a segment. For the
+    // segment `admin`, the patterns `admin`, `ad*` and `+` have 5, 2 and 0.
     let twin_segments = twin.path.split('/').zip(spelled_lengths(twin.pattern));
     twin_segments.filter(|(_, needed)| *needed != 0).all(|(word, needed)| {
         own_segments().all(|(own_word, length)| own_word != word || length >= needed)

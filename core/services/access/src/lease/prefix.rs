@@ -15,8 +15,9 @@ use crate::{
     },
 };
 
-/// Number of writes in the budget for which one lease is read in advance. The commit checks these
-/// reads, so they must not go far beyond the leases that fit into the transaction.
+/// Limits how many leases are read in advance: one for every four writes that the budget has left.
+/// The commit checks these reads, so they must not go far beyond the leases that fit into the
+/// transaction.
 const WRITES_PER_READ: usize = 4;
 
 /// A lease that was read in advance.
@@ -76,7 +77,7 @@ impl Leases {
         now: Timestamp,
     ) -> Result<()> {
         let mut budget = Budget::full(view);
-        // Each further prefix may need an intent.
+        // One write is reserved for each prefix after the first, which may have to store an intent.
         budget.spend(prefixes.len().saturating_sub(1));
 
         for prefix in prefixes {
@@ -178,8 +179,8 @@ impl Leases {
         }
     }
 
-    /// Revokes leases below the prefix of `intent`, except those that are later than `before`. Stores
-    /// the intent if the budget runs out first.
+    /// Revokes leases below the prefix of `intent`, except those that were issued after `before`.
+    /// Stores the intent if the transaction is full first.
     async fn end_below(
         &self,
         view: &dyn View,
@@ -200,6 +201,8 @@ impl Leases {
                 let names = walk.take(budget.operations_left(WRITES_PER_READ).max(1)).await?;
                 ahead.extend(self.read_to_revoke(view, &intent.prefix, names).await?);
             }
+            // If no lease is left, the revocation is complete, and lookups need no longer check its
+            // prefix.
             let Some(ReadLease { name, record }) = ahead.pop_front() else {
                 let revoked = self.records.revoked.clone();
                 view.on_commit(Box::new(move || revoked.remove(&intent)));
@@ -222,14 +225,16 @@ impl Leases {
                     let ended = self.end_or_queue(view, &id, &lease, &mut mode, now, budget).await;
                     ended.map_err(|error| with_remaining_leases(error, &id, &intent.prefix))?;
                 }
+                // The lease is gone, or is newer than the revocation. Skipping it still uses up
+                // budget.
                 _ => budget.spend(1),
             }
             intent.after = name;
         }
 
         budget.spend(ahead.len());
-        // The budget is used up. The remaining leases count as revoked from the commit on, and the
-        // stored intent lets `resume` end them.
+        // The transaction has no writes left, or no room for the next lease. The remaining leases
+        // count as revoked from the commit on, and the stored intent lets `resume` end them.
         self.tokens.mark_prefix_revoked(view, &intent);
         Intent::Prefix(intent).put(view)
     }

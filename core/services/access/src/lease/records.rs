@@ -106,7 +106,7 @@ impl LeaseRecords {
     }
 
     /// Ends the leases of a revoked token, as far as the budget allows. Reports whether all are
-    /// done.
+    /// done. This only marks each lease as revoked. The background worker then calls its backend.
     pub(crate) async fn release(
         &self,
         view: &dyn View,

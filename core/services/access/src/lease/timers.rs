@@ -38,7 +38,8 @@ struct Queues {
     unread: VecDeque<LeaseId>,
     /// Leases whose revocation has failed too often, each with the time of its last planned retry.
     irrevocable: BTreeMap<LeaseId, Timestamp>,
-    /// Timers of the irrevocable leases, which do not count as leases.
+    /// Timers of the irrevocable leases. They are apart from `due`, and [`Timers::len`] does not
+    /// count them.
     retries: BTreeSet<(Timestamp, LeaseId)>,
     /// Time of the last call of [`Timers::due`].
     last_checked: Timestamp,

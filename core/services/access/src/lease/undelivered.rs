@@ -4,6 +4,9 @@
 //! done. If the task fails, nobody knows the secret, and its lease must end. A node that has
 //! crashed cannot revoke the lease. So the request commits the lease with a short lifetime, and the
 //! commit of the task restores the full lifetime.
+//!
+//! In this file, to *hold* a lease means to give it that short lifetime. It has nothing to do with
+//! the hold that pauses the background work of a cluster.
 
 use std::time::Duration;
 

@@ -120,13 +120,15 @@ impl Leases {
         prefix: &str,
         now: Timestamp,
     ) -> Result<UnfinishedLeases> {
-        // An intent may mark a lease and end after the lease was read, so the list is copied first.
+        // The list of revoked prefixes is copied before the leases are read. Otherwise an intent
+        // could revoke a lease and finish between the two reads, and that lease would be missed.
         let revoked = self.records.revoked.snapshot();
 
         let prefix = prefix.trim_matches('/');
         let mut left = UnfinishedLeases::default();
         let tree = ReadAhead::new(view);
         let mut walk = Walk::new(&tree, format!("{LEASES}{prefix}/"));
+        // The prefix may itself be a lease ID, so it is read first. The leases below it follow.
         let mut ids = Vec::from_iter(is_id(prefix).then(|| prefix.to_owned()));
 
         while !ids.is_empty() {

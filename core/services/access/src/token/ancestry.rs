@@ -62,6 +62,7 @@ impl Tokens {
     pub async fn accessors(&self, view: &dyn View, now: Timestamp) -> Result<Vec<String>> {
         let ids = view.list(IDS, "", 0).await?.keys;
 
+        // The empty ID is the parent of each orphan token, and counts as valid.
         let valid_parents = &Mutex::new(HashSet::from([String::new()]));
         let mut accessors =
             read_each(ids, |id| self.accessor_if_valid(view, id, valid_parents, now)).await?;
@@ -96,6 +97,8 @@ impl Tokens {
             return Ok((!self.has_ended(&link, now)).then_some(accessor));
         }
 
+        // The parent is in another namespace or has ended. The full check decides, because a token
+        // whose parent was revoked with `revoke-orphan` is still valid.
         Ok(Box::pin(self.entry(view, &id, now)).await?.map(|_| accessor))
     }
 
@@ -116,7 +119,8 @@ impl Tokens {
         let view = &PeekView(view);
         let Some(mut entry) = self.stored(view, id).await? else { return Ok(None) };
 
-        // The loop walks from the token up to its oldest ancestor. `id` and `link` are its position.
+        // The loop walks from the token up to its oldest ancestor. `id` is the ID of the token that
+        // it has reached, and `link` has the fields of that token.
         let mut id = id.to_owned();
         let mut link = AncestryFields::of(&entry);
         let mut until = None;

@@ -152,6 +152,7 @@ impl CreateRequest {
 
         let explicit_max_ttl = parse_duration(&input.explicit_max_ttl, "explicit_max_ttl")?;
         let period = parse_duration(&input.period, "period")?;
+        // `lease` is an older name of `ttl`. An error uses the name that the client has sent.
         let has_ttl = sent.get("ttl").is_some_and(|ttl| !ttl.is_null() && ttl != "");
         let ttl = parse_duration(&input.ttl, if has_ttl { "ttl" } else { "lease" })?;
 

@@ -50,6 +50,7 @@ impl Tokens {
 
         // The tokens of a deleted entity work for nobody, and only their leases remain.
         let Some(former) = self.entity_of(call, token).await? else { return Ok(Owner::Alias) };
+        // `former` is the token's own entity. The module comment explains this rule.
         let is_certain = alias.existed_at(token.created)
             && !former
                 .alias(accessor)
@@ -57,7 +58,9 @@ impl Tokens {
         Ok(if is_certain { Owner::Alias } else { Owner::Unknown })
     }
 
-    /// Reports whether the caller's token would end with the tokens of an entity.
+    /// Reports whether the caller's token would end with the tokens of an entity. That is so if the
+    /// token has this entity. It is also so if the token, or an ancestor in this namespace, was
+    /// issued for an alias that the entity has now.
     pub(super) async fn ends_with_entity(&self, call: &Call<'_>, entity: &Entity) -> Result<bool> {
         let Some(caller) = call.caller else { return Ok(false) };
         if entity.has_id(&caller.entity_id) {
@@ -87,15 +90,19 @@ impl Tokens {
         token: &TokenEntry,
     ) -> Result<bool> {
         let accessor = &call.mount.accessor;
+        // `entity_alias` needs a role, and gives the token an entity with an alias in `auth/token`.
         if token.role.is_none() || token.entity_id.is_empty() || entity.alias(accessor).is_none() {
             return Ok(false);
         }
 
         let former = self.entity_of(call, token).await?;
+        // If the token's own entity still has such an alias, the token counts as issued for that
+        // one.
         if former.is_some_and(|former| former.alias(accessor).is_some()) {
             return Ok(false);
         }
 
+        // A token with the same entity as its parent counts as having inherited that entity.
         let parent = Error::unless_damaged(self.stored(&PeekView(call.view), &token.parent).await)?;
         Ok(parent.flatten().is_none_or(|parent| parent.entity_id != token.entity_id))
     }

@@ -274,7 +274,8 @@ impl TokenBackend {
                 return Ok(Reply::none().with_warning(crate::LEASES_FOLLOW));
             }
             return Ok(match target {
-                // Clients know the text in the body, so the remedy is in the header.
+                // Clients expect exactly this warning in the body. The advice that `unmatched` adds
+                // therefore goes into a header.
                 Target::Accessor(_) => Reply::unmatched("accessor")
                     .with_warning(Warning::in_body("No token found with this accessor")),
                 Target::Own | Target::Token(_) => Reply::unmatched("valid token"),

@@ -96,6 +96,7 @@ impl Tokens {
         let mut ids = BTreeSet::new();
         for folder in [children_marker(""), lease_marker("")] {
             let add = |name: String| {
+                // `<token ID>` is a marker, and `<token ID>/` is the folder of that token's index.
                 if !name.ends_with('/') && !is_foreign(&name) {
                     ids.insert(name);
                 }
@@ -122,6 +123,8 @@ impl Tokens {
             return Ok(None);
         }
 
+        // After a restart, the ID of the cubbyhole is unknown. With an empty ID, the cleanup skips
+        // it.
         let cubbyhole_id = self.unstored.lock().get(id).cloned().unwrap_or_default();
 
         let unstored = Arc::clone(&self.unstored);

@@ -139,8 +139,11 @@ impl Rules {
                 && self.disallowed_policies_glob.0.is_empty())
     }
 
-    /// Returns the policies of a token whose request asks for the policies `asked`. `inherited` are
-    /// those of its parent.
+    /// Returns the policies of a token whose request asks for the policies `asked`. If `asked` is
+    /// empty, the token gets the role's `allowed_policies`. If the role allows no policies by name
+    /// or pattern, the token then gets `inherited`, the policies of its parent.
+    ///
+    /// Fails if the role does not allow one of the resulting policies.
     pub(super) fn policies(
         &self,
         asked: &[String],

@@ -80,6 +80,8 @@ impl TokenBackend {
         let keeps_children = children == Children::Orphan;
         let found = self.tokens.sample(call.view, IDS, call.now).await?;
         let has_other = found.tokens.iter().any(|(other, entry)| {
+            // A token with a parent may descend from the revoked one, so it counts only if children
+            // stay.
             let remains = other != id && (keeps_children || entry.parent.is_empty());
             remains && is_root(entry) && entry.expires.is_none()
         });

@@ -53,6 +53,8 @@ impl Tokens {
             records += 1;
 
             let id = key.rsplit('/').next().unwrap_or_default();
+            // This entry stands for a lower namespace, in which the token may have further
+            // children.
             if id.starts_with(NAMESPACE_MARK) {
                 sample.is_complete = false;
                 continue;

@@ -282,7 +282,8 @@ fn add_raw(response: &mut Response, data: &Data) -> Result<(), String> {
     let status = data.get("http_status_code").and_then(Value::as_i64).and_then(http_status);
     let status = status.ok_or("its HTTP status is invalid")?;
 
-    // Go encodes bytes with base64, and leaves a text as it is.
+    // Go encodes bytes with base64, and leaves a text as it is. So a body that is no valid base64
+    // is used unchanged.
     let body = if status == 204 { "" } else { text("http_raw_body") };
     let body = STANDARD.decode(body).unwrap_or_else(|_| body.into()).into();
     response.raw =

@@ -23,7 +23,8 @@ pub(super) struct InstanceManager {
     shared: Arc<SharedState>,
     mount: PluginMount,
     instance: ArcSwapOption<Instance>,
-    /// The generation of the catalog in which the program was last looked up.
+    /// The value of `SharedState::generation` at the last lookup of the program. That counter grows
+    /// with each change of the plugin catalog.
     generation: AtomicU64,
     /// Held while the instance is replaced.
     restarts: Mutex<Restarts>,

@@ -109,6 +109,8 @@ impl Demands {
             return false;
         }
 
+        // No offered method may have an earlier key, and the method `id` must allow
+        // self-enrollment.
         offering.flat_map(|required| &required.methods).all(|offered| {
             let key = self.keys.get(&offered.id);
             key.is_none_or(|key| guess.is_some_and(|guess| key.has_accepted(guess)))
@@ -277,8 +279,8 @@ impl Identities {
         }
 
         let keys = Keys::of(&PeekView(view), &profile.entity).await?;
-        // Without this exception, a user who has no key could never complete a login and leave the
-        // group.
+        // An ending enforcement counts only if the user has a key for it. Otherwise a user without
+        // a key could never complete a login and leave the group.
         ending.retain(|required| required.has_key_in(&keys));
         enforcements.extend(ending);
 
@@ -287,8 +289,9 @@ impl Identities {
     }
 }
 
-/// Returns the first demands that cover all others. Fails if no demands cover all others, or if the
-/// strictest belong to another entity that lacks a key.
+/// Returns the first demands that [cover](Demands::covers) all others, or `None` if `all` is empty.
+/// Fails if no demands cover all others. Also fails if the result belongs to another entity than
+/// that of the login, and that entity lacks a key.
 fn strictest(mut all: Vec<Demands>, pending: &PendingLogin) -> Result<Option<Demands>> {
     let Some(last) = all.last() else { return Ok(None) };
     let position = all.iter().position(|one| all.iter().all(|other| one.covers(other)));

@@ -28,7 +28,8 @@ type Record = BTreeMap<String, Enrolled>;
 #[derive(Clone, Deserialize, Serialize)]
 pub(super) struct Enrolled {
     key: Key,
-    /// The periods whose codes were accepted, each with the ID of its [`Guess`]. The latest is last.
+    /// The time steps whose codes were accepted, each with the ID of its [`Guess`]. The latest is
+    /// last. A *step* is the number of a TOTP period.
     #[serde(default)]
     accepted: Vec<(u64, String)>,
     /// Number of wrong guesses in a row.
@@ -128,6 +129,8 @@ impl Enrolled {
             return 0;
         }
 
+        // With the default period of 30 s and a skew of 1, the pauses are 90 s, 180 s, 360 s and so
+        // on.
         let first = self.key.settings.period.0.saturating_mul(2 + self.key.skew);
         let doubled = first.saturating_mul(2_u64.saturating_pow(self.wrong / wrong_max - 1));
         doubled.min(PAUSE_SECONDS_MAX).saturating_sub(now.abs_diff(self.last_wrong))
@@ -161,6 +164,9 @@ impl Guess {
     ///
     /// The commit conflicts with concurrent checks of the entity's keys, so no wrong guess goes
     /// uncounted.
+    ///
+    /// Stores nothing if the entity or the key is missing, during a pause, or if the code was used
+    /// before. The request learns the result from [`objection`](Self::objection) in every case.
     pub(crate) async fn record(&self, view: &dyn View, now: Timestamp) -> Result<()> {
         let Some(entity) = Entity::follow(&PeekView(view), &self.entity).await? else {
             return Ok(());
@@ -230,6 +236,7 @@ pub(crate) async fn tidy(call: BackgroundCall<'_>) -> Result<bool> {
 
     let mut has_deleted = false;
     for id in ids {
+        // `Some(None)` means that the entity was deleted. A damaged entity keeps its keys.
         if Error::unless_damaged(Entity::follow(&PeekView(view), &id).await)? == Some(None) {
             store::delete(view, KEYS, &id)?;
             has_deleted = true;

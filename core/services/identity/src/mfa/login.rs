@@ -102,7 +102,8 @@ impl Identities {
         let profile = self.profile_in_mount(mount, &pending.login.entity_id).await?;
         let profile = profile.filter(|it| !it.entity.disabled).ok_or_else(Error::denied)?;
 
-        // An earlier attempt of this request may have ended a membership, and so an enforcement.
+        // These checks are skipped once an earlier attempt of this request has passed them. That
+        // attempt may have changed the user's groups, and so ended an enforcement.
         if !has_passed(memo) {
             let demands = self.unchanged_demands(mount, &pending).await?;
             if self.is_outdated(mount, &pending, &profile).await? {

@@ -137,6 +137,7 @@ async fn write(backend: &IdentityBackend, cx: Context<'_>, input: Write) -> Resu
     };
 
     let before = rules.methods.get(&id);
+    // The client has chosen an ID that no method has. The write then creates a method with this ID.
     let is_new_id = before.is_none() && !given.is_empty();
     if is_new_id && keys::exist_for(cx.view, &id).await? {
         return Err(Error::invalid(
@@ -191,6 +192,7 @@ async fn lockout_warning(
         return Ok(Some(blocked_users::UNCHECKED.to_owned()));
     };
 
+    // The first rules are those of this namespace. The check uses the new ones in their place.
     let Some(own) = lineage.0.first_mut() else { return Ok(None) };
     *own = rules.into();
     let Some(own) = lineage.0.first() else { return Ok(None) };

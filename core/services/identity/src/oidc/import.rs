@@ -51,6 +51,8 @@ pub async fn add_key(view: &dyn View, name: &str, key: NewKey) -> Result<()> {
         verification_ttl: Seconds(key.verification_ttl),
     };
 
+    // The default key exists without a record. It needs none if it has no pairs and default
+    // settings.
     let is_unused = key.current.is_none() && key.next.is_none() && key.retired.is_empty();
     if is_unused && Settings::built_in(name).as_ref() == Some(&settings) {
         return Ok(());

@@ -72,6 +72,8 @@ fn fill(template: &str, profile: Option<&Profile>, now: Timestamp) -> Result<Dat
         let value = time_value(name, now).or_else(|| entity_value(name, profile));
         let value = value.ok_or_else(|| invalid(format!("unknown placeholder {name:?}")))?;
 
+        // Inside a JSON string, only a number is allowed. The quotes of another value would end the
+        // string.
         is_quoted ^= toggles_quotes(before);
         if is_quoted && !value.is_number() {
             return Err(invalid(format!("remove the quotes around the placeholder {name:?}")));

@@ -300,7 +300,8 @@ async fn assigned_user(
     Ok(is_admitted.then_some(profile))
 }
 
-/// Returns `sub`, and the claims of the `granted` scopes that the provider still has.
+/// Returns `sub`, and the claims of the `granted` scopes that the provider still has. The inner
+/// error is the name of a claim that two of these scopes set.
 async fn user_claims(
     cx: Context<'_>,
     provider: &Provider,
