@@ -217,9 +217,11 @@ impl Active {
         &self.namespaces.shared.hold
     }
 
-    /// Reports whether this cluster has moved to a new one, which is its primary now, and passes a
-    /// request on to it. While the primary is unreachable, operators get the snapshots and the
-    /// metrics of this cluster.
+    /// Reports whether this cluster relays a request to its primary. A cluster does so after a
+    /// move, in which a new cluster has replaced it.
+    ///
+    /// Reads of snapshots and metrics are relayed only while the primary is reachable. Otherwise
+    /// operators get those of this cluster.
     pub fn relays_request(&self, is_in_root: bool, path: &str, is_read: bool) -> bool {
         if !self.roles.relays {
             return false;
@@ -308,6 +310,8 @@ impl Active {
         }
 
         self.gate.check_reads()?;
+        // If the leader lease is not valid now, `confirm` waits for its renewal. It reads the
+        // stored claim instead only if the HA lock guarantees no time.
         let is_active = match (self.leader_lease.state(), &self.claim) {
             (LeaderLeaseState::Valid, _) => true,
             (_, Some(_)) => Box::pin(self.leader_lease.confirm(self.keeps_claim())).await?,
@@ -410,6 +414,8 @@ pub async fn claim(
 
     match claimed {
         Ok(claim) => Ok(Some(claim)),
+        // Only a single server has an unlimited leader lease. It continues without a claim if the
+        // storage has definitely rejected the write.
         Err(barrier::Error::Storage(cause))
             if lease.is_unlimited() && !cause.retryable && !cause.maybe_applied =>
         {

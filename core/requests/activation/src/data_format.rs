@@ -69,8 +69,8 @@ impl DataFormat {
         self.stored.load(Ordering::SeqCst)
     }
 
-    /// Returns a warning if the format has risen above `before`, and if that may lock out a release
-    /// that has served this cluster.
+    /// Returns a warning if the format has risen above `before`. There is none if the release that
+    /// created the cluster supports the new format.
     pub fn warning_since(&self, before: u32) -> Option<String> {
         let format = self.get();
         if format <= before || format <= self.of_creator.load(Ordering::SeqCst) {
@@ -86,7 +86,11 @@ impl DataFormat {
 }
 
 impl Active {
-    /// Reads the format when the node becomes active, and catches up with what older releases did.
+    /// Reads the format when the node becomes active. If the storage accepts writes, also repairs
+    /// what an older release may have left:
+    ///
+    /// - In format 2, writes the fence again, which release 0.2.0 overwrites (`compat/fence.rs`).
+    /// - In format 1, raises the format if the root namespace uses a newer feature already.
     pub async fn load_format(&self, storage: &Arc<dyn Storage>) -> Result<()> {
         let format = cluster_record::stored_format(&self.barrier).await?;
         self.format.stored.store(format, Ordering::SeqCst);
@@ -195,7 +199,8 @@ impl Active {
         if older.is_empty() { Ok(()) } else { Err(rejection(subject, &older)) }
     }
 
-    /// Returns the standbys and secondaries that have sent a heartbeat recently.
+    /// Returns the *readers*: the standbys and secondaries that have sent a heartbeat recently,
+    /// each with the newest format that its release supports.
     pub fn readers(&self) -> Vec<Reader> {
         let nodes = self.namespaces.shared.control.nodes();
         let standbys = nodes.iter().filter(|node| !node.active).map(|node| Reader {

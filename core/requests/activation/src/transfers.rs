@@ -36,6 +36,7 @@ pub struct Transfers {
 struct ActiveSource {
     active: Arc<Active>,
     log: CommitLog,
+    /// The positions at which this cluster was promoted, at most one for each kind of replication.
     took_over: Vec<TookOver>,
 }
 

@@ -222,7 +222,8 @@ impl Node {
             return Ok(());
         }
 
-        // A node that joins a cluster must not become uninitialized again.
+        // The present state is `Uninitialized` or `Joining`. A joining node counts as initialized,
+        // and changes only to `Sealed`: it must not become uninitialized again.
         if !self.is_initialized() || matches!(state, State::Sealed(_)) {
             transition.enter(Arc::new(state));
         }

@@ -43,7 +43,13 @@ pub(crate) fn heartbeat_settings(facts: &Facts, own: &Profile) -> BTreeMap<Strin
     keys.into_iter().map(|(key, value)| (key.to_owned(), value)).chain(stanzas(own)).collect()
 }
 
-/// Converts the settings in the heartbeat of an older release.
+/// Converts the settings in the heartbeat of an older release. They have three forms:
+///
+/// | Key | Value |
+/// |---|---|
+/// | `seal "<name>"` | `set` |
+/// | `audit "<name>"` | `set (<summary>)` |
+/// | the name of a setting, such as `max_lease_ttl` | its value |
 pub(crate) fn partial(settings: &BTreeMap<String, String>) -> Profile {
     let mut profile = Profile { is_partial: true, ..Profile::default() };
     for (key, value) in settings {

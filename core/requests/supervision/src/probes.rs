@@ -321,6 +321,9 @@ impl Entry {
 
     /// Asks for a new result. A failure counts until then, because a probe that hangs ends only after
     /// the caller has stopped waiting.
+    ///
+    /// Two kinds of probe may ignore the demand: a plugin that has worked recently keeps its
+    /// result, and a MySQL probe that has reached `LOGINS_MAX` becomes `NotChecked`.
     fn demand(&mut self, kind: ProbeKind) {
         match (kind, &self.outcome.verdict) {
             (_, Verdict::Fails(_)) => {}

@@ -65,7 +65,8 @@ pub fn merge(found: impl IntoIterator<Item = Finding>) -> Vec<Finding> {
 
     let mut merged: Vec<Finding> = Vec::new();
     for (index, finding) in found.iter().enumerate() {
-        // Of two findings of one kind, the later one stays.
+        // A finding is dropped if another one is its cause. Among findings with the same code, only
+        // a later one counts as the cause, so the last one stays.
         let mut others = found
             .iter()
             .enumerate()

@@ -33,8 +33,9 @@ struct ClusterRecord {
 /// A record with the form in which it was found.
 struct Stored {
     record: ClusterRecord,
-    /// Up to data format 2, only the record of a secondary has a prefix. In later formats, the role
-    /// does not change the stored value. So a rewrite can take this flag for the role.
+    /// Whether the stored value has a prefix. A rewrite passes this flag as `is_secondary`: up to
+    /// data format 2, only the record of a secondary has a prefix. In later formats, all records
+    /// have the same prefix, whatever the role.
     has_prefix: bool,
 }
 

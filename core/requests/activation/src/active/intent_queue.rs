@@ -1,4 +1,7 @@
 //! The queue of intents. An intent is background work that a request has stored with its commit.
+//!
+//! The glossary and some comments call an intent a *task*. An intent is *inherited* if an earlier
+//! activation has stored it, and *held* while it waits for the end of a hold.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -49,8 +52,8 @@ pub(crate) struct IntentQueue {
     changed: Notify,
     /// The intents that wait for the end of the hold: whether each is inherited, by storage key.
     held: Mutex<BTreeMap<String, bool>>,
-    /// A task locks the storage key of an intent while it carries the intent out. Otherwise a slow
-    /// creation could end after the deletion that has replaced it.
+    /// Locks by storage key. A worker or request holds the lock while it carries out the intent.
+    /// Otherwise a slow creation could end after the deletion that has replaced it.
     pub(crate) running: KeyedLimiter,
     /// Time at which backends repeat the background work that an earlier activation has left.
     second_round: Instant,
@@ -150,7 +153,8 @@ impl IntentQueue {
         self.changed.notify_one();
     }
 
-    /// Keeps an intent until [`release`](Self::release), if `is_held` returns true.
+    /// Keeps an intent until [`release`](Self::release), if `is_held` returns true. Returns the
+    /// result of `is_held`. After `true`, the caller must not carry out the intent.
     pub(crate) fn hold_if(&self, open: &OpenIntent, is_held: impl FnOnce() -> bool) -> bool {
         // The lock comes first, so that a release cannot miss this intent.
         let mut held = self.held.lock();

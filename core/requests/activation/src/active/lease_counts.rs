@@ -27,6 +27,9 @@ pub struct NamespaceQuotas {
 impl NamespaceQuotas {
     /// Calls `inspect` with what quotas match for a path in this namespace: the namespaces, the
     /// mount, the path within the mount, and the login role.
+    ///
+    /// The `Place` also has the *twins* of the path: the paths of other endpoints that reach the
+    /// same object.
     pub fn at<T>(&self, path: &str, role: &str, inspect: impl FnOnce(&Place<'_>) -> T) -> T {
         let place = Place { namespaces: &self.lineage, role, ..Place::default() };
         let resolved = self.mounts.upgrade().and_then(|mounts| mounts.resolve(path));
@@ -43,6 +46,7 @@ impl NamespaceQuotas {
         if !self.all.has_any(Kind::LeaseCount) {
             return None;
         }
+        // A lease ID is `<path that created the lease>/<random part>`.
         let path = id.rsplit_once('/').map_or(id, |(path, _)| path);
         self.at(path, role, |place| self.all.find(Kind::LeaseCount, place))
     }

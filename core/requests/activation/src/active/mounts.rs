@@ -236,6 +236,8 @@ pub(super) async fn issuer(
     lease: &Lease,
 ) -> Result<Option<Arc<Mount>>> {
     match lease.mount.as_str() {
+        // `lease.mount` is a data prefix. It is empty for tokens and for leases of older releases,
+        // so only the path can name their mount.
         "" => Ok(mounts.resolve(&lease.path).map(|(mount, _)| mount)),
         prefix => match mounts.by_data_prefix(prefix) {
             Some(mount) => Ok(Some(mount)),

@@ -2,6 +2,8 @@
 //!
 //! A secondary may need several commits to apply one change set, and nobody may act on half of it.
 //! So work notes a [`Mark`] before it reads, and checks the mark before it commits or answers.
+//!
+//! A *change set* is a group of the primary's changes that takes the secondary to a later position.
 
 use std::{
     sync::{
@@ -119,7 +121,7 @@ impl Performance {
 
     /// Makes new work wait, and running work repeat itself.
     pub(crate) fn pause(&self) {
-        // The version becomes the next odd number.
+        // The version becomes the next higher odd number: 2 becomes 3, and 3 becomes 5.
         let _ = self.version.fetch_update(SeqCst, SeqCst, |version| Some((version + 1) | 1));
     }
 
@@ -131,8 +133,8 @@ impl Performance {
     /// Ends the effects of [`pause`](Self::pause) and [`hold`](Self::hold).
     pub(crate) fn resume(&self) {
         self.delays_new_work.store(false, SeqCst);
-        // An even version stays, so that the marks of running work remain valid if only new work
-        // has waited.
+        // An odd version becomes the next even one. An even version stays, so that the marks of
+        // running work remain valid if only new work has waited.
         let _ = self.version.fetch_update(SeqCst, SeqCst, |version| Some(version + version % 2));
         self.resumed.notify_waiters();
     }

@@ -2,6 +2,9 @@
 //!
 //! A paused commit waits, and then fails with a conflict, so its request runs again on the recovered
 //! object. Reads and all other commits continue.
+//!
+//! A *recovery* brings back one object from a snapshot. A *join* makes this cluster a replication
+//! secondary, which replaces all its data. Both first save the present data in a *safety snapshot*.
 
 use std::{sync::Arc, time::Duration};
 
@@ -55,7 +58,8 @@ impl Drop for PauseGuard {
 }
 
 impl WritePause {
-    /// Counts a commit as running, or returns the pause that stops it.
+    /// Counts a commit as running, and returns `None`. If a pause stops the commit, returns a
+    /// receiver that wakes at the end of the pause.
     fn enter(&self, transaction: &Transaction, memo: Option<&Memo>) -> Option<watch::Receiver<()>> {
         let state = self.state.lock();
         if let Some(pause) = &state.pause
@@ -128,7 +132,9 @@ impl Active {
     /// conflict. `memo` is that of the committing request, whose own pause does not stop it.
     pub async fn admit_writes(&self, transaction: &Transaction, memo: Option<&Memo>) -> Result<()> {
         let Some(mut pause) = self.write_pause.enter(transaction, memo) else {
-            // A slow handler can outlast the pause of a join. No commit log refuses its writes yet.
+            // A slow handler may commit after a join has stored the new role and has ended its
+            // pause. This activation began without replication, so it has no commit log that would
+            // reject the writes.
             let is_late = self.gate.invalidation() == Some(Invalidation::NewRole)
                 && !self.roles.is_enabled()
                 && transaction.changes_any(|key| Replaced::All.contains(key));

@@ -47,6 +47,7 @@ impl Awaited {
         transaction: &Transaction,
         shared_key: String,
     ) -> Result<Box<Self>> {
+        // The local form of `core/intents/<rest>` is `core/intents/local/<rest>`.
         let local_key = shared_key.replacen(INTENTS, &format!("{INTENTS}{LOCAL}"), 1);
         let prefix = namespace.namespace.storage_prefix();
         let intents = transaction.puts_below(&format!("{prefix}{INTENTS}"));
@@ -55,7 +56,9 @@ impl Awaited {
 
         let view = namespace.view(transaction);
         let mut lease = None;
-        // A wrapped response does not name its lease, and the wrapping token has a lease, too.
+        // The lease comes from the transaction, because a wrapped response does not name its lease.
+        // `leases.hold` shortens only a lease of the intent's mount, and so skips that of the
+        // wrapping token.
         let folder = format!("{prefix}{LEASES}");
         for record in transaction.puts_below(&folder) {
             let id = record.strip_prefix(&folder).unwrap_or_default();

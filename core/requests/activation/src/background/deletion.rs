@@ -84,11 +84,14 @@ pub(super) async fn resume(
     // Step 2: wait for the backends.
     let patience = Patience::of(&record, now);
     let gives_up = patience == Patience::GivesUp;
+    // After `WAIT_MAX`, the failed leases are revoked by force, one batch in each commit. Writing
+    // the intent queues the next batch.
     if revoke_again(&namespace, &*view, patience, now).await? && gives_up {
         return root.put(key, progress);
     }
 
-    // Leases are checked first, because the revocation of a lease may create a task.
+    // Leases are checked first, because the revocation of a lease may create a task. The deletion
+    // always waits for leases, but for tasks and secondaries only until `WAIT_MAX`.
     let has_leases = has_keys(&*view, LEASES).await?;
     let has_tasks = has_tasks(active, &namespace, &*view).await?;
     if has_leases
@@ -99,6 +102,7 @@ pub(super) async fn resume(
     }
 
     let mounts = mounts_with_data(&namespace, &PeekView(&*view)).await?;
+    // On `false`, `last_rollback::run` has queued this intent again, or has put it on hold.
     if !last_rollback::run(active, &namespace.namespace, &mounts, open).await? {
         return Ok(());
     }

@@ -57,6 +57,7 @@ pub async fn warn_of_dr_wait(
     response: &mut Response,
 ) -> Result<()> {
     let Some(name) = &response.awaited_intent else { return Ok(()) };
+    // This is the key of a shared task. A local task has another key, and needs no warning.
     let key = format!("{INTENTS}{}{name}", mount.data_prefix());
     if needs_dr_wait(active, mount) && view.peek(&key).await?.is_some() {
         for text in warnings(active).await? {

@@ -1,6 +1,14 @@
 //! The mount to which an intent belongs, and the cluster that carries the intent out.
 //!
 //! All keys here are relative to their namespace.
+//!
+//! | Key | Intent |
+//! |---|---|
+//! | `core/intents/logical/<uuid>/<name>` | shared: also sent to performance secondaries |
+//! | `core/intents/local/logical/<uuid>/<name>` | local: not sent to performance secondaries |
+//! | `core/purge/<uuid>` | deletes the data of a removed mount; the value is the data prefix |
+//!
+//! `logical/<uuid>/` is the *data prefix* of a secrets engine. An auth method has `auth/<uuid>/`.
 
 use std::sync::Arc;
 
@@ -13,14 +21,15 @@ use crate::active::{Active, namespaces::NamespaceState};
 /// correct that mount's settings any more.
 pub(super) const REMOVED_FAILURES_MAX: u32 = 10;
 
-/// Returns the storage prefix of the mount that created a shared or local intent.
+/// Returns the data prefix in the key of a shared or local intent.
 pub(super) fn data_prefix(key: &str) -> &str {
     let part = key.strip_prefix(INTENTS).unwrap_or(key);
     let part = part.strip_prefix(LOCAL).unwrap_or(part);
     part.rfind('/').and_then(|end| part.get(..=end)).unwrap_or_default()
 }
 
-/// Returns the mount whose data the intent at `key` deletes, if the record of that mount still exists.
+/// Returns the mount whose data the intent at `key` deletes. `key` lies below `core/purge/`.
+/// Returns `None` if the intent or the last record of the mount is gone.
 pub(super) async fn removed_mount(
     namespace: &NamespaceState,
     view: &dyn View,
@@ -35,8 +44,11 @@ pub(super) fn is_local(key: &str) -> bool {
     key.strip_prefix(INTENTS).is_some_and(|it| it.starts_with(LOCAL))
 }
 
-/// Reports whether an intent waits for the release of a recovered mount. Local intents belong to
-/// new leases, whose revocation must not wait.
+/// Reports whether an intent waits until an operator releases a mount that was recovered from a
+/// snapshot.
+///
+/// The recovery of a held mount copies no local intents. So each local intent was stored after the
+/// recovery, for example to revoke a new lease, and must not wait.
 pub(super) fn awaits_release(mount: &Mount, key: &str) -> bool {
     mount.record.is_held && !is_local(key)
 }

@@ -104,7 +104,8 @@ impl<T: Clone + Ord, R: Send + 'static> Scheduler<T, R> {
     /// Starts the waiting jobs of a queue, as far as the limits allow. Removes the queue if none
     /// runs.
     fn start_jobs(&mut self, name: &str) {
-        // The first job of each queue needs no shared slot.
+        // The first job of each queue needs no shared slot. So `tasks.len() - first_jobs` shared
+        // slots are in use.
         let first_jobs = self.queues.len();
         let Some(queue) = self.queues.get_mut(name) else { return };
         let shared = if queue.is_quick { SHARED_MAX } else { SHARED_MAX / 2 };

@@ -14,7 +14,8 @@ use crate::{
 /// Pause between two deletions of old log records.
 const TRIM_PERIOD: Duration = Duration::from_secs(1);
 
-/// Ends the activation if its stream ends without a request that notices it.
+/// Waits for the end of the stream. Unless this node has stopped the stream, invalidates the gate,
+/// so that the activation ends even if no request arrives.
 pub async fn watch_stream(active: Arc<Active>) -> Result<StepResult> {
     let Some(stream) = active.stream() else { return Ok(StepResult::Done) };
     match stream.ended().await {
@@ -25,13 +26,15 @@ pub async fn watch_stream(active: Arc<Active>) -> Result<StepResult> {
     Ok(StepResult::Done)
 }
 
-/// Deletes old log records. Without replication, ends when none is left.
+/// Deletes one batch of old records of the commit log. Without replication, the worker ends when no
+/// record is left.
 pub async fn trim_commit_log(active: Arc<Active>) -> Result<StepResult> {
     let Some(stream) = active.stream() else { return Ok(StepResult::Done) };
 
     let mut has_more = false;
     let trimmed =
         active.gate.commit(async { stream.trim_log().await.map(|more| has_more = more) }).await;
+    // If the stream has ended, `watch_stream` reacts to that, so an error in `trimmed` is dropped.
     if stream.check().is_err() {
         return Ok(StepResult::Done);
     }

@@ -99,6 +99,9 @@ impl Work<'_> {
             return true;
         }
 
+        // A task counts as one with many steps if it stores a further intent and also writes the
+        // data of a secrets engine (`logical/`). It gets the reserve only if all tasks of its
+        // backend free space.
         let mount = namespace.mounts.by_data_prefix(data_prefix(key));
         mount.is_some_and(|mount| mount.backend.intents_free_space())
             || !(writes_below(transaction, INTENTS) && writes_below(transaction, "logical/"))
@@ -133,8 +136,9 @@ impl Work<'_> {
                 leases.deliver(view, lease).await
             }
             Self::Abandon(key, lease) => {
+                // If the lease is gone, its backend has revoked it already, and may have replaced
+                // the intent by one that undoes the work. That intent must stay.
                 if !leases.abandon(view, lease, now).await? {
-                    // The revocation of the lease may have replaced the intent.
                     return Ok(());
                 }
                 let (_, key) = Namespace::split_key(key);
@@ -153,7 +157,8 @@ fn writes_below(transaction: &Transaction, folder: &str) -> bool {
 /// Runs the periodic maintenance of a mount.
 async fn maintain(active: &Active, mount: &Mount, view: &dyn View, now: Timestamp) -> Result<()> {
     let mount_view = mount.view(view);
-    // A rotation changes shared data, so only the primary of a mount starts one.
+    // A rotation changes shared data, so a backend starts one only if `is_primary` is true. The
+    // flag is also false while the undo window delays the rotations of the mount.
     let is_primary = is_primary(active, mount) && !active.hold().delays(mount);
 
     let call = BackgroundCall { mount: &mount.info, view: &mount_view, now, is_primary };
@@ -230,6 +235,7 @@ async fn resume_in_backend(
         return Ok(());
     }
     dr_wait::before_task(active, &mount, key).await;
+    // On a performance secondary, a shared intent stays stored in case of a promotion.
     if !runs_here(active, &mount, key) {
         return Ok(());
     }

@@ -26,6 +26,7 @@ enum Searched {
 
 /// Searches the root namespace, whose mounts are in memory, before the node serves requests.
 pub(super) async fn in_root(active: &Active) -> Result<Option<Feature>> {
+    // The hold of a restored copy is a feature too, although no mount shows it.
     if active.hold().reasons().restored.is_some() {
         return Ok(Some(RESTORED_COPY));
     }

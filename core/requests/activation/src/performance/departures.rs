@@ -7,6 +7,9 @@
 //!
 //! To *settle* a departure is to start that work, and to delete the stored departure in the same
 //! commit.
+//!
+//! A *mark* says that a path filter has taken an object from this secondary (see `filtered`). The
+//! primary may still have such an object.
 
 use std::collections::HashSet;
 
@@ -138,12 +141,13 @@ pub(super) async fn note(root: &dyn View, change: &Change, first_copy: FirstCopy
 
     let stored = departure_key(key);
     let is_stored = root.peek(&stored).await?.is_some();
-    // A filtered object returns, or the primary deletes it. No full copy deletes an absent record.
+    // This secondary has a mark instead of the record. So the change brings the filtered object
+    // back, or the primary has deleted it: a full copy deletes no absent record. Both end the mark.
     if former.is_none() && !is_stored && root.peek(&filtered::mark_key(key)).await?.is_some() {
         root.delete(&filtered::mark_key(key))?;
     }
 
-    // An earlier departure has the record under which the leases were issued.
+    // An earlier departure stays, because it has the record under which the leases were issued.
     if !departs || is_stored {
         return Ok(());
     }
@@ -161,8 +165,8 @@ pub(super) async fn settle(active: &Active) -> Result<()> {
     Ok(())
 }
 
-/// Deletes the marks on a secondary without a filter. The primary has deleted each marked object that
-/// has not returned, so it departs for good.
+/// Deletes all marks if this secondary has no path filter any more. A marked object that has not
+/// returned by then was deleted on the primary. It gets a departure, which deletes its local data.
 async fn delete_filter_marks(active: &Active) -> Result<()> {
     let marks = TransactionView(&active.begin()).list(FILTERED, "", 0).await?.keys;
     if marks.is_empty() || !active.roles.is_performance_secondary() {
@@ -278,6 +282,8 @@ impl Departure {
         let uuid = self.key.strip_prefix(NAMESPACE_RECORDS).unwrap_or_default();
         let present = NamespaceRecord::by_uuid(root, uuid).await?;
         let former = self.former::<NamespaceRecord>()?;
+        // If the primary has deleted the record already, the former record is stored again as a
+        // deleted one. The deletion needs that record to revoke the leases.
         match (present, former) {
             (Some(present), _) if present.deleted.is_none() => return Ok(()),
             (None, Some(former)) => former.keep_deleted(root, active.clock.now())?,

@@ -69,7 +69,8 @@ async fn is_sent(filter: &PathFilter, root: &dyn View, change: &Change) -> Resul
     if key == sys::SHARED_FILTERS {
         return Ok(false);
     }
-    // Nothing tells any more whether the secondary has a deleted object. Its key is only a UUID.
+    // The record of a deleted namespace is gone, so the filter cannot judge its path. The deletion
+    // goes to each secondary, because its key reveals only a UUID.
     if is_deletion && key.starts_with(NAMESPACE_RECORDS) {
         return Ok(true);
     }
@@ -85,6 +86,8 @@ async fn is_sent(filter: &PathFilter, root: &dyn View, change: &Change) -> Resul
         }
     }
 
+    // `core/namespace-names/<name>` holds the UUID of a child namespace. A deletion has no value,
+    // so the name in the key decides.
     let (_, inner) = Namespace::split_key(key);
     if is_deletion && let Some(name) = inner.strip_prefix(NAMESPACE_NAMES) {
         return Ok(filter.has_namespace(&format!("{namespace_path}{name}/")));

@@ -31,6 +31,7 @@ pub(super) fn mark(record: &str) -> Change {
 
 /// Works like [`mount::purge`], but keeps the local data of a mount that a filter has removed.
 pub(crate) async fn purge(view: &dyn View, intent: &str) -> Result<()> {
+    // The intent `core/purge/<uuid>` and the mark of its mount end in the same UUID.
     let mark = intent.replacen(PURGE_INTENTS, FILTERED, 1);
     let is_filtered = view.in_namespace("")?.contains(&mark).await?;
     mount::purge(view, intent, is_filtered).await
@@ -89,7 +90,7 @@ async fn is_local(view: &dyn View, key: &str) -> Result<bool> {
     };
     for class in [MountClass::Secret, MountClass::Auth] {
         let key = format!("{}{uuid}", class.records());
-        // The commit could not check the records of all mounts.
+        // `peek` adds no check to the commit, which could not check the records of all mounts.
         if let Some(value) = view.peek(&key).await? {
             return Ok(<MountRecord as logical::Parse>::parse(&key, value)?.local);
         }

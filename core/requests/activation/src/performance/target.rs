@@ -4,6 +4,9 @@
 //! needs several commits, or changes something that the memory holds.
 //!
 //! A *stage* is a change set that needs several commits.
+//!
+//! A stage is *marked* once the secondary has stored all of it. The receiver must then apply it,
+//! even after a crash.
 
 use std::{collections::BTreeSet, mem, sync::Arc};
 
@@ -89,8 +92,11 @@ impl Target for Secondary {
         committed.inspect_err(|error| self.abandon_set(error))
     }
 
-    /// The first copy also deletes the tokens, leases and local mounts. They refer to policies and
-    /// namespaces that the cluster no longer has.
+    /// Reports whether a full copy deletes an entry that the primary lacks. That holds for all keys
+    /// except those of the secondary's own role, link and position.
+    ///
+    /// The receiver asks about local keys only during the first copy. That copy thus also deletes
+    /// the tokens, leases and local mounts, which refer to policies and namespaces that are gone.
     fn is_replicated(&self, key: &str, _: bool) -> bool {
         !key.starts_with(OWN_RECORDS) || key == sys::SHARED_FILTERS
     }
@@ -105,7 +111,9 @@ impl Target for Secondary {
     }
 
     fn accepts(&self, change: &Change) -> bool {
-        // The last settings of a removed mount may be needed to revoke its leases.
+        // Writes of mount data always apply, because the last settings of a removed mount may be
+        // needed to revoke its leases. Other changes are skipped if they lie in a removed mount or
+        // namespace.
         (change.value.is_some() && mount::keys::class_of_data(&change.key).is_some())
             || self.set.lock().removed.as_ref().is_none_or(|it| !it.has_data_at(&change.key))
     }
@@ -135,7 +143,8 @@ impl Target for Secondary {
         let set = mem::take(&mut *self.set.lock());
         let Some(active) = &self.active else { return };
 
-        // The activation stays paused until the next one replaces it.
+        // After the first copy, or with `needs_reload`, the memory is not updated key by key.
+        // Requests stay paused until the next activation has loaded everything again.
         if set.needs_reload || !self.has_data() {
             return active.gate.invalidate(Invalidation::NewRole);
         }

@@ -73,6 +73,7 @@ async fn with_differences(
     let obstacles = details.problems.into_iter().filter(|problem| problem.code == "not-ready");
     let mut in_body = Vec::new();
     let mut differences = Vec::new();
+    // `id` is `None` on a secondary, whose own problems have no `secondary_id`.
     for problem in obstacles.chain(details.warnings) {
         if problem.secondary_id.as_deref() != id {
             continue;

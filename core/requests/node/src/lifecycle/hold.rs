@@ -99,7 +99,8 @@ pub(crate) async fn begin(facts: &Facts, archives: &Archives, active: &Active) -
         tracing::warn!("{reason}");
     }
 
-    // A cluster that is being promoted has the latest epoch, so it asks only its former primary.
+    // A DR primary with an unfinished change of role is being promoted. It has the latest epoch, so
+    // it asks only its former primary.
     let is_just_promoted = Role::read(&active.begin(), Kind::Dr).await?.unfinished.is_some();
     if active.roles.is_primary(Kind::Dr) && restored.is_none() {
         reasons.succession =
@@ -133,6 +134,8 @@ async fn find_restored(archives: &Archives, active: &Active) -> Result<Option<Re
 async fn has_hold_flag(facts: &Facts, active: &Active) -> Result<bool> {
     let Some(flag) = *facts.hold_flag.lock() else { return Ok(false) };
     let is_secondary = active.roles.is_dr_secondary();
+    // This node has served under the flag, and the cluster is a DR secondary now. That ends the
+    // flag, and the stored release ends it on the other nodes too.
     if flag.has_served && is_secondary {
         store_release(active, Release::Flag).await?;
         *facts.hold_flag.lock() = None;

@@ -76,7 +76,8 @@ impl Node {
             witness::refuse(&self.facts, "it cannot be initialized; initialize another node")?;
             self.refuse_beside_self_initialization()?;
 
-            // Otherwise this node would create a second cluster for its HA lock.
+            // Another node may have initialized the shared storage since this node was started.
+            // Without this read, this node would create a second Raft cluster for its HA lock.
             if self.facts.lock_storage().is_some() {
                 self.find_initialization().await?;
             }
@@ -249,7 +250,8 @@ impl Node {
         Cleanup::remove_marker_in(&transaction, self.require_marker(cleanup).await?);
         let Err(error) = active.commit(transaction).await else { return Ok(()) };
 
-        // A missing marker proves no takeover, because the commit may have taken effect.
+        // If another server has replaced the marker, that is the more useful error. A missing
+        // marker proves no takeover, because the failed commit may have taken effect.
         if matches!(Cleanup::interrupted(self.facts.storage.as_ref()).await, Ok(Some(_))) {
             self.require_marker(cleanup).await?;
         }

@@ -67,8 +67,9 @@ impl Node {
         }
     }
 
-    /// Makes this node the only one that writes, if the storage does not fence writes itself. The
-    /// caller has just acquired the HA lock.
+    /// Opens the write gate, which makes this node the only one that writes. Then empties the cache
+    /// and finishes an interrupted restore. Does nothing if the storage needs no gate, because it
+    /// fences writes itself. The caller has just acquired the HA lock.
     pub(crate) async fn open_write_gate(&self) -> Result<()> {
         if !self.facts.store.has_gate() {
             return Ok(());
@@ -111,7 +112,8 @@ impl Node {
         acquired.ok_or_else(|| Error::unavailable(why, "the HA lock is held"))
     }
 
-    /// Waits before the next attempt to become active.
+    /// Waits before the next attempt to become active. After a step-down, the node uses this time
+    /// to finish the release of its lock.
     async fn pause_competing(&self, pause: Duration) {
         let end = sleep(pause);
         if pause == STEP_DOWN_PAUSE {
@@ -136,7 +138,8 @@ impl Node {
         }
     }
 
-    /// Activates the node if it gets the HA lock in one attempt.
+    /// Activates the node if it gets the HA lock in one attempt. Also returns `Ok` if the node
+    /// stays a standby, because another node holds the lock or should get it first.
     async fn try_to_lead(&self, unsealed: &Arc<Unsealed>) -> Result<()> {
         let Some(held_lock) = self.acquire_lock(unsealed).await? else {
             let has_failed = false;

@@ -93,7 +93,8 @@ impl Node {
             Ok(Some(saved)) if archives.undo_leaves_hold(active, Arc::clone(archive)).await? => {
                 Some(saved.undo_by_restore() + RELEASE_HOLD)
             }
-            // The operator's policy may not allow a forced restore.
+            // The snapshot keeps the keys, so the advice names a restore without force. The
+            // operator's policy may not allow a forced one.
             Ok(Some(saved)) if losses.keeps_keys && !restore.is_forced => {
                 Some(saved.undo_or_offline("operator snapshot restore"))
             }
@@ -233,6 +234,7 @@ impl Node {
         match marked {
             Err(barrier::Error::Storage(error)) if error.maybe_applied => Err(unconfirmed(error)),
             Err(error) => Err(not_restored(translate(error))),
+            // If the marker cannot be read, the restore counts as unfinished.
             Ok(()) if self.archives.has_unfinished_restore().await.unwrap_or(true) => {
                 let text = "the restore was interrupted; the server finishes it as soon as it can \
                             write to the storage, and serves no requests until then; see its log";
@@ -273,6 +275,9 @@ impl Node {
         self.facts.store.expect_restore();
         let marked = stage.mark(self.facts.storage.as_ref(), active).await;
 
+        // Without checks and without a write gate, nothing stops an unconfirmed write of the marker
+        // from taking effect later. After this note, the node deletes the marker and so cancels the
+        // restore.
         if matches!(&marked, Err(barrier::Error::Storage(error)) if error.maybe_applied)
             && !self.facts.storage.capabilities().checks
             && !self.facts.store.has_gate()

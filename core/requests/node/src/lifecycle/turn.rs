@@ -84,8 +84,12 @@ impl Node {
         lock_cluster::check_id_for_older_node(&self.facts, unsealed).await
     }
 
-    /// Returns the record of the last active node, unless the lock of this node excludes that node.
-    /// A node of an older release answers no questions, so it is no rival either.
+    /// Returns the record of the last active node if that node may be a rival. This process is no
+    /// rival, and neither is a node that is known to have the same lock. Releases up to 0.5.0 store
+    /// no `lock` and answer no questions, so their nodes are no rivals either.
+    ///
+    /// If the record cannot be read, a rival in the last record that this node has read still
+    /// counts.
     async fn rival(&self, unsealed: &Unsealed) -> Result<Option<Record>> {
         let is_rival = |record: &Record| {
             record.node != self.facts.id

@@ -133,6 +133,8 @@ impl Node {
     async fn load_seals(&self) -> Result<()> {
         self.await_committed_writes().await;
 
+        // An interrupted restore may have replaced only some of the records, so it is finished
+        // first.
         let finished = if self.facts.store.has_gate() {
             replace::finish_in_turn(&self.facts.store, &self.lock, self.facts.cache.as_deref())
                 .await

@@ -68,7 +68,10 @@ impl Cleanup {
         }
 
         if !older_keys.is_empty() {
-            // The keys of another server's attempt must not count as older data.
+            // The keys of another server's attempt must not count as older data, which a cleanup
+            // keeps. So an older key must be in both scans, and there are none if the second scan
+            // finds a keyring. The seal records of this attempt replace older ones, and do not
+            // count either.
             let again = scan_keys(storage).await.map_err(storage_error)?.own;
             older_keys.retain(|key| !again.contains(KEYRING) && again.contains(key));
             older_keys.retain(|key| records.iter().all(|record| record.key() != key));
@@ -148,8 +151,13 @@ impl Cleanup {
         apply(storage, &checks, &last.map(delete)).await.map(drop)
     }
 
-    /// Returns checks that the marker and the seal records stay unchanged, if they belong to this
-    /// initialization. Another server may have initialized the same storage in the meantime.
+    /// Returns checks that prove that the stored data belongs to this initialization. Returns
+    /// `None` if it does not, because another server may have initialized the same storage in the
+    /// meantime.
+    ///
+    /// If the marker is that of this initialization or of its cleanup, the marker alone is checked.
+    /// If the marker is missing, the seal records must be those of this initialization. A cleanup
+    /// that knows no seal records then returns `None`.
     async fn own_records(&self, storage: &dyn Storage) -> Result<Option<Vec<Check>>> {
         let mut checks = Vec::new();
         for record in &self.records {

@@ -51,7 +51,8 @@ impl Node {
             // On a copy of a storage, the record may still name the active node of the original.
             let record = record.filter(|record| !original::is_copied(unsealed, record));
 
-            // After a node has stepped down, the record is still its own until another node is active.
+            // An active node reports only its own record, and a standby only that of another node.
+            // After a step-down, the record still names this node until another one is active.
             Ok(match record.filter(|record| is_active == (record.node == self.facts.id)) {
                 Some(Record { api_addr, cluster_addr, since, .. }) if is_active => {
                     Leader::ThisNode { since, api_addr, cluster_addr }

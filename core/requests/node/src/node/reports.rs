@@ -122,6 +122,7 @@ impl Node {
         let mut checks = self.facts.checks.lock();
         let failures = checks.storage.as_ref().map_or(0, |(failures, _)| *failures);
         let error = result.as_ref().err().filter(|error| error.kind != ErrorKind::Unsupported);
+        // An outage of the storage has ended, which may have caused the failed reload.
         if failures > 0 && error.is_none() {
             checks.has_failed_reload = false;
         }

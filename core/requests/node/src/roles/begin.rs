@@ -5,6 +5,8 @@
 //!
 //! The *stream* numbers the commits of an activation for standbys and secondaries. A *marked stage*
 //! is a large change set that a secondary has received completely, but has not applied completely.
+//!
+//! A *departure* is the change of role in which a secondary leaves its primary, and keeps the data.
 
 use std::sync::Arc;
 
@@ -27,7 +29,8 @@ use super::{
 /// What the roles demand of the log of commits.
 #[derive(Clone, Copy, Eq, PartialEq)]
 struct LogNeeds {
-    /// The widest class of keys that the cluster itself may write.
+    /// The widest class of keys that the cluster itself may write: `Private` on a DR secondary,
+    /// `Local` on a performance secondary, and otherwise `Shared`.
     writable: Class,
     /// Whether another cluster may follow this one.
     is_source: bool,
@@ -133,7 +136,8 @@ async fn prepare_role(
     let mut role = Role::read(&transaction, kind).await?;
 
     match role.unfinished {
-        // A DR secondary loads none of the data. It stays available even if its storage is full.
+        // Only a performance secondary must finish a marked stage now, because it loads the data. A
+        // DR secondary loads none, and so stays available even if its storage is full.
         None if role.mode == Mode::Secondary && kind == Kind::Performance => {
             recover_stage(barrier, log, settings, kind).await?;
         }

@@ -119,6 +119,8 @@ impl Handover {
                     history.store(root, &name)?;
                 }
             }
+            // This cluster rejects the schedule. The schedule is dropped, and the handover
+            // continues.
             Err(error) if error.code == Code::InvalidRequest => {
                 tracing::warn!(schedule = name, %error, "a snapshot schedule has not moved");
             }

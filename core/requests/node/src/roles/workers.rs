@@ -101,6 +101,8 @@ async fn release_log(active: Arc<Active>, node: Weak<Node>) -> Result<StepResult
     for kind in Kind::ALL {
         for id in links.secondary_ids(kind).await? {
             let needs = active.replication.progress(kind, &id).needs_log_after();
+            // `needs` is `None` for a secondary that has not connected in this activation. It may
+            // need any record, so 0 keeps them all.
             applied = applied.min(needs.unwrap_or(0));
         }
     }

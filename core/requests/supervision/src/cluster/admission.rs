@@ -133,7 +133,8 @@ pub(crate) async fn admit(
     let id = node.id.clone();
     let candidate = replacement::make_room(facts, &node, candidate).await?;
     let added = clustered.add(member_op(), node, candidate).await;
-    // After any other error, the node may be a member. The secret must then end with its removal.
+    // A conflict means that the node was not added. After any other result it may be a member. Its
+    // ID is then noted, so that its removal invalidates the secret.
     let is_refused = added.as_ref().is_err_and(|error| error.kind == ErrorKind::Conflict);
     if !is_refused && let Some(issued) = &mut Admissions::of(active).secret.lock().await.issued {
         issued.members.insert(id);

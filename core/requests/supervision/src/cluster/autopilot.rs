@@ -59,7 +59,8 @@ pub async fn run(active: Arc<Active>, facts: Weak<Facts>) -> Result<StepResult> 
         let Some(facts) = facts.upgrade() else { return Ok(StepResult::Done) };
         let members = make_changes(&facts, &active, previous.committed).await?;
 
-        // On a slow link, a member would never reach an index that rises with each check.
+        // The required index stays the same until all members that await a vote have reached it. On
+        // a slow link, a member would never reach an index that rises with each check.
         let is_behind = |state: &MemberState| state.member.last_index < Some(previous.committed);
         if !members.iter().any(|state| awaits_vote(state) && is_behind(state)) {
             return Ok(StepResult::Repeat);

@@ -47,6 +47,7 @@ pub(crate) fn lacks_vote(facts: &Facts) -> bool {
     let fingerprint = cluster.this_node().fingerprint;
     let members = facts.members.load();
     let this = members.iter().find(|member| member.node.fingerprint == fingerprint);
+    // A node that is no member yet lacks its vote too.
     this.is_none_or(|this| !this.voter && this.candidate == Candidate::Voter)
 }
 
@@ -65,8 +66,9 @@ pub async fn check_id(facts: &Facts) -> Result<()> {
     }
 }
 
-/// Works like [`check_id`] if the last active node has release 0.5.0, which answers no questions. The
-/// caller holds the HA lock.
+/// Calls [`check_id`] if the last active node has release 0.5.0 or older. Such a node answers no
+/// questions, so only the ID shows whether it has the same lock. There is no check if the key
+/// holders have authorized this node to replace the lock cluster. The caller holds the HA lock.
 pub async fn check_id_for_older_node(facts: &Facts, unsealed: &Unsealed) -> Result<()> {
     if follows_older_node(unsealed) && !unsealed.may_replace_lock.load(Ordering::Relaxed) {
         return check_id(facts).await;
@@ -74,7 +76,8 @@ pub async fn check_id_for_older_node(facts: &Facts, unsealed: &Unsealed) -> Resu
     Ok(())
 }
 
-/// Reports whether the last active node has release 0.5.0.
+/// Reports whether the last active node has release 0.5.0 or older. Those releases store no `lock`
+/// in their record.
 fn follows_older_node(unsealed: &Unsealed) -> bool {
     unsealed.sharing.last_record().is_some_and(|record| record.lock.is_none())
 }

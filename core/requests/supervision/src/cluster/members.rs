@@ -56,5 +56,7 @@ pub fn failure_tolerance(members: &[MemberState]) -> usize {
     let healthy = || voters().filter(|state| state.healthy);
     let unsealed = healthy().filter(|state| state.is_unsealed && !state.is_witness).count();
     let majority = voters().count() / 2 + 1;
+    // Example: with 5 healthy voters of which 2 are unsealed, the majority allows 2 failures. But
+    // one unsealed voter must remain, so the result is 1.
     healthy().count().saturating_sub(majority).min(unsealed.saturating_sub(1))
 }

@@ -134,7 +134,8 @@ async fn change(sys: &Services, cx: Context<'_>, id: &str, change: MemberChange)
     let found = members.iter().map(|state| &state.member).find(|member| member.node.id == id);
     let is_done = match (found, change) {
         (None, MemberChange::Remove) => {
-            // A recovery of the lock may have dropped the member, which could then join again.
+            // A recovery of a Raft lock may have dropped the member, which could then join again.
+            // The removal still runs, because it also forbids that.
             if sys.part::<Facts>()?.lock_storage().is_some() {
                 autopilot::change_member(&*sys.part()?, &*sys.part()?, id, change).await?;
             }

@@ -82,7 +82,9 @@ impl Checks {
         let earlier = self.lock_failures.take().filter(|failures| failures.contains(&start));
         let first = earlier.map_or_else(Instant::now, |failures| failures.start);
 
-        // A call that hangs takes as long the next time.
+        // The series continues if the next attempt begins within this range. The range allows for
+        // the duration of this attempt once more, because a call that hangs takes as long the next
+        // time.
         self.lock_failures = Some(first..Instant::now() + start.elapsed() + FAILED_ACTIVATION);
     }
 

@@ -22,7 +22,8 @@ pub enum Depth {
 pub struct ProbeProgress {
     /// The part of the profile that the rounds find out.
     pub results: Profile,
-    /// The request in the last response to a heartbeat of this standby.
+    /// The request for probes that the active node has last sent to this standby, in the response
+    /// to a heartbeat.
     pub heard: ProbeRequest,
     /// Minimum depth of the next round. It completes a round that was cancelled or has failed.
     pub(crate) owed: Depth,

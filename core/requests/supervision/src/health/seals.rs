@@ -69,8 +69,8 @@ pub async fn watch(proofs: Weak<SealProofs>, barrier: Barrier) {
 /// Returns a warning for each seal whose key is not the stored one.
 pub(super) fn key_conditions(facts: &Facts) -> Vec<Finding> {
     let mut keys = facts.protection.key_mismatches();
-    // A standby reports a retired key in its readiness, so it warns here only of other keys. The
-    // active node stores its own key unless that is retired, so it warns only of retired keys.
+    // A standby keeps only the keys that are not retired, because its readiness reports the retired
+    // ones. The active node keeps only the retired keys, because it stores any other key itself.
     keys.retain(|key| key.is_retired == facts.as_standby().is_none());
     keys.iter().map(|it| Fault::SEAL_KEY.about(format!("Seal {}", it.seal), &it.message)).collect()
 }

@@ -89,7 +89,8 @@ pub async fn watch(facts: Weak<Facts>) {
 
         let should_yield = match extent {
             Extent::Own => true,
-            // No node that cannot read becomes active, so the role does not go back and forth.
+            // Without a known successor, the node steps down only if it cannot read the storage.
+            // Such a node cannot become active again, so the role does not go back and forth.
             Extent::Unknown => fault == Fault::STORAGE_UNREACHABLE && !can_read(&facts).await,
             Extent::Shared => false,
         };
@@ -105,7 +106,8 @@ pub async fn watch(facts: Weak<Facts>) {
 
 /// Steps down, and remembers the outage if this node cannot test it as a standby.
 fn step_down_for(facts: &Facts, fault: Fault) {
-    // A standby tests the gate with a small write, but large ones may be too slow for all nodes.
+    // A standby tests the gate with a small write, but large ones may be too slow for all nodes. So
+    // a stalled gate with unanswered writes (*in doubt*) counts as an outage without a test.
     let is_tested = TESTED_FAULTS.contains(&fault)
         && !(needs_gate_test(facts)
             && facts.store.gate().is_some_and(WriteGate::has_writes_in_doubt));
@@ -151,6 +153,7 @@ fn extent(facts: &Facts) -> Extent {
     let known_nodes = facts.checks.lock().succession.known_nodes;
     match best_standby(facts) {
         Some(Fitness::NotReady | Fitness::Ready) => Extent::Own,
+        // `known_nodes` includes this node, so the sum does too.
         Some(Fitness::Unable) if facts.current_standbys().len() + 1 >= known_nodes => {
             Extent::Shared
         }
@@ -191,7 +194,7 @@ pub(super) fn last_outage_condition(facts: &Facts) -> Option<Finding> {
 /// Reports whether another standby would replace this active node better than `standby`.
 pub fn is_outranked(facts: &Facts, standby: &HaNode) -> bool {
     let own = fitness(facts, standby);
-    // The answer for a non-voter would outlast its promotion.
+    // A non-voter is never outranked, because it would still remember that after its promotion.
     own < Fitness::Ready && facts.may_become_active(standby) && best_standby(facts) > Some(own)
 }
 

@@ -109,6 +109,7 @@ fn max_ttl_explains_default(active: &Profile, own: &Profile) -> bool {
     let [Some(active_max), Some(own_max)] = values(MAX_TTL) else { return false };
     let [active_default, own_default] = values(DEFAULT_TTL);
 
+    // True if the maximums differ, and the lower default equals the lower maximum.
     active_max != own_max && active_default.min(own_default) == Some(active_max.min(own_max))
 }
 
@@ -127,7 +128,8 @@ impl Comparison<'_> {
         self.found.push(Difference { kind, finding: fault.about(subject, message) });
     }
 
-    /// Adds what fails only on the candidate. Reports whether requests would fail.
+    /// Adds what fails only on the candidate. Reports whether requests would fail. A failing seal
+    /// of the candidate, or a difference of one of its standbys, does not count for that.
     fn add_failures(&mut self) -> bool {
         let Self { active, own, who, .. } = *self;
         for failure in own.failures_beyond(active) {

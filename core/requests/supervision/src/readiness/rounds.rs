@@ -230,6 +230,9 @@ impl Rounds {
                 Box::pin(self.run_round(is_fresh)).await;
             }
 
+            // A standby is late until it has answered the request `first` or a later one. Without
+            // `is_fresh`, it is enough that the standby has probed the same settings as this node
+            // (`tried`).
             let first = self.facts.probes.lock().results.asked;
             let is_late = |standby: &HaNode| {
                 let own = self.facts.probe_results();
@@ -260,7 +263,8 @@ pub async fn watch(rounds: Weak<Rounds>) {
         // No caller has demanded this round.
         rounds.run_round(false).await;
         last_round = Instant::now();
-        // A series of new mounts must not keep the node busy with probes.
+        // The pause grows by four times the duration of the round, up to `PERIOD`. A series of new
+        // mounts must not keep the node busy with probes.
         Next::After(TICK + (start.elapsed() * 4).min(PERIOD))
     })
     .await;
@@ -269,6 +273,7 @@ pub async fn watch(rounds: Weak<Rounds>) {
 /// Returns the first request of an active node. The requests of two nodes must differ, so they begin
 /// at random, far from an overflow.
 fn first_request() -> ProbeRequest {
+    // The value lies between 1 and 2^20.
     let random = || 1 + (u32::from_be_bytes(crypto::random::bytes()) >> 12);
     ProbeRequest { fresh_rounds: random(), scans: random() }
 }
@@ -308,7 +313,8 @@ fn summarize(outcomes: &[Outcome]) -> Profile {
     let mut profile = Profile::default();
     let mut tried = Vec::new();
     for Outcome { kind, subject, revision, verdict } in outcomes {
-        // The audit stanzas of two nodes may differ.
+        // An audit device without a revision comes from an `audit` stanza. The digest leaves it
+        // out, because the stanzas of two nodes may differ.
         if *kind != DifferenceKind::Audit || !revision.is_empty() {
             tried.push(format!("{kind} {subject} {revision}"));
         }

@@ -57,6 +57,7 @@ struct Answer {
 pub(super) async fn is_founder(facts: &Facts, rule: FounderRule) -> Result<bool> {
     let join = &facts.settings.join;
     let Some(first) = join.targets.first() else { return Ok(true) };
+    // A node with a ticket has enrolled in an existing cluster. A non-voter cannot lead a new one.
     if first.contact.ticket().is_some() || first.candidate == Candidate::NonVoter {
         return Ok(false);
     }

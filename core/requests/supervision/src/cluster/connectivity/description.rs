@@ -32,7 +32,8 @@ pub(super) struct Description {
     is_renewal_refused: bool,
     /// Why the storage of the node cannot store writes or lead.
     storage_problem: Option<String>,
-    /// All conditions of the node. Older versions send and read only the three fields above.
+    /// All conditions of the node. Older releases send and read only `has_split_brain`,
+    /// `is_renewal_refused` and `storage_problem`.
     conditions: Option<Vec<Finding>>,
     pub(super) time: Option<Timestamp>,
     /// Index of the last write that the node has applied.

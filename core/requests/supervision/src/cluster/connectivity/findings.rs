@@ -100,13 +100,15 @@ pub(super) fn check_heartbeat(
     };
 
     let readiness = standbys::readiness_of(facts, heartbeat);
-    // Only the names of these settings matter here, so an empty profile is enough.
+    // The *essential* settings are those that older releases compare too. Only their names matter
+    // here, so an empty profile is enough.
     let essential = compat::heartbeat_settings(facts, &Profile::default());
     for difference in &readiness.differences {
         let is_warning = match difference.kind {
             // The addresses of the nodes must differ, so the node itself has no problem.
             DifferenceKind::Issuer => true,
-            // Scripts change the other settings node by node, and run this test in between.
+            // A setting that is not essential causes only a warning. Scripts change such settings
+            // node by node, and run this test in between.
             DifferenceKind::Setting => !essential.contains_key(&difference.finding.subject),
             DifferenceKind::Seal | DifferenceKind::AuditStanza | DifferenceKind::Outage => false,
             // A non-voter cannot become active, so it needs no plugins and databases.

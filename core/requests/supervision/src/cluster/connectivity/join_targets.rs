@@ -101,7 +101,8 @@ pub(super) async fn test_join_targets(
 ) -> Tested {
     let JoinAddresses { mut addresses, mut notes } = join_addresses(facts).await;
 
-    // A sealed node does not tell its cluster. It may be a member under another name.
+    // A sealed node does not tell its cluster, so it may be a member under another name. `unnamed`
+    // has the roles of the members whose API address is in no `retry_join` block.
     let is_in_retry_join =
         |member: &NodeConnection| addresses.iter().any(|it| it.url == member.node.api_address);
     let unnamed: Vec<_> =
@@ -135,6 +136,7 @@ pub(super) async fn test_join_targets(
         let mut tested =
             NodeConnection { node, role: NodeRole::Outside, ..NodeConnection::default() };
         check(&mut tested, answer, own_id.as_deref(), &unnamed);
+        // An address without a finding leads to a member, which the report lists already.
         if !tested.findings.is_empty() {
             outside.push(tested);
         }
@@ -203,6 +205,7 @@ fn check(
     };
 
     tested.sealed = status.sealed;
+    // A sealed node is no problem if an unnamed member has its role, because it may be that member.
     let role = if status.witness { NodeRole::Witness } else { NodeRole::Sealed };
     if !status.initialized || (status.sealed && !unnamed.contains(&role)) {
         tested.add_transient(Fault::NOT_JOINED.because(

@@ -179,8 +179,10 @@ fn survival(nodes: &[NodeConnection], take_over: TakeOver) -> Survival {
     let voters = nodes.iter().filter(|it| is_voter(it)).count();
     let working =
         || nodes.iter().filter(|it| it.connection_error.is_none() && it.role != NodeRole::Outside);
+    // One of the candidates is the active node, so it does not count.
     let standbys = working().filter(|it| is_candidate(it)).count().saturating_sub(1);
-    // Without voters, no majority limits the number.
+    // These are the working voters beyond a majority. Without voters, no majority limits the
+    // number.
     let spare_voters = match voters {
         0 => usize::MAX,
         _ => working().filter(|it| is_voter(it)).count().saturating_sub(voters / 2 + 1),

@@ -17,8 +17,12 @@ const HEARTBEAT_POLL: Duration = Duration::from_millis(50);
 /// Time in which a member must answer to keep its place.
 const PROBE_MAX: Duration = Duration::from_secs(3);
 
-/// Prepares the admission of a node, and returns whether it may vote. Removes a member with the same
-/// ID if that does not respond. Does nothing unless the cluster is a lock cluster.
+/// Prepares the admission of a node, and returns whether it may vote. Does nothing unless the
+/// cluster is a lock cluster.
+///
+/// A *namesake* is a member with the ID of the node, but with another key. This function removes a
+/// namesake that does not respond. If the namesake stays, the result is still `Ok`, and the
+/// caller's `add` then fails with a conflict.
 pub(crate) async fn make_room(
     facts: &Facts,
     node: &NodeIdentity,
@@ -35,7 +39,9 @@ pub(crate) async fn make_room(
         |it: &Member| it.node.id == node.id && it.node.fingerprint != node.fingerprint;
     let Some(former) = members.into_iter().find(is_namesake) else { return Ok(candidate) };
 
-    // A standby of an older release has not proved its storage.
+    // The namesake stays if it still responds, or if the joining node has release 0.5.0 or older.
+    // Such a node sends no `lock_fingerprint`. It also sends heartbeats without proving that it
+    // uses the storage of this node, so it may run on a copy.
     if standby.lock_fingerprint.is_none() || is_running(clustered, &former).await {
         return Ok(candidate);
     }
@@ -76,7 +82,8 @@ async fn await_heartbeat(facts: &Facts, node: &NodeIdentity) -> Result<HaNode> {
     )))
 }
 
-/// Reports whether a member responds. The leader knows no contact with one that it has just added.
+/// Reports whether a member responds. The leader has no time of last contact for a member that it
+/// has just added, so a member that seems silent is probed too.
 async fn is_running(clustered: &dyn ClusteredStorage, member: &Member) -> bool {
     member.leader
         || responds(member)

@@ -66,6 +66,7 @@ impl NodeCaller for NetworkCaller {
                 let body = Limited::new(response.into_body(), INQUIRY_BYTES_MAX).collect().await;
                 Ok(body.map_err(|error| NoAnswer::Silent(error.to_string()))?.to_bytes())
             }
+            // An older release lacks the path. Its active node returns 400, and its standby 421.
             StatusCode::BAD_REQUEST => Err(NoAnswer::OlderActiveNode),
             StatusCode::MISDIRECTED_REQUEST => Err(NoAnswer::OlderStandby),
             status => Err(NoAnswer::Silent(format!("{address} answered with status {status}"))),

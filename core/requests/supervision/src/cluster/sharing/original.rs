@@ -156,6 +156,7 @@ fn is_search_over(unsealed: &Unsealed) -> bool {
     }
 
     let known = sharing.known.lock();
+    // This node has been active, and has searched for longer than a failover of an original takes.
     let is_own_cluster = known.has_been_active && sharing.unsealed_at.elapsed() > ABSENCE_MAX;
     known.proven_node.is_some()
         || is_own_cluster
@@ -205,7 +206,8 @@ async fn compare_storage(
         return;
     };
 
-    // This node may have been left with the former primary of its database for a while.
+    // If the heartbeat has arrived since, the storage is no copy. This node may have been left with
+    // the former primary of its database for a while.
     if known.missing.is_in(facts.storage.as_ref()).await == Ok(true) {
         search.set(SearchResult::NothingYet);
     } else {
@@ -213,8 +215,12 @@ async fn compare_storage(
     }
 }
 
-/// Records that the storage lacks a heartbeat of an active node. After the search, this node cannot
-/// tell which of the two has the copy.
+/// Records the active node at `address` as the original, because the storage of this node lacks its
+/// heartbeat. Does nothing in three cases:
+///
+/// - That node knows itself to be on a copy.
+/// - The search has ended, so this node cannot tell which of the two has the copy.
+/// - The storage names no running cluster, for example after the restore of a snapshot.
 pub(super) async fn note_missing_heartbeat(
     facts: &Facts,
     unsealed: &Unsealed,

@@ -71,6 +71,7 @@ pub async fn confirm(
 /// Reports whether a standby may redirect clients to the node in a record, which it cannot ask. Only
 /// the heartbeats of that node can then show that the storage is no copy.
 pub async fn may_redirect(facts: &Facts, unsealed: &Unsealed, record: &Record) -> bool {
+    // Releases up to 0.5.0 store no `lock`. Their heartbeats are random text, which proves nothing.
     if record.lock.is_none() || is_trusted(facts, unsealed, record) {
         return true;
     }

@@ -41,7 +41,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(15);
 const LATE_ANSWER_WAIT: Duration = Duration::from_millis(250);
 /// Time for which a lost contest suggests that another node has another lock.
 const CONTEST_MEMORY: Duration = Duration::from_secs(60);
-/// Time after its unseal in which a node has got its lock without waiting for another holder.
+/// A node that gets its lock within this time after its unseal has not waited for another holder.
 const FREE_LOCK_MAX: Duration = Duration::from_secs(1);
 /// Maximum random part of the pause after a lost contest.
 const BACK_OFF_MAX: Duration = Duration::from_secs(30);
@@ -131,6 +131,8 @@ async fn watch_heartbeat(facts: &Facts, suspicion: Suspicion) -> Presence {
                 return Presence::Active;
             }
             Ok(Some(entry)) => {
+                // A value that cannot be parsed has no time: a standby or a release up to 0.5.0 has
+                // written it. Under suspicion, only `SILENCE_MAX` then ends the wait.
                 let is_old = match Heartbeat::parse(&entry.value) {
                     Some(heartbeat) => age(facts, &heartbeat) > age_max,
                     None => suspicion == Suspicion::None,
@@ -139,7 +141,8 @@ async fn watch_heartbeat(facts: &Facts, suspicion: Suspicion) -> Presence {
                     break;
                 }
             }
-            // The active node cannot write during an outage of the storage.
+            // The active node cannot write during an outage of the storage. So the silence is
+            // measured again from now, and the age of the heartbeat no longer counts.
             Err(_) if suspicion == Suspicion::OtherLock => {
                 unchanged_since = Instant::now();
                 age_max = Duration::MAX;
@@ -149,6 +152,7 @@ async fn watch_heartbeat(facts: &Facts, suspicion: Suspicion) -> Presence {
         sleep(POLL).await;
     }
 
+    // The caller asks the node at the same time. This pause lets a late answer win.
     sleep(if suspicion == Suspicion::None { LATE_ANSWER_WAIT } else { POLL }).await;
     Presence::Gone
 }

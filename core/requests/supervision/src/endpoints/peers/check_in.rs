@@ -55,7 +55,8 @@ async fn check_in(sys: &Services, cx: Context<'_>, request: Envelope) -> Result<
     let cluster = addressed_cluster(sys, &request).await?;
     let (mut record, ()) = authenticate(cx, &cluster, &request, CHECK_IN).await?;
 
-    // The active node may have failed between the admission and its commit.
+    // The active node may have failed after `admit` has added the member, but before it has stored
+    // the record. The check-in then completes the record.
     let member = cluster.member(&request.id);
     let lacks_fingerprint = member.is_some() && record.fingerprint.is_none();
     if lacks_fingerprint {
@@ -148,8 +149,10 @@ async fn authenticate<T: DeserializeOwned>(
     let is_outside = if cluster.has_clustered_storage() {
         !record.is_member(cluster) && !record.is_joining(cx.now)
     } else {
-        // The nodes of a shared storage keep their certificates when the HA lock is added or created
-        // anew. Release 0.5.0 records no removals, so a former member whose ID is gone counts as one.
+        // The nodes of a shared storage keep their certificates when the HA lock is added or
+        // created anew. So a former member that is gone counts as removed only without
+        // `may_rejoin_lock`. Release 0.5.0 does not store that flag, so under it each such member
+        // counts as removed.
         let is_gone = record.fingerprint.is_some() && cluster.member(&request.id).is_none();
         is_gone && !record.may_rejoin_lock
     };

@@ -283,7 +283,9 @@ fn check_id_is_free(
     old: Option<&NodeRecord>,
 ) -> Result<()> {
     let id = &new.node.node_id;
-    // A machine with the same address replaces an earlier one that has failed.
+    // A machine with the same API address replaces an earlier one that has failed. A record with
+    // another address blocks the ID while its node can still join. If the cluster has no list of
+    // members, such a record always blocks the ID.
     let blocks = |old: &NodeRecord| {
         old.node.api_addr != new.node.api_addr
             && (cluster.members.is_none() || old.is_joining(new.enrolled_at))
@@ -302,7 +304,8 @@ fn check_id_is_free(
 
 /// Fails if another node of the cluster has the API address or the cluster address of a new node.
 fn check_address_is_free(cluster: &ClusterState, node: &NewNode) -> Result<()> {
-    // The heartbeat of a standby is still listed for a while after its removal from the storage.
+    // The API addresses of standbys count only if the cluster has no list of members. The heartbeat
+    // of a standby is still listed for a while after its removal from the members.
     let running = cluster.nodes.iter().filter(|it| it.active || cluster.members.is_none());
     let others = cluster.members.iter().flatten().filter(|member| member.id != node.node_id);
     let mut taken = running.map(|it| &it.api_address).chain(others.map(|member| &member.address));

@@ -56,7 +56,8 @@ impl Issued {
     /// Reports whether this certificate has these names and this lifetime, and is in the first third
     /// of that lifetime.
     fn is_current(&self, names: &[String], ttl: Duration, now: Timestamp) -> bool {
-        // The age is negative if the clock of an earlier active node was ahead.
+        // The age is negative if the clock of an earlier active node was ahead. A certificate from
+        // the future stays only if it is less than `JOIN_TIME_MAX` and a third of `ttl` ahead.
         let age = now.duration_since(self.issued_at);
         let is_fresh = age.unsigned_abs() < ttl / 3 && age > -JOIN_TIME_MAX;
         is_fresh && self.names == names && self.ttl_seconds == ttl.as_secs()
