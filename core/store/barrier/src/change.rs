@@ -39,6 +39,8 @@ impl Barrier {
     /// Adds the keyring in memory to a transaction, if the stored one is missing or cannot be
     /// decrypted. Only the active node is sure to have all keys, so the transaction needs its claim.
     pub async fn repair_keyring(&self, transaction: &Transaction) -> Result<()> {
+        // The entry is read before `refresh` tests it. The repair checks this version, so it cannot
+        // replace a keyring that was stored after the test.
         let stored = self.inner.store.get(KEYRING).await;
         match self.refresh().await {
             Err(Error::NotInitialized | Error::WrongRootKey) => {}
@@ -73,6 +75,8 @@ impl Barrier {
     /// Opens a second barrier on a copy of this barrier's store. The copy may have a newer keyring
     /// or root key. Does not wait for the store of this barrier. Sealing affects only one of the two.
     pub async fn open_copy(&self, copy: Store) -> Result<Self> {
+        // The empty entry differs from each stored keyring, so `refresh` decrypts the keyring of
+        // the copy.
         let unread = Entry { value: Bytes::new(), version: Version::NONE };
         let barrier = Self::from_parts(copy, Keyring::clone(&*self.keyring()?), unread);
         barrier.refresh().await?;

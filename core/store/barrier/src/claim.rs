@@ -5,8 +5,9 @@
 //! a write after its caller has timed out. A new activation therefore replaces the claim before it
 //! reads anything, and then all commits of older activations fail.
 //!
-//! The value has a [`Stamp`], a format byte and the [`Lineage`]. The oldest releases write only the
-//! first part. The stamp has a random owner ID, and a counter that reveals a rollback.
+//! The value has a [`Stamp`], a format byte and the [`Lineage`]. A claim of the oldest releases
+//! ends after the stamp, so its successor gets a new lineage. The stamp has a random owner ID, and
+//! a counter that reveals a rollback.
 
 use bytes::Bytes;
 use plugin_api::{Check, Entry, ErrorKind, Version};
@@ -126,13 +127,16 @@ impl Barrier {
         let last = writer.as_ref().map_or(old.into(), |writer| writer.last_renewal());
         let stamp = last.stamp;
 
-        // An earlier attempt may have succeeded although the storage did not confirm it.
+        // A stored claim with the same owner is this node's own: an earlier attempt may have
+        // succeeded although the storage did not confirm it. For the second case, see
+        // `ClaimWriter::may_replace_any`.
         let may_replace = |stored: Option<Stamp>| {
             stored.is_some_and(|stored| stored.owner == stamp.owner)
                 || writer.as_ref().is_some_and(|writer| writer.may_replace_any())
         };
 
-        // The claim is read first: a storage that rejects all writes would not report a takeover.
+        // The claim is read first: a storage that rejects all writes would not report a takeover. A
+        // missing or unreadable claim passes this test, and the check of the write decides.
         if writer.is_some() {
             let stored = self.find_claim(&old.key).await?.stamp;
             if !may_replace(stored.or(Some(stamp))) {
@@ -156,6 +160,7 @@ impl Barrier {
     /// Reports whether a claim (fencing token) is still stored, so no other node has taken over.
     pub async fn has_claim(&self, claim: &Claim) -> Result<bool> {
         let store = &self.inner.store;
+        // Only a `ClaimWriter` renews a claim. Without one, the claim keeps its first version.
         let Some(writer) = store.rollback.writer_of(claim) else {
             return store.holds(&claim.check()).await;
         };

@@ -26,7 +26,8 @@ pub(crate) fn detached<T: Send + 'static>(
 
     poll_fn(move |context| {
         let step = commit.poll(context);
-        // If each poll of the caller needs a permit, a task runs the commit without that wait.
+        // Some callers wait for their tenant's turn before each poll (see `fair`). Other tenants
+        // may wait for this commit, so it moves to a task once, at its first wait.
         if step.is_ready() || has_task || !fair::polls_need_permits() {
             return step;
         }

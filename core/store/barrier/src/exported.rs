@@ -1,4 +1,5 @@
-//! A copy of the keys of a barrier, with which another cluster decrypts what clients still hold.
+//! A copy of the keys of a barrier, with which another cluster decrypts the data that this barrier
+//! has encrypted for clients, such as batch tokens.
 
 use crypto::{Aead, Secret};
 

@@ -46,7 +46,8 @@ impl State {
         let later = match last_key {
             Some(last) => {
                 self.passed.clone_from(last);
-                // No key is between a text and this text with a NUL byte.
+                // `split_off` returns the keys from its argument on. With a NUL byte appended,
+                // these are exactly the keys after `last`.
                 self.kept.split_off(&format!("{last}\0"))
             }
             None => {

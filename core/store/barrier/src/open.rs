@@ -75,7 +75,7 @@ impl Barrier {
         }
 
         // Another node may do the recovery at the same time. That can cause two conflicts: one for
-        // the journal, and one for the change of the root key.
+        // the journal, and one for the change of the root key. So there are up to three attempts.
         for _ in 0..2 {
             match Self::try_open(store.clone(), root_key).await {
                 Err(Error::Conflict) if store.mode == Mode::Checked => {}

@@ -146,6 +146,7 @@ impl ParsedCache {
             return;
         }
 
+        // The slot of the same entry keeps its values of other types. Any other slot is replaced.
         let mut slot = match shard.remove(hash) {
             Some(slot) if slot.is_for(key, &from.identity) => slot,
             outdated => {

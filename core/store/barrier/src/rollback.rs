@@ -69,6 +69,7 @@ pub(crate) struct Evidence {
     /// Whether a rollback was noticed since the last call of [`Store::take_rollback`].
     has_rollback: AtomicBool,
     /// Whether a rollback was noticed since this process has last opened the commit log.
+    /// `History::append` reads and clears this flag.
     pub(crate) affects_log: AtomicBool,
 }
 
@@ -192,7 +193,9 @@ impl Store {
 impl Barrier {
     /// Protects the commits under a new claim against a rollback. The storage must have checks.
     pub async fn protect_claim(&self, claim: &Claim, options: RollbackOptions) -> Result<()> {
-        // This entry reveals a rollback to a claim of another series, such as that of an older release.
+        // Only claims of one *series* have comparable numbers (`stamp.rs`), and an older release
+        // begins a new series with each claim. So each series gets an entry. If this entry is
+        // missing later, the storage has returned to a state before the series.
         let store = &self.inner.store;
         let key = claim.stamp.series_key();
         if !matches!(store.get(&key).await, Ok(Some(_))) {

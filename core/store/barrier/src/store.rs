@@ -149,7 +149,8 @@ impl Store {
         }
     }
 
-    /// Tells the store where its storage keeps the data. A shared storage may remember deleted names.
+    /// Tells the store where its storage keeps the data. A shared storage may remember deleted
+    /// names, which slows its listings. So its journal gets fixed names (`journal/names.rs`).
     #[must_use]
     pub fn placed(mut self, placement: Placement) -> Self {
         self.wants_slots = placement == Placement::Shared && self.mode == Mode::Journaled;

@@ -46,8 +46,12 @@ impl Store {
 }
 
 impl Barrier {
-    /// Reports whether a restore of this entry needs stopped servers. Without a gate, only an unseal
-    /// replays a journal record, and a later claim would have outdated or hidden it by then.
+    /// Reports whether a snapshot with this entry can be restored only while all servers are
+    /// stopped. This applies to a journal record that a running server would never replay.
+    ///
+    /// Without a gate, only an unseal replays records, and the server stores a new claim before
+    /// that. A record with a stamp is then outdated. If the new claim has slots, recovery does not
+    /// find any other record either (`journal/names.rs`).
     pub fn needs_offline_restore(&self, key: &str) -> bool {
         let store = &self.inner.store;
         let is_missed = names::is_stamped(key) || (store.wants_slots && names::is_record(key));

@@ -148,7 +148,8 @@ impl Transaction {
         self.find_or_peek(key, false)
     }
 
-    /// Works like [`find`](Self::find). If `peeks` is set, the commit does not check the value.
+    /// Works like [`find`](Self::find). If `peeks` is set, the commit does not check the value, as
+    /// after [`peek`](Self::peek).
     pub async fn find_or_peek<'a>(
         &'a self,
         key: &'a str,

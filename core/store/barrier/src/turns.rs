@@ -91,7 +91,8 @@ impl Store {
             "each turn answers a commit"
         );
         let mut unanswered = send_results(waiting, results);
-        // Commits with and without a record alternate, so a backlog of one kind cannot starve the other.
+        // The commits of the other kind are at the end, and move to the front. So the two kinds
+        // alternate, and a backlog of one kind cannot starve the other.
         unanswered.rotate_right(other_kind_count);
         self.waiting.lock().splice(0..0, unanswered);
 
@@ -165,8 +166,8 @@ impl Store {
         results
     }
 
-    /// Writes several commits with one shared journal record. Returns no results if there is no such
-    /// record.
+    /// Writes several commits with one shared journal record. Returns no results if `shared_record`
+    /// makes none. The caller then writes the first commit alone.
     async fn write_group(
         &self,
         unfinished: &mut UnfinishedWork,

@@ -56,8 +56,9 @@ pub(crate) struct Declared {
 impl Declared {
     pub(crate) fn new(mut plugin: LoadedPlugin, kind: ProviderKind, secrets: Secrets) -> Self {
         let declaration = of(&plugin.manifest, plugin.loader).unwrap_or_default();
-        // Such a plugin relies on the server to reject unknown settings, so it would silently
-        // ignore `ha_enabled`.
+        // With `reject_unknown_settings`, a plugin relies on the server to reject unknown settings.
+        // But the server always lets `ha_enabled` pass, so a plugin that does not declare it would
+        // silently ignore it.
         if declaration.reject_unknown_settings && declaration.setting(ha_enabled::NAME).is_none() {
             plugin.provider = Arc::new(ha_enabled::Undeclared(plugin.provider));
         }

@@ -74,7 +74,8 @@ pub(crate) async fn open_with<T: OpenOutcome, F: Future<Output = Result<T>>>(
         result => return result.map(with_server_lock),
     };
 
-    // The second attempt leaves the setting out.
+    // The second attempt leaves the setting out. If the stanza has no valid `ha_enabled`, there is
+    // no second attempt.
     let Ok(Some(is_enabled)) = settings.take_bool(NAME) else { return Err(first_error) };
     let mut outcome = match attempt(settings).await {
         Ok(outcome) => with_server_lock(outcome),

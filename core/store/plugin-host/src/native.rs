@@ -201,9 +201,10 @@ fn link(spec: &PluginSpec, checked: &PluginFile) -> Result<EntryPoint, LoadError
 
 /// Returns a path of an open file that no earlier call has returned.
 ///
-/// The dynamic linker identifies libraries by path, and a later file may get the same descriptor. So
-/// the path encodes a counter in binary, with `./` for 0 and `/` for 1. Neither changes the file
-/// that the path leads to.
+/// The dynamic linker identifies libraries by path, and a later file may get the same descriptor.
+/// So the path encodes a counter in binary, with `./` for 0 and `/` for 1. Neither changes the file
+/// that the path leads to. For example, the counter 2 and the descriptor 7 yield
+/// `/proc/self/fd//./7`.
 fn unique_path(file: &impl AsRawFd) -> String {
     static COUNT: AtomicUsize = AtomicUsize::new(0);
     let digits = format!("{:b}", COUNT.fetch_add(1, Ordering::Relaxed));

@@ -1,6 +1,7 @@
 //! The open providers of a running server, their status, and their replacement by a reload.
 //!
-//! Each stanza has its own instance, and the rules are the same for bundled providers and plugins.
+//! Each stanza has its own instance. Bundled providers and plugins take the same steps, except
+//! where `reload.rs` and `reload/service.rs` name a difference.
 //!
 //! - `source.rs`: the code and settings of a stanza. `reload.rs`: checks and applies their changes.
 //! - `storage.rs`, `ha_lock.rs`, `seal.rs`: implement the contracts by calls of the open instance.
@@ -240,7 +241,8 @@ impl Runtime {
     }
 
     /// Reports whether [`seal`](Self::seal) would send a PIN that was already rejected under other
-    /// settings. Returns `false` if a running seal has exactly these settings.
+    /// settings. A *PIN* is any setting whose wrong value can lock the service after a few logins.
+    /// Returns `false` if a running seal has exactly these settings.
     pub fn would_repeat_pin(&self, label: &str, settings: Settings) -> bool {
         let source = Source::new(&self.catalog(), ProviderKind::Seal, label, settings);
         source.is_ok_and(|source| {

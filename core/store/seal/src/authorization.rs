@@ -35,7 +35,8 @@ impl Authorization {
     /// Another operation may have replaced them.
     pub fn is_current(&self, protection: &Protection) -> bool {
         let mut current = protection.authority();
-        // Imported recovery keys get their verifier after the first unseal, and stay the same.
+        // Imported recovery keys get their verifier (`SealConfig::verifier`) only after the first
+        // unseal. The keys stay the same, so a verifier that was added since `begin` is ignored.
         if let Some(current) = &mut current
             && self.authority.as_ref().is_some_and(|authority| authority.verifier.is_none())
         {

@@ -31,7 +31,8 @@ pub enum WrapMode {
     Whole,
 }
 
-/// An auto-unseal seal: the open provider and its type name.
+/// An auto-unseal seal: the open provider and its type name. A *test* of the seal wraps a new
+/// secret, and a *proof* opens the stored keys (`health.rs`).
 #[derive(Clone)]
 pub struct AutoSeal {
     kind: String,
@@ -223,7 +224,12 @@ impl AutoSeal {
         self.unwrap_blob(&blob).await.map(|secret| secret.value)
     }
 
-    /// Uses the seal provider to unwrap a secret. Also returns the data key of an envelope.
+    /// Uses the seal provider to unwrap a secret. Also returns the data key of an envelope, if this
+    /// server has opened the envelope.
+    ///
+    /// A blob without a wrapped data key goes to the provider as it is. The server opens an
+    /// envelope itself, and the provider unwraps only the data key. But with [`WrapMode::Whole`],
+    /// the provider first gets the whole envelope, unless it is marked as made by this server.
     pub(crate) async fn unwrap_blob(
         &self,
         blob: &BlobInfo,

@@ -134,8 +134,10 @@ impl BlobInfo {
         }
     }
 
-    /// Converts a whole record to the blob of a provider, which has no member for a wrapped data key.
-    /// The ciphertext of an envelope then starts with a marker, the length of this key, and the key.
+    /// Converts this value to a [`Blob`] for a provider that opens envelopes itself
+    /// (`WrapMode::Whole`). A `Blob` has no field for the wrapped data key. So for an envelope, its
+    /// ciphertext consists of `WITH_KEY`, the key's length (4 bytes, big-endian), the key, and the
+    /// original ciphertext.
     pub fn packed(&self) -> Blob {
         let Some(key) = self.wrapped_key() else { return self.to_blob() };
         let length = u32::try_from(key.len()).unwrap_or(u32::MAX).to_be_bytes();
@@ -176,7 +178,8 @@ impl BlobInfo {
     }
 
     /// Returns a key ID that is equal in all regions. The replicas of a multi-Region key of AWS are
-    /// one key, but each has its own ARN.
+    /// one key, but each has its own ARN. For example, `arn:aws:kms:eu-west-1:1234:key/mrk-56`
+    /// yields `mrk-56`.
     pub(crate) fn global_key_id(&self) -> &str {
         match self.key_id().split_once(":key/") {
             Some((_, id)) if id.starts_with("mrk-") => id,

@@ -1,4 +1,8 @@
 //! The seals in the configuration, and the rules that assign the stored seal records to them.
+//!
+//! A *record* has the root key as one seal has wrapped it. The *main* record is in Vault's entries,
+//! and the *others* are in `core/seals` (`records.rs`). The *owner* of a record is the configured
+//! seal to which it belongs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -165,12 +169,13 @@ impl Configuration {
     /// Returns the configured seal to which the main seal record belongs, if there is one.
     ///
     /// Seals and records are matched by name. But Vault's records have no name, and the only seal
-    /// may have been renamed. Such a record belongs to a disabled seal of its type, or else to the
-    /// first seal of that type.
+    /// may have been renamed. Such a record belongs to a seal of its type that has no other record.
+    /// A disabled seal comes first, then the seal with the default name, and then the first one.
     pub(crate) fn main(&self, records: &Records) -> Option<&ConfiguredSeal> {
         let config = &records.main.config;
         let has_name = |seal: &ConfiguredSeal| config.name.as_ref() == Some(&seal.name);
         let is_other = |seal: &ConfiguredSeal| records.others.iter().any(|it| seal.matches(it));
+        // The main seal counts as renamed only if no configured seal has one of the other records.
         let has_new_name =
             !self.seals.iter().any(is_other) && self.may_rename_or_remove(&records.main);
 
@@ -201,6 +206,9 @@ impl Configuration {
         let is_unknown = owner.is_none() && !self.may_rename_or_remove(&records.main);
 
         self.enabled().find(|seal| {
+            // If the record has the default name, its owner must be the disabled old seal, and the
+            // new seal has the temporary name. If the record has the temporary name, a node with a
+            // newer configuration must have written it, and the new seal has the default name here.
             let has_other_name = if stored == default {
                 is_disabled && seal.name.is_temporary(kind)
             } else {

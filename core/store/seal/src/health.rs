@@ -54,8 +54,8 @@ impl Health {
         Some(Failure { since: state.failing_since?, cause: state.cause()?.clone() })
     }
 
-    /// Records the test of the provider. On an unsealed node only a proof ends a failure, because
-    /// the provider may be back with another key.
+    /// Records the test of the provider. A passed test requests a proof. On an unsealed node only a
+    /// proof ends a failure, because the provider may be back with another key.
     pub(crate) fn note_test(&self, failure: Option<String>) {
         let mut state = self.state.lock();
         if failure.is_some() && state.last_proof.is_some() {

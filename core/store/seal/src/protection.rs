@@ -144,7 +144,8 @@ impl Protection {
             }
             records.check_unaltered_since(&loaded)?;
 
-            // A missing record is corruption, unless its seal was removed.
+            // A missing record is corruption, unless its seal was removed. `intact_records` tells
+            // the two apart, and fails for corruption.
             if loaded.others.iter().any(|record| !records.contains(&record.name())) {
                 self.intact_records(&StoredKeys::read(storage).await?).await?;
             }

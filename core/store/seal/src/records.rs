@@ -176,9 +176,10 @@ impl Records {
         found.map(|found| found.records).ok_or(Error::NotInitialized)
     }
 
-    /// Takes the seal's threshold and number of key shares from the stored root key entry. A
-    /// storage without atomic batches may contain the new root key, but still the old
-    /// configuration. A migration copies this state to any other storage.
+    /// Takes the seal's threshold and number of key shares from the stored root key entry, if
+    /// `BlobInfo::with_split` has recorded them there. A storage without atomic batches may contain
+    /// the new root key, but still the old configuration. A migration copies this state to any
+    /// other storage.
     fn read_share_counts(&mut self, storage: &dyn Storage) -> Result<()> {
         let split = match self.main.blob() {
             // With atomic batches the stored configuration is current. The unseal reports the

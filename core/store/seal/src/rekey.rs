@@ -167,7 +167,8 @@ impl Rekey {
         !matches!(self.stage, Stage::Finished(_)) && self.authorization.is_current(protection)
     }
 
-    /// Reports whether the server can forget this rekey.
+    /// Reports whether the server can forget this rekey. A finished rekey is no longer running, but
+    /// not over for 10 minutes, because [`enter_key`](Self::enter_key) may repeat its response.
     pub fn is_over(&self, protection: &Protection) -> bool {
         match &self.stage {
             Stage::Finished(finished) => finished.since.elapsed() >= REPEAT_MAX,
@@ -231,8 +232,8 @@ impl Rekey {
     }
 
     /// Enters a new key share of a rekey, to prove that its holder has received it. After the last
-    /// required share, returns the change that puts the new keys into effect. The rekey is then
-    /// over.
+    /// required share, returns the change that puts the new keys into effect. The caller must then
+    /// drop the rekey, because its stage does not change.
     pub fn verify_key(&mut self, nonce: &str, key: Secret<Vec<u8>>) -> Result<Option<KeyChange>> {
         let Stage::Verification(verification) = &mut self.stage else {
             return Err(Error::NoVerification);

@@ -11,8 +11,9 @@ use prost::Message;
 
 use crate::{AutoSeal, BlobInfo, Result};
 
-/// Barrier entry with the list. It is not part of the seal records, because older releases would drop
-/// it there, and a retired key could unwrap the listed values without the barrier.
+/// Barrier entry with the list. The list is not part of the seal records, for two reasons. An older
+/// release would drop it when it writes the records. And the barrier does not encrypt the records,
+/// so a retired key could unwrap the listed values.
 pub(crate) const RETIRED_KEYS: &str = "core/seals-retired";
 /// Maximum number of keys in the list. The oldest key is dropped first.
 const KEYS_MAX: usize = 32;
@@ -78,7 +79,8 @@ impl RetiredKeys {
         }
     }
 
-    /// Removes the key that has wrapped `new` from the list.
+    /// Removes the key that has wrapped `new` from the list. Also removes a key with the same ID if
+    /// the provider has a temporary error.
     pub(crate) async fn reinstate(&mut self, provider: &AutoSeal, new: &BlobInfo) {
         for retired in std::mem::take(&mut self.blobs) {
             if has_same_key(provider, &retired, new).await == Ok(false) {

@@ -102,8 +102,9 @@ struct TrackedKey<'a> {
 // === impl CacheOptions ===
 
 impl Default for CacheOptions {
-    /// Returns cache limits of 131,072 entries and 64 MiB. Keys that several nodes write or watch
-    /// are not cached. Requests rarely read the keys below `core/`.
+    /// Returns cache limits of 131,072 entries and 64 MiB. The keys below `core/` and the leases
+    /// below `sys/expire/` are not cached, except for `ALWAYS_CACHED`. `core/` has the keys that
+    /// several nodes write or watch, and requests rarely read there.
     fn default() -> Self {
         let excluded = ["core/", "sys/expire/"];
         Self { entries: 131_072, bytes: 64 << 20, excluded: excluded.map(str::to_owned).to_vec() }
@@ -179,7 +180,8 @@ impl Cache {
     }
 
     fn shard_at(&self, hash: u64) -> Option<&Shard> {
-        // The hash table of a shard uses the lowest and the highest bits of the hash.
+        // The hash table of a shard uses the lowest and the highest bits of the hash, so the middle
+        // bits choose the shard.
         let index = (hash >> 32) as usize & (self.shards.len() - 1);
         self.shards.get(index)
     }

@@ -50,7 +50,8 @@ enum Effect {
 
 impl Limits {
     /// Adds limits on calls to a storage. At most `parallel` calls run at the same time; 0 counts
-    /// as 1. One eighth more are reserved for tenants that have no running call.
+    /// as 1. Another `parallel / 8` calls are reserved for tenants, such as mounts, that have no
+    /// running call.
     pub fn new(inner: Arc<dyn Storage>, parallel: usize) -> Self {
         let capabilities = inner.capabilities();
         let permits = FairSemaphore::new(parallel.max(1), parallel / 8);

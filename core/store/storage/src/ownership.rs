@@ -1,8 +1,10 @@
 //! The definition of the entries that belong to a cluster, for storages and for snapshots.
 //!
 //! Each valid key below [`OWN_PREFIXES`] belongs to the cluster. Elsewhere only `sys/raw` writes,
-//! and the barrier encrypts all that it writes. So an unencrypted entry there is *foreign*. If it is
-//! one of the text records that accompany a keyring, its whole folder is another cluster.
+//! and the barrier encrypts all that it writes. So an unencrypted entry there is *foreign*. If it
+//! is one of the text records that accompany a keyring, its whole folder is another cluster. For
+//! example, a text at `team/core/seal-config` makes all of `team/` foreign. A *stray* is a foreign
+//! path outside such a folder.
 //!
 //! No request can store an unencrypted entry, so no request can hide data. The rule needs no keys,
 //! which a migration and an interrupted restore do not have. Without keys, an encrypted keyring
@@ -18,8 +20,9 @@ pub const HEARTBEAT_KEY: &str = "core/in-use";
 /// The top-level folders in which the server stores its data.
 pub const OWN_PREFIXES: [&str; 7] =
     ["audit/", "auth/", "core/", "local/", "logical/", "namespaces/", "sys/"];
-/// Names of the folder in which a cluster stores its keyring. In a bucket with the marked layout,
-/// each folder ends in `.~`. A cluster with the plain layout sees such a neighbor under that name.
+/// Names of the folder in which a cluster stores its keyring. A bucket backend with
+/// `Layout::Marked` appends `.~` to each folder name. A cluster without that layout sees the
+/// `core/` of such a neighbor as `core.~/`.
 pub(crate) const CORE_FOLDERS: [&str; 2] = ["core/", "core.~/"];
 /// Names of the entries in `core/` that reveal a cluster. Each cluster of this server, Vault or
 /// OpenBao has at least one of them unencrypted, even during an initialization, migration or
@@ -58,7 +61,7 @@ pub fn is_lock_entry(key: &str) -> bool {
 /// Reports whether a value begins with the term and the version of a barrier entry.
 pub(crate) fn is_encrypted(value: &[u8]) -> bool {
     // A barrier entry begins with the key term in four big-endian bytes, and one byte for the
-    // version.
+    // version. The first byte is 0 for each term below 2^24.
     matches!(value, [0, _, _, _, 1 | 2, ..])
 }
 
@@ -112,6 +115,7 @@ impl Foreign {
     /// Returns the folders that have a keyring in this storage, but get none from `snapshot`. Each
     /// may be another cluster that has lost its seal records, so a restore deletes nothing in it.
     pub fn keyrings_missing_in(&self, snapshot: &Self) -> BTreeSet<String> {
+        // A restore skips the folders of other clusters in the snapshot.
         let restored = &snapshot.keyrings - &snapshot.clusters;
         &self.keyrings - &restored
     }

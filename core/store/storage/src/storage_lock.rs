@@ -87,9 +87,9 @@ fn check_of_version(key: &str, previous: Option<&str>) -> Result<Check> {
 #[async_trait]
 impl Records for StoredRecords {
     fn is_optional(&self) -> bool {
-        // With an optional lock, a node without `api_addr` runs as a single server. A storage with
-        // only `own_key_checks` has already admitted other servers when it opened, so its lock is
-        // mandatory.
+        // With an optional lock, a node without `api_addr` runs as a single server. A storage
+        // without `checks` can only compare and swap the key that it writes (`own_key_checks`). It
+        // has already admitted other servers when it opened, so its lock is mandatory.
         self.storage.capabilities().checks
     }
 

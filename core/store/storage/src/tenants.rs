@@ -1,7 +1,8 @@
-//! Finds the tenant of a storage call from its keys, so that the queues of the storage are fair.
+//! Finds the tenant of a storage call from its keys, so that the queues of the storage are fair. A
+//! *tenant* is a part of a namespace, such as a mount, whose calls take turns with those of others.
 //!
-//! The first two folders of a key within its namespace name a mount (`logical/<uuid>/`), the tokens
-//! (`sys/token/`) or the leases (`sys/expire/`).
+//! A key has the layout `[namespaces/<uuid>/][local/]<folder>/<folder>/…`. The two folders name a
+//! mount (`logical/<uuid>/`), the tokens (`sys/token/`) or the leases (`sys/expire/`).
 
 use fair::Tenant;
 use plugin_api::{Capabilities, Write};

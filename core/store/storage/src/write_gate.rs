@@ -199,7 +199,7 @@ impl WriteGate {
         matches!(self.state.borrow().phase, Phase::Closed)
     }
 
-    /// Refuses further writes. If none is in doubt, lets the next node write at once.
+    /// Refuses further writes. If rule 4 allows it, lets the next node write at once.
     async fn close_gate(&self, op: Op) -> Result<()> {
         self.enter(Phase::Closed, None);
 

@@ -5,9 +5,14 @@
 //! owner of such a claim begins with [`SLOTS_TAG`]. Under any other claim, each record has a random
 //! name, and recovery lists the folder.
 //!
-//! The name of a slot begins with a *stamp*, which is a digest of the stored claim. So no two claims
-//! share a name, and a write or a deletion that arrives after a failover has no effect. Release 0.5.0
-//! lists the folder, and replays a record whose stamp is current.
+//! The name of a slot begins with a *stamp*, which is a digest of the stored claim. So no two
+//! claims share a name, and a write or a deletion that arrives after a failover has no effect.
+//! Release 0.5.0 knows no slots, but still finds their records: it lists the folder, and replays a
+//! record whose stamp is current. This stamp is not the `Stamp` of `rollback/stamp.rs`.
+//!
+//! The key of a record is `core/journal/<stamp>_<id>`, or `core/journal/<id>` without a stamp. The
+//! ID of a slot is `0` to `31`, `large` or `root-if`. A random ID is a UUID, which is followed by
+//! `-if` for a conditional record.
 
 use crypto::random;
 
@@ -124,6 +129,7 @@ pub fn is_outdated(key: &str, claim: Option<&[u8]>) -> bool {
     // A scan of a damaged storage returns a corrupt claim as an empty value.
     let claim = claim.filter(|claim| !claim.is_empty());
 
+    // `key("")` is `core/journal/<stamp>_`, with which each stamped record of this claim begins.
     is_stamped(key)
         && claim.is_some_and(|claim| !key.starts_with(&RecordNames::slots(claim).key("")))
 }

@@ -133,6 +133,8 @@ async fn replay(store: &Store, keyring: &Keyring, key: &str) -> Result<()> {
         writes => writes?,
     };
     if !is_committed(store, key, &writes).await? {
+        // The first write of this conditional record has not taken effect, so the record is only
+        // deleted.
         writes.clear();
     }
 

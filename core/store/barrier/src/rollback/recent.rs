@@ -125,7 +125,8 @@ impl RecentWrites {
     }
 
     /// Returns checks that hold if the storage has all commits up to a time. Commits are atomic, so
-    /// one written value is enough for each.
+    /// one check of a written value proves a whole commit. A commit without such a value gets a
+    /// check for each of up to [`DELETIONS_MAX`] deleted keys.
     pub(super) fn expected_versions(&self, until: Tick) -> Vec<Check> {
         let mut commits = BTreeMap::<Tick, Vec<Check>>::new();
         for (name, key) in &self.0.lock().keys {
@@ -144,7 +145,9 @@ impl RecentWrites {
         commits.into_values().flatten().collect()
     }
 
-    /// Returns a check for each of the newest commits that holds only if the commit is undone.
+    /// Returns one check for each of the newest commits, as far as a version that the commit has
+    /// replaced is known. The check expects that old version, so it holds only if the commit is
+    /// lost.
     pub(super) fn replaced_versions(&self, commits_max: usize) -> Vec<Check> {
         let state = self.0.lock();
         let by_commit: BTreeMap<_, _> = state

@@ -69,13 +69,15 @@ impl Stamp {
     /// Reports whether a storage with this stamp has lost the stamp `known`. Without a rollback, the
     /// stored stamp continues `known`, or belongs to an activation that began after it.
     pub(super) fn proves_loss_of(self, known: Self) -> bool {
-        // The field `first` of an older release is random, so `number` is compared too.
+        // A later activation begins above `known.number`, so `first` would be enough. But a stamp
+        // of an older release has random bytes in `first`, so `number` is compared too.
         let is_later = is_lower(known.number, self.first) && is_lower(known.number, self.number);
         self.series == known.series && !self.continues(known) && !is_later
     }
 }
 
-/// Compares numbers that wrap around.
+/// Reports whether `number` comes before `than`. The numbers wrap around, so `u32::MAX` comes
+/// before 0.
 const fn is_lower(number: u32, than: u32) -> bool {
     number.wrapping_sub(than).cast_signed() < 0
 }

@@ -94,7 +94,9 @@ impl ClaimWriter {
             return verified;
         }
 
-        // Unless a node has just taken over, a restore has given the same claim a new version.
+        // The check of the claim has failed, although `stored` was still this node's claim. Either
+        // a node has taken over since that read, or a restore has given the same claim a new
+        // version. If the claim still has this node's stamp, it was a restore.
         if self.read_claim(store).await?.is_some_and(|stored| stored.stamp == own) {
             self.note_lost_commit(store);
         }
@@ -105,6 +107,8 @@ impl ClaimWriter {
     /// Another node may have changed any entry, but never back to such a version.
     async fn finds_replaced_version(&self, store: &Store) -> Result<bool> {
         for check in self.recent.replaced_versions(LAST_COMMITS) {
+            // Here a failed check is the normal result. A check that holds has found the old
+            // version.
             let result = store.storage.apply(op(), &[check], &[]).await;
             if FailedCheck::of(&result).is_none() {
                 return result.map(|_| true);
@@ -153,7 +157,8 @@ impl ClaimWriter {
             return Ok(());
         }
 
-        // Corruption changes the version too, if that is a digest of the value.
+        // An entry that does not decrypt is corrupt, and proves no loss. Corruption changes the
+        // version too, if the version is a digest of the value.
         if let Some(stored) = store.storage.get(op(), failed.key()).await?
             && let Some(keyring) = self.keyring()
             && keyring.decrypt(failed.key(), &stored.value).is_err()

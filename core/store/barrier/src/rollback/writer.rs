@@ -62,7 +62,8 @@ pub(crate) struct StoredClaim {
 pub(super) enum Renewal {
     /// The storage has the renewal and the batch, whose writes have got these versions.
     Stored(Vec<Version>),
-    /// Nothing was sent: the two do not fit into one call, or the barrier is sealed.
+    /// Nothing was sent: the batch and the renewal do not fit into one call, or the barrier is
+    /// sealed.
     NotSent,
 }
 
@@ -258,7 +259,8 @@ impl ClaimWriter {
         let key = &self.claim.key;
         let value = encode(stamp, self.claim.lineage);
 
-        // Storing the number of encryptions must not raise it, or an idle node would store it for ever.
+        // A write of the keyring saves the number of encryptions. If its renewal raised that
+        // number, an idle node would always have a new number to save.
         let encrypted = if writes.iter().any(|write| write.key() == KEYRING) {
             keyring.encrypt_uncounted(key.as_bytes(), &value)
         } else {

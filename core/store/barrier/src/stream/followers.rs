@@ -1,5 +1,5 @@
-//! The limits of the storages of secondaries. A primary refuses an entry that one of them cannot
-//! store, because that entry would stop its link.
+//! The limits of the storages of secondaries, which this module calls *followers*. A primary
+//! refuses an entry that one of them cannot store, because that entry would stop its link.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -19,7 +19,8 @@ pub struct EntryLimits {
     pub entry_bytes: usize,
 }
 
-/// The limits of each secondary, by the narrowest class that it receives and by its ID.
+/// The limits of each secondary, by the narrowest class that it receives and by its ID. For
+/// example, a secondary with `Class::Local` receives local and shared entries.
 pub(super) type Followers = BTreeMap<(Class, String), EntryLimits>;
 
 impl EntryLimits {

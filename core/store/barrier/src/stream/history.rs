@@ -4,8 +4,9 @@
 //! with its ID (16 bytes) and the number of the last commit before it (8 bytes, big-endian).
 //!
 //! A history is valid only if the log has seen every commit since its start. An activation without
-//! replication therefore clears it. An older release does not know the history, but it drops the
-//! lineage of the claim.
+//! replication therefore clears it. An older release does not know the history, and cannot clear
+//! it. But its claim has no lineage (a random ID, see `claim.rs`), so the next claim gets a new
+//! one. A history with another lineage is not valid.
 
 use std::{iter, sync::atomic::Ordering::SeqCst};
 
@@ -75,10 +76,11 @@ impl History {
             let value = records::encode(last + 1, iter::empty());
             newest = newest.next(GAP_COMMITS, &value);
             writes.push(context.encrypted_put(&newest.key(), &value)?);
-            // Normally the previous activation keeps the numbers of the gap, except the last one.
-            // That number belongs to the new activation, because a lost commit may have closed the
-            // gap before. After a rollback the new activation gets all numbers of the gap, because
-            // a secondary within the gap may have deletions that the storage lacks.
+            // The new activation owns the numbers after `last`. Normally it gets only the last
+            // number of the gap, because a lost commit may have closed the gap before. After a
+            // rollback (`affects_log`), `last` stays before the gap, and the new activation gets
+            // all its numbers. The reason is that a secondary within the gap may have deletions
+            // that the storage lacks.
             if !store.rollback.affects_log.load(SeqCst) {
                 last = newest.last - 1;
             }
@@ -124,6 +126,8 @@ impl History {
 
     /// Returns the position after the commit with this number.
     pub(super) fn position(&self, number: u64) -> Position {
+        // Each entry has the number of the last commit before its activation. So a commit belongs
+        // to the newest entry with a lower number.
         let entry = self.later.iter().rfind(|entry| entry.number < number);
         Position { activation: entry.unwrap_or(&self.first).activation, number }
     }

@@ -258,7 +258,8 @@ impl CommitLog {
         Some(state.buffer.get(index)?.time.elapsed())
     }
 
-    /// Permits the deletion of the stored records up to a number. A later call may lower the number.
+    /// Keeps the stored records of the commits after `number`, within the size of the log, and
+    /// permits the deletion of the others. A later call may lower the number.
     pub fn keep_after(&self, number: u64) {
         self.0.state.lock().deletable_up_to = number;
     }
@@ -373,6 +374,8 @@ impl State {
 
     /// Returns the index in the buffer of the commit that follows a number.
     fn index_after(&self, number: u64) -> Option<usize> {
+        // The buffer ends with the commit `last()`. If that is 10 and `number` is 7, the result is
+        // the third index from the end.
         let later = usize::try_from(self.last().checked_sub(number)?).ok()?;
         self.buffer.len().checked_sub(later)
     }

@@ -46,6 +46,7 @@ impl Owners {
             }
             indirect.extend(owned.owners);
         }
+        // An owner is not shared, or the search has reached `STEPS_MAX`.
         Ok(Class::Local)
     }
 

@@ -49,14 +49,16 @@ enum ScannedEntry {
 }
 
 impl CommitLog {
-    /// Returns the keys of the next commits after a number, and possibly some more. Returns `None`
-    /// if the log does not tell them, so that a secondary needs a full copy.
+    /// Returns the keys of the next commits after a number. A record covers several commits, so the
+    /// result may include keys of earlier ones. Returns `None` if the log does not have the keys.
+    /// The secondary then needs a full copy.
     pub async fn logged_keys(&self, after: u64) -> Result<Option<LoggedKeys>> {
         self.check()?;
         let head = self.position();
         if after == head.number {
             return Ok(Some(LoggedKeys { keys: Vec::new(), position: head }));
         }
+        // The number is older than the history, or newer than the last commit.
         if !(self.0.history.start()..head.number).contains(&after) {
             return Ok(None);
         }

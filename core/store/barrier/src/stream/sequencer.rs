@@ -184,6 +184,8 @@ impl CommitLog {
     /// place in the order.
     async fn take_candidates(&self, sequencer: &mut Sequencer) -> Vec<WaitingCommit> {
         let first = sequencer.taken.iter().take(CANDIDATES_MAX);
+        // Takes the commits before the first one that writes an owner. If that one is at the front,
+        // takes it alone.
         let count = first.take_while(|commit| !commit.writes_owner).count().max(1);
         let later = sequencer.taken.split_off(count.min(sequencer.taken.len()));
 
@@ -251,7 +253,8 @@ impl CommitLog {
         };
         let results = group.results(candidates, &result);
 
-        // A batch that was refused as a whole is divided until the commit is found that causes this.
+        // If the storage has rejected the batch and no commit has a result, any of them may be the
+        // cause. The next batch is half as large, until the faulty commit is alone.
         let is_refused = results.iter().all(Option::is_none);
         sequencer.group_max = if is_refused { group.len().div_ceil(2) } else { usize::MAX };
 
@@ -282,7 +285,9 @@ impl CommitLog {
             let value =
                 records::encode(first, members.flat_map(|(commit, _)| commit.logged_keys()));
 
-            // `limits` has already set aside the size of a record without keys.
+            // `free` is the space for the whole record: what the group leaves, plus the size of a
+            // record without keys, which `limits` has set aside. `room` is the space for the
+            // record's encrypted value.
             let free = limits.max_batch_bytes.saturating_sub(group.bytes()) + EMPTY_RECORD_BYTES;
             let room = (free - KEY_BYTES).min(storage.max_value_bytes).min(RECORD_BYTES_MAX);
             if value.len() + OVERHEAD <= room {

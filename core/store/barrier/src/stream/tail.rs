@@ -1,12 +1,14 @@
 //! Writes batches at the end of the stored log, also on a full storage.
 //!
-//! Without space for their records, commits that only delete leave a gap in the log.
-//! These commits get numbers, and reach secondaries from the buffer. Only a deletion can tell the
-//! next activation about them, so their batches delete the history, whose spare copy stays.
+//! Without space for their records, commits that only delete leave a gap in the log. These commits
+//! get numbers, and reach secondaries from the buffer. The next activation must learn of the gap,
+//! but a full storage accepts only deletions. So their batches delete the history (`history.rs`). A
+//! spare copy without the history marks a gap.
 //!
-//! A gap takes a fixed range of numbers, because nothing can store how many it has used. The next
-//! batch with space stores the history again, and records for the whole range. After a restart
-//! the keys are unknown, so each secondary gets a full copy.
+//! A gap takes a fixed range of numbers, because nothing can store how many it has used. Once there
+//! is space, the next batch *closes* the gap: it first stores the history again, and log records
+//! that cover the whole range. After a restart the keys are unknown, so each secondary gets a full
+//! copy.
 
 use std::iter;
 

@@ -40,6 +40,8 @@ impl CommitLog {
         }
 
         let is_due = |name| self.is_due(name, newest);
+        // The log is empty, or an earlier step has found the oldest record, and that is still not
+        // due. This saves a listing.
         if newest.last == 0 || !oldest.is_none_or(is_due) {
             return Ok(false);
         }

@@ -5,7 +5,8 @@ use bytes::Bytes;
 use super::Transaction;
 use crate::{Claim, Stream, entry::OVERHEAD};
 
-/// Number of writes below which large work makes no progress. The revocation of a token needs five.
+/// Lowest result of `writes_max`. With fewer writes, work that spans several transactions makes no
+/// progress. For example, the revocation of one token needs five.
 const WRITES_MIN: usize = 6;
 /// Bytes of a commit that remain beside its largest value, for the storage keys and small records.
 const SMALL_WRITES_BYTES: usize = 8 << 10;

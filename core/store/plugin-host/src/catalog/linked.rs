@@ -1,4 +1,4 @@
-//! What the host adds to the providers that are linked into the binary.
+//! What the host adds to the bundled providers, which are linked into the binary.
 //!
 //! A shared storage without an HA lock gets one. On request, unknown settings become warnings,
 //! because Vault ignores such settings. Plugins decide about their own settings, and the conformance

@@ -4,7 +4,8 @@ use plugin_api::{Declaration, Placement, Properties, WrapMode};
 
 use crate::{Loader, declared};
 
-/// Seals whose files up to 0.3.0 need envelopes, so that Vault can unwrap their keys too.
+/// Seals that must use envelope encryption, so that Vault can unwrap their keys too. Their plugin
+/// files up to release 0.3.0 do not declare this.
 const ENVELOPE_SEALS: [&str; 3] = ["awskms", "azurekeyvault", "gcpckms"];
 
 /// Returns the declaration of a file that has none. `replaced` is the declaration of the provider

@@ -1,4 +1,5 @@
-//! The provider of a native plugin.
+//! The provider of a native plugin. Methods that the plugin's function tables lack go through its
+//! *channel*, an optional connection for messages (`plugin_api::channel`).
 
 use std::{sync::Arc, time::Duration};
 

@@ -108,7 +108,8 @@ impl Tables {
                 tables.storage_0_2 = read(table(c"storage").cast());
                 tables.storage =
                     tables.storage_0_2.map(|old| old.unchanged_functions()).transpose()?;
-                // The only flag of ABI 0.2 has the opposite meaning of `SR_NONBLOCKING`.
+                // The only flag of ABI 0.2 has the opposite meaning of `SR_NONBLOCKING`. So it is
+                // ignored, and each such plugin counts as one that may block.
                 tables.plugin.flags = 0;
             } else {
                 tables.storage = read(table(c"storage").cast());

@@ -5,6 +5,10 @@
 //! A new seal or HA lock is opened beside the old one, and goes into service with the commit. A
 //! storage that can be opened only once cannot be checked in advance, so its replacement is the
 //! last step that may fail.
+//!
+//! A [`Refusal`] says why a new storage or HA lock has failed its checks.
+//! [`StagedProviders::backend`] turns it into a [`Change`], with which the reload continues, or
+//! into an error, which drops the whole reload.
 
 mod comparison;
 mod ha_lock;
@@ -76,7 +80,9 @@ struct StagedLock {
     new: Arc<dyn HaLock>,
 }
 
-/// The effect of a reload on one stanza.
+/// The effect of a reload on one stanza. After `NeedsRestart`, `Kept` and `Refused`, the old
+/// instance stays and the reload continues. The server logs a warning for the first two. For
+/// `Refused` it logs an error, and reports the reload as refused.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Change {
     /// The stanza keeps its instance, because nothing has changed.
@@ -89,8 +95,9 @@ pub enum Change {
     /// The stanza keeps its instance for this reason. The new settings may lead to other data or to
     /// another HA lock, so a restart of one node can split its cluster.
     Kept(String),
-    /// The plugin keeps its instance, because its new settings have failed this check. They may be
-    /// meant for a migration, so the reload continues.
+    /// An unchanged plugin file keeps its instance for this reason: a check with its new settings
+    /// has failed, or they need a restart. The settings may be meant for a migration, so the reload
+    /// continues.
     Refused(String),
 }
 
@@ -174,6 +181,7 @@ impl<'r> StagedProviders<'r> {
         let metrics = ProviderMetrics::new(ProviderKind::Seal, label);
         let seal = Arc::new(MeasuredSeal::new(opened, &metrics));
         let new = OpenProvider::new(name, source, Contract::Seal(Arc::clone(&seal)), metrics);
+        // The new provider starts at generation 1, so this gives it the old generation plus 1.
         let old_generation = old.map_or(0, |old| old.state.lock().generation);
         new.state.lock().generation += old_generation;
 
@@ -233,8 +241,13 @@ impl<'r> StagedProviders<'r> {
             return Err(Error::Reload { kind, name: new.label, why });
         }
         Ok(match refusal {
+            // Only these two refusals have another result for a plugin file than for a bundled
+            // provider.
             Refusal::NeedsRestart(_) | Refusal::Failed(_) if is_plugin => Change::Refused(why),
+            // The checks have shown the same data and the same lock, so a restart is safe.
             Refusal::NeedsRestart(_) => Change::NeedsRestart,
+            // The checks have found other data, another lock or a replica, or had no result. So a
+            // restart may not be safe.
             Refusal::OtherData(_)
             | Refusal::OtherLock
             | Refusal::ReadOnly(_)
@@ -265,7 +278,8 @@ impl<'r> StagedProviders<'r> {
         *self.runtime.catalog.lock() = self.catalog;
     }
 
-    /// Shows in the status of the old providers why the reload is dropped instead of committed.
+    /// Shows in the status of the old providers why the whole reload is dropped instead of
+    /// committed. The cause can be any error, and need not be a [`Refusal`].
     pub fn note_refusal(&self, why: &str) {
         for open in &self.outdated {
             open.state.lock().reload_error = Some(why.to_owned());
@@ -311,7 +325,8 @@ fn has_other_directory(old: &Source, new: &Source) -> bool {
     old.settings.clone().take(name) != new.settings.clone().take(name)
 }
 
-/// Fails if `open` would create tables, which a reload must not do in another database.
+/// Fails if `Provider::open` would create tables with the new settings, which a reload must not do
+/// in another database. Also fails if the settings may select another service and cannot be opened.
 async fn check_tables_exist(new: &Source, service: Service) -> Result<(), Refusal> {
     if new.provider.properties().placement != Placement::Shared {
         return Ok(());

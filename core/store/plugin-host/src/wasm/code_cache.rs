@@ -48,6 +48,7 @@ impl CacheEntry {
         let digest = root.join(format!("{name}.sha256"));
 
         let describe_error = |why: io::Error| format!("{}: {why}", folder.display());
+        // A new entry has neither a digest nor code, so both sides are `None`.
         if fs::read(&digest).ok() != code_digest(&folder).ok() {
             // The folders remain, because wasmtime in another server may be writing to them.
             for file in files(&folder).unwrap_or_default() {

@@ -145,7 +145,9 @@ impl HttpGrants {
     }
 
     /// Returns the time limit of a request. `left` is the time until the deadline of the guest's
-    /// call. The request ends earlier, so that the guest can still handle a timeout.
+    /// call. The request ends earlier, so that the guest can still handle a timeout. The result is
+    /// nine tenths of the shortest of `left`, `call_time`, and the timeout that the guest has asked
+    /// for.
     fn time_limit(&self, options: Option<RequestOptions>, left: Duration) -> Duration {
         let most = with_margin(left).min(self.timeout);
         let requested = options.and_then(|it| it.first_byte_timeout).map_or(most, with_margin);

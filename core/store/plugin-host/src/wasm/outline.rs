@@ -173,7 +173,8 @@ fn malformed(error: BinaryReaderError) -> ComponentError {
     ComponentError::Malformed(error.message().trim_end_matches('.').to_owned())
 }
 
-/// Reports whether two versions of a WIT interface differ only in their patch number.
+/// Reports whether two versions of a WIT interface are equal except for their patch number, as
+/// `0.2.0` and `0.2.1` are.
 fn is_compatible(version: &str, other: &str) -> bool {
     let minor = |version: &str| version.rsplit_once('.').map(|(minor, _)| minor.to_owned());
     minor(version) == minor(other)

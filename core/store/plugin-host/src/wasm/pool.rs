@@ -96,7 +96,8 @@ pub(crate) enum OpenedPool {
     NoTables(types::Capabilities),
 }
 
-/// Whether a call to a WASM plugin can change something. If its answer is lost, the error says so.
+/// Whether a call to a WASM plugin can change something. If the answer to a `Write` or `Lock` call
+/// is lost, the error has `maybe_applied` set.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Effect {
     Read,

@@ -103,6 +103,8 @@ impl Storage for WasmStorage {
             let left = end.saturating_duration_since(poll_start);
             let found = self.poll(op, cursor.clone(), left.min(self.pool.poll_time())).await?;
 
+            // The next poll begins `POLL_PAUSE` after the start of this one, but no later than
+            // `end`.
             let pause = end.saturating_duration_since(Instant::now());
             let pause = pause.min(POLL_PAUSE.saturating_sub(poll_start.elapsed()));
             if !found.keys.is_empty() || found.overflow || Instant::now() >= end {

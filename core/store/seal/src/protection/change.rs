@@ -128,7 +128,8 @@ impl Protection {
         }
 
         if is_main || !draft.records.main.is_shamir() {
-            // If no KMS works, only this seal can open the store.
+            // After the removal, the main seal is a KMS seal. So a KMS must prove now that it opens
+            // the store.
             self.open(&draft.records).await?;
         }
         if is_main {
@@ -136,8 +137,9 @@ impl Protection {
         }
 
         draft.records.others.retain(|record| record.name() != *name);
-        // With a new root key, the removed record no longer unseals. A complete backup still reveals
-        // the keyring and the keys of the other seals: see "Seals" in `config/README.md`.
+        // `maintain` removes a main seal later, and any other seal is removed here. With a new root
+        // key, the removed record no longer unseals. A complete backup still reveals the keyring
+        // and the keys of the other seals: see "Seals" in `config/README.md`.
         let root_key = RootKey::generate();
         draft.set_root_key(&root_key, &seals).await?;
         draft.save(self, Some(root_key))

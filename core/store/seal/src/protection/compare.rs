@@ -133,7 +133,8 @@ fn have_same_recovery_keys(snapshot: &Records, current: &Records) -> bool {
     }
 }
 
-/// Returns the sentence for a seal whose key has changed since the snapshot.
+/// Returns the sentence for a seal whose key has changed since the snapshot. *Emergency keys* are
+/// the unseal keys of a Shamir seal that is not the main seal.
 fn describe_changed_key(snapshot: &Records, snapshot_record: &Record) -> String {
     let name = snapshot_record.name();
     if !snapshot_record.is_shamir() {
@@ -154,7 +155,7 @@ fn describe_changed_key(snapshot: &Records, snapshot_record: &Record) -> String 
 
 /// Returns the sentence for changed unseal keys or recovery keys.
 ///
-/// The CLI of release 0.3.0 recognizes the words "keys have changed".
+/// Keep the words "keys have changed", because the CLI of release 0.3.0 looks for them.
 fn describe_changed_shares(kind: &str, flag: &str) -> String {
     format!(
         "The {kind} keys have changed since the snapshot. After the restore, only the keys of that \

@@ -115,8 +115,10 @@ impl<'t> Draft<'t> {
         })
     }
 
-    /// Accepts the key with which a provider has wrapped `new`, and retires the key of the seal's
-    /// `stored` root key. Each value that a provider wraps for the records must pass here.
+    /// Accepts the KMS key with which a provider has wrapped `new`. If another key has wrapped
+    /// `stored`, the seal's present root key entry, that key is retired (`retired.rs`). Fails for a
+    /// return to a retired key, unless `on_retired` allows it. Each value that a provider wraps for
+    /// the records must pass here.
     pub(super) async fn accept_key(
         &mut self,
         provider: &AutoSeal,
@@ -223,6 +225,7 @@ impl<'t> Draft<'t> {
         key: &Secret<Vec<u8>>,
         root_key: &RootKey,
     ) -> Result<BlobInfo> {
+        // `blob` supplies only the key information. `with_secret` replaces its ciphertext.
         let blob = if !record.is_shamir() {
             record.blob()?
         } else if self.is_atomic {

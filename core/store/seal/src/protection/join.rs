@@ -51,7 +51,7 @@ fn decode(wrapped: &[u8]) -> Result<Vec<BlobInfo>> {
 
 impl Protection {
     /// Wraps a secret with each KMS that answers. If the main seal is a Shamir seal, its combined
-    /// unseal key `kek` also wraps the secret. Fails if no seal works.
+    /// unseal key `kek` (key encryption key) also wraps the secret. Fails if no seal works.
     pub async fn wrap(
         &self,
         kek: Option<&Secret<Vec<u8>>>,

@@ -41,8 +41,9 @@ impl Protection {
         Ok(())
     }
 
-    /// Checks the rule for a changed seal: while the old seal of this name works, the new one must
-    /// unwrap the stored key. A broken seal may get any key, because its own may be lost.
+    /// Checks that `new` may replace the running seal of this name. While the running seal works,
+    /// `new` must unwrap the stored root key. A broken seal may get any key, because its own may be
+    /// lost.
     pub async fn check_replacement(&self, name: &SealName, new: &AutoSeal) -> Result<()> {
         let seals = self.configuration();
         let Some(records) = self.records() else { return Ok(()) };
@@ -53,7 +54,9 @@ impl Protection {
         let Some(old) = &seal.provider else { return Ok(()) };
         let Some(record) = seals.record(&records, seal) else { return Ok(()) };
 
-        // A proof also fails if only new instances cannot log in, so the running one decides.
+        // The old seal is broken if its test has failed. A failed proof is not enough, because a
+        // proof opens a new instance, and perhaps only new logins fail. So the running instance
+        // must then be unhealthy too.
         if old.health().has_failed_test()
             || (old.health().failure().is_some() && !old.status().await.is_ok_and(|it| it.healthy))
         {

@@ -65,7 +65,8 @@ impl Protection {
         draft.confirm_verifier(&seals).await;
 
         // In a migration, the key holders have chosen the new seal, so its key is accepted even if
-        // it is retired. No rewrap could finish the migration after a rejection.
+        // it is retired. Elsewhere an operator accepts a retired key with `rewrap`, but that could
+        // not finish a migration.
         if entered.is_some() && self.is_migrating() {
             draft.on_retired = OnRetired::Reinstate;
         }
@@ -188,7 +189,8 @@ impl Draft<'_> {
     }
 
     /// Marks the preferred seal as the next main seal. If it is a Shamir seal, the recovery keys
-    /// become its unseal keys.
+    /// become its unseal keys. Does nothing if an enabled seal already had a record before this
+    /// draft, because the entered keys were then for an ordinary unseal.
     async fn begin_migration(
         &mut self,
         seals: &Configuration,

@@ -79,7 +79,8 @@ impl Protection {
     }
 
     /// Proves a seal with the present keys of the storage, and records the result in its health.
-    /// Returns whether the seal has opened the keys.
+    /// Returns `false` if the proof has failed. An unknown seal passes, and so does one that cannot
+    /// be tried (see `try_unseal_copy`).
     pub async fn prove(&self, seal: &SealName, keys: &StoredKeys, barrier: &Barrier) -> bool {
         let Some(WatchedSeal { health, .. }) = self.watched_seals().remove(seal) else {
             return true;
@@ -139,12 +140,14 @@ impl Protection {
 
         match opened {
             Ok(unsealed) => open_keyring(keys, &unsealed.root_key).await,
+            // No KMS seal has a record to try, so only the key holders can unseal.
             Err(Error::NotAuto) => Ok(()),
             Err(error) => Err(error),
         }
     }
 
-    /// Checks that one seal opens the keys without emergency keys. They may come from a snapshot.
+    /// Checks that a KMS or the main Shamir seal opens `keys`, which may come from a snapshot.
+    /// Further Shamir seals (emergency keys) do not count. Also succeeds if no seal can be tried.
     pub async fn prove_any(&self, keys: &StoredKeys, barrier: &Barrier) -> Result<()> {
         // The first success is enough here, so the other seals get their proofs afterwards.
         self.request_proofs();
@@ -206,7 +209,8 @@ impl Protection {
         let Some(loaded) = self.records() else { return Ok(records) };
         records.check_unaltered_since(&loaded)?;
 
-        // The removal of a seal also deletes the copy of its key.
+        // The removal of a seal also deletes the copy of its key. So a record is lost if it is
+        // missing while that copy remains.
         let is_lost = |record: &Record| {
             !records.contains(&record.name())
                 && keys.entries.contains_key(&seal_key::path(&loaded, record))

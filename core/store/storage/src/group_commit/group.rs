@@ -203,7 +203,8 @@ impl<'a> Group<'a> {
             .collect()
     }
 
-    /// Reports whether a key of an earlier write is written again at `position` or later.
+    /// Reports whether the group writes `key` again at `position` or later. The caller knows of a
+    /// write before `position`, so this is impossible if no key occurs twice.
     fn is_written_from(&self, key: &str, position: usize) -> bool {
         let repeats_keys = self.written.len() < self.writes.len();
         repeats_keys && self.written.get(key).is_some_and(|last| *last >= position)

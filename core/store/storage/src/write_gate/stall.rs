@@ -22,7 +22,8 @@ impl WriteGate {
         // How long writes in doubt have held back other writes so far.
         let pause_end = state.settled_at.min(Instant::now());
         let in_doubt = state.doubt_start().map(|since| pause_end.duration_since(since));
-        // How long the window has been too short for a write to begin.
+        // A write may begin only in the first `WINDOW - WRITE_TIME_MIN` after `start`. This is the
+        // time since the end of that period.
         let without_window = (start.elapsed() + WRITE_TIME_MIN).saturating_sub(WINDOW);
         without_window.max(in_doubt.unwrap_or_default()) > PAUSE_MAX
     }

@@ -61,7 +61,8 @@ impl StorageReload<'_> {
     /// Checks a new instance while the old one serves the calls.
     async fn check_beside_old(&self, opened: Opened) -> Result<OpenedStorage, Refusal> {
         let Some(old) = self.storage.slot.plugin() else {
-            // An earlier reload closed the old instance. Its probe entry is still there.
+            // An earlier reload has closed the old instance, and could then open neither the new
+            // nor the old one. It has left its probe in the storage, if it could write one.
             let probe = self.storage.probe.lock().clone().map(Probe);
             return self.check_or_close(opened, probe.as_ref(), None).await;
         };
@@ -140,6 +141,8 @@ impl StorageReload<'_> {
     /// before, or `None` if it was too broken to write one.
     async fn close_old(&self) -> Result<Option<Probe>, String> {
         let slot = &self.storage.slot;
+        // If an earlier reload has left no instance open, the conflict cannot come from this
+        // server.
         let old = slot.plugin().ok_or("another process uses the data")?;
         let probe = self.probe_of_old(old.as_ref()).await?;
 
@@ -246,8 +249,9 @@ impl StorageReload<'_> {
         Ok(())
     }
 
-    /// Checks that the new instance has the last write of this node. Other nodes may have replaced any
-    /// entry of a shared storage, so there one of the recent entries is enough.
+    /// Checks that the new instance has the last write of this node. Other nodes may have replaced
+    /// any entry of a shared storage, so there one of the recent entries is enough. The same
+    /// applies if no last write is known. Without any known entry, the check passes.
     async fn check_seen_entries(&self, new: &dyn Storage) -> Result<(), Refusal> {
         let seen = self.storage.seen.lock().clone();
         if !self.is_shared

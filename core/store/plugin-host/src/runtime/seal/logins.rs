@@ -38,8 +38,9 @@ type OpenResult = Result<Arc<dyn Seal>>;
 
 /// The rejected logins, each with the result that is returned instead of opening the seal again.
 ///
-/// The result is an error if the server has stopped using the login. Otherwise it is the instance
-/// that was already open. A new instance would log in again, and could lock an HSM.
+/// The result is an error if the server has stopped using the login, or has dropped its instance.
+/// Otherwise it is the instance that was already open. A new instance would log in again, and could
+/// lock an HSM.
 #[derive(Default)]
 pub(crate) struct Rejections {
     logins: Mutex<Vec<(Login, OpenResult)>>,

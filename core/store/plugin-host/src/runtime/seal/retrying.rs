@@ -66,7 +66,8 @@ enum State {
 struct Instance {
     login: Login,
     seal: Arc<dyn Seal>,
-    /// Whether the KMS has rejected the credentials. The next call then replaces this instance.
+    /// Whether the KMS has rejected the credentials. The next call then asks `Rejections` for its
+    /// result, and opens the seal only if the login is not recorded there.
     is_rejected: AtomicBool,
     /// Whether a call has succeeded. Until then, calls that could lock the service take turns.
     is_accepted: AtomicBool,

@@ -1,5 +1,9 @@
 //! The recovery keys in a draft: their verification, their replacement, and their move to a new
 //! main seal.
+//!
+//! The *verifier* is an HMAC with which the combined recovery key can be checked. Everybody who can
+//! write to the storage can forge the verifier in the seal records. So it counts only if it is
+//! *confirmed*: the barrier has an equal copy.
 
 use std::mem;
 
@@ -63,7 +67,9 @@ impl Draft<'_> {
     }
 
     /// Stores the recovery key's verifier in the barrier if it is missing there. It is computed
-    /// from the encrypted recovery key, because the verifier in the seal records may be forged.
+    /// from the encrypted recovery key, because the verifier in the seal records may be forged. If
+    /// that key is missing too, the recovery keys are removed. If it cannot be decrypted, nothing
+    /// changes.
     pub(crate) async fn confirm_verifier(&mut self, seals: &Configuration) {
         let Some(recovery) = &self.records.recovery else { return };
         if self.is_confirmed(&recovery.config) {
@@ -128,6 +134,7 @@ impl Draft<'_> {
         let old = mem::replace(&mut self.records.main, successor);
         let old_key = self.keys.remove(&old.name());
         let recovery = self.records.recovery.take();
+        // A Shamir seal has no recovery keys, so they stay removed.
         if self.records.main.is_shamir() {
             return Ok(());
         }

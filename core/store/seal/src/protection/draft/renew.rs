@@ -56,6 +56,7 @@ impl Draft<'_> {
 
             // Only a key that an operator has chosen may replace the key of the record. A new name
             // of the seal shows this choice. So does a static key, which `probe` marks as trusted.
+            // In all other cases, `check_not_replaced` fails for an unknown key.
             if record.name() == seal.name {
                 if seal.kind() == static_key::KIND {
                     provider.probe().await?;
@@ -88,6 +89,8 @@ impl Draft<'_> {
 
         let WithDataKey { value: blob, data_key } =
             provider.protect(root_key, needs_envelope).await?;
+        // A seal that this configuration adds may use a retired key, which is then no longer
+        // retired.
         if seals.is_new_seal(seal) {
             self.retired_keys().await?.reinstate(provider, &blob).await;
         }
@@ -143,8 +146,10 @@ impl Draft<'_> {
             && !self.records.all().any(|record| seals.has_removed(&self.records, record))
     }
 
-    /// Reports whether a seal's record needs no renewal. Its KMS must work, and must still
-    /// use the key that wrapped the record.
+    /// Reports whether a seal's record needs no renewal. Its KMS must work, and must still use the
+    /// key that wrapped the record and the recovery key. The record must also have the seal's name.
+    /// With `needs_envelope`, the server must know its data key. The recovery keys of a main record
+    /// must have a verifier.
     async fn is_up_to_date(
         &self,
         record: &Record,
