@@ -269,7 +269,8 @@ async fn serve_connection(
     }
 }
 
-/// Answers one request on the cluster port. An inquiry is answered even if this node is not active.
+/// Answers one request on the cluster port. An *inquiry* asks whether two nodes share a storage
+/// backend or an HA lock, and is answered even if this node is not active.
 async fn respond(
     router: &Router,
     mut request: Request<Incoming>,

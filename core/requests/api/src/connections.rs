@@ -30,8 +30,9 @@ const DESCRIPTORS_RESERVED: u64 = 1024;
 /// Fraction of all connections that is closed at a time (one in 64). Closing them singly would need
 /// a search for each new client.
 const CLOSE_ONE_IN: usize = 64;
-/// Fraction of all connections that is reserved for health checks and revocations (one in 64). An
-/// address that has running requests on more than half of all connections must leave twice as many.
+/// Fraction of all connections that is reserved for health checks and revocations (one in 64). For
+/// a client that has running requests on more than half of all connections, the reserve is twice as
+/// large.
 const RESERVED_ONE_IN: usize = 64;
 /// Time to wait for a free connection slot before further connections are closed.
 const SLOT_WAIT: Duration = Duration::from_millis(100);
@@ -99,7 +100,8 @@ impl Connections {
         }
     }
 
-    /// Reports whether so few slots are free that running requests could use up the reserve.
+    /// Reports whether fewer slots are free than twice the reserve. Only then can
+    /// [`check_reserve`](Self::check_reserve) reject a request.
     pub(crate) fn is_nearly_full(&self) -> bool {
         self.slots.available_permits() < 2 * (self.max / RESERVED_ONE_IN)
     }

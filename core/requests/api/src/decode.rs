@@ -59,7 +59,8 @@ impl Method {
     }
 
     /// Reports whether the server reads the body of requests with this method. Bodies of other
-    /// requests are ignored, even if they are malformed.
+    /// requests are ignored, even if they are malformed. `Router::read_body` has one exception, for
+    /// a DELETE that cancels a rekey or the like.
     pub(crate) const fn has_body(self) -> bool {
         matches!(self, Self::Write | Self::Patch)
     }

@@ -100,9 +100,10 @@ impl Router {
         };
 
         match self.expected_input(head).await.map(|expected| expected.body) {
-            // The node does not know its mounts, because it is sealed or a standby. The request
-            // goes on, so that the client gets that error instead.
+            // `None` means that the node does not know its mounts, because it is sealed or a
+            // standby. The request goes on, so that the client gets that error instead.
             None if unusual_media_type(head).is_some() => Ok(request),
+            // The endpoint takes a binary body, but the request does not have its media type.
             Some(Some(rule)) => {
                 let text = format!("this endpoint requires Content-Type of {}", rule.media_type);
                 Err(Error::new(Code::UnsupportedMediaType, text).into())

@@ -74,7 +74,8 @@ impl NodeHealth<'_> {
     /// Returns the status of a standby in an outage. An outage must not make a failing probe
     /// succeed, unless the probe has chosen that with `unhealthycode`.
     fn standby_in_outage(&self, codes: &Codes) -> StatusCode {
-        // `standbycode=200` must not keep a disconnected standby in a load balancer.
+        // Without `haunhealthycode`, a disconnected standby gets the status of `standbycode`. But
+        // `standbycode=200` must not keep such a standby in a load balancer during an outage.
         let succeeds_only_by_default =
             codes.disconnected.is_success() && !codes.has_disconnected_code;
         let status = if self.is_disconnected && !succeeds_only_by_default {

@@ -14,12 +14,14 @@ const OUTAGE: HeaderName = HeaderName::from_static("x-strongroom-outage");
 /// Header of the response with a number that changes when the standby must repeat the probes of its
 /// readiness check.
 pub(crate) const PROBES: HeaderName = HeaderName::from_static("x-strongroom-probes");
-/// Header of the response to a standby that must let another one take over first.
+/// Header of the response to a standby if another standby would replace the active node better. The
+/// receiver must let the other standby take over first.
 pub(crate) const OUTRANKED: HeaderName = HeaderName::from_static("x-strongroom-outranked");
 /// Header with which an active node that cannot write to the storage asks the standby for a test
 /// write. The result shows whether the standby could replace it.
 pub(crate) const TEST_WRITE: HeaderName = HeaderName::from_static("x-strongroom-test-write");
-/// Header of the response of an active node whose write gate is stalled.
+/// Header with which an active node whose write gate is stalled asks the standby to test its
+/// connection to the storage.
 pub(crate) const TEST_GATE: HeaderName = HeaderName::from_static("x-strongroom-test-gate");
 /// Header of the response with a number that changes with each write behind the write gate.
 pub(crate) const REVISION: HeaderName = HeaderName::from_static("x-strongroom-revision");
@@ -35,7 +37,8 @@ pub(crate) fn outage_headers(outages: &[Fault]) -> impl Iterator<Item = (HeaderN
     outages.iter().map(|fault| (OUTAGE, HeaderValue::from_static(fault.code)))
 }
 
-/// Returns the outages in the response to a heartbeat.
+/// Returns the outages in the response to a heartbeat. A code that this version does not know
+/// counts as [`Fault::ACTIVE_NODE`].
 pub(crate) fn outages(headers: &HeaderMap) -> Vec<Fault> {
     let fault = |code: &HeaderValue| code.to_str().ok().and_then(Fault::of);
     headers.get_all(OUTAGE).iter().map(|code| fault(code).unwrap_or(Fault::ACTIVE_NODE)).collect()

@@ -131,6 +131,8 @@ async fn health(call: PublicCall<'_>) -> HandlerResult {
     let needs_contact = query.flag("contact")?.unwrap_or(false);
     let forwarder = &call.router.shared.forwarder;
 
+    // With `contact=true`, a standby that has not reached the active node since its unseal reports
+    // an outage, so that load balancers use the other nodes.
     let is_starting = needs_contact
         && call.router.must_forward()
         && forwarder.lacks_first_contact(&call.router.node).await;

@@ -33,8 +33,8 @@ impl Query {
         self.0.iter().find(|(n, _)| n == name).map_or("", |(_, value)| value)
     }
 
-    /// Returns the value of a boolean parameter, or `None` if it is missing or empty. Other values
-    /// are an error.
+    /// Returns the value of a boolean parameter, or `None` if it is missing or empty. A value that
+    /// is not a boolean is an error without a text.
     pub(crate) fn flag(&self, name: &str) -> Result<Option<bool>, Error> {
         match self.first(name) {
             "" => Ok(None),

@@ -287,6 +287,8 @@ impl Router {
 
         let mut reservation = Reservation::default();
         let mut request = head.request(&Bytes::new(), &self.settings.limits, &mut reservation)?;
+        // The parameters come from the query. A recovery takes all of them. A restore takes only
+        // `reject_losses`, and ignores a query that cannot be parsed.
         if head.path.trim_end_matches('/') == archive::RECOVER {
             request.data = head.query()?.into_data();
         } else if let Ok(query) = head.query() {

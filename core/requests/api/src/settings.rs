@@ -35,9 +35,11 @@ pub struct ListenerSettings {
     pub metrics: MetricsSettings,
     /// Reject requests without the header `X-Vault-Request: true`.
     pub require_request_header: bool,
-    /// Disable `sys/rekey/*`, which is authorized by unseal keys instead of a token.
+    /// Demand a token for `sys/rekey/*` and `sys/rekey-recovery-key/*`, which otherwise need only
+    /// unseal keys or recovery keys.
     pub disable_rekey: bool,
-    /// Disable `sys/generate-root/*`, which is authorized by unseal keys instead of a token.
+    /// Demand a token for `sys/generate-root/*`, which otherwise needs only unseal keys or recovery
+    /// keys.
     pub disable_generate_root: bool,
     /// Disable the status of replication, which names other clusters and needs no token.
     pub disable_replication_status: bool,

@@ -139,7 +139,8 @@ impl Router {
     }
 
     /// Returns the link to the active node, or `None` if this node is no longer a standby. If the
-    /// request is not forwarded, the error is its response: a redirect or a failure.
+    /// request is not forwarded, the error is its response: a redirect or a failure. A request for
+    /// which a redirect is wanted is still forwarded if the redirect may lead back to this standby.
     async fn link_or_response(
         &self,
         head: &RequestHead<'_>,

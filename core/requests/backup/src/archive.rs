@@ -137,6 +137,7 @@ fn too_large(key: &str, part: &str, bytes: usize, limit: usize) -> Error {
 /// Lets the storage check the long keys with special characters, by reading them. A storage that
 /// escapes such characters may refuse a key that is shorter than its declared limit.
 async fn check_unusual_keys(storage: &dyn Storage, archive: Arc<File>) -> Result<()> {
+    // A key of up to this length fits even if the storage escapes each of its characters.
     let safe_bytes = storage.capabilities().max_key_bytes / ESCAPE_GROWTH_MAX;
 
     let mut entries = ArchiveEntries::read(archive);

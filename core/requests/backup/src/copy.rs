@@ -2,6 +2,10 @@
 //!
 //! The marker is an entry of the archive, so it arrives with the data, also after a crash. It is not
 //! encrypted, because the restoring node may lack the keys of the snapshot.
+//!
+//! A cluster with the marker is on *hold*. With `Restored::Secondary`, it keeps its replication
+//! links closed. With `Restored::TestCopy`, it also pauses the work that changes other systems. The
+//! cluster that has saved the snapshot is the *original*.
 
 use std::{collections::BTreeMap, fs::File, sync::Arc};
 
@@ -62,7 +66,9 @@ impl Archives {
     }
 
     /// Returns the archive with the marker that it needs. A copy stays one after a further restore.
-    /// Fails if a peer does not support the data format of the archive.
+    ///
+    /// Fails if a peer does not support the data format of the archive. Also fails if
+    /// `is_test_copy` is set on the original, which the marker would put on hold.
     pub async fn mark_copy(
         &self,
         active: &Active,
@@ -136,7 +142,8 @@ async fn with_marker(archive: Arc<File>, marker: Restored) -> Result<Arc<File>> 
     blocking(move || edits.apply(&archive)).await.map(Arc::new)
 }
 
-/// Reports whether this cluster was a copy once, and has not saved the snapshot since.
+/// Reports whether this cluster is a former copy that has not saved this snapshot since it opened
+/// its links. The cluster then has a [`COPY_ID`], and the snapshot has none or another one.
 async fn is_released_copy(active: &Active, provenance: &Provenance) -> Result<bool> {
     let present = active.barrier.get(COPY_ID).await.map_err(translate)?;
     let saved =

@@ -106,7 +106,8 @@ pub(super) async fn is_volatile(folder: &Path) -> bool {
         || ["tmpfs", "ramfs", "overlay"].iter().any(|kind| mount.contains(&format!(" - {kind} ")))
 }
 
-/// Returns the line of the innermost mount that contains a folder.
+/// Returns the line of the innermost file system mount that contains a folder. `mounts` is the text
+/// of `/proc/self/mountinfo`, in which the fifth field of a line is the mount point.
 fn mount_of<'m>(folder: &Path, mounts: &'m str) -> &'m str {
     let mut innermost = "";
     let mut target_bytes = 0;
@@ -186,7 +187,8 @@ async fn place<'f>(
 
     // An extra snapshot without room deletes what the next regular one would delete.
     let replaced = replaced(schedule, SnapshotKind::Regular, older, new_bytes)?;
-    // The only file must be a regular one, or another would be due at once.
+    // With `retain = 1`, the new file is the only one left. It then gets the time of a regular
+    // snapshot, because otherwise a regular one would be due at once.
     let time = if schedule.retain <= 1 { start } else { kind.time(start) };
     Ok(Placement { time, replaced })
 }

@@ -79,6 +79,9 @@ impl Kept {
         kept.keep_roles(active, &saved, &mut present).await?;
         // So far, all warnings are about roles.
         let has_new_role = !kept.warnings.is_empty();
+        // The present entries below `core/replication/` stay, with one exception: a copy that
+        // restores a snapshot of its original takes them from the snapshot, unless a role has
+        // changed.
         let keeps_links = has_new_role || !is_of_original(active, &saved, &present);
 
         mark_corrupt(active, &saved, &mut present);
@@ -99,7 +102,8 @@ impl Kept {
     }
 
     /// Adds the edit that gives an entry of the snapshot its present state, if it needs one. In
-    /// both maps, the value `None` stands for an entry that exists but is unreadable.
+    /// both maps, the value `None` stands for an entry that exists but is unreadable. In an edit,
+    /// `None` removes the entry from the snapshot.
     fn keep_entry(&mut self, key: &str, saved: &PlainEntries, present: &PlainEntries) {
         let edit = match present.get(key) {
             // The snapshot repairs an unreadable entry.
@@ -154,8 +158,11 @@ impl Kept {
             };
             let saved_mode = Role::among(saved, kind).mode;
 
-            // A join has deleted the cluster's own data, so the restore of that data undoes the join.
-            // A DR secondary has also received its performance role.
+            // `has_left` means that the restore ends the replication: the cluster has joined a
+            // primary since the snapshot, and is no demoted primary. The join has deleted the own
+            // data of the cluster, so the restore of that data undoes the join. The flag stays set
+            // for the performance role, because a DR secondary has received that role from its
+            // primary.
             has_left |= saved_mode == Mode::Disabled
                 && present_mode == Mode::Secondary
                 && Role::among(present, kind).demoted_at.is_none()
@@ -193,7 +200,9 @@ fn is_replicated(key: &str) -> bool {
     known_rule(key).is_some_and(|rule| rule.class != Class::Private)
 }
 
-/// Reports whether a key belongs to one kind of replication.
+/// Reports whether a key belongs to one kind of replication. Below `core/replication/`, the keys of
+/// DR replication have a segment `dr`, as in `core/replication/private/dr/link`. All other keys
+/// there count as those of performance replication.
 fn is_of_replication(key: &str, kind: Kind) -> bool {
     let kind_of_key = if key.contains("/dr/") { Kind::Dr } else { Kind::Performance };
     key.starts_with(REPLICATION) && kind_of_key == kind
@@ -201,6 +210,9 @@ fn is_of_replication(key: &str, kind: Kind) -> bool {
 
 /// Reports whether this cluster is a restored copy, and its original has saved the snapshot. The
 /// links in such a snapshot may be newer than the present ones.
+///
+/// This is assumed while the hold of a copy keeps the links closed. Afterwards, the copy has a
+/// [`COPY_ID`] that differs from that in the snapshots of its original.
 fn is_of_original(active: &Active, saved: &PlainEntries, present: &PlainEntries) -> bool {
     let saved_id = saved.get(COPY_ID);
     let present_id = present.get(COPY_ID);
@@ -247,6 +259,8 @@ fn describe_corrupt(saved: &PlainEntries, present: &PlainEntries) -> Option<Stri
 fn read_saved(archive: &File, barrier: &Barrier) -> snapshot::Result<Saved> {
     let mut saved = Saved::default();
     let mut is_done = false;
+    // A restore never keeps these entries, the positions of a secondary. They are read because
+    // `Role::among` needs them if the record of the role is unreadable.
     let positions = Kind::ALL.map(|kind| format!("{}state", Role::receiver_folder(kind)));
     let read = snapshot::read(archive, |key, value| {
         is_done = key.as_str() >= END;

@@ -118,6 +118,7 @@ impl Archives {
                     "Other keys may unseal the snapshot; the comparison has failed: {error}."
                 )),
             }
+            // So far, all warnings are about seals and keys.
             keeps_keys = warnings.is_empty();
             warnings.extend(Kept::find(active, &archive).await?.warnings);
             warnings.extend(describe_all(found.lost));

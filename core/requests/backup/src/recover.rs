@@ -74,6 +74,7 @@ impl Host {
 impl RecoveryHost for Host {
     fn check_owns(&self, is_local: bool) -> Result<()> {
         let Active { roles, performance, .. } = &*self.active;
+        // A performance secondary has local data of its own, but only after its first copy.
         let owns_local = roles.is_performance_secondary() && performance.has_data();
         let owns_data = roles.owns_shared_data() || (is_local && owns_local);
 

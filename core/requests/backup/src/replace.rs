@@ -32,7 +32,8 @@ const BATCH_BYTES_MAX: usize = 512 << 10;
 /// Time for which a sealed node waits for the HA lock before it looks at the marker again.
 const LOCK_WAIT: Duration = Duration::from_secs(5);
 
-/// What this node knows about its last write of the marker.
+/// What this node knows about its last write of the marker: the entry `core/restore`, which says
+/// that a restore must be finished (see `stage`).
 #[derive(Debug, Default, Eq, PartialEq)]
 pub(super) enum Marker {
     /// The write has ended, or the next claim makes it fail.
@@ -203,6 +204,7 @@ async fn write_differences(
         for (key, value) in batch {
             output.has_journal |= key.starts_with(barrier::JOURNAL_FOLDER);
 
+            // Advances through the stored entries up to `key`. The archive lacks the earlier ones.
             let mut is_stored = false;
             while let Some((old_key, old_value)) = stored.take_if(|(old_key, _)| *old_key <= key) {
                 if old_key == key {

@@ -216,7 +216,9 @@ impl SnapshotSchedule {
             && self.cloud.bucket() == other.cloud.bucket()
     }
 
-    /// Returns those of the `older` snapshots that a new one replaces.
+    /// Returns those of the `older` snapshots that a new one replaces: all extra snapshots, and the
+    /// regular ones beyond the newest `retain`. A new regular snapshot counts as one of the
+    /// `retain`.
     pub fn replaced_by(
         &self,
         new: SnapshotKind,

@@ -242,6 +242,7 @@ impl ScheduleState {
 
         let age = self.age(now);
         let interval = self.schedule.interval;
+        // A snapshot is overdue if it is late by more than half an interval, and more than `RETRY`.
         let grace = (interval / 2).max(RETRY.as_secs());
         if age.as_secs() <= interval.saturating_add(grace) {
             return None;

@@ -62,7 +62,9 @@ pub(crate) fn is_staged(key: &str) -> bool {
 
 impl Stage {
     /// Adds the kept entries to an archive, copies the result into the storage, and returns it.
-    /// Requests continue meanwhile, unless the commit gate `is_retired`.
+    ///
+    /// Requests normally continue meanwhile. `is_retired` says that the caller has retired the
+    /// commit gate, so that `Active::commit` rejects all commits. The parts then bypass that gate.
     pub async fn upload(
         storage: &dyn Storage,
         active: &Active,

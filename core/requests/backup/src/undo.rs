@@ -305,6 +305,7 @@ pub(super) async fn has_user_data(active: &Active) -> bool {
     keys.retain(|key| known_rule(key).is_none_or(|rule| rule.class != barrier::Class::Private));
     keys.retain(|key| key != window::UNDO_WINDOW_END);
 
+    // Each key beyond the numbers in `INITIAL` is user data, and so is a changed default policy.
     let mut initial_keys = 0;
     for (prefix, most) in INITIAL {
         initial_keys += keys.iter().filter(|key| key.starts_with(prefix)).count().min(most);

@@ -82,6 +82,8 @@ async fn commit_writes(
     }
 
     let namespace = decided.identified().namespace();
+    // If a full storage refuses a revocation of tokens, the request runs again with `Space::Full`.
+    // That attempt keeps the intents in memory instead of storing them.
     let revokes_tokens =
         awaited.is_none() && !written_intents(&transaction, &[REVOKE_INTENTS]).is_empty();
     // From here on, each result must reach `implied::close`.
@@ -123,8 +125,9 @@ async fn commit_writes(
     Ok(impact)
 }
 
-/// Returns the error for a failed commit. A deposed node has written nothing, so the request can be
-/// sent to the node that is active now.
+/// Returns the error for a failed commit. A node is *deposed* if another node has replaced its
+/// claim. It has then written nothing, so the request can be sent to the node that is active now. A
+/// single server, whose leader lease is unlimited, has no such node and keeps the error.
 fn commit_error(active: &Active, error: Error) -> Error {
     let has_successor = is_deposed(&error) && !active.leader_lease.is_unlimited();
     if has_successor { no_longer_active() } else { error }
@@ -150,8 +153,9 @@ async fn commit_use(
     Ok(Impact::Changed)
 }
 
-/// Returns the impact that a commit will have. Fails with a conflict if the request must wait for
-/// its turn, or writes to what a recovery replaces.
+/// Returns the impact that a commit will have. Fails with a conflict if the commit would replace a
+/// key for which other requests have queued (see `Turn`). Also fails if the commit writes to an
+/// object that a recovery replaces.
 async fn admit_writes(
     active: &Active,
     audited: &RequestState<'_>,

@@ -38,6 +38,7 @@ pub(super) fn admit(active: &Active, request: &mut Request) -> Result<()> {
         return Err(no_longer_active());
     }
 
+    // A DR secondary serves only the root namespace. The empty path fails the check.
     let path = if request.namespace.is_root() { &request.path } else { "" };
     active.endpoints().check_path_on_dr_secondary(path)?;
     if request.wrap.is_some_and(|wrap| !wrap.ttl.is_zero()) {
@@ -104,7 +105,8 @@ pub(super) fn missing_token(identified: &Identified<'_>, roles: Roles) -> Option
     Some(Error::new(Code::PermissionDenied, text))
 }
 
-/// Looks up a batch token in the replicated data.
+/// Looks up a batch token in the replicated data. Only an orphan token, which has no parent, is
+/// accepted.
 async fn batch_token(active: &Active, token: &str, now: Timestamp) -> Result<Option<Operator>> {
     // During the first copy, the keys and the policies may belong to different clusters.
     if !matches!(replication::stored_position(&active.barrier, Kind::Dr).await, Ok(Some(_))) {

@@ -101,7 +101,9 @@ pub(super) async fn handle(
     let mut response = call_backend(active, authorized, view, &mount_view, memo).await?;
     Replica(active).check_handled(authorized, mount_view.chosen(), &response)?;
 
-    // A pending response asks for a detached call, which the stage `complete` makes.
+    // A pending response asks for a *detached call*: the stage `complete` calls the handler once
+    // more, outside the transaction. Without an intent, there is no result to process yet. Such a
+    // response is an error for a request that a secondary has forwarded.
     if response.is_pending && response.awaited_intent.is_none() {
         return match identified.routed.remote {
             Some(_) => Err(Stop::Failed(external::only_for_clients())),
@@ -119,6 +121,7 @@ pub(super) async fn handle(
     {
         Box::pin(identified.namespace().access.tokens.attach_cubbyhole(view, caller)).await?;
     }
+    // The handler has stored a task that this request runs after its commit, such as a rotation.
     if response.awaited_intent.is_some() {
         Box::pin(rotation::check(active, authorized, &mount_view, memo, &mut response)).await?;
         Box::pin(warn_of_dr_wait(active, &target.mount, view, &mut response)).await?;

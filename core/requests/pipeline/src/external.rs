@@ -70,6 +70,7 @@ pub(super) async fn complete(
         undelivered::revoke_later(active, request, secret);
     }
 
+    // A built-in handler has stored an intent before this call, and perhaps a lease.
     if first.awaited_intent.is_some() {
         return complete_stored_lease(active, request, memo, first, called).await;
     }

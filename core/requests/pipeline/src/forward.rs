@@ -81,6 +81,7 @@ pub(super) async fn send(
         response.warn(Warning::in_body(NOT_ARRIVED_WARNING));
     }
 
+    // Only a login or a response that must be wrapped needs a commit on this cluster.
     if let Some(login) = &mut response.login {
         login.quota_role = quota_role;
         login.failures_key = deferred.failures_key;
@@ -186,6 +187,7 @@ fn delivery_error(error: Error) -> Error {
 }
 
 /// Lets the primary create or update the entity of a login, and waits until the change has arrived.
+/// The name refers to linking a login to its entity, and not to the replication link.
 pub(super) async fn link(
     active: &Active,
     namespace: &NamespaceState,
@@ -211,10 +213,11 @@ pub(super) async fn link(
     Err(Error::new(Code::Unavailable, text))
 }
 
-/// Lets the primary store the records of a login, and repeats the login with the resulting data.
+/// Lets the primary store the records of a login. Once they have arrived here, returns the error
+/// that makes the pipeline repeat the login with the new data.
 ///
-/// Logins must outlast a primary that is down or has an older release. They then rely on the
-/// replicated data alone, and a later login stores the records.
+/// Returns `Ok` if the primary is down or has an older release, because logins must outlast that.
+/// The login then relies on the replicated data alone, and a later login stores the records.
 pub(super) async fn login_records(
     active: &Active,
     request: &Authorized<'_>,

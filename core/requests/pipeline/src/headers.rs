@@ -52,7 +52,8 @@ fn take_withheld(mount: &Mount, request: &mut Request) -> Vec<(String, String)> 
     withheld
 }
 
-/// Rejects a preview before it spends a use of its token. The error is that of an invalid token,
+/// Rejects a preview before it spends a use of its token. A *preview* is a request with which a
+/// client only fetches facts for a question to its user. The error is that of an invalid token,
 /// because nobody may test a limited token without spending a use.
 pub(super) fn preview_refusal(identified: &Identified<'_>) -> Option<Error> {
     let routed = &identified.routed;

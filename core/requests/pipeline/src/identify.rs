@@ -29,7 +29,8 @@ pub(super) async fn identify_client<'r>(
         let token = inside_jwt.as_ref().unwrap_or(sent).expose();
 
         match namespace_of_token(token).and_then(|id| routed.namespace.home(&id)) {
-            // A standby must know all keys on which its answer depends.
+            // Only the transaction of a standby has a read set. A standby must know all keys on
+            // which its answer depends, so it does not use the cache of tokens.
             Some(home) if transaction.read_set().is_some() => {
                 let view = home.view(transaction);
                 Box::pin(home.access.tokens.identify_from_storage(&view, token, now)).await?

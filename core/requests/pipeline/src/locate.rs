@@ -38,6 +38,7 @@ pub(crate) async fn locate(active: &Active, request: &mut Request) -> Result<Arc
     let (namespace, rest) = active.locate(&request.namespace, &request.path).await?;
     let is_about_root = subject(active, request, rest)
         .is_none_or(|subject| subject.namespace_id() == ROOT_NAMESPACE);
+    // The root namespace cannot be locked and has all endpoints, so it needs no checks.
     if namespace.namespace.is_root() && is_about_root {
         return Ok(namespace);
     }
@@ -119,6 +120,7 @@ async fn namespace_of_subject(
         return Ok(None);
     }
 
+    // The path of the token's namespace must begin with `within`. The empty path allows all.
     let within = match subject {
         Subject::Own(_) if id == ROOT_NAMESPACE => {
             return Ok(Some(Arc::clone(active.namespaces.root())));

@@ -1,4 +1,8 @@
 //! Checks and stores what a login reports about the names of its user.
+//!
+//! One user can have several names in an auth method. A name is *bound* once a stored record says
+//! to which user it belongs. An *unbound* name may belong to the user who logs in. It grants
+//! nothing, but the login must not evade its restrictions.
 
 use activation::Active;
 use identity::mfa::PendingLogin;

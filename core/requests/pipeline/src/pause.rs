@@ -41,7 +41,9 @@ impl RequestLock {
         self.pause_within(WAIT_MAX).await
     }
 
-    /// Pauses the requests, or fails.
+    /// Pauses the requests for a move. Makes one attempt for each time in `ATTEMPTS`. After a
+    /// failed attempt, clients run for as long as they were blocked. Fails if the last attempt
+    /// fails too.
     pub async fn pause(&self) -> Result<Pause> {
         let mut time_for_clients = Duration::ZERO;
         for time in ATTEMPTS {

@@ -29,7 +29,8 @@ pub(super) fn of(active: &Active, request: &Authorized<'_>) -> Placement {
     }
 }
 
-/// Reports whether a request to `sys/` is about a local mount or audit device, or about the storage.
+/// Reports whether a request to `sys/` is about a local mount or audit device, or goes to
+/// `sys/raw`. A request that creates a local mount or device has the parameter `local`.
 fn is_about_local(active: &Active, request: &Authorized<'_>) -> bool {
     let Some(path) = system_path(request) else { return false };
     if parameter(request, "local") == Some(Value::Bool(true)) || path.starts_with("raw/") {

@@ -45,6 +45,7 @@ pub(super) enum Rerun {
 pub(super) struct Plan {
     /// The storage keys that the next attempt locks, so that it does not lose each conflict.
     pub(super) turn: Turn,
+    /// Set if an attempt has shown that the primary must run the handler.
     pub(super) deferred: Option<Deferred>,
     pub(super) space: Space,
 }

@@ -39,7 +39,8 @@ pub(super) async fn finish(
     response: &mut Response,
 ) -> Result<()> {
     let limit = if awaited.must_finish { ERROR_AFTER } else { active.waits().revocation_warning };
-    // After a slow first commit, there must still be time to find the remaining leases.
+    // The time since the start of the revocation counts against the limit. But the wait lasts at
+    // least a fifth of the limit, so that the remaining leases are found after a slow first commit.
     let time = limit.saturating_sub(awaited.started.elapsed()).max(limit / 5);
     let is_held = active.hold().reasons().holds_work_for_long();
     let workers = if is_held { Workers::Held } else { Workers::Running };

@@ -34,6 +34,8 @@ pub(super) async fn check(
     }
 
     let own = &request.target.mount;
+    // `server` has the accounts that the storage backend and the seals use. There is nothing to
+    // check if the node has no such guard, or if the mount rotates no credentials.
     let Some(server) = accounts_at_risk(active, own) else { return Ok(()) };
     let Some(task) = &response.awaited_intent else { return Ok(()) };
     if request.operation == Operation::Read {

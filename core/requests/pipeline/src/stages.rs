@@ -166,7 +166,7 @@ impl Routed<'_> {
 // === impl Target ===
 
 impl Target<'_> {
-    /// Returns the further spellings of the path that policies check.
+    /// Returns the other paths that lead to the object of the request. Policies check them too.
     pub(crate) fn spellings(
         &self,
         acl: &policy::Acl,

@@ -39,7 +39,8 @@ pub enum Forward {
     Endpoint,
     /// The request was refused, or has failed.
     Refused,
-    /// A rate limit applies, which only the active node counts.
+    /// A rate limit applies, which only the active node counts. This reason also stands for a
+    /// request that a damaged rate limit or mount record may concern.
     RateLimit,
     /// The active node has changed what the request has read.
     Conflict,
@@ -70,7 +71,8 @@ impl From<logical::Error> for Forward {
     }
 }
 
-/// The positions of this standby when a request and its current attempt began.
+/// The positions of this standby when a request and its current attempt began. A *position* is the
+/// number of the last commit up to which the standby has dropped all stale values.
 #[derive(Clone, Copy)]
 struct Positions {
     request_start: u64,
@@ -177,6 +179,8 @@ async fn run_with_retries<'r>(
                 let position = state.catch_up(confirmation.number, began).await;
                 positions.attempt_start = position.ok_or(Forward::Conflict)?;
             }
+            // No attempt is left, or something has changed that all attempts share, such as the
+            // settings of the mount.
             Some(Conflict::Attempt | Conflict::Request) => break,
         }
     }

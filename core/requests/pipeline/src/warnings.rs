@@ -18,6 +18,7 @@ pub(super) fn warn_of_other_clusters(request: &Authorized<'_>, response: &mut Re
     }
 
     let endpoint = &request.target.endpoint;
+    // A revocation has found nothing here. If its object is local, another cluster may have it.
     let warning = if response.is_unmatched {
         (endpoint.writes == Writes::Local).then_some(sys::REVOKED_ONLY_HERE)
     } else if live_tokens::declared(request).is_some() {

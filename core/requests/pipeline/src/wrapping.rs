@@ -112,6 +112,7 @@ fn should_wrap(authorized: &Authorized<'_>, response: &Response) -> Result<bool>
     if response.outcome == Outcome::Found {
         return Ok(true);
     }
+    // A list without `keys` is wrapped only if a policy requires that, and it has other data.
     if operation.lists() {
         let Some(data) = &response.data else { return Ok(false) };
         return Ok(data.contains_key("keys") || (is_required && !data.is_empty()));

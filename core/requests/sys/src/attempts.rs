@@ -135,7 +135,9 @@ impl Attempts {
         &self.set(api).root_token
     }
 
-    /// Wipes the new keys of finished rekeys.
+    /// Wipes the rekeys that are over, with their new keys. A finished rekey is over only after
+    /// some minutes, because until then its client may ask for the new keys again. An unfinished
+    /// rekey is over when another operation has replaced the keys that authorize it.
     pub(crate) fn forget_finished(&self, protection: &Protection) {
         let sets = [&self.by_keys, &self.by_token];
         for slot in sets.into_iter().flat_map(|set| [&set.root_key, &set.recovery_key]) {

@@ -140,8 +140,9 @@ async fn capabilities_of_token(
     capabilities(sys, cx, &acl, paths).await
 }
 
-/// Returns the capabilities that a request to `path` would really have. A rule for another spelling
-/// of the path can remove capabilities that the path's own rule grants.
+/// Returns the capabilities that a request to `path` would really have. A *spelling* is another
+/// path that leads to the same object, such as `sys/policy/app` for `sys/policies/acl/app`. A rule
+/// for a spelling can remove capabilities that the rule for `path` grants.
 async fn capabilities_on_path(
     sys: &Services,
     cx: Context<'_>,

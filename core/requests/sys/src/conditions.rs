@@ -1,4 +1,7 @@
 //! The kinds of findings of a running cluster, each with its code, its severity and its remedy.
+//!
+//! A [`Finding`] is one result of a check, and a [`Fault`] is its kind. A *condition* is a finding
+//! of a kind that each node watches all the time ([`Fault::ALL`]).
 
 use std::fmt::Display;
 
@@ -169,7 +172,8 @@ faults! {
 }
 
 impl Fault {
-    /// Returns the condition with this code, unless only a newer version knows it.
+    /// Returns the kind in [`ALL`](Self::ALL) that has this code. Returns `None` for any other
+    /// code, such as one that only a newer version knows.
     pub fn of(code: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|fault| fault.code == code)
     }

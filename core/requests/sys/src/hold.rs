@@ -34,7 +34,8 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .write(release)
         .writes(Writes::Local);
 
-    // This is no parameter of the release, because release 0.4.0 would ignore it and end all reasons.
+    // This is a separate endpoint, and not a parameter of `hold/release`. Version 0.4.0 would
+    // ignore such a parameter, and end the whole hold.
     routes
         .at(
             "hold/end-undo-window",

@@ -3,6 +3,9 @@
 //! The endpoints are not part of the KV engine, because each path of a version 1 mount may be a secret.
 //! A request first checks all secrets without writing. It then reads and checks each secret again in
 //! its transaction, so that the commit fails if a secret has changed.
+//!
+//! To *carry* or *transfer* a secret means to copy or move it. A *step* is one request and its
+//! commit. With `in_steps`, a client transfers a large folder in several steps.
 
 use logical::{Call, PeekView, View};
 use sdk::{Context, Error, Flag, JsonSchema, PathAuth, Reply, Result, Routes};
@@ -126,6 +129,8 @@ async fn carry(
     if names.is_empty() && is_first_step {
         return Err(Error::invalid(format!("source {:?} has no secrets", source.shown(""))));
     }
+    // Skips the names up to `after`, which earlier steps have handled. A single secret has an empty
+    // name, and is never skipped.
     let (skipped, names): (Vec<_>, Vec<_>) =
         names.into_iter().partition(|name| source.is_folder() && *name <= input.after);
 

@@ -1,4 +1,7 @@
 //! `sys/mounts` and `sys/auth`: list, enable, tune and disable secrets engines and auth methods.
+//!
+//! `mounts/auth/…` and `auth/…` reach the same auth methods, so the routes declare them as twins:
+//! paths that share their `deny` rules. The comment of the crate explains these declarations.
 
 use std::collections::BTreeMap;
 
@@ -198,6 +201,7 @@ async fn revoke_leases(sys: &Services, cx: &Context<'_>, mount: &Mount) -> Resul
     let prefix = mount.path();
     let mut reply = Reply::none();
     if sys.leases.matches(cx.view, prefix).await? {
+        // The response waits for the revocation, but leases that remain cause only a warning.
         let must_finish = false;
         let awaited = AwaitedRevocation::start(cx.memo, prefix, must_finish);
         reply = crate::leases::revoked(prefix).awaiting_revocation(Some(awaited));

@@ -81,7 +81,9 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .writes(Writes::Shared);
 }
 
-/// Reads the filters. Only a performance primary has any.
+/// Reads the filters. On a route that declares writes, fails unless this cluster is a performance
+/// primary. Other routes skip this check, because their view has no transaction from which to read
+/// the role.
 async fn filters(cx: &Context<'_>) -> Result<PathFilters> {
     let transaction = cx.view.transaction().and_then(|it| it.downcast_ref());
     if let Some(transaction) = transaction

@@ -40,7 +40,7 @@ impl Probe {
         rest.unwrap_or_default()
     }
 
-    /// Returns the further spellings of the path that policies check.
+    /// Returns the other paths that lead to the same object. Policies check these paths too.
     pub(crate) fn spellings(&self, parameters: &Data) -> Spellings {
         let Some(mount) = &self.mount else { return Spellings::default() };
         mount.spellings(self.rest(), &self.endpoint, Some(parameters))

@@ -279,6 +279,7 @@ async fn register(sys: &Services, cx: Context<'_>, input: Registration) -> Resul
 }
 
 fn check_settings_size(program: &Program) -> Result<()> {
+    // Each entry counts with three more bytes, as in a JSON list: two quotes and a comma.
     let bytes: usize = program.args.iter().chain(&program.env).map(|it| it.len() + 3).sum();
     if bytes > SETTINGS_BYTES_MAX {
         let text = format!("args and env have more than {SETTINGS_BYTES_MAX} bytes");

@@ -129,7 +129,9 @@ async fn audit<E: RawAccess>(cx: &Context<'_>, location: &Location) -> Result<()
     Ok(())
 }
 
-/// Returns the KV request that corresponds to the access to a storage key, if there is one.
+/// Returns the KV request that corresponds to the access to a storage key, if there is one. The
+/// keys of a secrets mount have the form `logical/<mount UUID>/<entry>`. Outside the root
+/// namespace, `namespaces/<namespace UUID>/` precedes them.
 async fn implied_operation(cx: &Context<'_>, key: &str) -> Result<Option<ImpliedOperation>> {
     let (namespace, inner) = Namespace::split_key(key);
     let Some(uuid) = keys::owner(key, None).mount else { return Ok(None) };
@@ -185,6 +187,7 @@ async fn write<E: RawAccess>(_: &E, cx: Context<'_>, input: NewEntry) -> Result<
 
 async fn delete<E: RawAccess>(_: &E, cx: Context<'_>, input: Location) -> Result<Reply> {
     let path = input.path.as_str();
+    // `unless_damaged` returns `None` only for a damaged entry, so an intact one stays protected.
     let lifts_protection = E::IS_RECOVERY
         && DELETABLE_IF_DAMAGED.iter().any(|prefix| path.starts_with(prefix))
         && Error::unless_damaged(cx.view.peek(path).await)?.is_none();

@@ -10,6 +10,8 @@
 //!
 //! The handler runs several times for one request. After each slow step, such as staging, it keeps
 //! the result in the request's memo and asks the pipeline for a rerun.
+//!
+//! The *memo* is a cache that all attempts of one request share.
 
 use std::sync::Arc;
 
@@ -121,6 +123,8 @@ pub async fn run(
     }
 
     check_request(&cx)?;
+    // A cluster that does not even own its local data, such as a DR secondary, can recover nothing.
+    // The check for shared data follows when the object is known.
     find_host(sys)?.check_owns(Locality::Local.is_local())?;
 
     let permissions = Permissions::of_caller(sys, &cx).await?;

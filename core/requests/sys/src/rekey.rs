@@ -4,6 +4,9 @@
 //! The key holders enter their present keys one by one. They also need a token, unless their
 //! listener allows `sys/rekey` without one. The last key creates the new keys. They take effect with
 //! the commit of the request, or after their holders have entered them as a proof.
+//!
+//! Several paths act on the same keys, such as `rekey/init` and `rotate/root/init`. Such paths are
+//! *twins*: a `deny` rule for one path also holds for the other.
 
 use crypto::Secret;
 use logical::{Call, budget};
@@ -164,8 +167,9 @@ impl<'s> RekeyEndpoint<'s> {
         format::status(self.api, rekey, required)
     }
 
-    /// Returns the response with a rekey's new keys. The commit of the request puts them into
-    /// effect, unless they must be verified first.
+    /// Returns the response with a rekey's new keys, and adds the change of keys to the commit of
+    /// the request. There is no change in two cases: the new keys must be verified first, or they
+    /// are in effect already and the client has repeated its last request.
     async fn issue(&self, call: &Call<'_>, status: &RekeyStatus, new: NewKeys) -> Result<Progress> {
         if let Some(change) = new.change {
             self.commit(call, status, &new.shares, change).await?;
@@ -270,6 +274,9 @@ async fn update(sys: &Services, cx: Context<'_>, input: KeyEntry) -> Result<Repl
     let key = input.key()?;
 
     let mut attempt = AttemptChange::begin(endpoint.slot).await;
+    // Unlike the other handlers, this one also accepts a rekey that has just finished. If the
+    // response with the new keys was lost, the client can send the last key again, and gets the new
+    // keys again.
     let Some(rekey) = attempt.next.as_mut().filter(|rekey| !rekey.is_over(protection)) else {
         return Err(Error::invalid(match endpoint.target {
             RekeyTarget::Root => "no barrier rekey in progress",

@@ -140,7 +140,8 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .writes(Writes::Nothing);
 }
 
-/// Names the token that a route generates. Only routes for the same token are twins.
+/// Names the token that a route generates. Only routes for the same token are *twins*: a `deny`
+/// rule for one of them also holds for the others.
 fn token_of(pattern: &str) -> &'static str {
     if pattern.starts_with(OF_DR_SECONDARY) { "operation" } else { "root" }
 }
@@ -240,6 +241,7 @@ async fn update(sys: &Services, cx: Context<'_>, input: KeyEntry) -> Result<Repl
     let is_complete = match entered.await {
         Ok(is_complete) => is_complete,
         Err(error) => {
+            // The request fails and is not committed, so the progress is updated at once.
             change.apply();
             return Err(refuse_key(&cx, error));
         }

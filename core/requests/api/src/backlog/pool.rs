@@ -2,6 +2,9 @@
 //!
 //! A client below its limit may take any amount, so a single response always fits. The total counts
 //! each client only up to its limit, so one huge response cannot block other clients.
+//!
+//! For example, in a pool of 100, a client that holds 80 is full, but adds only 25 to the sums of
+//! its address and of the pool.
 
 use std::{
     collections::HashMap,

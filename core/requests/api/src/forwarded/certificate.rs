@@ -12,6 +12,9 @@ mod formats;
 const ABSENT: [&str; 3] = ["", "::", "(null)"];
 
 /// Replaces the certificates of a proxy's connection by those of its client, which may have none.
+///
+/// The header counts only from a trusted proxy that also sends `X-Forwarded-For`. Any other request
+/// gets no certificate, unless it comes directly from a client and the listener allows that.
 pub(crate) fn apply(
     rules: &CertificateHeader,
     peer: &mut Peer,

@@ -59,6 +59,8 @@ impl Forwarder {
         let mut last_lookup = None;
         while let Some(node) = node.upgrade() {
             self.update_has_served(&node);
+            // A node that is no standby needs no active node. In the first round, the report gives
+            // a standby the time of a failover to find the active node.
             if !is_standby(&node) || last_lookup.is_none() {
                 self.report_contact(&node, Vec::new());
             }
@@ -68,12 +70,14 @@ impl Forwarder {
                 && matches!(*self.target.borrow(), Target::Node(_));
             let is_idle =
                 last_lookup.is_some_and(|at| node.is_storage_idle_since(at, IDLE_LOOKUP_INTERVAL));
+            // The lookup is skipped while the link works and nothing has changed in the storage.
             if !is_linked || !is_idle {
                 last_lookup = Some(Instant::now());
                 self.look_up(&node, found).await;
             }
 
-            // A standby without a target skips the long pause, because requests may be waiting.
+            // A standby without a target skips the long pause, because requests may be waiting. A
+            // standby on a copy of the storage keeps the pause, because it never forwards requests.
             let is_urgent = is_standby(&node)
                 && matches!(*self.target.borrow(), Target::Unknown)
                 && !node.outages().contains(&Fault::STORAGE_COPY);
@@ -103,6 +107,7 @@ impl Forwarder {
         };
 
         match active {
+            // An active node without a cluster address takes no forwarded requests.
             Some(active) if active.cluster_addr.is_empty() => {
                 found.send_replace(None);
                 if node.may_redirect_to(&active).await {

@@ -34,6 +34,8 @@ impl Router {
         }
     }
 
+    /// Returns the error for a request to this path that has no token. Returns `None` unless this
+    /// listener demands a token for an endpoint that needs only keys.
     fn error_without_token(&self, path: &str) -> Option<Error> {
         let needs_token = (self.settings.disable_rekey && has_flag(path, Flag::Rekey))
             || (self.settings.disable_generate_root && has_flag(path, Flag::GenerateRoot));

@@ -120,7 +120,8 @@ async fn write(sys: &Services, cx: Context<'_>, input: ScheduleWrite) -> Result<
     let has_new_destination = !before.as_ref().is_some_and(|it| it.has_same_files(&schedule));
     if has_new_destination {
         let history = ScheduleHistory::read(cx.view, name).await?;
-        // An earlier release deletes a schedule without its history.
+        // A new schedule takes nothing from a stored history. An earlier release leaves the history
+        // behind when it deletes a schedule of the same name.
         let last = if before.is_some() { history.and_then(|history| history.last) } else { None };
         ScheduleHistory { since: cx.now, last, extra: None }.store(cx.view, name)?;
     }

@@ -19,8 +19,9 @@ pub(super) struct Snapshot {
 
 /// Returns the times of the snapshots to delete. `all` is sorted, the oldest first.
 ///
-/// The kept snapshots use at most half of the space that would be free without any. The first and
-/// the last snapshot of the latest series always stay.
+/// The first and the last snapshot of the latest series always stay. Further ones stay while all
+/// kept snapshots fit into a budget: half of the sum of `free_bytes` and the size of `all`. The
+/// first snapshots of other series have priority over the latest snapshots.
 pub(super) fn expired(all: &[Snapshot], free_bytes: u64) -> Vec<Timestamp> {
     let firsts = firsts_of_series(all);
     let mut kept = Vec::from_iter(firsts.last().into_iter().chain(all.last()).copied());

@@ -1,5 +1,8 @@
 //! The stored state of the [`UndoWindow`].
 //!
+//! The *undo window* follows a restore. It delays lease expiry and scheduled rotation in other
+//! systems, so that an operator can still undo the restore.
+//!
 //! A restore writes a marker with the data. The marker is not encrypted, because the restoring node may
 //! lack the keys of the snapshot. The first activation replaces the marker by an ordinary entry with the
 //! end of the window, which DR replication carries with the data.

@@ -36,7 +36,8 @@ enum Arrival {
     New,
     /// The destination has a secret, which is replaced.
     Replacing,
-    /// The destination has a secret, which must stay.
+    /// The destination has a secret, which must stay. The transfer fails, unless
+    /// `require_earlier_copy` accepts that secret as a finished copy.
     Occupied,
 }
 
@@ -112,6 +113,7 @@ impl Transfer<'_> {
             let text = format!("source {source:?} is no secret; a folder needs a slash at its end");
             return Err(Error::invalid(text));
         };
+        // A move removes all versions of the source, so they are counted before `keep_newest`.
         let source_removal = if self.moves() { secret.writes_to_remove() } else { 0 };
         if self.input.newest > 0 {
             secret.keep_newest(self.input.newest.into());

@@ -1,6 +1,9 @@
 //! The stored records of namespaces, and their indexes by name and by ID.
 //!
 //! All functions take the view of the root namespace, which covers the whole barrier.
+//!
+//! The index by name is stored in the parent namespace, and the other folders in the root
+//! namespace. The value of an index entry is the UUID under which the record is stored.
 
 use std::{collections::BTreeMap, sync::Arc};
 

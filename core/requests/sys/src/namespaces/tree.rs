@@ -87,6 +87,8 @@ pub(super) async fn page(
     let is_scan = operation == Operation::Scan;
 
     let mut found = BTreeMap::<String, _>::new();
+    // Each round lists the children of `parents`, drops those that cannot be on the page, and reads
+    // the records of the first `limit` others. In a scan, these become the next `parents`.
     let mut parents = vec![Parent::top(sys)];
     // Namespaces that are listed, but whose records are not read yet. They are sorted by path and
     // not by name, because the slash changes the order: `a-b/` precedes `a/`.
@@ -97,6 +99,7 @@ pub(super) async fn page(
 
         // The ancestors of `after` may have further descendants on this page.
         unread.retain(|path, _| path.as_str() > after || (is_scan && after.starts_with(path)));
+        // Once `found` fills the page, only a path before its last entry can still belong to it.
         if let Some(last_on_page) = found.keys().nth(limit.saturating_sub(1)) {
             unread.retain(|path, _| path < last_on_page);
         }

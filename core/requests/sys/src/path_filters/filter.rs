@@ -65,6 +65,7 @@ impl PathFilters {
             return root.delete(KEY);
         }
 
+        // The new value keeps the fields of the stored value that this release does not know.
         let stored = root.seen(KEY);
         let old = stored.as_deref().and_then(|value| value.strip_prefix(&[VERSION]));
         let json = sdk::keep_unknown(old, sdk::encode(KEY, self)?, sdk::recode::<Self>);
@@ -98,6 +99,7 @@ impl PathFilters {
     /// write that copy.
     pub async fn share(root: &dyn View) -> Result<()> {
         let filters = Self::read(root).await?;
+        // `shared` is `None` if the copy is damaged, so a damaged copy is rewritten too.
         let shared = Error::unless_damaged(root.get(SHARED_FILTERS).await)?;
         let own = root.get(KEY).await?;
         if shared == Some(own) { Ok(()) } else { filters.write(root) }

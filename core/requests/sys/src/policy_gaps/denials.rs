@@ -173,7 +173,8 @@ impl EscapeSearch {
         Ok(())
     }
 
-    /// Reports whether the patterns of two policies justify a comparison.
+    /// Reports whether a grant of `granting` may let a path escape a denial of `denying`. This test
+    /// compares only patterns, and selects the pairs of policies that `compare` then checks.
     async fn may_escape(&self, denying: &Policy, granting: &Policy) -> bool {
         budget::spend(denying.rules.len() / 16).await;
         for denial in select_rules(denying, is_escapable) {
@@ -370,8 +371,9 @@ fn is_grant(rule: &Rule) -> bool {
     rule.capabilities.allows_any() && !rule.path.starts_with("cubbyhole/")
 }
 
-/// Reports whether a rule is a denial that a path can escape. Without `+` in the denial, only
-/// grants for a part of its paths have priority, and these are intended exceptions.
+/// Reports whether a rule is a denial that a path can escape. Such a denial has a `+`, or is for a
+/// [`BUILT_IN`] path, which descendant namespaces have too. Any other denial loses only against
+/// grants for a part of its paths, and these are intended exceptions.
 fn is_escapable(rule: &Rule) -> bool {
     rule.capabilities.denies() && (rule.path.contains('+') || is_built_in(rule))
 }
@@ -386,6 +388,8 @@ fn is_built_in(rule: &Rule) -> bool {
     BUILT_IN.iter().any(|start| rule.path.starts_with(start))
 }
 
+/// Reports whether `acl` grants any capability on a path. A path without capabilities has the list
+/// `["deny"]`, even if no rule denies it.
 fn allows(acl: &Acl, path: &str) -> bool {
     acl.capabilities(path) != ["deny"]
 }

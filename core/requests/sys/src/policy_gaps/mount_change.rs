@@ -208,6 +208,8 @@ impl Change<'_> {
 
         let start = Instant::now();
         let namespaces = namespaces_to_check(sys, cx, permissions).await?;
+        // The policies of each ancestor namespace can have rules for this mount. So the check is
+        // complete only if it reaches the root namespace.
         let mut is_complete = namespaces.last().is_some_and(Namespace::is_root);
 
         for namespace in &namespaces {
@@ -289,6 +291,8 @@ impl Change<'_> {
     }
 
     /// Returns the segments that the change inserts after the mount, in the paths of a capability.
+    /// For example, the upgrade turns a read of `secret/app` into one of `secret/data/app`. A move
+    /// inserts nothing.
     fn new_endpoints(self, capability: Capability) -> &'static [&'static str] {
         if self.to.is_some() {
             return &[""];

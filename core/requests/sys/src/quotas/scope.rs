@@ -181,6 +181,7 @@ pub(crate) async fn tidy(sys: &Services, view: &dyn View) -> Result<()> {
     let mut unused: Vec<Arc<Quota>> = Vec::new();
     for kind in [Kind::RateLimit, Kind::LeaseCount] {
         for quota in sys.quotas.list(kind) {
+            // The commit needs one more write, for the generation counter of the quotas.
             let has_room = unused.len() + 1 < view.writes_max();
             if has_room && Target::of(sys, view, &quota).await?.is_none() {
                 unused.push(quota);

@@ -106,6 +106,8 @@ async fn stage(recovery: &Recovery<'_>, path: &str) -> Result<Staged> {
         let root = recovery.cx.view.in_namespace("")?;
         let version = &record.config.plugin_version;
         programs::find(&*root, &*known, Secret.into(), &record.kind, version).await?;
+        // The mount gets a new UUID, but its plugin still sees the old one, because the keys of the
+        // plugin can contain it.
         if record.plugin_uuid.is_empty() {
             record.plugin_uuid = record.uuid.clone();
         }
@@ -124,7 +126,10 @@ async fn copy(
     rules: RecoveryRules,
     stage: &mut Stage,
 ) -> Result<Vec<String>> {
-    // An area is the part of a key before the prefix of the mount.
+    // An area is the part of a key before the prefix of the mount, `logical/<uuid>/`. It is empty
+    // for shared data, `local/` for local data, `core/intents/` for shared tasks, and
+    // `core/intents/local/` for local tasks. A held mount gets no local tasks from the snapshot,
+    // because its hold delays only shared tasks.
     let local_tasks = [INTENTS, LOCAL].concat();
     let mut areas = vec!["", INTENTS, LOCAL];
     if !record.is_held {
@@ -172,6 +177,7 @@ fn require_mount_permissions(
 
     let Some(replaced) = replaced else { return Ok(()) };
     recovery.check_may_overwrite(&format!("the mount {}", record.path))?;
+    // This fails if the replaced mount belongs to the replication primary.
     recovery.host(Locality::of(&replaced.record))?;
     recovery.permissions.require(Operation::Delete, &api, &Data::new())
 }
@@ -192,7 +198,8 @@ fn require_no_denial(recovery: &Recovery<'_>, mount: &str) -> Result<()> {
     let rules = acl.resultant();
     let groups = rules.as_object().into_iter().flatten().filter_map(|(_, it)| it.as_object());
     for pattern in groups.flat_map(Data::keys) {
-        // The pattern serves as an example path, because a wildcard also matches its own character.
+        // Puts the end of the pattern below the mount: `+/app/*` becomes `secret/app/*`. The result
+        // serves as an example path, because a wildcard also matches its own character.
         let below_mount = pattern.splitn(depth + 1, '/').nth(depth).unwrap_or("*");
         let path = format!("{mount}{below_mount}");
         if acl.denies(&path, Capability::Update) {

@@ -52,7 +52,8 @@ enum Step {
     /// The recovery has ended. The number counts the secrets that it has skipped, because clients
     /// have changed them meanwhile.
     Finished(u64),
-    /// The recovery was never committed, or its mount was disabled.
+    /// The recovery was never committed, so its task is missing or still empty. Or the mount that
+    /// receives the secrets was disabled.
     Dropped,
 }
 
@@ -341,13 +342,14 @@ fn interrupted(cause: &Error, memo: &Memo) -> Error {
     Error::unconfirmed(lines.join("\n"), cause.with_cause())
 }
 
-/// Does one step of the task at `key`, if the key belongs to a staging mount. Returns `false` for
-/// all other tasks. `view` is the view of the namespace.
+/// Handles the background task at `key`, if the key belongs to a staging mount. Returns `false` for
+/// all other tasks, which the caller must handle. `view` is the view of the namespace.
 pub async fn resume_recovery(view: &dyn View, key: &str, owns_shared_data: bool) -> Result<bool> {
     let Some(uuid) = keys::owner(key, None).mount else { return Ok(false) };
     let record = MountRecord::read(view, uuid).await?;
     let Some(record) = record.filter(|record| record.is_staging()) else { return Ok(false) };
 
+    // A secondary leaves the task of a shared staging mount to its primary.
     if !record.local && !owns_shared_data {
         return Ok(true);
     }
@@ -355,6 +357,7 @@ pub async fn resume_recovery(view: &dyn View, key: &str, owns_shared_data: bool)
     if key == staging::task_key(uuid) {
         step(view, uuid).await?;
     } else {
+        // This task was staged with the data of a mount whose recovery has not taken place.
         view.delete(key)?;
     }
     Ok(true)

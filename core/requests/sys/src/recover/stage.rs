@@ -1,4 +1,7 @@
 //! Writes entries into a staging mount, in commits that each storage backend accepts.
+//!
+//! A *staging mount* is a stored mount that no request reaches. It collects the data from the
+//! snapshot until one commit decides the recovery (see `mount::staging`).
 
 use std::sync::Arc;
 

@@ -109,6 +109,8 @@ pub(super) struct Verification {
 pub(super) fn status(api: Api, rekey: Option<&Rekey>, required: usize) -> Status {
     let is_running = rekey.is_some();
     let status = rekey.map(Rekey::status).unwrap_or_default();
+    // During a rekey, the endpoints below `rotate/` return `verification_nonce` even if it is
+    // empty. The other endpoints omit an empty one.
     let has_nonce = (api == Api::Token && is_running) || !status.verification_nonce.is_empty();
     Status {
         started: is_running,
