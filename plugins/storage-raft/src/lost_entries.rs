@@ -123,9 +123,10 @@ fn parse(text: &[u8]) -> Option<LogId> {
 
 impl Node {
     /// Reports whether this node may serve a request despite a loss. Also records a loss that the
-    /// request reveals.
+    /// request reveals. Requests for votes pass here, because
+    /// [`loss_forbids_vote`](Self::loss_forbids_vote) decides them.
     ///
-    /// Only the first append request of a connection passes this check. That is enough, because a
+    /// Of a connection's append requests, only the first is checked. That is enough, because a
     /// disk can return to an older image only between two connections.
     pub(crate) fn may_serve_despite_loss(&self, request: &RequestBody) -> bool {
         let term = match request {
