@@ -4022,6 +4022,7 @@ function effect(rule) {
 }
 function Explanation({ decision }) {
   const { allowed: allowed2, operation, path, message, rules: rules2 } = decision;
+  const verdict = allowed2 ? "good" : "bad";
   const title = /* @__PURE__ */ a3($, { children: [
     allowed2 ? "Allowed" : "Denied",
     ": ",
@@ -4036,11 +4037,18 @@ function Explanation({ decision }) {
     { title: "Effect", cell: effect }
   ];
   return /* @__PURE__ */ a3("div", { class: "stack", "aria-live": "polite", children: [
-    /* @__PURE__ */ a3(Notice, { tone: allowed2 ? "good" : "bad", title, children: /* @__PURE__ */ a3("span", { class: "message", children: [
-      "Reason: ",
-      message,
-      "."
-    ] }) }),
+    /* @__PURE__ */ a3(Notice, { tone: decision.suggested_path ? "warning" : verdict, title, children: [
+      /* @__PURE__ */ a3("span", { class: "message", children: [
+        "Reason: ",
+        message,
+        "."
+      ] }),
+      decision.suggested_path && /* @__PURE__ */ a3("div", { children: [
+        "This result applies to no secret. Explain ",
+        /* @__PURE__ */ a3(Name, { children: decision.suggested_path }),
+        " instead."
+      ] })
+    ] }),
     rules2.length > 0 && /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(Table, { label: "Rules", rows: rules2, rowKey: (rule) => String(rules2.indexOf(rule)), columns }) }),
     /* @__PURE__ */ a3(Hints, { notes: decision }),
     /* @__PURE__ */ a3("p", { class: "muted", children: "This result covers policies only. Bound CIDRs, quotas or the secrets engine can still reject the request." })
@@ -4541,7 +4549,7 @@ function capabilitiesOn(rules2, path) {
   return found.filter((rule) => rule.path === found[0]?.path).flatMap((rule) => rule.capabilities);
 }
 function lacksPrefix(rest) {
-  if (/^(\+|\{\{|$)/.test(rest) || matches(rest, "config")) return false;
+  if (/^(\+|$)/.test(rest) || matches(rest, "config")) return false;
   return !Object.keys(PREFIXES).some((prefix) => matches(rest, prefix) || `${rest}/`.startsWith(prefix));
 }
 function withCapabilities(body, capabilities) {
@@ -4792,18 +4800,22 @@ async function loadLogins(signal) {
 
 // web/access/who-can.tsx
 var HOLDERS_SHOWN = 8;
+async function ask2(path) {
+  const askFor = async (path2) => (await api.write("sys/policies/who-can", { path: path2 })).data;
+  const found = await askFor(path);
+  const { suggested_path } = found;
+  return suggested_path ? { ...await askFor(suggested_path), suggested_path } : found;
+}
 function WhoCan({ tabs }) {
   const path = useRoute().query.get("path") ?? "";
   const [typed, setTyped] = s2(path);
   d2(() => setTyped(path), [path]);
-  const loaded = useLoad(
-    async () => path ? (await api.write("sys/policies/who-can", { path })).data : null,
-    [path]
-  );
+  const loaded = useLoad(async () => path ? ask2(path) : null, [path]);
+  const shownPath = loaded.data?.suggested_path ?? path;
   const submit = useAction(
     async () => typed.trim() === path ? loaded.reload() : go(link("policies/who", { path: typed.trim() }))
   );
-  return /* @__PURE__ */ a3(Page, { title: "Policies", command: command("policy explain", "-who", ...operand(path || "PATH")), children: [
+  return /* @__PURE__ */ a3(Page, { title: "Policies", command: command("policy explain", "-who", ...operand(shownPath || "PATH")), children: [
     tabs,
     /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(Form, { action: submit, submit: "Show access", children: /* @__PURE__ */ a3(
       TextField,
@@ -4831,7 +4843,18 @@ function Result({ found, loadedAt }) {
     { title: "Attached to", cell: (reach) => holders(reach, names2, error ? [] : data?.logins) }
   ];
   return /* @__PURE__ */ a3($, { children: [
-    /* @__PURE__ */ a3(Card, { flush: true, children: found.policies.length > 0 ? /* @__PURE__ */ a3(Table, { label: "Access", rows: found.policies, rowKey: ({ name }) => name, columns }) : /* @__PURE__ */ a3(Empty, { icon: "policy", title: "No policy has a rule for this path", children: "Root tokens can always reach it. Add a rule to a policy to give others access." }) }),
+    found.suggested_path && /* @__PURE__ */ a3(
+      Notice,
+      {
+        tone: "warning",
+        title: /* @__PURE__ */ a3($, { children: [
+          "Showing access to ",
+          /* @__PURE__ */ a3(Name, { children: found.suggested_path })
+        ] }),
+        children: "The mount has KV version 2, where requests and policies use this API path instead of the one that you entered."
+      }
+    ),
+    /* @__PURE__ */ a3(Card, { flush: true, children: found.policies.length > 0 ? /* @__PURE__ */ a3(Table, { label: "Access", rows: found.policies, rowKey: ({ name }) => name, columns }) : /* @__PURE__ */ a3(Empty, { icon: "search", title: "No policy has a rule for this path", children: "Root tokens can always reach it. For a secret in KV version 2, check that the path has data/ after the mount." }) }),
     /* @__PURE__ */ a3(ErrorNotice, { error }),
     !!data?.gaps.length && /* @__PURE__ */ a3(Notice, { title: "This list may be incomplete", children: [
       "Some users or roles in ",
@@ -5036,6 +5059,21 @@ function Actions4({ token, name, onRenewed, onRevoked }) {
   ] });
 }
 
+// web/access/root-token.ts
+var hasRoot = (policies) => policies.some((name) => name.trim().toLowerCase() === "root");
+async function isPermanentRoot({ policies, role, type, ttl, maxTtl, period }) {
+  const isLimited = [ttl, maxTtl, period].some((duration2) => /[1-9]/.test(duration2));
+  if (isLimited || route.value.namespace || type === "batch") return false;
+  if (policies.length > 0 && !hasRoot(policies)) return false;
+  const own = await readOwnToken().catch(unlessDenied);
+  if (!hasRoot(own?.policies ?? [])) return false;
+  if (!role) return true;
+  const settings = await api.read(`auth/token/roles/${role}`);
+  const allowed2 = settings.allowed_policies ?? [];
+  if (settings.token_explicit_max_ttl || settings.token_period) return false;
+  return policies.length > 0 || allowed2.length === 0 || hasRoot(allowed2);
+}
+
 // web/access/token-form.tsx
 var CREATE = "auth/token/create";
 var CREATE_ORPHAN = "auth/token/create-orphan";
@@ -5126,45 +5164,63 @@ function NewToken() {
   const offersOrphan = !role && (can(CREATE_ORPHAN, "update") || can(CREATE, "update", "sudo"));
   const isOrphan = offersOrphan && (chosen.isOrphan || !can(CREATE, "update"));
   const settings = { ...chosen, role, isOrphan };
-  const action = useAction(async () => setAnswer(await create(settings, can)));
+  const [unconfirmed, setUnconfirmed] = useResult([]);
+  const issue = async (confirmed) => setAnswer(await create(confirmed, can));
+  const action = useAction(async () => {
+    const mayBeRoot = !can.isKnown || can(CREATE, "sudo");
+    if (mayBeRoot && await isPermanentRoot(settings)) setUnconfirmed(settings);
+    else await issue(settings);
+  });
   useUnsaved(!answer && chosen !== EMPTY);
   const bind = (key) => ({ value: settings[key], onChange: (value) => setChosen({ ...chosen, [key]: value }) });
-  return /* @__PURE__ */ a3(Page, { title: "New token", trail: [{ label: "Tokens", href: link("tokens") }], command: toCommand3(settings), children: /* @__PURE__ */ a3("div", { class: "access-form stack", children: answer ? /* @__PURE__ */ a3(Result2, { answer }) : /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(Form, { action, submit: "Create token", actions: /* @__PURE__ */ a3(Button, { href: link("tokens"), children: "Cancel" }), children: [
-    /* @__PURE__ */ a3(
-      TextField,
+  return /* @__PURE__ */ a3(Page, { title: "New token", trail: [{ label: "Tokens", href: link("tokens") }], command: toCommand3(settings), children: [
+    /* @__PURE__ */ a3("div", { class: "access-form stack", children: answer ? /* @__PURE__ */ a3(Result2, { answer }) : /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(Form, { action, submit: "Create token", actions: /* @__PURE__ */ a3(Button, { href: link("tokens"), children: "Cancel" }), children: [
+      /* @__PURE__ */ a3(
+        TextField,
+        {
+          label: "Name",
+          help: "The display name, shown in token lists and the audit log.",
+          ...bind("name")
+        }
+      ),
+      /* @__PURE__ */ a3(RoleField, { roles, patterns, required: needsRole, ...bind("role") }),
+      /* @__PURE__ */ a3(
+        PoliciesField,
+        {
+          help: "Leave empty to inherit all of your token's policies, or the role's allowed policies.",
+          ...bind("policies")
+        }
+      ),
+      /* @__PURE__ */ a3(
+        TextField,
+        {
+          label: "Lifetime",
+          help: "The token's TTL, such as 30m or 24h. Leave empty for the default.",
+          ...bind("ttl")
+        }
+      ),
+      offersOrphan && /* @__PURE__ */ a3(
+        CheckField,
+        {
+          label: "Orphan token",
+          help: "An orphan outlives your own token. Use one for an application.",
+          ...bind("isOrphan")
+        }
+      ),
+      !isOrphan && /* @__PURE__ */ a3(ParentNotice, { subject: role ? "Unless the role creates orphans, the new token" : "The new token" }),
+      /* @__PURE__ */ a3(MoreSettings, { bind })
+    ] }) }) }),
+    unconfirmed && /* @__PURE__ */ a3(
+      ConfirmDialog,
       {
-        label: "Name",
-        help: "The display name, shown in token lists and the audit log.",
-        ...bind("name")
+        title: "Create a root token that never expires?",
+        verb: "Create root token",
+        onConfirm: () => issue(unconfirmed),
+        onClose: () => setUnconfirmed(void 0),
+        children: "This token can do everything until it is revoked. To limit it, cancel and choose policies or a lifetime."
       }
-    ),
-    /* @__PURE__ */ a3(RoleField, { roles, patterns, required: needsRole, ...bind("role") }),
-    /* @__PURE__ */ a3(
-      PoliciesField,
-      {
-        help: "Leave empty to inherit all of your token's policies, or the role's allowed policies.",
-        ...bind("policies")
-      }
-    ),
-    /* @__PURE__ */ a3(
-      TextField,
-      {
-        label: "Lifetime",
-        help: "The token's TTL, such as 30m or 24h. Leave empty for the default.",
-        ...bind("ttl")
-      }
-    ),
-    offersOrphan && /* @__PURE__ */ a3(
-      CheckField,
-      {
-        label: "Orphan token",
-        help: "An orphan outlives your own token. Use one for an application.",
-        ...bind("isOrphan")
-      }
-    ),
-    !isOrphan && /* @__PURE__ */ a3(ParentNotice, { subject: role ? "Unless the role creates orphans, the new token" : "The new token" }),
-    /* @__PURE__ */ a3(MoreSettings, { bind })
-  ] }) }) }) });
+    )
+  ] });
 }
 function MoreSettings({ bind }) {
   const types = [
@@ -5194,8 +5250,10 @@ function MoreSettings({ bind }) {
 }
 function Result2({ answer }) {
   const token = answer.auth;
+  const status = _2(null);
+  y2(() => status.current?.focus(), []);
   return /* @__PURE__ */ a3($, { children: [
-    /* @__PURE__ */ a3("div", { role: "status", children: /* @__PURE__ */ a3(Notice, { tone: "good", title: "Copy the token now", children: "It cannot be shown again after you leave this page." }) }),
+    /* @__PURE__ */ a3("div", { ref: status, class: "outcome", role: "status", tabIndex: -1, children: /* @__PURE__ */ a3(Notice, { tone: "good", title: "Copy the token now", children: "It cannot be shown again after you leave this page." }) }),
     !token.orphan && /* @__PURE__ */ a3(ParentNotice, { subject: "This token" }),
     /* @__PURE__ */ a3(Warnings, { warnings: answer.warnings }),
     /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(
@@ -5379,12 +5437,12 @@ async function readReport(path, signal) {
 function readReportSoon(path, signal) {
   if (nodeStatus.value.seal?.storage_placement !== "clustered") return readReport(path, signal);
   const done = new AbortController();
-  const ask2 = () => readReport(path, AbortSignal.any([signal, done.signal]));
+  const ask3 = () => readReport(path, AbortSignal.any([signal, done.signal]));
   let timer2;
   const second = new Promise((resolve) => {
     timer2 = setTimeout(resolve, SECOND_ASK_MS);
-  }).then(ask2);
-  return Promise.race([ask2(), second]).finally(() => {
+  }).then(ask3);
+  return Promise.race([ask3(), second]).finally(() => {
     clearTimeout(timer2);
     done.abort();
   });
@@ -12788,16 +12846,17 @@ function Navigation({ user, current }) {
 
 // web/frame/frame.tsx
 function Frame({ user }) {
-  const { section, path, namespace: namespace2 } = useRoute();
+  const shown = useRoute();
+  const { section, path, namespace: namespace2 } = shown;
   const { isReachable } = useStore(nodeStatus);
   const current = section || "secrets";
   const Content3 = current === "namespaces" ? Namespaces : SECTIONS.find(({ id }) => id === current)?.page ?? NotFound;
   const isOutside = user.namespace !== "" && !`${namespace2}/`.startsWith(`${user.namespace}/`);
   const main = _2(null);
+  y2(() => void scrollTo(0, 0), [current, path]);
   y2(() => {
-    scrollTo(0, 0);
-    if (document.activeElement === document.body) main.current?.focus({ preventScroll: true });
-  }, [current, path]);
+    if (!main.current?.contains(document.activeElement)) main.current?.focus({ preventScroll: true });
+  }, [shown]);
   return /* @__PURE__ */ a3("div", { class: "frame", children: [
     /* @__PURE__ */ a3("span", { class: "skip", children: /* @__PURE__ */ a3(Button, { onClick: () => main.current?.focus(), children: "Skip to content" }) }),
     /* @__PURE__ */ a3(Navigation, { user, current }),

@@ -24,6 +24,20 @@ test("the navigation offers what the token may use, and reports a node that does
   await expect(page.getByText("This node is not responding")).toBeVisible();
 });
 
+test("the focus follows the navigation", async ({ page, servers }) => {
+  const server = await servers.dev();
+  const { main, heading } = controls(page);
+  await open(page, server, "tokens");
+
+  await page.getByRole("navigation", { name: "Main" }).getByRole("link", { name: "Policies" }).press("Enter");
+  await heading("Policies");
+  await expect(main).toBeFocused();
+
+  await main.getByRole("link", { name: "New policy" }).press("Enter");
+  await heading("New policy");
+  await expect(main).toBeFocused();
+});
+
 test("on a phone, Delete comes last, words stay whole, and sentences have plain spaces", async ({ page, servers }) => {
   const server = await servers.dev();
   const { main, visit } = controls(page);

@@ -60,6 +60,44 @@ test("a token is shown once, and is looked up, renewed and revoked", async ({ pa
   await expect(lookUp(own)).rejects.toThrow("bad token");
 });
 
+test("a root token that never expires needs a confirmation", async ({ page, servers }) => {
+  const server = await servers.dev();
+  const dialog = page.getByRole("dialog", { name: "Create a root token that never expires?" });
+  const count = async () => (await server.read("auth/token/accessors?list=true")).keys.length;
+  await server.write("auth/token/roles/open", {});
+  await server.write("auth/token/roles/app", { allowed_policies: ["app"] });
+  await open(page, server, "tokens/new");
+
+  for (const change of [
+    () => {},
+    () => field(page, "Lifetime").fill("0s"),
+    () => field(page, "Role").selectOption("open"),
+    () => addPolicy(page, "root"),
+  ]) {
+    await change();
+    await button(page, "Create token").click();
+    await button(dialog, "Cancel").click();
+  }
+  expect(await count()).toBe(1);
+
+  await confirm(page, "Create token", { verb: "Create root token" });
+  await expect(fact(page, "Lifetime")).toHaveText("Unlimited");
+  await expect(page.getByRole("status").filter({ hasText: "Copy the token now" })).toBeFocused();
+  expect(await count()).toBe(2);
+
+  for (const limit of [
+    () => field(page, "Lifetime").fill("1h"),
+    () => field(page, "Role").selectOption("app"),
+    () => addPolicy(page, "app"),
+  ]) {
+    await link(page, "Done").click();
+    await link(page, "New token").click();
+    await limit();
+    await button(page, "Create token").click();
+    await expect(fact(page, "Lifetime")).not.toHaveText("Unlimited");
+  }
+});
+
 test("leases are browsed, looked up and revoked, alone and by prefix", { tag: "@slow" }, async ({ page, servers }) => {
   const server = await servers.dev();
   const lookUp = (lease_id) => server.write("sys/leases/lookup", { lease_id });

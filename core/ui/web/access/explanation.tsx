@@ -21,6 +21,8 @@ export interface Rule {
 export interface Notes {
   hints: string[];
   incomplete: boolean;
+  /** The API path of the secret, if the given path leads to none in KV version 2. */
+  suggested_path?: string;
 }
 
 export interface Decision extends Notes {
@@ -75,6 +77,7 @@ function effect(rule: Rule): VNode {
 
 export function Explanation({ decision }: { decision: Decision }): VNode {
   const { allowed, operation, path, message, rules } = decision;
+  const verdict = allowed ? "good" : "bad";
   const title = (
     <>
       {allowed ? "Allowed" : "Denied"}: {operation} on <Name>{path}</Name>
@@ -88,8 +91,13 @@ export function Explanation({ decision }: { decision: Decision }): VNode {
   ];
   return (
     <div class="stack" aria-live="polite">
-      <Notice tone={allowed ? "good" : "bad"} title={title}>
+      <Notice tone={decision.suggested_path ? "warning" : verdict} title={title}>
         <span class="message">Reason: {message}.</span>
+        {decision.suggested_path && (
+          <div>
+            This result applies to no secret. Explain <Name>{decision.suggested_path}</Name> instead.
+          </div>
+        )}
       </Notice>
       {rules.length > 0 && (
         <Card flush>

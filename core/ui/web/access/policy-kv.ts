@@ -1,6 +1,6 @@
 // Finds and corrects policy rules that miss the API paths of KV version 2.
 //
-// The server checks deny rules again when the policy is saved, including those in JSON.
+// The server checks the rules again when the policy is saved, including those in JSON.
 
 import { codeOf, type Token } from "./policy-check";
 
@@ -86,9 +86,12 @@ function capabilitiesOn(rules: Rule[], path: string): string[] {
   return found.filter((rule) => rule.path === found[0]?.path).flatMap((rule) => rule.capabilities);
 }
 
-/** Reports whether a pattern below a mount names a secret as the CLI does, without a prefix such as `data/`. */
+/**
+ * Reports whether a pattern below a mount names a secret as the CLI does, without a prefix such as `data/`.
+ * It must agree with `pattern_lacks_endpoint` in `core/base/policy/src/kv_path.rs`.
+ */
 function lacksPrefix(rest: string): boolean {
-  if (/^(\+|\{\{|$)/.test(rest) || matches(rest, "config")) return false;
+  if (/^(\+|$)/.test(rest) || matches(rest, "config")) return false;
   return !Object.keys(PREFIXES).some((prefix) => matches(rest, prefix) || `${rest}/`.startsWith(prefix));
 }
 

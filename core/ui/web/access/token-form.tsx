@@ -1,7 +1,7 @@
 // Creates a token, and shows it once.
 
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { type Answer, api } from "../lib/api";
 import { type Can, loadCapabilities, useCan } from "../lib/capabilities";
 import { command } from "../lib/command";
@@ -9,6 +9,7 @@ import { duration } from "../lib/format";
 import { useAction, useLoad, useResult } from "../lib/load";
 import { link, useUnsaved } from "../lib/router";
 import { Button } from "../parts/button";
+import { ConfirmDialog } from "../parts/dialog";
 import { CheckField, Form, SelectField, SuggestField, TextField } from "../parts/form";
 import { Entries } from "../parts/list";
 import { Notice } from "../parts/notice";
@@ -19,6 +20,7 @@ import { loadRules, unlessDenied } from "../secrets/reach";
 import { Identifier } from "./facts";
 import { MetadataField, type Pairs, PoliciesField, toMetadata } from "./fields";
 import { ParentNotice } from "./parent";
+import { isPermanentRoot } from "./root-token";
 
 const CREATE = "auth/token/create";
 const CREATE_ORPHAN = "auth/token/create-orphan";
@@ -69,7 +71,11 @@ async function loadRoles(): Promise<Roles> {
 }
 
 /** Returns the ways in which the user's token can create tokens. */
-export function useTokenCreation(): Roles & { can: Can; needsRole: boolean; isPossible: boolean } {
+export function useTokenCreation(): Roles & {
+  can: ReturnType<typeof useCan>;
+  needsRole: boolean;
+  isPossible: boolean;
+} {
   const { roles = [], patterns = [] } = useLoad(loadRoles, []).data ?? {};
   const can = useCan([CREATE, CREATE_ORPHAN]);
   const isFree = can(CREATE, "update") || can(CREATE_ORPHAN, "update");
@@ -137,7 +143,13 @@ export function NewToken(): VNode {
   const offersOrphan = !role && (can(CREATE_ORPHAN, "update") || can(CREATE, "update", "sudo"));
   const isOrphan = offersOrphan && (chosen.isOrphan || !can(CREATE, "update"));
   const settings = { ...chosen, role, isOrphan };
-  const action = useAction(async () => setAnswer(await create(settings, can)));
+  const [unconfirmed, setUnconfirmed] = useResult<Settings>([]);
+  const issue = async (confirmed: Settings): Promise<void> => setAnswer(await create(confirmed, can));
+  const action = useAction(async () => {
+    const mayBeRoot = !can.isKnown || can(CREATE, "sudo");
+    if (mayBeRoot && (await isPermanentRoot(settings))) setUnconfirmed(settings);
+    else await issue(settings);
+  });
   useUnsaved(!answer && chosen !== EMPTY);
   const bind: Bind = (key) => ({ value: settings[key], onChange: (value) => setChosen({ ...chosen, [key]: value }) });
   return (
@@ -178,6 +190,16 @@ export function NewToken(): VNode {
           </Card>
         )}
       </div>
+      {unconfirmed && (
+        <ConfirmDialog
+          title="Create a root token that never expires?"
+          verb="Create root token"
+          onConfirm={() => issue(unconfirmed)}
+          onClose={() => setUnconfirmed(undefined)}
+        >
+          This token can do everything until it is revoked. To limit it, cancel and choose policies or a lifetime.
+        </ConfirmDialog>
+      )}
     </Page>
   );
 }
@@ -212,9 +234,12 @@ function MoreSettings({ bind }: { bind: Bind }): VNode {
 
 function Result({ answer }: { answer: Answer }): VNode {
   const token = answer.auth as unknown as Created;
+  const status = useRef<HTMLDivElement>(null);
+  // The result replaces the form, which had the focus.
+  useEffect(() => status.current?.focus(), []);
   return (
     <>
-      <div role="status">
+      <div ref={status} class="outcome" role="status" tabIndex={-1}>
         <Notice tone="good" title="Copy the token now">
           It cannot be shown again after you leave this page.
         </Notice>

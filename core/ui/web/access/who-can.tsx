@@ -10,6 +10,7 @@ import { Form, TextField } from "../parts/form";
 import { Await, Badge, Empty, ErrorNotice, Notice } from "../parts/notice";
 import { Card, Page } from "../parts/page";
 import { Table } from "../parts/table";
+import { Name } from "../parts/text";
 import { PATH_HELP } from "./explain";
 import { Hints, type Notes, type Rule, RuleLink } from "./explanation";
 import { Item } from "./list";
@@ -32,19 +33,26 @@ interface Reach {
 
 type Found = Notes & { policies: Reach[] };
 
+/** Asks who can reach a path. For a secret that is named as in the CLI, it returns the answer for the API path. */
+async function ask(path: string): Promise<Found> {
+  const askFor = async (path: string): Promise<Found> =>
+    (await api.write<Found>("sys/policies/who-can", { path })).data;
+  const found = await askFor(path);
+  const { suggested_path } = found;
+  return suggested_path ? { ...(await askFor(suggested_path)), suggested_path } : found;
+}
+
 export function WhoCan({ tabs }: { tabs: VNode }): VNode {
   const path = useRoute().query.get("path") ?? "";
   const [typed, setTyped] = useState(path);
   useLayoutEffect(() => setTyped(path), [path]);
-  const loaded = useLoad(
-    async () => (path ? (await api.write<Found>("sys/policies/who-can", { path })).data : null),
-    [path],
-  );
+  const loaded = useLoad(async () => (path ? ask(path) : null), [path]);
+  const shownPath = loaded.data?.suggested_path ?? path;
   const submit = useAction(async () =>
     typed.trim() === path ? loaded.reload() : go(link("policies/who", { path: typed.trim() })),
   );
   return (
-    <Page title="Policies" command={command("policy explain", "-who", ...operand(path || "PATH"))}>
+    <Page title="Policies" command={command("policy explain", "-who", ...operand(shownPath || "PATH"))}>
       {tabs}
       <Card>
         <Form action={submit} submit="Show access">
@@ -78,12 +86,25 @@ function Result({ found, loadedAt }: { found: Found; loadedAt?: number }): VNode
   ];
   return (
     <>
+      {found.suggested_path && (
+        <Notice
+          tone="warning"
+          title={
+            <>
+              Showing access to <Name>{found.suggested_path}</Name>
+            </>
+          }
+        >
+          The mount has KV version 2, where requests and policies use this API path instead of the one that you entered.
+        </Notice>
+      )}
       <Card flush>
         {found.policies.length > 0 ? (
           <Table label="Access" rows={found.policies} rowKey={({ name }) => name} columns={columns} />
         ) : (
-          <Empty icon="policy" title="No policy has a rule for this path">
-            Root tokens can always reach it. Add a rule to a policy to give others access.
+          <Empty icon="search" title="No policy has a rule for this path">
+            Root tokens can always reach it. For a secret in KV version 2, check that the path has data/ after the
+            mount.
           </Empty>
         )}
       </Card>

@@ -16,18 +16,19 @@ import { SECTIONS } from "./sections";
 import "./frame.css";
 
 export function Frame({ user }: { user: Session }): VNode {
-  const { section, path, namespace } = useRoute();
+  const shown = useRoute();
+  const { section, path, namespace } = shown;
   const { isReachable } = useStore(nodeStatus);
   const current = section || "secrets";
   const Content = current === "namespaces" ? Namespaces : (SECTIONS.find(({ id }) => id === current)?.page ?? NotFound);
   const isOutside = user.namespace !== "" && !`${namespace}/`.startsWith(`${user.namespace}/`);
   const main = useRef<HTMLElement>(null);
   // A new page starts at its top.
+  useEffect(() => void scrollTo(0, 0), [current, path]);
+  // The focus follows to the new page, unless it is on something that the page has kept, such as a tab.
   useEffect(() => {
-    scrollTo(0, 0);
-    // The focus was on something that the new page has removed.
-    if (document.activeElement === document.body) main.current?.focus({ preventScroll: true });
-  }, [current, path]);
+    if (!main.current?.contains(document.activeElement)) main.current?.focus({ preventScroll: true });
+  }, [shown]);
   return (
     <div class="frame">
       <span class="skip">
