@@ -112,12 +112,14 @@ pub enum Error {
     NoStorage(String),
     /// A listener uses TLS, but has no certificate or no private key.
     #[error(
-        "{location}: listener: TLS is on, but {missing} is not set: set tls_cert_file and tls_key_file, or tls_disable = true"
+        "{location}: listener: TLS is on, but {missing} is not set: set tls_cert_file and tls_key_file, or tls_disable = true{hint}"
     )]
     NoCertificate {
         /// Position of the listener stanza that lacks a TLS certificate or key.
         location: Location,
         /// Name of the TLS setting that the listener stanza lacks.
         missing: &'static str,
+        /// End of the message, which names a misspelled key. It is empty if there is none.
+        hint: String,
     },
 }

@@ -98,6 +98,21 @@ impl<'a> Section<'a> {
         }));
     }
 
+    /// Returns the end of an error message if an unread key resembles one of `keys`. An error hides
+    /// all warnings, including the one about that key.
+    pub(crate) fn misspelling_of(&self, keys: &[&str]) -> Option<String> {
+        self.rest().find_map(|entry| {
+            let key = &entry.item.key;
+            // The words may also be in the wrong order, as in `disable_tls`.
+            let reversed = key.rsplit(['_', '-']).collect::<Vec<_>>().join("_");
+            let meant = keys.iter().copied().find(|known| *known == reversed);
+            let meant = meant.or_else(|| hcl::nearest(key, keys.iter().copied()))?;
+
+            let line = entry.location().line;
+            Some(format!("; {key} in line {line} is unknown; {}", hcl::suggestion(key, meant)))
+        })
+    }
+
     /// Fails if an unknown key looks like a misspelling of one of `protections`. These are the keys
     /// without which the server would be less secure. The caller must have read all known keys.
     ///

@@ -128,10 +128,10 @@ fn report_unknown(group: &str, words: &[String], usage: &str) {
         return out::note(&alternative);
     }
 
-    out::note(usage);
     if let Some(meant) = nearest_command(group, word) {
-        out::warning(&format!("\nDid you mean \"strongroom {group}{meant}\"?"));
+        out::warning(&format!("Did you mean \"strongroom {group}{meant}\"?\n"));
     }
+    out::note(usage);
 }
 
 /// Returns the command within `group` that a user may have meant by `word`.

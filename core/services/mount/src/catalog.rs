@@ -1,8 +1,9 @@
 //! The catalog of all types of backends that can be mounted. The node creates it.
 
-use std::{pin::Pin, sync::Arc};
+use std::{collections::BTreeMap, pin::Pin, sync::Arc};
 
 use logical::{Backend, BackgroundCall, DatabasePlugins, Error, Result};
+use plugin_api::settings;
 
 use crate::{MountClass, MountRecord, Scope};
 
@@ -162,6 +163,22 @@ impl BackendCatalog {
             Some((kind, alias.options))
         })
     }
+
+    /// Returns the mountable type or alias that an unknown name resembles most.
+    pub(crate) fn nearest(&self, class: MountClass, name: &str) -> Option<&'static str> {
+        let kinds = self.kinds.iter().filter(|kind| kind.class == class && !kind.builtin);
+        let names = kinds.flat_map(|kind| kind.aliases.iter().map(|it| it.name).chain([kind.name]));
+
+        // A digit is a version and no typo: `kv2` means `kv-v2`, although `kv` is as similar.
+        let version = |name: &str| name.chars().find(char::is_ascii_digit);
+        let names = names.filter(|known| version(known) == version(name));
+
+        let plain = |name: &str| name.to_ascii_lowercase().replace(['-', '_'], "");
+        let by_plain: BTreeMap<_, _> = names.map(|known| (plain(known), known)).collect();
+        let wanted = plain(name);
+        let similar = || settings::nearest(&wanted, by_plain.keys().map(String::as_str));
+        by_plain.get(&wanted).or_else(|| by_plain.get(similar()?)).copied()
+    }
 }
 
 /// Returns the error for an unknown backend type.
@@ -169,16 +186,17 @@ pub(crate) fn unknown(name: &str) -> Error {
     Error::invalid(format!("plugin not found in the catalog: {name}"))
 }
 
-/// Returns the error for a new mount of an unknown type.
-pub(crate) fn not_built_in(class: MountClass, name: &str) -> Error {
+/// Returns the error for a new mount of an unknown type. `meant` is a similar type.
+pub(crate) fn not_built_in(class: MountClass, name: &str, meant: Option<&str>) -> Error {
     let kind = match class {
         MountClass::Secret => "secret",
         MountClass::Auth => "auth",
     };
+    let hint = meant.map(|meant| format!(" Did you mean \"{meant}\"?")).unwrap_or_default();
 
     Error::invalid(format!(
-        "plugin not found in the catalog: {name:.128}; this type is not built in. If Vault has a \
-         plugin for it, declare that in a stanza plugin \"{kind}\" \"{name:.128}\"; see \"Run \
+        "plugin not found in the catalog: {name:.128}; this type is not built in.{hint} If Vault \
+         has a plugin for it, declare that in a stanza plugin \"{kind}\" \"{name:.128}\"; see \"Run \
          external Vault plugins\" in the manual"
     ))
 }

@@ -88,7 +88,7 @@ impl EnableRequest {
 
         if !self.is_external {
             let Some((built_in, implied)) = catalog.resolve(class, kind) else {
-                return Err(not_built_in(class, kind));
+                return Err(not_built_in(class, kind, catalog.nearest(class, kind)));
             };
             if !self.config.plugin_version.is_empty() {
                 return Err(has_no_versions(class, kind));

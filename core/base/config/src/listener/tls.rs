@@ -171,7 +171,11 @@ fn read_certificate_files(section: &mut Section<'_>) -> Result<CertificateFiles>
     let pkcs12_file = section.path("tls_pkcs12_file")?;
     let password = section.text("tls_pkcs12_password")?.map(Password);
 
-    let missing = |key| Error::NoCertificate { location: section.location(), missing: key };
+    let missing = |key| Error::NoCertificate {
+        location: section.location(),
+        missing: key,
+        hint: section.misspelling_of(&["tls_disable", key]).unwrap_or_default(),
+    };
     match (pkcs12_file, cert_file, key_file) {
         (Some(file), None, None) => {
             Ok(CertificateFiles::Pkcs12 { file, password: password.unwrap_or_default() })

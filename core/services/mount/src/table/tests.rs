@@ -105,8 +105,13 @@ async fn enabling_checks_path_and_type() {
     check(Secret, "kv1/sub", "kv", "path is already in use at kv1/").await;
     check(Secret, "a/b", "kv", "path is already in use at a/b/c/").await;
     check(Secret, "a", "kv", "path is already in use at a/b/c/").await;
-    check(Secret, "t1", "nosuch", &not_built_in(Secret, "nosuch").public).await;
-    check(Secret, "t1", "approle", &not_built_in(Secret, "approle").public).await;
+    check(Secret, "t1", "nosuch", &not_built_in(Secret, "nosuch", None).public).await;
+    check(Secret, "t1", "approle", &not_built_in(Secret, "approle", None).public).await;
+    for typo in ["kv2", "kvv2", "KV_V2", "kv-2"] {
+        check(Secret, "t1", typo, &not_built_in(Secret, typo, Some("kv-v2")).public).await;
+    }
+    check(Secret, "t1", "kv3", &not_built_in(Secret, "kv3", None).public).await;
+    check(Auth, "t1", "aprole", &not_built_in(Auth, "aprole", Some("approle")).public).await;
     for path in ["sys", "sys/x", "auth", "auth/x", "identity", "cubbyhole", "audit/x"] {
         check(Secret, path, "kv", &format!("cannot mount \"{path}/\"")).await;
     }
@@ -120,7 +125,7 @@ async fn enabling_checks_path_and_type() {
     check(Auth, "approle/sub", "approle", "path is already in use at approle/").await;
     check(Auth, "token", "approle", "path is already in use at token/").await;
     check(Auth, "t-token", "token", "token credential backend cannot be instantiated").await;
-    check(Auth, "t-kv", "kv", &not_built_in(Auth, "kv").public).await;
+    check(Auth, "t-kv", "kv", &not_built_in(Auth, "kv", None).public).await;
     check(Secret, &"x".repeat(600), "kv", "a mount path has at most 512 bytes").await;
     assert_eq!(table.at("kv2").unwrap().record.option("version"), "2");
     assert_eq!(table.at("gen").unwrap().record.kind, "kv");

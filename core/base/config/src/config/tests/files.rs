@@ -16,6 +16,24 @@ fn a_misspelled_key_gets_the_nearest_known_one() {
 }
 
 #[test]
+fn a_missing_certificate_names_the_misspelled_key() {
+    for (key, meant) in [
+        ("tls_disabled", "tls_disable"),
+        ("tls_disbale", "tls_disable"),
+        ("tls-disable", "tls_disable"),
+        ("disable_tls", "tls_disable"),
+        ("tls_certfile", "tls_cert_file"),
+    ] {
+        let error = load(&format!("listener \"tcp\" {{\n{key} = true }}")).unwrap_err();
+        let hint = format!("; {key} in line 2 is unknown; did you mean \"{meant}\"?");
+        assert!(error.ends_with(&hint), "{error}");
+    }
+
+    let error = load("listener \"tcp\" { tls_disable_client_certs = true }").unwrap_err();
+    assert!(error.ends_with("or tls_disable = true"), "{error}");
+}
+
+#[test]
 fn repeated_keys_cause_a_warning() {
     let warning = |key, line, earlier| {
         format!(
