@@ -14,6 +14,7 @@ mod endpoint;
 mod error;
 mod flaw;
 mod grant;
+pub mod kv_path;
 mod list_filter;
 mod parameters;
 mod parse;

@@ -92,6 +92,9 @@ struct Output {
     incomplete: bool,
     /// Advice on likely mistakes.
     hints: Vec<String>,
+    /// The API path that was probably meant, if the given path leads to no secret in KV version 2.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    suggested_path: Option<String>,
 }
 
 #[derive(JsonSchema, PartialEq, Serialize)]
@@ -224,6 +227,7 @@ async fn explain(sys: &Services, cx: Context<'_>, input: Input) -> Result<Reply<
         // reveal a part of their content.
         incomplete: !acl.is_root() && !acl.policy_names().all(is_readable),
         hints,
+        suggested_path: hints::suggested_path(&permissions, &target, &probe),
     })
 }
 

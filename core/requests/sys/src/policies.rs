@@ -14,7 +14,7 @@ use serde_json::Value;
 
 use crate::{
     Services,
-    policy_gaps::denials,
+    policy_gaps::{denials, grants},
     values::{Time, sent_text},
 };
 
@@ -272,7 +272,10 @@ async fn write(sys: &Services, cx: Context<'_>, input: NewPolicy) -> Result<Repl
     } else {
         Reply::warning(format!("policy name was converted to {name}"))
     };
-    let warnings = Box::pin(denials::warnings(sys, &cx, &name)).await;
+
+    // The warnings about denials come first, because a long header is cut off.
+    let mut warnings = Box::pin(denials::warnings(sys, &cx, &name)).await;
+    warnings.extend(Box::pin(grants::warnings(sys, &cx, &parsed.rules)).await);
     Ok(reply.with_warnings(dropped).with_warnings(expiry).with_warnings(warnings))
 }
 

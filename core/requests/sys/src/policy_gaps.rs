@@ -4,6 +4,7 @@
 //! list whether it allows these paths.
 
 pub(crate) mod denials;
+pub(crate) mod grants;
 pub(crate) mod kv;
 pub(crate) mod mount_change;
 
@@ -17,6 +18,8 @@ use policy::{Acl, Policy, TemplateOptions};
 const EXAMPLE: &str = "example";
 /// Time after which a check reports what it has found so far.
 const TIME_MAX: Duration = Duration::from_secs(2);
+/// Length of the longest pattern that is checked. Each pair of rules copies its patterns.
+const PATTERN_BYTES_MAX: usize = 512;
 /// Size of the largest policy that is checked.
 const POLICY_BYTES_MAX: usize = 128 << 10;
 

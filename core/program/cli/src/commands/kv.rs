@@ -10,6 +10,7 @@ mod import;
 mod metadata;
 mod read;
 mod run;
+pub(super) mod spelling;
 #[cfg(test)]
 mod tests;
 mod versions;
@@ -211,12 +212,22 @@ impl SecretPath {
         Self::locate(args.flags.text("mount"), args.name(0), session)
     }
 
+    /// Works like [`look_up`](Self::look_up), and warns if `name` is an API path. With `-mount`,
+    /// the user has said where the secret's name begins.
+    fn locate(mount: Option<&str>, name: &str, session: &Session) -> Outcome<Self> {
+        let path = Self::look_up(mount, name, session)?;
+        if mount.is_none_or(str::is_empty) {
+            path.warn_if_api_path();
+        }
+        Ok(path)
+    }
+
     /// Asks the server which mount holds a secret, and which version of the KV engine the mount
     /// has.
     ///
     /// With `mount`, the value of `-mount`, `name` is the path below that mount. Otherwise `name`
     /// begins with the mount.
-    fn locate(mount: Option<&str>, name: &str, session: &Session) -> Outcome<Self> {
+    fn look_up(mount: Option<&str>, name: &str, session: &Session) -> Outcome<Self> {
         let clean = |path: &str| api_path::clean(path.trim_end_matches('/'));
         let mount = mount.map(api_path::trim).map(clean).transpose()?;
         let mount = mount.filter(|mount| !mount.is_empty());

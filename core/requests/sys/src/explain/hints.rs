@@ -2,14 +2,15 @@
 
 use jiff::Timestamp;
 use logical::Data;
-use mount::Mount;
-use policy::{AccessRequest, Acl, Capability, MatchedRule, Spellings};
+use policy::{
+    AccessRequest, Acl, Capability, MatchedRule, Spellings,
+    kv_path::{self, ApiPath},
+};
 
 use crate::{
     explain::Target,
-    help::type_name,
     permissions::{Permissions, Probe},
-    policy_gaps::kv::{self, KV_ENDPOINTS},
+    policy_gaps::kv::{self, VersionedPath},
 };
 
 /// A rule for a KV version 2 secret that lacks a segment such as `data`. For example, it names
@@ -20,15 +21,21 @@ pub(super) struct StrayRule {
     pub(super) hint: String,
 }
 
-/// Returns the mount of a request if it has KV version 2 and the caller may know this.
-fn versioned_mount<'p>(
+/// Returns the path that the `kv` commands request, if the probe's path leads to no secret.
+pub(super) fn suggested_path(
     permissions: &Permissions,
     target: &Target,
-    probe: &'p Probe,
-) -> Option<&'p Mount> {
-    let mount = probe.mount.as_deref().filter(|mount| type_name(mount) == "kv-v2")?;
-    let is_visible = permissions.acl.below(&target.prefix).grants_below(mount.path());
-    if is_visible { Some(mount) } else { None }
+    probe: &Probe,
+) -> Option<String> {
+    let path = VersionedPath::of_probe(permissions, &target.prefix, probe)?;
+    let is_list = probe.operation.lists();
+
+    if kv_path::lacks_endpoint(&path.rest) {
+        return Some(path.at(if is_list { "metadata" } else { "data" }));
+    }
+
+    let folder = path.rest.strip_prefix("data/").filter(|_| is_list)?;
+    Some(format!("{}metadata/{folder}", path.mount))
 }
 
 /// Returns advice if the path is probably not the one that clients request.
@@ -38,20 +45,11 @@ pub(super) fn for_path(permissions: &Permissions, target: &Target, probe: &Probe
             "No mount has this path, so no request to it succeeds. Paths begin without /v1/.";
         return vec![text.to_owned()];
     }
-    let Some(mount) = versioned_mount(permissions, target, probe) else { return Vec::new() };
 
-    let rest = probe.rest();
-    let is_list = probe.operation.lists();
-    let (first_segment, below) = rest.split_once('/').unwrap_or((rest, ""));
-    let secret = match first_segment {
-        "data" if is_list => below,
-        _ if KV_ENDPOINTS.contains(&first_segment) => return Vec::new(),
-        _ => rest,
-    };
+    let Some(meant) = suggested_path(permissions, target, probe) else { return Vec::new() };
+    let Some(mount) = &probe.mount else { return Vec::new() };
 
     let mount = format!("{}{}", target.prefix, mount.path());
-    let endpoint = if is_list { "metadata" } else { "data" };
-    let meant = format!("{mount}{endpoint}/{secret}");
     vec![format!(
         "The mount {mount:?} has KV version 2, where this path leads to no secret. The kv commands \
          request {meant:?}: explain that path, and use it in policies."
@@ -65,8 +63,9 @@ pub(super) fn partial_denial(
     probe: &Probe,
     acl: &Acl,
 ) -> Option<String> {
-    let mount = versioned_mount(permissions, target, probe)?.path();
-    let secret = probe.rest().strip_prefix("data/")?;
+    let path = VersionedPath::of_probe(permissions, &target.prefix, probe)?;
+    let mount = path.mount.strip_prefix(&target.prefix)?;
+    let secret = path.rest.strip_prefix("data/")?;
     let open = format!("{}{}", target.prefix, kv::writable(acl, mount, secret)?);
     if !acl.denies(&format!("{mount}data/{secret}"), Capability::Read) {
         return None;
@@ -87,18 +86,18 @@ pub(super) fn stray_rules(
     acl: &Acl,
     now: Timestamp,
 ) -> Vec<StrayRule> {
-    let Some(mount) = versioned_mount(permissions, target, probe) else { return Vec::new() };
-    let Some((endpoint, secret)) = probe.rest().split_once('/') else { return Vec::new() };
-    if !KV_ENDPOINTS.contains(&endpoint) {
+    let Some(path) = VersionedPath::of_probe(permissions, &target.prefix, probe) else {
         return Vec::new();
-    }
+    };
+    let Some(ApiPath { endpoint, secret }) = ApiPath::parse(&path.rest) else { return Vec::new() };
 
     let parameters = Data::new();
     let spellings = Spellings::default();
     let request = probe.request(&parameters);
     let actual = acl.explain(&request, &spellings, now);
 
-    let bare_path = format!("{}{secret}", mount.path());
+    let mount = path.mount.strip_prefix(&target.prefix).unwrap_or_default();
+    let bare_path = format!("{mount}{secret}");
     let bare_request = AccessRequest { path: &bare_path, ..request };
     let mut stray = acl.explain(&bare_request, &spellings, now).rules;
 
@@ -109,8 +108,7 @@ pub(super) fn stray_rules(
     stray.retain(|found| if found.rule.capabilities.denies() { !is_denied } else { is_refused });
     stray.retain(|found| !actual.rules.iter().any(|other| std::ptr::eq(other.rule, found.rule)));
 
-    let mount = format!("{}{}", target.prefix, mount.path());
-    stray.iter().filter_map(|found| StrayRule::new(found, &mount, endpoint)).collect()
+    stray.iter().filter_map(|found| StrayRule::new(found, &path.mount, endpoint)).collect()
 }
 
 impl StrayRule {

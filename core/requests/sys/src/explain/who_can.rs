@@ -44,6 +44,9 @@ pub(super) struct Output {
     incomplete: bool,
     /// Advice on likely mistakes.
     hints: Vec<String>,
+    /// The API path that was probably meant, if the given path leads to no secret in KV version 2.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    suggested_path: Option<String>,
 }
 
 #[derive(Default, JsonSchema, Serialize)]
@@ -114,7 +117,8 @@ pub(super) async fn list(sys: &Services, cx: Context<'_>, input: Input) -> Resul
         hints.push("The endpoint needs no token, so everybody can reach it.".to_owned());
     }
 
-    let mut output = Output { policies: Vec::new(), incomplete: false, hints };
+    let suggested_path = hints::suggested_path(&permissions, &target, &read);
+    let mut output = Output { policies: Vec::new(), incomplete: false, hints, suggested_path };
     for name in sys.policies.list(cx.view).await?.into_iter().filter(|name| name != "root") {
         if !(is_listed(&name) && permissions.may_read(&policy_path(&name))) {
             output.incomplete = true;

@@ -17,7 +17,7 @@ use logical::{PeekView, budget};
 use policy::{Acl, Policy, Rule};
 use sdk::{Context, Result};
 
-use super::{Compiled, TIME_MAX, compile, example, kv, overlap};
+use super::{Compiled, PATTERN_BYTES_MAX, TIME_MAX, compile, example, kv, overlap};
 use crate::{
     NamespaceRecord, Services,
     namespaces::Parent,
@@ -28,8 +28,6 @@ use crate::{
 const WARNINGS_MAX: usize = 3;
 /// Maximum number of descendant namespaces that are checked.
 const NAMESPACES_MAX: usize = 32;
-/// Length of the longest pattern that is checked. Each pair of rules copies its patterns.
-const PATTERN_BYTES_MAX: usize = 512;
 /// Maximum number of example paths for one denial. Each is compared with all exceptions.
 const EXAMPLES_MAX: usize = 128;
 /// Maximum number of other policies that a write compiles, because their patterns overlap.

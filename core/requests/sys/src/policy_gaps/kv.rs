@@ -1,7 +1,8 @@
-//! Warns when a `deny` rule covers only some of the paths of a secret in KV version 2.
+//! Finds the KV version 2 mount of a path, and warns when a `deny` rule covers only some of the
+//! paths of a secret there.
 
 use logical::{Operation, PeekView};
-use policy::{Acl, Capability, Rule};
+use policy::{Acl, Capability, Rule, kv_path};
 use sdk::{Context, Result};
 
 use super::{example, overlap};
@@ -11,10 +12,6 @@ use crate::{
     namespaces::{self, ResolvedPath},
     permissions::{Permissions, Probe},
 };
-
-/// The first segments of the paths of KV version 2.
-pub(crate) const KV_ENDPOINTS: [&str; 8] =
-    ["config", "data", "delete", "destroy", "detailed-metadata", "metadata", "subkeys", "undelete"];
 
 /// The prefixes that a complete denial covers, for messages.
 pub(crate) const PREFIXES: &str =
@@ -35,6 +32,52 @@ enum Purpose {
     OwnGrants,
     /// It overlaps none, so it is meant for other policies, whose grants can be anything.
     OtherPolicies,
+}
+
+/// A path or pattern in a mount that has KV version 2, as the caller is allowed to know.
+pub(crate) struct VersionedPath {
+    /// Path of the mount from the namespace of the request.
+    pub(crate) mount: String,
+    /// The part below the mount.
+    pub(crate) rest: String,
+}
+
+impl VersionedPath {
+    /// Splits the path of a probe. `namespace` leads from the request's namespace to the probe's.
+    ///
+    /// Returns `None` for other mounts, and for those whose type the caller cannot read from
+    /// `sys/internal/ui/mounts` or `sys/mounts`. So no advice reveals a mount.
+    pub(crate) fn of_probe(
+        permissions: &Permissions,
+        namespace: &str,
+        probe: &Probe,
+    ) -> Option<Self> {
+        let mount = probe.mount.as_deref().filter(|mount| type_name(mount) == "kv-v2")?;
+        let mount = format!("{namespace}{}", mount.path());
+
+        let is_visible = permissions.acl.grants_below(&mount)
+            || (namespace.is_empty() && permissions.may_read("sys/mounts"));
+        is_visible.then(|| Self { mount, rest: probe.rest().to_owned() })
+    }
+
+    /// Works like [`of_probe`](Self::of_probe), for the pattern of a rule.
+    pub(super) async fn of_pattern(
+        sys: &Services,
+        cx: &Context<'_>,
+        permissions: &Permissions,
+        pattern: &str,
+    ) -> Result<Option<Self>> {
+        let view = PeekView(cx.view);
+        let ResolvedPath { mounts, rest, .. } = namespaces::resolve(sys, &view, pattern).await?;
+        let namespace = pattern.strip_suffix(rest).unwrap_or_default();
+        let probe = Probe::new(&mounts, Operation::Read, rest);
+        Ok(Self::of_probe(permissions, namespace, &probe))
+    }
+
+    /// Returns the path with an endpoint, such as `data`, inserted after the mount.
+    pub(crate) fn at(&self, endpoint: &str) -> String {
+        format!("{}{endpoint}/{}", self.mount, self.rest)
+    }
 }
 
 /// Returns a pattern outside `data/` through which `acl` allows changes to the given secrets.
@@ -59,25 +102,14 @@ pub(super) async fn warning(
     denial: &Rule,
 ) -> Result<Option<String>> {
     let pattern = denial.path.as_str();
-    let view = PeekView(cx.view);
-    let ResolvedPath { mounts, rest, .. } = namespaces::resolve(sys, &view, pattern).await?;
-    let probe = Probe::new(&mounts, Operation::Read, rest);
-    if probe.mount.as_deref().is_none_or(|mount| type_name(mount) != "kv-v2") {
+    let permissions = Permissions::of_caller(sys, cx).await?;
+    let Some(path) = VersionedPath::of_pattern(sys, cx, &permissions, pattern).await? else {
         return Ok(None);
-    }
+    };
 
-    let mount = pattern.strip_suffix(probe.rest()).unwrap_or_default();
     let narrows_own_grant = grants.iter().any(|it| overlap(&it.path, pattern).is_some());
     let purpose = if narrows_own_grant { Purpose::OwnGrants } else { Purpose::OtherPolicies };
-    let Some(gap) = gap(acl, mount, probe.rest(), purpose) else { return Ok(None) };
-
-    let namespace = pattern.strip_suffix(rest).unwrap_or_default();
-    let permissions = Permissions::of_caller(sys, cx).await?;
-    let is_visible = permissions.acl.grants_below(mount)
-        || (namespace.is_empty() && permissions.may_read("sys/mounts"));
-    if !is_visible {
-        return Ok(None);
-    }
+    let Some(gap) = gap(acl, &path.mount, &path.rest, purpose) else { return Ok(None) };
 
     let line = denial.line;
     Ok(Some(format!(
@@ -113,10 +145,7 @@ fn gap(acl: &Acl, mount: &str, rest: &str, purpose: Purpose) -> Option<String> {
 
 /// Reports whether a denial of `rest` matches no endpoint, and no rule denies `rest` below `data/`.
 fn misses_all_secrets(acl: &Acl, mount: &str, rest: &str) -> bool {
-    let first_segment = rest.split('/').next().unwrap_or_default();
-    !first_segment.is_empty()
-        && KV_ENDPOINTS.iter().all(|endpoint| overlap(first_segment, endpoint).is_none())
-        && !denies(acl, &format!("{mount}data/{rest}"))
+    kv_path::pattern_lacks_endpoint(rest) && !denies(acl, &format!("{mount}data/{rest}"))
 }
 
 fn denies(acl: &Acl, pattern: &str) -> bool {

@@ -6,16 +6,12 @@
 use std::time::Instant;
 
 use logical::{Namespace, Operation, PeekView, budget};
-use policy::{Acl, Capability, Rule};
+use policy::{Acl, Capability, Rule, kv_path::ApiPath};
 use sdk::{Context, Flag, JsonSchema, PathAuth, Reply, Result, Routes, Writes};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::{
-    Compiled, TIME_MAX, compile, example,
-    kv::{self, KV_ENDPOINTS},
-    overlap,
-};
+use super::{Compiled, TIME_MAX, compile, example, kv, overlap};
 use crate::{
     NamespaceRecord, Services,
     help::type_name,
@@ -311,10 +307,7 @@ fn has_effect(acl: &Acl, pattern: &str, capability: Capability) -> bool {
 
 /// Reports whether a rule for `rest` in a KV mount of version 1 is already written for version 2.
 fn prepares_version_2(acl: &Acl, rule: &Rule, mount: &str, rest: &str) -> bool {
-    let (first_segment, secret) = rest.split_once('/').unwrap_or_default();
-    if !KV_ENDPOINTS.contains(&first_segment) {
-        return false;
-    }
+    let Some(ApiPath { secret, .. }) = ApiPath::parse(rest) else { return false };
 
     // Version 1 can also have a folder named "data". So a denial of `data/app` counts as written
     // for version 2 only if the policy also denies `app`.

@@ -13,7 +13,10 @@ use terminal::{
 };
 
 use crate::{
-    commands::kv::bulk::{self, AFTER, Position, Work},
+    commands::kv::{
+        bulk::{self, AFTER, Position, Work},
+        spelling,
+    },
     session::Session,
 };
 
@@ -123,6 +126,11 @@ fn run(args: &Args, transfer: Transfer) -> Outcome {
     }
 
     let session = Session::open(args)?.without_wrapping();
+    if args.flags.non_empty("mount").is_none() {
+        spelling::warn_if_api_path(args.name(0), &session);
+        spelling::warn_if_api_path(args.name(1), &session);
+    }
+
     let mut after = args.flags.text("after").unwrap_or_default().to_owned();
     let mut all = Vec::new();
     let mut atomic = false;

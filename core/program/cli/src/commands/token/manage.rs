@@ -7,7 +7,7 @@ use terminal::{
     show::{self, Document},
 };
 
-use crate::session::Session;
+use crate::{commands::kv::spelling, session::Session};
 
 /// Token that a command works on.
 enum Target<'a> {
@@ -150,11 +150,14 @@ pub(super) fn capabilities(args: &Args) -> Outcome {
         }
     };
 
-    let reply = Session::open(args)?.request("Error listing capabilities", &request)?;
+    let session = Session::open(args)?;
+    let reply = session.request("Error listing capabilities", &request)?;
     let found = reply.data().and_then(|data| data.get(path).or_else(|| data.get("capabilities")));
     let names = found.and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
     let mut names: Vec<&str> = names.collect();
     names.sort_unstable();
     show::output(args, &names.join(", "), &Document::Leaf(json!(names)));
+
+    spelling::warn_unless_api_path(path, &session);
     Ok(())
 }
