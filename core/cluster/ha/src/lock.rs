@@ -30,6 +30,8 @@ const CALL_TIMEOUT_MAX: Duration = Duration::from_secs(20);
 const CLUSTERED_TTL: Duration = Duration::from_hours(365 * 24);
 /// Limit up to which the time to live grows if the lock service is slow.
 pub(crate) const TTL_MAX: Duration = Duration::from_secs(30);
+/// Time after a failure in which another one counts as a sign of an unreliable lock service.
+const FAILURE_MEMORY: Duration = Duration::from_mins(1);
 
 /// The HA lock. The node that holds it tries to become active.
 #[derive(Clone)]
@@ -39,8 +41,8 @@ pub struct Lock {
     zero_grant: Grant,
     /// The time to live to request. It grows while the lock service is slow.
     pub(crate) ttl: Arc<Mutex<AdaptiveTimeout>>,
-    /// Whether this node has lost the lock or failed to acquire it, and has had no success since.
-    has_failed: Arc<AtomicBool>,
+    /// Time of the last call of [`note_failure`](Self::note_failure).
+    failed_at: Arc<Mutex<Option<CallStart>>>,
     /// The timeout of a call of the provider. It also grows while the lock service is slow.
     pub(crate) call_timeout: Arc<Mutex<AdaptiveTimeout>>,
     /// The owners of this node's earlier attempts that the service may still list as holder of the
@@ -95,7 +97,7 @@ impl Lock {
             provider,
             zero_grant: Grant::NotGuaranteed,
             ttl: adaptive(ttl, TTL_MAX),
-            has_failed: Arc::default(),
+            failed_at: Arc::default(),
             call_timeout: adaptive(CALL_TIMEOUT_MIN, CALL_TIMEOUT_MAX),
             unreleased: Arc::default(),
         }
@@ -124,20 +126,21 @@ impl Lock {
         self.ttl.lock().get()
     }
 
-    /// Records that this node has lost the lock or failed to acquire it. From the second failure in
-    /// a row, the time to live grows towards `needed`.
+    /// Records that this node has lost the lock or failed to acquire it. If it has failed recently
+    /// before, the time to live grows towards `needed`.
     ///
     /// A pause or a partition causes only one failure, because the next attempt begins after the
-    /// service has answered the release. If that attempt fails too, the service is too slow.
+    /// service has answered the release. A service that is slow, or stalls often, causes more.
     pub(crate) fn note_failure(&self, needed: Duration) {
-        if self.has_failed.swap(true, Ordering::SeqCst) {
+        if self.has_failed_recently() {
             self.ttl.lock().require(needed);
         }
+
+        *self.failed_at.lock() = Some(CallStart::now());
     }
 
-    /// Records that this node has renewed the lock, or has learned that another node holds it.
-    pub(crate) fn note_success(&self) {
-        self.has_failed.store(false, Ordering::SeqCst);
+    pub(crate) fn has_failed_recently(&self) -> bool {
+        self.failed_at.lock().is_some_and(|time| CallStart::now().since(time) < FAILURE_MEMORY)
     }
 
     /// Interprets the time that the provider has granted. The node never relies on more than the
@@ -169,7 +172,6 @@ impl Lock {
         else {
             // Each call was answered with a refusal, so there is nothing to release.
             held.is_released.store(true, Ordering::SeqCst);
-            self.note_success();
             return Ok(None);
         };
 

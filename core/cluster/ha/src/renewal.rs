@@ -240,16 +240,23 @@ impl Renewer {
         let reliable = if self.lock.provider.renews_in_any_order() { ttl } else { shortest };
 
         async move {
-            let answer = self.ask_provider(ttl).await.map_err(LockLoss::Expired)?;
+            let answer = self.ask_provider(ttl).await;
 
-            // A slow answer raises the time to live of later renewals. A timeout does not, because
-            // it may as well come from a partition.
-            self.lock.ttl.lock().require(start.elapsed() * TTL_PER_RENEWAL);
+            // A slow answer raises the time to live of later renewals. A timeout may as well come
+            // from a single partition, so it counts only after another failure.
+            let needed = start.elapsed() * TTL_PER_RENEWAL;
+            if answer.is_ok() {
+                self.lock.ttl.lock().require(needed);
+            } else if self.lock.has_failed_recently() {
+                self.lock.note_failure(needed);
+            }
 
-            let granted = answer.ok_or(LockLoss::Taken)?;
-            let grant = self.lock.grant(granted, reliable);
+            let grant = match answer {
+                Ok(Some(granted)) => self.lock.grant(granted, reliable),
+                Ok(None) => return Err(LockLoss::Taken),
+                Err(error) => return Err(LockLoss::Expired(error)),
+            };
 
-            self.lock.note_success();
             self.lock.call_timeout.lock().require(start.elapsed() * TIMEOUT_PER_RENEWAL);
             self.renewals.lock().succeed(ttl, grant);
             self.lease.extend(start, grant);

@@ -82,12 +82,12 @@ async fn try_during_a_partition(service: &Expiring, lock: &Lock) {
     service.is_cut_off.store(false, SeqCst);
 }
 
-/// Acquires the lock, checks its time to live, and holds it for a few renewals.
+/// Acquires the lock, checks its time to live, and holds it until earlier faults are forgotten.
 async fn hold_with_the_first_ttl(lock: &Lock) -> HeldLock {
     let held = lock.acquire(WAIT).await.unwrap().unwrap();
     assert!(held.lease().remaining() <= Some(FIRST_TTL));
 
-    sleep(FIRST_TTL).await;
+    sleep(FAILURE_MEMORY).await;
     held
 }
 
@@ -122,7 +122,7 @@ fn partitions_of_a_standby_do_not_lengthen_its_lock() {
             assert_eq!(lock.ttl(), FIRST_TTL);
 
             service.is_cut_off.store(false, SeqCst);
-            assert!(lock.acquire(WAIT).await.unwrap().is_none());
+            assert!(lock.acquire(2 * FAILURE_MEMORY).await.unwrap().is_none());
         }
     });
 }
@@ -153,5 +153,38 @@ fn a_node_gets_a_lock_that_takes_longer_to_acquire_than_it_first_lasts() {
             assert!(lock.acquire(WAIT).await.unwrap().is_none());
         }
         assert!(lock.acquire(WAIT).await.unwrap().is_some());
+    });
+}
+
+#[test]
+fn the_lock_soon_outlasts_stalls_that_recur() {
+    on_simulated_time(async || {
+        let service = Arc::new(Expiring::default());
+        let lock = Lock::new(service.clone(), FIRST_TTL);
+        let stall = FIRST_TTL * 6 / 5;
+
+        let stalls = async {
+            for _ in 0..40 {
+                sleep(stall).await;
+                service.is_cut_off.store(true, SeqCst);
+                sleep(stall).await;
+                service.is_cut_off.store(false, SeqCst);
+            }
+        };
+
+        let mut losses = 0;
+        let holding = async {
+            loop {
+                let Ok(Some(held)) = lock.acquire(WAIT).await else { continue };
+                held.lost().await;
+                losses += 1;
+            }
+        };
+
+        tokio::select! {
+            () = stalls => {}
+            () = holding => {}
+        }
+        assert!((1..=3).contains(&losses), "{losses}");
     });
 }
