@@ -24,6 +24,7 @@ use std::fmt::Display;
 pub use node::{Finding, Severity};
 use server::error::Error;
 
+#[cfg(feature = "import")]
 pub(crate) use self::provider::lock;
 pub use self::{
     address::{address, host},
