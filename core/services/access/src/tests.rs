@@ -8,6 +8,7 @@ mod recorded;
 mod replay;
 mod revocation;
 mod roles;
+mod root_warning;
 pub(crate) mod server;
 pub(crate) mod store;
 mod tokens;

@@ -8,6 +8,7 @@ use serde_json::json;
 use crate::{
     LoginContext,
     tests::server::{HOUR, LIMITS, TestServer, commit},
+    token::{TOKEN_BYTES_MAX, batch},
 };
 
 #[tokio::test]
@@ -183,6 +184,29 @@ async fn long_batch_tokens_are_rejected() -> Result<()> {
     let body = json!({"type": "batch", "policies": policies, "ttl": "2h"});
     let error = server.create(&server.root, body).await.err().unwrap();
     assert_eq!(error.code, Code::InvalidRequest, "{error}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_longest_batch_token_is_issued_and_accepted() -> Result<()> {
+    let server = TestServer::new().await?;
+    let create = async |padding: usize| {
+        let meta = json!({"padding": "x".repeat(padding)});
+        let body = json!({"type": "batch", "policies": ["default"], "ttl": "1h", "meta": meta});
+        server.create(&server.root, body).await.map(|(token, _)| token)
+    };
+
+    // Base64 encodes three bytes as four characters.
+    let blob_bytes = |token_bytes: usize| (token_bytes - batch::PREFIX.len()) * 3 / 4;
+    let shortest = create(0).await?;
+    let padding = blob_bytes(TOKEN_BYTES_MAX) - blob_bytes(shortest.len());
+
+    let longest = create(padding).await?;
+    assert_eq!(longest.len(), TOKEN_BYTES_MAX);
+    assert!(server.is_live(&longest).await?);
+
+    let error = create(padding + 1).await.unwrap_err();
+    assert!(error.public.contains("at most 16384 bytes"), "{error}");
     Ok(())
 }
 
