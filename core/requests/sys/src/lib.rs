@@ -13,9 +13,9 @@
 //! also holds for its twins. `reaches` names paths whose `deny` holds for the endpoint, and
 //! `distinct` declares that each pattern of an endpoint has an object of its own.
 //!
-//! `acting_on` limits the twins of a pattern to those with the same object. `strict_twins` makes a
-//! `deny` hold even against an explicit rule for the requested path. With `closing_alone`, a `deny`
-//! for all paths of a pattern does not hold for their twins.
+//! `acting_on` limits the twins of a pattern to those with the same object. With `strict_twins`, a
+//! `deny` for a twin with the same handler holds even against an explicit rule for the requested
+//! path. With `closing_alone`, a `deny` for all paths of a pattern does not hold for their twins.
 
 mod attempts;
 mod audit_devices;

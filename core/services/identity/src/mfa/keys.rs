@@ -166,7 +166,8 @@ impl Guess {
     /// uncounted.
     ///
     /// Stores nothing if the entity or the key is missing, during a pause, or if the code was used
-    /// before. The request learns the result from [`objection`](Self::objection) in every case.
+    /// before. In a self-enrollment, a correct code stores the missing key. The request learns the
+    /// result from [`objection`](Self::objection) in every case.
     pub(crate) async fn record(&self, view: &dyn View, now: Timestamp) -> Result<()> {
         let Some(entity) = Entity::follow(&PeekView(view), &self.entity).await? else {
             return Ok(());
