@@ -5,7 +5,8 @@
 //! live after each renewal, even if it loses its connection.
 //!
 //! This file acquires and releases the lock. The module [`renewal`] renews it, and [`requests`] has
-//! the requests that both send to etcd.
+//! the requests that both send to etcd. A *grant* is the record of the last call that has acquired
+//! or renewed the lock ([`grant`]).
 
 mod grant;
 mod renewal;
@@ -151,7 +152,8 @@ impl HaLock for EtcdLock {
         let name = &self.keys.lock(key);
         let request = LockRequest { op, name, owner, ttl };
         // The watched member can fail together with the owner, so the lock is also read regularly.
-        // After such a failure, the lock lasts at least two thirds of its time to live.
+        // The owner renews the lock before a third of its time to live has passed
+        // (`ha/src/renewal.rs`). So after such a failure, the lock lasts for the other two thirds.
         let poll_interval = (ttl / 3 * 2).max(POLL_INTERVAL_MIN);
 
         let mut is_waiting = false;

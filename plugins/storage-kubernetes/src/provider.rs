@@ -98,7 +98,7 @@ fn take_name(settings: &mut Settings, setting: &str) -> Result<Option<String>> {
     settings.take_parsed(setting, expected, |text| is_name(text).then(|| text.to_owned()))
 }
 
-/// Reports whether Kubernetes accepts a text as the name of an object.
+/// Reports whether Kubernetes accepts a text as the name of an object. Dots may separate its parts.
 fn is_name(text: &str) -> bool {
     text.len() <= NAME_BYTES_MAX && text.split('.').all(is_label)
 }

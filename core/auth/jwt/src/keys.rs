@@ -90,8 +90,9 @@ impl Keys {
         // Verification does not yield, so `spend` lets other tasks run first.
         sdk::budget::spend(jwt.verification_units()).await;
 
-        // `once_at` keeps the result for a rerun of the handler. A token with a cached key has its
-        // own destination, so it does not queue behind requests to an issuer that hangs.
+        // `once_at` keeps the result for a rerun of the handler, and limits the waiting requests
+        // for each `destination`. A token with a cached key has its own destination, so it does not
+        // queue behind requests to an issuer that hangs.
         let verified = match self {
             Self::Static(keys) => return jwt.verify(keys, allowed),
             Self::Sets(sets) => {

@@ -1,4 +1,18 @@
 //! Access control lists: the policies of a token, compiled for fast lookup by path.
+//!
+//! This file compiles the rules, and finds the rule for one path. The decision about a request
+//! begins in `Acl::evaluate` (`spellings.rs`), which also checks two kinds of related paths:
+//!
+//! - A *spelling* is a form of the same path: with or without a final slash, or in lower case.
+//! - A *twin* is the path of another endpoint that reaches the same object (`twins.rs`).
+//!
+//! | Modules | Purpose |
+//! |---|---|
+//! | `pattern`, `prefixes`, `case` | Match paths with `+`, with a final `*`, and in any case |
+//! | `permissions` | Combines the rules that have the same pattern |
+//! | `filled` | Shares the rules without templates between entities |
+//! | `names` | Applies the rules for an object's other names, such as its ID |
+//! | `explain`, `resultant` | Describe a decision, and a whole list |
 
 use std::{
     borrow::Cow,
@@ -45,6 +59,7 @@ pub struct Acl {
 /// other policies.
 #[derive(Debug)]
 enum Table {
+    /// Holds the policy names that each grant reports, which are always `["root"]`.
     Root(Arc<[String]>),
     Rules(Rules),
 }
@@ -61,7 +76,8 @@ struct Rules {
     shared: Option<Arc<Table>>,
     /// Whether any rule has the capability `deny`.
     has_denials: bool,
-    /// Whether any rule has parameter constraints or wrapping limits, which also hold for twins.
+    /// Whether any rule has parameter constraints or wrapping limits. These restrictions also apply
+    /// to requests to the twins of the rule's path.
     limits_twins: bool,
     /// Whether any pattern may change when it is converted to lower case.
     has_capitals: bool,
@@ -192,7 +208,8 @@ impl Acl {
 // === impl Rules ===
 
 impl Rules {
-    /// Decides a request by the rule for one spelling of its path.
+    /// Decides a request by the rule for `request.path` alone. The caller in `spellings.rs` repeats
+    /// this for each spelling of the path.
     fn grant(&self, request: &AccessRequest<'_>) -> Result<Grant, Refusal> {
         let permissions = match self.permitting(request.path, request.capability) {
             // An `AnyToken` endpoint needs no rule, because its handler checks the policies itself.
@@ -251,7 +268,21 @@ impl Rules {
 
     /// Returns the permissions of the most specific pattern that matches a path.
     ///
-    /// Most endpoints treat `a/` and `a` as the same path, so a deny for either applies to both.
+    /// The rules for `a` can also decide a request to `a/`. For `list` and `scan` of `a/`, the
+    /// first of these matches applies:
+    ///
+    /// 1. the exact rule for `a/`,
+    /// 2. the exact rule for `a`,
+    /// 3. the best wildcard for `a`, if it denies,
+    /// 4. the best wildcard for `a/`,
+    /// 5. the best wildcard for `a`.
+    ///
+    /// For other requests to `a/`, the best rule for `a` applies if it denies, and otherwise the
+    /// best rule for `a/`. A request to `a` uses only the rules for `a`. But `RulesBuilder::finish`
+    /// copies a `deny` for `a/` to `a`, unless a rule has exactly that pattern.
+    ///
+    /// So a policy can deny the object `a` and allow listing the folder `a/`. It can also allow the
+    /// object and deny the folder.
     fn find(&self, path: &str, capability: Capability) -> Option<&Permissions> {
         let path = path.trim_start_matches('/');
         let Some(bare) = path.strip_suffix('/') else { return self.lookup(path) };
@@ -262,7 +293,7 @@ impl Rules {
                 let exact = self.find_exact(path).or_else(|| self.find_exact(bare));
                 exact.or_else(|| prefer_denial(self.find_wildcard(path), self.find_wildcard(bare)))
             }
-            // For other requests to `a/`, the rule for `a` counts only if it denies.
+            // Most endpoints treat `a/` as `a`, so the slash must not evade a `deny` for `a`.
             _ => self.lookup(bare).filter(|found| found.set.denies()).or_else(|| self.lookup(path)),
         }
     }
@@ -316,8 +347,7 @@ impl Rules {
     }
 }
 
-/// Chooses between the permissions of two spellings of a path: returns `second` if it denies or if
-/// `first` is `None`, otherwise `first`.
+/// Returns `second` if it denies or if `first` is `None`, and otherwise `first`.
 fn prefer_denial<'p>(
     first: Option<&'p Permissions>,
     second: Option<&'p Permissions>,
@@ -402,8 +432,7 @@ fn matched_path(rule: &Rule) -> Option<Cow<'_, str>> {
     }
 }
 
-/// Returns the denied paths that end in a slash, without this slash. They are denied too, unless
-/// another rule exists for the path without the slash.
+/// Returns the patterns that deny and end in a slash, each without this slash.
 fn denied_folders<'r>(
     rules: impl IntoIterator<Item = (&'r String, &'r Permissions)>,
 ) -> Vec<String> {

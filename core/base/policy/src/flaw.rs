@@ -77,7 +77,8 @@ impl Flaw {
     }
 
     fn in_rule(path: &str, rule: &Body) -> Option<Self> {
-        // Several blocks, such as `denied_parameters { … }`, complement each other.
+        // A key with `=` must not repeat. Several blocks without `=`, such as `denied_parameters {
+        // … }`, complement each other.
         if let Some((item, _)) = rule.repeated().find(|(item, _)| item.assigned) {
             return Some(Self::repeated(item));
         }

@@ -178,6 +178,7 @@ impl Grant {
             AccessRequest { path: mount, capability, auth, parameters, endpoint, wrap_ttl };
         let violated = denials.acl.violated_by(&request, selectors);
 
+        // `below("")` makes a cheap copy of the list.
         let denials = Denials { acl: denials.acl.below(""), capability, violated };
         Self { denials: Some(Arc::new(denials)), ..self.clone() }
     }

@@ -38,7 +38,8 @@ pub(crate) struct RequestParameter<'r> {
     resets: bool,
     /// Whether the endpoint interprets the value. Denied values then match in upper and lower case.
     is_interpreted: bool,
-    /// Fields of an object-valued request parameter, if policies check each field like a parameter.
+    /// The fields (JSON members) of a parameter whose value is an object. Empty unless policies
+    /// check each field like a parameter.
     members: Vec<Self>,
 }
 
@@ -322,7 +323,8 @@ impl RuleValue<'_> {
 
     /// Reports whether a request parameter has this allowed value.
     fn allows(&self, parameter: &RequestParameter<'_>) -> bool {
-        // A text such as `team=dev*` has a pattern for each member.
+        // The endpoint converts a text such as `team=dev*` to an object. The request must then have
+        // the same fields, and each value must match its own pattern, here `dev*`.
         if let (Value::String(_), Value::Object(allowed), Value::Object(sent)) =
             (self.raw, &self.converted, &parameter.converted)
         {

@@ -170,6 +170,7 @@ impl RuleBlock<'_> {
         Ok(parameters)
     }
 
+    /// Reads `pagination_limit`. Zero and negative numbers mean no limit.
     fn pagination_limit(&self) -> Result<Option<u64>> {
         let Some(item) = self.body.last("pagination_limit") else { return Ok(None) };
 

@@ -12,7 +12,8 @@ pub struct TemplatesTooLarge;
 /// A policy path with the values of its templates.
 pub(crate) struct FilledPath {
     pub(crate) path: String,
-    /// Whether no value is empty or has a character that the options forbid.
+    /// Whether the values cannot change the meaning of the pattern. It is `false` if a value is
+    /// empty, contains `{{`, or has a character that the options forbid, or if the path has `+*`.
     pub(crate) is_safe: bool,
 }
 
@@ -26,7 +27,7 @@ pub struct TemplateOptions {
     pub slashes: bool,
 }
 
-/// Reports whether every `{{` in a path is followed by `}}`.
+/// Reports whether each `{{` in a path has its own `}}` and vice versa, without nesting.
 pub(crate) fn is_balanced(path: &str) -> bool {
     let mut scanner = Scanner::new(path);
     loop {

@@ -1,4 +1,6 @@
 //! Stores the keys that `operator import` brings. Each comes as the JSON document of a backup.
+//!
+//! This is unrelated to `operator migrate`. The module `import` serves clients that import a key.
 
 use sdk::{Error, Result, View};
 

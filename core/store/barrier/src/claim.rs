@@ -7,7 +7,8 @@
 //!
 //! The value has a [`Stamp`], a format byte and the [`Lineage`]. A claim of the oldest releases
 //! ends after the stamp, so its successor gets a new lineage. The stamp has a random owner ID, and
-//! a counter that reveals a rollback.
+//! a counter that reveals a rollback. The active node *renews* its claim by raising this counter
+//! (`rollback.rs`).
 
 use bytes::Bytes;
 use plugin_api::{Check, Entry, ErrorKind, Version};
@@ -115,6 +116,8 @@ impl Barrier {
             stored.zip(first).is_some_and(|(stored, first)| stored.continues(first))
         };
 
+        // The owner ID also tells recovery whether the journal records of this claim have fixed
+        // storage keys, called slots (`journal/names.rs`).
         let wants_slots = self.inner.store.wants_slots;
         let owner = if wants_slots { names::owner_with_slots() } else { crypto::random::bytes() };
         self.replace_found_claim(found, owner, is_renewal).await

@@ -5,8 +5,9 @@
 //! record is deleted. After a crash, [`recover`] applies the writes again. Concurrent commits share
 //! a record, see `turns.rs`.
 //!
-//! A record that is too long for one value has parts at `core/journal/<id>/<number>`, which are
-//! written first. There is at most one record: each commit first completes the one before.
+//! The value at `core/journal/<id>` is the *head* of the record. A record that is too long for one
+//! value also has *parts* at `core/journal/<id>/<number>`, which are written first. There is at
+//! most one record: each commit first completes the one before.
 //!
 //! `names` chooses the IDs, so that a record which arrives after another node has taken over is never
 //! applied.

@@ -228,7 +228,8 @@ impl Keyring {
         }
     }
 
-    /// Returns the number of encryptions to store for a key. Only the active key gets a margin.
+    /// Returns the number of encryptions to store for a key. An estimate for the active key counts
+    /// the encryptions since the last save twice, as a margin for those that a crash would lose.
     fn count_to_save(&self, key: &Arc<TermKey>, saved: SavedCount) -> u64 {
         let total = key.encryptions.load(Relaxed);
         match saved {

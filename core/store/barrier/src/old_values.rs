@@ -90,8 +90,9 @@ impl OldValues {
         }
     }
 
-    /// Returns the entries of the snapshot up to the last key of `read`. An empty `read` ends the
-    /// snapshot, and returns all remaining entries.
+    /// Takes the next entries that the snapshot has `read`, and returns the entries that the
+    /// storage had at the start of the snapshot, up to the last key of `read`. An empty `read` ends
+    /// the snapshot, and returns all remaining kept values.
     pub(crate) fn correct(&self, read: Vec<(String, Bytes)>) -> Vec<(String, Bytes)> {
         let last_key = read.last().map(|(key, _)| key);
         let kept = self.state.lock().advance_to(last_key);

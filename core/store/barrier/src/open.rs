@@ -138,8 +138,9 @@ async fn write_first_entries(
     }
 }
 
-/// Opens the stored keyring. Behind a write gate, only the next writer ends an interrupted change of
-/// the root key. Until then, this returns the keyring of that change, with an empty entry.
+/// Opens the stored keyring. Behind a write gate, only the next writer ends an interrupted change
+/// of the root key. Until then, this returns the keyring of that change. Its entry is then empty,
+/// so it differs from each stored keyring, and the next refresh reads the keyring again.
 pub(crate) async fn open_keyring(
     store: &Store,
     root_key: &RootKey,

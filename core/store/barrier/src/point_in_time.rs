@@ -1,4 +1,7 @@
 //! A consistent view of a storage that offers no snapshots, while commits continue.
+//!
+//! A *view* is one [`PointInTime`]. The server uses it to take a snapshot, and `old_values.rs`
+//! keeps the values that commits replace meanwhile.
 
 use std::sync::Arc;
 

@@ -6,7 +6,8 @@ use storage::RESERVE_KEY;
 use crate::{Barrier, Error, Result, commit::Batch, store::Mode};
 
 impl Barrier {
-    /// Commits a batch. If the storage is full, sends the batch again with a request for the reserve.
+    /// Commits a batch. If a storage with checks is full, sends the batch again with a deletion of
+    /// `RESERVE_KEY`. This deletion asks the storage to use its reserve.
     pub(crate) async fn commit_with_reserve(&self, mut batch: Batch) -> Result<()> {
         let is_checked = self.inner.store.mode == Mode::Checked;
         let full = match self.commit(batch.clone()).await {

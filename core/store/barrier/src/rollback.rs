@@ -65,6 +65,7 @@ pub(crate) struct Evidence {
     /// The writer of the last claim of this process. It stays after the end of its activation, until
     /// this process writes another claim.
     pub(crate) writer: ArcSwapOption<ClaimWriter>,
+    /// The recent reads of the claim, for [`Store::is_idle_since`].
     polls: Mutex<Option<Polls>>,
     /// Whether a rollback was noticed since the last call of [`Store::take_rollback`].
     has_rollback: AtomicBool,
@@ -79,7 +80,8 @@ struct SeenClaims {
     /// The last claim that was read or written. After a rollback this is the older claim, so that
     /// later reads do not report the rollback again.
     last: Option<Stamp>,
-    /// The highest stamp in the series of `last`, even if the storage has lost it.
+    /// The highest stamp in the series of `last`, even if the storage has lost it. A series is a
+    /// sequence of claims whose numbers can be compared (`stamp.rs`).
     highest: Option<Stamp>,
 }
 

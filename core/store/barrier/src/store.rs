@@ -57,13 +57,16 @@ pub struct Store {
     /// The values that a running snapshot needs. Each commit holds this lock for reading, so a
     /// snapshot begins between commits.
     pub(crate) old_values: Arc<tokio::sync::RwLock<Weak<OldValues>>>,
-    /// Lock that each [`PointInTime`](crate::PointInTime) holds.
+    /// Lock that allows only one [`PointInTime`](crate::PointInTime) at a time, because
+    /// `old_values` serves only one snapshot.
     pub(crate) views: Arc<tokio::sync::Mutex<()>>,
     pub(crate) rollback: Arc<rollback::Evidence>,
     pub(crate) gate: Option<Arc<WriteGate>>,
-    /// Whether the claims of this process get [slots](crate::journal::names) in the journal.
+    /// Whether each new claim of this process gets [slots](crate::journal::names). Slots are a
+    /// fixed set of storage keys that journal records reuse, instead of random keys.
     pub(crate) wants_slots: bool,
-    /// Chooses the storage keys of journal records. Each new claim replaces it.
+    /// Chooses the storage key of each journal record: a slot if the stored claim has slots, and
+    /// otherwise a random key. Each new claim replaces this value.
     pub(crate) record_names: Arc<Mutex<RecordNames>>,
 }
 
@@ -92,12 +95,17 @@ pub(crate) enum UnfinishedWork {
     Uncertain(JournalRecord),
     /// The journal record is written. Its writes must be applied, then it must be deleted.
     Unapplied { record: JournalRecord, writes: Vec<Write> },
-    /// A conditional record with the value `head` is written, and its first write may have taken
-    /// effect.
+    /// The journal record is written, but it is *conditional*: it counts as committed only if the
+    /// first of `writes` has taken effect, which is not known yet. Only a change of the root key
+    /// uses such a record (`root_key.rs`).
+    ///
+    /// The record must be stored again, with `head` as its encrypted value. Then its writes must be
+    /// applied if the storage shows the first one. In both cases, the record must be deleted.
     Undecided { record: JournalRecord, head: Bytes, writes: Vec<Write> },
     /// The writes of the journal record are applied. It must be deleted.
     Applied(JournalRecord),
-    /// Other nodes have written since the last commit, and the journal is not recovered yet.
+    /// Other nodes may have written since the last commit. Commits fail until the journal is
+    /// recovered (`take_over.rs`).
     Unknown,
 }
 
@@ -150,7 +158,8 @@ impl Store {
     }
 
     /// Tells the store where its storage keeps the data. A shared storage may remember deleted
-    /// names, which slows its listings. So its journal gets fixed names (`journal/names.rs`).
+    /// keys, which slows its listings. So its journal reuses a fixed set of keys, the slots
+    /// (`journal/names.rs`).
     #[must_use]
     pub fn placed(mut self, placement: Placement) -> Self {
         self.wants_slots = placement == Placement::Shared && self.mode == Mode::Journaled;

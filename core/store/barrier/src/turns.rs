@@ -1,8 +1,15 @@
 //! Commits on a storage without checks. They take turns, and the store does their checks.
 //!
 //! Each commit joins a queue, and then waits for the lock of the store. The commit that gets the
-//! lock also writes the other commits in the queue. Commits with a journal record share one record.
-//! Commits that the storage can apply in one call run concurrently.
+//! lock also writes other commits in the queue. One such round is a *turn*. It writes only one of
+//! two kinds of commits:
+//!
+//! - Commits with a journal record (`journal.rs`) form a *group*, which shares one record.
+//! - Commits without a record run concurrently. The storage applies each of them in one call.
+//!
+//! A commit with a single write never joins a group. If the storage rejected that write, the shared
+//! record could not be applied, and would block all later commits. The write may also change the
+//! seal's records or the keyring, which an unseal reads before the journal.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -34,7 +41,8 @@ pub(crate) struct WaitingCommit {
     result: oneshot::Sender<Result<Vec<Version>>>,
 }
 
-/// The result of each waiting commit after a turn, or `None` if it must wait for another turn.
+/// The results of a turn, in the order of the waiting commits. The list may be shorter than the
+/// queue. A commit whose result is `None` or missing must wait for another turn.
 type TurnResults = Vec<Option<Result<Vec<Version>>>>;
 
 /// The stored versions of the keys that a turn checks. Each one is read at most once.
@@ -71,7 +79,8 @@ impl Store {
     async fn take_turn(&self, unfinished: &mut UnfinishedWork) {
         let mut waiting = self.take_waiting();
 
-        // A turn writes only commits of the same kind as the first: with or without a record.
+        // A turn writes only commits of the same kind as the first: with or without a record. The
+        // stable sort moves these commits to the front, because `false` sorts before `true`.
         let is_journaled = waiting.first().is_some_and(WaitingCommit::has_record);
         waiting.sort_by_key(|commit| commit.has_record() != is_journaled);
         let same_kind_count = waiting.partition_point(|commit| commit.has_record() == is_journaled);
@@ -91,8 +100,9 @@ impl Store {
             "each turn answers a commit"
         );
         let mut unanswered = send_results(waiting, results);
-        // The commits of the other kind are at the end, and move to the front. So the two kinds
-        // alternate, and a backlog of one kind cannot starve the other.
+        // `results` covers at most the commits in `same_kind`. So all commits of the other kind are
+        // unanswered, and are at the end of the list. They move to the front, so that the two kinds
+        // alternate and a backlog of one kind cannot starve the other.
         unanswered.rotate_right(other_kind_count);
         self.waiting.lock().splice(0..0, unanswered);
 
@@ -105,6 +115,8 @@ impl Store {
         let mut waiting = mem::take(&mut *self.waiting.lock());
         waiting.retain(|commit| !commit.result.is_closed());
 
+        // These limits remove no commit. They only decide when the queue is long enough for
+        // `order_fairly` to sort it by tenant. The limit in bytes is the same as for a group.
         let limits = self.limits.with_batches(PARALLEL_MAX, self.limits.max_value_bytes / 2);
         storage::order_fairly(&mut waiting, &limits);
         waiting
@@ -148,8 +160,11 @@ impl Store {
         })
     }
 
-    /// Writes several commits with a shared journal record. If that gives no commit a result,
-    /// writes only the first commit, with its own record.
+    /// Writes a group of commits with a shared journal record. If no commit gets a result from
+    /// that, writes only the first commit, with its own record. This happens in two cases:
+    ///
+    /// - `shared_record` has returned `None`, so the list of results is empty.
+    /// - The group has failed, and the error does not show which commit is the cause.
     async fn write_journaled(
         &self,
         unfinished: &mut UnfinishedWork,
@@ -166,13 +181,15 @@ impl Store {
         results
     }
 
-    /// Writes several commits with one shared journal record. Returns no results if `shared_record`
-    /// makes none. The caller then writes the first commit alone.
+    /// Writes a group of commits with one shared journal record. Returns an empty list, and writes
+    /// nothing, if `shared_record` returns `None`.
     async fn write_group(
         &self,
         unfinished: &mut UnfinishedWork,
         waiting: &[WaitingCommit],
     ) -> TurnResults {
+        // The keys and values of a group may fill half of one storage value. So the shared record,
+        // with its lengths and its encryption, normally fits into one value and needs no parts.
         let limits = self.limits.with_batches(GROUP_WRITES_MAX, self.limits.max_value_bytes / 2);
         let group = Group::new(waiting, &limits, usize::MAX);
         let Some(record) = self.shared_record(waiting, &group) else { return Vec::new() };
@@ -184,7 +201,8 @@ impl Store {
         results.map(|result| result.map(|result| result.map_err(Error::Storage))).collect()
     }
 
-    /// Encrypts the journal record of a group that has several commits.
+    /// Encrypts the journal record of a group. Returns `None` if the group has only one commit, or
+    /// if the record cannot be encrypted.
     fn shared_record(
         &self,
         waiting: &[WaitingCommit],
@@ -233,8 +251,8 @@ fn into_storage_error(error: Error) -> plugin_api::Error {
     }
 }
 
-/// Reports for each commit whether it can run at the same time as all earlier commits. It then uses
-/// no key that they write, and writes no key that they check.
+/// Reports for each commit whether it can run at the same time as all earlier commits. Such a
+/// commit uses no key that an earlier commit writes, and writes no key that one checks.
 fn find_independent(waiting: &[WaitingCommit]) -> Vec<bool> {
     let mut checked = HashSet::new();
     let mut written = HashSet::new();
@@ -290,10 +308,9 @@ impl<'a> StoredVersions<'a> {
 // === impl WaitingCommit ===
 
 impl WaitingCommit {
-    /// Reports whether the commit needs a journal record.
+    /// Reports whether the commit has a journal record.
     ///
-    /// A single write never goes through one. The storage may refuse it, which would block the
-    /// journal. It may also belong to the seal or the keyring, which are read before the journal.
+    /// `Store::prepare` creates a record only for several writes on a storage without batches.
     fn has_record(&self) -> bool {
         self.batch.record.is_some()
     }

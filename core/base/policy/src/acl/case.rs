@@ -13,7 +13,8 @@ pub(super) fn fold(path: &str, kept: usize) -> String {
     folded
 }
 
-/// Reports whether a pattern may match a path in some case. This is a quick first test.
+/// Reports whether a pattern may match a path if case is ignored. This is a quick first test:
+/// `false` is certain, but `true` is not.
 pub(super) fn may_match(pattern: &str, path: &str) -> bool {
     let mut pairs = pattern.split('/').zip(path.split('/'));
     pairs.all(|(own, sent)| {
@@ -21,7 +22,8 @@ pub(super) fn may_match(pattern: &str, path: &str) -> bool {
     })
 }
 
-/// Returns the letters of a text in lower case. The capital sigma has two forms in lower case.
+/// Returns the letters of a text in lower case. The capital sigma has two forms in lower case, `σ`
+/// and `ς`, so both become `σ`.
 fn letters(text: &str) -> impl Iterator<Item = char> {
     text.chars().flat_map(char::to_lowercase).map(|letter| if letter == 'ς' { 'σ' } else { letter })
 }

@@ -105,7 +105,7 @@ impl Acl {
         Explanation { refusal: result.err(), path, rules }
     }
 
-    /// Returns the rules that match one reading of a path, sorted by their effect.
+    /// Returns the rules that match one [`Reading`] (spelling) of a path, sorted by their effect.
     fn matching(
         &self,
         reading: Reading<'_>,
@@ -161,7 +161,7 @@ fn could_apply(rule: &Rule, reading: Reading<'_>, capability: Capability) -> boo
     builder.finish().find(reading.path, capability).is_some()
 }
 
-/// Replaces each segment that has a template by `+`.
+/// Replaces each segment that has a template by `+`, or by `*` if the segment ends in `*`.
 fn any_values(pattern: &str) -> String {
     let segments = pattern.split('/').map(|segment| match segment.contains("{{") {
         true if segment.ends_with('*') => "*",

@@ -17,8 +17,9 @@ impl Acl {
     /// Returns the list of `filled`, which are the policies of this list after [`Policy::fill`].
     /// Only their templates are compiled. This list must not have expired at the time `now`.
     ///
-    /// Returns `None` if a template denies access, or results in the pattern of a rule without
-    /// templates. The caller then compiles all rules with [`Acl::at`].
+    /// Returns `None` if a filled template denies access, or results in the pattern of a rule
+    /// without templates. Also returns `None` if this list has the root policy, already has two
+    /// layers, or does not match `filled`. The caller then compiles all rules with [`Acl::at`].
     pub fn with_filled(&self, filled: &[Arc<Policy>], now: Timestamp) -> Option<Self> {
         let Table::Rules(shared) = &*self.table else { return None };
         if shared.shared.is_some() || filled.len() != self.policies.len() {
@@ -88,7 +89,8 @@ impl Rules {
         std::iter::once(self).chain(shared)
     }
 
-    /// Reports whether two layers have a path pattern in common.
+    /// Reports whether two layers have a path pattern in common. A priority includes the text of
+    /// its pattern, so only equal patterns have equal priorities.
     fn overlaps(&self, other: &Self) -> bool {
         let has_prefix =
             |own: &str| other.prefixes.longest(own).is_some_and(|(found, _)| found == own);

@@ -83,8 +83,9 @@ impl Acl {
         }
     }
 
-    /// Returns the patterns of the rules whose restrictions a request violates. Only rules that may
-    /// match below the path of the request count, because each check converts all parameters.
+    /// Returns the patterns of the rules whose restrictions a request violates. `request.path` is
+    /// the path of the mount. Only rules that may match below it are checked, because each check
+    /// converts all parameters. `selectors` are the parameters that name the object.
     pub(crate) fn violated_by(
         &self,
         request: &AccessRequest<'_>,

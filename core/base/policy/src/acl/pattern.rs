@@ -8,6 +8,7 @@ pub(super) struct Pattern {
     /// Path pattern of the policy rule, without the `*` at the end.
     text: String,
     segments: Vec<Segment>,
+    /// Whether the pattern ends in `*`.
     glob: bool,
     first_wildcard: usize,
     wildcards: usize,

@@ -7,7 +7,8 @@ use crate::{Capability, CapabilitySet, Restrictions, Rule};
 /// Combined capabilities and restrictions of all rules with the same path pattern.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Permissions {
-    /// The pattern as it was written in the rules, which identifies them in explanations.
+    /// The pattern as it was written in the rules, which identifies them in explanations. A `deny`
+    /// that was copied from `a/` to `a` keeps the pattern `a/`.
     pub(super) pattern: Box<str>,
     pub(super) set: CapabilitySet,
     pub(super) restrictions: Restrictions,

@@ -6,6 +6,9 @@
 //! So no rule may deny a twin, and a request must meet the restrictions for twins with the same
 //! handler. A policy can make an exception with a rule that *spells out* the requested endpoint.
 //! Such a rule has the endpoint's segment in its pattern, and not a wildcard.
+//!
+//! Each twin is checked in all its *readings*: as it is, and where the endpoint requires it,
+//! without a final slash and in lower case (`spellings.rs`).
 
 use crate::{
     AccessRequest, Acl, Capability, Refusal, Spellings, Twin,
@@ -165,7 +168,8 @@ impl Acl {
         twin: &Twin,
         capability: Capability,
     ) -> bool {
-        // A twin has the final slash of the request, with which it would miss an exact rule.
+        // If the requested path ends in a slash, its twin does too. The slash is removed, because
+        // the twin would otherwise miss an exact rule.
         let path = self.full_path(twin.path.trim_end_matches('/'));
 
         rules.permitting(&path, capability).is_ok_and(|rule| !rule.restrictions.limits_parameters())

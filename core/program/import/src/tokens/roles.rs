@@ -11,7 +11,8 @@ use crate::{
     target::Target,
 };
 
-/// The types of tokens, by their numbers in the source.
+/// The types of tokens, by their numbers in the source. Number 0 is Vault's `default`. In a token
+/// role, Vault reads it as `default-service`, which is also number 3.
 const TOKEN_TYPES: [&str; 5] =
     ["default-service", "service", "batch", "default-service", "default-batch"];
 

@@ -125,7 +125,8 @@ fn refuse_own_copy(chunk: &Chunk, source: &Source) -> Result {
     ))
 }
 
-/// Fails if an entry that `sys/raw` has written would land in another cluster.
+/// Fails if a key of `chunk` is in the folder of another cluster in the destination. Such a folder
+/// is outside the server's own top-level folders, so only `sys/raw` can have written the key.
 fn refuse_keys_of_other_cluster(chunk: &Chunk, foreign: &Foreign) -> Result {
     let Some((key, _)) = chunk.iter().find(|(key, _)| foreign.has_cluster_at(key)) else {
         return Ok(());

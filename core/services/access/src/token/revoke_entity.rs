@@ -37,6 +37,9 @@ const TIME_MAX: Duration = Duration::from_secs(2);
 const ID_BYTES: usize = 65;
 
 /// Warnings of the last page, about the credentials that the revocation does not end at once.
+///
+/// The first warning names two cases for an alias that has moved to this entity. Its older batch
+/// tokens stay valid. If the alias was also renamed, its older service tokens stay valid too.
 const REMAINING_CREDENTIALS_WARNINGS: [&str; 3] = [
     "These credentials stay valid: orphan tokens that the entity has created, wrapping tokens, \
      the leases of batch tokens from logins, batch tokens from before an alias moved here, tokens \

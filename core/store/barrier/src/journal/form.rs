@@ -1,15 +1,17 @@
 //! Binary format of a journal record.
 //!
-//! The head is the number of parts (4 bytes, big-endian). The payload follows the head, or is
-//! divided into the parts. For each write it has a kind byte, the key and, for a put, the value.
-//! Keys and values are preceded by their length (4 bytes, big-endian).
+//! The *head* is the value at the record's own key. It begins with the number of parts (4 bytes,
+//! big-endian). If that number is 0, the payload follows. Otherwise the parts contain the payload.
+//!
+//! For each write, the payload has a kind byte, the key and, for a put, the value. Keys and values
+//! are preceded by their length (4 bytes, big-endian).
 
 use bytes::Bytes;
 use plugin_api::Write;
 
 use crate::Corruption;
 
-/// Length of the header of a journal record, in bytes.
+/// Length of the number of parts at the start of a head, in bytes.
 pub(super) const HEAD_BYTES: usize = 4;
 
 /// Size of the kind byte and the two lengths of a put, in bytes.

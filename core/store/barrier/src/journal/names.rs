@@ -18,7 +18,8 @@ use crypto::random;
 
 use super::FOLDER;
 
-/// Start of the owner of a claim that has slots. Other owners are random.
+/// First bytes of the owner ID of a claim that has slots (`claim.rs`). Other owner IDs are entirely
+/// random.
 const SLOTS_TAG: [u8; 6] = *b"slots1";
 /// Number of the slots that commits use in turn. GCS allows one change of an object per second.
 const SLOTS: usize = 32;

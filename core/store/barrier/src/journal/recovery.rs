@@ -1,4 +1,7 @@
 //! Recovery of the journal after a crash or a failover.
+//!
+//! `names.rs` explains *slots*, the fixed storage keys of a claim's records. `journal.rs` explains
+//! *parts* and *conditional* records.
 
 use bytes::Bytes;
 use futures_util::future::{try_join, try_join_all};

@@ -1,4 +1,5 @@
-//! The writes that the storage has confirmed, and that no verified renewal of the claim covers yet.
+//! The recent writes that the storage has confirmed. The node remembers each write until it has
+//! renewed its claim, and has verified that the storage still has the write (`rollback.rs`).
 
 use std::collections::{BTreeMap, HashMap};
 

@@ -1,8 +1,11 @@
 //! Sends the commits of one claim to the storage, and renews this claim.
 //!
-//! Callers always check the first version of the claim. Each renewal changes that version, so the
-//! writer checks the version of the last renewal instead. An ordinary commit does not wait for a
-//! renewal: if a renewal overtakes it, the writer sends it again.
+//! A *renewal* writes the claim again with a higher number (`rollback.rs`). Callers always check
+//! the first storage version of the claim. Each renewal changes that version, so the writer checks
+//! the version of the last renewal instead.
+//!
+//! An ordinary commit does not wait for a renewal. A renewal *overtakes* a commit if it reaches the
+//! storage first. The commit's check of the claim then fails, and the writer sends it again.
 
 use std::{
     collections::HashSet,

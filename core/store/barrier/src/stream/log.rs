@@ -1,5 +1,13 @@
 //! The commit log of a cluster that takes part in replication, and its buffer of recent commits.
 //!
+//! The log is part of the *stream* of one activation (`stream.rs`). It uses these terms:
+//!
+//! - A *commit* has the writes of one transaction, and gets the next number.
+//! - A *batch* is one call of the storage, which writes one or more commits (`sequencer.rs`).
+//! - A *record* is the log entry of a batch. It covers a range of commit numbers (`records.rs`).
+//! - A *gap* is a range of commits without a record. A full storage has no space for a record, but
+//!   still accepts commits that only delete (`tail.rs`).
+//!
 //! The buffer holds the encrypted values that the commits have sent to the storage. So it contains no
 //! plaintext, and nobody can read it after the barrier was sealed.
 
@@ -72,13 +80,13 @@ pub(super) struct Inner {
 pub(super) struct State {
     /// The newest stored record.
     pub(super) newest: RecordName,
-    /// Number of finished commits after the newest record, which a full storage could not log.
+    /// Number of finished commits in the gap after the newest record. Zero if there is no gap.
     pub(super) unlogged: u64,
     /// The oldest stored record, if it is known.
     pub(super) oldest: Option<RecordName>,
     /// No secondary needs the commits up to this number.
     pub(super) deletable_up_to: u64,
-    /// Number of batches that were sent to the storage.
+    /// Number of batches that were sent to the storage. Each batch counts as one call.
     pub(super) calls_sent: u64,
     /// Number of batches that the storage has answered.
     pub(super) calls_ended: u64,
@@ -223,11 +231,17 @@ impl CommitLog {
         let sent = self.0.state.lock().calls_sent;
         self.wait_until(|state| state.calls_ended >= sent).await?;
 
+        // There are two signs of lost commits. The first is that the newest record is missing.
+        // `last` is 0 if the log has no record yet.
         let newest = self.0.state.lock().newest;
         let is_missing = newest.last > 0
             && self.0.context.barrier.inner.store.get(&newest.key()).await?.is_none();
-        // A missing record proves a loss only while it is the newest. `trim` may delete an older
-        // record, and the batch of the next record has checked that it was stored.
+        // A batch may have added a record during the read, so `newest` is compared again. The
+        // missing record then proves nothing, because `trim` may delete all but the newest one. On
+        // a storage with checks, the new batch has itself verified the previous record.
+        //
+        // The second sign concerns the commits of a gap, which have no record. They have deleted
+        // the history entry, so `has_lost_gap` tests whether that entry is back.
         if (is_missing && self.0.state.lock().newest == newest) || self.has_lost_gap().await? {
             return Err(self.lost_commits());
         }
@@ -280,7 +294,8 @@ impl CommitLog {
         self.owners().class(&self.0.options.classifier.rule(key), &[]).await
     }
 
-    /// Returns a new, empty cache of owners.
+    /// Returns a new, empty cache for finding the classes of keys. The class of a key can depend on
+    /// other entries, its *owners*, such as the record of its mount (`class.rs`).
     pub(super) fn owners(&self) -> Owners {
         Owners::new(&self.0.context.barrier, &self.0.options.classifier)
     }

@@ -1,4 +1,7 @@
 //! Finds the class of a key from its rule and the stored entries that own it.
+//!
+//! An *owner* is an entry that decides the class of other keys. For example, the record of a mount
+//! owns the keys of that mount. If the mount is local, its keys are local too (`class.rs`).
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -11,7 +14,8 @@ const CACHE_ENTRIES_MAX: usize = 32_768;
 /// Maximum number of owners that are examined for one key. It ends a cycle of owners.
 const STEPS_MAX: usize = 8;
 
-/// A cache of the rules that owners set for their keys. It does not notice commits.
+/// A cache of the rule that each owner sets for the keys that it owns. The cache does not notice
+/// commits, so a caller that keeps it must call [`forget`](Self::forget).
 pub(super) struct Owners {
     barrier: Barrier,
     classifier: Arc<dyn Classifier>,

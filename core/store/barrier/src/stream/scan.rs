@@ -1,4 +1,5 @@
-//! Reads for a secondary that is behind the buffer: the logged keys, their values, and all entries.
+//! Reads for a secondary that needs older commits than the buffer in memory has (`log.rs`): the
+//! logged keys, their values, and all entries.
 //!
 //! These reads are no consistent view. The caller notes the position before them, and afterwards
 //! appends all commits from there to [`CommitLog::settled`].
@@ -104,8 +105,9 @@ impl CommitLog {
             let names: Vec<String> = keys.iter().map(|(key, _)| key.clone()).collect();
             let values = self.values(&names).await?;
 
-            // The owners are read after the values. So the deletions that follow the removal of an
-            // owner are never shared.
+            // An owner is an entry that decides the class of other keys (`owners.rs`). The owners
+            // are read after the values. So the deletions that follow the removal of an owner are
+            // never shared.
             let mut owners = self.owners();
             for ((key, (_, logged)), value) in names.into_iter().zip(keys).zip(values) {
                 let rule = self.0.options.classifier.rule(&key);

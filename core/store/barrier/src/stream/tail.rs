@@ -63,7 +63,8 @@ impl Tail {
 }
 
 impl CommitLog {
-    /// Stores the records of a gap and the history, if the log has a gap.
+    /// Closes the gap, if the log has one: stores the records of the gap, and the history. With
+    /// `uses_reserve`, the batch may use the space that a full storage keeps in reserve.
     pub(super) async fn close_gap(&self, tail: &mut Tail, uses_reserve: bool) -> Result<()> {
         let Some(value) = &tail.gap else { return Ok(()) };
         let context = &self.0.context;
@@ -151,6 +152,8 @@ impl CommitLog {
 
     /// Adds the keys of a record with this value to the gap. Begins a gap if there is none.
     fn add_to_gap(&self, value: &[u8], tail: &mut Tail) {
+        // A record of only `HEAD_BYTES` lists no keys. An existing gap with such a record has
+        // already dropped its keys, and must not begin a new, incomplete list.
         let lacks_keys = tail.gap.as_ref().is_some_and(|record| record.len() == HEAD_BYTES);
         let record = tail.gap.get_or_insert_with(|| {
             // The batch has deleted the history, so its return would show a lost commit.
@@ -190,7 +193,8 @@ impl CommitLog {
         let barrier = &self.0.context.barrier;
         let store = &barrier.inner.store;
 
-        // The anchors come last, so the indexes of the caller's checks stay the same.
+        // The checks in `tail.anchors` come last, so the indexes of the caller's checks stay the
+        // same.
         let first_anchor = checks.len();
         let mut checks = checks.to_vec();
         if store.mode == Mode::Checked {

@@ -2,6 +2,8 @@
 //!
 //! The oldest records go first, so the remaining ones are consecutive. The newest record stays,
 //! because it tells the next activation the last number.
+//!
+//! A record is *due* for deletion if no secondary needs it, or if it exceeds the size of the log.
 
 use plugin_api::Write;
 

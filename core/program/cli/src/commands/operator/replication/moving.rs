@@ -62,6 +62,8 @@ pub(super) const COMMAND: Command = Command {
 };
 
 fn run(args: &Args) -> Outcome {
+    // The flags that print a request, or the policy for it, cannot describe a whole move.
+    // `docs/storage/move.md` has the policy that a move needs.
     if args.prints_requests() {
         return Err(Failure::local(
             "operator move sends many requests, and cannot print them. The manual has its policy.",
@@ -101,7 +103,7 @@ fn advance(args: &Args, pair: &Pair) -> Outcome {
         return Ok(());
     }
 
-    // Otherwise `link` has asked for the confirmation already.
+    // If the clusters were separate, `link` has already asked for the confirmation.
     if !was_separate {
         confirm(args, &consequences(args, pair, ""))?;
     }
