@@ -8,6 +8,9 @@ use std::{sync::Arc, time::Duration};
 use plugin_api::{HaLock, Op};
 use serde::{Deserialize, Serialize};
 
+#[cfg(test)]
+mod tests;
+
 /// Lifetime of a test lock. It covers the question to the other node on a slow network.
 const TTL: Duration = Duration::from_secs(30);
 /// Time limit of each call of the provider.

@@ -14,6 +14,9 @@ use crate::{
     ShareOutcome, Split, SplitRequest, shamir, split,
 };
 
+#[cfg(test)]
+mod tests;
+
 /// Time for which the new keys of a finished rekey can be requested again.
 const REPEAT_MAX: Duration = Duration::from_secs(600);
 

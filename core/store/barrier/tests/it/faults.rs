@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use barrier::{Barrier, Error};
+use barrier::{Barrier, Error, RollbackOptions};
 use parking_lot::Mutex;
 use plugin_api::{
     Capabilities, Check, Entry, ErrorKind, Op, Page, Result, Storage, Version, Write, async_trait,
 };
 use testkit::flaky::{FlakyStorage, KINDS, Kind, Power};
 
-use crate::support::{fresh, root};
+use crate::support::{change_root_key, claim, fresh, other_root, root};
 
 enum Fault {
     Panic,
@@ -22,6 +22,10 @@ enum Fault {
     Recovery,
     /// The first check fails in this number of writes.
     Conflicts(usize),
+    /// The storage accepts only a batch that asks for the reserve.
+    Full,
+    /// Each batch without writes reports that the check with this index has failed.
+    FailedVerification(usize),
 }
 
 /// A test storage that has one fault, in the next call to which the fault applies.
@@ -55,13 +59,22 @@ impl Storage for FaultyStorage {
     }
 
     async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {
-        if let Some(Fault::Conflicts(left @ 1..)) = &mut *self.fault.lock() {
-            *left -= 1;
-            return Err(plugin_api::Error::check_failed(0));
+        match &mut *self.fault.lock() {
+            Some(Fault::Conflicts(left @ 1..)) => {
+                *left -= 1;
+                return Err(plugin_api::Error::check_failed(0));
+            }
+            Some(Fault::Full) if !storage::uses_reserve(writes) => {
+                return Err(plugin_api::Error::new(ErrorKind::Full, "no space"));
+            }
+            Some(Fault::FailedVerification(index)) if writes.is_empty() => {
+                return Err(plugin_api::Error::check_failed(*index));
+            }
+            _ => {}
         }
 
         let versions = self.inner.apply(op, checks, writes).await?;
-        let fault = self.fault.lock().take();
+        let fault = self.fault.lock().take_if(|it| !matches!(it, Fault::FailedVerification(_)));
         match fault {
             Some(Fault::Panic) => panic!("the test storage panics"),
             Some(Fault::LostResponse) => {
@@ -160,5 +173,60 @@ async fn the_completion_of_an_interrupted_change_has_three_attempts() {
 
         let opened = Barrier::open(Arc::new(FaultyStorage { inner, fault }), &root()).await;
         assert_eq!(opened.err(), error);
+    }
+}
+
+#[tokio::test]
+async fn only_deletions_and_permitted_commits_use_the_reserve() {
+    let cases: [(&[&str], _); 4] = [
+        (&["delete"], None),
+        (&["put"], Some(ErrorKind::Full)),
+        (&["delete", "put"], Some(ErrorKind::Full)),
+        (&["put", "allow"], None),
+    ];
+
+    for (steps, error) in cases {
+        let (_, barrier) = with_fault(Kind::Checked, Fault::Full).await;
+        let t = barrier.begin();
+        for step in steps {
+            match *step {
+                "delete" => t.delete("a"),
+                "put" => t.put("b", "1"),
+                _ => t.allow_reserve(),
+            }
+        }
+
+        assert_eq!(t.commit().await.err().map(|it| storage_error(it).kind), error, "{steps:?}");
+    }
+}
+
+/// After an error, the operator would keep the old unseal keys, which no longer work.
+#[tokio::test]
+async fn a_root_key_change_succeeds_if_only_its_response_is_lost() {
+    for kind in [Kind::Checked, Kind::Batched] {
+        let (storage, barrier) = with_fault(kind, Fault::LostResponse).await;
+
+        let changed = change_root_key(&storage, &barrier, other_root(), Vec::new()).await;
+
+        assert_eq!(changed, Ok(()), "{kind:?}");
+        assert!(barrier.verify_root_key(&other_root()).unwrap(), "{kind:?}");
+        Barrier::open(storage, &other_root()).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn the_failure_of_a_check_that_was_not_sent_is_no_rollback() {
+    // The verification has two checks: one of the claim, and one of the written entry.
+    for (index, error) in [(1, Error::Deposed), (2, Error::Conflict)] {
+        let (_, barrier) = with_fault(Kind::Checked, Fault::FailedVerification(index)).await;
+        let claim = claim(&barrier).await;
+        let options = RollbackOptions { is_structure: |_| false, is_alone: false };
+        barrier.protect_claim(&claim, options).await.unwrap();
+
+        let t = barrier.begin().with_claim(Some(claim.clone()));
+        t.put("a", "1");
+        t.commit().await.unwrap();
+
+        assert_eq!(barrier.confirm_claim(&claim).await, Err(error), "{index}");
     }
 }

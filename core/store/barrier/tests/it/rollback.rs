@@ -1,6 +1,9 @@
 //! Tests of a protected claim on a storage that returns to an earlier state.
 
-use std::sync::Arc;
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use barrier::{Barrier, Claim, Error, Result, RollbackOptions, Store};
 use testkit::flaky::{FlakyStorage, Kind, Power};
@@ -305,4 +308,19 @@ async fn at_most_100_000_keys_are_remembered_between_two_renewals() {
 
     node.lose("put a").await;
     assert_eq!(node.confirm().await, Err(Error::Deposed));
+}
+
+#[tokio::test]
+async fn a_store_is_idle_until_it_reads_a_renewed_claim_or_the_time_is_too_old() {
+    const HOUR: Duration = Duration::from_secs(3600);
+    let node = Node::new().await;
+    node.confirm().await.unwrap();
+
+    let time = Instant::now();
+    assert!(node.store.is_idle_since(time, HOUR));
+    assert!(!node.store.is_idle_since(time, Duration::ZERO));
+
+    node.change("put mounts/a").await.unwrap();
+    node.confirm().await.unwrap();
+    assert!(!node.store.is_idle_since(time, HOUR));
 }

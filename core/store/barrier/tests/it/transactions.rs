@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use barrier::{Barrier, Error, Store, Transaction};
+use barrier::{Barrier, CommitLimits, Error, Store, Transaction};
 use parking_lot::Mutex;
 use plugin_api::{Check, Version, Write};
 use testkit::flaky::{FlakyStorage, KINDS, Kind, Power};
@@ -36,6 +36,21 @@ async fn sees_its_own_writes() {
         assert_eq!(reopened.get("b").await.unwrap().unwrap(), "new");
         assert!(!storage.entries().keys().any(|key| key.starts_with("core/journal/")));
     }
+}
+
+#[tokio::test]
+async fn puts_below_a_prefix_are_the_buffered_values_with_their_full_keys() {
+    let (_, barrier) = fresh(Kind::Checked).await;
+    barrier.put("b/stored", "1").await.unwrap();
+
+    let t = barrier.begin();
+    for key in ["a/before", "b/new", "b/sub/new", "b/deleted", "b0", "c/after"] {
+        t.put(key, "1");
+    }
+    t.delete("b/deleted");
+
+    assert_eq!(t.puts_below("b/"), ["b/new", "b/sub/new"]);
+    assert_eq!(t.puts_below("d/"), [""; 0]);
 }
 
 #[tokio::test]
@@ -246,6 +261,24 @@ async fn oversized_commits_are_refused() {
     let begin = || barrier.begin().with_claim(Some(claim.clone()));
     check(reads(begin()).await, 66, 64);
     reads(begin().without_read_checks()).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_value_that_fills_the_room_leaves_8_kib_for_keys_and_small_writes() {
+    let (_, barrier) = fresh(Kind::Checked).await;
+    let rest = (8 << 10) - "large".len() - "small".len() - CommitLimits::WRITE_OVERHEAD;
+
+    for (small_bytes, fits) in [(rest, true), (rest + 1, false)] {
+        let t = barrier.begin();
+        t.put("earlier", vec![0; 1000]);
+        t.delete("deleted");
+
+        t.put("large", vec![0; t.value_room()]);
+        t.put("small", vec![0; small_bytes]);
+        assert_eq!(t.value_room(), 0);
+
+        assert_eq!(t.commit().await.is_ok(), fits, "{small_bytes}");
+    }
 }
 
 #[tokio::test]

@@ -86,6 +86,11 @@ pub(crate) async fn stored_keys(store: &OpenStore) -> StoredKeys {
     StoredKeys::read(store.storage()).await.unwrap()
 }
 
+/// Runs the proof of a seal, and reports whether it has passed.
+pub(crate) async fn prove(store: &OpenStore, seal: &str) -> bool {
+    store.protection.prove(&name(seal), &stored_keys(store).await, &store.barrier).await
+}
+
 async fn changes_by(store: &OpenStore, saved: &StoredKeys) -> Vec<String> {
     store.protection.changes_by(saved, store.storage(), &store.barrier).await.unwrap()
 }
@@ -214,6 +219,29 @@ async fn a_snapshot_with_the_same_data_key_is_compared_without_the_kms() {
     kms.set_down(true);
     store.change(KeyChange::RootKey).await.unwrap();
     assert!(changes_by(&store, &saved).await.is_empty());
+}
+
+#[tokio::test]
+async fn a_snapshot_needs_the_old_key_of_a_kms_after_a_rotation_or_a_replacement() {
+    for (change, needs_old_key) in [("none", false), ("rotation", true), ("replacement", true)] {
+        let kms = Kms::new();
+        let (store, _) = start(vec![configured("a", &kms)], &recovery(1, 1)).await;
+        let saved = stored_keys(&store).await;
+
+        match change {
+            "rotation" => kms.rotate(),
+            // The keys of both test KMSs have the same ID.
+            "replacement" => store.protection.configure(vec![configured("a", &Kms::new())]),
+            _ => {}
+        }
+        let t = store.barrier.begin();
+        store.protection.rewrap(&name("a"), store.storage(), &store.barrier, &t).await.unwrap();
+        t.commit().await.unwrap();
+
+        let changes = changes_by(&store, &saved).await;
+        assert_eq!(changes.len(), usize::from(needs_old_key), "{change}: {changes:?}");
+        assert!(changes.iter().all(|it| it.starts_with(r#"The key of the seal "a" has changed"#)));
+    }
 }
 
 #[tokio::test]

@@ -13,6 +13,8 @@ mod join;
 #[cfg(test)]
 mod kms;
 #[cfg(test)]
+mod log;
+#[cfg(test)]
 mod lost_keys;
 #[cfg(test)]
 mod migration;
@@ -27,6 +29,8 @@ mod protection;
 mod races;
 #[cfg(test)]
 mod rekey;
+#[cfg(test)]
+mod reload;
 #[cfg(test)]
 mod retired;
 #[cfg(test)]

@@ -90,6 +90,25 @@ async fn only_a_rewrap_returns_to_a_retired_key() {
 }
 
 #[tokio::test]
+async fn keys_are_compared_again_after_a_mismatch_or_a_change_of_the_record() {
+    let kms = Kms::new();
+    let store = start(stanza(kms.clone(), WrapMode::Envelope)).await;
+    assert_eq!(mismatch(&store).await, None);
+
+    kms.rotate();
+    assert_eq!(mismatch(&store).await, None, "a match needs no further call of the KMS");
+
+    // The envelope keeps its data key, which the first version has wrapped.
+    store.change(KeyChange::RootKey).await.unwrap();
+    assert_eq!(mismatch(&store).await, Some(false));
+
+    kms.rotate();
+    assert_eq!(mismatch(&store).await, Some(false));
+    let message = store.protection.key_mismatches().remove(0).message;
+    assert!(message.contains(r#"from the key "1" to "3""#), "{message}");
+}
+
+#[tokio::test]
 async fn both_stored_keys_follow_the_current_version_after_a_key_change() {
     for mode in [WrapMode::Direct, WrapMode::Envelope] {
         let kms = Kms::new();

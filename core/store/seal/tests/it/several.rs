@@ -6,8 +6,8 @@ use barrier::Barrier;
 use crypto::Secret;
 use plugin_api::{ErrorKind, Storage};
 use seal::{
-    AutoSeal, ConfiguredSeal, Error, KeyChange, NextStep, Protection, RekeyTarget, SealName,
-    WrapMode,
+    AutoSeal, BlobInfo, ConfiguredSeal, Error, KeyChange, NextStep, Protection, RekeyTarget,
+    SealName, WrapMode,
 };
 use testkit::flaky::{KINDS, Kind, Power};
 
@@ -116,6 +116,38 @@ async fn a_seal_that_was_away_has_the_new_root_key() {
             assert_eq!(restarted.root_key(), opened.root_key());
             restarted.verify(&recovery_keys[..2]).await.unwrap();
         }
+    }
+}
+
+/// Only an envelope lets the server replace the root key while the KMS of the main seal is down.
+#[tokio::test]
+async fn a_main_seal_that_wraps_directly_gets_an_envelope_with_a_second_seal() {
+    for is_second_a_kms in [true, false] {
+        let a = Kms::new();
+        let direct = ConfiguredSeal::auto(AutoSeal::new("kms", a.clone(), WrapMode::Direct));
+        let main = ConfiguredSeal { name: name("a"), ..direct };
+        let seals = Protection::new(vec![main.clone()]);
+        let (opened, _) = OpenStore::initialize(Kind::Checked, seals, &recovery(1, 1)).await;
+        let settles_with_envelope = async || {
+            assert_eq!(opened.settle(None).await.unwrap(), []);
+            let stored = opened.storage.raw("core/hsm/barrier-unseal-keys").unwrap();
+            BlobInfo::decode_stored("a", &stored).unwrap().wrapped_key().is_some()
+        };
+        assert!(!settles_with_envelope().await);
+
+        if is_second_a_kms {
+            opened.protection.configure(vec![main.clone(), configured("b", &Kms::new())]);
+        } else {
+            add_emergency_seal(&opened).await;
+        }
+        assert!(settles_with_envelope().await, "{is_second_a_kms}");
+
+        a.set_down(true);
+        opened.change(KeyChange::RootKey).await.unwrap();
+        a.set_down(false);
+
+        let restarted = opened.restart(Protection::new(vec![main])).await.unwrap();
+        assert_eq!(restarted.root_key(), opened.root_key());
     }
 }
 

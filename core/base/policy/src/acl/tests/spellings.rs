@@ -1,7 +1,7 @@
 //! Tests of twins, final slashes, case and namespaces.
 
 use super::*;
-use crate::{Grant, Spellings, Twin};
+use crate::{Grant, Spellings, Twin, acl::case};
 
 /// Compiles rules such as `a/* update list, a/b deny`.
 fn rules(text: &str) -> Acl {
@@ -182,6 +182,55 @@ fn a_deny_holds_for_the_other_names_of_an_object() {
                 "{text}"
             );
         }
+    }
+}
+
+#[test]
+fn a_grant_depends_on_a_name_that_a_denial_or_a_restriction_spells() {
+    const LIMITED: &str = r#"capabilities = ["update"] denied_parameters = { ttl = [] }"#;
+    const WRAPPED: &str = r#"capabilities = ["update"] min_wrapping_ttl = "1m""#;
+
+    for (pattern, settings, want) in [
+        ("m/ca/name/sign", LIMITED, true),
+        ("m/ca/name/*", WRAPPED, true),
+        ("m/ca/n*", LIMITED, true),
+        ("m/ca/name/sign", r#"capabilities = ["deny"]"#, true),
+        ("m/ca/name/sign", r#"capabilities = ["update"]"#, false),
+        ("m/ca/other/sign", LIMITED, false),
+        ("m/ca/+/sign", LIMITED, false),
+        ("m/ca/*", WRAPPED, false),
+    ] {
+        let rule = format!("path {pattern:?} {{ {settings} }}");
+        let acl = acl(&[&rule, r#"path "m/rename" { capabilities = ["update"] }"#]);
+
+        let grant = grant(&acl, Capability::Update, "m/rename", &with(&[])).unwrap();
+        assert_eq!(grant.depends_on_name("m/ca/", "name"), want, "{rule}");
+    }
+}
+
+/// The server looks for the twins of a path only if the result is `true`.
+#[test]
+fn only_denials_and_restrictions_affect_twins() {
+    for (settings, want) in [
+        (r#"capabilities = ["update"]"#, false),
+        (r#"capabilities = ["deny"]"#, true),
+        (r#"capabilities = ["update"] required_parameters = ["ttl"]"#, true),
+        (r#"capabilities = ["update"] min_wrapping_ttl = "1m""#, true),
+    ] {
+        let acl = acl(&[&format!("path \"m/a\" {{ {settings} }}")]);
+        assert_eq!(acl.affects_twins(), want, "{settings}");
+    }
+}
+
+/// After a `true`, the server compiles the rules again for the request. A wrong `false` would let a
+/// caller evade a rule with another spelling.
+#[test]
+fn only_ascii_text_in_lower_case_needs_no_second_reading() {
+    assert!(!case::may_have_capitals("m/user-1/@[+*"));
+
+    for text in ["m/A", "m/userZ", "m/Ä", "m/ς"] {
+        assert_ne!(case::fold(text, 0), text);
+        assert!(case::may_have_capitals(text), "{text}");
     }
 }
 

@@ -14,6 +14,16 @@ fn classes(changes: &[Change]) -> Vec<(&str, Class)> {
 }
 
 #[tokio::test]
+async fn local_and_shared_keys_are_not_private() {
+    let (_, node) = Node::primary(Kind::Checked).await;
+
+    assert!(node.log().is_private("core/x"));
+    for key in ["local/x", "owner/m", "owned/m/x", "x"] {
+        assert!(!node.log().is_private(key), "{key}");
+    }
+}
+
+#[tokio::test]
 async fn a_write_has_the_class_at_its_place_in_the_order() {
     let (storage, node) = Node::primary(Kind::Checked).await;
     storage.hold_next();
