@@ -23,7 +23,7 @@ const BEHIND_PROXY: &str = "x_forwarded_for_authorized_addrs = \"127.0.0.2\"\n\
                             x_forwarded_for_client_cert_header_decoders = \"URL,DER\"\n";
 
 /// Returns a folder with the certificate of a server. The file also has the authority.
-fn server_folder(ca: &Authority) -> TempDir {
+pub(crate) fn server_folder(ca: &Authority) -> TempDir {
     let folder = TempDir::new().unwrap();
     fs::write(folder.path().join("cert.pem"), ca.pem(&["server", "root"])).unwrap();
     fs::write(folder.path().join("key.pem"), ca.read("server.key")).unwrap();

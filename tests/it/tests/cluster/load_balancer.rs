@@ -31,11 +31,31 @@ const STREAK: usize = 5 * NODES;
 /// Polling interval while a test waits, for example until the load balancer finds the active node.
 const PAUSE: Duration = Duration::from_millis(50);
 
+/// A running HAProxy. Dropping it ends its process.
+pub(crate) struct Haproxy {
+    _process: KillOnDrop,
+    /// Temporary folder with the configuration.
+    _folder: TempDir,
+}
+
+impl Haproxy {
+    /// Starts HAProxy with this configuration. Returns before it listens.
+    pub(crate) fn start(configuration: &str) -> Self {
+        let folder = TempDir::new().unwrap();
+        let file = folder.path().join("haproxy.cfg");
+        fs::write(&file, configuration).unwrap();
+
+        let mut command = Command::new("haproxy");
+        command.args(["-db", "-q", "-f"]).arg(&file).stdout(Stdio::null()).stderr(Stdio::null());
+        let process =
+            command.spawn().expect("haproxy is missing; install it with `tests/run tools`");
+        Self { _process: KillOnDrop(process), _folder: folder }
+    }
+}
+
 /// A load balancer with an address for each probe. Dropping it ends its process.
 pub(crate) struct LoadBalancer {
-    _process: KillOnDrop,
-    /// Temporary folder with the load balancer's configuration.
-    _folder: TempDir,
+    _haproxy: Haproxy,
     /// Load balancer address that leads to any unsealed node.
     pub(crate) any_node: String,
     /// Load balancer address that leads to the active node, and to nodes that are sealed or have no
@@ -65,14 +85,7 @@ impl LoadBalancer {
                 text += &format!(" server node{number} {node}\n");
             }
         }
-        let folder = TempDir::new().unwrap();
-        let file = folder.path().join("haproxy.cfg");
-        fs::write(&file, text).unwrap();
-        let mut command = Command::new("haproxy");
-        command.args(["-db", "-q", "-f"]).arg(&file).stdout(Stdio::null()).stderr(Stdio::null());
-        let process =
-            command.spawn().expect("haproxy is missing; install it with `tests/run tools`");
-        Self { _process: KillOnDrop(process), _folder: folder, any_node, active_node }
+        Self { _haproxy: Haproxy::start(&text), any_node, active_node }
     }
 }
 

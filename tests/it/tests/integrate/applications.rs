@@ -1,5 +1,8 @@
 //! Runs the manual's programs for curl, Python and Go.
 
+mod faults;
+mod running;
+
 use std::{fs, path::Path, process::Command};
 
 use testkit::emulation::python;
