@@ -39,6 +39,7 @@ pub struct Lock {
     pub(crate) provider: Arc<dyn HaLock>,
     /// The meaning of a granted time of zero: no guarantee, or a lease that has already lapsed.
     zero_grant: Grant,
+    configured_ttl: Duration,
     /// The time to live to request. It grows while the lock service is slow.
     pub(crate) ttl: Arc<Mutex<AdaptiveTimeout>>,
     /// Time of the last call of [`note_failure`](Self::note_failure).
@@ -96,6 +97,7 @@ impl Lock {
         Self {
             provider,
             zero_grant: Grant::NotGuaranteed,
+            configured_ttl: ttl,
             ttl: adaptive(ttl, TTL_MAX),
             failed_at: Arc::default(),
             call_timeout: adaptive(CALL_TIMEOUT_MIN, CALL_TIMEOUT_MAX),
@@ -126,21 +128,25 @@ impl Lock {
         self.ttl.lock().get()
     }
 
-    /// Records that this node has lost the lock or failed to acquire it. If it has failed recently
-    /// before, the time to live grows towards `needed`.
+    /// Records that this node has lost the lock or failed to acquire it. If the service was already
+    /// [unreliable](Self::is_unreliable), the time to live grows towards `needed`.
     ///
     /// A pause or a partition causes only one failure, because the next attempt begins after the
     /// service has answered the release. A service that is slow, or stalls often, causes more.
     pub(crate) fn note_failure(&self, needed: Duration) {
-        if self.has_failed_recently() {
+        if self.is_unreliable() {
             self.ttl.lock().require(needed);
         }
 
         *self.failed_at.lock() = Some(CallStart::now());
     }
 
-    pub(crate) fn has_failed_recently(&self) -> bool {
-        self.failed_at.lock().is_some_and(|time| CallStart::now().since(time) < FAILURE_MEMORY)
+    /// Reports whether this node has failed recently, or still has a longer time to live than the
+    /// configured one.
+    pub(crate) fn is_unreliable(&self) -> bool {
+        let is_recent = |time| CallStart::now().since(time) < FAILURE_MEMORY;
+        let has_failed = self.failed_at.lock().is_some_and(is_recent);
+        has_failed || self.ttl() > self.configured_ttl
     }
 
     /// Interprets the time that the provider has granted. The node never relies on more than the

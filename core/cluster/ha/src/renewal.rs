@@ -243,11 +243,11 @@ impl Renewer {
             let answer = self.ask_provider(ttl).await;
 
             // A slow answer raises the time to live of later renewals. A timeout may as well come
-            // from a single partition, so it counts only after another failure.
+            // from a single partition, so it counts only if the service is already unreliable.
             let needed = start.elapsed() * TTL_PER_RENEWAL;
             if answer.is_ok() {
                 self.lock.ttl.lock().require(needed);
-            } else if self.lock.has_failed_recently() {
+            } else if self.lock.is_unreliable() {
                 self.lock.note_failure(needed);
             }
 

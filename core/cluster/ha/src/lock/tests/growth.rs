@@ -11,7 +11,7 @@ const WAIT: Duration = Duration::from_secs(30);
 #[derive(Default)]
 struct Expiring {
     holder: Mutex<Option<Holder>>,
-    /// No call is answered before its deadline.
+    /// Calls wait until this ends, or until their deadline.
     is_cut_off: AtomicBool,
     /// Time between the start of a lock and the answer of `acquire`. Other calls are fast.
     acquisition_time: Duration,
@@ -24,9 +24,11 @@ struct Holder {
 
 impl Expiring {
     async fn reach(&self, op: Op) -> Result<()> {
-        if self.is_cut_off.load(SeqCst) {
-            sleep(op.remaining()).await;
-            return Err(Error::new(ErrorKind::Timeout, "the service does not answer"));
+        while self.is_cut_off.load(SeqCst) {
+            if op.remaining().is_zero() {
+                return Err(Error::new(ErrorKind::Timeout, "the service does not answer"));
+            }
+            sleep(POLL).await;
         }
 
         self.holder.lock().take_if(|holder| holder.end <= Instant::now());
@@ -61,8 +63,14 @@ impl HaLock for Expiring {
             return Ok(None);
         }
 
-        self.give_to(id, ttl);
+        if let Some(holder) = self.holder.lock().as_mut() {
+            holder.end = holder.end.max(Instant::now() + ttl);
+        }
         Ok(Some(ttl))
+    }
+
+    fn renews_in_any_order(&self) -> bool {
+        true
     }
 
     async fn release(&self, op: Op, _: &str, id: &str) -> Result<()> {
