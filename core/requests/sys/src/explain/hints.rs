@@ -31,7 +31,8 @@ pub(super) fn suggested_path(
     let is_list = probe.operation.lists();
 
     if kv_path::lacks_endpoint(&path.rest) {
-        return Some(path.at(if is_list { "metadata" } else { "data" }));
+        let is_folder = is_list || path.rest.ends_with('/');
+        return Some(path.at(if is_folder { "metadata" } else { "data" }));
     }
 
     let folder = path.rest.strip_prefix("data/").filter(|_| is_list)?;
