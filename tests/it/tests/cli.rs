@@ -14,6 +14,7 @@ mod key_holders;
 mod kv;
 mod kv_files;
 mod kv_interrupted;
+mod kv_spellings;
 mod large_input;
 mod operator;
 mod pasted;

@@ -6,7 +6,8 @@ use crate::support::TestServer;
 #[test]
 fn a_typo_gets_the_nearest_name() {
     Terminal::new("", "").check(&[
-        fails(127, "secret list", &["Did you mean \"strongroom secrets\"?"]),
+        fails(127, "secret list", &["Did you mean \"strongroom secrets\"?", "Usage:"]),
+        fails(127, "kv2 get a", &["Did you mean \"strongroom kv\"?", "Usage:"]),
         fails(1, "namespace lock ␣", &["The path is empty"]),
         fails(127, "unseal", &["Did you mean \"strongroom operator unseal\"?"]),
         fails(1, "operator raft list-pers", &["\"strongroom operator raft list-peers\"?"]),
@@ -26,6 +27,7 @@ async fn a_missing_feature_gets_its_alternative() {
             "secrets enable ldap",
             &["plugin \"secret\" \"ldap\"", "Run external Vault plugins"],
         ),
+        fails(2, "secrets enable kv2", &["Did you mean \"kv-v2\"?", "Run external Vault plugins"]),
         fails(2, "auth enable gcp", &["plugin \"auth\" \"gcp\"", "Run external Vault plugins"]),
     ]);
 }

@@ -8,7 +8,7 @@ const fn denied(line: &'static str, out: &'static [&'static str]) -> Case {
 }
 
 const CASES: &[Case] = &[
-    ok("policy write app -", &["Success"]).stdin(
+    ok("policy write app -", &["Success"]).err(&["Line 1", "matches no secret"]).stdin(
         "path \"secret/app/*\" { capabilities = [\"read\"] }\n\
          path \"secret/data/ci/*\" { capabilities = [\"read\", \"update\"] }\n\
          path \"secret/data/ci/key\" { capabilities = [\"read\"] min_wrapping_ttl = \"1m\" }\n\

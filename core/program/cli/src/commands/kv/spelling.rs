@@ -50,17 +50,14 @@ pub(crate) fn warn_unless_api_path(name: &str, session: &Session) {
     {
         let endpoint = if name.ends_with('/') { "metadata" } else { "data" };
         let slash = if name.ends_with('/') { "/" } else { "" };
-        warn_of_missing_endpoint(&format!("{}{slash}", path.api(endpoint)));
-    }
-}
+        let meant = shell_word(&format!("{}{slash}", path.api(endpoint)));
 
-/// Warns that the result of a command says nothing about the secret at the API path `meant`.
-pub(crate) fn warn_of_missing_endpoint(meant: &str) {
-    out::warning(&format!(
-        "WARNING! This result applies to no secret, because the mount has KV version 2. Run the \
-         command with the API path {}.",
-        printable(&shell_word(meant))
-    ));
+        out::warning(&format!(
+            "WARNING! This result applies to no secret, because the mount has KV version 2. Run \
+             the command with the API path {}.",
+            printable(&meant)
+        ));
+    }
 }
 
 /// Reports whether a path has an endpoint at any place where its mount could end.

@@ -5,10 +5,10 @@ use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use terminal::{
     Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pairs,
-    show::{self, Document, Format, table, text::printable},
+    show::{self, Document, table, text::printable},
 };
 
-use crate::{commands::kv::spelling, session::Session};
+use crate::session::Session;
 
 /// Exit code if the policies deny the request. Errors have the codes 1 and 2.
 const DENIED: u8 = 3;
@@ -68,8 +68,6 @@ struct Notes {
     /// Whether the server has left out objects that the caller may not read.
     incomplete: bool,
     hints: Vec<String>,
-    /// The API path of the secret, if the given path leads to none.
-    suggested_path: Option<String>,
 }
 
 /// A rule of a policy for the path, and its effect on the request.
@@ -169,10 +167,6 @@ fn explain(args: &Args) -> Outcome {
     let document =
         if operations.len() > 1 { documents.into() } else { documents.pop().unwrap_or_default() };
     show::output(args, &parts.join("\n\n"), &Document::Leaf(document));
-    if let Some(explanation) = all.first() {
-        explanation.notes.warn(args);
-    }
-
     if all.iter().all(|explanation| explanation.allowed) {
         Ok(())
     } else {
@@ -233,15 +227,6 @@ impl Rule {
 }
 
 impl Notes {
-    /// Warns if the result applies to no secret. A document says so in its own field.
-    fn warn(&self, args: &Args) {
-        if let Some(meant) = &self.suggested_path
-            && args.format == Format::Table
-        {
-            spelling::warn_of_missing_endpoint(meant);
-        }
-    }
-
     fn paragraphs(&self) -> Vec<String> {
         let hints = self.hints.iter().map(|hint| format!("Hint: {}", printable(hint)));
         let note = "Note: Policies, entities and groups that you may not read are left out.";
@@ -271,7 +256,6 @@ fn who_can(args: &Args) -> Outcome {
     parts.extend(found.notes.paragraphs());
     show::output(args, &parts.join("\n\n"), &Document::Leaf(document));
 
-    found.notes.warn(args);
     if found.policies.iter().any(|reach| reach.truncated) {
         out::warning("WARNING! A policy has more entities or groups than the server lists.");
     }
