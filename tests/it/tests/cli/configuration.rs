@@ -107,7 +107,7 @@ fn a_failed_start_names_the_cause_in_the_configuration() {
 
     for (right, wrong, cause) in [
         ("storage", "Storage", "case-sensitive, so write Storage at c.hcl:1 in lower case"),
-        ("tls_disable", "TLS_DISABLE", "case-sensitive, so write TLS_DISABLE at c.hcl:2"),
+        ("tls_disable", "TLS_DISABLE", "TLS_DISABLE in line 2 is unknown; keys are case-sensitive"),
         ("path", "PATH", "\"PATH\" is unknown and has no effect; keys are case-sensitive"),
         ("127.", "http://127.", "this address takes no scheme"),
     ] {
