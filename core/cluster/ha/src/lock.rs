@@ -128,8 +128,9 @@ impl Lock {
         self.ttl.lock().get()
     }
 
-    /// Records that this node has lost the lock or failed to acquire it. If the service was already
-    /// [unreliable](Self::is_unreliable), the time to live grows towards `needed`.
+    /// Records that this node has lost the lock, or that a call to acquire or renew it has failed.
+    /// If the service was already [unreliable](Self::is_unreliable), the time to live grows towards
+    /// `needed`.
     ///
     /// A pause or a partition causes only one failure, because the next attempt begins after the
     /// service has answered the release. A service that is slow, or stalls often, causes more.
@@ -141,8 +142,8 @@ impl Lock {
         *self.failed_at.lock() = Some(CallStart::now());
     }
 
-    /// Reports whether this node has failed recently, or still has a longer time to live than the
-    /// configured one.
+    /// Reports whether a failure was recorded within [`FAILURE_MEMORY`], or the time to live is
+    /// still longer than the configured one.
     pub(crate) fn is_unreliable(&self) -> bool {
         let is_recent = |time| CallStart::now().since(time) < FAILURE_MEMORY;
         let has_failed = self.failed_at.lock().is_some_and(is_recent);

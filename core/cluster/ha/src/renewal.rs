@@ -242,13 +242,14 @@ impl Renewer {
         async move {
             let answer = self.ask_provider(ttl).await;
 
-            // A slow answer raises the time to live of later renewals. A timeout may as well come
+            // A slow success raises the time to live of later renewals. An error may as well come
             // from a single partition, so it counts only if the service is already unreliable.
+            // `run` records a lost lock.
             let needed = start.elapsed() * TTL_PER_RENEWAL;
-            if answer.is_ok() {
-                self.lock.ttl.lock().require(needed);
-            } else if self.lock.is_unreliable() {
-                self.lock.note_failure(needed);
+            match answer {
+                Ok(Some(_)) => self.lock.ttl.lock().require(needed),
+                Err(_) if self.lock.is_unreliable() => self.lock.note_failure(needed),
+                Ok(None) | Err(_) => {}
             }
 
             let grant = match answer {

@@ -118,6 +118,22 @@ fn partitions_of_the_active_node_do_not_lengthen_its_next_lock() {
 }
 
 #[test]
+fn a_late_answer_that_the_lock_is_gone_does_not_lengthen_the_next_lock() {
+    on_simulated_time(async || {
+        let service = Arc::new(Expiring::default());
+        let lock = Lock::new(service.clone(), FIRST_TTL);
+        let held = lock.acquire(WAIT).await.unwrap().unwrap();
+
+        service.is_cut_off.store(true, SeqCst);
+        sleep(FIRST_TTL + 2 * POLL).await;
+        service.is_cut_off.store(false, SeqCst);
+
+        assert!(matches!(held.lost().await, LockLoss::Taken));
+        assert_eq!(lock.ttl(), FIRST_TTL);
+    });
+}
+
+#[test]
 fn partitions_of_a_standby_do_not_lengthen_its_lock() {
     on_simulated_time(async || {
         let service = Arc::new(Expiring::default());
