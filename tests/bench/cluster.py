@@ -145,10 +145,13 @@ class Cluster:
         self.token = keys["root_token"]
         await until(lambda: self.put(first, "sys/mounts/kv", type="kv"))
 
-        await asyncio.gather(*(node.start() for node in others))
+        starts = [node.start() for node in others]
+        # A node fails its health check until it has a vote in its Raft lock.
+        if combination.lock == "raft" and not combination.has_own_lock:
+            starts += map(self.join_lock, others)
+        await asyncio.gather(*starts)
+
         if combination.lock == "raft":
-            if not combination.has_own_lock:
-                await asyncio.gather(*map(self.join_lock, others))
             await until(self.all_vote)
         await until(self.write_through_all)
 
