@@ -105,11 +105,24 @@ impl Link {
         request
     }
 
+    /// Fails unless both nodes use the same storage, and not a copy. Nothing may be sent before.
+    ///
+    /// The first check takes several round trips while requests wait, so the link connects meanwhile.
+    async fn confirm_storage(&self, node: &Node) -> Result<(), String> {
+        let mut confirmation = node.confirm_active_node(&self.active);
+
+        tokio::select! {
+            biased;
+            result = &mut confirmation => result,
+            // If the connection fails, the heartbeat tries again and reports the error.
+            _ = self.channel.connect() => confirmation.await,
+        }
+    }
+
     /// Tells the active node that this node is a standby, and returns the outages of the active
     /// node. The error names the setting to check.
     pub(crate) async fn send_heartbeat(&self, node: &Node) -> Result<Vec<Fault>, String> {
-        // Nothing is sent before this check that both nodes use the same storage, and not a copy.
-        node.confirm_active_node(&self.active).await?;
+        self.confirm_storage(node).await?;
 
         let is_active = false;
         let mut request =
