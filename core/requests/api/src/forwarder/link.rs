@@ -27,7 +27,7 @@ use crate::{
     response::{HttpResponse, REPEATABLE},
 };
 
-/// Maximum time until the response to a heartbeat. The first one also opens the connection.
+/// Maximum time until the response to a heartbeat, including the time to connect.
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(crate) type BoxError = Box<dyn StdError + Send + Sync>;
@@ -62,8 +62,8 @@ pub(crate) fn full_body(body: Bytes) -> RequestBody {
 }
 
 impl Link {
-    /// Creates a link to the active node, which connects with its first request. Returns `None` if
-    /// this node is sealed.
+    /// Creates a link to the active node, without connecting yet. Returns `None` if this node is
+    /// sealed.
     pub(crate) async fn new(node: &Node, active: ActiveNode) -> Result<Option<Self>> {
         let address = active.cluster_addr.trim_start_matches("https://").to_owned();
         let secret = node.cluster_secret().await?;
@@ -105,9 +105,10 @@ impl Link {
         request
     }
 
-    /// Fails unless both nodes use the same storage, and not a copy. Nothing may be sent before.
+    /// Fails unless both nodes use the same storage, and not a copy. The link must send no request
+    /// before this check has passed.
     ///
-    /// The first check takes several round trips while requests wait, so the link connects meanwhile.
+    /// The first check takes several round trips while clients wait, so the link connects meanwhile.
     async fn confirm_storage(&self, node: &Node) -> Result<(), String> {
         let mut confirmation = node.confirm_active_node(&self.active);
 

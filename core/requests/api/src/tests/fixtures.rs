@@ -14,7 +14,9 @@ use node::{
     DeviceRestrictions, HealthState, InitRequest, InitResult, JoinSettings, Lock, Node,
     NodeAddresses, NodeComponents, NodeSettings, SysSettings, SystemTtls, UnsealRequest,
 };
-use plugin_api::{Capabilities, Check, Entry, Op, Page, Result, Storage, Version, Write};
+use plugin_api::{
+    Capabilities, Check, Entry, Op, Page, Placement, Result, Storage, Version, Write,
+};
 use seal::Protection;
 use storage::Inmem;
 
@@ -23,13 +25,19 @@ use super::Blocker;
 /// Storage in memory that can delay one batch.
 pub(super) struct SlowStorage {
     inner: Inmem,
+    placement: Placement,
     blocker: Arc<Blocker>,
     waits: AtomicBool,
 }
 
 impl SlowStorage {
     pub(super) fn new(blocker: Arc<Blocker>) -> Arc<Self> {
-        Arc::new(Self { inner: Inmem::new(), blocker, waits: AtomicBool::new(false) })
+        Self::placed(Placement::Memory, blocker)
+    }
+
+    /// Creates a storage that nodes treat as having this placement.
+    pub(super) fn placed(placement: Placement, blocker: Arc<Blocker>) -> Arc<Self> {
+        Arc::new(Self { inner: Inmem::new(), placement, blocker, waits: AtomicBool::new(false) })
     }
 
     /// Blocks the next storage batch until the test releases it.
@@ -78,7 +86,7 @@ pub(super) async fn node(
         lockout: Arc::default(),
         disable_server_identity_in_namespaces: false,
         storage_kind: "inmem".to_owned(),
-        storage_placement: plugin_api::Placement::Memory,
+        storage_placement: storage.placement,
         is_witness: false,
         usage_gauge_period: None,
         maximum_gauge_cardinality: 500,

@@ -4,10 +4,13 @@ use std::{sync::Arc, time::Duration};
 
 use config::{Address, Bind};
 use node::{HealthState, InitResult, Lock, NodeAddresses};
-use plugin_api::{HaLock, Op};
+use plugin_api::{HaLock, Op, Placement};
 use storage::InmemLock;
 use testkit::poll::until_true as until;
-use tokio::time::{sleep, timeout};
+use tokio::{
+    net::TcpListener,
+    time::{sleep, timeout},
+};
 
 use super::{
     BINARY_PATH, Fixture, Listener, ListenerSettings, SharedState, TEST_TIMEOUT,
@@ -15,7 +18,7 @@ use super::{
     fixtures::{self, SlowStorage, initialize, unseal},
     secure,
 };
-use crate::{ClusterPort, Forwarder};
+use crate::{ClusterPort, Forwarder, forwarder::Link};
 
 /// TTL of the HA lock. No test waits for its end.
 const TTL: Duration = Duration::from_secs(60);
@@ -312,4 +315,31 @@ async fn a_node_that_has_stepped_down_finishes_a_forwarded_request() {
 
     let (got, ()) = tokio::join!(standby.request("PUT /v1/slow", &[], "{}"), step_down);
     assert_eq!(got.status, 200, "{}", got.body);
+}
+
+#[tokio::test]
+async fn a_standby_connects_before_its_storage_is_confirmed() {
+    let storage = SlowStorage::placed(Placement::Shared, Arc::default());
+    let lock = InmemLock::new();
+    let mut active = start(&storage, &lock, LONG).await;
+    let initialized = initialize(&active.node).await;
+    unseal(&active.node, &initialized).await;
+    until(|| active.node.health_state() == HealthState::Active).await;
+
+    // The port stays open but disconnects other nodes, so the check of the storage fails.
+    let (port, forwarding) = active.cluster_port.take().unwrap();
+    assert!(forwarding.shutdown(LONG).await);
+    let standby = start(&storage, &lock, LONG).await;
+    unseal(&standby.node, &initialized).await;
+
+    // The check uses the stored address, so only the link connects to this listener.
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let find = async || standby.node.active_node().await.unwrap().ok_or("no record".to_owned());
+    let mut found = testkit::poll::retry_async(find).await;
+    found.cluster_addr = format!("https://{}", listener.local_addr().unwrap());
+    let link = Link::new(&standby.node, found).await.unwrap().unwrap();
+
+    let error = link.send_heartbeat(&standby.node).await.err().unwrap();
+    assert!(error.contains(&port.address().to_string()), "{error}");
+    timeout(TEST_TIMEOUT, listener.accept()).await.unwrap().unwrap();
 }
