@@ -67,7 +67,7 @@ const SAVE: Command = Command {
     run: save,
 };
 
-pub(crate) const REJECT_LOSSES: Flag = Flag::boolean(
+const REJECT_LOSSES: Flag = Flag::boolean(
     "reject-losses",
     "Change nothing if the present data cannot be saved first, or if a restore would discard \
      current seal keys, recovery keys, rotated credentials or leases. The keys of secrets engines \

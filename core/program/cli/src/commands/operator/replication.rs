@@ -47,7 +47,7 @@ const KIND: Flag = Flag::text(
     "The replication type: dr (disaster recovery) or performance. Required only if ambiguous.",
 );
 const YES: Flag = Flag::boolean("yes", "Do not prompt for confirmation.");
-const REJECT_LOSSES: Flag = Flag::boolean(
+pub(in crate::commands) const REJECT_LOSSES: Flag = Flag::boolean(
     "reject-losses",
     "Fail if the data that the command replaces cannot be saved first.",
 );

@@ -8,6 +8,7 @@ use terminal::{
 };
 
 use crate::{
+    commands::operator::replication::REJECT_LOSSES,
     compat::snapshots::{check_saves_first, recover_remedy},
     progress::Progress,
     session::Session,
@@ -30,10 +31,7 @@ const FLAGS: &[Flag] = &[
         "force",
         "Accept a snapshot of this cluster even if no current key can decrypt its checksums.",
     ),
-    Flag::boolean(
-        "reject-losses",
-        "Fail if the data that the command replaces cannot be saved first.",
-    ),
+    REJECT_LOSSES,
 ];
 
 pub(super) const COMMAND: Command = Command {
