@@ -52,20 +52,19 @@ def replace(page: Path, name: str, text: str) -> None:
 
 def build_note() -> str:
     """Returns the sentences that name the measured build. They claim only what all captions of the manual say."""
-    captions = set(CAPTION.findall(MANUAL.read_text()))
-    build = BUILD.search(captions.pop())
-    if captions or not build:
-        return "The results come from several builds or machines, which the captions name. Compare only results with the same caption."
+    matches = [BUILD.search(it) for it in CAPTION.findall(MANUAL.read_text())]
+    builds = {it.groups() if it else None for it in matches}
+    build = builds.pop()
+    if builds or not build:
+        return "The results come from several releases or builds, which the captions name. Compare only results with the same caption."
 
-    release, command = build.groups()
-    note = (
-        f"The chart and the manual's benchmark tables come from one build of {release}."
-    )
+    release, command = build
+    note = f"The chart and the manual's benchmark tables come from {release}, and each caption names the commit and the machine."
     if command != PRODUCTION:
-        return f"{note}\nIt was built with `{command}`, so it is not the default production build."
+        return f"{note}\nThe server was built with `{command}`, so it is not the default production build."
 
     return (
-        f"{note}\nIt is the production build that users get: `{PRODUCTION}` with the default features,\n"
+        f"{note}\nThey show the production build that users get: `{PRODUCTION}` with the default features,\n"
         "which `config/package/build` packages by default."
     )
 
