@@ -150,6 +150,16 @@ def digest_of(files: list[Path], text: str = "") -> str:
     return digest.hexdigest()[:16]
 
 
+def processor_name() -> str:
+    info = Path("/proc/cpuinfo").read_text()
+    model = re.search(r"model name\s*: (.*)", info)
+    name = model[1] if model else os.uname().machine
+
+    # A virtual machine may report the same name for several generations.
+    family = re.search(r"cpu family\s*: (.*)", info)
+    return f"{name}, family {family[1]}" if family else name
+
+
 def caption_of(options: argparse.Namespace) -> str:
     own, peer = [
         subprocess.check_output([program, "version"], text=True).strip()
@@ -157,8 +167,7 @@ def caption_of(options: argparse.Namespace) -> str:
     ]
     peer = " ".join(peer.split()[:2]).rstrip(",")
 
-    model = re.findall(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
-    processor = f"{len(os.sched_getaffinity(0))} cores ({model[0] if model else os.uname().machine})"
+    processor = f"{len(os.sched_getaffinity(0))} cores ({processor_name()})"
     return f"Measured with {own} and {peer}, on {processor}. Strongroom was built with `{options.built_with}`."
 
 
