@@ -10,8 +10,10 @@ use super::{
     bucket_link::{BucketLink, RequestKind, start_cluster},
     nodes::Cluster,
 };
-use crate::support::{binary, earlier_binary, repository};
+use crate::support::{binary, release, repository};
 
+/// Commit of release 0.5.0, whose active node reports no revision.
+const WITHOUT_REVISIONS: &str = "1b0b551c";
 const PAGE: &str = "docs/reference/storage/object-storage.md";
 /// Time in which each node scans the mounts for its probes at least once, if there are few.
 const SCAN_TIME: Duration = Duration::from_secs(7);
@@ -74,7 +76,8 @@ async fn nodes_list_their_mounts_only_after_a_change() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: tests/run full runs it"]
 async fn a_standby_follows_an_active_node_that_reports_no_revision() {
-    let (_service, cluster, links) = start_cluster(&[earlier_binary(), binary()], "").await;
+    let programs = [release(WITHOUT_REVISIONS), binary()];
+    let (_service, cluster, links) = start_cluster(&programs, "").await;
     sleep(SCAN_TIME).await;
 
     // Without a revision, the standby keeps reading which node is active.
