@@ -12827,13 +12827,16 @@ function Navigation({ user, current }) {
           /* @__PURE__ */ a3(Name, { children: route2.namespace || "root" })
         ] })
       ] }),
-      offered.map(({ id, label, icon, group }) => [
-        group && /* @__PURE__ */ a3("span", { class: "side-group", children: group }, group),
-        /* @__PURE__ */ a3("a", { href: link(id), "aria-current": mark(id), children: [
-          /* @__PURE__ */ a3(Icon, { name: icon }),
-          label
+      offered.map(({ id, label, icon, group }) => (
+        // With the key, a link keeps its element and the focus when other sections appear above it.
+        /* @__PURE__ */ a3($, { children: [
+          group && /* @__PURE__ */ a3("span", { class: "side-group", children: group }),
+          /* @__PURE__ */ a3("a", { href: link(id), "aria-current": mark(id), children: [
+            /* @__PURE__ */ a3(Icon, { name: icon }),
+            label
+          ] })
         ] }, id)
-      ]),
+      )),
       /* @__PURE__ */ a3("span", { class: "side-space" }),
       /* @__PURE__ */ a3("div", { class: "side-user", children: [
         /* @__PURE__ */ a3(Name, { children: user.name }),
@@ -12854,7 +12857,7 @@ function Frame({ user }) {
   const isOutside = user.namespace !== "" && !`${namespace2}/`.startsWith(`${user.namespace}/`);
   const main = _2(null);
   y2(() => void scrollTo(0, 0), [current, path]);
-  y2(() => {
+  d2(() => {
     if (!main.current?.contains(document.activeElement)) main.current?.focus({ preventScroll: true });
   }, [shown]);
   return /* @__PURE__ */ a3("div", { class: "frame", children: [

@@ -38,6 +38,26 @@ test("the focus follows the navigation", async ({ page, servers }) => {
   await expect(main).toBeFocused();
 });
 
+test("a link keeps the focus while the page loads, and while other links appear", async ({ page, servers }) => {
+  const server = await servers.dev();
+  const navigation = page.getByRole("navigation", { name: "Main" });
+  // Focuses the link as soon as it exists, which is before the UI knows what the token may use.
+  await page.addInitScript(() => {
+    const focusOnce = (_, observer) => {
+      const policies = document.querySelector('nav a[href="#/policies"]');
+      if (!policies) return;
+
+      policies.focus();
+      observer.disconnect();
+    };
+    new MutationObserver(focusOnce).observe(document, { childList: true, subtree: true });
+  });
+
+  await open(page, server, "tokens");
+  await expect(navigation.getByRole("link", { name: "Backups" })).toBeVisible();
+  await expect(navigation.getByRole("link", { name: "Policies" })).toBeFocused();
+});
+
 test("on a phone, Delete comes last, words stay whole, and sentences have plain spaces", async ({ page, servers }) => {
   const server = await servers.dev();
   const { main, visit } = controls(page);

@@ -1,7 +1,7 @@
 // The navigation and the current page, for a user who has logged in.
 
 import type { ComponentChildren, VNode } from "preact";
-import { useEffect, useErrorBoundary, useRef } from "preact/hooks";
+import { useEffect, useErrorBoundary, useLayoutEffect, useRef } from "preact/hooks";
 import { messageOf } from "../lib/http";
 import { link, route, useRoute } from "../lib/router";
 import type { Session } from "../lib/session";
@@ -26,7 +26,8 @@ export function Frame({ user }: { user: Session }): VNode {
   // A new page starts at its top.
   useEffect(() => void scrollTo(0, 0), [current, path]);
   // The focus follows to the new page, unless it is on something that the page has kept, such as a tab.
-  useEffect(() => {
+  // It moves before the page is painted, so that it cannot undo what the user does next.
+  useLayoutEffect(() => {
     if (!main.current?.contains(document.activeElement)) main.current?.focus({ preventScroll: true });
   }, [shown]);
   return (

@@ -1,6 +1,6 @@
 // The navigation: namespace, sections and the user.
 
-import type { VNode } from "preact";
+import { Fragment, type VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { useLoad } from "../lib/load";
 import { link, mayLeave, useRoute } from "../lib/router";
@@ -46,17 +46,16 @@ export function Navigation({ user, current }: { user: Session; current: string }
             <small>Namespace</small> <Name>{route.namespace || "root"}</Name>
           </span>
         </a>
-        {offered.map(({ id, label, icon, group }) => [
-          group && (
-            <span key={group} class="side-group">
-              {group}
-            </span>
-          ),
-          <a key={id} href={link(id)} aria-current={mark(id)}>
-            <Icon name={icon} />
-            {label}
-          </a>,
-        ])}
+        {offered.map(({ id, label, icon, group }) => (
+          // With the key, a link keeps its element and the focus when other sections appear above it.
+          <Fragment key={id}>
+            {group && <span class="side-group">{group}</span>}
+            <a href={link(id)} aria-current={mark(id)}>
+              <Icon name={icon} />
+              {label}
+            </a>
+          </Fragment>
+        ))}
         <span class="side-space" />
         <div class="side-user">
           <Name>{user.name}</Name>
