@@ -12801,7 +12801,7 @@ function Navigation({ user, current }) {
     ({ id, needs, isRootOnly }) => id === current || !(isRootOnly && route2.namespace) && (!needs || isPermitted(id))
   );
   const leave2 = () => mayLeave() && (user.isOwn && user.dependents ? setLeaving(true) : logOut());
-  y2(() => setOpen(false), [route2]);
+  d2(() => setOpen(false), [route2]);
   const mark = (id) => id === current ? "page" : void 0;
   return /* @__PURE__ */ a3("header", { class: "side", children: [
     /* @__PURE__ */ a3("div", { class: "side-head", children: [

@@ -1,7 +1,7 @@
 // The navigation: namespace, sections and the user.
 
 import { Fragment, type VNode } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 import { useLoad } from "../lib/load";
 import { link, mayLeave, useRoute } from "../lib/router";
 import type { Session } from "../lib/session";
@@ -23,7 +23,7 @@ export function Navigation({ user, current }: { user: Session; current: string }
   );
   const leave = (): unknown => mayLeave() && (user.isOwn && user.dependents ? setLeaving(true) : logOut());
   // Each new page closes the menu.
-  useEffect(() => setOpen(false), [route]);
+  useLayoutEffect(() => setOpen(false), [route]);
   const mark = (id: string): "page" | undefined => (id === current ? "page" : undefined);
   return (
     <header class="side">
