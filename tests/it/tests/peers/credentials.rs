@@ -88,9 +88,11 @@ async fn expired_revoked_unknown_and_foreign_credentials_are_refused() {
     let revoked = cluster.credential().await;
     let whole = revoked.encode().expose().clone();
     refused(cluster.run(&format!("operator peer revoke {}", &whole[..70])), "incomplete");
-    cluster.run(&format!("operator peer revoke {whole}")).unwrap();
+    let output = cluster.run(&format!("operator peer revoke {whole}")).unwrap();
+    assert_eq!(output.trim(), format!("Success! Revoked the peer credential: {}", revoked.id()));
     refused(machine.enroll(&revoked).await, "was revoked; create a new one");
     refused(cluster.run("operator peer revoke 0123"), "no join token with this ID");
+    refused(cluster.run("operator peer revoke 0123"), "Error revoking the join token");
 
     let invented = Credential::generate(revoked.cluster_id(), vec![url.clone()]);
     refused(machine.enroll(&invented).await, "does not know this join token");

@@ -152,17 +152,21 @@ fn revoke(args: &Args) -> Outcome {
     let given = pasted::clean(args.argument(0));
     // The argument is a whole join token, the ID of one, or with `-node` the ID of a node.
     let (path, what, id) = match server::peer::Credential::parse(given) {
-        Ok(credential) => (CREDENTIALS, "peer credential", credential.id()),
+        Ok(credential) => (CREDENTIALS, "join token", credential.id()),
         // A damaged join token may still contain its secret. It must not become an ID in the path
         // of a request, because paths are logged.
         Err(error @ server::peer::CredentialError::Damaged) => {
             return Err(Failure::Local(error.to_string()));
         }
         Err(_) if args.flags.is("node") => (NODES, "enrollment of the node", given.to_owned()),
-        Err(_) => (CREDENTIALS, "peer credential", given.to_owned()),
+        Err(_) => (CREDENTIALS, "join token", given.to_owned()),
     };
+
     let request = ApiRequest::delete(format!("{path}/{id}"));
     Session::open(args)?.request(&format!("Error revoking the {what}"), &request)?;
-    out::line(&format!("Success! Revoked the {what}: {id}"));
+
+    // Scripts may match this line, so it keeps the API's name for a join token.
+    let revoked = if path == CREDENTIALS { "peer credential" } else { what };
+    out::line(&format!("Success! Revoked the {revoked}: {id}"));
     Ok(())
 }
