@@ -295,6 +295,7 @@ slow_programs() {
   from_conda mysqld 9.6.0 mysql-server
   bucket_programs
   keycloak_program
+  spring_program
   tpm_programs
   kubernetes_programs
   cloud_programs
@@ -370,6 +371,24 @@ keycloak_program() {
     rm -rf "$folder"
   fi
   ln -sfn "$TOOLS/keycloak-$version" "$TOOLS/keycloak"
+}
+
+# Builds the application that tests run with the manual's configuration for Spring.
+spring_program() {
+  local source=tests/testkit/spring folder="$TOOLS/spring" program="$TOOLS/bin/spring-application"
+  if ! { has mvn && has javac; } && ! install maven default-jdk-headless; then
+    stand_in "$program" "$(from_apt "Maven and a JDK" "maven default-jdk-headless")"
+    return
+  fi
+
+  rm -rf "$folder"
+  folder=$(realpath -m "$folder")
+  mvn --quiet --batch-mode --file "$source" org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies \
+    "-DoutputDirectory=$folder"
+  javac -Xlint:all -Werror -proc:none --class-path "$folder/*" -d "$folder" "$source/Application.java"
+
+  printf '#!/bin/sh\nexec java --class-path %s Application\n' "${folder@Q}:${folder@Q}/'*'" >"$program"
+  chmod +x "$program"
 }
 
 # Builds a version of etcd that neither Debian nor conda-forge has.

@@ -1,7 +1,8 @@
-//! Runs the manual's programs for curl, Python and Go.
+//! Runs the manual's programs for curl, Python and Go, and its configuration for Spring.
 
 mod faults;
 mod running;
+mod spring;
 
 use std::{fs, path::Path, process::Command};
 

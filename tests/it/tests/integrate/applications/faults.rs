@@ -26,9 +26,9 @@ use crate::{
     support::{TestServer, create_token, free_address},
 };
 
-const ROLE: &str = "auth/approle/role/app";
+pub(super) const ROLE: &str = "auth/approle/role/app";
 /// The node that is active at first. HAProxy sends all clients to it while it is healthy.
-const FIRST: usize = 0;
+pub(super) const FIRST: usize = 0;
 /// The setting with which HAProxy closes the connections to a failed node.
 const CLOSE_CONNECTIONS: &str = " on-marked-down shutdown-sessions";
 /// Maximum time until HAProxy closes a connection. It is below the manual's idle timeout of 90 s.
@@ -36,7 +36,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(75);
 
 /// What a load balancer does with the open connections to a failed node.
 #[derive(Clone, Copy, PartialEq)]
-enum Connections {
+pub(super) enum Connections {
     /// The load balancer closes them, as the manual's HAProxy does.
     Closed,
     /// The load balancer leaves them open, as a Kubernetes Service does.
@@ -44,15 +44,15 @@ enum Connections {
 }
 
 /// The manual's programs, connected to a cluster through the manual's HAProxy.
-struct Site {
+pub(super) struct Site {
     applications: Applications,
     /// Address of the load balancer.
-    address: String,
+    pub(super) address: String,
     /// Address of HAProxy's statistics socket.
     statistics: String,
-    cluster: Cluster,
+    pub(super) cluster: Cluster,
     _haproxy: Haproxy,
-    _deployment: Deployment,
+    pub(super) deployment: Deployment,
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -186,7 +186,7 @@ fn first_node_statistics(statistics: &str) -> String {
 }
 
 impl Site {
-    async fn start(connections: Connections) -> Self {
+    pub(super) async fn start(connections: Connections) -> Self {
         let cluster = start_cluster_with_tls().await;
         let first = &cluster[FIRST];
         let engine = json!({"type": "kv", "options": {"version": "2"}});
@@ -205,14 +205,7 @@ impl Site {
 
         let ca_file = first.server.folder().join("cert.pem");
         let applications = deployment.start(&format!("https://{address}"), Some(&ca_file));
-        Self {
-            applications,
-            address,
-            statistics,
-            cluster,
-            _haproxy: haproxy,
-            _deployment: deployment,
-        }
+        Self { applications, address, statistics, cluster, _haproxy: haproxy, deployment }
     }
 }
 

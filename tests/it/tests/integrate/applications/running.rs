@@ -3,9 +3,9 @@
 use std::{
     fs,
     io::{BufRead, BufReader, Write},
-    path::Path,
-    process::{ChildStdout, Stdio},
-    sync::mpsc::{self, Receiver},
+    path::{Path, PathBuf},
+    process::{ChildStdout, Command, Stdio},
+    sync::mpsc::{self, Receiver, RecvTimeoutError},
     thread,
 };
 
@@ -19,6 +19,8 @@ use crate::{
     support::{KillOnDrop, TestServer, isolated},
 };
 
+/// The password that the manual stores for the programs.
+pub(super) const SECRET: &str = "s3cret";
 /// The statement with which the Python program prints the secret.
 const PYTHON_READ: &str = "print(read_password())";
 /// The statement with which the Go program prints the secret.
@@ -31,7 +33,8 @@ pub(super) struct Deployment(TempDir);
 /// The three running programs. Dropping them ends their processes.
 pub(super) struct Applications(Vec<Application>);
 
-struct Application {
+/// A running program that prints the secret for each line of its input.
+pub(super) struct Application {
     name: &'static str,
     process: KillOnDrop,
     /// The lines that the program prints.
@@ -63,24 +66,33 @@ impl Deployment {
         Self(folder)
     }
 
+    /// Returns the path of a file in the directory.
+    pub(super) fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    /// Returns the command that runs a program in the directory, for the server at `url`.
+    pub(super) fn command(&self, program: &Path, url: &str, ca_file: Option<&Path>) -> Command {
+        let mut command = isolated(program);
+        command.current_dir(&self.0).env("VAULT_ADDR", url);
+        if let Some(ca_file) = ca_file {
+            command.env("VAULT_CACERT", ca_file);
+        }
+        command
+    }
+
     /// Starts the programs for the server at `url`, and waits until each has read the secret.
     pub(super) fn start(&self, url: &str, ca_file: Option<&Path>) -> Applications {
         let start = |name: &'static str, program: &Path, arguments: &[&str]| {
-            let mut command = isolated(program);
-            command.args(arguments).current_dir(&self.0).env("VAULT_ADDR", url);
-            if let Some(ca_file) = ca_file {
-                command.env("VAULT_CACERT", ca_file);
-            }
-
-            let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-            let output = read_lines(child.stdout.take().unwrap());
-            Application { name, process: KillOnDrop(child), output }
+            let mut command = self.command(program, url, ca_file);
+            command.args(arguments);
+            Application::start(name, command)
         };
 
         let mut applications = Applications(vec![
             start("curl", Path::new("bash"), &["-ec", "while read -r; do bash app.sh; done"]),
             start("Python", &python(), &["-u", "app.py"]),
-            start("Go", &self.0.path().join("app"), &[]),
+            start("Go", &self.path("app"), &[]),
         ]);
         applications.read_secret();
         applications
@@ -92,19 +104,36 @@ impl Applications {
     #[track_caller]
     pub(super) fn read_secret(&mut self) {
         for application in &mut self.0 {
-            let input = application.process.0.stdin.as_mut().unwrap();
-            input.write_all(b"read\n").unwrap();
+            application.request_secret();
         }
 
-        for application in &mut self.0 {
-            let line = application.output.recv_timeout(poll::TIME_MAX);
-            assert_eq!(
-                line.as_deref(),
-                Ok("s3cret"),
-                "the {} program has failed",
-                application.name
-            );
+        for application in &self.0 {
+            let line = application.next_line();
+            assert_eq!(line.as_deref(), Ok(SECRET), "the {} program has failed", application.name);
         }
+    }
+}
+
+impl Application {
+    pub(super) fn start(name: &'static str, mut command: Command) -> Self {
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        let output = read_lines(child.stdout.take().unwrap());
+        Self { name, process: KillOnDrop(child), output }
+    }
+
+    /// Returns the secret that the program prints. Fails if the program has ended or hangs.
+    pub(super) fn read_secret(&mut self) -> Result<String, RecvTimeoutError> {
+        self.request_secret();
+        self.next_line()
+    }
+
+    fn request_secret(&mut self) {
+        let input = self.process.0.stdin.as_mut().unwrap();
+        input.write_all(b"read\n").unwrap();
+    }
+
+    fn next_line(&self) -> Result<String, RecvTimeoutError> {
+        self.output.recv_timeout(poll::TIME_MAX)
     }
 }
 
