@@ -86,7 +86,9 @@ async fn undo_finds_the_database_unchanged(storage: &str) {
     assert!(printed.contains("wait for 15 minutes"), "{printed}");
     assert!(printed.contains("only once you decide to keep the restored data"), "{printed}");
     let end = data(&root, "sys/hold").await["undo_window_end"].clone();
-    assert!(operator(&server, token, &["hold", "status"]).contains(end.as_str().unwrap()));
+    let status = operator(&server, token, &["hold", "status"]);
+    assert!(status.starts_with("Held: a snapshot was restored, so lease expiry and"), "{status}");
+    assert!(status.contains(end.as_str().unwrap()), "{status}");
     let_expiry_run(&root).await;
 
     let saved = printed.split_once("the previous data as \"").unwrap().1.split('"').next();
