@@ -87,8 +87,13 @@ async fn undo_finds_the_database_unchanged(storage: &str) {
     assert!(printed.contains("only once you decide to keep the restored data"), "{printed}");
     let end = data(&root, "sys/hold").await["undo_window_end"].clone();
     let status = operator(&server, token, &["hold", "status"]);
-    assert!(status.starts_with("Held: a snapshot was restored, so lease expiry and"), "{status}");
-    assert!(status.contains(end.as_str().unwrap()), "{status}");
+    let expected = format!(
+        "Held: a snapshot was restored, so lease expiry and scheduled rotation in other systems \
+         wait until {}, which keeps the undo safe; to resume them earlier, run \"strongroom \
+         operator hold end-undo-window\".",
+        end.as_str().unwrap()
+    );
+    assert!(status.starts_with(&expected), "{status}");
     let_expiry_run(&root).await;
 
     let saved = printed.split_once("the previous data as \"").unwrap().1.split('"').next();
