@@ -1,5 +1,5 @@
 //! Tests the manual's Spring configuration with a killed node, a paused node and an expired token.
-//! Such an application reads its secrets once, when it starts.
+//! A Spring application reads its secrets once, when it starts.
 
 use std::{fs, path::Path, process::Command};
 
@@ -51,7 +51,7 @@ async fn spring_keeps_its_secrets_when_its_token_expires() {
     let mut application = Application::start("Spring", command(&deployment, &server.url(), None));
     assert_eq!(application.read_secret().as_deref(), Ok(SECRET));
 
-    // This token is younger than that of the application, so it expires last.
+    // This token is newer than the application's token, so it expires last.
     let token = create_token(&root, json!({"ttl": "11s"})).await;
     let client = server.client(Some(&token));
     poll::until("the token expires", async || client.read("auth/token/lookup-self").await.is_err())
