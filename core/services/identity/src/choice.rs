@@ -45,16 +45,18 @@ impl Identities {
         let mount = &self.mount_view(view)?;
         let candidates = std::mem::take(&mut pending.login.alias_candidates);
         let unbound = pending.login.unbound_names.iter().filter_map(|it| it.alias.clone());
-        let unbound: Vec<String> = unbound.collect();
+        let mut unbound: Vec<String> = unbound.collect();
         // There is nothing to choose if the user has no name besides that of the login's alias.
         if candidates.iter().map(|it| &it.name).chain(&unbound).all(|it| pending.has_alias(it)) {
             return Ok(Vec::new());
         }
 
-        let own = own_entities(mount, namespace, pending, candidates).await?;
+        let own = own_entities(mount, namespace, pending, &candidates).await?;
         let chosen = preferred(&own, &pending.login);
         if let Some(chosen) = chosen {
             pending.login.alias = Some(chosen.candidate.clone());
+        } else if let Some(former) = replace_former_alias(&mut pending.login, &candidates) {
+            unbound.push(former.name);
         }
         let chosen = chosen.map(|it| it.entity.id.clone());
 
@@ -155,7 +157,7 @@ async fn own_entities(
     mount: &dyn View,
     namespace: &Namespace,
     pending: &PendingLogin,
-    candidates: Vec<Alias>,
+    candidates: &[Alias],
 ) -> Result<Vec<OwnEntity>> {
     let mut own = Vec::new();
     for candidate in candidates {
@@ -171,7 +173,7 @@ async fn own_entities(
         if entity.disabled {
             return Err(disabled_entity_error(namespace, &entity, &alias));
         }
-        own.push(OwnEntity { candidate, entity, alias });
+        own.push(OwnEntity { candidate: candidate.clone(), entity, alias });
     }
 
     Ok(own)
@@ -203,6 +205,16 @@ fn preferred<'a>(own: &'a [OwnEntity], login: &Login) -> Option<&'a OwnEntity> {
     // the search from the end prefers the newer name.
     let former = own.iter().filter(is_former).rfind(|it| it.alias.is_assigned == Some(true));
     present.or(former).or(Some(first))
+}
+
+/// Replaces the login's alias with the first current name if it is a former name, and returns it.
+/// Otherwise a login without a chosen entity would get the one that [`own_entities`] has skipped.
+fn replace_former_alias(login: &mut Login, candidates: &[Alias]) -> Option<Alias> {
+    let is_former = |it: &Alias| login.kept_aliases.contains(&it.name);
+    let current = candidates.iter().find(|it| !is_former(it))?;
+    let alias = login.alias.as_mut().filter(|it| is_former(it))?;
+
+    Some(std::mem::replace(alias, current.clone()))
 }
 
 fn disabled_entity_error(namespace: &Namespace, entity: &Entity, alias: &EntityAlias) -> Error {

@@ -172,6 +172,28 @@ async fn a_renamed_user_keeps_her_entity_until_its_alias_is_changed() {
 }
 
 #[tokio::test]
+async fn the_moved_alias_of_a_name_that_finds_two_entries_only_restricts() {
+    let ((_server, root), slapd) = (dev().await, Slapd::start());
+    let accessor = mount(&root, &slapd, BY_BOTH).await;
+    without_name_in_dn(&root, BY_BOTH).await;
+    let hers = auth(&log_in(&root, "ada").await, "entity_id");
+
+    slapd.set("bob", "mail", MAIL);
+    assert_eq!(auth(&log_in(&root, "ada").await, "entity_id"), hers);
+
+    let entity = json!({"policies": "payroll", "disabled": true});
+    let his = root.write("identity/entity", entity).await["id"].take();
+    let alias = json!({"name": MAIL, "canonical_id": his, "mount_accessor": accessor});
+    root.write("identity/entity-alias", alias).await;
+    refused(&log_in(&root, "ada").await, 403, "is disabled");
+
+    root.write(&format!("identity/entity/id/{}", text(&his)), json!({"disabled": false})).await;
+    let reply = log_in(&root, "ada").await;
+    assert_ne!(auth(&reply, "entity_id"), his);
+    assert_eq!(auth(&reply, "policies"), json!(["default"]));
+}
+
+#[tokio::test]
 async fn an_entity_that_the_administrator_has_given_to_the_new_name_wins() {
     let (_server, root) = dev().await;
     let policy = r#"path "kv/*" { capabilities = ["deny"] }"#;
