@@ -49,17 +49,20 @@ async fn cancels() {
     let storage = open_storage().await;
     let short = || Op::within(Duration::from_millis(30));
 
-    let mut has_sent_a_write = false;
-    for _ in 0..10 {
+    let mut sent = 0;
+    while sent < 10 {
         let read = storage.get(short(), "never").await.unwrap_err();
         assert_eq!((read.kind, read.maybe_applied), (ErrorKind::Timeout, false), "{read:?}");
 
         // On a busy machine, the deadline can pass before the write is sent to the plugin.
         let written = storage.put(short(), "never", Bytes::new()).await.unwrap_err();
         assert_eq!(written.kind, ErrorKind::Timeout);
-        has_sent_a_write |= written.maybe_applied;
+        if written.maybe_applied {
+            sent += 1;
+        } else {
+            assert!(written.message.starts_with("the deadline passed before"), "{written:?}");
+        }
     }
-    assert!(has_sent_a_write);
 
     assert!(storage.get(op(), "later").await.unwrap().is_none());
     good_call(storage.as_ref()).await;
