@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
 from .accounts import Account
-from .deployment import Names, Outcome, Verdict
+from .deployment import DENIALS, Names, Outcome, Verdict
 from .directory import Person
 from .world import World
 
@@ -136,12 +136,28 @@ class Login:
         if before.ours.verdict is not Verdict.TOKEN or self.ours.alias == before.ours.alias:
             return
 
-        # The upgrade page lists these two rules of 0.5.0. The other invariants still judge the restriction.
-        follows_dn = self.world.username_as_alias and self.world.userattr == self.world.naming
-        has_name_in_dn = follows_dn and self.ours.alias == self.vault_alias
-        is_restricted = self.ours.verdict is not Verdict.TOKEN and "bound to another" not in self.ours.error
-        if follows_0_5_0 or not (has_name_in_dn or is_restricted):
+        if follows_0_5_0 or not self.is_explained_by_0_5_0(before) or self.evades_denial_of(before.ours.alias):
             yield f"person {self.person.number} has had {before.ours} as {self.typed}, and gets {self.ours}"
+
+    def is_explained_by_0_5_0(self, before: "Login") -> bool:
+        """Reports whether a rule of 0.5.0 causes the change. The other invariants still judge the new result."""
+        # Release 0.3.0 binds no names, so the first login after it decides who owns them.
+        was_bound = bool(before.bound.all)
+        if self.ours.verdict is not Verdict.TOKEN:
+            return not was_bound or "bound to another" not in self.ours.error
+
+        former = before.ours.alias
+        if self.ours.alias != self.vault_alias:
+            return not was_bound and former in self.on_vault.keys() - self.bound.all
+
+        follows_dn = self.world.username_as_alias and self.world.userattr == self.world.naming
+        return follows_dn or not was_bound or former in self.person.all_values
+
+    def evades_denial_of(self, alias: str) -> bool:
+        """Reports whether the login reads a path that the entity of one of the user's names denies."""
+        denial = self.world.entities[alias].denial
+        is_hers = alias in self.on_vault or alias in self.bound.aliases
+        return denial is not None and is_hers and not self.ours.paths.isdisjoint(DENIALS[denial])
 
     def missing_remedy(self) -> Iterator[str]:
         if not self.is_stricter or self.ours.verdict is not Verdict.REFUSAL:
