@@ -9,7 +9,7 @@ const NO_SECRET: &[&str] = &["WARNING!", "applies to no secret", "API path secre
 
 const AS_ROOT: &[Case] = &[
     ok("kv put secret/data/app k=v", &["secret/data/data/app"]).err(MEANT),
-    ok("kv get secret/data/app", &["secret/data/data/app"]).err(MEANT),
+    ok("kv get secret/data/app", &["secret/data/data/app"]).err(&["write -mount=secret data/app "]),
     ok("kv copy secret/data/app secret/copy", &["Success!"]).err(MEANT),
     fails(2, "kv metadata get secret/metadata/app", MEANT),
     fails(2, "kv list secret/metadata/", &["Did you mean secret/?"]),

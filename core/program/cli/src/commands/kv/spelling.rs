@@ -25,10 +25,11 @@ impl SecretPath {
         let meant = shell_word(&format!("{mount}/{}", secret.trim_end_matches('/')));
         out::warning(&printable(&format!(
             "WARNING! This command adds data/ or metadata/ itself, so it takes \"{endpoint}\" in \
-             {mount}/{rest} as a name. Did you mean {meant}? If not, use -mount={flag} to hide \
-             this warning.",
+             {mount}/{rest} as a name. Did you mean {meant}? If not, write -mount={flag} {name} \
+             to hide this warning.",
             rest = self.rest,
             flag = shell_word(mount),
+            name = shell_word(&self.rest),
         )));
     }
 }
