@@ -136,10 +136,11 @@ impl EntityAlias {
     /// `restriction` completes the sentence "The entity …".
     pub fn evaded(&self, namespace_flag: &str, restriction: &str) -> Error {
         self.refusal(format!(
-            "permission denied: you also have the name {:?}, whose entity {restriction}. If both \
-             entities are yours, ask an administrator to merge the entities. If another person \
-             has the name too, ask for a name of your own in the directory. If the alias is obsolete, \
-             an administrator can run \"strongroom delete{namespace_flag} \
+            "permission denied: you also have the name {:?}, whose entity {restriction}. If you \
+             have not logged in with this name yet, do so once. If you already have two entities, \
+             ask an administrator to merge the entities. If another person has the name too, ask \
+             for a name of your own in the directory. If the alias is obsolete, an administrator \
+             can run \"strongroom delete{namespace_flag} \
              identity/entity-alias/id/{}\", which lifts the restriction for everybody with the name.",
             self.name, self.id
         ))

@@ -11,7 +11,8 @@ use crate::{LdapMethod, names};
 const UNBOUND_WARNING: &str =
     "No entry is bound to this name. The next one that logs in under it gets it.";
 const RELEASED_WARNING: &str = "The next entry that logs in under this name gets its entity alias \
-    and its record in users/. Delete them unless that is intended.";
+    and its record in users/. Delete them unless that is intended. Keep an alias that another \
+    account uses.";
 const REBIND_ALL_WARNING: &str = "DNs decide which entry gets an account: one at the former DN, or \
     one with the same username whose DN begins with the same value or another attribute. Rebind \
     other users by username. Any entry at the DN of a departed user gets that user's entity and \
