@@ -6,22 +6,46 @@ const PROXY_SIGNATURE: &[u8] = b"\r\n\r\n\0\r\nQUIT\n";
 
 /// Parses a request body, and compares the result with that of `serde_json` without the scanner.
 pub(crate) fn json(input: &[u8]) {
-    let want = match serde_json::from_slice(input) {
-        _ if input.trim_ascii().is_empty() => Some(Map::new()),
-        Ok(Value::Null) => Some(Map::new()),
-        Ok(Value::Object(members)) => Some(members),
-        Ok(_) | Err(_) => None,
-    };
+    let want = decoded(input).and_then(|text| members(&text));
+
     match api::fuzz::json_body(input) {
         Err(error) if error.public.contains("nesting depth") => {}
         got => assert_eq!(got.ok(), want),
     }
 }
 
+/// Returns a body as UTF-8 without its byte order mark, or `None` for invalid UTF-16.
+fn decoded(input: &[u8]) -> Option<Vec<u8>> {
+    let (units, unit): (_, fn([u8; 2]) -> u16) = match input {
+        [0xff, 0xfe, rest @ ..] => (rest, u16::from_le_bytes),
+        [0xfe, 0xff, rest @ ..] => (rest, u16::from_be_bytes),
+        [0xef, 0xbb, 0xbf, rest @ ..] | rest => return Some(rest.to_vec()),
+    };
+
+    let (pairs, []) = units.as_chunks() else { return None };
+    let units: Vec<u16> = pairs.iter().copied().map(unit).collect();
+    String::from_utf16(&units).ok().map(String::into_bytes)
+}
+
+/// Returns the members of a JSON object. An empty body and `null` have none.
+fn members(text: &[u8]) -> Option<Map<String, Value>> {
+    match serde_json::from_slice(text) {
+        _ if text.trim_ascii().is_empty() => Some(Map::new()),
+        Ok(Value::Null) => Some(Map::new()),
+        Ok(Value::Object(members)) => Some(members),
+        Ok(_) | Err(_) => None,
+    }
+}
+
 pub(crate) fn json_seeds() -> Vec<Vec<u8>> {
     let secret =
         r#"{"data": {"a\"\\": "\u00e4\ud83d\ude00\n", "b": [0, -1.5E+3, true, false, null]}}"#;
-    [secret, "\t{\"a\":[[],{}]}\r\n", "null"].map(Vec::from).into()
+    let mut seeds = [secret, "\t{\"a\":[[],{}]}\r\n", "null", "\u{feff}{}"].map(Vec::from).to_vec();
+
+    let marked = format!("\u{feff}{secret}");
+    seeds.push(marked.encode_utf16().flat_map(u16::to_le_bytes).collect());
+    seeds.push(marked.encode_utf16().flat_map(u16::to_be_bytes).collect());
+    seeds
 }
 
 /// Returns headers of both versions of the PROXY protocol, for each kind of address.
