@@ -367,7 +367,7 @@ class History:
         self.accounts.assign(login.account, login.person, self.round if self.is_checked else None)
         self.accounts.give(login.bound, login.account)
 
-        aliases = {self.world.vault_alias(login.person, name) for name in login.on_vault} | {login.ours.alias}
+        aliases = login.vault_aliases | {login.ours.alias}
         for alias in aliases & login.bound.aliases:
             login.account.entities[alias] = self.world.entities[alias]
 

@@ -42,6 +42,11 @@ class Login:
         return self.world.vault_alias(self.person, self.typed)
 
     @property
+    def vault_aliases(self) -> set[str]:
+        """Returns the aliases that Vault gives under the names that the entry has now."""
+        return {self.world.vault_alias(self.person, name) for name in self.on_vault}
+
+    @property
     def kept_aliases(self) -> list[str]:
         """Returns the aliases of earlier logins that the administrator has not changed since."""
         return [name for name, entity in self.account.entities.items() if self.world.entities[name] is entity]
@@ -76,11 +81,10 @@ class Login:
             return
 
         allowed = {path for outcome in self.on_vault.values() for path in outcome.paths}
-        aliases = {self.world.vault_alias(self.person, name) for name in self.on_vault}
         is_substitute = self.vault_alias not in self.bound.aliases and self.ours.alias in self.person.all_values
         if self.ours.alias in [*self.kept_aliases, *self.owner_aliases] or is_substitute:
             allowed.add(self.world.entities[self.ours.alias].grant or "")
-        elif self.ours.alias not in aliases:
+        elif self.ours.alias not in self.vault_aliases:
             yield f"Vault does not give the entity of {self.ours.alias}"
 
         if extra := self.ours.paths - allowed:
@@ -147,11 +151,11 @@ class Login:
             return not was_bound or "bound to another" not in self.ours.error
 
         former = before.ours.alias
-        if self.ours.alias != self.vault_alias:
-            return not was_bound and former in self.on_vault.keys() - self.bound.all
+        if not was_bound:
+            return self.ours.alias in self.vault_aliases or former in self.on_vault.keys() - self.bound.all
 
         follows_dn = self.world.username_as_alias and self.world.userattr == self.world.naming
-        return follows_dn or not was_bound or former in self.person.all_values
+        return self.ours.alias == self.vault_alias and (follows_dn or former in self.person.all_values)
 
     def evades_denial_of(self, alias: str) -> bool:
         """Reports whether the login reads a path that the entity of one of the user's names denies."""
