@@ -137,10 +137,10 @@ impl EntityAlias {
     pub fn evaded(&self, namespace_flag: &str, restriction: &str) -> Error {
         self.refusal(format!(
             "permission denied: you also have the name {:?}, whose entity {restriction}. If you \
-             have not logged in with this name yet, do so once. If you already have two entities, \
-             ask an administrator to merge the entities. If another person has the name too, ask \
-             for a name of your own in the directory. If the alias is obsolete, an administrator \
-             can run \"strongroom delete{namespace_flag} \
+             can log in with this name but have not yet, try it once. If you already have two \
+             entities, ask an administrator to merge the entities. If another person has the name \
+             too, ask for a name of your own in the directory. If the alias is obsolete, an \
+             administrator can run \"strongroom delete{namespace_flag} \
              identity/entity-alias/id/{}\", which lifts the restriction for everybody with the name.",
             self.name, self.id
         ))
@@ -208,8 +208,11 @@ fn preferred<'a>(own: &'a [OwnEntity], login: &Login) -> Option<&'a OwnEntity> {
     present.or(former).or(Some(first))
 }
 
-/// Replaces the login's alias with the first current name if it is a former name, and returns it.
-/// Otherwise a login without a chosen entity would get the one that [`own_entities`] has skipped.
+/// If the login's alias is a former name, replaces it with the first current name. Returns the
+/// replaced alias.
+///
+/// A login without a chosen entity would otherwise get the one that [`own_entities`] has skipped.
+/// That entity's restrictions count until the user has an entity of her own.
 fn replace_former_alias(login: &mut Login, candidates: &[Alias]) -> Option<Alias> {
     let is_former = |it: &Alias| login.kept_aliases.contains(&it.name);
     let current = candidates.iter().find(|it| !is_former(it))?;

@@ -172,7 +172,7 @@ async fn a_renamed_user_keeps_her_entity_until_its_alias_is_changed() {
 }
 
 #[tokio::test]
-async fn the_moved_alias_of_a_name_that_finds_two_entries_only_restricts() {
+async fn the_moved_alias_of_a_name_that_finds_two_entries_grants_nothing() {
     let ((_server, root), slapd) = (dev().await, Slapd::start());
     let accessor = mount(&root, &slapd, BY_BOTH).await;
     without_name_in_dn(&root, BY_BOTH).await;

@@ -26,7 +26,7 @@ impl SecretPath {
         out::warning(&printable(&format!(
             "WARNING! This command adds data/ or metadata/ itself, so it takes \"{endpoint}\" in \
              {mount}/{rest} as a name. Did you mean {meant}? If not, write -mount={flag} {name} \
-             to hide this warning.",
+             to hide this warning. All paths are then relative to the mount.",
             rest = self.rest,
             flag = shell_word(mount),
             name = shell_word(&self.rest),
