@@ -24,6 +24,8 @@ VAULT_PORT = 8300
 OUR_PORT = 8500
 # The refusals of these releases name no command to run, and they do not store when a name was bound.
 UNCHECKED_VERSIONS = ("v0.1.0", "v0.2.0", "v0.3.0", "v0.4.0")
+# These releases store neither the server that has shown an ID, nor whether the administrator has assigned an alias.
+EARLIER_VERSIONS = (*UNCHECKED_VERSIONS, "v0.5.0")
 
 
 def arguments() -> argparse.Namespace:
@@ -42,10 +44,13 @@ def arguments() -> argparse.Namespace:
     return options
 
 
+def version(binary: str) -> str:
+    return subprocess.check_output([binary, "version"], text=True).split()[1]
+
+
 def is_checked(binary: str) -> bool:
     """Reports whether the administrator follows the refusals of an earlier release."""
-    version = subprocess.check_output([binary, "version"], text=True).split()[1]
-    return version not in UNCHECKED_VERSIONS
+    return version(binary) not in UNCHECKED_VERSIONS
 
 
 class Batch:
@@ -78,10 +83,11 @@ class Batch:
         self.directory.apply()
 
         starts_checked = not self.options.upgrade or is_checked(self.options.upgrade)
+        starts_earlier = bool(self.options.upgrade) and version(self.options.upgrade) in EARLIER_VERSIONS
         for history in self.histories:
             history.vault = Mount.enable(self.vault, history.world.name)
             history.is_checked = starts_checked
-            history.accounts.is_earlier_release = bool(self.options.upgrade)
+            history.accounts.is_earlier_release = starts_earlier
             if not self.options.imports:
                 history.ours = Mount.enable(self.ours, history.world.name)
             history.configure()

@@ -69,7 +69,7 @@ class History:
 
     @property
     def is_current(self) -> bool:
-        """Reports whether the program to test runs."""
+        """Reports whether Strongroom runs in version 0.6.0 or later."""
         return self.ours is not None and not self.accounts.is_earlier_release
 
     def note(self, text: str) -> None:

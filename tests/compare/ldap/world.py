@@ -14,7 +14,7 @@ class Entity:
     denial: str | None = None
     is_disabled: bool = False
     needs_code: bool = False
-    # Whether the administrator has given the alias to this entity, with the program to test.
+    # Whether the administrator has given the alias to this entity, with version 0.6.0 or later.
     is_assigned: bool = False
 
     @property
