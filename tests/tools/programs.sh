@@ -4,7 +4,7 @@
 NEEDS_NODE="needs Node.js 20 and npm: put them into PATH, or install micromamba (https://mamba.readthedocs.io)"
 NEEDS_PYTHON="needs Python: sudo apt-get install --no-install-recommends python3 python3-venv"
 # The releases whose requests and scripts must keep working, oldest first. Each has a section in tests/compare/releases.md.
-RELEASES=(0404d27e 493be298 809f4b12 47d6f30b 1b0b551c)
+RELEASES=(0404d27e 493be298 809f4b12 47d6f30b 1b0b551c ece26a9d)
 
 # Ends the run before it changes anything, with a list of all that no run can do without.
 check_machine() {
