@@ -47,7 +47,7 @@ resource "azurerm_resource_group_template_deployment" "key" {
     contentVersion = "1.0.0.0"
     resources = [{
       type       = "Microsoft.KeyVault/vaults/keys"
-      apiVersion = "2023-07-01"
+      apiVersion = "2026-02-01"
       name       = "${azurerm_key_vault.seal.name}/${local.key_name}"
       properties = { kty = "RSA", keySize = 3072, keyOps = ["wrapKey", "unwrapKey"] }
     }]
@@ -55,6 +55,8 @@ resource "azurerm_resource_group_template_deployment" "key" {
 
   lifecycle {
     prevent_destroy = true
+    # Resource Manager never changes an existing key, so a second deployment could only fail or do nothing.
+    ignore_changes = [template_content]
   }
 }
 

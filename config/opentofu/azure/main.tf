@@ -4,9 +4,10 @@ terraform {
   required_version = ">= 1.8"
 
   required_providers {
+    # Earlier providers manage key vaults with API versions that Azure retires. See docs/internals/api-versions.md.
     azurerm = {
       source  = "hashicorp/azurerm"
-      version = "~> 4.74"
+      version = "~> 4.81"
     }
   }
 }

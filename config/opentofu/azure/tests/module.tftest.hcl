@@ -113,6 +113,13 @@ run "three_nodes" {
     error_message = "The key must only wrap and unwrap."
   }
   assert {
+    condition = alltrue([
+      for key in jsondecode(azurerm_resource_group_template_deployment.key.template_content).resources :
+      timecmp("${key.apiVersion}T00:00:00Z", "2026-02-01T00:00:00Z") >= 0
+    ])
+    error_message = "Azure retires the management API versions of Key Vault before 2026-02-01."
+  }
+  assert {
     condition     = azurerm_key_vault.seal.purge_protection_enabled && azurerm_key_vault.seal.network_acls[0].default_action == "Deny"
     error_message = "The vault must have purge protection and a firewall."
   }

@@ -32,7 +32,8 @@ impl Modules {
     /// Returns a copy that can use the providers of the clouds, which only the slow tests install.
     pub(super) fn with_providers() -> Self {
         let modules = Self::copy();
-        // With these overrides, OpenTofu needs no `init`, which would ask a registry.
+        // With these overrides, OpenTofu needs no `init`, which would ask a registry. It also
+        // ignores the modules' version constraints: conda-forge has no azurerm as new as they require.
         let overrides = ["aws", "azurerm"].map(|name| {
             let program = format!("terraform-provider-{name}");
             let path = env::var_os("PATH").unwrap();
