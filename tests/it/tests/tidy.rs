@@ -1,5 +1,6 @@
 //! Rules for the files of this repository.
 
+mod api_versions;
 mod components;
 mod configs;
 mod dialers;
