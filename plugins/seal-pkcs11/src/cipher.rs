@@ -5,7 +5,7 @@ use cryptoki::{
     session::Session,
 };
 use plugin_api::{Blob, Error, ErrorKind, Result, Secret};
-use rsa::{BigUint, RsaPublicKey, rand_core::OsRng};
+use rsa::{BoxedUint, PublicKey};
 
 use crate::{
     config::Config,
@@ -57,11 +57,12 @@ fn encrypt_with_rsa(
         let message = "the token does not reveal the public key; set disable_software_encryption";
         return Err(Error::new(ErrorKind::PermissionDenied, message));
     };
-    let modulus = BigUint::from_bytes_be(modulus);
-    let exponent = BigUint::from_bytes_be(exponent);
+    let modulus = BoxedUint::from_be_slice_vartime(modulus);
+    let exponent = BoxedUint::from_be_slice_vartime(exponent);
 
-    RsaPublicKey::new_with_max_size(modulus, exponent, MODULUS_BITS_MAX)
-        .and_then(|key| key.encrypt(&mut OsRng, config.rsa.hash.padding(), plaintext))
+    // The HSM decides which keys are too short.
+    PublicKey::new_with_size_limits(modulus, exponent, 0..=MODULUS_BITS_MAX)
+        .and_then(|key| config.rsa.hash.encrypt(&key, plaintext))
         .map_err(|error| {
             let kind = match error {
                 rsa::Error::MessageTooLong => ErrorKind::TooLarge,
@@ -83,7 +84,7 @@ fn check_length(
     let [Attribute::Modulus(modulus)] = found.as_slice() else { return Ok(()) };
 
     // This is the size of the OAEP padding (RFC 8017, section 7.1.1).
-    let padding = 2 * config.rsa.hash.padding().digest.output_size() + 2;
+    let padding = 2 * config.rsa.hash.digest_bytes() + 2;
     if !modulus.is_empty() && plaintext.len() + padding > modulus.len() {
         return Err(Error::new(ErrorKind::TooLarge, "the secret is too long for the RSA key"));
     }

@@ -8,8 +8,8 @@ use cryptoki::{
     object::{Attribute, KeyType, ObjectClass},
 };
 use rsa::{
-    Oaep,
-    sha2::{Sha224, Sha256, Sha384, Sha512},
+    PublicKey,
+    sha2::{Digest, Sha224, Sha256, Sha384, Sha512},
 };
 use sha1::Sha1;
 
@@ -90,14 +90,24 @@ impl OaepHash {
         PkcsOaepParams::new(hash, mask, PkcsOaepSource::empty()).into()
     }
 
-    /// Returns the RSA-OAEP padding for encryption outside of the HSM.
-    pub(crate) fn padding(self) -> Oaep {
+    /// Encrypts with RSA-OAEP outside of the HSM.
+    pub(crate) fn encrypt(self, key: &PublicKey, plaintext: &[u8]) -> rsa::Result<Vec<u8>> {
         match self {
-            Self::Sha1 => Oaep::new::<Sha1>(),
-            Self::Sha224 => Oaep::new::<Sha224>(),
-            Self::Sha256 => Oaep::new::<Sha256>(),
-            Self::Sha384 => Oaep::new::<Sha384>(),
-            Self::Sha512 => Oaep::new::<Sha512>(),
+            Self::Sha1 => key.oaep_encrypt::<Sha1>(plaintext),
+            Self::Sha224 => key.oaep_encrypt::<Sha224>(plaintext),
+            Self::Sha256 => key.oaep_encrypt::<Sha256>(plaintext),
+            Self::Sha384 => key.oaep_encrypt::<Sha384>(plaintext),
+            Self::Sha512 => key.oaep_encrypt::<Sha512>(plaintext),
+        }
+    }
+
+    pub(crate) fn digest_bytes(self) -> usize {
+        match self {
+            Self::Sha1 => Sha1::output_size(),
+            Self::Sha224 => Sha224::output_size(),
+            Self::Sha256 => Sha256::output_size(),
+            Self::Sha384 => Sha384::output_size(),
+            Self::Sha512 => Sha512::output_size(),
         }
     }
 }

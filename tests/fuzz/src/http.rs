@@ -1,8 +1,11 @@
 //! Fuzz targets for request bodies and for the header of the PROXY protocol.
 
-use serde_json::{Map, Value};
+use serde_json::{Deserializer, Map, Value, json};
 
 const PROXY_SIGNATURE: &[u8] = b"\r\n\r\n\0\r\nQUIT\n";
+
+/// The object keys with which `serde_json` turns an object into another value.
+const MARKERS: [&str; 2] = ["$serde_json::private::Number", "$serde_json::private::RawValue"];
 
 /// Parses a request body, and compares the result with that of `serde_json` without the scanner.
 pub(crate) fn json(input: &[u8]) {
@@ -27,8 +30,26 @@ fn decoded(input: &[u8]) -> Option<Vec<u8>> {
     String::from_utf16(&units).ok().map(String::into_bytes)
 }
 
-/// Returns the members of a JSON object. An empty body and `null` have none.
+/// Reports whether valid JSON text has a marker as a key. Reads one string after the other.
+fn has_marker(mut text: &[u8]) -> bool {
+    while let Some(quote) = text.iter().position(|&byte| byte == b'"') {
+        let mut strings = Deserializer::from_slice(&text[quote..]).into_iter::<String>();
+        let Some(Ok(string)) = strings.next() else { return false };
+
+        text = text[quote + strings.byte_offset()..].trim_ascii_start();
+        if text.starts_with(b":") && MARKERS.contains(&string.as_str()) {
+            return true;
+        }
+    }
+    false
+}
+
+/// Returns the members of a JSON object without markers. An empty body and `null` have none.
 fn members(text: &[u8]) -> Option<Map<String, Value>> {
+    if has_marker(text) {
+        return None;
+    }
+
     match serde_json::from_slice(text) {
         _ if text.trim_ascii().is_empty() => Some(Map::new()),
         Ok(Value::Null) => Some(Map::new()),
@@ -45,6 +66,13 @@ pub(crate) fn json_seeds() -> Vec<Vec<u8>> {
     let marked = format!("\u{feff}{secret}");
     seeds.push(marked.encode_utf16().flat_map(u16::to_le_bytes).collect());
     seeds.push(marked.encode_utf16().flat_map(u16::to_be_bytes).collect());
+
+    for marker in MARKERS {
+        let as_key = json!({"a": {marker: "7"}, marker: [marker]}).to_string();
+        let as_text = json!({"a": marker, "b": as_key}).to_string();
+        let nested = json!({marker: json!([{marker: "7"}]).to_string()}).to_string();
+        seeds.extend([as_key.replace('$', "\\u0024"), as_key, as_text, nested].map(Vec::from));
+    }
     seeds
 }
 

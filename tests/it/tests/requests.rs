@@ -12,6 +12,7 @@ mod equivalents;
 mod error_codes;
 mod implied;
 mod nulls;
+mod reserved_keys;
 
 struct World {
     server: TestServer,

@@ -89,6 +89,7 @@ pub fn parse_with(
 fn read_object(source: &Source<'_>, budget: &mut Budget) -> Result<Map<String, Value>, String> {
     let text = decode(&source.read()?)?;
     budget.add_json(&text)?;
+    exact_json::check(text.as_bytes()).map_err(|error| error.to_string())?;
 
     // The error of serde for another type would quote the value.
     match serde_json::from_str(&text).map_err(|error| format!("not a JSON object: {error}"))? {

@@ -69,6 +69,7 @@ fn parse(
         return Ok(Data::new());
     }
     reservation.grow(scan::check(body, limits)?)?;
+    exact_json::check(body).map_err(undecodable)?;
 
     match serde_json::from_slice(body).map_err(|error| syntax_error(&error))? {
         Value::Object(data) => Ok(data),

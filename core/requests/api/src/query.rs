@@ -25,6 +25,10 @@ impl Query {
                 has more than {PARAMETERS_MAX} parameters"
             )));
         }
+
+        for (name, _) in &pairs {
+            exact_json::check_key(name).map_err(|error| Error::invalid(error.to_string()))?;
+        }
         Ok(Self(pairs))
     }
 

@@ -145,7 +145,7 @@ pub(crate) fn decode(text: &str) -> Option<Vec<u8>> {
 }
 
 fn decode_json<T: DeserializeOwned>(text: &str) -> Option<T> {
-    serde_json::from_slice(&decode(text)?).ok()
+    exact_json::parse(&decode(text)?).ok()
 }
 
 fn damaged(part: &str) -> Error {

@@ -8,6 +8,9 @@ use crate::support::{TestServer, mount_kv};
 /// Accepts the lines of progress that a slow machine prints.
 const ANY_PROGRESS: &[&str] = &[""];
 
+/// JSON that an unguarded parser reads as `{"k": 7}`.
+const RESERVED_KEY: &str = r#"{"k": {"$serde_json::private::Number": "7"}}"#;
+
 const CASES: &[Case] = &[
     ok("kv import secret/a windows.env", &["secret/a: adds KEY, USER\nSuccess! Wrote 1 secret."]),
     ok("kv export secret/a", &["{\n  \"KEY\": \"one\\ntwo\",\n  \"USER\": \"Zoë\"\n}\n"]),
@@ -34,6 +37,10 @@ const CASES: &[Case] = &[
     fails(1, "kv import secret/c -", &["\"k\" occurs twice"]).stdin(r#"{"k": 1, "k": 2}"#),
     fails(1, "kv import secret/c -", &["line 2", "remove the comment"]).stdin("{\n // a\n}"),
     fails(1, "kv import secret/c -", &["no variables"]),
+    fails(1, "kv import secret/c -", &["is reserved"]).stdin(RESERVED_KEY),
+    fails(1, "kv put secret/c -", &["is reserved"]).stdin(RESERVED_KEY),
+    fails(1, "kv import secret/c -", &["in K", "is reserved"])
+        .stdin(r#"K='{"$serde_json::private::Number":"7"}' # type: json"#),
     fails(1, "kv export -type=env secret/all/", &["export a folder as JSON"]),
     fails(2, "kv export secret/all", &["a folder needs a slash"]),
     ok(

@@ -50,7 +50,7 @@ const SAME_LAYER: &[(&str, &[&str])] = &[
     ("discovery", &["cloud", "kubernetes", "outbound"]),
     ("config", &["hcl"]),
     ("policy", &["hcl", "patterns"]),
-    ("logical", &["backoff", "codes", "hcl", "policy"]),
+    ("logical", &["backoff", "codes", "exact-json", "hcl", "policy"]),
     ("keypair", &["crypto", "tls"]),
     ("usernames", &["crypto", "patterns"]),
     ("tls", &["x509", "watched"]),

@@ -6,9 +6,9 @@ use pgp::{
     },
     crypto::sym::SymmetricKeyAlgorithm,
     packet::{PublicKey, PublicSubkey, Signature, SignatureType},
-    types::{KeyDetails, Timestamp},
+    types::{ExpirationDuration, KeyDetails, Timestamp},
 };
-use rand_core::{CryptoRng, RngCore};
+use rand_core::{Infallible, TryCryptoRng, TryRng};
 
 use crate::{Error, Result, random};
 
@@ -52,9 +52,9 @@ impl Recipient {
     pub(super) fn encrypt(&self, plaintext: &[u8]) -> Result<Vec<u8>> {
         let message = || {
             let message = MessageBuilder::from_bytes("", plaintext.to_vec());
-            let mut message = message.seipd_v1(ServerRandom, SymmetricKeyAlgorithm::AES256);
-            message.encrypt_to_key(ServerRandom, &self.subkey)?;
-            message.to_vec(ServerRandom)
+            let mut message = message.seipd_v1(&mut ServerRandom, SymmetricKeyAlgorithm::AES256);
+            message.encrypt_to_key(&mut ServerRandom, &self.subkey)?;
+            message.to_vec(&mut ServerRandom)
         };
         message().map_err(|_| Error::PgpKey("its subkey cannot encrypt"))
     }
@@ -95,34 +95,31 @@ fn newest<'s>(signatures: impl Iterator<Item = &'s Signature>) -> Option<&'s Sig
     signatures.max_by_key(|signature| signature.created())
 }
 
-/// Reports whether a PGP key has expired. `signature` contains its lifetime; zero means no limit.
+/// Reports whether a PGP key has expired. `signature` contains its lifetime, if it has one.
 fn is_expired(key: &impl KeyDetails, signature: &Signature, now: Timestamp) -> bool {
-    let lifetime = signature.key_expiration_time().map_or(0, |lifetime| lifetime.as_secs());
-    let end = u64::from(key.created_at().as_secs()) + u64::from(lifetime);
-    lifetime != 0 && end <= u64::from(now.as_secs())
+    let lifetime = signature.key_expiration_time().and_then(ExpirationDuration::as_secs);
+    let age = now.as_secs().saturating_sub(key.created_at().as_secs());
+    lifetime.is_some_and(|lifetime| lifetime <= age)
 }
 
 /// The random number generator of the server, for the crate `pgp`.
-#[derive(Clone, Copy)]
 struct ServerRandom;
 
-impl RngCore for ServerRandom {
-    fn next_u32(&mut self) -> u32 {
-        u32::from_ne_bytes(random::bytes())
+impl TryRng for ServerRandom {
+    type Error = Infallible;
+
+    fn try_next_u32(&mut self) -> Result<u32, Infallible> {
+        Ok(u32::from_ne_bytes(random::bytes()))
     }
 
-    fn next_u64(&mut self) -> u64 {
-        u64::from_ne_bytes(random::bytes())
+    fn try_next_u64(&mut self) -> Result<u64, Infallible> {
+        Ok(u64::from_ne_bytes(random::bytes()))
     }
 
-    fn fill_bytes(&mut self, out: &mut [u8]) {
-        random::fill(out);
-    }
-
-    fn try_fill_bytes(&mut self, out: &mut [u8]) -> Result<(), rand_core::Error> {
+    fn try_fill_bytes(&mut self, out: &mut [u8]) -> Result<(), Infallible> {
         random::fill(out);
         Ok(())
     }
 }
 
-impl CryptoRng for ServerRandom {}
+impl TryCryptoRng for ServerRandom {}

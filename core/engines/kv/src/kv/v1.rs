@@ -55,6 +55,8 @@ pub fn open() -> Arc<dyn Backend> {
 /// Stores a secret from its JSON text, for the import from another server.
 pub fn import(view: &dyn View, path: &str, json: &[u8], written: Timestamp) -> Result<()> {
     let key = key(path::writable(path)?);
+    exact_json::check(json).map_err(|error| Error::invalid(error.to_string()))?;
+
     // The message of the parser could quote the secret.
     let invalid = || Error::invalid("it is no JSON object, or it is nested too deeply");
     let data: &RawValue = serde_json::from_slice(json).map_err(|_| invalid())?;

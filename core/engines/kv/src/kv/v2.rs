@@ -20,6 +20,7 @@ pub mod import;
 mod listing;
 mod merge;
 mod metadata;
+mod migration;
 mod output;
 mod record;
 mod store;

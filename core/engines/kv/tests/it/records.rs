@@ -54,3 +54,31 @@ async fn both_parsers_agree_after_any_small_change() {
         }
     }
 }
+
+/// Release 0.6.0 stored this data in this order.
+#[tokio::test]
+async fn stored_secrets_with_a_reserved_key_open() {
+    let key = "$serde_json::private::RawValue";
+    let inner = json!({key: {"}": ","}, "b": "c"});
+    let data = json!({key: inner, "a": [inner, inner.to_string()]});
+    let moved = format!(r#"{{"b":"c","{key}":{{"}}":","}}}}"#);
+    let expected = format!(r#"{{"a":[{moved},{}],"{key}":{moved}}}"#, json!(inner.to_string()));
+
+    let record = format!(
+        r#"{{"created":1,"updated":1,"current":3,"oldest":1,"versions":{{"1":{{"created":1}},
+        "2":{{"created":1,"inline":{}}},"3":{{"created":1}}}},"max_versions":0,"cas_required":false,
+        "delete_version_after":0,"custom_metadata":null,"metadata_version":0,
+        "metadata_cas_required":false,"data":{data}}}"#,
+        json!(data.to_string())
+    );
+    let mut mount = Mount::kv("2");
+    mount.kit.storage.put("keys/a", record.into()).unwrap();
+    mount.kit.storage.put("versions/a/1", data.to_string().into()).unwrap();
+    mount.kit.storage.put("kv1/b", json!({"written": 1, "data": data}).to_string().into()).unwrap();
+
+    for (path, version) in [("data/a", 1), ("data/a", 2), ("data/a", 3), ("data/b", 1)] {
+        let response = mount.kit.send(Operation::Read, path, json!({"version": version})).await;
+        let text = response.unwrap().encoded_data.unwrap();
+        assert!(text.get().contains(&expected), "{path} {version}: {text}");
+    }
+}

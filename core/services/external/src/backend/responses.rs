@@ -99,6 +99,8 @@ pub fn imported_login(login: &Login, issued: Timestamp) -> Data {
 
 /// Parses the JSON text of a message, which is an object or null.
 pub(super) fn object(text: &str) -> Result<Option<Data>, String> {
+    exact_json::check(text.as_bytes()).map_err(|error| error.to_string())?;
+
     match text {
         "" => Ok(None),
         // The error of the parser could repeat a secret.

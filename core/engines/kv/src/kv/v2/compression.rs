@@ -13,7 +13,7 @@ use flate2::{
 use sdk::{Error, Result};
 use serde::de::DeserializeOwned;
 
-use crate::kv::v2::record::Record;
+use crate::kv::v2::{migration::with_reserved_keys_last, record::Record};
 
 /// The first bytes of the gzip format. No JSON text begins with them.
 pub(super) const MAGIC: &[u8] = b"\x1f\x8b";
@@ -37,7 +37,7 @@ pub(super) fn decode<D: DeserializeOwned>(key: &str, value: &[u8]) -> Result<Rec
     let json = expand(value)?;
     match Record::from_canonical(&json) {
         Some(record) => Ok(record),
-        None => sdk::decode(key, &json),
+        None => sdk::decode(key, &with_reserved_keys_last(&json)),
     }
 }
 

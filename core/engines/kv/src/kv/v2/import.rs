@@ -80,6 +80,9 @@ pub fn put(view: &dyn View, path: &str, history: History) -> Result<()> {
         add_metadata(&mut record, number, &mut version);
 
         let Some(data) = version.data else { continue };
+        exact_json::check(&data)
+            .map_err(|error| Error::invalid(format!("in its version {number}, {error}")))?;
+
         let json = serde_json::from_slice::<&RawValue>(&data)
             .ok()
             .filter(|json| json.get().starts_with('{') || json.get() == "null")

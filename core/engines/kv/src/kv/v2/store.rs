@@ -28,6 +28,7 @@ use crate::kv::{
     v1,
     v2::{
         archival, compression,
+        migration::with_reserved_keys_last,
         output::{SecretVersion, VersionMetadata},
         record::{Record, Version},
     },
@@ -81,6 +82,7 @@ impl Store {
         match (view.get(&key).await?, old) {
             (Some(value), _) => compression::decode(&key, &value).map(Some),
             (None, Some(value)) => {
+                let value = with_reserved_keys_last(&value);
                 sdk::decode(&v1::key(path), &value).map(Record::from_version_1).map(Some)
             }
             (None, None) => Ok(None),
@@ -237,12 +239,12 @@ async fn read_older(
 ) -> Result<Object> {
     let key = &version_key(path, number);
     if let Some(json) = record.versions.get(&number).and_then(|version| version.inline.as_ref()) {
-        return sdk::decode(key, json.as_bytes());
+        return sdk::decode(key, &with_reserved_keys_last(json.as_bytes()));
     }
 
     record.check_recovered(number)?;
     match view.get(key).await? {
-        Some(value) => sdk::decode(key, &value),
+        Some(value) => sdk::decode(key, &with_reserved_keys_last(&value)),
         None => Err(Error::internal(format!(
             "the entry \"{key}\" is missing in the storage, although another entry refers to it"
         ))),

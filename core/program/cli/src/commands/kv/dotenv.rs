@@ -101,6 +101,7 @@ impl Variables {
         budget.add_pair()?;
         let value = if comment == JSON_COMMENT {
             budget.add_json(&text)?;
+            exact_json::check(text.as_bytes()).map_err(|error| format!("in {name}, {error}"))?;
             serde_json::from_str(&text)
                 .map_err(|_| format!("{name} is not JSON; remove the comment {JSON_COMMENT:?}"))?
         } else {

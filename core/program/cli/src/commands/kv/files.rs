@@ -81,6 +81,8 @@ pub(super) fn parse_json(text: &str) -> Result<Variables, String> {
 
     // Fails if the parsed values would need too much memory.
     Budget::per_member().add_json(text)?;
+    exact_json::check(text.as_bytes()).map_err(|error| error.to_string())?;
+
     let Value::Object(data) = serde_json::from_str(text).map_err(invalid)? else {
         return Err("the JSON is not an object such as {\"key\": \"value\"}".to_owned());
     };

@@ -1,0 +1,45 @@
+//! Opens stored secrets with an object key that `serde_json` reserves.
+//!
+//! Releases up to 0.6.0 accepted that key beside other keys, and stored it first in its object.
+//! `serde_json` rejects a raw value with the key in that position, and in no other.
+
+use std::borrow::Cow;
+
+use exact_json::RAW_VALUE_KEY;
+use memchr::memmem;
+use serde::de::IgnoredAny;
+
+/// Returns compact JSON text with each reserved key as the last member of its object.
+pub(super) fn with_reserved_keys_last(json: &[u8]) -> Cow<'_, [u8]> {
+    let start = format!("{{\"{RAW_VALUE_KEY}\":");
+    let mut moved = Cow::Borrowed(json);
+
+    // The search runs backwards, because a move changes only the positions after its object's start.
+    for position in memmem::rfind_iter(json, &start) {
+        if let Some(text) = moved.to_mut().get_mut(position..) {
+            move_first_member(text, start.len());
+        }
+    }
+    moved
+}
+
+/// Moves the first member of the object at the start of `text` to the object's end. The member's
+/// value begins at `value_start`. Changes nothing and returns `None` if there is no other member.
+fn move_first_member(text: &mut [u8], value_start: usize) -> Option<()> {
+    let comma = value_start + value_length(text.get(value_start..)?)?;
+    let closing_brace = value_length(text)? - 1;
+
+    let first = text.get(1..comma)?;
+    let others = text.get(comma..closing_brace)?.strip_prefix(b",")?;
+    let members = [others, b",", first].concat();
+
+    text.get_mut(1..closing_brace)?.copy_from_slice(&members);
+    Some(())
+}
+
+/// Returns the length of the JSON value at the start of `text`, in bytes.
+fn value_length(text: &[u8]) -> Option<usize> {
+    let mut values = serde_json::Deserializer::from_slice(text).into_iter::<IgnoredAny>();
+    values.next()?.ok()?;
+    Some(values.byte_offset())
+}
