@@ -9,7 +9,23 @@ permissions:
   contents: read
 
 jobs:
+  # An open advisory for a dependency stops the release.
+  advisories:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: rustup default 1.95
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-version: 2.9.0-0
+          init-shell: none
+      - run: tests/run advisories
+
   packages:
+    needs: advisories
     strategy:
       matrix:
         system: [ubuntu-24.04, ubuntu-24.04-arm]
