@@ -1,9 +1,8 @@
 /* strongroom_plugin.h: the C ABI of storage, HA lock and seal plugins for Strongroom.
  *
- * This is ABI 0.4. The ABI only grows: a plugin that runs on one server runs on every later server, without a new build.
+ * This is ABI 0.4. It grows without a new version, so a plugin needs no new build for a later server of this ABI.
  * Existing fields, constants and functions keep their place and meaning, and new ones are optional (R1). A server refuses
- * a plugin of a later version than its own. Storages and seals of ABI 0.2 run through an adapter; such a storage serves a
- * single node.
+ * a plugin of any other version than its own.
  *
  * The Rust crate plugin-api documents the contracts, for example what a key is and what `apply` promises.
  * plugins/examples/storage-c is a complete storage to start from.

@@ -5,7 +5,7 @@ mod programs;
 use std::path::Path;
 
 use config::Config;
-use plugin_host::{Catalog, PluginSpec, ProviderKind, SandboxGrant};
+use plugin_host::{Catalog, PluginSpec, SandboxGrant};
 use serde_json::{Deserializer, Value, json};
 
 use crate::{
@@ -228,13 +228,7 @@ fn try_load(spec: &PluginSpec) -> Finding {
     // The loader may need an async runtime.
     let outcome = runtime::block_on(async {
         Ok(match plugin_host::load(spec) {
-            Ok(loaded) => match (loaded.earlier_contract, spec.kind) {
-                (None, _) => ok("it loads"),
-                (Some(contract), ProviderKind::Storage) => note(format!(
-                    "it loads through the adapter for {contract}, and serves only a single node"
-                )),
-                (Some(contract), _) => ok(format!("it loads through the adapter for {contract}")),
-            },
+            Ok(_) => ok("it loads"),
             Err(error) => problem(error.to_string()),
         })
     });

@@ -14,7 +14,7 @@ use config::{Config, PluginStanza};
 use conformance::ProcessState;
 pub(crate) use plugin_api::abi::ENTRY;
 use plugin_api::{Manifest, bounded, digest};
-use plugin_host::{PluginLimits, PluginSpec, ProviderKind};
+use plugin_host::{LoadError, PluginLimits, PluginSpec, ProviderKind};
 
 use crate::error::{Error, Result};
 pub(crate) use crate::file::{component::Component, library::Library};
@@ -101,6 +101,15 @@ impl PluginFile {
                 self.path.display()
             ))
         })
+    }
+
+    /// Returns the server's error for this file if it was built for an unsupported version of the C
+    /// ABI or of the WIT package.
+    pub(crate) fn contract_error(&self) -> Option<String> {
+        match plugin_host::describe(&self.path) {
+            Err(error @ LoadError::UnsupportedContract { .. }) => Some(error.to_string()),
+            _ => None,
+        }
     }
 
     /// Returns a `plugin` stanza that loads this plugin file with full trust and no grants.

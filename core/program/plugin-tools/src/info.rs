@@ -44,6 +44,9 @@ pub struct PluginInfo {
     /// Why the plugin's manifest cannot be read.
     #[serde(skip)]
     pub manifest_error: Option<String>,
+    /// The server's error for a plugin that was built for an unsupported contract.
+    #[serde(skip)]
+    pub contract_error: Option<String>,
 }
 
 /// Reads the file of a plugin.
@@ -59,6 +62,7 @@ pub fn inspect(path: &str) -> Result<PluginInfo> {
         needed_grants,
         sha256: file.sha256(),
         loader: file.loader(),
+        contract_error: file.contract_error(),
         path: file.path,
         bytes: file.bytes,
         manifest: file.manifest.as_ref().map(manifest_entries).unwrap_or_default(),

@@ -74,7 +74,9 @@ fn list_entry(spec: &PluginSpec) -> ListedProvider {
         Ok(file) => {
             let state = match spec.sha256 {
                 None => "sha256 is missing".to_owned(),
-                Some(wanted) if wanted == file.digest => "ready".to_owned(),
+                Some(wanted) if wanted == file.digest => {
+                    file.contract_error().unwrap_or_else(|| "ready".to_owned())
+                }
                 Some(_) => format!("wrong digest: the file has {}", file.sha256()),
             };
             (file.loader().to_owned(), state)

@@ -6,7 +6,7 @@ use config::Config;
 use external::ExternalPlugins;
 use logical::Data;
 use plugin_api::Provider;
-use plugin_host::{Catalog, PluginSpec, ProviderKind, Runtime};
+use plugin_host::{Catalog, PluginSpec, Runtime};
 
 use crate::error::{Error, Result};
 
@@ -26,13 +26,6 @@ pub(crate) fn load(providers: &Catalog, config: &Config) -> Result<Arc<Runtime>>
             sha256 = hex::encode(loaded.digest),
             "plugin loaded",
         );
-        if let (ProviderKind::Storage, Some(contract)) = (spec.kind, loaded.earlier_contract) {
-            tracing::warn!(
-                plugin = spec.name,
-                "the storage plugin was built for {contract} and serves only a single node; its HA \
-                 lock, if it has one, is not used; for a cluster, build it with this server's SDK"
-            );
-        }
     }
     Ok(Arc::new(Runtime::new(catalog)))
 }

@@ -1,5 +1,7 @@
 //! The catalog of providers: bundled ones and loaded plugins.
 
+mod completed;
+mod inherited;
 mod linked;
 
 use std::{path::Path, sync::Arc};
@@ -11,7 +13,7 @@ use plugin_api::{
 };
 
 use self::linked::Linked;
-use crate::{Error, LoadedPlugin, PluginSpec, ProviderKind, compat, declared};
+use crate::{Error, LoadedPlugin, PluginSpec, ProviderKind, declared};
 
 /// All providers of a server, identified by kind and label.
 #[derive(Clone, Default)]
@@ -101,10 +103,9 @@ impl Catalog {
 
     /// Adds a plugin or replaces the provider of the same kind and name.
     pub(crate) fn replace(&mut self, spec: PluginSpec, loaded: LoadedPlugin) {
-        // A file of an earlier release may have no declaration. It then inherits that of the
-        // provider which it replaces.
+        // A file without a declaration inherits that of the provider which it replaces.
         let replaced = self.declaration(spec.kind, &spec.name);
-        let provider = compat::provider::complete(&loaded, &spec.name, replaced);
+        let provider = completed::complete(&loaded, &spec.name, replaced);
 
         self.insert(spec.kind, &spec.name, provider);
         self.loaded.retain(|(other, _)| other.kind != spec.kind || other.name != spec.name);

@@ -117,16 +117,13 @@ impl Provider for Declared {
     }
 
     async fn open(&self, settings: Settings) -> Result<Opened> {
-        let LoadedPlugin { provider, earlier_contract, .. } = &self.plugin;
+        let provider = &self.plugin.provider;
         let settings = self.prepare(settings)?;
 
-        match (self.kind, earlier_contract) {
-            (ProviderKind::Seal, _) => provider.open(settings).await,
-            (_, Some(contract)) => contract.open(provider.as_ref(), settings).await,
-            (_, None) => {
-                ha_enabled::open(provider.as_ref(), self.properties_if_lockless(), settings).await
-            }
+        if self.kind == ProviderKind::Seal {
+            return provider.open(settings).await;
         }
+        ha_enabled::open(provider.as_ref(), self.properties_if_lockless(), settings).await
     }
 
     async fn open_clustered(
@@ -148,7 +145,7 @@ impl Provider for Declared {
     }
 
     async fn open_existing(&self, settings: Settings) -> Result<Existing> {
-        if self.kind == ProviderKind::Seal || self.plugin.earlier_contract.is_some() {
+        if self.kind == ProviderKind::Seal {
             return self.open(settings).await.map(Existing::Open);
         }
 

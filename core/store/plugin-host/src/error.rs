@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use crate::{EarlierContract, LoadError, ProviderKind};
+use crate::{LoadError, ProviderKind};
 
 /// Error of finding, loading or opening a provider of a storage, an HA lock or a seal.
 #[derive(Debug, thiserror::Error)]
@@ -25,14 +25,6 @@ pub enum Error {
         kind: ProviderKind,
         /// Provider name that the configuration stanza has as its label.
         label: String,
-    },
-    /// An HA lock is configured for a storage plugin that serves only a single node.
-    #[error("{}", contract.single_node(storage))]
-    SingleNode {
-        /// Name of the storage plugin.
-        storage: String,
-        /// The earlier contract that the storage plugin was built for.
-        contract: EarlierContract,
     },
     /// The provider failed to open.
     #[error("{kind} \"{label}\": {source}")]

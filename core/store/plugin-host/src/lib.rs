@@ -6,8 +6,8 @@
 //! code. [`Catalog`] finds a provider by kind and label. [`Runtime`] opens providers, measures
 //! their calls and replaces plugins by new versions while the server runs. `report.rs` and
 //! `telemetry.rs` handle the conformance report, the log lines and the metrics of a plugin.
-//! `compat.rs` describes the adapters for plugins of earlier contracts. Through `cloud_key.rs`, the
-//! server supplies the credentials for the cloud keys that plugins are granted.
+//! Through `cloud_key.rs`, the server supplies the credentials for the cloud keys that plugins are
+//! granted.
 //!
 //! Start with `catalog.rs`, `load.rs` and `runtime.rs`.
 
@@ -16,7 +16,6 @@ mod catalog;
 #[cfg(any(feature = "native", feature = "wasm"))]
 mod check;
 mod cloud_key;
-mod compat;
 #[cfg(any(feature = "native", feature = "wasm"))]
 mod concurrency;
 mod declared;
@@ -53,7 +52,6 @@ pub use crate::{
     cache_folder::cache_folder,
     catalog::Catalog,
     cloud_key::{CloudKey, KeyGrant, KeyOpener, KeyService, set_key_opener},
-    compat::EarlierContract,
     describe::{PluginDescription, describe},
     error::Error,
     file::FILE_BYTES_MAX,

@@ -2,8 +2,6 @@
 
 use std::io;
 
-use crate::EarlierContract;
-
 /// Why a plugin's file cannot be loaded.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -102,33 +100,16 @@ pub enum LoadError {
         /// Provider kind that the `plugin` stanza asks for.
         wanted: String,
     },
-    /// The plugin is an HA lock of an earlier contract, for which there is no adapter.
+    /// The plugin was built for another version of the C ABI or of the WIT package.
     #[error(
-        "the plugin was built for {0}, whose HA locks do not say for how long they exclude other \
-         nodes; build it again with this server's SDK"
+        "the plugin was built for {found}, but this server supports only {supported}; rebuild it \
+         against {supported}, or use a server that supports {found}"
     )]
-    EarlierHaLock(EarlierContract),
-    /// The plugin was built for an earlier ABI for which this server has no adapter.
-    #[error(
-        "the plugin was built for the older ABI {found}, and this server has {ours}; build it again \
-         with this server's SDK"
-    )]
-    OlderAbi {
-        /// ABI version of the plugin.
+    UnsupportedContract {
+        /// The contract of the plugin with its version, such as `C ABI 0.5`.
         found: String,
-        /// ABI version of this server.
-        ours: String,
-    },
-    /// The plugin was built for an ABI that this server does not support yet.
-    #[error(
-        "the plugin was built for the newer ABI {found}, and this server has {ours}; use a newer \
-         server, or build the plugin with this server's SDK"
-    )]
-    NewerAbi {
-        /// ABI version of the plugin.
-        found: String,
-        /// ABI version of this server.
-        ours: String,
+        /// The same contract with the version that this server supports.
+        supported: String,
     },
     /// The plugin's native library does not export the entry point.
     #[error("the library does not export {0}; build it with export! in Rust or define it in C")]

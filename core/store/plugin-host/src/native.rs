@@ -8,7 +8,6 @@
 //! - `tables.rs`: the plugin's function tables. `host.rs`: the functions that a plugin may call.
 //! - `call.rs`: the functions of the contracts with their arguments and results as Rust types.
 //! - `arguments.rs`: conversion of arguments to the ABI. `answer.rs`: conversion of results.
-//! - `abi_version.rs`: the ABI version of a plugin. `abi_0_2.rs`: the adapter for plugins of ABI 0.2.
 //! - `packed.rs`: decoding of the packed lists in answers.
 //! - `check.rs` in the crate root: validation of answers, and the limits on them.
 //! - `library.rs`: a loaded library, and the execution of its calls: deadlines, cancellation,
@@ -42,7 +41,7 @@ use plugin_api::{
 };
 
 use crate::{
-    HostVersion, LoadError, LoadedPlugin, Loader, PluginSpec, ProviderKind, SandboxGrant, compat,
+    HostVersion, LoadError, LoadedPlugin, Loader, PluginSpec, ProviderKind, SandboxGrant,
     file::PluginFile,
     native::{
         library::Library,
@@ -51,9 +50,6 @@ use crate::{
     },
 };
 
-mod abi_0_2;
-#[deny(unsafe_code)]
-mod abi_version;
 mod answer;
 #[deny(unsafe_code)]
 mod arguments;
@@ -127,7 +123,6 @@ pub(crate) fn load(
         manifest,
         digest: file.digest,
         loader: Loader::Native,
-        earlier_contract: library.earlier_contract,
         has_open_existing: library.channel.get().is_some(),
         report: None,
         // `load_file` sets this field and `report`.
@@ -173,8 +168,7 @@ fn check_kind(wanted: ProviderKind, manifest: &Manifest) -> Result<(), LoadError
         let found = manifest.kinds.clone();
         return Err(LoadError::WrongKind { found, wanted: wanted.to_string() });
     }
-
-    compat::check_kind(abi_0_2::earlier_contract(manifest), wanted)
+    Ok(())
 }
 
 /// Links a library into the process for good, and returns its entry point.
@@ -230,7 +224,7 @@ impl Library {
         let table = host::table(library, host);
 
         // SAFETY: the caller's promise.
-        let tables = unsafe { Tables::read(enter(table), spec.kind, library.abi()) }?;
+        let tables = unsafe { Tables::read(enter(table), spec.kind) }?;
         if !tables.has_manifest(manifest) {
             return Err(refused("its manifest differs from the one in the file"));
         }

@@ -183,11 +183,11 @@ impl Runtime {
         Ok(OpenedStorage { storage, ha_lock: ha_lock.map(|lock| lock as _) })
     }
 
-    /// Opens the provider of an `ha_storage` stanza. Fails if the open storage serves only a single
-    /// node.
+    /// Opens the provider of an `ha_storage` stanza.
     pub async fn ha_lock(&self, label: &str, settings: Settings) -> Result<Arc<dyn HaLock>, Error> {
-        let source = self.source_of_lock(label, settings.clone())?;
-        let opened = self.catalog().ha_lock(label, settings).await?;
+        let catalog = self.catalog();
+        let source = Source::new(&catalog, ProviderKind::HaLock, label, settings.clone())?;
+        let opened = catalog.ha_lock(label, settings).await?;
         Ok(self.add_lock(source, opened))
     }
 
@@ -198,18 +198,13 @@ impl Runtime {
         settings: Settings,
         transport: Arc<dyn Transport>,
     ) -> Result<OpenedStorage, Error> {
-        let source = self.source_of_lock(label, settings.clone())?;
-        let (storage, lock) = self.catalog().storage(label, settings, Some(transport)).await?;
-
         let kind = ProviderKind::HaLock;
+        let catalog = self.catalog();
+        let source = Source::new(&catalog, kind, label, settings.clone())?;
+        let (storage, lock) = catalog.storage(label, settings, Some(transport)).await?;
+
         let lock = lock.ok_or_else(|| Error::WrongKind { kind, label: label.to_owned() })?;
         Ok(OpenedStorage { storage, ha_lock: Some(self.add_lock(source, lock)) })
-    }
-
-    /// Returns the source of an `ha_storage` stanza. Fails if the storage serves only a single node.
-    fn source_of_lock(&self, label: &str, settings: Settings) -> Result<Source, Error> {
-        self.all().iter().try_for_each(|open| open.source().check_serves_cluster())?;
-        Source::new(&self.catalog(), ProviderKind::HaLock, label, settings)
     }
 
     /// Puts the HA lock of an `ha_storage` stanza into service.

@@ -4,7 +4,7 @@ use std::{fmt, path::PathBuf, sync::Arc, time::Duration};
 
 use plugin_api::{Manifest, Provider, bounded, digest};
 
-use crate::{EarlierContract, KeyGrant, ProviderKind, ReportSummary, instances::InstanceCounts};
+use crate::{KeyGrant, ProviderKind, ReportSummary, instances::InstanceCounts};
 
 /// A `plugin` stanza.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -155,8 +155,6 @@ pub struct LoadedPlugin {
     pub digest: [u8; 32],
     /// Whether the plugin was loaded as a native library or as a WASM component.
     pub loader: Loader,
-    /// The earlier contract that the plugin was built for, if it runs through an adapter.
-    pub earlier_contract: Option<EarlierContract>,
     /// Whether the file exports `open_existing`. Otherwise that method calls `open`.
     pub has_open_existing: bool,
     /// Conformance report of the plugin, if the stanza names one.

@@ -22,13 +22,13 @@
 //! - `pool.rs`, `worker.rs`, `counters.rs`: the instances of a provider, the threads they run on,
 //!   and their number.
 //! - `provider.rs`, `storage.rs`, `ha_lock.rs`, `seal.rs`: the contracts.
-//! - `exports.rs`: calls of the exported functions. `compat/wit_0_1.rs`: the adapter for WIT 0.1.
+//! - `exports.rs`: the exported interfaces of an instance.
 //! - `convert.rs`: conversion between the types of WIT and Rust.
 //! - `check.rs` in the crate root: validation of answers, and the limits on them.
 
 mod addresses;
 mod backtrace;
-pub(crate) mod bindings;
+mod bindings;
 mod code_cache;
 mod compiler;
 mod component;
@@ -41,9 +41,9 @@ mod folders;
 mod grant_tls;
 mod grants;
 mod ha_lock;
-pub(crate) mod host_state;
+mod host_state;
 mod http;
-pub(crate) mod instance;
+mod instance;
 mod key_grant;
 mod limits;
 mod linker;
@@ -62,7 +62,7 @@ use plugin_api::{Manifest, manifest::WASM_SECTION};
 
 pub use crate::wasm::component_error::ComponentError;
 use crate::{
-    LoadError, LoadedPlugin, Loader, PluginSpec, compat,
+    LoadError, LoadedPlugin, Loader, PluginSpec,
     concurrency::ConcurrencyLimit,
     file::PluginFile,
     telemetry::PluginTelemetry,
@@ -75,15 +75,13 @@ pub(crate) fn load(spec: &PluginSpec, file: PluginFile) -> Result<LoadedPlugin, 
     let PluginFile { bytes, digest } = file;
     let outline = Outline::read(&bytes)?;
     let manifest = manifest(&spec.name, &outline)?;
-    let earlier_contract = outline.earlier_contract();
 
     outline.check_exports(spec.kind)?;
-    compat::check_kind(earlier_contract, spec.kind)?;
     if let Some(error) = grants::missing_imports(&outline, spec).next() {
         return Err(error.into());
     }
 
-    let mut component = CompiledComponent::compile(spec, &bytes, earlier_contract)?;
+    let mut component = CompiledComponent::compile(spec, &bytes)?;
     component.concurrency = ConcurrencyLimit::new(&spec.name, &manifest);
 
     let instances = component.instances.clone();
@@ -94,7 +92,6 @@ pub(crate) fn load(spec: &PluginSpec, file: PluginFile) -> Result<LoadedPlugin, 
         manifest,
         digest,
         loader: Loader::Wasm,
-        earlier_contract,
         has_open_existing,
         report: None,
         // `load_file` sets this field and `report`.
@@ -107,12 +104,11 @@ pub(crate) fn load(spec: &PluginSpec, file: PluginFile) -> Result<LoadedPlugin, 
 pub(crate) fn check(spec: &PluginSpec, bytes: &[u8]) -> Vec<LoadError> {
     let outline = match Outline::read(bytes) {
         Ok(outline) => outline,
-        Err(error) => return vec![error.into()],
+        Err(error) => return vec![error],
     };
 
     let mut errors = Vec::new();
     errors.extend(manifest(&spec.name, &outline).err());
-    errors.extend(compat::check_kind(outline.earlier_contract(), spec.kind).err());
     errors.extend(outline.check_exports(spec.kind).err().map(LoadError::from));
     errors.extend(grants::missing_imports(&outline, spec).map(LoadError::from));
     errors.extend(check_grants(spec).err().map(LoadError::from));

@@ -9,7 +9,7 @@ use plugin_api::{
 
 use crate::{
     concurrency::CallPermit,
-    native::{abi_0_2, call::NativeCall, instance::InstanceGuard, tables::Handle},
+    native::{call::NativeCall, instance::InstanceGuard, tables::Handle},
 };
 
 /// The arguments of a call to a native plugin. The structs of the ABI contain pointers into `call`
@@ -26,11 +26,9 @@ pub(super) struct Arguments {
     _permit: CallPermit,
     pub(super) settings: Vec<SrSetting>,
     pub(super) batch: SrBatch,
-    /// The same batch for a plugin of ABI 0.2.
-    pub(super) batch_0_2: abi_0_2::Batch,
     pub(super) blob: Option<SrBlob>,
     pub(super) cursor: Option<SrBytes>,
-    /// The arrays that `batch` and `batch_0_2` point to.
+    /// The arrays that `batch` points to.
     _checks: Vec<SrCheck>,
     _writes: Vec<SrWrite>,
 }
@@ -81,7 +79,6 @@ impl Arguments {
             _permit: permit,
             settings,
             batch,
-            batch_0_2: abi_0_2::Batch::of(batch),
             blob,
             cursor,
             _checks: checks,

@@ -20,7 +20,6 @@ use tracing::{
 use crate::{
     HostVersion,
     native::{
-        abi_0_2,
         answer::decode,
         library::{Library, clock_ns},
     },
@@ -39,11 +38,10 @@ struct HostTable {
 pub(super) fn table(library: &'static Library, host: HostVersion) -> *const SrHost {
     // The suggested size of the plugin's runtime: one thread for each core, within these bounds.
     let threads = std::thread::available_parallelism().map_or(2, usize::from).clamp(2, 8);
-    let version = library.abi();
     let table = SrHost {
         struct_size: host.table_size(),
-        abi_major: version.major,
-        abi_minor: version.minor,
+        abi_major: abi::ABI_MAJOR,
+        abi_minor: abi::ABI_MINOR,
         ctx: ptr::from_ref(library).cast_mut().cast(),
         done: Some(done),
         log_enabled: Some(log_enabled),
@@ -89,12 +87,7 @@ unsafe extern "C" fn done(ctx: *mut c_void, op_id: u64, answer: *const SrAnswer)
         };
 
         // SAFETY: R4 of the header, the answer is valid until this function returns.
-        let result = unsafe {
-            match library.earlier_contract {
-                None => decode(library, &call.arguments.call, answer),
-                Some(_) => abi_0_2::decode(library, &call.arguments.call, answer.cast()),
-            }
-        };
+        let result = unsafe { decode(library, &call.arguments.call, answer) };
 
         // If nobody waits any more, the result is dropped. This closes an instance that was opened.
         let _ = call.answer.send(result);

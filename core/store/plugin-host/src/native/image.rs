@@ -1,20 +1,16 @@
 //! Checks of a library's file before any of its code runs, and the copy that is loaded.
 
-use std::{cmp::Ordering, env::consts::ARCH, fs::File, io::Write as _};
+use std::{env::consts::ARCH, fs::File, io::Write as _};
 
 use object::{Endianness, Object, ObjectKind, ObjectSection, ObjectSymbol, read::elf::ElfFile64};
 use plugin_api::{
     Manifest,
-    abi::{ABI, ENTRY},
+    abi::{ABI, ABI_MAJOR, ABI_MINOR, ENTRY},
     manifest::ELF_SECTION,
 };
 use rustix::fs::{MemfdFlags, SealFlags, fcntl_add_seals, memfd_create};
 
-use crate::{
-    LoadError,
-    file::PluginFile,
-    native::{abi_0_2, abi_version::AbiVersion},
-};
+use crate::{LoadError, file::PluginFile};
 
 /// Returns the manifest of a library if this server can load the library.
 pub(crate) fn manifest(bytes: &[u8]) -> Result<Manifest, LoadError> {
@@ -86,19 +82,24 @@ fn check_machine(file: &ElfFile64<'_, Endianness>) -> Result<(), LoadError> {
     Err(LoadError::WrongArchitecture { found, wanted: ARCH.to_owned() })
 }
 
-/// Checks that the ABI in a plugin's manifest is the current one, or has an adapter.
+/// Checks that the ABI in a plugin's manifest is the one of this server.
 fn check_abi(manifest: &Manifest) -> Result<(), LoadError> {
     let invalid = || LoadError::BadManifest(format!("\"abi\" must be like \"{ABI}\""));
-    let version = AbiVersion::of_manifest(manifest).ok_or_else(invalid)?;
-
-    let found = manifest.abi.clone().unwrap_or_default();
-    let ours = ABI.to_owned();
-    match version.cmp(&AbiVersion::CURRENT) {
-        Ordering::Less if version == abi_0_2::VERSION => Ok(()),
-        Ordering::Less => Err(LoadError::OlderAbi { found, ours }),
-        Ordering::Greater => Err(LoadError::NewerAbi { found, ours }),
-        Ordering::Equal => Ok(()),
+    let (major, minor) = abi_version(manifest).ok_or_else(invalid)?;
+    if (major, minor) == (ABI_MAJOR, ABI_MINOR) {
+        return Ok(());
     }
+
+    Err(LoadError::UnsupportedContract {
+        found: format!("C ABI {major}.{minor}"),
+        supported: format!("C ABI {ABI}"),
+    })
+}
+
+/// Returns the major and minor version of a plugin's ABI, or `None` if it is missing or malformed.
+fn abi_version(manifest: &Manifest) -> Option<(u16, u16)> {
+    let (major, minor) = manifest.abi.as_deref()?.split_once('.')?;
+    Some((major.parse().ok()?, minor.parse().ok()?))
 }
 
 /// Copies a plugin's library to a file in memory that can no longer be changed.

@@ -22,14 +22,12 @@ use tokio::{
 };
 
 use crate::{
-    EarlierContract, LoadError, PluginSpec, ProviderKind,
+    LoadError, PluginSpec, ProviderKind,
     check::violation,
     concurrency::{CallPermit, ConcurrencyLimit},
     declared,
     instances::{InstanceCounts, Instances},
     native::{
-        abi_0_2,
-        abi_version::AbiVersion,
         arguments::Arguments,
         call::{NativeCall, Output},
         instance::InstanceGuard,
@@ -61,8 +59,6 @@ type NativeResult = Result<Output>;
 pub(super) struct Library {
     pub(super) name: String,
     pub(super) kind: ProviderKind,
-    /// The earlier contract that the plugin was built for, if it runs through an adapter.
-    pub(super) earlier_contract: Option<EarlierContract>,
     pub(super) is_clustered: bool,
     /// The longest time that a call to the plugin may take.
     pub(super) call_time: Duration,
@@ -115,7 +111,6 @@ impl Library {
         Ok(Self {
             name: spec.name.clone(),
             kind: spec.kind,
-            earlier_contract: abi_0_2::earlier_contract(manifest),
             is_clustered: declared::is_clustered(manifest),
             call_time: spec.limits.call_time,
             telemetry: PluginTelemetry::new(&spec.name, spec.limits.log_lines_per_second),
@@ -130,11 +125,6 @@ impl Library {
             channel: OnceLock::new(),
             disabled: OnceLock::new(),
         })
-    }
-
-    /// Returns the version of the ABI that the plugin was built for.
-    pub(super) fn abi(&self) -> AbiVersion {
-        if self.earlier_contract.is_some() { abi_0_2::VERSION } else { AbiVersion::CURRENT }
     }
 
     /// Disables a plugin that has broken a rule on which memory safety depends. All later calls

@@ -18,8 +18,6 @@ use crate::{
     LoadError, ProviderKind,
     check::{self, violation},
     native::{
-        abi_0_2,
-        abi_version::AbiVersion,
         arguments::{Arguments, array_pointer, bytes_of, pointer},
         call::NativeCall,
     },
@@ -33,8 +31,6 @@ const SLICE_BYTES_MAX: usize = 64 << 20;
 pub(super) struct Tables {
     plugin: SrPlugin,
     pub(super) storage: Option<SrStorage>,
-    /// The storage table of a plugin of ABI 0.2. `storage` then has only its unchanged functions.
-    pub(super) storage_0_2: Option<abi_0_2::StorageTable>,
     ha_lock: Option<SrHaLock>,
     seal: Option<SrSeal>,
     channel: Option<SrChannel>,
@@ -69,18 +65,16 @@ impl Tables {
     ///
     /// # Safety
     ///
-    /// `plugin` is the result of the entry point of a plugin of the ABI `version`.
+    /// `plugin` is the result of the entry point of a plugin of this server's ABI.
     pub(super) unsafe fn read(
         plugin: *const SrPlugin,
         kind: ProviderKind,
-        version: AbiVersion,
     ) -> Result<Self, LoadError> {
         // SAFETY: the caller's promise.
         let plugin = unsafe { read(plugin) }
             .ok_or_else(|| refused("its entry point returned no function table"))?;
 
-        let table_version = AbiVersion { major: plugin.abi_major, minor: plugin.abi_minor };
-        if table_version != version {
+        if (plugin.abi_major, plugin.abi_minor) != (abi::ABI_MAJOR, abi::ABI_MINOR) {
             return Err(refused("its function table has another ABI version than its manifest"));
         }
         let query = plugin.query.ok_or_else(|| refused("it has no function \"query\""))?;
@@ -92,32 +86,16 @@ impl Tables {
             // SAFETY: the plugin's function, with a name that ends in NUL.
             unsafe { query(name.as_ptr(), abi::ABI_MAJOR.into()) }
         };
-        let mut tables = Self {
-            plugin,
-            storage: None,
-            storage_0_2: None,
-            ha_lock: None,
-            seal: None,
-            channel: None,
-        };
+        let mut tables = Self { plugin, storage: None, ha_lock: None, seal: None, channel: None };
 
         // SAFETY: the plugin returns tables of these types for these names, or null.
         unsafe {
             tables.seal = read(table(c"seal").cast());
-            if version == abi_0_2::VERSION {
-                tables.storage_0_2 = read(table(c"storage").cast());
-                tables.storage =
-                    tables.storage_0_2.map(|old| old.unchanged_functions()).transpose()?;
-                // The only flag of ABI 0.2 has the opposite meaning of `SR_NONBLOCKING`. So it is
-                // ignored, and each such plugin counts as one that may block.
-                tables.plugin.flags = 0;
-            } else {
-                tables.storage = read(table(c"storage").cast());
-                tables.ha_lock = read(table(c"ha-lock").cast());
-            }
+            tables.storage = read(table(c"storage").cast());
+            tables.ha_lock = read(table(c"ha-lock").cast());
 
-            // Only the flag shows that the plugin has this table. An older plugin may return some
-            // other table for a name that it does not know.
+            // Only the flag shows that the plugin has this table. A plugin may return some other
+            // table for a name that it does not know.
             if tables.plugin.flags & abi::HAS_CHANNEL != 0 {
                 tables.channel = read(table(c"channel").cast());
             }
@@ -138,11 +116,10 @@ impl Tables {
             return Err(refused("it has no function table for its kind"));
         }
 
-        // ABI 0.2 has other mandatory functions, which its adapter has checked.
         let is_incomplete = |table: &SrStorage| {
             table.get.is_none() || table.list.is_none() || table.apply.is_none()
         };
-        if self.storage_0_2.is_none() && self.storage.as_ref().is_some_and(is_incomplete) {
+        if self.storage.as_ref().is_some_and(is_incomplete) {
             return Err(refused("its storage lacks the function \"get\", \"list\" or \"apply\""));
         }
         Ok(())
@@ -197,7 +174,7 @@ impl Tables {
             };
         }
 
-        let Self { plugin, storage, storage_0_2, ha_lock, seal, channel } = self;
+        let Self { plugin, storage, ha_lock, seal, channel } = self;
         let handle = arguments.handle.0;
         let context = ptr::from_ref(&arguments.context);
         let text = |text: &String| bytes_of(text.as_bytes());
@@ -217,10 +194,9 @@ impl Tables {
                 let limit = u32::try_from(*limit).unwrap_or(u32::MAX);
                 call!(storage, list, handle, text(prefix), text(after), limit, context)
             }
-            NativeCall::Apply { checks, writes } => match storage_0_2 {
-                Some(table) => table.send_batch(arguments, checks, writes),
-                None => call!(storage, apply, handle, &raw const arguments.batch, context),
-            },
+            NativeCall::Apply { .. } => {
+                call!(storage, apply, handle, &raw const arguments.batch, context)
+            }
             NativeCall::Changes { wait_ms, .. } => {
                 let cursor = pointer(arguments.cursor.as_ref());
                 call!(storage, changes, handle, cursor, *wait_ms, context)

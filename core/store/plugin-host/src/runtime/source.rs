@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use plugin_api::{Opened, Placement, Provider, Settings};
 
-use crate::{Catalog, Error, LoadedPlugin, PluginSpec, ProviderKind, compat};
+use crate::{Catalog, Error, LoadedPlugin, PluginSpec, ProviderKind};
 
 /// Everything that opens the provider of one stanza. A reload replaces the provider if this changes.
 #[derive(Clone)]
@@ -61,12 +61,6 @@ impl Source {
     /// Reports whether the provider comes from any version of this plugin.
     pub(super) fn uses(&self, spec: &PluginSpec) -> bool {
         self.plugin.as_ref().is_some_and(|(own, _)| own.kind == spec.kind && own.name == spec.name)
-    }
-
-    /// Fails for a storage plugin that serves only a single node.
-    pub(super) fn check_serves_cluster(&self) -> Result<(), Error> {
-        let earlier = self.plugin.as_ref().and_then(|(_, loaded)| loaded.earlier_contract);
-        compat::check_serves_cluster(earlier, self.kind, &self.label)
     }
 
     /// Reports whether the data lives in the open instance, so that no other instance can take over.

@@ -7,7 +7,7 @@ use wasmtime::component::{Component, InstancePre, ResourceTable};
 use wasmtime_wasi_http::WasiHttpCtx;
 
 use crate::{
-    EarlierContract, PluginLimits, PluginSpec, ProviderKind,
+    PluginLimits, PluginSpec, ProviderKind,
     concurrency::ConcurrencyLimit,
     telemetry::{PluginTelemetry, truncated},
     wasm::{
@@ -46,11 +46,7 @@ pub(crate) struct CompiledComponent {
 
 impl CompiledComponent {
     /// Compiles a component and checks the types of its imports and exports. No code of it runs.
-    pub(crate) fn compile(
-        spec: &PluginSpec,
-        bytes: &[u8],
-        earlier: Option<EarlierContract>,
-    ) -> Result<Self, ComponentError> {
+    pub(crate) fn compile(spec: &PluginSpec, bytes: &[u8]) -> Result<Self, ComponentError> {
         let grants = Grants::new(spec)?;
         let telemetry =
             Arc::new(PluginTelemetry::new(&spec.name, spec.limits.log_lines_per_second));
@@ -58,7 +54,7 @@ impl CompiledComponent {
         let tcp = TcpGrants::new(spec, telemetry.clone())?;
 
         let linked = link(&compile(spec, bytes)?)?;
-        let indices = Indices::find(&linked, spec.kind, earlier).map_err(type_mismatch)?;
+        let indices = Indices::find(&linked, spec.kind).map_err(type_mismatch)?;
 
         Ok(Self {
             name: spec.name.clone(),

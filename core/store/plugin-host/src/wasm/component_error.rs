@@ -37,17 +37,6 @@ pub enum ComponentError {
         /// The WIT world that contains the missing export.
         world: &'static str,
     },
-    /// The component was built for another version of the plugin interfaces.
-    #[error(
-        "the component was built for strongroom:plugin {found}, and this server has {ours}; build \
-         it again with the wit/ of this server"
-    )]
-    Version {
-        /// Version of the plugin interfaces that the component was built for.
-        found: String,
-        /// Version of the plugin interfaces that this server has.
-        ours: &'static str,
-    },
     /// The component needs a grant that it does not have.
     #[error(
         "the component imports {import}, which is not granted; if it may use this, write {grant} into \

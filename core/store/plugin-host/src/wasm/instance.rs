@@ -29,7 +29,8 @@ use crate::{
 /// its state is then unknown.
 pub(crate) struct Instance {
     pub(crate) store: Store<HostState>,
-    pub(crate) exports: Exports,
+    /// Boxed, because each call moves the instance out of its pool and back.
+    pub(crate) exports: Box<Exports>,
     component: Arc<CompiledComponent>,
     /// Counts this instance as open in the plugin's `Counters`.
     _counted: Arc<()>,
@@ -119,7 +120,7 @@ impl Instance {
         store.epoch_deadline_async_yield_and_update(YIELD_TICKS);
 
         let instance = component.linked.instantiate_async(&mut store).await?;
-        let exports = component.indices.load(&mut store, &instance)?;
+        let exports = Box::new(component.indices.load(&mut store, &instance)?);
         let counted = Arc::clone(&component.instances.open);
         Ok(Self { store, exports, component: Arc::clone(component), _counted: counted })
     }
@@ -183,7 +184,7 @@ impl Instance {
     /// Calls `close` of the provider, so that it releases its files and connections.
     pub(crate) async fn close(mut self) -> Result<(), Error> {
         let close = guest_call(move |Self { store, exports, .. }, _op| {
-            Box::pin(async move { exports.call_close(store).await })
+            Box::pin(async move { exports.provider.call_close(store).await })
         });
 
         let limit = self.component.call_limit();

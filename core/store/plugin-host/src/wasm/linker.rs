@@ -16,13 +16,10 @@ use wasmtime_wasi_http::{
     },
 };
 
-use crate::{
-    compat::wit_0_1,
-    wasm::{
-        bindings::{clock, log, metrics, random, types},
-        host_state::HostState,
-        tcp::GuestNetwork,
-    },
+use crate::wasm::{
+    bindings::{clock, log, metrics, random, types},
+    host_state::HostState,
+    tcp::GuestNetwork,
 };
 
 /// Creates a WASM linker with all functions of the host. The imports of a component are checked
@@ -36,7 +33,6 @@ pub(crate) fn linker(engine: &wasmtime::Engine) -> wasmtime::Result<Linker<HostS
 
     add_http(&mut linker)?;
     add_plugin_interfaces(&mut linker)?;
-    wit_0_1::add_to_linker(&mut linker)?;
     Ok(linker)
 }
 

@@ -3,9 +3,7 @@
 use plugin_api::manifest::WASM_SECTION;
 use wasmparser::{BinaryReaderError, Encoding, Parser, Payload};
 
-use crate::{
-    EarlierContract, ProviderKind, compat::wit_0_1, wasm::component_error::ComponentError,
-};
+use crate::{LoadError, ProviderKind, wasm::component_error::ComponentError};
 
 /// The WIT package of the plugin interfaces.
 const PACKAGE: &str = "strongroom:plugin/";
@@ -31,8 +29,15 @@ struct Interface<'a> {
 }
 
 impl Outline {
-    /// Reads the imports, exports and manifest section of a WASM component.
-    pub(crate) fn read(bytes: &[u8]) -> Result<Self, ComponentError> {
+    /// Reads the imports, exports and manifest section of a WASM component. Fails if the component
+    /// was built for another version of the plugin interfaces.
+    pub(crate) fn read(bytes: &[u8]) -> Result<Self, LoadError> {
+        let outline = Self::parse(bytes)?;
+        outline.check_versions()?;
+        Ok(outline)
+    }
+
+    fn parse(bytes: &[u8]) -> Result<Self, ComponentError> {
         if Parser::is_core_wasm(bytes) {
             return Err(ComponentError::CoreModule);
         }
@@ -73,8 +78,6 @@ impl Outline {
 
     /// Checks that the component exports the interfaces of a plugin of this kind.
     pub(crate) fn check_exports(&self, kind: ProviderKind) -> Result<(), ComponentError> {
-        self.check_versions()?;
-
         let kinds = self.kinds();
         if kinds.is_empty() && !self.exports_interface("provider") {
             let found = match self.exports.as_slice() {
@@ -92,17 +95,21 @@ impl Outline {
         Err(ComponentError::World {
             found,
             wanted: wanted.to_owned(),
-            missing: format!("{PACKAGE}{missing}@{}", self.version()),
+            missing: format!("{PACKAGE}{missing}@{VERSION}"),
             world: world_of(kind),
         })
     }
 
-    /// Checks that all imported and exported plugin interfaces have one supported version.
-    fn check_versions(&self) -> Result<(), ComponentError> {
+    /// Checks that all imported and exported plugin interfaces have the version of this server. Only
+    /// the patch number may differ.
+    fn check_versions(&self) -> Result<(), LoadError> {
+        let supported = contract_name(VERSION);
+
         let names = self.imports.iter().chain(&self.exports);
         for Interface { version, .. } in names.filter_map(|name| Interface::parse(name)) {
-            if !is_compatible(version, self.version()) {
-                return Err(ComponentError::Version { found: version.to_owned(), ours: VERSION });
+            let found = contract_name(version);
+            if found != supported {
+                return Err(LoadError::UnsupportedContract { found, supported });
             }
         }
         Ok(())
@@ -117,28 +124,12 @@ impl Outline {
 
     /// Returns the component's world, as the exports show it: `strongroom:plugin/storage@0.2.0`.
     pub(crate) fn world(&self) -> String {
-        format!("{PACKAGE}{}@{}", self.kinds().join("+"), self.version())
-    }
-
-    /// Returns the earlier contract that the component was built for, if it needs an adapter.
-    pub(crate) fn earlier_contract(&self) -> Option<EarlierContract> {
-        let is_earlier = self.exported_interfaces().any(|interface| {
-            interface.name == "provider" && is_compatible(interface.version, wit_0_1::VERSION)
-        });
-        is_earlier.then_some(EarlierContract::Wit01)
-    }
-
-    /// Returns the version that all plugin interfaces of the component must have.
-    fn version(&self) -> &'static str {
-        self.earlier_contract().map_or(VERSION, |_| wit_0_1::VERSION)
+        format!("{PACKAGE}{}@{VERSION}", self.kinds().join("+"))
     }
 
     fn exports_interface(&self, name: &str) -> bool {
-        self.exported_interfaces().any(|interface| interface.name == name)
-    }
-
-    fn exported_interfaces(&self) -> impl Iterator<Item = Interface<'_>> {
-        self.exports.iter().filter_map(|name| Interface::parse(name))
+        let mut interfaces = self.exports.iter().filter_map(|export| Interface::parse(export));
+        interfaces.any(|interface| interface.name == name)
     }
 }
 
@@ -173,9 +164,11 @@ fn malformed(error: BinaryReaderError) -> ComponentError {
     ComponentError::Malformed(error.message().trim_end_matches('.').to_owned())
 }
 
-/// Reports whether two versions of a WIT interface are equal except for their patch number, as
-/// `0.2.0` and `0.2.1` are.
-fn is_compatible(version: &str, other: &str) -> bool {
-    let minor = |version: &str| version.rsplit_once('.').map(|(minor, _)| minor.to_owned());
-    minor(version) == minor(other)
+/// Returns the contract that a version of the WIT package belongs to: `WIT 0.2` for `0.2.0` and for
+/// `0.2.1`.
+fn contract_name(version: &str) -> String {
+    match version.rsplit_once('.') {
+        Some((without_patch, _)) => format!("WIT {without_patch}"),
+        None => "WIT without a version".to_owned(),
+    }
 }

@@ -18,7 +18,7 @@ use crate::{
 impl Seal for Pool {
     async fn status(&self, op: Op) -> Result<SealStatus> {
         let call = guest_call(move |Instance { store, exports, .. }, op| {
-            Box::pin(async move { exports.call_status(store, op).await })
+            Box::pin(async move { exports.seal()?.call_status(store, op).await })
         });
         convert::seal_status(self.call(op, Effect::Read, call).await?)
     }
@@ -27,7 +27,10 @@ impl Seal for Pool {
         let plaintext = plaintext.clone();
         let aad = aad.to_vec();
         let call = guest_call(move |Instance { store, exports, .. }, op| {
-            Box::pin(async move { exports.call_wrap(store, op, plaintext.expose(), &aad).await })
+            Box::pin(async move {
+                let plaintext = plaintext.expose();
+                exports.seal()?.call_wrap(store, op, plaintext, &aad).await
+            })
         });
         convert::wrapped(self.call(op, Effect::Read, call).await?)
     }
@@ -36,7 +39,7 @@ impl Seal for Pool {
         let blob = convert::blob(blob);
         let aad = aad.to_vec();
         let call = guest_call(move |Instance { store, exports, .. }, op| {
-            Box::pin(async move { exports.call_unwrap(store, op, blob, &aad).await })
+            Box::pin(async move { exports.seal()?.call_unwrap(store, op, &blob, &aad).await })
         });
         check::secret(self.call(op, Effect::Read, call).await?)
     }
@@ -44,7 +47,7 @@ impl Seal for Pool {
     async fn random(&self, op: Op, length: usize) -> Result<Secret<Vec<u8>>> {
         let call = guest_call(move |Instance { store, exports, .. }, op| {
             let length = convert::number(length);
-            Box::pin(async move { exports.call_random(store, op, length).await })
+            Box::pin(async move { exports.seal()?.call_random(store, op, length).await })
         });
 
         let bytes = check::secret(self.call(op, Effect::Read, call).await?)?;

@@ -53,7 +53,7 @@ impl Storage for WasmStorage {
         let effect = if is_lock_entry(key) { Effect::Lock } else { Effect::Read };
         let key = key.to_owned();
         let call = guest_call(move |Instance { store, exports, .. }, op| {
-            Box::pin(async move { exports.call_get(store, op, &key).await })
+            Box::pin(async move { exports.storage()?.call_get(store, op, &key).await })
         });
 
         let entry = self.pool.call(op, effect, call).await?;
@@ -66,7 +66,7 @@ impl Storage for WasmStorage {
         let call = guest_call(move |Instance { store, exports, .. }, op| {
             Box::pin(async move {
                 let limit = convert::number(limit);
-                exports.call_list(store, op, &guest_prefix, &guest_after, limit).await
+                exports.storage()?.call_list(store, op, &guest_prefix, &guest_after, limit).await
             })
         });
 
@@ -78,7 +78,9 @@ impl Storage for WasmStorage {
         let guest_checks: Vec<_> = checks.iter().map(convert::check).collect();
         let guest_writes: Vec<_> = writes.iter().map(convert::write).collect();
         let call = guest_call(move |Instance { store, exports, .. }, op| {
-            Box::pin(async move { exports.call_apply(store, op, guest_checks, guest_writes).await })
+            Box::pin(async move {
+                exports.storage()?.call_apply(store, op, &guest_checks, &guest_writes).await
+            })
         });
 
         let is_for_lock = writes.iter().all(|write| is_lock_entry(write.key()));
@@ -118,7 +120,7 @@ impl Storage for WasmStorage {
 
     async fn health(&self, op: Op) -> Result<()> {
         let call = guest_call(move |Instance { store, exports, .. }, op| {
-            Box::pin(async move { exports.call_health(store, op).await })
+            Box::pin(async move { exports.storage()?.call_health(store, op).await })
         });
         self.pool.call(op, Effect::Read, call).await
     }

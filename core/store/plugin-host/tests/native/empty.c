@@ -1,15 +1,9 @@
 /* A storage, HA lock and seal that reports the pointers of empty arguments. Each function fails with a message that has
  * one character for each empty array or byte string: 'n' for NULL, 'v' for a valid address, and '!' for an address
- * in the first page. -DEARLIER selects ABI 0.2. */
+ * in the first page. */
 #include <string.h>
 
-#ifdef EARLIER
-#include "../../../../../tests/contracts/abi-0.2/strongroom_plugin.h"
-#define VERSION sha256
-#else
 #include "strongroom_plugin.h"
-#define VERSION version
-#endif
 
 SR_MANIFEST("{\"name\":\"empty\",\"version\":\"0.1.0\",\"kinds\":[\"storage\"],\"abi\":\"" SR_ABI "\"}")
 
@@ -39,7 +33,7 @@ static void list(void *h, sr_bytes prefix, sr_bytes after, uint32_t limit, const
 
 static void apply(void *h, const sr_batch *batch, const sr_call *call) {
   array(batch->checks, batch->n_checks), array(batch->writes, batch->n_writes);
-  for (size_t i = 0; i < batch->n_checks; i++) bytes(batch->checks[i].VERSION);
+  for (size_t i = 0; i < batch->n_checks; i++) bytes(batch->checks[i].version);
   for (size_t i = 0; i < batch->n_writes; i++) bytes(batch->writes[i].value);
   report(call);
 }
@@ -50,25 +44,16 @@ static void unwrap(void *h, const sr_blob *blob, sr_bytes aad, const sr_call *ca
   bytes(blob->ciphertext), bytes(blob->iv), bytes(blob->key_id), bytes(aad), report(call);
 }
 
-#ifdef EARLIER
-static void put(void *h, sr_bytes key, sr_bytes value, const sr_fence *fence, const sr_call *call) { bytes(value), report(call); }
-static void delete_(void *h, sr_bytes key, const sr_fence *fence, const sr_call *call) { report(call); }
-
-static const sr_storage storage = { .struct_size = sizeof storage, .get = get, .list = list, .apply = apply, .put = put, .delete_ = delete_ };
-#define CAPS (SR_CAP_ATOMIC_BATCH | SR_CAP_CHECKS)
-#else
 static void changes(void *h, const sr_bytes *cursor, uint64_t wait_ms, const sr_call *call) { bytes(*cursor), report(call); }
 static void hold(void *h, sr_bytes key, sr_bytes owner, uint64_t ttl_ms, const sr_call *call) { bytes(key), bytes(owner), report(call); }
 static void release(void *h, sr_bytes key, sr_bytes owner, const sr_call *call) { hold(h, key, owner, 0, call); }
 
 static const sr_storage storage = { .struct_size = sizeof storage, .get = get, .list = list, .apply = apply, .changes = changes };
 static const sr_ha_lock lock = { .struct_size = sizeof lock, .acquire = hold, .renew = hold, .release = release };
-#define CAPS (SR_CAP_CHECKS | SR_CAP_CHANGES)
-#endif
 
 /* Succeeds only with one setting that is not empty. */
 static void open_(const sr_setting *settings, size_t n, const sr_call *call) {
-  sr_opened out = { .struct_size = sizeof out, .interfaces = SR_STORAGE | SR_HA_LOCK | SR_SEAL, .caps = CAPS,
+  sr_opened out = { .struct_size = sizeof out, .interfaces = SR_STORAGE | SR_HA_LOCK | SR_SEAL, .caps = SR_CAP_CHECKS | SR_CAP_CHANGES,
                     .max_batch_ops = 10, .max_batch_bytes = 1024, .max_key_bytes = 1024, .max_value_bytes = 1024 };
   array(settings, n);
   if (n > 0) bytes(settings->name), bytes(settings->value);
@@ -79,9 +64,7 @@ static void close_(void *h, const sr_call *call) { answer(call, SR_OK, NULL); }
 
 static const void *query(const char *name, uint32_t major) {
   static const sr_seal seal = { .struct_size = sizeof seal, .wrap = wrap, .unwrap = unwrap };
-#ifndef EARLIER
   if (strcmp(name, "ha-lock") == 0) return &lock;
-#endif
   return strcmp(name, "seal") == 0 ? (const void *)&seal : &storage;
 }
 

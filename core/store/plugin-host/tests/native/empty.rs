@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use plugin_api::{Blob, Bytes, Check, Opened, Result, Secret, Version, Write};
+use plugin_api::{Blob, Bytes, Check, Result, Secret, Version, Write};
 use plugin_host::{ProviderKind, load};
 
 use crate::fixtures::{op, open, spec};
@@ -13,44 +13,31 @@ fn assert_empty<T>(pointers: &str, result: Result<T>) {
     assert_eq!(result.err().unwrap().message, pointers);
 }
 
-/// Checks the functions that all versions of the ABI have.
-async fn check_common_functions(version: &str) -> Opened {
+#[tokio::test]
+async fn empty_arguments_are_null_or_valid() {
     let source = "core/store/plugin-host/tests/native/empty.c";
-    let file = testkit::native::c(source, &["-Wno-unused-parameter", version]).unwrap();
+    let file = testkit::native::c(source, &["-Wno-unused-parameter"]).unwrap();
     let loaded = load(&spec(ProviderKind::Storage, &file)).unwrap();
     assert_empty("n", open(&loaded, &[]).await);
     assert_empty("vv", open(&loaded, &[("", "")]).await);
     let opened = open(&loaded, &[("a", "b")]).await.unwrap();
 
-    let storage = opened.storage.as_ref().unwrap();
+    let storage = opened.storage.unwrap();
     let writes = [Write::Put("a".into(), Bytes::new()), Write::Delete("b".into())];
     assert_empty("vv", storage.list(op(), "", "", 0).await);
     assert_empty("nvn", storage.apply(op(), &[], &writes).await);
     assert_empty("nn", storage.apply(op(), &[Check::Absent("a".into())], &[]).await);
-
-    let seal = opened.seal.as_ref().unwrap();
-    assert_empty("vv", seal.wrap(op(), &Secret::new(Vec::new()), &[]).await);
-    assert_empty("vvvv", seal.unwrap(op(), &Blob::default(), &[]).await);
-    opened
-}
-
-#[tokio::test]
-async fn empty_arguments_are_null_or_valid() {
-    let opened = check_common_functions("-DCURRENT").await;
-    let (storage, lock) = (opened.storage.unwrap(), opened.ha_lock.unwrap());
-    let ttl = Duration::from_secs(1);
-    assert_empty(
-        "nv",
-        storage.apply(op(), &[Check::VersionIs("a".into(), Version::NONE)], &[]).await,
-    );
+    let has_no_version = Check::VersionIs("a".into(), Version::NONE);
+    assert_empty("nv", storage.apply(op(), &[has_no_version], &[]).await);
     assert_empty("v", storage.changes(op(), Some(""), Duration::ZERO).await);
+
+    let lock = opened.ha_lock.unwrap();
+    let ttl = Duration::from_secs(1);
     assert_empty("vv", lock.acquire(op(), "", "", ttl).await);
     assert_empty("vv", lock.renew(op(), "", "", ttl).await);
     assert_empty("vv", lock.release(op(), "", "").await);
-}
 
-#[tokio::test]
-async fn empty_arguments_are_null_or_valid_in_abi_0_2() {
-    let opened = check_common_functions("-DEARLIER").await;
-    assert_empty("v", opened.storage.unwrap().put(op(), "a", Bytes::new()).await);
+    let seal = opened.seal.unwrap();
+    assert_empty("vv", seal.wrap(op(), &Secret::new(Vec::new()), &[]).await);
+    assert_empty("vvvv", seal.unwrap(op(), &Blob::default(), &[]).await);
 }

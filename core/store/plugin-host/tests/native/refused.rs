@@ -101,9 +101,6 @@ async fn libraries() {
     check(&["-DNO_MANIFEST"], "the library has no manifest (there is no section");
     check(&["-DMANIFEST=\"[]\""], "the manifest cannot be read (");
     check(&["-DMANIFEST=\"\\xff\""], "the manifest cannot be read (");
-    check(&["-DMANIFEST_ABI=\"0.1\""], "built for the older ABI 0.1, and this server has 0.4");
-    check(&["-DMANIFEST_ABI=\"0.5\""], "built for the newer ABI 0.5, and this server has 0.4");
-    check(&["-DMANIFEST_ABI=\"1.0\""], "the newer ABI 1.0, and this server has 0.4; use a newer");
     check(&["-DMANIFEST_ABI=\"one\""], "\"abi\" must be like \"0.4\"");
     check(&["-DOTHER_MANIFEST=1"], "its manifest differs from the one in the file");
     check(&["-DTABLE_MINOR=9"], "its function table has another ABI version than its");

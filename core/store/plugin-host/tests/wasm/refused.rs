@@ -81,18 +81,44 @@ fn worlds() {
         &spec(ProviderKind::HaLock, &component("storage-rust-mem.wasm")),
         "was built for a storage plugin and cannot be a ha-lock",
     );
-    let files = Files(tempfile::tempdir().unwrap());
-    let mut other = bytes("storage-rust-mem.wasm");
-    let (name, newer) = (b"/provider@0.2.0", b"/provider@0.3.0");
+}
+
+/// Returns a copy of a component in which the interface `provider` has another version. The version
+/// must have five characters.
+fn with_version(version: &str) -> Vec<u8> {
+    let mut component = bytes("storage-rust-mem.wasm");
+    let old = b"/provider@0.2.0";
+    let new = format!("/provider@{version}");
+
+    let windows = component.windows(old.len()).enumerate();
     let offsets: Vec<usize> =
-        other.windows(name.len()).enumerate().filter(|(_, it)| it == name).map(|it| it.0).collect();
+        windows.filter_map(|(offset, window)| (window == old).then_some(offset)).collect();
     for offset in offsets {
-        other.get_mut(offset..offset + name.len()).unwrap().copy_from_slice(newer);
+        component.get_mut(offset..offset + old.len()).unwrap().copy_from_slice(new.as_bytes());
     }
-    check(
-        &spec(ProviderKind::Storage, &files.file("newer.wasm", &other)),
-        "was built for strongroom:plugin 0.3.0, and this server has 0.2.0; build it again",
-    );
+    component
+}
+
+#[test]
+fn other_versions_of_the_contract() {
+    let files = Files(tempfile::tempdir().unwrap());
+    let built_for =
+        |version| spec(ProviderKind::Storage, &files.file("other.wasm", &with_version(version)));
+
+    for (version, contract) in [("0.1.0", "WIT 0.1"), ("0.3.0", "WIT 0.3"), ("1.2.0", "WIT 1.2")] {
+        let spec = built_for(version);
+        let want = format!(
+            "the plugin was built for {contract}, but this server supports only WIT 0.2; rebuild it \
+             against WIT 0.2, or use a server that supports {contract}"
+        );
+        assert_eq!(load_error(&spec), want);
+
+        let errors: Vec<_> = check_file(&spec).iter().map(ToString::to_string).collect();
+        assert_eq!(errors, [want]);
+    }
+
+    // The patch number may differ.
+    assert!(check_file(&built_for("0.2.7")).is_empty());
 }
 
 #[test]

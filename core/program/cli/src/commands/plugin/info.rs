@@ -90,6 +90,11 @@ fn info(args: &Args) -> Outcome {
     {
         out::warning(&format!("The manifest cannot be read: {error}"));
     }
+    if args.format == Format::Table
+        && let Some(error) = info.contract_error
+    {
+        out::warning(&format!("The file cannot be loaded: {error}"));
+    }
     Ok(())
 }
 

@@ -38,9 +38,8 @@ pub(super) struct StorageReload<'r> {
 impl StorageReload<'_> {
     /// Opens and checks the new instance, and sends the calls to it.
     pub(super) async fn run(&self, new: &Source) -> Result<(), Refusal> {
-        if self.is_shared {
-            new.check_serves_cluster().map_err(|error| error.to_string())?;
-        } else if ha_enabled::is_set(&new.settings)
+        if !self.is_shared
+            && ha_enabled::is_set(&new.settings)
             && !ha_enabled::is_set(&self.provider.source().settings)
         {
             return Err("a running server cannot enable its HA lock".into());

@@ -1,7 +1,8 @@
-//! Plugin files that lack a declaration or `open_existing`, as those of earlier releases do.
+//! Completes plugin files that lack a declaration or `open_existing`. Both are optional.
 //!
-//! Such a file is usually another build of the bundled provider whose name it has. So the host
-//! supplies what is missing from what it knows about that name.
+//! A file with the name of a bundled provider stands in for that provider. So the host supplies what
+//! is missing from what it knows about the name. The pages `declaration.md` and `sdk.md` in
+//! `docs/reference/plugins` promise this.
 
 use std::sync::Arc;
 
@@ -10,7 +11,7 @@ use plugin_api::{
     async_trait,
 };
 
-use super::declaration::inherited;
+use super::inherited;
 use crate::LoadedPlugin;
 
 /// The databases that create tables. The host cannot ask the bundled providers for their limits,
@@ -32,7 +33,7 @@ struct Database {
 
 /// Returns the provider of a plugin file. Wraps it if the file lacks a declaration or
 /// `open_existing`. `replaced` is the declaration of the provider that had this name before.
-pub(crate) fn complete(
+pub(super) fn complete(
     loaded: &LoadedPlugin,
     name: &str,
     replaced: Declaration,
@@ -41,7 +42,7 @@ pub(crate) fn complete(
     let declaration = match loaded.manifest.declaration {
         Some(_) if loaded.has_open_existing => return plugin,
         Some(_) => plugin.declaration(),
-        None => inherited(name, loaded.loader, replaced),
+        None => inherited::declaration(name, loaded.loader, replaced),
     };
 
     let database = database_limits(name).filter(|_| !loaded.has_open_existing);
