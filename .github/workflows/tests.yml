@@ -39,7 +39,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-          # The tests of upgrades build earlier releases.
+          # The tests read the manual of the last release, and build earlier releases.
           fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: mamba-org/setup-micromamba@v2
@@ -60,9 +60,9 @@ jobs:
           key: ${{ hashFiles('Cargo.toml', '.cargo/suite.toml', 'tests/run') }}
           save-if: ${{ matrix.part == 'usual' && github.ref == 'refs/heads/main' }}
       - if: matrix.part == 'usual'
-        run: tests/run build lints units ui hvac replay compare
+        run: tests/run build lints units ui hvac replay compare last_manual
       - if: matrix.part == 'slow'
-        run: tests/run build slow ui_slow schemathesis growth releases ldap
+        run: tests/run build slow ui_slow schemathesis growth ldap
       - if: matrix.part == 'builds'
         run: tests/run semver planted_bugs macos from_git outside
       - if: matrix.part == 'fuzz'

@@ -7,8 +7,8 @@ lifecycles                      the steps from issuing a credential to using it 
 pair, session, results          run calls on both servers, and read the state afterwards
 fields, certificates            compare two responses
 findings, allowed               a difference, and whether allowed.md lists it
-releases, examples, providers   further checks if the peer is an earlier release; see releases.md
-cli                             compares the shell examples of an earlier release
+vault_cli, commands             compare the CLI with Vault's
+manual                          runs the shell examples of the last release's manual
 ldap                            compares logins in generated histories of a directory
 shrink, run                     reduce a finding to a few calls, and print the report
 """

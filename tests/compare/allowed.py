@@ -1,4 +1,4 @@
-"""The list of allowed differences, which is a table in `allowed.md` or `releases.md`."""
+"""The list of allowed differences, which is a table in `allowed.md`."""
 
 import re
 from collections.abc import Sequence
@@ -38,8 +38,8 @@ def holds(condition: str, traits: list[str]) -> bool:
 
 
 class Allowed:
-    def __init__(self, page: str, heading: str = HEADING) -> None:
-        rows = (it for it in page.partition(heading)[2].splitlines() if it.startswith("| `"))
+    def __init__(self, page: str) -> None:
+        rows = (it for it in page.partition(HEADING)[2].splitlines() if it.startswith("| `"))
         self.lines = [parse(row) for row in rows]
         self.used: set[Line] = set()
         # Findings that a line without conditions has covered. Most occur in every read of an object.

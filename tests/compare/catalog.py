@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from . import hints
 from .connection import Json
-from .servers import RELEASE, Server
+from .servers import Server
 
 PARAMETER = re.compile(r":(\w+)")
 # Valid values by format or type, for fields without a hint.
@@ -151,7 +151,7 @@ def parameters(document: Json) -> dict[str, set[str]]:
 
 def load(peer: Server, ours: Server) -> list[Area]:
     """Mounts each type once, and returns the endpoints that the peer has, too."""
-    mounts = mount_types(peer if peer.name == RELEASE else ours)
+    mounts = mount_types(ours)
     known, own = parameters(openapi(peer, mounts)), openapi(ours, mounts)
     areas: dict[str, Area] = {}
     for endpoint, schema in operations(own):

@@ -9,7 +9,7 @@ from . import hints, policies
 from .calls import PLACEHOLDER, Call
 from .catalog import Area, mount_endpoint
 from .connection import Json, Response
-from .servers import RELEASE, Server
+from .servers import Server
 
 # The name of the policy, the entity and the token role of calls with a policy.
 CALLER = "caller"
@@ -135,8 +135,7 @@ class Side:
 
     def reset(self, area: Area) -> None:
         for method, path, body in hints.HINTS["resets"].get(area.name, []):
-            # An earlier release can lack the endpoint.
-            (self.server.request if self.server.name == RELEASE else self.server.require)(method, path, body)
+            self.server.require(method, path, body)
         if hints.is_in("with_new_tokens", area.name):
             self.replace_tokens()
 
@@ -157,13 +156,9 @@ def collections(area: Area) -> list[tuple[str, str]]:
 
 
 class Pair(NamedTuple):
-    # Vault, or an earlier release.
+    # Vault.
     peer: Side
     ours: Side
-
-    @property
-    def has_release(self) -> bool:
-        return self.peer.server.name == RELEASE
 
     @property
     def has_standby(self) -> bool:

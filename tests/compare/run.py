@@ -12,7 +12,7 @@ from .calls import Call
 from .catalog import Area, Endpoint
 from .connection import SetupError
 from .findings import Finding, Kind
-from .lifecycles import LIFECYCLES, Choices, Lifecycle, turns
+from .lifecycles import LIFECYCLES, Choices, turns
 from .pair import Pair
 from .sequences import Generator
 from .servers import Server
@@ -23,8 +23,6 @@ SEQUENCE_CALLS_MAX = 60
 # A write costs much more on the cluster, and each area gets at least one sequence there.
 CLUSTER_CALLS_MAX = 20
 LIFECYCLE_WEIGHT = 6
-# Most breaks between releases concern single parameters, and the logins of lifecycles are slow.
-RELEASE_LIFECYCLE_WEIGHT = 1
 # How much the sequences of a lifecycle deviate from its steps.
 NOISE = (0.1, 0.2, 0.4)
 PROBES_MAX = 40
@@ -34,23 +32,16 @@ def endpoints_of(areas: list[Area]) -> dict[str, Endpoint]:
     return {request: it for area in areas for request, it in area.endpoints.items()}
 
 
-def weight_of(area: Area, pair: Pair) -> float:
+def weight_of(area: Area) -> float:
     if area.parts:
-        return RELEASE_LIFECYCLE_WEIGHT if pair.has_release else LIFECYCLE_WEIGHT
+        return LIFECYCLE_WEIGHT
     return math.pow(sum(it.weight for it in area.endpoints.values()), 0.7)
 
 
 class Run:
-    def __init__(
-        self,
-        areas: list[Area],
-        only: str,
-        allowed: Allowed,
-        shrinks: bool,
-        lifecycles: Iterable[Lifecycle] = LIFECYCLES,
-    ) -> None:
+    def __init__(self, areas: list[Area], only: str, allowed: Allowed, shrinks: bool) -> None:
         self.endpoints = endpoints_of(areas)
-        self.lifecycles = {f"lifecycle/{it.__name__}": it for it in lifecycles}
+        self.lifecycles = {f"lifecycle/{it.__name__}": it for it in LIFECYCLES}
         for name, lifecycle in self.lifecycles.items():
             parts = [it for it in areas if it.name in LIFECYCLES[lifecycle]]
             areas = [*areas, Area(name, None, endpoints_of(parts), parts)]
@@ -68,9 +59,9 @@ class Run:
 
     def generate(self, pair: Pair, seed: int, requests: float) -> None:
         """Gives each area its share of the requests. The sequences of an area have consecutive seeds."""
-        goal, total = float(self.sent.total()), sum(weight_of(it, pair) for it in self.areas)
+        goal, total = float(self.sent.total()), sum(weight_of(it) for it in self.areas)
         for area in self.areas if requests else []:
-            goal += requests * weight_of(area, pair) / total
+            goal += requests * weight_of(area) / total
             if area.parts and not pair.has_standby:
                 self.try_endings(pair, area, seed)
             for own_seed in count(seed):

@@ -41,11 +41,7 @@ ENVIRONMENT = {
 class Refusal(http.server.BaseHTTPRequestHandler):
     """Stands for every outside service. It answers with a status that no client retries."""
 
-    # Set by each connection, whatever its protocol.
-    contacted = threading.Event()
-
     def handle(self) -> None:
-        self.contacted.set()
         with contextlib.suppress(ConnectionError):
             super().handle()
 

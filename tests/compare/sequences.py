@@ -70,8 +70,6 @@ class Generator:
 
     def opening(self) -> Iterator[Call]:
         for path, *bodies in self.random.choice(hints.HINTS["openings"].get(self.area.name, [[]])):
-            if self.session.pair.has_release and f"POST {path}" not in self.area.endpoints:
-                continue
             endpoint = self.area.endpoints[f"POST {path}"]
             values = self.body(endpoint, 0) | (bodies[0] if bodies else {})
             body = {name: it for name, it in values.items() if not name.startswith(":")}

@@ -13,7 +13,6 @@ from .sandbox import ENVIRONMENT, FOLDER
 
 ACTIVE_PORT, STANDBY_PORT, SINGLE_PORT = 8200, 8210, 8220
 VAULT_PORTS = count(8300, 10)
-RELEASE = "the release"
 
 
 @dataclass
@@ -33,10 +32,6 @@ class Server:
         if not response.ok:
             raise SetupError(f"{self.name} answers {method} {path} with {response.error}")
         return response
-
-    @property
-    def program(self) -> Path:
-        return Path(f"/proc/{self.processes[0].pid}/exe")
 
     def await_path(self, path: str) -> None:
         wait(f"{path} of {self.name}", lambda: self.request("GET", path).ok)
@@ -101,10 +96,6 @@ def start_vault(program: str) -> Server:
     return initialize("Vault", program, next(VAULT_PORTS), 'storage "inmem" {}')[0]
 
 
-def start_release(program: str) -> Server:
-    return initialize(RELEASE, program, next(VAULT_PORTS), 'storage "inmem" {}')[0]
-
-
 def start_single(program: str) -> Server:
     """Starts a node without Raft. In a debug build, its writes need a ninth of the cluster's processor time."""
     return initialize("Strongroom", program, SINGLE_PORT, 'storage "inmem" {}')[0]
@@ -123,22 +114,6 @@ def start_cluster(program: str) -> Server:
     joining.require("PUT", "sys/storage/raft/join", join)
     joining.require("PUT", "sys/unseal", {"key": key})
     joining.await_path("sys/mounts")
-    server.standby = standby
-    server.processes.append(process)
-    return server
-
-
-def start_on_etcd(name: str, program: str) -> Server:
-    """Starts an active node and a standby, which share a new prefix in the running etcd."""
-    port = next(VAULT_PORTS)
-    storage = f'storage "etcd" {{\n path = "/{port}/"\n ha_enabled = true\n}}'
-    server, key = initialize(name, program, port, storage)
-
-    process, standby = launch(program, next(VAULT_PORTS), storage)
-    second = Server(f"the standby of {name}", standby, standby, server.root_token, [process])
-    second.require("PUT", "sys/unseal", {"key": key})
-    second.await_path("sys/mounts")
-
     server.standby = standby
     server.processes.append(process)
     return server

@@ -82,11 +82,11 @@ class Session:
         return all(name in self.pair.peer.values for name in PLACEHOLDER.findall(str(call)))
 
     def run(self, call: Call) -> list[Finding]:
-        theirs = self.pair.peer.send(call if self.pair.has_release else for_vault(call))
+        theirs = self.pair.peer.send(for_vault(call))
         ours = self.pair.ours.send(call)
         self.calls.append(call)
         findings: list[Finding] = []
-        if ours.ok and not theirs.ok and not self.pair.has_release:
+        if ours.ok and not theirs.ok:
             theirs, findings = self.retry_simpler(for_vault(call), theirs)
         findings += self.judge(call, theirs, ours)
         if theirs.ok and ours.ok:

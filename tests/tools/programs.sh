@@ -3,8 +3,10 @@
 
 NEEDS_NODE="needs Node.js 20 and npm: put them into PATH, or install micromamba (https://mamba.readthedocs.io)"
 NEEDS_PYTHON="needs Python: sudo apt-get install --no-install-recommends python3 python3-venv"
-# The releases whose requests and scripts must keep working, oldest first. Each has a section in tests/compare/releases.md.
-RELEASES=(0404d27e 493be298 809f4b12 47d6f30b 1b0b551c ece26a9d)
+# The commit of release 0.6.0. Rolling upgrades start from it, and its manual and its Rust interfaces must keep working.
+LAST_RELEASE=9bd2f78a
+# The commits of releases 0.2.0 to 0.5.0. They write the data for upgrades with all nodes stopped.
+OLDER_RELEASES=(493be298 809f4b12 47d6f30b 1b0b551c)
 
 # Ends the run before it changes anything, with a list of all that no run can do without.
 check_machine() {
@@ -307,7 +309,6 @@ slow_programs() {
   has vault-plugin-auth-jwt || go_plugin vault-plugin-auth-jwt
   etcd_from_source
   delivery_tools
-  release 7ac64174
   release_programs
 }
 
@@ -417,24 +418,23 @@ delivery_tools() {
 
 release_programs() {
   local commit
-  # The feature `import` includes all secrets engines and auth methods. The others are for the examples.
-  for commit in "${RELEASES[@]}"; do release "$commit" import,awskms,azurekeyvault,gcpckms,transit,kubernetes; done
+  for commit in "${OLDER_RELEASES[@]}" "$LAST_RELEASE"; do release "$commit"; done
   rm -rf "$TARGET/releases"
 }
 
-# Builds the server of an earlier release, for the tests of upgrades. $2 names further features.
+# Builds the server of an earlier release, for the tests of upgrades.
 release() {
   local program="$TOOLS/strongroom-$1" folder shared
-  [[ ! -x $program || $(cat "$program.features" 2>/dev/null) != "${2:-}" ]] || return 0
+  [ ! -x "$program" ] || return 0
   git cat-file -e "$1" 2>/dev/null || { stand_in "$program" "needs the commit $1: git fetch --unshallow" && return; }
   folder=$(mktemp -d)
   shared=$(realpath -m "$TARGET/releases")
   # With the times of the commit, cargo would take the crates of the release that it has built last for fresh.
   git archive "$1" | tar -x --touch -C "$folder"
-  # Each login with a password runs the crate blowfish.
+  # Each login with a password runs the crate blowfish. The feature `import` includes the secrets engines, the auth
+  # methods and the storage backends that the tests use.
   (cd "$folder" && CARGO_TARGET_DIR="$shared" cargo build --quiet --locked --profile trial \
-    --config profile.trial.package.blowfish.opt-level=2 --no-default-features --features "raft,etcd,postgresql${2:+,$2}")
+    --config profile.trial.package.blowfish.opt-level=2 --no-default-features --features import)
   cp "$shared/trial/strongroom" "$program"
-  echo "${2:-}" >"$program.features"
   rm -rf "$folder"
 }

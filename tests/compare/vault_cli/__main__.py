@@ -10,11 +10,10 @@ from pathlib import Path
 
 from .. import sandbox, servers
 from ..__main__ import program
-from ..cli import output
-from ..cli.exceptions import Exceptions
-from ..cli.manual import Command
+from ..commands import Command
 from ..connection import SetupError
-from . import flags, script
+from . import flags, output, script
+from .exceptions import Exceptions
 
 PAGE = Path(__file__).parents[1] / "vault-cli.md"
 VAULT_VERSION = "2.0.1"

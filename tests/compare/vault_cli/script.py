@@ -6,8 +6,7 @@ import subprocess
 from pathlib import Path
 
 from .. import servers
-from ..cli.manual import Command
-from ..cli.shell import Result
+from ..commands import Command, Result
 from ..connection import TIMEOUT_SECONDS
 from ..sandbox import ENVIRONMENT, FOLDER
 

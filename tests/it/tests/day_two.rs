@@ -97,7 +97,7 @@ const LONG_STEPS: [Step; 6] = [
 ];
 /// The steps that need a file system of their own.
 const STEPS_WITH_MOUNTS: [&str; 2] = ["full-disk", "power"];
-/// The steps that run before the upgrade. The earlier release fails in most of the others.
+/// The steps that run before the upgrade. The last release is built without plugins and most seals.
 const STEPS_BEFORE_UPGRADE: [&str; 4] = ["rekey", "rotate", "switch", "kill"];
 /// The form of the transit seals, by the remainder of the seed.
 const FORMS: [Form; 3] = [Form::Bundled, Form::Native, Form::Wasm];

@@ -61,18 +61,21 @@ pub(crate) fn binary() -> PathBuf {
     path
 }
 
-/// Returns the program of an earlier release, which `STRONGROOM_OLD_BIN` names.
-pub(crate) fn earlier_binary() -> PathBuf {
+/// Returns the program of the last release, which `STRONGROOM_OLD_BIN` names.
+pub(crate) fn last_release() -> PathBuf {
     let path = std::env::var_os("STRONGROOM_OLD_BIN");
-    path.expect("set STRONGROOM_OLD_BIN to the program of an earlier release").into()
+    path.expect("set STRONGROOM_OLD_BIN to the program of the last release").into()
 }
 
-/// Commit of release 0.3.0, whose leases and election timeouts do not follow the round trip.
-pub(crate) const FIXED_TIMEOUTS: &str = "809f4b12";
+// The commits of the older releases that `tests/run release_programs` builds.
+pub(crate) const RELEASE_0_2_0: &str = "493be298";
+pub(crate) const RELEASE_0_3_0: &str = "809f4b12";
+pub(crate) const RELEASE_0_4_0: &str = "47d6f30b";
+pub(crate) const RELEASE_0_5_0: &str = "1b0b551c";
 
 /// Returns the program `strongroom-COMMIT` in the directory of `STRONGROOM_OLD_BIN`.
 pub(crate) fn release(commit: &str) -> PathBuf {
-    earlier_binary().with_file_name(format!("strongroom-{commit}"))
+    last_release().with_file_name(format!("strongroom-{commit}"))
 }
 
 impl TestServer {

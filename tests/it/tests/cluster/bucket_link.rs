@@ -2,7 +2,6 @@
 
 use std::{
     io,
-    path::PathBuf,
     sync::{Arc, Mutex},
     time::Duration,
 };
@@ -18,6 +17,7 @@ use super::{
     combinations::bucket_stanza,
     nodes::{Cluster, start_server},
 };
+use crate::support::binary;
 
 /// The kind of a request, as clouds price it.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -39,20 +39,17 @@ struct LinkState {
     write_delay: Duration,
 }
 
-/// Starts a node of each program, with `more` in its configuration. The first node is active.
-pub(super) async fn start_cluster(
-    programs: &[PathBuf],
-    more: &str,
-) -> (Service, Cluster, Vec<BucketLink>) {
+/// Starts `nodes` nodes, with `more` in their configuration. The first node is active.
+pub(super) async fn start_cluster(nodes: usize, more: &str) -> (Service, Cluster, Vec<BucketLink>) {
     let service = Service::start(Cloud::Gcs);
     let stanza = bucket_stanza("storage", Cloud::Gcs, &service);
 
     let mut servers = Vec::new();
     let mut links = Vec::new();
-    for program in programs {
+    for _ in 0..nodes {
         let link = BucketLink::default();
         let stanza = stanza.replace(&service.address(), &link.relay_to(service.address()).await);
-        servers.push(start_server(&format!("{stanza}{more}"), program.clone(), None).await);
+        servers.push(start_server(&format!("{stanza}{more}"), binary(), None).await);
         links.push(link);
     }
 

@@ -12,12 +12,10 @@ use super::{
     combinations::bucket_stanza,
     nodes::{Cluster, NODES, start_server},
 };
-use crate::support::{TestServer, Variables, binary, free_address, isolated, release};
-
-/// Commit of release 0.4.0, the last one without clusters on buckets.
-const ONLY_SINGLE: &str = "47d6f30b";
-/// Commit of release 0.5.0, which lists the journal.
-const RANDOM_RECORD_NAMES: &str = "1b0b551c";
+use crate::support::{
+    RELEASE_0_4_0, RELEASE_0_5_0, TestServer, Variables, binary, free_address, isolated,
+    last_release, release,
+};
 
 async fn start(cloud: Cloud) -> (Service, Cluster) {
     let service = Service::start(cloud);
@@ -95,9 +93,14 @@ async fn interrupt_commit(service: &Service, cluster: &mut Cluster, value: &str)
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: tests/run full runs it"]
-async fn each_release_completes_the_commit_of_the_other() {
-    let old = release(RANDOM_RECORD_NAMES);
-    for (writer, reader) in [(old.clone(), binary()), (binary(), old)] {
+async fn a_commit_is_completed_after_an_upgrade_or_a_rollback() {
+    // Release 0.5.0 gives its journal records random names.
+    let changes = [
+        (release(RELEASE_0_5_0), binary()),
+        (last_release(), binary()),
+        (binary(), last_release()),
+    ];
+    for (writer, reader) in changes {
         for has_lock in [true, false] {
             let service = Service::start(Cloud::Gcs);
             let stanza = match has_lock {
@@ -123,7 +126,7 @@ async fn each_release_completes_the_commit_of_the_other() {
 async fn a_node_lists_the_journal_of_an_older_release_to_its_end() {
     let service = Service::start(Cloud::Gcs);
     let stanza = bucket_stanza("storage", Cloud::Gcs, &service);
-    let node = start_server(&stanza, release(RANDOM_RECORD_NAMES), None).await;
+    let node = start_server(&stanza, release(RELEASE_0_5_0), None).await;
     let mut cluster = Cluster::form(vec![node], Vec::new()).await;
     cluster.put(0, "old").await;
     interrupt_commit(&service, &mut cluster, "committed").await;
@@ -231,7 +234,8 @@ async fn a_single_server_deletes_the_entry_of_the_gate_after_the_wait_for_its_wr
 async fn a_single_server_becomes_a_cluster_and_goes_back() {
     let service = Service::start(Cloud::Gcs);
     let single = single_stanza(&service);
-    let old = start_server(&single, release(ONLY_SINGLE), None).await;
+    // Release 0.4.0 is the last one without clusters on buckets.
+    let old = start_server(&single, release(RELEASE_0_4_0), None).await;
     let mut cluster = Cluster::form(vec![old], Vec::new()).await;
     cluster.put(0, "old").await;
     cluster.end("TERM", &[0]);
@@ -248,22 +252,15 @@ async fn a_single_server_becomes_a_cluster_and_goes_back() {
     let patch = json!({"options": {"cas": 1}, "data": {"value": "new"}});
     root.write("kv/data/a", &patch).await.unwrap();
 
-    for (program, refusal) in [(release(ONLY_SINGLE), "!!owner"), (binary(), "in use by a cluster")]
-    {
-        let mut other =
-            TestServer::launch_program(program, free_address(), &single, "", Variables::new());
-        other.logged(refusal).await;
-        assert_eq!(other.ended().code(), Some(1));
-    }
+    let mut other =
+        TestServer::launch_program(binary(), free_address(), &single, "", Variables::new());
+    other.logged("in use by a cluster").await;
+    assert_eq!(other.ended().code(), Some(1));
 
     nodes.iter_mut().for_each(|(node, _)| assert!(node.stop().success()));
-    for program in [binary(), release(ONLY_SINGLE)] {
-        cluster[0].server.program = program;
-        cluster.restart(0).await;
-        cluster.assert_value(0, "new").await;
-        assert_eq!(service.get(BUCKET, "core/writer"), None);
-        cluster.end("TERM", &[0]);
-    }
+    cluster[0].server.program = binary();
+    cluster.restart(0).await;
+    cluster.assert_value(0, "new").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

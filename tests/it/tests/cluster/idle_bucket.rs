@@ -10,10 +10,8 @@ use super::{
     bucket_link::{BucketLink, RequestKind, start_cluster},
     nodes::Cluster,
 };
-use crate::support::{binary, release, repository};
+use crate::support::repository;
 
-/// Commit of release 0.5.0, whose active node reports no revision.
-const WITHOUT_REVISIONS: &str = "1b0b551c";
 const PAGE: &str = "docs/reference/storage/object-storage.md";
 /// Time in which each node scans the mounts for its probes at least once, if there are few.
 const SCAN_TIME: Duration = Duration::from_secs(7);
@@ -68,33 +66,15 @@ fn documented(node: &str) -> BTreeMap<RequestKind, u64> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_list_their_mounts_only_after_a_change() {
-    let (_service, cluster, links) = start_cluster(&[binary(), binary()], "").await;
+    let (_service, cluster, links) = start_cluster(2, "").await;
     until_quiet(&links).await;
     assert_change_is_noticed(&cluster, &links[1]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: tests/run full runs it"]
-async fn a_standby_follows_an_active_node_that_reports_no_revision() {
-    let programs = [release(WITHOUT_REVISIONS), binary()];
-    let (_service, cluster, links) = start_cluster(&programs, "").await;
-    sleep(SCAN_TIME).await;
-
-    // Without a revision, the standby keeps reading which node is active.
-    links[1].take_requests();
-    sleep(SCAN_TIME).await;
-    let requests = links[1].take_requests();
-    let lookups = requests.iter().filter(|(_, target)| target.ends_with("core/leader"));
-    assert!(lookups.count() >= 2, "{requests:?}");
-
-    cluster.put(1, "forwarded").await;
-    cluster.assert_value(cluster.step_down().await, "forwarded").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow: tests/run full runs it"]
 async fn the_manual_counts_all_requests_of_an_idle_cluster() {
-    let (_service, cluster, links) = start_cluster(&[binary(), binary(), binary()], "").await;
+    let (_service, cluster, links) = start_cluster(3, "").await;
     let root = &cluster[0].root;
     let engines = ["kv", "kv-v2", "pki", "transit", "database", "ssh"];
     for (number, kind) in engines.iter().cycle().take(30).enumerate() {

@@ -1,6 +1,6 @@
 //! Tests that clients of all nodes see one consistent state, whatever fails.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use client::ApiRequest;
 use serde_json::json;
@@ -16,11 +16,7 @@ use super::{
     store::{Store, StoreKind},
     workload::Workload,
 };
-use crate::{
-    dynamodb::Dynamodb,
-    large::fill,
-    support::{FIXED_TIMEOUTS, binary, release},
-};
+use crate::{dynamodb::Dynamodb, large::fill};
 
 /// Time for which faults are caused, unless `STRONGROOM_CLUSTER_SECONDS` is set.
 const DURATION: Duration = Duration::from_secs(30);
@@ -35,19 +31,19 @@ async fn clients_on_etcd_see_one_state_during_faults() {
         Fault::Kill,
         Fault::Delayed(&Fault::Pause),
     ];
-    check(Cluster::start_with_delay(StoreKind::Etcd, binary()).await, &faults).await;
+    check(Cluster::start_with_delay(StoreKind::Etcd).await, &faults).await;
 }
 
 #[tokio::test]
 #[ignore = "slow: tests/run full runs it"]
 async fn clients_on_etcd_see_one_state_with_changing_delays() {
-    check(Cluster::start_with_delay(StoreKind::Etcd, binary()).await, &DELAYED_FAULTS).await;
+    check(Cluster::start_with_delay(StoreKind::Etcd).await, &DELAYED_FAULTS).await;
 }
 
 #[tokio::test]
 #[ignore = "slow: tests/run full runs it"]
 async fn clients_on_postgresql_see_one_state_with_changing_delays() {
-    check(Cluster::start_with_delay(StoreKind::Postgresql, binary()).await, &DELAYED_FAULTS).await;
+    check(Cluster::start_with_delay(StoreKind::Postgresql).await, &DELAYED_FAULTS).await;
 }
 
 #[tokio::test]
@@ -104,7 +100,7 @@ async fn clients_on_dynamodb_see_one_state_during_faults() {
 async fn clients_on_s3_see_one_state_during_pauses_and_partitions() {
     let service = Service::start(Cloud::S3);
     let stanza = bucket_stanza("storage", Cloud::S3, &service);
-    let mut cluster = Cluster::start_behind_proxies(&stanza, &service.address(), binary()).await;
+    let mut cluster = Cluster::start_behind_proxies(&stanza, &service.address()).await;
     let faults =
         [Fault::StepDown, Fault::Pause, Fault::CutFromStore, Fault::Disconnect, Fault::Kill];
 
@@ -137,7 +133,7 @@ async fn clients_on_raft_see_one_state_during_faults() {
         Fault::IsolateActive => Fault::Delayed(&Fault::IsolateActive),
         other => other,
     });
-    check(Cluster::start_raft_with_delay(binary()).await, &faults).await;
+    check(Cluster::start_raft_with_delay().await, &faults).await;
 }
 
 #[tokio::test]
@@ -167,28 +163,7 @@ async fn clients_on_raft_see_one_state_with_delayed_links() {
 #[tokio::test]
 #[ignore = "slow: tests/run full runs it"]
 async fn clients_on_raft_see_one_state_with_changing_delays() {
-    check(Cluster::start_raft_with_delay(binary()).await, &DELAYED_RAFT_FAULTS).await;
-}
-
-#[tokio::test]
-#[ignore = "slow: tests/run full runs it"]
-async fn clients_on_raft_see_one_state_with_mixed_releases() {
-    let cluster = Cluster::start_raft_with_delay(release(FIXED_TIMEOUTS)).await;
-    check_upgrade(cluster, Fault::Delayed(&Fault::IsolateActive)).await;
-}
-
-#[tokio::test]
-#[ignore = "slow: tests/run full runs it"]
-async fn clients_on_etcd_see_one_state_with_mixed_releases() {
-    let cluster = Cluster::start_with_delay(StoreKind::Etcd, release(FIXED_TIMEOUTS)).await;
-    check_upgrade(cluster, Fault::Delayed(&Fault::IsolateFromStore)).await;
-}
-
-#[tokio::test]
-#[ignore = "slow: tests/run full runs it"]
-async fn clients_on_postgresql_see_one_state_with_mixed_releases() {
-    let cluster = Cluster::start_with_delay(StoreKind::Postgresql, release(FIXED_TIMEOUTS)).await;
-    check_upgrade(cluster, Fault::Delayed(&Fault::IsolateFromStore)).await;
+    check(Cluster::start_raft_with_delay().await, &DELAYED_RAFT_FAULTS).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -220,35 +195,6 @@ async fn check_large_lists(count: usize) {
         workload.survive(&format!("the list of {path}")).await;
     }
     assert_eq!(cluster.activations(), activations, "{}", cluster[active].server.log_tail());
-    workload.finish().await;
-}
-
-/// Upgrades all nodes but the last, one by one. After each upgrade, `partition` and a pause hit an
-/// active node of each release. Checks that clients see a linearizable history.
-async fn check_upgrade(mut cluster: Cluster, partition: Fault) {
-    let mut workload = Workload::start(&cluster).await;
-    let revocations = Revocations::start(&cluster);
-    for upgraded in 0..NODES - 1 {
-        cluster.kill(upgraded);
-        cluster[upgraded].server.program = binary();
-        cluster.restart(upgraded).await;
-        workload.survive(&format!("the upgrade of node {upgraded}")).await;
-
-        for fault in [partition, Fault::Delayed(&Fault::Pause)] {
-            for same_release in [0..=upgraded, upgraded + 1..=NODES - 1] {
-                let start = Instant::now();
-                while !same_release.contains(&cluster.active().await) {
-                    Fault::StepDown.cause(&mut cluster).await;
-                    cluster.pause(start, &format!("no node of {same_release:?} leads")).await;
-                }
-
-                fault.cause(&mut cluster).await;
-                workload.survive(&format!("{fault:?} of a node in {same_release:?}")).await;
-            }
-        }
-    }
-
-    revocations.finish().await;
     workload.finish().await;
 }
 

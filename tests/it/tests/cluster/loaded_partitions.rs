@@ -9,7 +9,7 @@ use super::{
     raft_plugin,
     store::{Store, StoreKind},
 };
-use crate::{plugin::projects::plugin_stanza, support::binary};
+use crate::plugin::projects::plugin_stanza;
 
 /// Only a few partitions end with a grant so short that the C ABI rounds it down to zero.
 const PARTITIONS: usize = 100;
@@ -31,7 +31,6 @@ async fn clients_on_loaded_etcd_see_one_state() {
     // The nodes would otherwise learn the direct address from etcd.
     let storage = etcd.stanza("storage").replace('}', " sync = false\n}");
 
-    let cluster =
-        Cluster::start_behind_proxies(&(plugin + &storage), &etcd.address(), binary()).await;
+    let cluster = Cluster::start_behind_proxies(&(plugin + &storage), &etcd.address()).await;
     linearizability::check(cluster, &[Fault::IsolateFromStore; PARTITIONS]).await;
 }

@@ -102,9 +102,9 @@ impl Cluster {
         Self::form(servers, stores).await
     }
 
-    /// Starts a storage server and three nodes of this program with a short lock, on a network
-    /// whose delay the test can change.
-    pub(crate) async fn start_with_delay(kind: StoreKind, program: PathBuf) -> Self {
+    /// Starts a storage server and three nodes with a short lock, on a network whose delay the test
+    /// can change.
+    pub(crate) async fn start_with_delay(kind: StoreKind) -> Self {
         let store = Store::start(kind).await;
         let mut stanza = store.stanza("storage");
         if kind == StoreKind::Etcd {
@@ -112,16 +112,12 @@ impl Cluster {
             stanza = stanza.replace('}', " sync = false\n}");
         }
 
-        let cluster = Self::start_behind_proxies(&stanza, &store.address(), program).await;
+        let cluster = Self::start_behind_proxies(&stanza, &store.address()).await;
         Self { stores: vec![store], ..cluster }
     }
 
     /// Works like [`start_with_delay`](Self::start_with_delay) for a running service at `address`.
-    pub(crate) async fn start_behind_proxies(
-        stanza: &str,
-        address: &str,
-        program: PathBuf,
-    ) -> Self {
+    pub(crate) async fn start_behind_proxies(stanza: &str, address: &str) -> Self {
         let delay = Some(Delay::default());
         let mut servers = Vec::new();
         let mut store_links = Vec::new();
@@ -129,7 +125,7 @@ impl Cluster {
             let link = delay::proxy(address, delay.as_ref()).await;
             let storage = stanza.replace(address, &link.address());
             let stanzas = format!("{storage}ha_lock_ttl = {ttl}\n");
-            servers.push(start_server(&stanzas, program.clone(), delay.as_ref()).await);
+            servers.push(start_server(&stanzas, binary(), delay.as_ref()).await);
             store_links.push(link);
         }
 

@@ -4,7 +4,6 @@ use std::{
     collections::BTreeMap,
     fs,
     net::{IpAddr, Ipv4Addr},
-    path::PathBuf,
     process::Command,
     sync::OnceLock,
     time::{Duration, Instant},
@@ -33,8 +32,6 @@ pub(crate) struct RaftSettings<'a> {
     pub(crate) multipliers: &'a [u32],
     /// Delay of the links between the nodes.
     pub(crate) delay: Option<Delay>,
-    /// Program with which the nodes start.
-    pub(crate) program: PathBuf,
 }
 
 impl RaftSettings<'_> {
@@ -48,7 +45,6 @@ impl RaftSettings<'_> {
             stanzas: "",
             multipliers: &[],
             delay: None,
-            program: binary(),
         }
     }
 
@@ -73,8 +69,7 @@ impl RaftSettings<'_> {
         );
         let listener = format!(" cluster_address = \"{cluster_address}\"\n");
         let address = self.addresses[number].clone();
-        let program = self.program.clone();
-        (TestServer::launch_program(program, address, &text, &listener, variables(number)), link)
+        (TestServer::launch_program(binary(), address, &text, &listener, variables(number)), link)
     }
 }
 
@@ -84,10 +79,10 @@ impl Cluster {
         Self::start_raft_with(&RaftSettings::new(nodes)).await
     }
 
-    /// Starts three Raft nodes of this program, on a network whose delay the test can change.
-    pub(crate) async fn start_raft_with_delay(program: PathBuf) -> Self {
+    /// Starts three Raft nodes on a network whose delay the test can change.
+    pub(crate) async fn start_raft_with_delay() -> Self {
         let delay = Some(Delay::default());
-        Self::start_raft_with(&RaftSettings { delay, program, ..RaftSettings::new(NODES) }).await
+        Self::start_raft_with(&RaftSettings { delay, ..RaftSettings::new(NODES) }).await
     }
 
     /// Starts a Raft cluster with these settings. Returns when all of its nodes vote.

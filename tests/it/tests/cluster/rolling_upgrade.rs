@@ -1,4 +1,6 @@
-//! Upgrades clusters on a shared storage from 0.5.0, whose nodes cannot prove their storage or lock.
+//! Upgrades clusters from the last release, node by node. `formats::upgrade` covers Raft and etcd.
+
+use std::path::Path;
 
 use testkit::objects::{Cloud, Service};
 
@@ -8,15 +10,13 @@ use super::{
     rolling::etcd_data,
     store::{Store, StoreKind},
 };
-use crate::support::{binary, release};
+use crate::support::{binary, last_release};
 
-/// Commit of release 0.5.0.
-const WITHOUT_PROOFS: &str = "1b0b551c";
-
-async fn start(stanzas: impl Fn(usize) -> String) -> Cluster {
+/// Starts a cluster of `program`. `stanzas` returns the configuration of a node by its number.
+pub(super) async fn start(program: &Path, stanzas: impl Fn(usize) -> String) -> Cluster {
     let mut servers = Vec::new();
     for number in 0..NODES {
-        servers.push(start_server(&stanzas(number), release(WITHOUT_PROOFS), None).await);
+        servers.push(start_server(&stanzas(number), program.to_owned(), None).await);
     }
     Cluster::form(servers, Vec::new()).await
 }
@@ -64,21 +64,28 @@ async fn upgrade(mut cluster: Cluster) {
 #[ignore = "slow: tests/run full runs it"]
 async fn on_a_bucket() {
     let service = Service::start(Cloud::S3);
-    upgrade(start(|_| bucket_stanza("storage", Cloud::S3, &service)).await).await;
+    upgrade(start(&last_release(), |_| bucket_stanza("storage", Cloud::S3, &service)).await).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: tests/run full runs it"]
-async fn on_etcd() {
+async fn with_each_lock_key_of_consul() {
+    let consul = Store::start(StoreKind::Consul).await;
+    upgrade(start(&last_release(), |_| consul.stanza("storage")).await).await;
+
+    // Without data in Consul, no marker selects the newer lock key.
+    let consul = Store::start(StoreKind::Consul).await;
     let etcd = Store::start(StoreKind::Etcd).await;
-    upgrade(start(|_| etcd.stanza("storage")).await).await;
+    let stanzas = etcd_data(&etcd, "/data/") + &consul.stanza("ha_storage");
+    upgrade(start(&last_release(), |_| stanzas.clone()).await).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: tests/run full runs it"]
 async fn with_a_raft_lock() {
     let etcd = Store::start(StoreKind::Etcd).await;
-    let cluster = start(|number| etcd_data(&etcd, "/data/") + &raft_lock(number)).await;
+    let cluster =
+        start(&last_release(), |number| etcd_data(&etcd, "/data/") + &raft_lock(number)).await;
     cluster.join_lock().await;
     upgrade(cluster).await;
 }

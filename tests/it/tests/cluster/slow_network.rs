@@ -6,11 +6,10 @@ use futures_util::future::join_all;
 use serde_json::json;
 
 use super::nodes::{Cluster, NODES};
-use crate::support::binary;
 
 #[tokio::test]
 async fn raft_serves_every_request_when_the_round_trip_jumps() {
-    let cluster = Cluster::start_raft_with_delay(binary()).await;
+    let cluster = Cluster::start_raft_with_delay().await;
     cluster.wait_until_serving().await;
 
     for millis in [350, 1000] {

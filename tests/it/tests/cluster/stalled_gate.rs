@@ -10,10 +10,7 @@ use super::{
     bucket_link::start_cluster,
     nodes::{Cluster, Health},
 };
-use crate::support::{binary, release};
 
-/// Commit of release 0.5.0, which does not react to a stalled gate.
-const IGNORES_STALLS: &str = "1b0b551c";
 /// Too long for a read of the gate's entry.
 const SLOW_READ: Duration = Duration::from_millis(2200);
 /// Longer than the gate's window, so that each write ends in doubt.
@@ -33,7 +30,7 @@ async fn until_reported(cluster: &Cluster) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_active_node_with_a_slow_link_makes_way() {
-    let (_service, cluster, links) = start_cluster(&[binary(), binary()], LONG_LOCK).await;
+    let (_service, cluster, links) = start_cluster(2, LONG_LOCK).await;
     links[0].delay(SLOW_READ, SLOW_READ);
 
     until_reported(&cluster).await;
@@ -44,7 +41,7 @@ async fn an_active_node_with_a_slow_link_makes_way() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: tests/run full runs it"]
 async fn one_write_in_doubt_is_normal_and_a_series_is_not() {
-    let (_service, cluster, links) = start_cluster(&[binary(), binary()], LONG_LOCK).await;
+    let (_service, cluster, links) = start_cluster(2, LONG_LOCK).await;
     let value = json!({"data": {"value": "slow"}});
     let write = async || drop(cluster[0].root.write("kv/data/a", &value).await);
 
@@ -72,8 +69,7 @@ async fn one_write_in_doubt_is_normal_and_a_series_is_not() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: tests/run full runs it"]
 async fn a_shared_slow_link_causes_no_failover_and_keeps_cached_reads() {
-    let programs = [binary(), binary(), release(IGNORES_STALLS)];
-    let (_service, cluster, links) = start_cluster(&programs, LONG_LOCK).await;
+    let (_service, cluster, links) = start_cluster(3, LONG_LOCK).await;
     cluster.put(0, "cached").await;
     cluster.assert_value(0, "cached").await;
 

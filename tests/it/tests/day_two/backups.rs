@@ -41,9 +41,7 @@ impl Backup {
             site.run(&["operator", "snapshot", "save", &file]);
         }
         site.run(&["operator", "snapshot", "inspect", &file]);
-        if node.is_recent {
-            site.verify_snapshot(&file).unwrap();
-        }
+        site.verify_snapshot(&file).unwrap();
         backup
     }
 
@@ -67,8 +65,7 @@ impl Drill {
         let site = &self.sites[self.primary];
         let kept = self.backups[self.primary].take().filter(|backup| backup.seal == site.seal);
         let backup = kept.unwrap_or_else(|| Backup::save(site, false));
-        let is_total_loss =
-            self.random.percent(35) && self.primary == WEST && site.nodes[0].is_recent;
+        let is_total_loss = self.random.percent(35) && self.primary == WEST;
         let (name, age) = (site.name, backup.begun.elapsed());
         println!("  on {name}, from {age:.0?} ago, onto new machines: {is_total_loss}");
         site.run(&["write", "probe/after-backup", "is=lost"]);

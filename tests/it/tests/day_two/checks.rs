@@ -62,11 +62,11 @@ impl Drill {
         self.check_answers();
     }
 
-    /// Checks the neighbor of `east`. It starts after the upgrade, as earlier releases would harm it.
+    /// Checks the neighbor of `east`, and starts it if there is none.
     pub(super) fn check_neighbor(&mut self) {
         let east = &mut self.sites[EAST];
         east.check_neighbor();
-        if east.neighbor.is_none() && !east.needs_upgrade() {
+        if east.neighbor.is_none() {
             east.neighbor = Some(Neighbor::in_directory(&east.nodes[0].data()));
         }
     }
@@ -158,10 +158,7 @@ impl Site {
     /// Ends the undo window of a restore, as an operator does who has checked the data.
     fn end_undo_window(&self) -> Result<(), String> {
         let index = self.find_active()?;
-        // During an upgrade, the active node may still run the program that was installed before.
-        let is_recent = self.nodes[index].is_recent && !self.is_mixed;
-
-        if is_recent && self.get("sys/hold")?["undo_window_end"].is_string() {
+        if self.get("sys/hold")?["undo_window_end"].is_string() {
             self.attempt_on(index, &["operator", "hold", "end-undo-window"])?;
         }
         Ok(())
@@ -216,7 +213,7 @@ impl Site {
         let address = format!("https://{}", self.nodes[0].machine.address);
         let listed = report["nodes"].as_array().into_iter().flatten();
         let count = listed.filter(|it| it["api_address"] == address).count();
-        assert!(count < 2 || self.needs_upgrade(), "a node is its own standby: {report}");
+        assert!(count < 2, "a node is its own standby: {report}");
         let conditions = conditions(&report);
         let is_harmless = |it: &Value| {
             EXPECTED.iter().any(|code| it["code"] == *code)
@@ -261,7 +258,7 @@ impl Site {
     }
 }
 
-/// Returns the conditions of a cluster and of its nodes. The earlier release has none.
+/// Returns the conditions of a cluster and of its nodes.
 pub(super) fn conditions(report: &Value) -> Vec<Value> {
     let owners = report["nodes"].as_array().into_iter().flatten().chain([report]);
     owners.filter_map(|it| it["conditions"].as_array()).flatten().cloned().collect()

@@ -21,7 +21,7 @@ const PLUGIN_MOUNT: &str = "external/";
 /// The path of an audit device that writes to the `audit_directory`.
 const AUDIT_DEVICE: &str = "second/";
 const LIFETIME: &str = "default_lease_ttl = \"6h\"\n";
-/// The last two are missing on machines that the earlier release has set up.
+/// A machine that the last release has set up may lack some of these.
 const FLAGS: [&str; 3] = [
     "unsafe_allow_api_audit_creation = true\n",
     "disable_server_identity_in_namespaces = true\n",
@@ -75,7 +75,7 @@ impl Loss {
 
 impl Drill {
     /// Gives new machines all that a node can lose, as configuration management does. The first call
-    /// after the upgrade also mounts the plugin, which the earlier release cannot run.
+    /// after the upgrade also mounts the plugin, which the tests' build of the last release cannot run.
     pub(super) fn provision(&mut self) {
         let is_done = self.sites.iter().all(|site| site.new_machines().is_empty());
         if !self.is_long || self.is_upgrading() || is_done {

@@ -40,8 +40,6 @@ impl Drill {
     fn victims(&mut self, site: usize) -> Vec<usize> {
         let (first, nodes) = (self.any_node(site), self.sites[site].nodes.len());
         let count = nodes.min(*self.random.choose(&[1, 1, 2, 3]).unwrap());
-        // Without a majority, the earlier release reports a health that it does not have.
-        let count = if self.sites[site].needs_upgrade() { 1 } else { count };
         println!("  {count} of {nodes} nodes");
         (first..first + count).map(|node| node % nodes).collect()
     }
@@ -131,7 +129,7 @@ impl Drill {
 
     /// Damages a file of a Raft node, or an entry of a secondary with the storage `file`.
     pub(super) fn damage_file(&mut self) {
-        if self.site_with_disks() == EAST && self.sites[EAST].nodes[0].is_recent {
+        if self.site_with_disks() == EAST {
             return self.damage_entry();
         }
         let number = self.any_node(WEST);

@@ -67,8 +67,6 @@ pub(super) struct Node {
     /// The file system of the storage, if the user may mount one. The logs lie elsewhere.
     pub(super) disk: Option<Disk>,
     pub(super) id: String,
-    /// Whether the program has the commands and flags that the release `0404d27e` lacks.
-    pub(super) is_recent: bool,
     logs: PathBuf,
     /// Keeps its connections, because handshakes take most of the time of a check.
     client: OnceLock<Client>,
@@ -79,7 +77,7 @@ impl Node {
     pub(super) fn new(id: String, program: &Path, logs: &Path) -> Self {
         let (machine, disk) = (Machine::new(), Disk::ext4(DISK_SIZE));
         let (logs, client) = (logs.to_owned(), OnceLock::new());
-        let mut node = Self { machine, disk, id, is_recent: false, logs, client };
+        let mut node = Self { machine, disk, id, logs, client };
         node.install(program);
         if let Some(disk) = &node.disk {
             fs::create_dir(disk.path().join("data")).unwrap();
@@ -92,8 +90,6 @@ impl Node {
     /// Replaces the program, for commands and for the next start of the server.
     pub(super) fn install(&mut self, program: &Path) {
         self.machine.program = program.canonicalize().unwrap();
-        let help = outcome(self.command("", &["operator", "setup", "-h"])).unwrap();
-        self.is_recent = help.contains("-restore");
     }
 
     /// Returns the folder of the storage.

@@ -113,7 +113,7 @@ impl Drill {
 
         let site = &mut self.sites[former];
         let operation = mem::replace(&mut site.token, root);
-        site.start(&site.all(), if site.nodes[0].is_recent { &["-hold"] } else { &[] });
+        site.start(&site.all(), &["-hold"]);
         site.run(&["operator", "replication", "demote", "-yes", "-kind=dr"]);
         site.token = operation;
         self.update_primary(false);

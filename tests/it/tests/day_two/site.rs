@@ -23,8 +23,6 @@ pub(super) const WEST: usize = 0;
 /// Index of the site with one node, on the storage `file` or `postgresql`.
 pub(super) const EAST: usize = 1;
 pub(super) const SCHEDULE: &str = "sys/storage/raft/snapshot-auto/config/often";
-/// Lets an older release keep its leader on a busy machine.
-const STEADY: &str = "-storage-setting=performance_multiplier=3";
 
 pub(super) struct Site {
     pub(super) name: &'static str,
@@ -125,7 +123,7 @@ impl Site {
         let seal = self.seal.iter().flat_map(AutoSeal::flags).collect::<Vec<_>>();
         let mut flags = [&["-first", &id], flags].concat();
         flags.extend(seal.iter().map(String::as_str));
-        flags.extend(node.is_recent.then_some("-audit-log"));
+        flags.push("-audit-log");
         if self.key.is_empty() {
             let printed = node.machine.json(&[&flags[..], &["-key-shares=1"]].concat());
             (self.key, self.token) = (string(&printed["keys"][0]), string(&printed["root_token"]));
@@ -146,8 +144,7 @@ impl Site {
 
     /// Sets up three Raft nodes. The first one gets further flags.
     pub(super) fn found_raft(&mut self, flags: &[&str]) {
-        let timing = self.needs_upgrade().then_some(STEADY);
-        self.found(&[timing.as_slice(), flags].concat());
+        self.found(flags);
         let times = ["-server-stabilization-time=1s", "-last-contact-threshold=3s"];
         self.insist(&[&["operator", "raft", "autopilot", "set-config"], &times[..]].concat());
         self.add_node();

@@ -1,10 +1,9 @@
-//! Tests that a cluster of an earlier release is upgraded node by node without a failed request.
+//! Tests that a cluster of the last release is upgraded and rolled back without a failed request.
 //!
-//! The environment variable `STRONGROOM_OLD_BIN` names the program of the earlier release. The
+//! The environment variable `STRONGROOM_OLD_BIN` names the program of the last release. The
 //! tests follow the procedure in the manual. Their clients do not retry.
 
 use std::{
-    path::PathBuf,
     sync::{
         Arc, Mutex,
         atomic::{AtomicBool, AtomicU64, Ordering::SeqCst},
@@ -20,7 +19,7 @@ use tokio::{sync::RwLock, task::JoinSet, time::sleep};
 use crate::{
     cluster::{nodes::NODES, store::StoreKind},
     replication::site::{Site, SiteSettings, Storage},
-    support::{FIXED_TIMEOUTS, binary, earlier_binary, release},
+    support::{binary, last_release},
 };
 
 const CLIENTS: usize = 6;
@@ -39,46 +38,23 @@ struct Load {
 }
 
 #[tokio::test]
-#[ignore = "needs an earlier release in STRONGROOM_OLD_BIN"]
-async fn a_cluster_on_raft_is_upgraded() {
-    upgrade(Storage::Raft, earlier_binary()).await;
-}
-
-#[tokio::test]
-#[ignore = "needs an earlier release in STRONGROOM_OLD_BIN"]
-async fn a_cluster_on_etcd_is_upgraded() {
-    upgrade(Storage::Server(StoreKind::Etcd), earlier_binary()).await;
-}
-
-#[tokio::test]
-#[ignore = "needs an earlier release in STRONGROOM_OLD_BIN"]
-async fn a_cluster_on_postgresql_is_upgraded() {
-    upgrade(Storage::Server(StoreKind::Postgresql), earlier_binary()).await;
+#[ignore = "slow: tests/run full runs it"]
+async fn a_cluster_on_raft_is_upgraded_and_rolled_back() {
+    upgrade_and_roll_back(Storage::Raft).await;
 }
 
 #[tokio::test]
 #[ignore = "slow: tests/run full runs it"]
-async fn a_cluster_on_raft_is_upgraded_from_0_3_0() {
-    upgrade(Storage::Raft, release(FIXED_TIMEOUTS)).await;
+async fn a_cluster_on_etcd_is_upgraded_and_rolled_back() {
+    upgrade_and_roll_back(Storage::Server(StoreKind::Etcd)).await;
 }
 
-#[tokio::test]
-#[ignore = "slow: tests/run full runs it"]
-async fn a_cluster_on_etcd_is_upgraded_from_0_3_0() {
-    upgrade(Storage::Server(StoreKind::Etcd), release(FIXED_TIMEOUTS)).await;
-}
-
-#[tokio::test]
-#[ignore = "slow: tests/run full runs it"]
-async fn a_cluster_on_postgresql_is_upgraded_from_0_3_0() {
-    upgrade(Storage::Server(StoreKind::Postgresql), release(FIXED_TIMEOUTS)).await;
-}
-
-async fn upgrade(storage: Storage, program: PathBuf) {
+async fn upgrade_and_roll_back(storage: Storage) {
     let is_raft = matches!(storage, Storage::Raft);
     let settings = SiteSettings::new("west", storage);
-    let mut site = SiteSettings { nodes: NODES, program, ..settings }.start().await;
+    let mut site = SiteSettings { nodes: NODES, program: last_release(), ..settings }.start().await;
     wait_until_one_may_stop(&site, is_raft).await;
+
     let load = Arc::new(Load {
         targets: site.nodes().iter().map(|node| RwLock::new(node.root.clone())).collect(),
         rounds: AtomicU64::new(0),
@@ -87,27 +63,32 @@ async fn upgrade(storage: Storage, program: PathBuf) {
     });
     let clients: JoinSet<u64> = (0..CLIENTS).map(|id| run_client(Arc::clone(&load), id)).collect();
     load.progress(&site, "the start").await;
-    let first = site.active().await;
-    for number in (1..=NODES).map(|offset| (first + offset) % NODES) {
-        if site.active().await == number {
-            site.step_down().await;
-            load.progress(&site, "the step-down").await;
+
+    for (step, program) in [("upgrade", binary()), ("rollback", last_release())] {
+        let first = site.active().await;
+        for number in (1..=NODES).map(|offset| (first + offset) % NODES) {
+            if site.active().await == number {
+                site.step_down().await;
+                load.progress(&site, &format!("the step-down in the {step}")).await;
+            }
+
+            let drained = load.targets[number].write().await;
+            let server = &mut site[number].server;
+            server.signal("TERM");
+            // `TestServer::stop` would block the clients, which run on this thread.
+            assert!(poll::retry_async(async || server.exit_status()).await.success());
+            server.program = program.clone();
+            site.restart(number).await;
+            wait_until_one_may_stop(&site, is_raft).await;
+            drop(drained);
+            load.progress(&site, &format!("the {step} of node {number}")).await;
         }
-        let drained = load.targets[number].write().await;
-        let server = &mut site[number].server;
-        server.signal("TERM");
-        // `TestServer::stop` would block the clients, which run on this thread.
-        assert!(poll::retry_async(async || server.exit_status()).await.success());
-        server.program = binary();
-        site.restart(number).await;
-        wait_until_one_may_stop(&site, is_raft).await;
-        drop(drained);
-        load.progress(&site, &format!("the upgrade of node {number}")).await;
     }
+
     load.is_stopped.store(true, SeqCst);
     let written: u64 = clients.join_all().await.into_iter().sum();
     load.assert_no_errors(&site, "the end");
-    assert_eq!(site[first].root.list("kv/metadata").await.unwrap().len() as u64, written);
+    assert_eq!(site[0].root.list("kv/metadata").await.unwrap().len() as u64, written);
     println!("{written} secrets were written and read without an error");
 }
 

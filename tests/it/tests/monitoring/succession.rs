@@ -187,7 +187,7 @@ async fn an_unready_standby_takes_over_if_the_ready_one_does_not() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow: tests/run full runs it"]
 async fn standbys_link_to_a_new_active_node_over_a_slow_network() {
-    let cluster = Cluster::start_with_delay(StoreKind::Etcd, binary()).await;
+    let cluster = Cluster::start_with_delay(StoreKind::Etcd).await;
     cluster.delay.as_ref().unwrap().set_round_trip(Duration::from_secs(1));
 
     let active = cluster.step_down().await;

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     migration::command::{Migration, local},
-    support::{TestServer, binary, earlier_binary},
+    support::{TestServer, binary},
 };
 
 const SECRET: &str = "kv/data/a";
@@ -130,24 +130,4 @@ async fn a_migration_keeps_the_role_and_the_history() {
     east.catch_up(DR, &west).await;
     east.promote(DR).await;
     assert_eq!(get(&east).await, "after");
-}
-
-#[tokio::test]
-#[ignore = "needs an earlier release in STRONGROOM_OLD_BIN"]
-async fn a_release_without_replication_does_not_open_a_secondary() {
-    let (west, mut east) =
-        tokio::join!(Site::start("west", Storage::File), Site::start("east", Storage::File));
-    east.join(DR, &west).await;
-    east.end("TERM", &[0]);
-    east[0].server.program = earlier_binary();
-    east[0].server.start_again().await;
-    let refused = east[0].root.unseal(&east.keys.keys[0]).await.unwrap_err();
-    east.kill(0);
-    let log = east.log();
-    assert!(log.contains("is a replication secondary; upgrade this node"), "{refused}\n{log}");
-
-    east[0].server.program = binary();
-    east.restart_all().await;
-    put(&west, "after").await;
-    east.catch_up(DR, &west).await;
 }

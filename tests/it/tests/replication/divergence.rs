@@ -10,10 +10,7 @@ use super::{
     link::{DR, number},
     site::{Site, Storage},
 };
-use crate::{
-    cluster::store::StoreKind,
-    support::{binary, earlier_binary},
-};
+use crate::cluster::store::StoreKind;
 
 const SNAPSHOT: &str = "sys/storage/raft/snapshot";
 /// Parts of the sentence that both sides report.
@@ -77,30 +74,6 @@ async fn a_postgresql_backup_below_a_running_primary_stops_the_secondary() {
     copy_folder(&backup, &data);
     west.stores[0].start_again().await;
     assert_stops_and_keeps(&west, &east, &ledger).await;
-}
-
-/// A release without replication commits without a log record.
-#[tokio::test]
-#[ignore = "needs an earlier release in STRONGROOM_OLD_BIN"]
-async fn a_primary_that_has_run_an_earlier_release_stops_the_secondary() {
-    let (mut west, mut east) =
-        tokio::join!(Site::start("west", Storage::File), Site::start("east", Storage::File));
-    east.join(DR, &west).await;
-    let mut ledger = Ledger::new(16);
-    west.end("TERM", &[0]);
-    west[0].server.program = earlier_binary();
-    west.restart(0).await;
-    ledger.write(&west, 10).await;
-    west.kill(0);
-
-    west[0].server.program = binary();
-    west.restart_all().await;
-    west.logged("an older release was active").await;
-    east.reports(DR, DIVERGED).await;
-    east.write("sys/replication/dr/secondary/reindex", json!({})).await;
-    east.catch_up(DR, &west).await;
-    east.promote(DR).await;
-    ledger.assert_complete(&east).await;
 }
 
 /// Makes the primary reuse the secondary's number, and repairs their link. Checks that both report

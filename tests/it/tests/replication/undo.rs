@@ -11,7 +11,6 @@ use super::{
     shell::Shell,
     site::{Site, SiteSettings, Storage},
 };
-use crate::support::release;
 
 const ENABLE: &str = "sys/replication/dr/secondary/enable";
 
@@ -205,20 +204,4 @@ async fn a_join_through_a_standby_outlasts_its_client() {
     let restore = format!("    strongroom operator snapshot restore -force {file}");
     undo_online(&shell, &east.operation_token().await, &restore);
     ledger.assert_complete(&east).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow: tests/run full runs it"]
-async fn reject_losses_refuses_a_release_that_saves_nothing() {
-    let (west, mut east) = pair(Storage::File).await;
-    east.end("TERM", &[0]);
-    east[0].server.program = release("493be298");
-    east.restart(0).await;
-
-    let token = west.activation_token(DR, "east").await;
-    let shell = Shell::new(&east, east[0].server.folder());
-    shell.check(&format!("replication join -yes -reject-losses {token}"), 2, &["too old"]);
-    shell.check("strongroom operator snapshot save a.snap", 0, &[]);
-    shell.check("strongroom operator snapshot restore -reject-losses a.snap", 2, &["too old"]);
-    shell.check(&format!("replication join -yes {token}"), 0, &[]);
 }

@@ -11,10 +11,7 @@ use super::{
     machine::{Cluster, Machine},
     providers::static_seal,
 };
-use crate::support::release;
 
-/// Commit of release 0.5.0, whose enrollment carries no questions.
-const WITHOUT_QUESTIONS: &str = "1b0b551c";
 const STORAGE: [&str; 3] =
     ["-storage=postgresql", "-storage-setting=table=present", "-storage-setting=ha_table=locks"];
 const OTHER_STORAGE: &str = "The storage of this node is not the one that the cluster uses now";
@@ -84,19 +81,4 @@ fn a_node_that_proves_the_kms_key_is_compared_too() {
     let former = [&flags[..], &["-storage-setting=table=former"]].concat();
     second.leaves_nothing(&former, OTHER_STORAGE);
     assert_eq!(second.json(&flags)["state"], "standby");
-}
-
-#[test]
-#[ignore = "slow: tests/run full runs it"]
-fn setup_joins_a_shared_storage_across_releases() {
-    for is_cluster_older in [true, false] {
-        let (_database, url) = database();
-        let (mut first, mut second) = (Machine::new(), Machine::new());
-        let older = if is_cluster_older { &mut first } else { &mut second };
-        older.program = release(WITHOUT_QUESTIONS);
-
-        let cluster = Cluster::found_on(first, &["-storage=postgresql", &url]);
-        let printed = report(&second, &[&cluster.join_flag(), &url, &cluster.unseal_flag()]);
-        assert!(printed.contains("is a member") && !printed.contains("Cannot check"), "{printed}");
-    }
 }

@@ -1,9 +1,9 @@
 # shellcheck shell=bash
 # The shell in the sandbox. It reads the name of a machine and a command from the descriptor $1, and runs the command.
-# An empty command repeats the last one. $2 is the storage backend of all servers: raft or etcd.
+# $2 is the storage backend of all servers: raft or etcd.
 [[ $0 == /scripts/session.sh ]] || { echo "only shell.py may start this script, in its sandbox" >&2 && exit 1; }
 
-# shellcheck source=tests/compare/cli/states.sh
+# shellcheck source=tests/compare/manual/states.sh
 . /scripts/states.sh
 
 STORAGE=$2
@@ -139,20 +139,17 @@ mkdir -p /tmp/{work,main,etc/strongroom,var/log/strongroom,var/lib/strongroom/sn
 cd /tmp/work || exit
 echo "127.0.0.1 localhost" >/etc/hosts
 echo "reader:x:$UID:$UID::/tmp/main:/bin/sh" >/etc/passwd
-export HOME=/tmp/main TERM=xterm OPENSSL_CONF=/dev/null TOKIO_WORKER_THREADS=2
+export HOME=/tmp/main OPENSSL_CONF=/dev/null TOKIO_WORKER_THREADS=2
 export SSL_CERT_FILE=/etc/strongroom/ca.pem CURL_CA_BUNDLE=/etc/strongroom/ca.pem
 export NO_PROXY=127.0.0.1,127.0.0.0/8,localhost,node-1,.example.com
 set -o pipefail
-# Ctrl-C ends only the command that waits for input.
-trap : INT
 [[ $STORAGE != etcd ]] || start_etcd </dev/null >/dev/null
 
 while IFS= read -r -d '' -u "$1" MACHINE && IFS= read -r -d '' -u "$1" NEXT; do
-  if [[ -n $NEXT ]]; then
-    PREVIOUS=$EXAMPLE
-    EXAMPLE=$NEXT
-    prepare "$MACHINE" </dev/null >/dev/null
-  fi
+  PREVIOUS=$EXAMPLE
+  EXAMPLE=$NEXT
+  prepare "$MACHINE" </dev/null >/dev/null
+  printf '\0start\0'
   eval "$EXAMPLE"
   printf '\0exit %d\0' $?
 done

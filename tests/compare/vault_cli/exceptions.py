@@ -1,11 +1,11 @@
-"""The differences of commands that `releases.md` lists."""
+"""The differences of commands that `vault-cli.md` lists."""
 
 import re
 from dataclasses import dataclass
 
 from .. import hints
+from ..commands import Command
 from ..connection import SetupError
-from .manual import Command
 
 HEADING = "\n## Shell examples\n"
 
@@ -14,14 +14,14 @@ HEADING = "\n## Shell examples\n"
 class Row:
     """A row of a table. Each member has patterns, of which one must match."""
 
-    releases: tuple[str, ...]
+    versions: tuple[str, ...]
     commands: tuple[str, ...]
     differences: tuple[str, ...]
 
 
 class Exceptions:
-    def __init__(self, page: str, commit: str) -> None:
-        self.rows = [it for it in table(page) if commit in it.releases]
+    def __init__(self, page: str, version: str) -> None:
+        self.rows = [it for it in table(page) if version in it.versions]
         self.unused = set(self.rows)
 
     def cover(self, command: Command, difference: str) -> bool:

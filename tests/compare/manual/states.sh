@@ -122,6 +122,9 @@ prepare_files() {
     *@key.b64 | *@new.b64) openssl rand -base64 32 | tee key.b64 >new.b64 ;;&
     *@key.b64\ type=rsa*) openssl genrsa 2048 | openssl pkcs8 -topk8 -nocrypt -outform DER | base64 -w0 >key.b64 ;;&
     *'operator diagnose'*) (use node-3 && mkdir -p ~/data && configuration node-3 | tee server.hcl >/etc/strongroom/strongroom.hcl) ;;&
+    # These exit codes stand for warnings, such as that the data is in memory.
+    *'operator diagnose -config'*) EXAMPLE+=' || (($? == 2))' ;;&
+    *'pki health-check'*) EXAMPLE+=' || (($? == 4))' ;;&
     'strongroom debug'*) fill ' -duration=10m' '' && EXAMPLE+=' -duration=1s' ;;&
     curl*…) fill … "--silent $VAULT_ADDR/v1/auth/token/lookup-self" ;;
   esac
@@ -151,13 +154,14 @@ new_lease() {
 prepare_access() {
   case $EXAMPLE in
     *'audit disable'*) post sys/audit/file '{"type": "file", "options": {"file_path": "audit.log"}}' ;;&
-    *'audit list'*) post sys/audit/main '{"type": "file", "options": {"file_path": "audit.log"}}' ;;&
+    *'audit list'* | *sys/audit-hash/file*) ensure post sys/audit/file '{"type": "file", "options": {"file_path": "audit.log"}}' ;;&
     *sys/audit-hash*) token=$(new_token client_token) ;;&
     *' userpass/' | *ACCESSOR*) auth_method userpass ;;&
     *'auth move'* | *role_id=…* | *oidc/token/*) once application && fill … app ;;&
     *login-enforcement*) user me && EXAMPLE="VAULT_TOKEN=$(strongroom write -field=token auth/userpass/login/me password=tulip) $EXAMPLE" ;;&
     *oidc/token/*) EXAMPLE="VAULT_TOKEN=$(<app.token) $EXAMPLE" ;;&
     *'userpass username=ada' | *'userpass username=me') user "${EXAMPLE##*=}" && EXAMPLE+=' password=tulip' ;;&
+    *'-path=admins username=alice') EXAMPLE+=" password=\"\$password\"" ;;&
     'strongroom login') answer "$(jq -r .root_token keys.json || cat ~/root)" ;;&
     *'<mount accessor>'*) fill '<mount accessor>' ACCESSOR && prepare_access && return ;;
     *ACCESSOR*) fill ACCESSOR "$(strongroom read -field=accessor sys/auth/userpass)" ;;&
@@ -176,7 +180,8 @@ prepare_access() {
     *s.3vVq*) fill s.3vVqKlwdmVrv21OTR7Zq1bOv "$(strongroom write -wrap-ttl=1h -field=wrapping_token sys/wrapping/wrap password=tulip)" ;;&
     *'policy delete app' | *-entity=alice*) policy app 'secret/*' && post identity/entity/name/alice '{"policies": "app"}' ;;&
     *-policy=ci*) policy ci auth/token/create ;;&
-    *rate-limit/ci*) auth_method approle ;;&
+    *-entity=ada) post identity/entity/name/ada ;;&
+    *rate-limit/ci* | 'strongroom write auth/approle/role/'*) auth_method approle ;;&
     *'namespace create'*) ;;
     *'strongroom namespace'* | *lease-count/team*) ensure post sys/namespaces/team ;;&
     *-unlock-key=KEY*) fill KEY "$(strongroom namespace lock -field=unlock_key team)" ;;
@@ -271,6 +276,8 @@ retired_standby() {
   strongroom operator connectivity
   stop standby
   fill node-3.example.com "127.0.0.${HOSTS[standby]}"
+  # The next command revokes an enrollment, which only `operator setup` creates.
+  EXAMPLE=${EXAMPLE%%&&*}
 }
 
 stopped_server() {
@@ -288,14 +295,13 @@ operation_token() {
 prepare_cluster() {
   case $EXAMPLE in
     *'snapshot save'* | *'operator setup'*) ;;
+    *'recover -kv=secret/team/'*) strongroom kv metadata delete secret/team/db ;;
     *'recover -mount=pki'*) engine pki && secret team/db && strongroom operator snapshot save backup.snap && strongroom secrets disable pki ;;
     *backup.snap) [[ -e backup.snap ]] || strongroom operator snapshot save backup.snap ;;&
     # The restore discards a credential.
     *'snapshot restore'*) engine aws && post aws/config/root '{"access_key": "dummy", "secret_key": "dummy"}' ;;
     *'operator raft '*node-3) once member node-3 ;;
-    # Only these reports get a standby on etcd, because it would take over after a seal or a step-down.
-    *'operator connectivity'* | *'operator members'*) [[ $STORAGE != etcd ]] || once standby ;;&
-    *-forget=*) [[ $STORAGE != etcd ]] || retired_standby ;;
+    *-forget=*) standby && retired_standby ;;
     *'operator migrate'*) once stopped_server ;;
     *'> former.token') operation_token ;;
     *paths-filter/south*) once strongroom operator replication add -kind=performance south ;;

@@ -5,9 +5,8 @@ import math
 import re
 from collections.abc import Iterator
 
+from ..commands import Command, Result
 from ..connection import Json
-from .manual import Command
-from .shell import WAITS, Result
 
 # A script takes the whole output of these commands as a value.
 CAPTURED = re.compile(r" -(field|token-only|decode|generate-otp)\b(?!.*\|\s*strongroom )|^strongroom print token")
@@ -103,11 +102,7 @@ def is_split(line: str, others: list[str]) -> bool:
 
 
 def differences(command: Command, theirs: Result, ours: Result) -> list[str]:
-    """Returns what would break a script that was written for the release."""
-    if theirs.status == WAITS:
-        return []
-    if ours.status == WAITS:
-        return ["waits for input"]
+    """Returns what would break a script that was written for Vault's CLI."""
     if theirs.status != ours.status:
         return [f"exit code {theirs.status} → {ours.status}"]
     # Help is for people, so its wording may change.
