@@ -11,6 +11,8 @@ use std::{
 
 use zeroize::Zeroizing;
 
+use crate::text;
+
 /// Size limit for files with keys, certificates or settings that have no limit of their own.
 pub const FILE_BYTES_MAX: u64 = 16 << 20;
 
@@ -29,10 +31,10 @@ pub fn read_file(path: impl AsRef<Path>, bytes_max: u64) -> Result<Vec<u8>> {
     read_with_capacity(file, size + 1, bytes_max)
 }
 
-/// Reads a file in UTF-8, with a limit as in [`read_file`].
+/// Reads a file with a limit as in [`read_file`], and decodes it with [`text::decode`].
 pub fn read_text(path: impl AsRef<Path>, bytes_max: u64) -> Result<String> {
-    String::from_utf8(read_file(path, bytes_max)?)
-        .map_err(|_| Error::new(ErrorKind::InvalidData, "it is not valid UTF-8"))
+    let content = Zeroizing::new(read_file(path, bytes_max)?);
+    Ok(text::decode(&content)?.into_owned())
 }
 
 fn read_with_capacity(input: impl Read, capacity: usize, bytes_max: u64) -> Result<Vec<u8>> {

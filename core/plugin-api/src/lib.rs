@@ -34,6 +34,8 @@ pub mod seal;
 pub mod secret;
 pub mod settings;
 pub mod storage;
+#[doc(hidden)]
+pub mod text;
 pub mod transport;
 pub mod units;
 #[doc(hidden)]

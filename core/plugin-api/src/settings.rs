@@ -135,7 +135,7 @@ impl Settings {
         };
 
         let text = Secret::new(text);
-        Ok(Some(Secret::new(text.expose().trim_start_matches('\u{feff}').trim().to_owned())))
+        Ok(Some(Secret::new(crate::text::trim(text.expose()).to_owned())))
     }
 
     /// Removes a provider setting and returns its value, or else its declared default. Fails if it

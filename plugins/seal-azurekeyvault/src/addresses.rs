@@ -44,12 +44,10 @@ impl Cloud {
         let path = path.ok_or_else(|| {
             invalid("needs the variable AZURE_ENVIRONMENT_FILEPATH with the path of a file")
         })?;
-        let text = bounded::read_file(&path, bounded::FILE_BYTES_MAX)
+        let text = bounded::read_text(&path, bounded::FILE_BYTES_MAX)
             .map_err(|error| invalid(format!("needs the unreadable file {path}: {error}")))?;
 
-        // PowerShell writes a byte order mark.
-        let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&text);
-        let json: Value = serde_json::from_slice(text).map_err(|error| {
+        let json: Value = serde_json::from_str(&text).map_err(|error| {
             invalid(format!("needs the file {path}, which is not valid JSON: {error}"))
         })?;
 

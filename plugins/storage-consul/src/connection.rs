@@ -4,7 +4,7 @@ use std::{io, ops::Deref, path::Path, sync::Arc, time::Duration};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use dial::{Resolver, http::DialSettings};
-use plugin_api::{Error, Result};
+use plugin_api::{Error, Result, text};
 use reqwest::{
     Client,
     header::{AUTHORIZATION, HeaderMap, HeaderValue},
@@ -107,10 +107,12 @@ fn read_headers(files: &mut Files, config: &Config) -> Result<HeaderMap> {
 
     let token = match &config.token {
         Token::None => None,
-        Token::Text(text) => Some(secret_header(text.read(files).expose().as_bytes())?),
+        Token::Text(credential) => Some(secret_header(credential.read(files).expose())?),
         Token::File(path) => {
-            let content = read_file(files, "CONSUL_HTTP_TOKEN_FILE", path)?;
-            Some(secret_header(&content)?)
+            let token = files.text(path).map_err(|error| {
+                Error::config(format!("CONSUL_HTTP_TOKEN_FILE names {}: {error}", path.display()))
+            })?;
+            Some(secret_header(token.expose())?)
         }
     };
     if let Some(token) = token {
@@ -120,22 +122,20 @@ fn read_headers(files: &mut Files, config: &Config) -> Result<HeaderMap> {
     if let Some(login) = config.basic_auth.as_ref().map(|login| login.expose()) {
         let colon = if login.contains(':') { "" } else { ":" };
         let value = format!("Basic {}", STANDARD.encode(format!("{login}{colon}")));
-        headers.insert(AUTHORIZATION, secret_header(value.as_bytes())?);
+        headers.insert(AUTHORIZATION, secret_header(&value)?);
     }
     Ok(headers)
 }
 
-/// Returns a header value that debug output hides. The ASCII text may come from a file in UTF-8 or
-/// UTF-16, so a byte order mark and zero bytes are removed.
-fn secret_header(text: &[u8]) -> Result<HeaderValue> {
-    let byte_order_marks: [&[u8]; 3] = [b"\xef\xbb\xbf", b"\xff\xfe", b"\xfe\xff"];
-    let text = byte_order_marks.iter().find_map(|mark| text.strip_prefix(*mark)).unwrap_or(text);
-    let text: Vec<u8> = text.iter().copied().filter(|byte| *byte != 0).collect();
-
-    let header = HeaderValue::from_bytes(text.trim_ascii()).ok();
+/// Returns a header value that debug output hides.
+fn secret_header(value: &str) -> Result<HeaderValue> {
+    let header = HeaderValue::from_bytes(text::trim(value).as_bytes()).ok();
     let mut header = header.filter(|header| !header.is_empty()).ok_or_else(|| {
-        Error::config("the token for Consul is empty or has several lines; use the SecretID")
+        Error::config(
+            "the token for Consul is empty, has several lines or is not UTF-8; use the SecretID",
+        )
     })?;
+
     header.set_sensitive(true);
     Ok(header)
 }

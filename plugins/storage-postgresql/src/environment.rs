@@ -120,8 +120,7 @@ impl Environment {
 /// Reads a service file or a password file.
 pub(crate) fn read(files: &mut Files, path: &Path) -> io::Result<String> {
     let content = files.read(path, FILE_BYTES_MAX)?;
-    let text = str::from_utf8(&content).map_err(io::Error::other)?;
-    Ok(text.trim_start_matches('\u{feff}').to_owned())
+    Ok(plugin_api::text::decode(&content)?.into_owned())
 }
 
 /// Returns the password of the first line in a password file that matches host, port, database and

@@ -94,12 +94,12 @@ impl Recovery {
 
 /// Reads `peers.json`. Returns `None` if the file does not exist.
 fn read_peers(file: &Path) -> Result<Option<Vec<Peer>>> {
-    let text = match bounded::read_file(file, bounded::FILE_BYTES_MAX) {
+    let text = match bounded::read_text(file, bounded::FILE_BYTES_MAX) {
         Ok(text) => text,
         Err(error) if error.kind() == NotFound => return Ok(None),
         Err(error) => return Err(unusable(file, error.to_string())),
     };
-    serde_json::from_slice(&text).map(Some).map_err(|error| unusable(file, error.to_string()))
+    serde_json::from_str(&text).map(Some).map_err(|error| unusable(file, error.to_string()))
 }
 
 fn unusable(file: &Path, problem: String) -> Error {

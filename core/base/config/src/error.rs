@@ -46,7 +46,7 @@ pub enum Error {
         /// Path of the configuration file that is not text.
         file: String,
         /// Line of the file that cannot be decoded.
-        cause: hcl::text::EncodingError,
+        cause: plugin_api::text::EncodingError,
     },
     /// The check of file permissions is on, and a file or folder has another owner or mode.
     #[error(

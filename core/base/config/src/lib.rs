@@ -42,7 +42,8 @@ mod storage;
 mod telemetry;
 mod witness;
 
-pub use hcl::{network, text};
+pub use hcl::network;
+pub use plugin_api::text;
 
 pub use crate::{
     address::Address,

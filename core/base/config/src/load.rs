@@ -7,7 +7,8 @@ use std::{
     sync::Arc,
 };
 
-use hcl::{Body, Cause, Pos, text};
+use hcl::{Body, Cause, Pos, text::with_line_feeds};
+use plugin_api::text;
 
 use crate::{
     backends::{self, Backends, OnlyRaft},
@@ -149,7 +150,7 @@ pub(crate) fn source(path: &Path) -> Result<(Arc<str>, Body)> {
     }
     let text =
         text::decode(&bytes).map_err(|cause| Error::Encoding { file: name.clone(), cause })?;
-    let body = hcl::parse(&text::with_line_feeds(&text)).map_err(syntax)?;
+    let body = hcl::parse(&with_line_feeds(&text)).map_err(syntax)?;
     Ok((Arc::from(name), body))
 }
 

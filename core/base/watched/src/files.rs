@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use plugin_api::{Secret, bounded};
+use plugin_api::{Secret, bounded, text};
 use zeroize::Zeroizing;
 
 /// Maximum size of a text file with credentials.
@@ -53,17 +53,9 @@ impl Files {
 
     /// Reads a file as [`text`](Self::text) does, with another size limit.
     pub fn text_up_to(&mut self, path: &Path, bytes_max: u64) -> io::Result<Secret<String>> {
-        let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
-            let units = bytes.as_chunks().0.iter().copied().map(unit);
-            char::decode_utf16(units).collect::<Result<String, _>>().ok()
-        };
-        let text = match self.read(path, bytes_max)?.as_slice() {
-            [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
-            [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-            other => str::from_utf8(other).ok().map(str::to_owned),
-        };
-        let text = Secret::new(text.ok_or_else(|| io::Error::other("it is not a text file"))?);
-        Ok(Secret::new(text.expose().trim_start_matches('\u{feff}').trim().to_owned()))
+        let content = self.read(path, bytes_max)?;
+        let decoded = Secret::new(text::decode(&content)?.into_owned());
+        Ok(Secret::new(text::trim(decoded.expose()).to_owned()))
     }
 
     /// Returns the files that a setting such as `ca_path` names: the file itself, or those in the

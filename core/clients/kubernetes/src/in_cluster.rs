@@ -9,7 +9,7 @@ use plugin_api::{Error, Result};
 use tls::Trust;
 use watched::Files;
 
-use crate::settings::{Environment, Settings, read, watch_token};
+use crate::settings::{Environment, Settings, read, read_text, watch_token};
 
 /// Folder in which the kubelet mounts `token`, `ca.crt` and `namespace`.
 const DIRECTORY: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
@@ -50,8 +50,9 @@ pub(crate) fn settings(files: &mut Files, server: &str, directory: &Path) -> Res
         .map_err(|error| Error::config(format!("{}: {error}", ca_file.display())))?;
 
     // This file is read without `files`, so that it is not watched.
-    let namespace = read(&mut Files::default(), &directory.join("namespace"), "namespace").ok();
-    let namespace = namespace.map(|name| String::from_utf8_lossy(name.expose()).trim().to_owned());
+    let namespace =
+        read_text(&mut Files::default(), &directory.join("namespace"), "namespace").ok();
+    let namespace = namespace.map(|name| name.expose().trim().to_owned());
     Ok(Settings {
         server: server.to_owned(),
         trust,

@@ -9,7 +9,7 @@ use serde::{Deserialize, de::IgnoredAny};
 use tls::{Identity, Trust};
 use watched::Files;
 
-use crate::settings::{Settings, Token, bearer, read, watch_token};
+use crate::settings::{Settings, Token, bearer, read, read_text, watch_token};
 
 mod aliases;
 #[cfg(test)]
@@ -71,9 +71,9 @@ struct User {
 
 /// Reads the settings of the current context of a kubeconfig file. Blocks the thread.
 pub(crate) fn settings(files: &mut Files, path: &Path) -> Result<Settings> {
-    let content = read(files, path, "kubeconfig")?;
+    let content = read_text(files, path, "kubeconfig")?;
     let folder = path.parent().unwrap_or(path);
-    parse(content.expose())
+    parse(content.expose().as_bytes())
         .and_then(|file| file.settings(files, folder))
         .map_err(|error| Error::config(format!("kubeconfig {}: {}", path.display(), error.message)))
 }

@@ -1,13 +1,14 @@
 //! The address of an API server and the credentials for it.
 
 use std::{
+    fmt::Display,
     io,
     path::{Path, PathBuf},
 };
 
 use http::HeaderValue;
 use outbound::Proxies;
-use plugin_api::{Error, Result, Secret};
+use plugin_api::{Error, Result, Secret, text};
 use tls::{Identity, Trust};
 use watched::{Files, Watched};
 
@@ -45,7 +46,7 @@ pub(crate) fn watch_token(path: PathBuf) -> Result<Token> {
 }
 
 fn read_token(files: &mut Files, path: &Path) -> Result<HeaderValue> {
-    bearer(read(files, path, "token")?.expose()).ok_or_else(|| {
+    bearer(read_text(files, path, "token")?.expose().as_bytes()).ok_or_else(|| {
         Error::config(format!("{} must contain a token in one line", path.display()))
     })
 }
@@ -58,15 +59,24 @@ pub(crate) fn bearer(token: &[u8]) -> Option<HeaderValue> {
     Some(header)
 }
 
+/// Reads a text file like [`read`], and decodes it.
+pub(crate) fn read_text(files: &mut Files, path: &Path, what: &str) -> Result<Secret<String>> {
+    let content = read(files, path, what)?;
+    let decoded = text::decode(content.expose()).map_err(|error| unreadable(path, what, error))?;
+    Ok(Secret::new(decoded.into_owned()))
+}
+
 /// Reads a file. `what` names its content in errors. Blocks the thread.
 pub(crate) fn read(files: &mut Files, path: &Path, what: &str) -> Result<Secret<Vec<u8>>> {
-    let failed =
-        |cause| Error::config(format!("cannot read the {what} in {}: {cause}", path.display()));
     let content = files.read(path, FILE_BYTES_MAX).map_err(|error| match error.kind() {
         io::ErrorKind::FileTooLarge => {
-            failed(format!("the file has more than {FILE_BYTES_MAX} bytes"))
+            unreadable(path, what, format!("the file has more than {FILE_BYTES_MAX} bytes"))
         }
-        kind => failed(kind.to_string()),
+        kind => unreadable(path, what, kind),
     })?;
     Ok(Secret::new(content.to_vec()))
+}
+
+fn unreadable(path: &Path, what: &str, cause: impl Display) -> Error {
+    Error::config(format!("cannot read the {what} in {}: {cause}", path.display()))
 }

@@ -68,8 +68,9 @@ impl PeerFolder {
     /// Reads the record of the enrollment. Returns `None` if the node has not completed one.
     pub fn enrollment(&self) -> Result<Option<Enrollment>> {
         let path = self.enrollment_file();
-        read(&path, |text| {
-            serde_json::from_slice(text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text))
+        read(&path, |content| {
+            let text = plugin_api::text::decode(content).map_err(|error| error.to_string())?;
+            serde_json::from_str(&text).map_err(|error| error.to_string())
         })
     }
 

@@ -82,10 +82,20 @@ fn the_nearest_name_is_found() {
 #[test]
 fn a_secret_in_a_file_may_have_a_byte_order_mark() {
     let file = tempfile::NamedTempFile::new().unwrap();
-    std::fs::write(&file, "\u{feff}1234\r\n").unwrap();
-    let source = format!("file://{}", file.path().display());
-    let mut settings = Settings::new([("pin".to_owned(), source)].into());
-    assert_eq!(settings.take_secret("pin", &|_| None).unwrap().unwrap().expose(), "1234");
+    let read = |content: &[u8]| {
+        std::fs::write(&file, content).unwrap();
+        let source = format!("file://{}", file.path().display());
+        Settings::new([("pin".to_owned(), source)].into()).take_secret("pin", &|_| None)
+    };
+
+    let text = "\u{feff}12ä4\r\n";
+    let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for content in [text.as_bytes(), &utf16] {
+        assert_eq!(read(content).unwrap().unwrap().expose(), "12ä4");
+    }
+
+    let error = read(b"12\xe44").unwrap_err().message;
+    assert!(error.contains("line 1 is not valid UTF-8 text; save the file as UTF-8"), "{error}");
 }
 
 #[test]

@@ -98,7 +98,7 @@ impl TokenHelper {
         }
 
         self.wait(child)?;
-        let text = hcl::text::decode(&bytes).map_err(|_| self.error("printed no text"))?;
+        let text = plugin_api::text::decode(&bytes).map_err(|_| self.error("printed no text"))?;
         Ok(Token::parse(pasted::clean(&text)))
     }
 

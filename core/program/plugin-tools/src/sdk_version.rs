@@ -1,12 +1,8 @@
 //! Records which SDK a plugin project has a copy of, and compares it with the SDK of this program.
 
-use std::{
-    fs::File,
-    io::{self, Read as _},
-    path::Path,
-};
+use std::path::Path;
 
-use plugin_api::digest::sha256;
+use plugin_api::{bounded, digest::sha256};
 
 use crate::{
     sdk,
@@ -14,7 +10,7 @@ use crate::{
     test_command::shell_word,
 };
 
-/// Number of bytes that are read from a project's record.
+/// Maximum size of a project's record.
 const RECORD_BYTES_MAX: u64 = 100;
 
 /// The place of the SDK in a project.
@@ -68,8 +64,7 @@ pub(crate) fn warning(project: &Path, language: Language) -> Option<String> {
         return None;
     }
 
-    let recorded = File::open(project.join(layout.record))
-        .and_then(|file| io::read_to_string(file.take(RECORD_BYTES_MAX)))
+    let recorded = bounded::read_text(project.join(layout.record), RECORD_BYTES_MAX)
         .unwrap_or_default()
         .replace(|character: char| !character.is_ascii_graphic(), "");
     let current = current(language);

@@ -9,7 +9,7 @@ use std::{
     path::Path,
 };
 
-use plugin_api::bounded;
+use plugin_api::{bounded, text};
 use serde_json::{Map, Value};
 
 use crate::{
@@ -142,12 +142,12 @@ impl Source<'_> {
     }
 }
 
-/// Reads standard input as text; see [`hcl::text::decode`].
+/// Reads standard input as text; see [`text::decode`].
 pub fn read_stdin() -> Result<String, String> {
     decode(&Source::Stdin.read()?).map_err(|why| format!("error reading standard input: {why}"))
 }
 
-/// Reads a text file; see [`hcl::text::decode`]. Errors read like `open /path: no such file or
+/// Reads a text file; see [`text::decode`]. Errors read like `open /path: no such file or
 /// directory`.
 pub fn read_file(path: &str) -> Result<String, String> {
     decode(&file_bytes(path)?).map_err(|why| format!("read {path}: {why}"))
@@ -183,7 +183,7 @@ fn read_limited(input: impl Read) -> Result<Vec<u8>, String> {
 }
 
 fn decode(bytes: &[u8]) -> Result<String, String> {
-    hcl::text::decode(bytes).map(String::from).map_err(|error| error.to_string())
+    text::decode(bytes).map(String::from).map_err(|error| error.to_string())
 }
 
 /// Inserts a value. A key that exists already gets a list of all its values.

@@ -24,7 +24,8 @@ pub fn read(path: &str) -> Outcome<String> {
     let key = pairs::file_bytes(path)
         .map_err(|why| Failure::Local(format!("Error reading PGP key: {why}")))?;
     // A text file is converted to UTF-8. A file that is no text stays as it is.
-    let key = hcl::text::decode(&key).map_or_else(|_| key.clone(), |text| text.as_bytes().to_vec());
+    let key = plugin_api::text::decode(&key)
+        .map_or_else(|_| key.clone(), |text| text.as_bytes().to_vec());
 
     // The first bit of a binary key is set. A text begins with an ASCII character.
     if key.first().is_some_and(|first| !first.is_ascii()) {

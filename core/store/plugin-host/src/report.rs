@@ -103,9 +103,9 @@ impl ReportSummary {
 fn read_document(path: &Path, digest: &str) -> Result<Document, String> {
     let failed = |why: String| format!("{}: {why}", path.display());
     let text =
-        bounded::read_file(path, REPORT_BYTES_MAX).map_err(|error| failed(error.to_string()))?;
+        bounded::read_text(path, REPORT_BYTES_MAX).map_err(|error| failed(error.to_string()))?;
     let report: Document =
-        serde_json::from_slice(&text).map_err(|error| failed(error.to_string()))?;
+        serde_json::from_str(&text).map_err(|error| failed(error.to_string()))?;
 
     if report.subject.sha256 != digest {
         return Err(failed(

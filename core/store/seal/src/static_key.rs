@@ -169,14 +169,15 @@ async fn read_file(name: &str, path: &str) -> Result<Secret<Vec<u8>>> {
 }
 
 /// Parses a key of 32 bytes: raw, hexadecimal, base64 or base64url. Ignores a trailing line break.
-fn decode(text: &[u8]) -> Option<Secret<Vec<u8>>> {
-    let trimmed = text.trim_ascii_end();
-    for raw in [text, trimmed] {
+fn decode(content: &[u8]) -> Option<Secret<Vec<u8>>> {
+    for raw in [content, content.trim_ascii_end()] {
         if raw.len() == KEY_BYTES {
             return Some(Secret::new(raw.to_vec()));
         }
     }
 
+    let text = Secret::new(plugin_api::text::decode(content).ok()?.into_owned());
+    let trimmed = text.expose().as_bytes().trim_ascii_end();
     let unpadded = trimmed.strip_suffix(b"=").unwrap_or(trimmed);
     let key = hex::decode(trimmed)
         .ok()

@@ -30,7 +30,7 @@ async fn an_invalid_setting_is_named_without_its_secret() {
         ("token", "canary\ncanary", "\"token\" must contain a token and nothing else"),
         ("token", &file("empty", b"\n"), "must contain a token"),
         ("token", &file("large", &[b'x'; 70_000]), "larger than 64 KiB"),
-        ("token", &file("binary", &[0xc0, 0xff]), "not a text file"),
+        ("token", &file("binary", &[0xc0, 0xff]), "save the file as UTF-8"),
         ("token", &format!("{}-missing", file("token", b"")), "cannot be read"),
         ("tls_ca_cert_bytes", "canary", "holds no certificate"),
         ("tls_ca_path", empty_folder.path().to_str().unwrap(), "has no files"),

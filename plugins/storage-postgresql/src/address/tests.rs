@@ -77,6 +77,19 @@ fn the_service_file_and_the_password_file_are_read() {
 }
 
 #[test]
+fn a_password_file_may_have_a_byte_order_mark() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let text = "\u{feff}a:*:*:*:pä \r\n";
+    let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+
+    for content in [text.as_bytes(), &utf16] {
+        fs::write(file.path(), content).unwrap();
+        let address = parse("host=a", &[("PGPASSFILE", file.path().to_str().unwrap())]).unwrap();
+        assert_eq!(address.password(0).unwrap(), "pä ".as_bytes());
+    }
+}
+
+#[test]
 fn a_changed_password_file_counts_when_it_is_complete() {
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(file.path(), "*:*:*:*:old").unwrap();

@@ -202,8 +202,8 @@ impl CredentialSettings {
             Source::Text(text, _) => text.read(files),
             Source::Machine { .. } => return Ok(None),
         };
-        let text = text.expose().trim_start_matches('\u{feff}');
-        serde_json::from_str(text).map(Some).map_err(|error| {
+        // A parameter of the API may have the byte order mark of the file that it came from.
+        serde_json::from_str(plugin_api::text::trim(text.expose())).map(Some).map_err(|error| {
             format!("line {} is not valid JSON; use the file as Google provides it", error.line())
         })
     }

@@ -49,6 +49,20 @@ fn a_reload_keeps_the_api_server() {
 }
 
 #[test]
+fn the_file_and_its_token_file_may_be_utf16() {
+    let folder = tempfile::tempdir().unwrap();
+    let config = file("server: 'https://127.0.0.1:1'", "tokenFile: token");
+    for (name, text) in [("config", config.as_str()), ("token", "first\r\n")] {
+        let marked = format!("\u{feff}{text}");
+        let utf16: Vec<u8> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        fs::write(folder.path().join(name), utf16).unwrap();
+    }
+
+    let found = settings(&mut Files::default(), &folder.path().join("config")).unwrap();
+    assert_eq!(found.token.unwrap().get().as_ref().clone().unwrap(), "Bearer first");
+}
+
+#[test]
 fn plain_http_gets_no_credentials() {
     assert!(load(&file("server: 'http://127.0.0.1:1'", "token: t")).unwrap().token.is_none());
 }

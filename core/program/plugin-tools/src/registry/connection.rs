@@ -15,7 +15,6 @@ use oci_client::{
     secrets::RegistryAuth,
 };
 use outbound::Proxies;
-use plugin_api::bounded;
 
 use super::{login::Login, token};
 use crate::error::{Error, Result};
@@ -128,9 +127,9 @@ fn client(reference: &Reference, options: &RegistryOptions, transfer: Transfer) 
 }
 
 fn read_authorities(path: &Path) -> Result<Certificate> {
-    let failed = |error| Error::new(format!("-ca-cert={}: {error}", path.display()));
-    let data = bounded::read_file(path, bounded::FILE_BYTES_MAX).map_err(failed)?;
-    Ok(Certificate { encoding: CertificateEncoding::Pem, data })
+    let pem = tls::read(path).and_then(|content| tls::certificates_pem(&content));
+    let pem = pem.map_err(|error| Error::new(format!("-ca-cert={}: {error}", path.display())))?;
+    Ok(Certificate { encoding: CertificateEncoding::Pem, data: pem.into_bytes() })
 }
 
 impl Connection {

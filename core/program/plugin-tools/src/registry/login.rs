@@ -118,7 +118,7 @@ fn read_config(path: &Path) -> io::Result<Value> {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Value::Null),
         content => content?,
     };
-    match content.trim_start_matches('\u{feff}').trim_end() {
+    match content.trim_end() {
         "" => Ok(Value::Null),
         json => Ok(serde_json::from_str(json)?),
     }

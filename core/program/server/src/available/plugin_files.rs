@@ -93,8 +93,7 @@ pub(super) fn grants(path: &Path) -> Option<String> {
     if !path.is_file() {
         return None;
     }
-    let bytes = bounded::read_file(path, GRANTS_BYTES_MAX).ok()?;
-    let text = hcl::text::decode(&bytes).ok()?;
+    let text = bounded::read_text(path, GRANTS_BYTES_MAX).ok()?;
     Some(text.lines().map(|line| format!("  {}\n", line.trim_end())).collect())
 }
 

@@ -167,9 +167,15 @@ impl Values {
     async fn read_file(&mut self, path: &Path) -> Result<Value, String> {
         if !self.files.contains_key(path) {
             let owned = path.to_owned();
-            let read = spawn_blocking(move || bounded::read_text(&owned, FILE_BYTES_MAX)).await;
-            let text = read.map_err(io::Error::other).flatten();
-            let text = text.map_err(|it| format!("cannot read {}: {it}", path.display()))?;
+            let read = spawn_blocking(move || bounded::read_file(&owned, FILE_BYTES_MAX)).await;
+            let content = read.map_err(io::Error::other).flatten();
+            let content =
+                content.map_err(|error| format!("cannot read {}: {error}", path.display()))?;
+
+            // The content may become a secret, so it also keeps a byte order mark.
+            let text = String::from_utf8(content).map_err(|_| {
+                format!("cannot read {}: it is not valid UTF-8; save it as UTF-8", path.display())
+            })?;
             self.files.insert(path.to_owned(), text);
         }
         Ok(self.files.get(path).cloned().into())

@@ -38,6 +38,8 @@ async fn keys_are_read_in_all_encodings() {
     let secret = Secret::new(b"root key".to_vec());
     let blob = with_key(HEX).await.unwrap().wrap(op(), &secret, b"").await.unwrap();
     let line = format!("{BASE64}\n");
+    let marked = format!("\u{feff}{BASE64}\r\n");
+    let utf16: Vec<u8> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
     for key in [
         HEX,
         &HEX.to_uppercase(),
@@ -48,6 +50,8 @@ async fn keys_are_read_in_all_encodings() {
         "env://KEY",
         &file("hex", HEX.as_bytes()),
         &file("line", line.as_bytes()),
+        &file("marked", marked.as_bytes()),
+        &file("utf16", &utf16),
         &file("raw", &hex::decode(HEX).unwrap()),
     ] {
         let seal = with_key(key).await.unwrap();
