@@ -71,7 +71,7 @@ impl Config {
 
     /// Removes the blanks that values from files have at their ends.
     pub(crate) fn trim(&mut self) {
-        let clean = |text: &str| text.trim_start_matches('\u{feff}').trim().to_owned();
+        let clean = |text: &str| sdk::trim(text).to_owned();
         let urls = self.jwks_pairs.iter_mut().map(|pair| &mut pair.jwks_url);
         let texts = [&mut self.jwks_url, &mut self.oidc_discovery_url, &mut self.oidc_client_id];
         for text in texts.into_iter().chain(urls).chain(&mut self.jwt_validation_pubkeys) {

@@ -42,7 +42,7 @@ impl TryFrom<Config> for Cluster {
 impl Cluster {
     /// Checks a new configuration, without the files of the server's pod.
     pub(crate) fn checked(mut config: Config) -> Result<Self> {
-        let reviewer = config.token_reviewer_jwt.expose().trim_start_matches('\u{feff}').trim();
+        let reviewer = sdk::trim(config.token_reviewer_jwt.expose());
         if !reviewer.bytes().all(|byte| byte.is_ascii_graphic()) {
             return Err(Error::invalid(
                 "token_reviewer_jwt must be one token, without blanks inside",

@@ -189,7 +189,7 @@ pub(crate) async fn login(
     cx: Context<'_>,
     given: Credentials,
 ) -> Result<Verdict<Session>> {
-    let jwt = Sensitive::from(given.jwt.expose().trim_start_matches('\u{feff}').trim().to_owned());
+    let jwt = Sensitive::from(sdk::trim(given.jwt.expose()).to_owned());
     if given.role.is_empty() {
         return Err(Error::invalid("missing role"));
     }

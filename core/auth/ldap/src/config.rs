@@ -177,7 +177,7 @@ impl Config {
             (&mut self.groupdn, ""),
             (&mut self.upndomain, ""),
         ] {
-            let trimmed = text.trim_start_matches('\u{feff}').trim();
+            let trimmed = sdk::trim(text);
             *text = if trimmed.is_empty() { default } else { trimmed }.to_owned();
         }
 

@@ -34,7 +34,7 @@ impl Template {
     ) -> Result<Self> {
         let invalid = |why: &str| Error::invalid(format!("invalid {field}: {why}"));
         let mut parts = Vec::new();
-        let mut scanner = Scanner::new(text.trim_start_matches('\u{feff}').trim());
+        let mut scanner = Scanner::new(sdk::trim(text));
         while let Some(before) = scanner.open_action() {
             let action =
                 scanner.finish_action().map_err(|_| invalid("\"{{\" has no \"}}\"; add it"))?;

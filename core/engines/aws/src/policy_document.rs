@@ -9,7 +9,7 @@ const POLICY_BYTES_MAX: usize = 128 << 10;
 /// Checks the syntax of a policy, and removes the white space between its tokens.
 pub(crate) fn compact(policy: &str) -> Result<String> {
     check_size("policy_document", policy.len(), POLICY_BYTES_MAX, "bytes")?;
-    let policy = policy.trim_start_matches('\u{feff}').trim();
+    let policy = sdk::trim(policy);
     if !policy.is_empty() {
         serde_json::from_str::<IgnoredAny>(policy).map_err(not_json)?;
     }

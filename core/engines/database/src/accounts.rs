@@ -2,14 +2,13 @@
 
 use std::{net::IpAddr, time::Duration};
 
-use sdk::{Error, Result, RotationCheck, RotationWarnings, View};
+use sdk::{Error, Result, RotationCheck, RotationWarnings, View, trim};
 use tokio::time::timeout;
 
 use crate::{
     address::{Address, Host},
     connection::{CONNECTIONS, Connection},
     rotation::STATIC_ROLES,
-    trim,
 };
 
 /// Maximum time for the lookup of a host name, and for the search through all mounts.

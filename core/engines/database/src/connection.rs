@@ -1,6 +1,6 @@
 //! The stored record of a connection: the address of a database, and the account of the engine.
 
-use sdk::{Collection, Data, Error, JsonSchema, MountInfo, Result, Sensitive, View, glob};
+use sdk::{Collection, Data, Error, JsonSchema, MountInfo, Result, Sensitive, View, glob, trim};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -10,7 +10,7 @@ use crate::{
     plugin::Plugin,
     postgresql,
     statements::Statements,
-    trim, username,
+    username,
 };
 
 pub(crate) const CONNECTIONS: Collection<Connection> = Collection::new("config/");

@@ -2,10 +2,8 @@
 
 use std::time::Duration;
 
-use sdk::{DurationText, Error, JsonSchema, Result, Sensitive};
+use sdk::{DurationText, Error, JsonSchema, Result, Sensitive, trim};
 use serde::{Deserialize, Serialize};
-
-use crate::trim;
 
 /// The parameters that Vault passes to its plugins. A response has only those that were written.
 #[derive(Clone, Default, Deserialize, JsonSchema, PartialEq, Serialize)]

@@ -179,8 +179,3 @@ async fn run(engine: &DatabaseEngine, call: BackgroundCall<'_>, task: Task) -> R
 fn after(time: Timestamp, duration: Duration) -> Timestamp {
     time.checked_add(duration).unwrap_or(Timestamp::MAX)
 }
-
-/// Removes the byte order mark and the white space that a text from a file may have.
-fn trim(text: &str) -> &str {
-    text.trim_start_matches('\u{feff}').trim()
-}

@@ -39,7 +39,7 @@ pub(crate) struct Schedule {
 impl Schedule {
     pub(crate) fn parse(text: &str) -> Result<Self> {
         // A sixth field is enough to detect that there are too many.
-        let fields: Vec<&str> = crate::trim(text).split_whitespace().take(6).collect();
+        let fields: Vec<&str> = sdk::trim(text).split_whitespace().take(6).collect();
         let [minute, hour, day, month, weekday] = match <[&str; 5]>::try_from(fields) {
             Ok(fields) if text.len() <= SCHEDULE_BYTES_MAX => fields,
             _ => {

@@ -3,11 +3,9 @@
 use std::borrow::Cow;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
-use sdk::{Error, Result};
+use sdk::{Error, Result, trim};
 use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
 use serde_json::Value;
-
-use crate::trim;
 
 /// Maximum size of the statements of one parameter.
 const STATEMENTS_BYTES_MAX: usize = 64 << 10;

@@ -44,6 +44,7 @@ pub use logical::{
     record::{keep_unknown, recode},
 };
 pub use patterns::{Placeholder, Scanner, glob};
+pub use plugin_api::text::trim;
 pub use schemars::JsonSchema;
 
 pub use crate::{

@@ -41,7 +41,7 @@ impl Setting for bool {
 
 impl Setting for String {
     fn cleaned(self) -> Option<Self> {
-        Some(self.trim_start_matches('\u{feff}').trim().to_owned()).filter(|text| !text.is_empty())
+        Some(sdk::trim(&self).to_owned()).filter(|text| !text.is_empty())
     }
 
     fn bytes(&self) -> usize {

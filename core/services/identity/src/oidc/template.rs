@@ -60,7 +60,7 @@ pub(super) fn claims(template: &str, profile: Option<&Profile>, now: Timestamp) 
 /// Replaces the placeholders and parses the result. Without a profile, all values are empty.
 fn fill(template: &str, profile: Option<&Profile>, now: Timestamp) -> Result<Data> {
     let invalid = |why: String| Error::invalid(format!("error parsing template: {why}"));
-    let mut scanner = Scanner::new(template.trim_start_matches('\u{feff}').trim());
+    let mut scanner = Scanner::new(sdk::trim(template));
     if scanner.rest().is_empty() {
         return Ok(Data::new());
     }

@@ -13,7 +13,7 @@ const SCHEME: &str = "https://";
 /// Converts a URL or `host:port` to the form `https://host:port`. The default port is 8201. `field`
 /// names the input in the error.
 pub fn parse_address(field: &str, text: &str) -> Result<String> {
-    let trimmed = text.trim_start_matches('\u{feff}').trim();
+    let trimmed = plugin_api::text::trim(text);
     let bare = trimmed.strip_prefix(SCHEME).or_else(|| trimmed.strip_prefix("http://"));
     let bare = bare.unwrap_or(trimmed).trim_end_matches('/');
 
