@@ -153,7 +153,7 @@ fn errors_say_what_is_wrong() {
 #[test]
 fn an_archive_of_a_newer_format_is_rejected() {
     let meta = br#"{"Version":2,"Index":1,"Term":1}"#;
-    let mut plain = tar::header("meta.json", meta.len() as u64, 0);
+    let mut plain = tar::header("meta.json", meta.len() as u64, 0).unwrap();
     plain.extend_from_slice(meta);
     plain.resize(2 * tar::BLOCK, 0);
     let error = read_all(&compressed(&plain)).unwrap_err();
@@ -164,10 +164,10 @@ fn an_archive_of_a_newer_format_is_rejected() {
 #[test]
 fn an_archive_that_expands_too_much_is_rejected() {
     let meta = br#"{"Index":1,"Term":1}"#;
-    let mut plain = tar::header("meta.json", meta.len() as u64, 0);
+    let mut plain = tar::header("meta.json", meta.len() as u64, 0).unwrap();
     plain.extend_from_slice(meta);
     plain.resize(2 * tar::BLOCK, 0);
-    plain.extend(tar::header("state.bin", 1 << 30, 0));
+    plain.extend(tar::header("state.bin", 1 << 30, 0).unwrap());
     let error = read_all(&compressed(&plain)).unwrap_err();
     assert!(error.contains("100 times"), "{error}");
 }
@@ -177,25 +177,37 @@ fn an_archive_that_expands_too_much_is_rejected() {
 #[test]
 fn large_sizes_are_read() {
     let size = 9 << 30;
-    let binary = tar::header("state.bin", size, 0);
-    let record = format!("20 size={size}\n");
-    let mut extended = tar::header("PaxHeaders.0/state.bin", record.len() as u64, 0);
+    let binary = tar::header("state.bin", size, 0).unwrap();
+    let record = format!("19 size={size}\n");
+    let mut extended = tar::header("PaxHeaders.0/state.bin", record.len() as u64, 0).unwrap();
     extended[156] = b'x';
     extended.extend_from_slice(record.as_bytes());
     extended.resize(2 * tar::BLOCK, 0);
-    extended.extend(tar::header("state.bin", 0, 0));
+    extended.extend(tar::header("state.bin", 0, 0).unwrap());
     for headers in [binary, extended] {
         let found = tar::next_file(&mut headers.as_slice()).unwrap();
         assert_eq!(found, Some(tar::FileHeader { name: "state.bin".to_owned(), size }));
     }
 }
 
+/// Release 0.6.0 reads only these three fields of a header, and only in these forms.
+#[test]
+fn headers_have_the_form_that_earlier_releases_read() {
+    let small = tar::header("state.bin", 0o1234, 1).unwrap();
+    assert_eq!(&small[..10], b"state.bin\0");
+    assert_eq!(&small[124..136], b"00000001234\0");
+    assert_eq!(small[156], b'0');
+
+    let large = tar::header("state.bin", 8 << 30, 1).unwrap();
+    assert_eq!(large[124..136], [0x80, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 0]);
+}
+
 #[test]
 fn a_file_has_at_most_one_extended_header() {
-    let mut extended = tar::header("a", 0, 0);
+    let mut extended = tar::header("a", 0, 0).unwrap();
     extended[156] = b'x';
     let read = |count| {
-        let headers = [extended.repeat(count), tar::header("a", 0, 0)].concat();
+        let headers = [extended.repeat(count), tar::header("a", 0, 0).unwrap()].concat();
         tar::next_file(&mut headers.as_slice()).is_ok()
     };
     assert!(read(1) && !read(2));

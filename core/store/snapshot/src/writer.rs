@@ -85,8 +85,8 @@ impl Writer {
         let meta = encode_meta(index, term, bytes);
         let [of_meta, of_state] = checksums(&crypto::sha256(&meta), &hash.finish());
 
-        let meta_header = tar::header(META, META_BYTES as u64, now);
-        let state_header = tar::header(STATE, bytes, now);
+        let meta_header = tar::header(META, META_BYTES as u64, now)?;
+        let state_header = tar::header(STATE, bytes, now)?;
         let front = gzip_uncompressed(&[meta_header, meta, state_header].concat());
         Ok(PendingArchive { output, now, front, checksums: format!("{of_meta}\n{of_state}\n") })
     }
@@ -136,7 +136,7 @@ fn encode_meta(index: u64, term: u64, bytes: u64) -> Vec<u8> {
 /// Writes a file of the tar archive: its header, its content and its padding.
 fn write_file(output: &mut impl Write, name: &str, content: &[u8], modified: u64) -> Result<()> {
     let size = content.len() as u64;
-    output.write_all(&tar::header(name, size, modified))?;
+    output.write_all(&tar::header(name, size, modified)?)?;
     output.write_all(content)?;
     write_padding(output, size)
 }
