@@ -1,16 +1,11 @@
-//! Parser of the setting `connection_url`, in both notations of libpq.
-//!
-//! The parser of the client library refuses many parameters of libpq, and does not report which
-//! parameters are missing. Environment variables may set only those.
+//! The parameters in the setting `connection_url`. Environment variables may set only the missing
+//! ones.
 
 use std::collections::BTreeMap;
 
 use percent_encoding::percent_decode_str;
-use plugin_api::{Error, Result};
-use sql::notation::{Pair, pairs, split_hosts};
-
-/// Parameters whose values may contain `@`, which otherwise ends the password of a URL.
-const WITH_AT_SIGN: [&str; 5] = ["user", "password", "sslpassword", "application_name", "options"];
+use plugin_api::{Error, Result, text};
+use sql::notation::{self, ConnectionString, Escaping, Pair, Url};
 
 /// Connection parameters by their names in libpq.
 #[derive(Default)]
@@ -25,37 +20,28 @@ pub(crate) struct Parameters {
 impl Parameters {
     /// Parses a URL (`postgres://user:password@host/database?name=value`) or a list of parameters
     /// (`host=… user=…`).
-    pub(crate) fn parse(text: &str) -> Result<Self> {
-        let text = text.trim_start_matches('\u{feff}').trim();
-        let url = text.strip_prefix("postgres://").or_else(|| text.strip_prefix("postgresql://"));
-        match url {
-            Some(url) => Self::from_url(url),
-            None => Self::from_list(text),
+    pub(crate) fn parse(setting: &str) -> Result<Self> {
+        match notation::parse(text::trim(setting), Escaping::Optional).ok_or_else(malformed)? {
+            ConnectionString::Url(url) => Self::from_url(&url).ok_or_else(malformed),
+            ConnectionString::Pairs(pairs) => Ok(Self::from_pairs(pairs)),
         }
-        .ok_or_else(malformed)
     }
 
-    /// Parses a URL without its scheme. The parameters of the query take precedence over the other
+    /// Decodes the parts of a URL. The parameters of the query take precedence over the other
     /// parts.
-    fn from_url(url: &str) -> Option<Self> {
-        let (credentials, rest) = split_credentials(url);
-        let mut parameters = Self { may_contain_password: rest.contains('@'), ..Self::default() };
-        let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
-        let (hosts, database) = rest.split_once('/').unwrap_or((rest, ""));
-
-        for pair in query.split('&').filter(|pair| !pair.is_empty()) {
-            let (name, value) = pair.split_once('=')?;
+    fn from_url(url: &Url<'_>) -> Option<Self> {
+        let mut parameters =
+            Self { may_contain_password: url.has_further_at_sign, ..Self::default() };
+        for (name, value) in &url.query {
             parameters.set(&percent_decode_str(name).decode_utf8().ok()?, decode(value));
         }
+
         // JDBC writes `ssl=true`, and libpq accepts it.
         if parameters.take("ssl").is_some_and(|value| value != "false") {
             parameters.set_default("sslmode", "require");
         }
 
-        let (user, password) = credentials.split_once(':').unwrap_or((credentials, ""));
-        let (hosts, ports) = split_hosts(hosts)?;
-        let parts = [user, password, &hosts, &ports, database];
-        for (name, value) in ["user", "password", "host", "port", "dbname"].into_iter().zip(parts) {
+        for (name, value) in url.parts() {
             if !value.is_empty() {
                 parameters.set_default(name, decode(value));
             }
@@ -63,13 +49,13 @@ impl Parameters {
         Some(parameters)
     }
 
-    fn from_list(text: &str) -> Option<Self> {
+    fn from_pairs(pairs: Vec<Pair<'_>>) -> Self {
         let mut parameters = Self::default();
-        for Pair { name, value, .. } in pairs(text)? {
+        for Pair { name, value, .. } in pairs {
             parameters.may_contain_password |= name.ends_with("password");
             parameters.set(name, value.into_bytes());
         }
-        Some(parameters)
+        parameters
     }
 
     /// Sets a parameter. Repeated hosts and ports form a list.
@@ -125,23 +111,6 @@ impl Parameters {
             |(name, value): (String, Vec<u8>)| (name, String::from_utf8_lossy(&value).into());
         self.values.into_iter().map(text).collect()
     }
-}
-
-/// Splits a URL without its scheme into `user:password` and the rest. Without escaping, the
-/// password may contain either `@`, or `/` and `?`, but not both kinds.
-fn split_credentials(url: &str) -> (&str, &str) {
-    let Some((before, after)) = url.split_once('@') else { return ("", url) };
-    let query = before.split_once('?').map(|(_, query)| query);
-    let last = query.and_then(|query| query.rsplit('&').next()?.split_once('='));
-    // In `host/db?user=a@b`, the `@` belongs to a parameter, and the URL has no credentials.
-    if last.is_some_and(|(name, _)| WITH_AT_SIGN.contains(&name)) {
-        return ("", url);
-    }
-
-    // The credentials end at the last `@` before the path or the query.
-    let hosts = after.split(['/', '?']).next().unwrap_or_default();
-    let end = before.len() + hosts.rfind('@').map_or(0, |at| at + 1);
-    (url.get(..end).unwrap_or_default(), url.get(end + 1..).unwrap_or_default())
 }
 
 fn decode(text: &str) -> Vec<u8> {

@@ -1,4 +1,4 @@
-//! Parsers of `connection_url`, in the notations of libpq and of Go's MySQL driver.
+//! Reads `connection_url`, in the notations of libpq and of Go's MySQL driver.
 //!
 //! The placeholders are filled after parsing, so a user name or password needs no escaping. No
 //! error quotes the text, because any part of a malformed one may belong to a password.
@@ -7,7 +7,9 @@ use std::{collections::BTreeMap, fmt, net::Ipv6Addr, time::Duration};
 
 use percent_encoding::percent_decode_str;
 use sdk::{Error, Result, Sensitive};
-use sql::notation::{Pair, is_name, pairs, split_hosts, split_port};
+use sql::notation::{
+    self, ConnectionString, Escaping, Pair, Url, is_name, split_port, split_query,
+};
 use zeroize::Zeroizing;
 
 use crate::details::{Details, given};
@@ -117,43 +119,33 @@ impl Address {
         self.timeout.filter(|time| !time.is_zero()).unwrap_or(default)
     }
 
+    /// Reads a connection string of PostgreSQL. Like all `read_` methods, this also builds
+    /// `redacted`, and returns `None` for a malformed text.
     fn read_postgresql(&mut self, text: &str) -> Option<()> {
-        match text.split_once("://") {
-            Some((scheme @ ("postgres" | "postgresql"), url)) => self.read_url(scheme, url),
-            _ => self.read_pairs(text),
+        match notation::parse(text, Escaping::Required)? {
+            ConnectionString::Url(url) => self.read_url(text, &url),
+            ConnectionString::Pairs(pairs) => self.read_pairs(pairs),
         }
     }
 
-    /// Reads a PostgreSQL URL after its `://`. Like all `read_` methods, this also builds
-    /// `redacted`, and returns `None` for a malformed text.
-    fn read_url(&mut self, scheme: &str, url: &str) -> Option<()> {
-        let (path, query) = url.split_once('?').unwrap_or((url, ""));
-        let (authority, database) = path.split_once('/').unwrap_or((path, ""));
-        let (login, hosts) = authority.rsplit_once('@').unwrap_or(("", authority));
-        let (user, password) = login.split_once(':').unwrap_or((login, ""));
-        // An "@" here means that an unescaped "/" in the password has ended the authority too
-        // early.
-        if database.contains('@') {
-            return None;
-        }
-
-        let (names, ports) = split_hosts(hosts)?;
-        let parts = [user, password, &names, &ports, database];
-        for (name, value) in ["user", "password", "host", "port", "dbname"].into_iter().zip(parts) {
+    /// Reads the URL that was parsed from `text`.
+    fn read_url(&mut self, text: &str, url: &Url<'_>) -> Option<()> {
+        for (name, value) in url.parts() {
             self.parameters.insert(name.to_owned(), decode(value)?);
         }
 
-        self.redacted = match password {
-            "" => format!("{scheme}://{path}"),
-            _ => format!("{scheme}://{user}:{}{}", redact(password), path.strip_prefix(login)?),
+        self.redacted = match url.password {
+            "" => text.split('?').next()?.to_owned(),
+            password => {
+                format!("{}://{}:{}@{}", url.scheme, url.user, redact(password), url.location)
+            }
         };
-        self.read_query(query)
+        self.read_query(&url.query)
     }
 
-    fn read_query(&mut self, query: &str) -> Option<()> {
-        for (index, pair) in query.split('&').filter(|pair| !pair.is_empty()).enumerate() {
+    fn read_query(&mut self, query: &[(&str, &str)]) -> Option<()> {
+        for (index, &(name, value)) in query.iter().enumerate() {
             self.redacted.push(if index == 0 { '?' } else { '&' });
-            let (name, value) = pair.split_once('=')?;
             // Go reads "+" as a space. In other values, such as a time zone, it stays a sign.
             let has_spaces = matches!(name, "options" | "application_name");
             let spaced = value.replace('+', if has_spaces { " " } else { "+" });
@@ -163,8 +155,8 @@ impl Address {
     }
 
     /// Reads the notation `name=value name=value` of libpq.
-    fn read_pairs(&mut self, text: &str) -> Option<()> {
-        for Pair { name, value, written, gap } in pairs(text)? {
+    fn read_pairs(&mut self, pairs: Vec<Pair<'_>>) -> Option<()> {
+        for Pair { name, value, written, gap } in pairs {
             self.add_parameter(name, written, value)?;
             self.redacted.push_str(gap);
         }
@@ -223,7 +215,7 @@ impl Address {
             "" => format!("{server}/{database}"),
             _ => format!("{user}:{}@{network}/{database}", redact(password)),
         };
-        self.read_query(query)?;
+        self.read_query(&split_query(query)?)?;
 
         if let Some(timeout) = self.parameters.remove("timeout") {
             let seconds = logical::duration::seconds(&timeout).ok()?;
