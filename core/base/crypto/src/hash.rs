@@ -15,14 +15,12 @@ pub fn sha256_hex(bytes: &[u8]) -> String {
     to_hex(&sha256(bytes))
 }
 
-/// Works like `hex::encode`, which takes longer than the hash itself.
+/// Works like `hex::encode`, which appends each digit separately and takes longer than the hash.
 pub(crate) fn to_hex(hash: &[u8; 32]) -> String {
-    // Without a table, the compiler can compute many digits at once.
-    let digit = |nibble: u8| if nibble < 10 { b'0' + nibble } else { b'a' - 10 + nibble };
-    let pairs = hash.map(|byte| [digit(byte >> 4), digit(byte & 0xf)]);
-
-    // The digits are ASCII.
-    String::from_utf8(pairs.as_flattened().to_vec()).unwrap_or_default()
+    let mut digits = vec![0; 2 * hash.len()];
+    // The length fits and the digits are ASCII, so neither call can fail.
+    hex::encode_to_slice(hash, &mut digits).ok();
+    String::from_utf8(digits).unwrap_or_default()
 }
 
 /// Returns the SHA-384 hash of `bytes`.

@@ -74,7 +74,7 @@ pub(crate) fn extension(oid: Oid, critical: bool, value: &impl Encode) -> Result
 
 /// Returns bytes in the form `1a:2b`.
 pub(crate) fn hex_colons(bytes: &[u8]) -> String {
-    hex_with(':', bytes)
+    hex_with(":", bytes)
 }
 
 /// Reports whether a certificate, a signing request or a CRL has a signature by a public key.
@@ -89,16 +89,10 @@ pub(crate) fn is_signed_by(signed: &[u8], public_key: &[u8]) -> bool {
 }
 
 /// Returns bytes in hexadecimal, with a separator between them.
-fn hex_with(separator: char, bytes: &[u8]) -> String {
-    let mut text = String::with_capacity(bytes.len() * 3);
-    for byte in bytes {
-        text.extend(
-            [byte >> 4, byte & 15].iter().flat_map(|it| char::from_digit((*it).into(), 16)),
-        );
-        text.push(separator);
-    }
-    text.pop();
-    text
+fn hex_with(separator: &str, bytes: &[u8]) -> String {
+    let digits = hex::encode(bytes);
+    let pairs = (0..digits.len()).step_by(2).filter_map(|start| digits.get(start..start + 2));
+    pairs.collect::<Vec<_>>().join(separator)
 }
 
 /// Returns the DER value with this tag whose content consists of `parts`.

@@ -157,8 +157,10 @@ fn dependencies(kind: ProjectKind) -> &'static str {
     match kind {
         ProjectKind::Storage | ProjectKind::HaLock | ProjectKind::StorageAndLock => "",
         ProjectKind::Seal => {
-            "# The cipher of the example. Remove it when your KMS encrypts.\n\
-             chacha20poly1305 = \"0.10\"\n"
+            "# The cipher of the example and the format of its key. Remove both when your KMS \
+             encrypts.\n\
+             chacha20poly1305 = \"0.10\"\n\
+             hex = \"0.4\"\n"
         }
     }
 }

@@ -50,7 +50,7 @@ impl Serial {
 
     /// Returns the form for storage keys, like `1a-2b`.
     pub(crate) fn key(&self) -> String {
-        hex_with('-', &self.0)
+        hex_with("-", &self.0)
     }
 
     pub(crate) fn to_number(&self) -> Result<SerialNumber> {
@@ -61,6 +61,6 @@ impl Serial {
 
 impl fmt::Display for Serial {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&hex_with(':', &self.0))
+        f.write_str(&hex_with(":", &self.0))
     }
 }

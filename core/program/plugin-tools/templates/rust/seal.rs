@@ -66,9 +66,7 @@ struct KeySeal {
 /// Creates the seal's XChaCha20-Poly1305 cipher from a hexadecimal key.
 fn cipher(key: &str) -> Result<XChaCha20Poly1305> {
     let invalid = || Error::new(ErrorKind::ConfigInvalid, "\"key\" must be 64 hexadecimal digits");
-    let digits = (key.len() == 64 && key.is_ascii()).then_some(key).ok_or_else(invalid)?;
-    let pairs = (0..64).step_by(2).map(|at| u8::from_str_radix(&digits[at..at + 2], 16));
-    let bytes: Vec<u8> = pairs.collect::<Result<_, _>>().map_err(|_| invalid())?;
+    let bytes = hex::decode(key).map_err(|_| invalid())?;
     XChaCha20Poly1305::new_from_slice(Secret::new(bytes).expose()).map_err(|_| invalid())
 }
 

@@ -125,8 +125,7 @@ fn is_departure(change: &Change, former: Option<&Bytes>) -> Result<bool> {
 
 /// Returns the storage key of the departure of a record.
 fn departure_key(record: &str) -> String {
-    let name: String = crypto::sha256(record.as_bytes()).map(|byte| format!("{byte:02x}")).concat();
-    format!("{FOLDER}{name}")
+    format!("{FOLDER}{}", crypto::sha256_hex(record.as_bytes()))
 }
 
 /// Stores a departure if the change of a record needs one.

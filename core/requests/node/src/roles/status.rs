@@ -326,8 +326,8 @@ const fn connection(is_connected: bool) -> &'static str {
 
 /// Returns the value of `merkle_root`. There is no Merkle tree, so it is a hash of the position.
 fn merkle_root(position: Option<Position>) -> String {
-    let digest = position.map(|position| crypto::sha256(position.to_string().as_bytes()));
-    digest.iter().flatten().take(MERKLE_ROOT_BYTES).map(|byte| format!("{byte:02x}")).collect()
+    let digits = position.map(|position| crypto::sha256_hex(position.to_string().as_bytes()));
+    digits.unwrap_or_default().chars().take(2 * MERKLE_ROOT_BYTES).collect()
 }
 
 #[cfg(test)]

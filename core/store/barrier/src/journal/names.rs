@@ -106,9 +106,7 @@ pub(crate) fn has_slots(owner: [u8; 16]) -> bool {
 
 /// Returns the start of the IDs of the records under a claim with this stored value.
 pub(super) fn stamp(claim: &[u8]) -> String {
-    let digest = crypto::sha256(claim);
-    let digits: String = digest.iter().take(8).map(|byte| format!("{byte:02x}")).collect();
-    format!("{digits}{STAMP_END}")
+    format!("{:.16}{STAMP_END}", crypto::sha256_hex(claim))
 }
 
 /// Reports whether a storage key is that of a record. The parts of a record do not count, because
