@@ -7,7 +7,7 @@
 pub(crate) mod names;
 mod words;
 
-use terminal::{Command, Flag, FlagType};
+use terminal::{Command, Flag, FlagType, show::text::shell_word};
 
 use crate::commands;
 
@@ -16,7 +16,11 @@ pub(crate) fn bash() -> String {
     let mut cases = Vec::new();
     for group in groups() {
         let words: Vec<&str> = members(group).map(|(word, _)| word).collect();
-        cases.push(format!("    {}) members={} ;;", quote(group), quote(&words.join(" "))));
+        cases.push(format!(
+            "    {}) members={} ;;",
+            shell_word(group),
+            shell_word(&words.join(" "))
+        ));
     }
 
     for command in commands::all() {
@@ -25,7 +29,7 @@ pub(crate) fn bash() -> String {
             _ => format!("-{name}="),
         });
         let words = words.collect::<Vec<_>>().join(" ");
-        cases.push(format!("    {}) flags={} ;;", quote(command.name), quote(&words)));
+        cases.push(format!("    {}) flags={} ;;", shell_word(command.name), shell_word(&words)));
     }
 
     fill(include_str!("completion/template.bash"), "|", &cases)
@@ -49,8 +53,8 @@ pub(crate) fn zsh() -> String {
 
 /// Returns the branch that assigns the words after a command or group to a variable.
 fn zsh_case(name: &str, variable: &str, words: impl Iterator<Item = String>) -> String {
-    let lines: String = words.map(|word| format!("      {}\n", quote(&word))).collect();
-    format!("    {}) {variable}=(\n{lines}    ) ;;", quote(name))
+    let lines: String = words.map(|word| format!("      {}\n", shell_word(&word))).collect();
+    format!("    {}) {variable}=(\n{lines}    ) ;;", shell_word(name))
 }
 
 /// Describes one name of a flag in the syntax of zsh.
@@ -85,14 +89,13 @@ pub(crate) fn fish() -> String {
 
 /// Returns the line that offers one word after a command or group.
 fn fish_case(name: &str, options: &str, help: &str) -> String {
-    // Unlike the other shells, fish interprets a backslash within single quotes.
-    let help = quote(&help.replace('\\', r"\\"));
+    let help = shell_word(help);
     format!("complete -c strongroom -n \"__strongroom_is '{name}'\" {options} -d {help}")
 }
 
 /// Fills a template. `separator` stands between the names.
 fn fill(template: &str, separator: &str, cases: &[String]) -> String {
-    let names: Vec<String> = entries().map(|(name, _)| quote(name)).collect();
+    let names: Vec<String> = entries().map(|(name, _)| shell_word(name)).collect();
     template.replace("@NAMES@", &names.join(separator)).replace("@CASES@", &cases.join("\n"))
 }
 
@@ -123,9 +126,4 @@ fn flags(command: &Command) -> impl Iterator<Item = (&'static str, &'static Flag
 /// Returns the first sentence of a flag's help text.
 fn summary(flag: &Flag) -> &'static str {
     flag.help.split(". ").next().unwrap_or_default().trim_end_matches('.')
-}
-
-/// Quotes a text as one word of a shell.
-fn quote(text: &str) -> String {
-    format!("'{}'", text.replace('\'', r"'\''"))
 }

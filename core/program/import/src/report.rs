@@ -266,15 +266,12 @@ fn printable(text: &str) -> String {
 
 /// Returns a path as one word for a shell.
 fn quoted(path: &str) -> String {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/-_.@:+=,".contains(&byte);
-    if !path.is_empty() && path.bytes().all(is_plain) {
-        return path.to_owned();
-    }
     if !path.contains(char::is_control) {
-        return format!("'{}'", path.replace('\'', r"'\''"));
+        return shlex::try_quote(path).unwrap_or_default().into_owned();
     }
 
-    // Bash's form `$'…'` can express control characters.
+    // `shlex` would pass control characters to the terminal. Bash's form `$'…'` escapes them.
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/-_.@:+=,".contains(&byte);
     let escaped = path.bytes().map(|byte| match is_plain(byte) {
         true => char::from(byte).to_string(),
         false => format!("\\x{byte:02x}"),
@@ -293,7 +290,7 @@ mod tests {
             report.add_problem("kv/", ItemKind::Secret, path.to_owned(), "it is\nodd".to_owned());
         }
         let text = report.to_string();
-        let flags = "  -skip=$'kv/\\x1b\\x5b2J' \\\n  -skip=kv/a \\\n  -skip='kv/it'\\''s $HOME'\n";
+        let flags = "  -skip=$'kv/\\x1b\\x5b2J' \\\n  -skip=kv/a \\\n  -skip=\"kv/it's \"'$HOME'\n";
         assert!(text.ends_with(flags), "{text}");
         assert!(text.contains("kv/a: it is odd\n") && !text.contains('\x1b'), "{text}");
     }

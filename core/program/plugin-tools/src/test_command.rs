@@ -27,9 +27,6 @@ pub(crate) fn commands(folder: &Path, file: &Path, kinds: &[String]) -> Vec<Stri
 
 /// Returns a path as one word of a POSIX shell, in quotes if it needs them.
 pub(crate) fn shell_word(path: &Path) -> String {
-    let text = path.display().to_string();
-    if text.chars().all(|c| c.is_alphanumeric() || "/._-+".contains(c)) {
-        return text;
-    }
-    format!("'{}'", text.replace('\'', r"'\''"))
+    // Only a zero byte causes an error, and no file has one in its path.
+    shlex::try_quote(&path.to_string_lossy()).unwrap_or_default().into_owned()
 }

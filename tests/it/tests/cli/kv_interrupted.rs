@@ -88,7 +88,7 @@ async fn an_interrupted_command_reports_its_position_and_continues_when_repeated
     let want = terminal.output("kv export secret/a/");
 
     for (line, request, fault, report) in [
-        ("kv copy -in-steps secret/a/ secret/b/", "POST", Fault::Signal(15), "-after='143'"),
+        ("kv copy -in-steps secret/a/ secret/b/", "POST", Fault::Signal(15), "-after=143"),
         ("kv copy -in-steps secret/b/ kv/c/", "POST", Fault::Signal(9), ""),
         ("kv copy -in-steps kv/c/ secret/d/", "POST", Fault::Disconnect, "may have applied"),
         ("kv move -in-steps secret/d/ secret/e/", "POST", Fault::Disconnect, "44 of 100"),
@@ -98,7 +98,7 @@ async fn an_interrupted_command_reports_its_position_and_continues_when_repeated
             "kv import -overwrite secret/g/ e.json",
             "PUT",
             Fault::SignalThenResponse(15),
-            "-after='10",
+            "-after=10",
         ),
     ] {
         let output = interrupt(&terminal, line, request, fault).await;

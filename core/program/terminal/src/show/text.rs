@@ -37,10 +37,8 @@ pub fn quoted(value: Option<&Value>) -> String {
 
 /// Returns a text as one word of a shell command, in quotes if it needs them.
 pub fn shell_word(text: &str) -> String {
-    if text.chars().all(|letter| letter.is_ascii_alphanumeric() || "/:._-".contains(letter)) {
-        return text.to_owned();
-    }
-    format!("'{}'", text.replace('\'', r"'\''"))
+    // A zero byte is the only cause of an error.
+    shlex::Quoter::new().allow_nul(true).quote(text).unwrap_or_default().into_owned()
 }
 
 /// Formats the value of a response field. A whole number is formatted as a duration if the field

@@ -9,7 +9,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use terminal::{Args, Flag, Outcome, out, show::text::printable};
+use terminal::{
+    Args, Flag, Outcome, out,
+    show::text::{printable, shell_word},
+};
 
 pub(super) const AFTER: &[Flag] =
     &[Flag::text("after", "Resume after this name, as printed by an interrupted run.")];
@@ -54,8 +57,8 @@ impl Position {
             Work::Write if self.done == 0 => "To continue, repeat the command.".to_owned(),
             Work::Write if self.remaining == 0 => progress,
             Work::Write => {
-                let after = printable(&self.last).replace('\'', r"'\''");
-                format!("{progress} To continue, repeat the command with -after='{after}'")
+                let after = shell_word(&printable(&self.last));
+                format!("{progress} To continue, repeat the command with -after={after}")
             }
         }
     }
