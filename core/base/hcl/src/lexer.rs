@@ -8,6 +8,26 @@ use crate::{
 
 mod quoted;
 
+/// Splits an HCL text into its tokens, comments and line feeds, as they are written. Only the other
+/// white space is lost, so a formatter can use the result.
+pub fn split(text: &str) -> Result<Vec<&str>> {
+    let mut lexer = Lexer::new(text);
+    let mut parts = Vec::new();
+
+    loop {
+        lexer.cursor.take_while(|letter| matches!(letter, ' ' | '\t' | '\r'));
+        let start = lexer.cursor.rest();
+        if start.is_empty() {
+            return Ok(parts);
+        }
+
+        if !lexer.cursor.eat("\n") && !lexer.skip_comment()? {
+            lexer.next()?;
+        }
+        parts.push(lexer.cursor.since(start));
+    }
+}
+
 /// Produces the tokens of an HCL text one by one.
 pub(crate) struct Lexer<'a> {
     cursor: Cursor<'a>,
@@ -53,20 +73,28 @@ impl<'a> Lexer<'a> {
     fn skip_blank(&mut self) -> Result<()> {
         loop {
             self.cursor.take_while(|c| matches!(c, ' ' | '\t' | '\r' | '\n'));
-            match self.cursor.peek() {
-                Some('#') => self.skip_line(),
-                Some('/') => {
-                    if self.cursor.eat("//") {
-                        self.skip_line();
-                    } else if self.cursor.eat("/*") {
-                        self.skip_to_comment_end()?;
-                    } else {
-                        return Err(self.cursor.error(Cause::Slash));
-                    }
-                }
-                Some(_) | None => return Ok(()),
+            if !self.skip_comment()? {
+                return Ok(());
             }
         }
+    }
+
+    /// Skips one comment, and reports whether there was one.
+    fn skip_comment(&mut self) -> Result<bool> {
+        match self.cursor.peek() {
+            Some('#') => self.skip_line(),
+            Some('/') => {
+                if self.cursor.eat("//") {
+                    self.skip_line();
+                } else if self.cursor.eat("/*") {
+                    self.skip_to_comment_end()?;
+                } else {
+                    return Err(self.cursor.error(Cause::Slash));
+                }
+            }
+            Some(_) | None => return Ok(false),
+        }
+        Ok(true)
     }
 
     fn skip_line(&mut self) {

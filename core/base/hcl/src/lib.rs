@@ -6,7 +6,7 @@
 //! those of the original Go parser, because clients print them.
 //!
 //! [`units`] parses durations and sizes, [`network`] parses networks in CIDR notation, and [`text`]
-//! decodes files. Start reading at [`parse`].
+//! converts line ends. Start reading at [`parse`].
 
 mod cursor;
 mod error;
@@ -28,6 +28,7 @@ pub use plugin_api::{
 pub use crate::{
     error::{Cause, Error, Pos, Result},
     json::parse_json,
+    lexer::split,
     limits::{INPUT_BYTES_MAX, NESTING_MAX},
     model::{Block, Body, Item, Value},
     parser::{parse, parse_hcl},

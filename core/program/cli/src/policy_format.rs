@@ -1,36 +1,70 @@
 //! Formats policy files: changes white space, and keeps everything else.
 //!
-//! The formatter works on tokens and does not interpret the policy, so that it also formats
-//! policies for newer servers.
+//! The server's parser decides whether a policy is valid. The formatter then arranges the tokens of
+//! the same lexer, so it can rely on matching brackets.
 
 #[cfg(test)]
 mod tests;
 
-mod tokens;
+use policy::Policy;
 
-use tokens::{Token, split};
-
-/// Maximum nesting of blocks and lists in a policy to format.
-const DEPTH_MAX: usize = 64;
-
-/// Formats a policy. Returns a policy in JSON unchanged, and an error for a syntax error.
+/// Formats a policy. Fails if the server would reject it. A policy in JSON or base64 stays
+/// unchanged.
 pub(crate) fn format(text: &str) -> Result<String, String> {
-    if text.trim_start().starts_with('{') {
+    if text.is_empty() {
+        return Err("failed to parse policy: the file is empty".to_owned());
+    }
+
+    // The server decodes a policy in base64.
+    let decoded = crypto::base64::decode(text).ok().and_then(|bytes| String::from_utf8(bytes).ok());
+    let rules = decoded.as_deref().unwrap_or(text);
+    Policy::parse_new("", rules).map_err(|error| error.to_string())?;
+
+    if decoded.is_some() || text.trim_start().starts_with('{') {
         return Ok(text.to_owned());
     }
+    arrange(text).map_err(|error| policy::Error::from(error).to_string())
+}
 
-    let tokens = split(text)?;
+/// Sets the white space of a valid HCL text.
+fn arrange(text: &str) -> hcl::Result<String> {
+    let tokens: Vec<Token<'_>> = hcl::split(text)?.into_iter().map(Token::new).collect();
+
     let mut writer = Writer::default();
     for (index, token) in tokens.iter().enumerate() {
-        writer.write_token(token, Bracket::opened_at(&tokens, index))?;
-    }
-
-    if !writer.open.is_empty() {
-        return Err("a bracket is not closed".to_owned());
+        writer.write_token(token, Bracket::opened_at(&tokens, index));
     }
 
     writer.end_line();
     Ok(writer.output)
+}
+
+/// A part of a policy's text.
+enum Token<'a> {
+    /// `{` or `[`.
+    Open(&'a str),
+    /// `}` or `]`.
+    Close(&'a str),
+    Comma,
+    Equals,
+    /// A name, number, string or here-document, with its quotes.
+    Text(&'a str),
+    Comment(&'a str),
+    LineEnd,
+}
+
+impl<'a> Token<'a> {
+    fn new(written: &'a str) -> Self {
+        match written {
+            "{" | "[" => Self::Open(written),
+            "}" | "]" => Self::Close(written),
+            "," => Self::Comma,
+            "=" => Self::Equals,
+            "\n" => Self::LineEnd,
+            _ if written.starts_with(['#', '/']) => Self::Comment(written.trim_end()),
+            _ => Self::Text(written.trim_end()),
+        }
+    }
 }
 
 /// Reports whether the list that begins at the token `open` contains a line end or a comment.
@@ -41,7 +75,7 @@ fn has_lines(tokens: &[Token<'_>], open: usize) -> bool {
             Token::Open(_) => depth += 1,
             Token::Close(_) => depth = depth.saturating_sub(1),
             Token::LineEnd | Token::Comment(_) => return true,
-            Token::Comma | Token::Equals(_) | Token::Text(_) => {}
+            Token::Comma | Token::Equals | Token::Text(_) => {}
         }
         if depth == 0 {
             return false;
@@ -91,22 +125,20 @@ impl Bracket {
 
 impl Writer {
     /// Writes a token. `bracket` matters only for an opening bracket.
-    fn write_token(&mut self, token: &Token<'_>, bracket: Bracket) -> Result<(), String> {
+    fn write_token(&mut self, token: &Token<'_>, bracket: Bracket) {
         let skip_line_end = std::mem::take(&mut self.skip_line_end);
 
         match token {
             Token::LineEnd if skip_line_end => {}
             Token::LineEnd if self.line.is_empty() => self.needs_empty_line = true,
             Token::LineEnd => self.end_line(),
-            Token::Open(sign) => return self.open_bracket(sign, bracket),
-            Token::Close(sign) => return self.close_bracket(sign),
+            Token::Open(sign) => self.open_bracket(sign, bracket),
+            Token::Close(sign) => self.close_bracket(sign),
             Token::Comma => {
                 self.line.push(',');
                 self.line_is_complete = self.open.last() != Some(&Bracket::ShortList);
             }
-            Token::Equals(sign) => {
-                self.line.push_str(if *sign == ":" { ":" } else { " =" });
-            }
+            Token::Equals => self.line.push_str(" ="),
             Token::Text(text) => self.write_text(text),
             Token::Comment(text) => {
                 self.line_is_complete = false;
@@ -115,14 +147,9 @@ impl Writer {
                 self.skip_line_end = true;
             }
         }
-        Ok(())
     }
 
-    fn open_bracket(&mut self, sign: &str, bracket: Bracket) -> Result<(), String> {
-        if self.open.len() == DEPTH_MAX {
-            return Err(format!("brackets are nested deeper than {DEPTH_MAX}"));
-        }
-
+    fn open_bracket(&mut self, sign: &str, bracket: Bracket) {
         self.write_text(sign);
         if bracket != Bracket::ShortList {
             self.end_line();
@@ -130,20 +157,10 @@ impl Writer {
         }
 
         self.open.push(bracket);
-        Ok(())
     }
 
-    fn close_bracket(&mut self, sign: &str) -> Result<(), String> {
+    fn close_bracket(&mut self, sign: &str) {
         let bracket = self.open.last().copied();
-        let fits = match bracket {
-            Some(Bracket::Block) => sign == "}",
-            Some(Bracket::LongList | Bracket::ShortList) => sign == "]",
-            None => false,
-        };
-        if !fits {
-            return Err(format!("\"{sign}\" has no matching opening bracket"));
-        }
-
         if bracket == Some(Bracket::ShortList) {
             self.line.truncate(self.line.trim_end_matches(',').len());
         } else {
@@ -154,7 +171,6 @@ impl Writer {
         self.open.pop();
         self.line.push_str(sign);
         self.line_is_complete = bracket == Some(Bracket::Block);
-        Ok(())
     }
 
     /// Appends a word after a space, or on a new line if the current line is complete.

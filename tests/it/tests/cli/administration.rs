@@ -113,7 +113,9 @@ fn a_policy_file_is_formatted_through_a_link() {
     let file = terminal.home.path().join("target.hcl");
     std::os::unix::fs::symlink(&file, terminal.home.path().join("p.hcl")).unwrap();
     std::fs::write(&file, "path \"a\"   {\ncapabilities=[\"read\",\"list\"]\n}\n").unwrap();
+    terminal.write("typo.hcl", "path \"a\" { capabilities = [\"raed\"] }");
     terminal.check(&[
+        fails(1, "policy fmt {home}/typo.hcl", &["failed to parse policy", "raed"]),
         ok("policy fmt {home}/p.hcl", &["Success! Formatted policy: {home}/p.hcl\n"]),
         fails(1, "policy fmt /nosuch", &["Error reading source file: open /nosuch: no such file"]),
     ]);

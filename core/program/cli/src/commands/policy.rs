@@ -92,7 +92,8 @@ pub(super) const COMMANDS: &[Command] = &[
         summary: "Format a policy file",
         usage: "[options] FILE",
         about: "Formats a policy file: two spaces per indentation level, and one around each \
-                equals sign. Comments are preserved. This command sends no request.",
+                equals sign. Comments are preserved. Fails if the server would reject the policy. \
+                This command sends no request.",
         examples: &[("Format a file:", "strongroom policy fmt app.hcl")],
         flags: &[],
         globals: Globals::Http,
@@ -171,8 +172,8 @@ fn format(args: &Args) -> Outcome {
     let path = &super::ssh::with_home(args.argument(0).trim());
     let text = pairs::read_file(path)
         .map_err(|error| Failure::Local(format!("Error reading source file: {error}")))?;
-    let formatted = policy_format::format(&hcl::text::with_line_feeds(&text))
-        .map_err(|error| Failure::Local(format!("Failed to parse policy: {error}")))?;
+    let formatted =
+        policy_format::format(&hcl::text::with_line_feeds(&text)).map_err(Failure::Local)?;
 
     // `edit` reports whether the file has kept its owner and group. An unchanged file has.
     let written = if formatted == text {
