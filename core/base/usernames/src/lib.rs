@@ -1,6 +1,8 @@
 //! The names of dynamic users, from a template in the notation of Go.
 //!
 //! A template has text, pipelines of functions, and `if` with `else`. It has no variables or loops.
+//!
+//! The crate `gtmpl` is not used, because it has had no release since 2021.
 
 mod functions;
 

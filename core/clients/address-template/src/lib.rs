@@ -3,6 +3,9 @@
 //!
 //! [`expand`] is the entry. `syntax.rs` splits a template into calls, and `pipeline.rs` runs them on
 //! the addresses that `machine.rs` reads.
+//!
+//! These are templates of Go. The crate `gtmpl` is not used, because it has had no release since
+//! 2021.
 
 mod filter;
 mod machine;

@@ -6,6 +6,9 @@
 //!
 //! Only signatures with public keys exist here: no shared secrets, no unsigned and no encrypted
 //! tokens. Keys and URLs in the header of a token are never used.
+//!
+//! The crate `jsonwebtoken` is not used, because it lacks ES512 (as of version 12), which Vault
+//! accepts and issues.
 
 mod claims;
 #[cfg(feature = "issuer")]
