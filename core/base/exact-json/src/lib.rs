@@ -8,11 +8,14 @@
 
 use serde::{Deserialize, de::Error as _};
 
+pub use crate::migration::{to_raw_value, with_reserved_keys_last};
+
+mod migration;
 #[cfg(test)]
 mod tests;
 
 /// The key with which `serde_json` marks a raw value.
-pub const RAW_VALUE_KEY: &str = "$serde_json::private::RawValue";
+const RAW_VALUE_KEY: &str = "$serde_json::private::RawValue";
 /// The key with which `serde_json` marks a number of any precision.
 const NUMBER_KEY: &str = "$serde_json::private::Number";
 

@@ -83,7 +83,7 @@ fn decoded(policy: String) -> String {
 fn combined(documents: &[String]) -> Result<String> {
     let mut statements = Vec::new();
     for document in documents {
-        let mut policy: Value = serde_json::from_str(document).map_err(not_json)?;
+        let mut policy: Value = exact_json::parse(document.as_bytes()).map_err(not_json)?;
         match policy.get_mut("Statement").map(Value::take) {
             Some(Value::Array(list)) => statements.extend(list),
             Some(single @ Value::Object(_)) => statements.push(single),

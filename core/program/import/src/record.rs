@@ -23,6 +23,8 @@ pub(crate) struct Record {
 
 impl Record {
     pub(crate) fn parse(json: &[u8]) -> Result<Self> {
+        exact_json::check(json).map_err(|error| Error::item(error.to_string()))?;
+
         // The message of the parser could quote a secret.
         let fields =
             serde_json::from_slice(json).map_err(|_| Error::item("it is no JSON object"))?;

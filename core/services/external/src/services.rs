@@ -251,6 +251,7 @@ fn entity(entity: EntityFacts, facts: &HostFacts) -> Entity {
 }
 
 async fn wrap(host: &dyn PluginHost, call: Wrapping) -> Result<WrapInfo> {
+    exact_json::check(call.data.as_bytes()).map_err(|error| Error::invalid(error.to_string()))?;
     let data = serde_json::from_str(&call.data)
         .map_err(|_| Error::invalid("only an object can be wrapped"))?;
     let format = if call.is_jwt { WrapFormat::Jwt } else { WrapFormat::Token };

@@ -6,10 +6,7 @@ use bytes::Bytes;
 use logical::{Code, Data, Error, LeaseTerms, Outcome, Raw, Refusal, Response, Result, Warning};
 use schemars::JsonSchema;
 use serde::Serialize;
-use serde_json::{
-    Value,
-    value::{RawValue, to_raw_value},
-};
+use serde_json::{Value, value::RawValue};
 
 use crate::Nothing;
 
@@ -36,7 +33,7 @@ pub struct Encoded<T> {
 impl<T: Serialize> Encoded<T> {
     /// Encodes data, which must serialize as an object. Clients get the fields in their order.
     pub fn new(data: &T) -> Result<Self> {
-        Self::of_object(to_raw_value(data).map_err(Error::internal)?)
+        Self::of_object(exact_json::to_raw_value(data).map_err(Error::internal)?)
     }
 
     /// Takes the JSON text of the data. Only its syntax is checked, which is faster than encoding

@@ -20,7 +20,6 @@ pub mod import;
 mod listing;
 mod merge;
 mod metadata;
-mod migration;
 mod output;
 mod record;
 mod store;

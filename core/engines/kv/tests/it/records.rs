@@ -67,7 +67,7 @@ async fn stored_secrets_with_a_reserved_key_open() {
     let record = format!(
         r#"{{"created":1,"updated":1,"current":3,"oldest":1,"versions":{{"1":{{"created":1}},
         "2":{{"created":1,"inline":{}}},"3":{{"created":1}}}},"max_versions":0,"cas_required":false,
-        "delete_version_after":0,"custom_metadata":null,"metadata_version":0,
+        "delete_version_after":0,"custom_metadata":{{"{key}":"x","a":"b"}},"metadata_version":0,
         "metadata_cas_required":false,"data":{data}}}"#,
         json!(data.to_string())
     );
@@ -81,4 +81,14 @@ async fn stored_secrets_with_a_reserved_key_open() {
         let text = response.unwrap().encoded_data.unwrap();
         assert!(text.get().contains(&expected), "{path} {version}: {text}");
     }
+
+    let patch = json!({"data": {"a": null}});
+    mount
+        .kit
+        .storage
+        .put("kv1/c", json!({"written": 1, "data": {key: "x", "a": 1, "b": 2}}).to_string().into())
+        .unwrap();
+    mount.kit.send(Operation::Patch, "data/c", patch).await.unwrap();
+    let patched = mount.kit.send(Operation::Read, "data/c", json!({})).await.unwrap();
+    assert!(patched.encoded_data.unwrap().get().contains(&format!(r#"{{"b":2,"{key}":"x"}}"#)));
 }

@@ -85,7 +85,10 @@ fn fill(template: &str, profile: Option<&Profile>, now: Timestamp) -> Result<Dat
         }
     }
 
-    serde_json::from_str(&(text + scanner.rest())).map_err(|why| {
+    text += scanner.rest();
+    exact_json::check(text.as_bytes()).map_err(|error| Error::invalid(error.to_string()))?;
+
+    serde_json::from_str(&text).map_err(|why| {
         let line = why.line();
         Error::invalid(format!("error parsing template JSON: it is no JSON object (line {line})"))
     })

@@ -6,6 +6,7 @@
 use std::{borrow::Cow, io::Read};
 
 use bytes::Bytes;
+use exact_json::with_reserved_keys_last;
 use flate2::{
     Compression,
     bufread::{GzDecoder, GzEncoder},
@@ -13,7 +14,7 @@ use flate2::{
 use sdk::{Error, Result};
 use serde::de::DeserializeOwned;
 
-use crate::kv::v2::{migration::with_reserved_keys_last, record::Record};
+use crate::kv::v2::record::Record;
 
 /// The first bytes of the gzip format. No JSON text begins with them.
 pub(super) const MAGIC: &[u8] = b"\x1f\x8b";

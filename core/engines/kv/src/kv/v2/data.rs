@@ -6,7 +6,7 @@ use sdk::{
     WriteTarget,
 };
 use serde::Deserialize;
-use serde_json::value::{RawValue, to_raw_value};
+use serde_json::value::RawValue;
 
 use crate::{
     kv::v2::{
@@ -142,7 +142,7 @@ async fn patch(kv: &Kv2, cx: Context<'_>, input: Write) -> Result<Reply<VersionM
     let mut after =
         before.ok_or_else(|| Error::invalid("the current version has no data to patch"))?;
     merge(&mut after, change);
-    let after = to_raw_value(&after).map_err(Error::internal)?;
+    let after = exact_json::to_raw_value(&after).map_err(Error::internal)?;
 
     add_version(kv, &cx, path, &mut record, after, &config).await?;
     write_reply(cx, &record)

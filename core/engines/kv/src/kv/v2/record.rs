@@ -5,8 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use exact_json::with_reserved_keys_last;
 use jiff::{SignedDuration, Timestamp};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::value::RawValue;
 
 use crate::kv::{
@@ -227,16 +228,19 @@ impl Record<Box<RawValue>> {
 
 impl<D> Record<D> {
     /// Converts a KV version 1 entry to a KV version 2 record with one version of the secret.
-    pub(super) fn from_version_1(stored: v1::StoredSecret<D>) -> Self {
-        let written = stored.written;
-        let first = Version::new(written, None);
-        Self {
+    pub(super) fn from_version_1(key: &str, value: &[u8]) -> sdk::Result<Self>
+    where
+        D: DeserializeOwned,
+    {
+        let v1::StoredSecret { written, data } = sdk::decode(key, &with_reserved_keys_last(value))?;
+
+        Ok(Self {
             current: 1,
             oldest: 1,
-            versions: BTreeMap::from([(1, first)]),
+            versions: BTreeMap::from([(1, Version::new(written, None))]),
             origin: Origin::Version1,
-            ..Self::empty(written, stored.data)
-        }
+            ..Self::empty(written, data)
+        })
     }
 
     fn empty(now: Timestamp, data: D) -> Self {

@@ -19,6 +19,7 @@ use std::sync::{
 };
 
 use bytes::Bytes;
+use exact_json::with_reserved_keys_last;
 use logical::{Call, Page, budget};
 use sdk::{Encoded, Error, Object, Parse, Reply, Result, View};
 use serde::de::DeserializeOwned;
@@ -28,7 +29,6 @@ use crate::kv::{
     v1,
     v2::{
         archival, compression,
-        migration::with_reserved_keys_last,
         output::{SecretVersion, VersionMetadata},
         record::{Record, Version},
     },
@@ -81,10 +81,7 @@ impl Store {
         let key = key(path);
         match (view.get(&key).await?, old) {
             (Some(value), _) => compression::decode(&key, &value).map(Some),
-            (None, Some(value)) => {
-                let value = with_reserved_keys_last(&value);
-                sdk::decode(&v1::key(path), &value).map(Record::from_version_1).map(Some)
-            }
+            (None, Some(value)) => Record::from_version_1(&v1::key(path), &value).map(Some),
             (None, None) => Ok(None),
         }
     }

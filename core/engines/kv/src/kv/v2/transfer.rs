@@ -77,7 +77,7 @@ impl<'a> Secrets<'a> {
         let record = match &self.store {
             Some(store) => store.load(self.view, path).await?,
             None => match self.view.get(&key).await? {
-                Some(value) => Some(Record::from_version_1(sdk::decode(&key, &value)?)),
+                Some(value) => Some(Record::from_version_1(&key, &value)?),
                 None => None,
             },
         };

@@ -201,7 +201,7 @@ async fn load(view: &dyn View, path: &str) -> Result<Option<Record<Box<RawValue>
     let new = format!("keys/{path}");
     match (view.get(&old).await?, view.get(&new).await?) {
         (_, Some(value)) => compression::decode(&new, &value).map(Some),
-        (Some(value), None) => sdk::decode(&old, &value).map(Record::from_version_1).map(Some),
+        (Some(value), None) => Record::from_version_1(&old, &value).map(Some),
         (None, None) => Ok(None),
     }
 }

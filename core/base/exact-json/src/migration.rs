@@ -1,16 +1,29 @@
-//! Opens stored secrets with an object key that `serde_json` reserves.
+//! Reads and writes the stored objects that have a reserved key.
 //!
-//! Releases up to 0.6.0 accepted that key beside other keys, and stored it first in its object.
+//! Releases up to 0.6.0 accepted such a key beside other keys, and stored it first in its object.
 //! `serde_json` rejects a raw value with the key in that position, and in no other.
 
 use std::borrow::Cow;
 
-use exact_json::RAW_VALUE_KEY;
 use memchr::memmem;
-use serde::de::IgnoredAny;
+use serde::{
+    Serialize,
+    de::{Error as _, IgnoredAny},
+};
+use serde_json::value::RawValue;
+
+use crate::RAW_VALUE_KEY;
+
+/// Serializes like `serde_json::value::to_raw_value`, but also stored data with a reserved key.
+pub fn to_raw_value(data: &impl Serialize) -> serde_json::Result<Box<RawValue>> {
+    serde_json::value::to_raw_value(data).or_else(|_| {
+        let json = with_reserved_keys_last(&serde_json::to_vec(data)?).into_owned();
+        RawValue::from_string(String::from_utf8(json).map_err(serde_json::Error::custom)?)
+    })
+}
 
 /// Returns compact JSON text with each reserved key as the last member of its object.
-pub(super) fn with_reserved_keys_last(json: &[u8]) -> Cow<'_, [u8]> {
+pub fn with_reserved_keys_last(json: &[u8]) -> Cow<'_, [u8]> {
     let start = format!("{{\"{RAW_VALUE_KEY}\":");
     let mut moved = Cow::Borrowed(json);
 
