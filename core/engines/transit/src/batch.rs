@@ -30,7 +30,7 @@ pub(crate) fn decode(text: &str) -> Result<Zeroizing<Vec<u8>>> {
     }
 
     let decoded = BASE64.decode(text).or_else(|_| {
-        let text = text.trim_start_matches('\u{feff}').trim_ascii();
+        let text = sdk::trim(text);
         crypto::base64::decode_with(text, |line| BASE64.decode(line))
     });
     decoded.map(Zeroizing::new).map_err(|error| {

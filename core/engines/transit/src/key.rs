@@ -87,7 +87,7 @@ impl Record {
     /// Splits `vault:v1:…` into a usable version and the rest. `what` names the text in errors.
     pub(crate) fn split<'t>(&self, text: &'t str, what: &str) -> Result<(u32, &'t str)> {
         let invalid = |why: &str| Error::invalid(format!("invalid {what}: {why}"));
-        let text = text.trim_start_matches('\u{feff}').trim_ascii();
+        let text = sdk::trim(text);
         let rest = text.strip_prefix(PREFIX).ok_or_else(|| invalid("no prefix"))?;
         let (number, rest) =
             rest.split_once(':').ok_or_else(|| invalid("wrong number of fields"))?;

@@ -145,11 +145,11 @@ impl RequestHead<'_> {
         }
 
         let has_body = operation.writes() || (operation == Operation::Delete && !body.is_empty());
-        let body = json::without_bom(if has_body { body.as_ref() } else { &[] }, reservation)?;
+        let body = json::decode(if has_body { body.as_ref() } else { &[] }, reservation)?;
         let mut node_headers = headers_for_node(headers);
         let data = if !has_body {
             query.into_data()
-        } else if is_form(headers, &body) {
+        } else if is_form(headers, body.as_bytes()) {
             node_headers.push((node::FORM_MARKER.to_owned(), String::new()));
             form_data(&body, reservation)?
         } else {
@@ -229,17 +229,14 @@ fn starts_with_document(form: &[u8]) -> bool {
         || name.starts_with(b"---")
 }
 
-fn form_data(body: &[u8], reservation: &mut Reservation) -> Result<Data, Error> {
-    if starts_with_document(body) {
+fn form_data(body: &str, reservation: &mut Reservation) -> Result<Data, Error> {
+    if starts_with_document(body.as_bytes()) {
         let text = "the request body must be a JSON object, or a form such as name=value";
-        return Err(json::with_likely_cause(Error::invalid(text), body));
+        return Err(json::with_likely_cause(Error::invalid(text), body.as_bytes()));
     }
 
     reservation.grow(body.len() as u64)?;
-    match std::str::from_utf8(body) {
-        Ok(form) => Ok(Query::parse(Some(form))?.into_fields()),
-        Err(_) => Err(Error::invalid("the form data in the request body is not valid UTF-8")),
-    }
+    Ok(Query::parse(Some(body))?.into_fields())
 }
 
 /// Returns the media type in `Content-Type` without its parameters.

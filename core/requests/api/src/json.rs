@@ -28,50 +28,48 @@ const EXAMINED_BYTES_MAX: usize = 128;
 /// `target` is the name of the expected type in the error for another JSON value.
 pub(crate) fn object(body: &[u8], limits: &RequestLimits, target: &str) -> Result<Data, Error> {
     let reservation = &mut Reservation::default();
-    object_within_budget(&without_bom(body, reservation)?, limits, target, reservation)
+    object_within_budget(&decode(body, reservation)?, limits, target, reservation)
 }
 
-/// Converts a body that starts with a byte order mark to plain UTF-8. Other bodies stay unchanged.
-pub(crate) fn without_bom<'b>(
+/// Returns the text of a body. If decoding has made a copy, adds it to the memory reservation.
+pub(crate) fn decode<'b>(
     body: &'b [u8],
     reservation: &mut Reservation,
-) -> Result<Cow<'b, [u8]>, Error> {
-    match body {
-        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => {
-            reservation.grow(2 * body.len() as u64)?;
-            let text =
-                offload::computation(body.len() >= LARGE_BYTES, || config::text::decode(body));
-            Ok(text.map_err(undecodable)?.into_owned().into_bytes().into())
-        }
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => Ok(rest.into()),
+) -> Result<Cow<'b, str>, Error> {
+    let text = offload::computation(body.len() >= LARGE_BYTES, || plugin_api::text::decode(body));
+    let text = text.map_err(undecodable)?;
+
+    if let Cow::Owned(copy) = &text {
+        reservation.grow(copy.capacity() as u64)?;
     }
+    Ok(text)
 }
 
-/// Parses a UTF-8 body like [`object`], and adds the estimated size of its values to the request's
+/// Parses a decoded body like [`object`], and adds the estimated size of its values to the request's
 /// memory reservation.
 pub(crate) fn object_within_budget(
-    body: &[u8],
+    body: &str,
     limits: &RequestLimits,
     target: &str,
     reservation: &mut Reservation,
 ) -> Result<Data, Error> {
     offload::computation(body.len() >= LARGE_BYTES, || parse(body, limits, target, reservation))
-        .map_err(|error| with_likely_cause(error, body))
+        .map_err(|error| with_likely_cause(error, body.as_bytes()))
 }
 
 fn parse(
-    body: &[u8],
+    body: &str,
     limits: &RequestLimits,
     target: &str,
     reservation: &mut Reservation,
 ) -> Result<Data, Error> {
-    if body.iter().all(u8::is_ascii_whitespace) {
+    if body.trim_ascii().is_empty() {
         return Ok(Data::new());
     }
-    reservation.grow(scan::check(body, limits)?)?;
-    exact_json::check(body).map_err(undecodable)?;
+    reservation.grow(scan::check(body.as_bytes(), limits)?)?;
+    exact_json::check(body.as_bytes()).map_err(undecodable)?;
 
-    match serde_json::from_slice(body).map_err(|error| syntax_error(&error))? {
+    match serde_json::from_str(body).map_err(|error| syntax_error(&error))? {
         Value::Object(data) => Ok(data),
         Value::Null => Ok(Data::new()),
         other => Err(undecodable(format_args!(

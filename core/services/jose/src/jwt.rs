@@ -36,7 +36,7 @@ impl Jwt {
     /// Reads a token. A byte order mark and white space around the token are ignored. Errors quote
     /// nothing from the token.
     pub fn parse(text: &str) -> Result<Self> {
-        let text = text.trim_start_matches('\u{feff}').trim();
+        let text = plugin_api::text::trim(text);
         if text.len() > JWT_BYTES_MAX {
             return Err(Error::invalid(format!("the JWT has more than {JWT_BYTES_MAX} bytes")));
         }

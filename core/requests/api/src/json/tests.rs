@@ -61,12 +61,12 @@ fn syntax_errors_have_the_texts_of_openbao() {
     refused(r#"{"a":[1 2]}"#, "invalid character '2' after array element");
     refused(r#"{"a":NaN}"#, "invalid character 'N' looking for beginning of value");
     refused(r#"{"a":1} x"#, "invalid character 'x' looking for beginning of value");
-    refused(b"\x1f\x8b", "invalid character '\\x1f' looking for beginning of value");
+    refused(b"\x1f", "invalid character '\\x1f' looking for beginning of value");
     refused("[1]", "json: cannot unmarshal array into Go value of type map[string]interface {}");
     refused("\"x\"", "json: cannot unmarshal string into Go value of type map[string]interface {}");
     refused("5", "json: cannot unmarshal number into Go value of type map[string]interface {}");
     refused(r#"{"a":tru}"#, "invalid value at line 1 column 9");
-    refused(b"{\"a\":\"\xff\"}", "invalid value at line 1 column 7");
+    refused(b"{\"a\":\"\xff\"}", "line 1 is not valid UTF-8 text; save the file as UTF-8");
 }
 
 #[test]
