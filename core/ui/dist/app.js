@@ -3235,8 +3235,8 @@ var REFERRING_FIELDS = /* @__PURE__ */ new Map([
 ]);
 async function loadKnown(list2, folder = `${list2}/`) {
   const listed = await api.list(`${list2}/`, { isQuiet: true }).catch(unlessDenied);
-  const nameOf5 = (key) => listed?.key_info?.[key]?.issuer_name || listed?.key_info?.[key]?.key_name || key;
-  if (listed) return { names: listed.keys.map(nameOf5), isComplete: true };
+  const nameOf4 = (key) => listed?.key_info?.[key]?.issuer_name || listed?.key_info?.[key]?.key_name || key;
+  if (listed) return { names: listed.keys.map(nameOf4), isComplete: true };
   const { rules: rules2 = [] } = await loadRules(folder);
   const exact = rules2.filter(({ parts, isGlob }) => parts[0] !== "+" && (!isGlob || parts.length > 1));
   return { names: exact.flatMap(({ parts }) => parts[0] || []), isComplete: false };
@@ -5383,38 +5383,6 @@ function LookupPage({ can }) {
   ] });
 }
 
-// web/cluster/model.ts
-var FORMS = { bundled: "Bundled", native: "Native plugin", wasm: "WASM plugin" };
-function formOf({ kind, loader }) {
-  if (loader === "program") return kind === "seal" ? "OpenBao KMS plugin" : "Vault plugin";
-  return FORMS[loader] ?? loader;
-}
-function hostOf(address) {
-  return address.replace(/^https?:\/\//, "");
-}
-function nameOf3(node) {
-  return node.name || node.node_id || hostOf(node.cluster_address) || node.hostname || node.api_address || "this node";
-}
-function isSilent(node) {
-  const mayBeSilent = node.role === "unknown" || node.role === "witness";
-  return mayBeSilent && node.round_trip_ms === null && node.connection_error !== null;
-}
-function roleOf(node) {
-  if (isSilent(node)) return "unreachable";
-  return node.role === "standby" && node.voter === false ? "non-voter" : node.role;
-}
-function releaseOf(version) {
-  return version.replace(/^.*\+strongroom\./, "");
-}
-function latency(microseconds) {
-  const value = toNumber(microseconds);
-  const [number, unit] = value < 1e3 ? [value, "µs"] : value < 1e6 ? [value / 1e3, "ms"] : [value / 1e6, "s"];
-  return `${number < 10 ? number.toFixed(1) : Math.round(number)} ${unit}`;
-}
-function capitalized(text2) {
-  return text2.charAt(0).toUpperCase() + text2.slice(1);
-}
-
 // web/cluster/readings.ts
 var ROOT = { namespace: "" };
 var LEADER_MS = 1e3;
@@ -5592,7 +5560,7 @@ function NoSuccessor({ cluster: { report, leader } }) {
 function Differences({ cluster: { report } }) {
   const nodes = report.data?.nodes ?? [];
   const lines = nodes.flatMap(
-    (node) => (node.readiness?.differences ?? []).map(({ message }) => `${nameOf3(node)}: ${message}`)
+    (node) => (node.readiness?.differences ?? []).map(({ message }) => `${node.name}: ${message}`)
   );
   return /* @__PURE__ */ a3($, { children: lines.map((line) => /* @__PURE__ */ a3(Notice, { tone: "warning", children: line }, line)) });
 }
@@ -5628,6 +5596,35 @@ function SealDialog({ cluster, onClose }) {
   ] }) });
 }
 
+// web/cluster/model.ts
+var FORMS = { bundled: "Bundled", native: "Native plugin", wasm: "WASM plugin" };
+function formOf({ kind, loader }) {
+  if (loader === "program") return kind === "seal" ? "OpenBao KMS plugin" : "Vault plugin";
+  return FORMS[loader] ?? loader;
+}
+function hostOf(address) {
+  return address.replace(/^https?:\/\//, "");
+}
+function isSilent(node) {
+  const mayBeSilent = node.role === "unknown" || node.role === "witness";
+  return mayBeSilent && node.round_trip_ms === null && node.connection_error !== null;
+}
+function roleOf(node) {
+  if (isSilent(node)) return "unreachable";
+  return node.role === "standby" && node.voter === false ? "non-voter" : node.role;
+}
+function releaseOf(version) {
+  return version.replace(/^.*\+strongroom\./, "");
+}
+function latency(microseconds) {
+  const value = toNumber(microseconds);
+  const [number, unit] = value < 1e3 ? [value, "µs"] : value < 1e6 ? [value / 1e3, "ms"] : [value / 1e6, "s"];
+  return `${number < 10 ? number.toFixed(1) : Math.round(number)} ${unit}`;
+}
+function capitalized(text2) {
+  return text2.charAt(0).toUpperCase() + text2.slice(1);
+}
+
 // web/cluster/changes.tsx
 var CHANGES_MAX = 8;
 var TEXTS3 = /* @__PURE__ */ new Map([
@@ -5644,7 +5641,7 @@ function useChanges(report) {
   const known = _2(void 0);
   y2(() => {
     if (!report || report.isLocal && !report.nodes[0]?.node_id) return;
-    const roles = new Map(report.nodes.map((node) => [nameOf3(node), roleOf(node)]));
+    const roles = new Map(report.nodes.map((node) => [node.name, roleOf(node)]));
     const before = known.current ?? roles;
     known.current = roles;
     const names2 = [.../* @__PURE__ */ new Set([...before.keys(), ...roles.keys()])];
@@ -5707,25 +5704,14 @@ function toneOf({ severity }) {
   if (severity === "note") return "info";
   return severity === "warning" ? "warning" : "bad";
 }
-function ofOlderReport(report) {
-  const ofPart = ({ problems, conditions = [] }) => [
-    ...problems.map((message) => ({ severity: "problem", message })),
-    ...conditions.filter(({ severity }) => severity === "warning")
-  ];
-  return [
-    ...report.nodes.flatMap((node) => ofPart(node).map((finding) => ({ ...finding, nodes: [nameOf3(node)] }))),
-    ...ofPart(report),
-    ...report.notes.map((message) => ({ severity: "note", message }))
-  ];
-}
 function ofReport({ report, leader }) {
   if (!report.data || !leader.data) return [];
-  const all = report.data.findings ?? ofOlderReport(report.data);
+  const all = report.data.findings;
   if (leader.data.ha_enabled) return all;
   return all.filter(({ code }) => code !== "no-ha-lock").map((finding) => ({ ...finding, nodes: [] }));
 }
 function ofStatus({ report, seal, sealHealth, replication }) {
-  if (report.data?.conditions && !report.data.isLocal && !report.isOld) return [];
+  if (report.data && !report.data.isLocal && !report.isOld) return [];
   const failing = (sealHealth.data?.backends ?? []).filter(({ healthy }) => !healthy && seal?.sealed);
   const message = "the seal does not work; check the node's log for the cause";
   return [
@@ -5808,7 +5794,7 @@ function verdictOf(cluster, findings) {
     return { tone: "info", title: "Checking the nodes…", text: text2 };
   if (report.data.nodes.some(({ readiness }) => readiness?.state === "not-checked"))
     return { tone: "info", title: "Not all standbys have been checked", text: text2 };
-  const isComplete = report.data.conditions && [sealHealth, plugins].every(({ data, isOld }) => data && !isOld);
+  const isComplete = [sealHealth, plugins].every(({ data, isOld }) => data && !isOld);
   return { tone: "good", title: isComplete ? "Healthy" : "The nodes are healthy", text: text2 };
 }
 
@@ -5967,7 +5953,7 @@ function Picture({ nodes, isOld, isSingle }) {
   const active = nodes.find(({ role }) => role === "active");
   const others = nodes.filter((node) => node !== active);
   const box = (node) => {
-    const name = nameOf3(node);
+    const { name } = node;
     return /* @__PURE__ */ a3(NodeBox, { node, name, isWell: isSingle || node.problems.length === 0 }, name);
   };
   if (!active || others.length === 0)
@@ -5977,7 +5963,7 @@ function Picture({ nodes, isOld, isSingle }) {
     /* @__PURE__ */ a3("ul", { children: others.map((node) => /* @__PURE__ */ a3("li", { class: node.connection_error ? "broken" : void 0, children: [
       /* @__PURE__ */ a3("span", { class: "cluster-wire", children: roundTrip(node) }),
       box(node)
-    ] }, nameOf3(node))) })
+    ] }, node.name)) })
   ] });
 }
 function roundTrip({ round_trip_ms }) {
@@ -7718,7 +7704,7 @@ async function loadCertificates(mount, signal, progress) {
     if (found.all.length >= PAGE_SIZE2) progress(found);
   }
 }
-function nameOf4(certificate) {
+function nameOf3(certificate) {
   return certificate.common_name || certificate.dns_names[0] || certificate.serial;
 }
 function stateOf2({ isRevoked, not_before, not_after }) {
@@ -7731,7 +7717,7 @@ function stateOf2({ isRevoked, not_before, not_after }) {
 }
 function sorted(certificates, order) {
   const collator = new Intl.Collator("en", { numeric: true });
-  if (order === "name") return certificates.toSorted((a4, b2) => collator.compare(nameOf4(a4), nameOf4(b2)));
+  if (order === "name") return certificates.toSorted((a4, b2) => collator.compare(nameOf3(a4), nameOf3(b2)));
   const key = (it) => {
     if (order === "newest") return -Date.parse(it.not_before);
     const end = Date.parse(it.not_after);
@@ -8076,7 +8062,7 @@ function Certificates(props) {
   const rows = A2(() => matching(ordered, view.q, view.state), [ordered, view.q, view.state]);
   const show2 = (change) => go(pageLink(`${place.path}certs`, { ...view, ...change }), { replace: true });
   const select = (label, name2, options) => /* @__PURE__ */ a3("select", { "aria-label": label, value: view[name2], onChange: (event) => show2({ [name2]: event.currentTarget.value }), children: Object.entries(options).map(([value, text2]) => /* @__PURE__ */ a3("option", { value, children: text2 }, value)) });
-  const name = (it) => /* @__PURE__ */ a3("a", { href: pageLink(`${place.path}cert/${it.serial}`), children: /* @__PURE__ */ a3(Name, { children: nameOf4(it) }) });
+  const name = (it) => /* @__PURE__ */ a3("a", { href: pageLink(`${place.path}cert/${it.serial}`), children: /* @__PURE__ */ a3(Name, { children: nameOf3(it) }) });
   return /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3("div", { class: "list-bar", children: [
       /* @__PURE__ */ a3(SearchField, { label: "Filter by name or serial number", value: view.q, onChange: (q) => show2({ q }) }),

@@ -8,7 +8,6 @@
 //! the requests of a sandboxed plugin.
 
 mod addresses;
-mod compat;
 mod config;
 mod credential;
 mod download;
@@ -17,6 +16,7 @@ mod grant;
 mod http;
 mod provider;
 mod seal;
+mod vault;
 
 pub use crate::{
     config::KEY_VAULT_CERTIFICATE_SETTINGS, download::download_certificate, grant::GrantedVaultKey,

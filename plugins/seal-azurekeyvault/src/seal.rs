@@ -16,11 +16,11 @@ use parking_lot::RwLock;
 use plugin_api::{Blob, Error, ErrorKind, Op, Result, Seal, SealStatus, Secret};
 
 use crate::{
-    compat,
     config::Config,
     credential::connect,
     error::{convert, note_pause},
     http::HttpClients,
+    vault,
 };
 
 /// Length of the longest secret that RSA-OAEP-256 encrypts with a key of 2048 bits, in bytes.
@@ -192,7 +192,7 @@ impl Seal for AzureSeal {
             let message = format!("{}: the wrapped secret is malformed", self.key_description);
             return Err(Error::new(ErrorKind::Corrupt, message));
         }
-        let ciphertext = compat::decode_ciphertext(&blob.ciphertext);
+        let ciphertext = vault::decode_ciphertext(&blob.ciphertext);
 
         let client = self.client();
         let request = async {

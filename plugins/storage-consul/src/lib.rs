@@ -6,7 +6,6 @@
 //! `service_registration "consul"`.
 
 mod agent;
-mod compat;
 mod config;
 mod connection;
 mod list;
@@ -15,6 +14,7 @@ mod provider;
 mod reader;
 mod registration;
 mod storage;
+mod switch;
 mod transaction;
 
 pub use crate::{

@@ -5,7 +5,7 @@
 //!
 //! With `path = "vault/"`, the lock `core/lock` has the key `vault/.locks/core/lock` if the marker
 //! key [`SWITCH`] exists. Otherwise it has the key `vault//core/lock`, which [older
-//! releases](crate::compat) use. Each change checks the marker and both lock keys, so the marker
+//! releases](crate::switch) use. Each change checks the marker and both lock keys, so the marker
 //! can be created or deleted while a node holds the lock.
 
 use std::time::Duration;
@@ -18,8 +18,8 @@ use serde_json::json;
 
 use crate::{
     agent::Agent,
-    compat::SWITCH,
     list::key_url,
+    switch::SWITCH,
     transaction::{self, Operation},
 };
 

@@ -11,10 +11,10 @@ use tokio::sync::OnceCell;
 
 use crate::{
     agent::Agent,
-    compat,
     config::Config,
     list::list,
     lock::{LOCKS, is_reserved},
+    switch,
     transaction::{self, Operation},
 };
 
@@ -53,7 +53,7 @@ impl ConsulStorage {
     /// an older release.
     async fn choose_lock_keys(&self, op: Op) -> Result<()> {
         if self.list(op, CORE, "", 1).await?.keys.is_empty() {
-            compat::create_switch(&self.agent, op, &self.path).await?;
+            switch::create_switch(&self.agent, op, &self.path).await?;
         }
         Ok(())
     }
@@ -61,7 +61,7 @@ impl ConsulStorage {
     /// Returns the children of a folder that exist only for the locks.
     async fn hidden_children(&self, op: Op, prefix: &str) -> Result<Vec<&'static str>> {
         let mut names = if prefix.is_empty() { vec![LOCKS] } else { Vec::new() };
-        names.extend(compat::hidden_child(self, op, prefix).await?);
+        names.extend(switch::hidden_child(self, op, prefix).await?);
         Ok(names)
     }
 

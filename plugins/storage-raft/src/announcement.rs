@@ -5,11 +5,10 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use openraft::{ChangeMembers, async_runtime::WatchReceiver as _};
+use openraft::ChangeMembers;
 use plugin_api::{Op, Result};
 
 use crate::{
-    compat::older_peers,
     message::{AddressChange, ReplyBody, RequestBody},
     node::Node,
     types::{NodeId, NodeInfo},
@@ -43,11 +42,7 @@ impl Node {
         }
 
         // The leader may be unknown, because it cannot reach this node. So any member is asked.
-        let leader = self.metrics.borrow_watched().current_leader.clone();
-        let mut others: Vec<_> = members.nodes().filter(|(id, _)| **id != self.id).collect();
-        older_peers::put_leader_first(&mut others, leader.as_ref());
-
-        for (id, _) in others {
+        for (id, _) in members.nodes().filter(|(id, _)| **id != self.id) {
             let answer = self.peers.call(id, RequestBody::Moved(change.clone())).await;
             if matches!(answer, Ok(ReplyBody::Done(_))) {
                 return;

@@ -11,7 +11,6 @@ use std::{
 use parking_lot::Mutex;
 
 use crate::{
-    compat::older_peers,
     message::FollowerReport,
     settings::TIMEOUT_MAX,
     space::Space,
@@ -101,7 +100,10 @@ impl Followers {
         report: Option<FollowerReport>,
     ) {
         // The promise counts from the sending, because the follower cannot have given it earlier.
-        let promise = older_peers::promise_in(report).min(TIMEOUT_MAX);
+        let FollowerReport { promise_millis, longer_promise_millis, .. } =
+            report.unwrap_or_default();
+        let promise =
+            Duration::from_millis(promise_millis.max(longer_promise_millis)).min(TIMEOUT_MAX);
         let new =
             Confirmation { term, sent_at, promised_at: sent_at, promised_until: sent_at + promise };
         self.confirmations.lock().entry(id.clone()).or_insert(new).merge(new);

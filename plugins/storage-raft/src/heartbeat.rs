@@ -52,8 +52,7 @@ impl Node {
         let mut previous_at = None;
         loop {
             let received_at = Instant::now();
-            // The gap between two heartbeats determines the duration of later promises. It is not
-            // measured for a leader of an older release, which must not get longer promises.
+            // The gap between two heartbeats determines the duration of later promises.
             let gap_start =
                 previous_at.replace(received_at).filter(|_| heartbeat.wants_longer_promise);
 

@@ -14,7 +14,7 @@
 //! network, link ─▶ service    requests between the members
 //! log        state, machine   the log and the entries on disk
 //! stopped                     reads the folder without starting the node
-//! compat                      handles the files and the nodes of older releases
+//! empty_files                 finds the data of another server beside unused Raft files
 //! ```
 //!
 //! [`RaftProvider`] reads the settings and opens the storage of this node. Start with `node.rs`.
@@ -25,9 +25,9 @@ mod bad_disk;
 mod cluster;
 mod codec;
 mod command;
-mod compat;
 mod disk;
 mod election;
+mod empty_files;
 mod folder;
 mod followers;
 mod former_members;

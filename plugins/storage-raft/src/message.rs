@@ -57,7 +57,7 @@ pub(crate) enum RequestBody {
     /// [`ReplyBody::Members`] if the former member leads a cluster that has a majority.
     #[prost(message, tag = "9")]
     Removed(Refusal),
-    /// Asks the node to describe itself and test its connections. Older releases disconnect.
+    /// Asks the node to describe itself and test its connections.
     #[prost(message, tag = "20")]
     Probe(Empty),
 }
@@ -82,8 +82,8 @@ pub(crate) struct Append {
     #[prost(message, optional, tag = "6")]
     pub(crate) acknowledged: Option<LogId>,
     /// Whether the follower may lengthen its [promise](crate::promise) not to vote. This is safe
-    /// because this leader resigns when it loses its majority. A leader of an older release only
-    /// pauses its heartbeats, so a longer promise to it would prevent every election.
+    /// because this leader resigns when it loses its majority. A longer promise to a leader that
+    /// only pauses its heartbeats would prevent every election.
     #[prost(bool, tag = "7")]
     pub(crate) wants_longer_promise: bool,
 }
@@ -147,11 +147,10 @@ pub(crate) struct FollowerReport {
     #[prost(bool, tag = "3")]
     pub(crate) is_full: bool,
     /// Whether the follower still accepts entries although `is_full` is set, because its [reserve
-    /// of disk space](crate::space) remains. Older releases have no reserve.
+    /// of disk space](crate::space) remains.
     #[prost(bool, tag = "4")]
     pub(crate) has_reserve: bool,
-    /// The duration of the promise for this request alone, or 0. It needs its own field, because
-    /// older releases apply `promise_millis` to other requests too.
+    /// The duration of the promise for this request alone, or 0.
     #[prost(uint64, tag = "5")]
     pub(crate) longer_promise_millis: u64,
 }

@@ -12,7 +12,6 @@ use plugin_api::{Error, ErrorKind, Op, Probe, Result};
 use tokio::time::timeout;
 
 use crate::{
-    compat::older_peers,
     followers::has_majority_in_each,
     link::Link,
     message::{Empty, ProbeReply, ReplyBody, RequestBody},
@@ -127,8 +126,12 @@ impl Node {
         link.call(PING, WAIT_MAX).await?;
         let round_trip = start.elapsed();
 
-        let reply = link.call(RequestBody::Probe(Empty {}), op.remaining()).await;
-        let reply = older_peers::probe_reply_in(reply)?;
+        let reply = link.call(RequestBody::Probe(Empty {}), op.remaining()).await?;
+        let ReplyBody::Probed(reply) = reply else {
+            let problem = "the member does not describe itself; check its log";
+            return Err(Error::new(ErrorKind::Conflict, problem));
+        };
+
         let unreachable = reply.unreachable.into_iter().collect();
         Ok(Probe { round_trip, description: reply.description, unreachable })
     }

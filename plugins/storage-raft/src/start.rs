@@ -13,8 +13,8 @@ use plugin_api::{Error, ErrorKind, Op, Result, Secret, Transport, async_trait};
 
 use crate::{
     bad_disk::BadDisk,
-    compat::empty_files,
     election::{self, Election},
+    empty_files,
     folder::NodeFolder,
     former_members::{self, FormerMembers},
     heartbeat, internals,

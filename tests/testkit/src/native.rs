@@ -39,12 +39,6 @@ pub fn c(source: &str, defines: &[&str]) -> Option<PathBuf> {
     Some(built)
 }
 
-/// Compiles the storage of ABI 0.2 that has checks and claims an HA lock.
-pub fn abi_0_2(defines: &[&str]) -> PathBuf {
-    let options = [&["-Wno-unused-function"], defines].concat();
-    c("core/store/plugin-host/tests/native/abi_0_2.c", &options).unwrap()
-}
-
 /// Builds the plugin in Rust that provides a storage, an HA lock and a seal.
 pub fn everything() -> PathBuf {
     build::library("core/store/plugin-host/tests/native/everything")

@@ -6,7 +6,6 @@
 
 mod account;
 mod bindings;
-mod compat;
 mod config;
 mod config_endpoints;
 mod connection;
@@ -19,6 +18,7 @@ mod known;
 mod lockout;
 mod login;
 mod mappings;
+mod migration;
 mod names;
 mod remedy;
 mod rotation;

@@ -12,14 +12,13 @@ use serde::{Deserialize, Serialize};
 use crate::{
     LdapMethod, account,
     bindings::{Binding, Records, Standing},
-    compat,
     config::{CONFIG, Config},
     connection::isolated,
     directory::{Check, Directory, Member, NO_USERS, Person, Question},
     grants::Grants,
     lockout,
     mappings::{self, Rights},
-    names,
+    migration, names,
     remedy::Remedies,
     rotation,
 };
@@ -319,7 +318,7 @@ async fn current_rights(
 
     let rights = Grants { config, member, binding: &binding }.rights(cx.view).await?;
     if session.entry.is_none() {
-        compat::check_unbound_groups(cx.view, config, member, &binding, &rights).await?;
+        migration::check_unbound_groups(cx.view, config, member, &binding, &rights).await?;
     }
     Ok(rights)
 }

@@ -6,11 +6,10 @@ use sdk::{Error, Result, View};
 
 use crate::{
     bindings::{Key, Records},
-    compat,
     config::CONFIG,
     connection::{failed, isolated},
     directory::Person,
-    login, names,
+    login, migration, names,
 };
 
 /// Time for which a revocation or an unlock waits for the directory.
@@ -38,7 +37,7 @@ pub(crate) async fn of(view: &dyn View, name: &str) -> Result<Vec<String>> {
 async fn of_account(view: &dyn View, name: &str) -> Result<Vec<String>> {
     let mut records = Records::new(view);
     let mut account = records.account(Key::Name(name)).await?;
-    let mut further = compat::confirmed_names(view, &mut records, name).await?;
+    let mut further = migration::confirmed_names(view, &mut records, name).await?;
     if let (None, Some(first)) = (&account, further.first()) {
         account = records.account(Key::Name(first)).await?;
     }

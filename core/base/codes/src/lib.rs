@@ -3,11 +3,7 @@
 //! The code that creates a message also sets its [`Reason`]. Reasons travel in response headers, so
 //! the bodies stay compatible with Vault. Programs act on the reason, never on the text.
 
-mod compat;
-
 use std::sync::LazyLock;
-
-pub use crate::compat::legacy_text_calls_unused;
 
 /// Response header with the code of the error message.
 pub const ERROR_HEADER: &str = "x-strongroom-error-code";
@@ -128,8 +124,8 @@ pub const NAMES: &[(Reason, &str)] = &[
     (Reason::TtlCapped, "ttl_capped"),
 ];
 
-/// Codes and patterns for the messages of Vault, its plugins and older releases. The first match
-/// counts. The web UI reads the same file.
+/// Codes and patterns for the messages of Vault and its plugins, which send no codes. The first
+/// match counts. The web UI reads the same file.
 static LEGACY: LazyLock<Vec<(String, String)>> =
     LazyLock::new(|| serde_json::from_str(include_str!("legacy.json")).unwrap_or_default());
 

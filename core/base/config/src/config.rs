@@ -221,7 +221,7 @@ impl Config {
             audit: audit::read(root, &mut warnings)?,
             plugins,
             programs: crate::program::read(root)?,
-            log: log::read(root, env, &mut warnings)?,
+            log: log::read(root, env)?,
             api_addr,
             cluster_addr,
             disable_clustering: disable_clustering(root, &storages)?,

@@ -73,16 +73,12 @@ impl LogFormat {
 }
 
 /// Reads the keys `log_*`. Environment variables take precedence.
-pub(crate) fn read(
-    root: &mut Section<'_>,
-    env: Environment<'_>,
-    warnings: &mut Vec<String>,
-) -> Result<LogSettings> {
+pub(crate) fn read(root: &mut Section<'_>, env: Environment<'_>) -> Result<LogSettings> {
     let level = root.parsed("log_level", LogLevel::parse)?;
     let format = root.parsed("log_format", LogFormat::parse)?;
     Ok(LogSettings {
         level: env.parsed("LOG_LEVEL", LogLevel::parse)?.or(level).unwrap_or_default(),
         format: env.parsed("LOG_FORMAT", LogFormat::parse)?.or(format).unwrap_or_default(),
-        file: log_file::read(root, warnings),
+        file: log_file::read(root)?,
     })
 }

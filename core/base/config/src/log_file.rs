@@ -4,7 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use hcl::units;
 
-use crate::section::Section;
+use crate::{error::Result, section::Section};
 
 /// Settings of the log file, from the configuration or from flags. `None` means that a setting is
 /// not given.
@@ -48,18 +48,12 @@ impl LogFileSettings {
     }
 }
 
-/// Reads the keys of the log file. A wrong value is only a warning, because earlier releases start
-/// with any value.
-pub(crate) fn read(root: &mut Section<'_>, warnings: &mut Vec<String>) -> LogFileSettings {
-    let mut warn = |error| warnings.push(format!("{error}; the server ignores this key"));
-    let path = root.text("log_file").map_err(&mut warn);
-    let duration = root.parsed("log_rotate_duration", LogFileSettings::parse_duration);
-    let bytes = root.parsed("log_rotate_bytes", LogFileSettings::parse_bytes);
-    let files = root.parsed("log_rotate_max_files", LogFileSettings::parse_max_files);
-    LogFileSettings {
-        path: path.unwrap_or_default().map(PathBuf::from),
-        rotate_duration: duration.map_err(&mut warn).unwrap_or_default(),
-        rotate_bytes: bytes.map_err(&mut warn).unwrap_or_default(),
-        rotate_max_files: files.map_err(&mut warn).unwrap_or_default(),
-    }
+/// Reads the keys of the log file.
+pub(crate) fn read(root: &mut Section<'_>) -> Result<LogFileSettings> {
+    Ok(LogFileSettings {
+        path: root.text("log_file")?.map(PathBuf::from),
+        rotate_duration: root.parsed("log_rotate_duration", LogFileSettings::parse_duration)?,
+        rotate_bytes: root.parsed("log_rotate_bytes", LogFileSettings::parse_bytes)?,
+        rotate_max_files: root.parsed("log_rotate_max_files", LogFileSettings::parse_max_files)?,
+    })
 }

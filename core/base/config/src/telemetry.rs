@@ -68,20 +68,16 @@ pub(crate) fn read(root: &mut Section<'_>, warnings: &mut Vec<String>) -> Result
     }));
     warnings.extend(section.discard_negative(&["prometheus_retention_time"]));
     let retention = section.duration("prometheus_retention_time")?;
-
-    // A wrong value is only a warning, because earlier releases start with any value.
-    let mut warn = |error| warnings.push(format!("{error}; the server ignores this key"));
-    let period = section.parsed("usage_gauge_period", parse_period).map_err(&mut warn);
-    let cardinality =
-        section.parsed("maximum_gauge_cardinality", parse_cardinality).map_err(&mut warn);
+    let period = section.parsed("usage_gauge_period", parse_period)?;
+    let cardinality = section.parsed("maximum_gauge_cardinality", parse_cardinality)?;
 
     section.warn_without_effect(WITHOUT_EFFECT, warnings);
     section.warn_with_consequence(FILTERS, warnings);
     section.warn_unknown(warnings);
     Ok(Telemetry {
         prometheus_metrics: retention != Some(Duration::ZERO),
-        usage_gauge_period: period.unwrap_or_default().unwrap_or(Some(USAGE_PERIOD_DEFAULT)),
-        maximum_gauge_cardinality: cardinality.unwrap_or_default().unwrap_or(CARDINALITY_DEFAULT),
+        usage_gauge_period: period.unwrap_or(Some(USAGE_PERIOD_DEFAULT)),
+        maximum_gauge_cardinality: cardinality.unwrap_or(CARDINALITY_DEFAULT),
     })
 }
 

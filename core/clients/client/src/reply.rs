@@ -87,15 +87,10 @@ impl Reply {
         listed.or_else(|| self.header("x-strongroom-ignored-parameters"))
     }
 
-    /// Reports whether the server has warned that the parameter `name` has no effect. Older servers
-    /// say so only in the text of the warning.
+    /// Reports whether the server has warned that the parameter `name` has no effect.
     pub fn explains_unused(&self, name: &str) -> bool {
-        match self.header(codes::UNUSED_HEADER) {
-            Some(names) => names.split(' ').any(|it| it == name),
-            None => self
-                .header_warning()
-                .is_some_and(|text| codes::legacy_text_calls_unused(text, name)),
-        }
+        let names = self.header(codes::UNUSED_HEADER).unwrap_or_default();
+        names.split(' ').any(|unused| unused == name)
     }
 
     /// Returns the warnings of a response without a body.

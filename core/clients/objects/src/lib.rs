@@ -9,8 +9,6 @@
 )]
 
 mod bucket;
-#[cfg(feature = "azure")]
-mod compat;
 mod declaration;
 mod failure;
 mod provider;

@@ -121,7 +121,7 @@ pub async fn preview(
     preview_with(folder, proof, witness, None, patience).await
 }
 
-/// Passes a question to the active node. Returns `None` if its release knows no questions. Spends
+/// Passes a question to the active node. Returns `None` if that node gives no answer. Spends
 /// nothing and writes no file.
 pub async fn ask(
     folder: &PeerFolder,

@@ -220,7 +220,7 @@ impl Renewer {
     fn report_long_lapse(&self) -> Option<Error> {
         tracing::warn!(
             "the HA lock is not renewed in time, so revocations, rotations and external plugins \
-             pause; check the latency of the storage, and upgrade older nodes"
+             pause; check the latency of the storage"
         );
 
         // Some providers grant a longer time only with a new acquisition.

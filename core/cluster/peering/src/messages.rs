@@ -61,7 +61,7 @@ pub struct EnrollResponse {
     pub addresses: Vec<String>,
     /// The node's certificate in PEM. `None` in a preview, and if the cluster has no authority.
     pub certificate: Option<String>,
-    /// The answer to the question of a preview. Releases up to 0.5.0 do not send it.
+    /// The answer to the question of a preview.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answer: Option<Value>,
 }

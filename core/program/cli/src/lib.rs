@@ -10,7 +10,6 @@
 //! Start reading in `run.rs`, then take one file in `commands/`.
 
 mod commands;
-mod compat;
 mod completion;
 mod help;
 mod man_page;

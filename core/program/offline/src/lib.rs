@@ -5,7 +5,6 @@
 //! as the crate `server` does.
 
 pub mod checks;
-mod compat;
 #[cfg(feature = "import")]
 pub mod import;
 pub mod migration;

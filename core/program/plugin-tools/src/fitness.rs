@@ -45,8 +45,9 @@ struct Fault {
 
 const KILL: &str = "a kill of the process that runs the provider";
 const ADD_CLUSTER: &str = "add -cluster";
-const LATE_WRITES: &str = "writes that take effect more than 5 s after their deadline; without batches \
-                           and checks, a cluster uses the timed write gate, which assumes none";
+const LATE_WRITES: &str = "writes that the kernel, a proxy or the service delays by more than 5 s; \
+                           without batches and checks, a cluster uses the timed write gate, which \
+                           assumes none";
 
 const FAULTS: [Fault; 5] = [
     Fault {

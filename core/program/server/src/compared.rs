@@ -128,7 +128,6 @@ fn add_top_level(values: &mut Values, config: &Config) {
     add!(values: raw_storage_endpoint, introspection_endpoint, enable_response_header_hostname);
     add!(values: unsafe_allow_api_audit_creation, unsafe_allow_api_audit_log_raw);
 
-    // Older releases send the next four values in the same form.
     values.add("default_lease_ttl", duration::text(*default_lease_ttl));
     values.add("max_lease_ttl", duration::text(*max_lease_ttl));
     values.add_presence("audit_directory", audit_directory.is_some());

@@ -14,9 +14,9 @@
 
 mod allocator;
 mod available;
+mod bundled_accounts;
 mod cloud_keys;
 mod compared;
-mod compat;
 mod conditions;
 #[cfg(feature = "consul")]
 mod consul_service;

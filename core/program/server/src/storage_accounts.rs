@@ -11,7 +11,7 @@ use plugin_api::{Account, ErrorKind, Provider, Result, Settings};
 use plugin_host::{ProviderInUse, Runtime};
 use tokio::task::spawn_blocking;
 
-use crate::compat;
+use crate::bundled_accounts;
 
 /// The warning has no details, because a client in any namespace can get it.
 const UNKNOWN: &str = "The server could not check whether its storage backend or seal uses this \
@@ -52,7 +52,7 @@ impl ServerAccounts for ProviderAccounts {
 fn account(label: &str, provider: &dyn Provider, settings: Settings) -> Result<Option<Account>> {
     match provider.account(settings.clone()) {
         Err(error) if error.kind == ErrorKind::Unsupported => {
-            compat::account(label, settings).unwrap_or(Err(error))
+            bundled_accounts::account(label, settings).unwrap_or(Err(error))
         }
         reported => reported,
     }

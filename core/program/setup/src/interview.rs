@@ -208,7 +208,7 @@ impl Interview<'_> {
 
         let cluster::FirstContact { invitation, proven_seal, preview } = self.invitation(role)?;
         let EnrollResponse { settings: shared, plugins, .. } = preview;
-        let plugins = self.cluster_plugins(&shared, plugins);
+        let plugins = self.cluster_plugins(&shared, plugins)?;
 
         let node = self.addresses(invitation.addresses())?;
         let SharedSettings { storage, ha_storage, seal, .. } = &shared;

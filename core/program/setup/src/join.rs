@@ -83,7 +83,7 @@ impl Invitation {
         })
     }
 
-    /// Passes a question to the active node. Returns `None` if its release knows no questions.
+    /// Passes a question to the active node. Returns `None` if that node gives no answer.
     pub(super) async fn ask(
         &self,
         wizard: &Wizard,

@@ -58,7 +58,7 @@ pub(super) fn check(
     }
 
     let (subject, question) = match comparison {
-        Comparison::Same | Comparison::Unsupported => return Ok(()),
+        Comparison::Same => return Ok(()),
         Comparison::Unknown(why) => {
             wizard.dialog.warn(&format!(
                 "Cannot check that this node has the storage and the HA lock of the cluster: {why}. \

@@ -158,9 +158,7 @@ pub fn listing(args: &Args, path: &str, found: Option<&Secret>) -> Outcome {
             let details = if detailed { secret.data().get("key_info") } else { None };
             out::line(&key_table(keys, details));
         }
-        // With `-detailed`, the fields of `data` also appear at the top level. Scripts for Vault
-        // read `data`, and scripts for our earlier releases read the top level.
-        (form, true) => document(form, &secret.document().with_defaults(secret.data())),
+        (form, true) => document(form, &secret.document()),
         (form, false) => document(form, &Document::Leaf(Value::Array(keys.clone()))),
     }
     Ok(())

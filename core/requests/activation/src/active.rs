@@ -51,10 +51,10 @@ use crate::{
         namespaces::{Namespaces, SharedServices},
         performance::Performance,
     },
-    compat,
     data_format::DataFormat,
     errors::{barrier_error, no_longer_active},
     metrics::Metrics,
+    migration,
     settings::NodeSettings,
     status::Cluster,
     storage_calls::op,
@@ -150,7 +150,7 @@ impl Active {
         let quotas = quota::Quotas::load(&view).await?;
         // This must share the commit of `versions::open`, because only the history tells which
         // release has stored the exemptions.
-        compat::exemptions::keep_exact(&quotas, &view, &history, roles, is_writable).await?;
+        migration::exemptions::keep_exact(&quotas, &view, &history, roles, is_writable).await?;
 
         let shared = SharedServices {
             barrier: barrier.clone(),

@@ -30,8 +30,8 @@ pub use self::features::{EngineFeature, EngineFeatures};
 use self::features::{Feature, Use};
 use crate::{
     active::{Active, cluster_record, known_nodes},
-    compat::fence,
     errors::barrier_cause,
+    migration::fence,
     settings::NodeSettings,
     storage_calls::op,
 };
@@ -89,7 +89,7 @@ impl Active {
     /// Reads the format when the node becomes active. If the storage accepts writes, also repairs
     /// what an older release may have left:
     ///
-    /// - In format 2, writes the fence again, which release 0.2.0 overwrites (`compat/fence.rs`).
+    /// - In format 2, writes the fence again, which release 0.2.0 overwrites (`migration/fence.rs`).
     /// - In format 1, raises the format if the root namespace uses a newer feature already.
     pub async fn load_format(&self, storage: &Arc<dyn Storage>) -> Result<()> {
         let format = cluster_record::stored_format(&self.barrier).await?;
@@ -205,7 +205,7 @@ impl Active {
         let nodes = self.namespaces.shared.control.nodes();
         let standbys = nodes.iter().filter(|node| !node.active).map(|node| Reader {
             name: format!("the standby {:.200}", node.name.escape_debug().to_string()),
-            format: link::supported_format(node.data_format, &node.version),
+            format: node.data_format,
         });
         standbys.chain(self.links.readers()).collect()
     }

@@ -16,15 +16,15 @@
 //! | [`errors`], [`metrics`], [`status`], [`storage_calls`] | shared errors, types and constants |
 //!
 //! Of the private modules, `active` has the loaded state, `data_format` the format of its commits,
-//! `transfers` the senders and receivers of replication, and `compat` the code for older releases.
+//! `transfers` the senders and receivers of replication, and `migration` the data of older releases.
 
 mod active;
 pub mod background;
 mod builtin;
-mod compat;
 mod data_format;
 pub mod errors;
 pub mod metrics;
+mod migration;
 pub mod performance;
 mod settings;
 pub mod status;
@@ -66,11 +66,11 @@ pub use crate::active::{
 
 // Data formats, and older releases.
 pub use crate::{
-    compat::fence::is_fence,
     data_format::{
         EngineFeature, EngineFeatures,
         search::{record_imported, search_namespaces},
     },
+    migration::fence::is_fence,
 };
 
 // Replication.

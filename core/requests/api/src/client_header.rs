@@ -9,9 +9,7 @@ use logical::Peer;
 /// HTTP header that names the client of a forwarded request by address and certificate serial
 /// number, as in `192.0.2.1:50000 0a:bc`. Without a certificate, the serial number is `-`.
 ///
-/// Each further value of the header is a certificate of the client's chain, in Base64. The chain
-/// has no header of its own, because an older standby would forward such a header from a client.
-/// Standbys of all versions replace all values, and an older active node reads only the first one.
+/// Each further value of the header is a certificate of the client's chain, in Base64.
 pub(crate) const CLIENT: HeaderName = HeaderName::from_static("x-strongroom-client");
 
 /// Start of the header value with the ID of a forwarded request.
@@ -45,8 +43,8 @@ pub(crate) fn take(headers: &mut HeaderMap) -> Option<Peer> {
 
 /// Sets the ID that a forwarded request has on the standby, so that both audit logs use it.
 ///
-/// Standbys of all versions remove `Proxy-Authorization` from the requests of clients. An older
-/// standby would forward a new header, and so let clients choose the IDs in the audit log.
+/// Standbys remove `Proxy-Authorization` from the requests of clients, so no client can choose the
+/// ID in the audit log.
 pub(crate) fn set_request_id(headers: &mut HeaderMap, id: &str) {
     if let Ok(value) = HeaderValue::try_from(format!("{REQUEST_ID}{id}")) {
         headers.insert(PROXY_AUTHORIZATION, value);
@@ -67,8 +65,7 @@ pub(crate) fn add_receiver(headers: &mut HeaderMap, id: &str) {
     }
 }
 
-/// Returns the ID of the process to which a standby has addressed a request. Older standbys send
-/// none.
+/// Returns the ID of the process to which a standby has addressed a request.
 pub(crate) fn receiver(headers: &HeaderMap) -> Option<&str> {
     let mut values = headers.get_all(PROXY_AUTHORIZATION).iter();
     values.find_map(|value| value.to_str().ok()?.strip_prefix(RECEIVER))
@@ -97,14 +94,5 @@ mod tests {
             assert_eq!(got.certificates, client.certificates);
             assert!(headers.is_empty());
         }
-    }
-
-    #[test]
-    fn the_first_value_has_the_form_that_older_nodes_read() {
-        let certificates = vec![Bytes::from_static(b"own")].into();
-        let mut headers = HeaderMap::new();
-        set(&mut headers, &Peer { certificates, ..Peer::default() });
-        assert_eq!(headers.remove(&CLIENT).unwrap(), "0.0.0.0:0 -");
-        assert!(headers.is_empty());
     }
 }

@@ -312,8 +312,7 @@ async fn answer_inquiry(node: &Node, request: Request<Incoming>) -> HttpResponse
 
     match answer {
         Some(answer) => HttpResponse::json(StatusCode::OK, answer),
-        // The other node would take status 400 for the answer of an active node of an older
-        // release, which does not know this path.
+        // After status 400, a node of 0.6.0 would trust the storage of this node without a proof.
         None => HttpResponse::empty_error(StatusCode::UNPROCESSABLE_ENTITY),
     }
 }
@@ -335,7 +334,12 @@ async fn record_heartbeat(node: &Node, request: Request<Incoming>) -> HttpRespon
         return HttpResponse::empty_error(StatusCode::BAD_REQUEST);
     };
 
+    // A refused standby is recorded too, so that the health conditions name it.
     node.record_heartbeat(standby.clone());
+    if node::check_release(&standby.version).is_err() {
+        return HttpResponse::empty_error(StatusCode::UPGRADE_REQUIRED);
+    }
+
     HttpResponse { headers: heartbeat_headers(node, &standby), ..HttpResponse::no_content() }
 }
 

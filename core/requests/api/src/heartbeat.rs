@@ -9,7 +9,7 @@ use node::{Fault, HaNode};
 
 /// Path of heartbeats on the cluster port. The paths of client requests begin with `/v1/`.
 pub(crate) const PATH: &str = "/heartbeat";
-/// Header of the response with the code of an outage. Older versions expect a response without a body.
+/// Header of the response with the code of an outage.
 const OUTAGE: HeaderName = HeaderName::from_static("x-strongroom-outage");
 /// Header of the response with a number that changes when the standby must repeat the probes of its
 /// readiness check.
@@ -52,20 +52,14 @@ pub(crate) fn number(headers: &HeaderMap, name: &HeaderName) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn a_heartbeat_of_an_older_version_has_no_settings() {
-        let body = br#"{"hostname":"h","api_address":"a","cluster_address":"c","version":"v"}"#;
-        assert_eq!(super::decode(body).unwrap().settings, None);
-    }
-
-    #[test]
-    fn a_heartbeat_keeps_the_members_that_older_versions_read() {
+    fn a_heartbeat_keeps_the_members_that_the_previous_release_reads() {
         // Further members of a condition would count against the size limit.
         let condition = serde_json::json!({
             "code": "plugin", "severity": "warning", "subject": "Mount a/", "message": "it fails; fix",
         });
         let heartbeat = serde_json::json!({
             "hostname": "h", "api_address": "a", "cluster_address": "c", "version": "v",
-            "settings": {"k": "v"}, "sent_at": "2026-01-01T00:00:00Z", "data_format": 2,
+            "lock_fingerprint": "", "sent_at": "2026-01-01T00:00:00Z", "data_format": 2,
             "conditions": [condition], "profile": null,
         });
 

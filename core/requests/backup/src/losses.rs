@@ -141,7 +141,6 @@ impl Archives {
         }
 
         if rejects_losses && !warnings.is_empty() {
-            // The CLI of release 0.3.0 recognizes the start of this text.
             return Err(Error::invalid(format!("reject_losses is set: {}", warnings.join(" "))));
         }
         Ok(Losses { warnings, keeps_keys, keys: found.keys })
@@ -310,8 +309,7 @@ fn describe_all(lost: Entries) -> Vec<String> {
     paths.iter().map(|(loss, paths)| describe(*loss, paths)).collect()
 }
 
-/// Returns the warning about a loss. The CLI of release 0.3.0 recognizes the text about root
-/// credentials, so that text must not change.
+/// Returns the warning about a loss.
 fn describe(loss: Loss, paths: &[String]) -> String {
     let distinct: BTreeSet<&str> = paths.iter().map(String::as_str).collect();
     let mut names: Vec<&str> = distinct.iter().copied().take(NAMES_MAX).collect();

@@ -54,7 +54,10 @@ pub use ha::{Lock, LockMatch, TestLocks};
 pub use mount::{LockoutDefaults, SystemTtls};
 pub use pipeline::standby::Forward;
 pub use plugin_api::Progress;
-pub use replication::{Kind as ReplicationKind, Mode as ReplicationMode, Roles, link::Profile};
+pub use replication::{
+    Kind as ReplicationKind, Mode as ReplicationMode, Roles,
+    link::{Profile, check_release},
+};
 pub use snapshot::{file_error, temporary_file};
 pub use supervision::{
     cluster::{

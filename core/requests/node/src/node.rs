@@ -69,7 +69,7 @@ pub struct NodeComponents {
     /// The clustered storage that provides the HA lock, unless it also has the data.
     pub lock_storage: Option<Arc<dyn Storage>>,
     /// The write gate among the storage layers. The HA lock is [tied](WriteGate::tie_to) to it.
-    /// Without a lock, the gate is no layer, and only removes the entry of a former cluster.
+    /// Without a lock, the gate is no layer, and only fences a former cluster.
     pub gate: Option<Arc<WriteGate>>,
     /// Carries questions to the other nodes of a shared storage; `None` without a network.
     pub caller: Option<Arc<dyn NodeCaller>>,

@@ -34,6 +34,7 @@ mod joining;
 mod keys;
 mod large;
 pub(crate) mod logins;
+mod old_release;
 mod parsed;
 mod performance;
 pub(crate) mod probe;

@@ -216,7 +216,7 @@ pub(super) async fn link(
 /// Lets the primary store the records of a login. Once they have arrived here, returns the error
 /// that makes the pipeline repeat the login with the new data.
 ///
-/// Returns `Ok` if the primary is down or has an older release, because logins must outlast that.
+/// Returns `Ok` if the primary is down, because logins must outlast that.
 /// The login then relies on the replicated data alone, and a later login stores the records.
 pub(super) async fn login_records(
     active: &Active,
@@ -239,10 +239,7 @@ pub(super) async fn login_records(
             Code::Unavailable,
             "the user's names have not arrived from the primary yet; retry the request",
         )),
-        // `Upstream` is the answer of a release that does not know the call.
-        Err(error)
-            if matches!(error.code, Code::Unavailable | Code::Unconfirmed | Code::Upstream) =>
-        {
+        Err(error) if matches!(error.code, Code::Unavailable | Code::Unconfirmed) => {
             tracing::warn!(%error, "the primary has not recorded the names of a login");
             memo.insert(Unrecorded, ());
             Ok(())

@@ -49,12 +49,14 @@ pub fn outages(facts: &Facts) -> Vec<Fault> {
             }
             outages
         }
-        State::Standby(_) => {
+        State::Standby(unsealed) => {
+            let follows_old_release = unsealed.sharing.follows_old_release();
             let checks = facts.checks.lock();
             // A standby forwards its requests, so it shares the outages of the active node.
             match &checks.active_node {
                 _ if checks.lacks_majority => vec![Fault::NO_MAJORITY],
                 _ if checks.cannot_activate() => vec![Fault::NO_ACTIVE_NODE],
+                _ if follows_old_release => vec![Fault::OLD_RELEASE],
                 Some((end, _)) if *end < Instant::now() => vec![Fault::NO_ACTIVE_NODE],
                 Some((_, outages)) => outages.clone(),
                 None => Vec::new(),

@@ -12,10 +12,8 @@
 //! | `verify` | finding damaged entries |
 //! | `cluster`, `proof` | other nodes: joining, autopilot, connectivity |
 //! | `endpoints` | the routes below `sys/` for all of these |
-//! | `compat` | code for older releases |
 
 pub mod cluster;
-mod compat;
 pub mod endpoints;
 pub mod facts;
 pub mod health;

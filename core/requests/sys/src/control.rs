@@ -2,7 +2,6 @@
 
 use std::{
     any::{Any, TypeId},
-    collections::BTreeMap,
     sync::Arc,
 };
 
@@ -114,28 +113,25 @@ pub struct HaNode {
     /// Time of the node's last heartbeat. `None` for the node that handles the request.
     #[serde(skip)]
     pub last_echo: Option<Timestamp>,
-    /// Time on the node's own clock when it sent its last heartbeat. Older versions send none.
+    /// Time on the node's own clock when it sent its last heartbeat.
     pub sent_at: Option<Timestamp>,
     /// Server version that the cluster node runs.
     pub version: String,
     /// The newest data format that the node supports, or 0 if the node does not announce it.
     #[serde(default)]
     pub data_format: u32,
-    /// The profile of a standby for the readiness check. Older versions send none.
+    /// The profile of a standby for the readiness check.
     pub profile: Option<Box<::replication::link::Profile>>,
-    /// The settings of a standby that older versions compare, by name.
-    pub settings: Option<BTreeMap<String, String>>,
-    /// The conditions of the node itself. Older versions send none.
+    /// The conditions of the node itself.
     #[serde(default, serialize_with = "crate::finding::serialize_for_heartbeat")]
     pub conditions: Vec<crate::Finding>,
     /// Whether the node has joined the Raft cluster of its HA lock. Nodes with another kind of lock
-    /// and older versions send nothing.
+    /// send nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub is_lock_member: Option<bool>,
-    /// Fingerprint of the node's key in that Raft cluster. It is empty with another kind of lock, and
-    /// older versions send none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub lock_fingerprint: Option<String>,
+    /// Fingerprint of the node's key in that Raft cluster. It is empty with another kind of lock.
+    #[serde(default)]
+    pub lock_fingerprint: String,
 }
 
 /// Output format of the metrics.

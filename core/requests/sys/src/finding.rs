@@ -48,7 +48,7 @@ pub struct Finding {
 }
 
 /// What a check has found.
-// This is the JSON form. Releases up to 0.4.0 send and read `message` instead of its two parts.
+// This is the JSON form. A heartbeat has only `message` instead of its two parts.
 #[derive(Default, Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
 struct Fields {

@@ -34,8 +34,6 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .write(release)
         .writes(Writes::Local);
 
-    // This is a separate endpoint, and not a parameter of `hold/release`. Version 0.4.0 would
-    // ignore such a parameter, and end the whole hold.
     routes
         .at(
             "hold/end-undo-window",
@@ -48,14 +46,12 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .writes(Writes::Local);
 }
 
-/// Returns the sentences about an undo window that lasts until `end`.
-///
-/// `operator hold status` prints them as its result, so scripts may match the first one.
+/// Returns the sentence about an undo window that lasts until `end`.
 pub fn undo_window_reason(end: Timestamp) -> String {
     format!(
-        "a snapshot was restored, so lease expiry and scheduled rotation in other systems wait until \
-         {end:.0}, which keeps the undo safe; to resume them earlier, run \"strongroom operator hold \
-         end-undo-window\". Leases that are issued after the restore expire as usual"
+        "a snapshot was restored, so the expiry of restored leases and scheduled rotation in other \
+         systems wait until {end:.0}, which keeps the undo safe; to resume them earlier, run \
+         \"strongroom operator hold end-undo-window\""
     )
 }
 

@@ -10,7 +10,6 @@
 mod access;
 mod batch_cipher;
 mod batch_keys;
-mod compat;
 mod error;
 pub mod import;
 mod intent;

@@ -8,7 +8,7 @@ use logical::{Error, Namespace, PeekView, Reason, Result, View, budget, keys_bel
 use policy::{Acl, Policy, TEMPLATE_BYTES_MAX, TemplateOptions};
 
 use crate::{
-    Identity, PolicyRecord, PolicyWrite, compat, json,
+    Identity, PolicyRecord, PolicyWrite, json,
     policies::compiled::{CompiledAcl, KeptAcl, ParsedPolicy, PolicyCache},
     time::earlier,
     token::entity::Holder,
@@ -306,9 +306,6 @@ impl Policies {
 
         if cacheable == Cacheable::Yes {
             self.cache.insert_acl(names, None, &compiled);
-            if let Some(warning) = compat::widening_warning(&policies) {
-                tracing::warn!(namespace = %self.namespace.path, "{warning}");
-            }
         }
         Ok(compiled)
     }

@@ -6,10 +6,10 @@
 //!
 //! Start with `record.rs` and `quotas.rs`. The counting is in `rate.rs` and `leases.rs`.
 
-mod compat;
 mod config;
 mod index;
 mod leases;
+mod migration;
 mod quotas;
 mod rate;
 mod record;
@@ -17,10 +17,10 @@ mod record;
 mod tests;
 
 pub use crate::{
-    compat::Meaning,
     config::Config,
     index::{Place, Quota},
     leases::{Admission, Uncounted},
+    migration::Meaning,
     quotas::{QUOTAS_MAX, Quotas},
     rate::RateDecision,
     record::{Kind, Limit, RateLimit, Record, Scope},

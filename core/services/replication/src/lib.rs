@@ -14,7 +14,6 @@ pub mod fuzz;
 pub mod link;
 
 mod change;
-mod compat;
 mod connection;
 mod error;
 mod message;

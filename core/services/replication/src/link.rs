@@ -25,6 +25,7 @@ mod readiness;
 mod records;
 mod register;
 mod relay;
+mod release;
 mod search;
 mod session;
 mod standing;
@@ -52,10 +53,10 @@ pub use self::{
     profile::{ClusterSize, DifferenceKind, Failure, ProbeRequest, Profile},
     register::Registration,
     relay::{RelayPermit, is_relay},
+    release::check_release,
     state::LinkState,
     status::{ConnectionState, LinkStatus, PrimaryStatus, SecondaryStatus},
 };
-pub use crate::compat::supported_format;
 use crate::{Link, Roles};
 
 /// Returns the ID that all clusters of a replication share, and its epoch. `view` is the view of the

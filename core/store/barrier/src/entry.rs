@@ -2,7 +2,7 @@
 //! tag.
 //!
 //! In version 2 the storage key is associated data, so an entry cannot be moved to another key.
-//! For version 1, see `compat.rs`.
+//! For version 1, see `vault.rs`.
 
 use crypto::{
     Aead,
@@ -10,7 +10,7 @@ use crypto::{
     random::Nonces,
 };
 
-use crate::{Corruption, Error, Result, Term, compat};
+use crate::{Corruption, Error, Result, Term, vault};
 
 #[cfg(test)]
 mod tests;
@@ -67,7 +67,7 @@ impl<'a> Entry<'a> {
         let (&version, rest) = rest.split_first().ok_or(short)?;
         let (&nonce, sealed) = rest.split_first_chunk::<NONCE_BYTES>().ok_or(short)?;
 
-        if version != VERSION_WITH_AAD && version != compat::VERSION_WITHOUT_AAD {
+        if version != VERSION_WITH_AAD && version != vault::VERSION_WITHOUT_AAD {
             return Err(Corruption::Version(version));
         }
         Ok(Self { term: u32::from_be_bytes(*term), version, nonce, sealed })
@@ -75,7 +75,7 @@ impl<'a> Entry<'a> {
 
     /// Decrypts the barrier entry. `aead` must have the key of the entry's term.
     pub(crate) fn open(&self, aead: &Aead, aad: &[u8]) -> Result<Vec<u8>, Corruption> {
-        let aad = compat::aad_of_version(self.version, aad);
+        let aad = vault::aad_of_version(self.version, aad);
         aead.open(self.nonce, aad, self.sealed).map_err(|_| Corruption::Authentication)
     }
 }

@@ -14,7 +14,6 @@
 
 // Keys, formats and errors.
 mod class;
-mod compat;
 mod detached;
 mod entry;
 mod error;
@@ -25,6 +24,7 @@ mod reads;
 mod record;
 mod rotation;
 mod term;
+mod vault;
 
 // Atomic commits on any storage.
 mod commit;

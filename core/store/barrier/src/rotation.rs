@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 
-use crate::{Error, Result, Term, compat, record::RotationRecord};
+use crate::{Error, Result, Term, record::RotationRecord, vault};
 
 #[cfg(test)]
 mod tests;
@@ -102,7 +102,7 @@ impl RotationConfig {
         } else if !self.interval.is_zero() && age.abs() >= interval {
             // The age is negative if the key stems from a clock that was ahead.
             Some(RotationReason::Interval)
-        } else if compat::is_old_and_uncounted(key.encryptions, age) {
+        } else if vault::is_old_and_uncounted(key.encryptions, age) {
             Some(RotationReason::Uncounted)
         } else {
             None

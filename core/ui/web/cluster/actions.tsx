@@ -14,7 +14,6 @@ import { Button } from "../parts/button";
 import { ConfirmDialog } from "../parts/dialog";
 import { Notice, toast } from "../parts/notice";
 import { Command } from "../parts/page";
-import { nameOf } from "./model";
 import { CREDENTIALS, PeerDialog } from "./peer";
 import { type Cluster, ROOT } from "./readings";
 
@@ -86,7 +85,7 @@ function NoSuccessor({ cluster: { report, leader } }: { cluster: Cluster }): VNo
 function Differences({ cluster: { report } }: { cluster: Cluster }): VNode {
   const nodes = report.data?.nodes ?? [];
   const lines = nodes.flatMap((node) =>
-    (node.readiness?.differences ?? []).map(({ message }) => `${nameOf(node)}: ${message}`),
+    (node.readiness?.differences ?? []).map(({ message }) => `${node.name}: ${message}`),
   );
   return (
     <>

@@ -4,7 +4,7 @@ import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { Card } from "../parts/page";
 import { Name } from "../parts/text";
-import { nameOf, type Report, roleOf } from "./model";
+import { type Report, roleOf } from "./model";
 
 const CHANGES_MAX = 8;
 const TEXTS = new Map([
@@ -30,7 +30,7 @@ function useChanges(report?: Report): Change[] {
   useEffect(() => {
     // Without an active node, a node of a shared storage knows only itself, and not its name.
     if (!report || (report.isLocal && !report.nodes[0]?.node_id)) return;
-    const roles = new Map(report.nodes.map((node) => [nameOf(node), roleOf(node)]));
+    const roles = new Map(report.nodes.map((node) => [node.name, roleOf(node)]));
     const before = known.current ?? roles;
     known.current = roles;
     const names = [...new Set([...before.keys(), ...roles.keys()])];

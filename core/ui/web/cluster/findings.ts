@@ -4,7 +4,7 @@ import { count } from "../lib/format";
 import { hasStatus, messageOf } from "../lib/http";
 import type { Tone } from "../parts/notice";
 import { rolesOf } from "./links";
-import { capitalized, type Finding, nameOf, type ReplicationRole, type Report, type Schedule } from "./model";
+import { capitalized, type Finding, type ReplicationRole, type Schedule } from "./model";
 import type { Cluster } from "./readings";
 
 export interface Verdict {
@@ -21,23 +21,10 @@ export function toneOf({ severity }: Finding): Tone {
   return severity === "warning" ? "warning" : "bad";
 }
 
-/** Returns the findings in the report of a release that has no list of them. */
-function ofOlderReport(report: Report): Finding[] {
-  const ofPart = ({ problems, conditions = [] }: Pick<Report, "problems" | "conditions">): Finding[] => [
-    ...problems.map((message) => ({ severity: "problem", message })),
-    ...conditions.filter(({ severity }) => severity === "warning"),
-  ];
-  return [
-    ...report.nodes.flatMap((node) => ofPart(node).map((finding) => ({ ...finding, nodes: [nameOf(node)] }))),
-    ...ofPart(report),
-    ...report.notes.map((message) => ({ severity: "note", message })),
-  ];
-}
-
 /** Returns the findings in the connectivity report. */
 function ofReport({ report, leader }: Cluster): Finding[] {
   if (!report.data || !leader.data) return [];
-  const all = report.data.findings ?? ofOlderReport(report.data);
+  const all = report.data.findings;
   if (leader.data.ha_enabled) return all;
 
   // A single server needs no HA lock and no name.
@@ -46,7 +33,7 @@ function ofReport({ report, leader }: Cluster): Finding[] {
 
 /** Returns the findings from the status endpoints. Returns none if a current report of the active node has them. */
 function ofStatus({ report, seal, sealHealth, replication }: Cluster): Finding[] {
-  if (report.data?.conditions && !report.data.isLocal && !report.isOld) return [];
+  if (report.data && !report.data.isLocal && !report.isOld) return [];
   // An unsealed node has a warning for its seals.
   const failing = (sealHealth.data?.backends ?? []).filter(({ healthy }) => !healthy && seal?.sealed);
   const message = "the seal does not work; check the node's log for the cause";
@@ -148,6 +135,6 @@ export function verdictOf(cluster: Cluster, findings: Finding[]): Verdict {
     return { tone: "info", title: "Checking the nodes…", text };
   if (report.data.nodes.some(({ readiness }) => readiness?.state === "not-checked"))
     return { tone: "info", title: "Not all standbys have been checked", text };
-  const isComplete = report.data.conditions && [sealHealth, plugins].every(({ data, isOld }) => data && !isOld);
+  const isComplete = [sealHealth, plugins].every(({ data, isOld }) => data && !isOld);
   return { tone: "good", title: isComplete ? "Healthy" : "The nodes are healthy", text };
 }

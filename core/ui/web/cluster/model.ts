@@ -20,7 +20,7 @@ export interface Finding {
   severity: string;
   nodes?: string[];
   subject?: string;
-  /** The cause, a semicolon, and the remedy. Older releases send no separate fields for them. */
+  /** The cause, a semicolon, and the remedy. */
   message: string;
 }
 
@@ -32,8 +32,7 @@ export interface Readiness {
 }
 
 export interface ClusterNode {
-  /** Missing in the report of an older version. */
-  name?: string;
+  name: string;
   node_id: string | null;
   hostname: string;
   api_address: string;
@@ -47,8 +46,6 @@ export interface ClusterNode {
   connection_error: string | null;
   /** Sentences for the connections of the node, and for its conditions that are not warnings. */
   problems: string[];
-  /** Missing in the report of an older version. */
-  conditions?: Finding[];
   readiness?: Readiness | null;
 }
 
@@ -59,9 +56,8 @@ export interface Report {
   survives: string;
   problems: string[];
   notes: string[];
-  /** Each cause once. Missing in the report of an older version. */
-  findings?: Finding[];
-  conditions?: Finding[];
+  /** Each cause once. */
+  findings: Finding[];
   /** Whether the node that serves the page has made the report, because it reaches no active node. */
   isLocal?: boolean;
 }
@@ -148,11 +144,6 @@ export function formOf({ kind, loader }: Pick<Plugin, "kind" | "loader">): strin
 
 export function hostOf(address: string): string {
   return address.replace(/^https?:\/\//, "");
-}
-
-/** Returns the name that the server gives a node. An older version sends only what it derives from. */
-export function nameOf(node: ClusterNode): string {
-  return node.name || node.node_id || hostOf(node.cluster_address) || node.hostname || node.api_address || "this node";
 }
 
 /** Reports whether a node does not answer at all. */

@@ -5,7 +5,7 @@ import { count } from "../lib/format";
 import { toNumber } from "../lib/json";
 import { Badge } from "../parts/notice";
 import { Name } from "../parts/text";
-import { type ClusterNode, capitalized, hostOf, isSilent, nameOf, releaseOf, roleOf } from "./model";
+import { type ClusterNode, capitalized, hostOf, isSilent, releaseOf, roleOf } from "./model";
 import { ReadinessBadge } from "./readiness";
 
 interface PictureProps {
@@ -19,7 +19,7 @@ export function Picture({ nodes, isOld, isSingle }: PictureProps): VNode {
   const active = nodes.find(({ role }) => role === "active");
   const others = nodes.filter((node) => node !== active);
   const box = (node: ClusterNode): VNode => {
-    const name = nameOf(node);
+    const { name } = node;
     return <NodeBox key={name} node={node} name={name} isWell={isSingle || node.problems.length === 0} />;
   };
   if (!active || others.length === 0)
@@ -29,7 +29,7 @@ export function Picture({ nodes, isOld, isSingle }: PictureProps): VNode {
       {box(active)}
       <ul>
         {others.map((node) => (
-          <li key={nameOf(node)} class={node.connection_error ? "broken" : undefined}>
+          <li key={node.name} class={node.connection_error ? "broken" : undefined}>
             <span class="cluster-wire">{roundTrip(node)}</span>
             {box(node)}
           </li>

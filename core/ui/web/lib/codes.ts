@@ -9,7 +9,7 @@ function isMatch(pattern: string, text: string): boolean {
   return pattern.endsWith("$") ? text.endsWith(words) : text.includes(words);
 }
 
-/** Returns the code of a message. The text counts only if an older node has sent no code. */
+/** Returns the code of a message. The text counts only if the response has no code for it. */
 export function codeOf(sent: string | null | undefined, text: string): string {
   return sent ?? legacy.find(([, pattern = ""]) => isMatch(pattern, text.trimEnd()))?.[0] ?? "other";
 }

@@ -303,15 +303,14 @@ async fn the_name_of_a_policy_is_not_resolved_as_a_path() {
     }
 }
 
-/// Release 0.2.0 rejects `token_policies` with each of these pairs of policies.
 #[tokio::test]
-async fn a_denial_that_an_upgrade_has_weakened_is_logged() {
+async fn only_an_explicit_permission_of_a_new_name_outweighs_the_denial_of_its_legacy_name() {
     const DENIAL: &str = "denied_parameters = { policies = [] }";
     const ALLOWED: &str = "allowed_parameters = { token_policies = [] }";
     let (server, root, _) = TestServer::unsealed(INMEM).await;
     root.write("sys/auth/approle", &json!({"type": "approle"})).await.unwrap();
 
-    for (role, limits, is_widened) in [
+    for (role, limits, is_allowed) in [
         ("quiet-a", [DENIAL, r#"allowed_parameters = { "*" = [] }"#], false),
         ("quiet-b", ["denied_parameters = { policies = [], token_policies = [] }", ALLOWED], false),
         ("quiet-c", [r#"denied_parameters = { policies = ["a"] }"#, ALLOWED], false),
@@ -329,10 +328,6 @@ async fn a_denial_that_an_upgrade_has_weakened_is_logged() {
         let user = server.client(reply.member("auth").unwrap()["client_token"].as_str());
 
         let written = user.write(&path, &json!({"token_policies": "a"})).await;
-        assert_eq!(written.is_ok(), is_widened, "{role}");
-        if is_widened {
-            server.logged(&format!("\"{role}-0\" denies the parameter policies")).await;
-        }
+        assert_eq!(written.is_ok(), is_allowed, "{role}");
     }
-    assert!(!server.log().contains("\"quiet-"), "{}", server.log());
 }

@@ -2,7 +2,7 @@
 
 use std::{fs, process::Stdio};
 
-use super::{has_line, reconfigure, strongroom};
+use super::{reconfigure, strongroom};
 use crate::support::{INMEM, KillOnDrop, TestServer, serve};
 
 #[tokio::test]
@@ -24,13 +24,9 @@ async fn the_log_file_is_rotated_and_follows_a_reload() {
 }
 
 #[tokio::test]
-async fn wrong_values_and_a_full_disk_do_not_stop_the_server() {
-    let keys = "log_file = \"{folder}/missing/a.log\"\nlog_rotate_duration = \"daily\"\n\
-                log_rotate_bytes = [1]\nlog_rotate_max_files = 1.5\n";
-    let (server, root, _keys) = TestServer::unsealed(&format!("{INMEM}{keys}")).await;
-    for key in ["log_rotate_duration", "log_rotate_bytes", "log_rotate_max_files"] {
-        assert!(has_line(&server, &[key, "ignores this key"]), "{}", server.log());
-    }
+async fn a_missing_folder_and_a_full_disk_do_not_stop_the_server() {
+    let config = format!("{INMEM}log_file = \"{{folder}}/missing/a.log\"\n");
+    let (server, root, _keys) = TestServer::unsealed(&config).await;
     server.logged("cannot write or rotate the log file").await;
     assert_eq!(server.log().matches("cannot write or rotate the log file").count(), 1);
     std::os::unix::fs::symlink("/dev/full", server.folder().join("full.log")).unwrap();

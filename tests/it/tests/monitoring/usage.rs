@@ -132,10 +132,7 @@ async fn names_that_differ_in_a_backslash_have_different_series() {
 
 #[tokio::test]
 async fn errors_of_a_sealed_node_count_but_health_checks_do_not() {
-    let config = format!("{INMEM}telemetry {{ usage_gauge_period = \"often\" }}\n");
-    let server = TestServer::with_listener(&config, LISTENER).await;
-    server.logged("must be a duration like 10m, or none").await;
-
+    let server = TestServer::with_listener(INMEM, LISTENER).await;
     let client = server.client(None);
     let health = ApiRequest::get("sys/health").query("uninitcode", "567");
     assert_eq!(client.send(&health).await.unwrap().status, 567);

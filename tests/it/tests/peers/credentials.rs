@@ -89,7 +89,7 @@ async fn expired_revoked_unknown_and_foreign_credentials_are_refused() {
     let whole = revoked.encode().expose().clone();
     refused(cluster.run(&format!("operator peer revoke {}", &whole[..70])), "incomplete");
     let output = cluster.run(&format!("operator peer revoke {whole}")).unwrap();
-    assert_eq!(output.trim(), format!("Success! Revoked the peer credential: {}", revoked.id()));
+    assert_eq!(output.trim(), format!("Success! Revoked the join token: {}", revoked.id()));
     refused(machine.enroll(&revoked).await, "was revoked; create a new one");
     refused(cluster.run("operator peer revoke 0123"), "no join token with this ID");
     refused(cluster.run("operator peer revoke 0123"), "Error revoking the join token");

@@ -15,12 +15,10 @@ use super::{
 };
 use crate::{
     import::recorded::{SNAPSHOT_KEYS, SNAPSHOT_ROOT_TOKEN},
-    support::{binary, release, repository},
+    support::{RELEASE_0_5_0, binary, release, repository},
 };
 
 const RAFT_LOCK: &str = "-ha-storage=raft";
-/// Commit of release 0.5.0, which does not record that it has removed a member.
-const WITHOUT_REMOVALS: &str = "1b0b551c";
 
 /// A bucket, and the flags of the wizard for it.
 struct Bucket {
@@ -259,7 +257,8 @@ fn a_node_that_an_earlier_release_has_removed_stays_out_of_its_raft_lock() {
     let keys = cluster.unseal_flag();
     wipe(&removed);
 
-    run_program([&mut cluster.first, &mut founder], &release(WITHOUT_REMOVALS), &keys);
+    // Release 0.5.0 does not record that it has removed a member.
+    run_program([&mut cluster.first, &mut founder], &release(RELEASE_0_5_0), &keys);
     cluster.expect_secret(&cluster.first);
     cluster.run(&cluster.first, &["operator", "raft", "remove-peer", "third"]);
 
@@ -367,7 +366,13 @@ fn a_plugin_without_a_lock_gets_one_only_if_it_can_serve_a_cluster() {
     let node = Machine::new();
     let component = repository().join("tests/components/storage-rust-mem.wasm");
     fs::copy(component, node.home().join("storage.wasm")).unwrap();
-    fs::copy(testkit::native::abi_0_2(&[]), node.home().join("earlier.so")).unwrap();
+
+    // The example in C cannot serve a cluster without its checks.
+    let example = fs::read_to_string(repository().join("plugins/examples/storage-c/storage.c"));
+    let source = node.home().join("unchecked.c");
+    fs::write(&source, example.unwrap().replace(".caps = SR_CAP_CHECKS", ".caps = 0")).unwrap();
+    let library = testkit::native::c(source.to_str().unwrap(), &[]).unwrap();
+    fs::copy(library, node.home().join("unchecked.so")).unwrap();
 
     for (storage, nodes, has_lock) in [
         ("-storage=mem-rust", "-nodes=3", true),

@@ -88,9 +88,8 @@ async fn undo_finds_the_database_unchanged(storage: &str) {
     let end = data(&root, "sys/hold").await["undo_window_end"].clone();
     let status = operator(&server, token, &["hold", "status"]);
     let expected = format!(
-        "Held: a snapshot was restored, so lease expiry and scheduled rotation in other systems \
-         wait until {}, which keeps the undo safe; to resume them earlier, run \"strongroom \
-         operator hold end-undo-window\".",
+        "Held: a snapshot was restored, so the expiry of restored leases and scheduled rotation in \
+         other systems wait until {}",
         end.as_str().unwrap()
     );
     assert!(status.starts_with(&expected), "{status}");

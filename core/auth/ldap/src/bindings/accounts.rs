@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     account,
-    compat::{self, FIRST_BINDING},
     directory::{Member, Person},
+    migration::{self, FIRST_BINDING},
     names,
 };
 
@@ -108,7 +108,7 @@ impl Account {
     fn may_have_copy(&self, person: &Person) -> bool {
         let since = self.since.unwrap_or(FIRST_BINDING);
         let is_same_server = match self.sources.as_slice() {
-            [] => compat::may_have_moved_in(person, since),
+            [] => migration::may_have_moved_in(person, since),
             sources => sources.contains(&source(person)),
         };
 

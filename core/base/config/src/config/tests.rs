@@ -124,15 +124,28 @@ fn scalar_keys_are_parsed() {
 
 #[test]
 fn usage_gauges_have_a_period_and_a_limit() {
-    for (text, period) in
-        [("5s", Some(5)), ("1ms", Some(1)), ("none", None), ("0", None), ("x", Some(600))]
-    {
+    for (text, period) in [("5s", Some(5)), ("1ms", Some(1)), ("none", None), ("0", None)] {
         let stanza = format!("telemetry {{ usage_gauge_period = {text:?} }}");
         assert_eq!(load(&stanza).unwrap().config.usage_gauge_period, period.map(seconds));
     }
-    for (given, limit) in [(7, 7), (0, 500), (-1, 500)] {
+    for (given, limit) in [(7, 7), (0, 500)] {
         let stanza = format!("telemetry {{ maximum_gauge_cardinality = {given} }}");
         assert_eq!(load(&stanza).unwrap().config.maximum_gauge_cardinality, limit);
+    }
+}
+
+#[test]
+fn invalid_values_for_the_log_file_and_the_gauges_are_rejected() {
+    for (text, key) in [
+        ("log_file = [1]", "log_file"),
+        ("log_rotate_duration = \"daily\"", "log_rotate_duration"),
+        ("log_rotate_bytes = [1]", "log_rotate_bytes"),
+        ("log_rotate_max_files = 1.5", "log_rotate_max_files"),
+        ("telemetry { usage_gauge_period = \"often\" }", "usage_gauge_period"),
+        ("telemetry { maximum_gauge_cardinality = -1 }", "maximum_gauge_cardinality"),
+    ] {
+        let error = load(text).err().unwrap().to_string();
+        assert!(error.contains(key), "{text}: {error}");
     }
 }
 

@@ -20,7 +20,7 @@ use reqwest::Url;
 use watched::{Credential, Watched};
 
 use super::{Context, base, header_value, no_retries, parse_endpoint, take_name, tokens::Tokens};
-use crate::{Bucket, compat, transport::Transport};
+use crate::{Bucket, transport::Transport};
 
 /// The resource for which the storage asks for access tokens, in all clouds.
 const AUDIENCE: &str = "https://storage.azure.com";
@@ -132,13 +132,13 @@ fn choose_login(client_id: Option<String>, authority: &str, context: &Context) -
 
     let has = |name| variables.contains_key(name);
     let is_pod = has("AZURE_FEDERATED_TOKEN_FILE");
-    if !(has("AZURE_TENANT_ID") && has("AZURE_CLIENT_ID")) {
+    let has_credential =
+        is_pod || has("AZURE_CLIENT_SECRET") || has("AZURE_CLIENT_CERTIFICATE_PATH");
+
+    // The managed identity would take the place of the application, and may have more rights.
+    if has_credential && !(has("AZURE_TENANT_ID") && has("AZURE_CLIENT_ID")) {
         let problem = "the login to Azure is incomplete; set AZURE_TENANT_ID and AZURE_CLIENT_ID";
-        // The managed identity would take the place of the application, and may have more rights.
-        if is_pod || has("AZURE_CLIENT_SECRET") {
-            return Err(Error::config(problem));
-        }
-        compat::warn_of_unused_certificate(&variables, problem);
+        return Err(Error::config(problem));
     }
 
     // Unlike the seal, the storage prefers the token of a pod to a secret.

@@ -229,10 +229,7 @@ async fn azure_ignores_leftover_variables() {
     testkit::log::record(tracing::level_filters::LevelFilter::WARN);
     let stub = Stub::start(None).await;
     let origin = format!("http://{}", stub.address);
-    let variables = [
-        ("AZURE_POD_IDENTITY_AUTHORITY_HOST", origin.as_str()),
-        ("AZURE_CLIENT_CERTIFICATE_PATH", "/nonexistent"),
-    ];
+    let variables = [("AZURE_POD_IDENTITY_AUTHORITY_HOST", origin.as_str())];
     let texts = ["get /metadata/identity/", "client_id=mine", "bearer identity"];
     stub.expect(Cloud::Azure, &[("client_id", "mine")], &variables, &texts).await;
     // The SDK reads this variable from the process, so the test runs again in a child process.
@@ -250,7 +247,9 @@ async fn azure_ignores_leftover_variables() {
 async fn azure_takes_no_managed_identity_instead_of_an_incomplete_login() {
     let stub = Stub::start(None).await;
     let login = format!("http://{}/login", stub.address);
-    for name in ["AZURE_CLIENT_SECRET", "AZURE_FEDERATED_TOKEN_FILE"] {
+    for name in
+        ["AZURE_CLIENT_SECRET", "AZURE_FEDERATED_TOKEN_FILE", "AZURE_CLIENT_CERTIFICATE_PATH"]
+    {
         let variables = [(name, "value"), ("IDENTITY_ENDPOINT", &login), ("IDENTITY_HEADER", "h")];
         let (error, requests) = stub.open(Cloud::Azure, &[], &variables).await;
         assert!(error.message.contains("incomplete") && requests.is_empty(), "{name}: {error}");

@@ -4,7 +4,7 @@ use client::{ApiRequest, Method};
 use serde_json::{Map, Value, json};
 use terminal::{
     Args, Arguments, Command, Failure, Flag, Globals, Outcome, out,
-    show::{self, Format, Secret},
+    show::{self, Document, Format, Secret},
     stdout::{self, Content},
 };
 
@@ -151,9 +151,8 @@ fn list(args: &Args, request: &ApiRequest) -> Outcome {
         && let Some(secret) = &found
         && let Some(details) = secret.data().get("key_info")
     {
-        // Scripts for Vault read each namespace at the top level.
-        let document = secret.document().with_defaults(secret.data());
-        show::document(args.format, &document.with_defaults(details));
+        // Vault prints each namespace at the top level.
+        show::document(args.format, &Document::Leaf(details.clone()));
         return Ok(());
     }
 

@@ -17,10 +17,7 @@ use terminal::{
     show::{self, Document, table, text::printable},
 };
 
-use crate::{
-    compat::snapshots::check_saves_first, output_file::OutputFile, progress::Progress,
-    session::Session,
-};
+use crate::{output_file::OutputFile, progress::Progress, session::Session};
 
 mod offline;
 mod recover;
@@ -195,9 +192,6 @@ fn restore(args: &Args) -> Outcome {
 
     let context = "Error installing the snapshot";
     let session = Session::open(args)?;
-    // The check asks another endpoint. In 0.3.0, the restore endpoint knows `reject_losses`, but
-    // saves the data only for some losses.
-    check_saves_first(args, &session, &request, "sys/replication/dr/secondary/update-primary")?;
 
     let progress = Progress::reading("Restoring the snapshot", &file);
     let reply =

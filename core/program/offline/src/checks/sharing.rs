@@ -29,8 +29,6 @@ pub enum Comparison {
     OtherStorage,
     /// The HA lock does not exclude the active node.
     OtherLock,
-    /// The release of the active node knows no such test.
-    Unsupported,
     /// The test has no result, for this reason.
     Unknown(String),
 }
@@ -49,7 +47,7 @@ pub fn compare_with_cluster(
 
     let compared = limit::runtime().and_then(|runtime| {
         let Some(state) = runtime.block_on(ask(Question::State)) else {
-            return Ok(Comparison::Unsupported);
+            return Ok(Comparison::Unknown("the active node has not answered".to_owned()));
         };
 
         let catalog =

@@ -13,7 +13,6 @@ use plugin_host::ProviderKind;
 use server::error::{Error, Result};
 
 use super::{KEYRING, Migration, failed, op, open, source::Source};
-use crate::compat;
 
 /// Name of the receipt in the folder of a local storage.
 const FILE: &str = "migrated-from";
@@ -96,8 +95,7 @@ impl Migration {
     }
 }
 
-/// Fails unless an open destination is complete, and has the receipt of `source`. Releases up to
-/// 0.3.0 wrote no receipt, so a copy that no server has used yet passes too.
+/// Fails unless an open destination is complete, and has the receipt of `source`.
 async fn check_entries(source: &Source, destination: &dyn Storage) -> Result {
     let read = async |key| {
         let entry = destination.get(op(), key).await;
@@ -112,17 +110,12 @@ async fn check_entries(source: &Source, destination: &dyn Storage) -> Result {
     if read(KEY).await?.is_some_and(|receipt| receipt == source.fingerprint) {
         return Ok(());
     }
-
-    if compat::is_unused_copy(source, destination).await? {
-        return Ok(());
-    }
     Err(not_verified(OTHER_DATA))
 }
 
 fn not_verified(problem: &str) -> Error {
     Error::new(format!(
         "-mark-source needs a verified copy: {problem}; nothing was changed; first run the \
-         command without -mark-source, into an empty destination; if version 0.3.0 or earlier made \
-         the copy, run -mark-source with 0.3.0, or remove the servers' access to the source"
+         command without -mark-source, into an empty destination"
     ))
 }

@@ -17,7 +17,7 @@ use tokio::{
 use super::{KEYRING, Reporter, failed, op};
 
 /// Entry that each activation replaces.
-pub(crate) const CLAIM: &str = barrier::CLAIM_KEY;
+const CLAIM: &str = barrier::CLAIM_KEY;
 /// Entries that a server changes when it becomes active, runs, or changes its keys.
 const FINGERPRINT_KEYS: [&str; 3] = [CLAIM, HEARTBEAT_KEY, KEYRING];
 /// Entries about the nodes that have used the source. The nodes of the destination write their own.

@@ -82,13 +82,10 @@ async fn a_storage_without_batches_and_checks_serves_a_cluster_behind_the_write_
     let names_gate = |report: &Report, facts| of(report, facts).to_string().contains("write gate");
     assert!(!names_gate(&report, SERVICE));
 
-    // Scripts may match this line, which is also a value in the JSON report.
-    let untested = "Not tested: writes that take effect more than 5 s after their deadline; without \
-                    batches and checks, a cluster uses the timed write gate, which assumes none";
     for capabilities in [Capabilities::basic(), Capabilities::basic().with_checks()] {
         report.capabilities = Some(capabilities);
         assert_says(&report, SERVICE, &["Fit for one node: yes", "Fit for a cluster: yes"]);
-        assert_says(&report, SERVICE, &[untested]);
+        assert!(names_gate(&report, SERVICE));
         assert!(!names_gate(&report, Facts { is_local: true, ..SERVICE }));
     }
 }

@@ -121,15 +121,13 @@ impl Interview<'_> {
         &self,
         shared: &SharedSettings,
         plugins: Option<ClusterPlugins>,
-    ) -> ClusterPlugins {
+    ) -> Outcome<ClusterPlugins> {
         let config = self.layout.config_file();
         let Some(plugins) = plugins else {
-            self.dialog.warn(&format!(
-                "The active node runs an earlier release, which does not report its plugins. If it \
-                 has plugin stanzas, copy them into {} afterwards, and restart this node.",
-                config.display()
+            return Err(Failure::remote(
+                "The active node has release 0.5.0 or older, beside which this node does not run. \
+                 Upgrade the cluster first. The join token is still valid.",
             ));
-            return ClusterPlugins::default();
         };
 
         let inherited_seals = shared.seal.iter().filter(|seal| seal.kind != SHAMIR).count();
@@ -142,7 +140,7 @@ impl Interview<'_> {
                 config.display()
             ));
         }
-        plugins
+        Ok(plugins)
     }
 
     /// Returns the seal of the cluster with its secrets. Checks that it has the cluster's key: a

@@ -1,6 +1,6 @@
 //! The stored name, ID and [data format](crate::DataFormat) of the cluster.
 //!
-//! The stored value has a prefix if older releases must not read it (`compat/record_prefix.rs`).
+//! The stored value has a prefix if older releases must not read it (`migration/record_prefix.rs`).
 
 use barrier::{Barrier, Transaction};
 use logical::{Error, Result, View};
@@ -9,7 +9,7 @@ use replication::link::DATA_FORMAT;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    compat::{fence, record_prefix},
+    migration::{fence, record_prefix},
     settings::NodeSettings,
     status::Cluster,
 };

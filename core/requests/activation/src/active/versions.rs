@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use logical::{Error, Result, View};
 use sys::InstalledVersion;
 
-use crate::{compat, settings::NodeSettings};
+use crate::{migration, settings::NodeSettings};
 
 /// Storage key of the history. Vault's folder `core/versions/` would mark the data as foreign.
 pub(crate) const HISTORY: &str = "core/version-history";
@@ -26,7 +26,7 @@ pub(super) async fn open(
     is_writable: bool,
     now: Timestamp,
 ) -> Result<History> {
-    let key = compat::fence::history_key(view).await?;
+    let key = migration::fence::history_key(view).await?;
     // A damaged history begins again.
     let stored = Error::unless_damaged(view.get(key).await)?.flatten();
     let mut history: Vec<InstalledVersion> = match stored.map(|it| serde_json::from_slice(&it)) {
@@ -37,7 +37,7 @@ pub(super) async fn open(
             return Ok(History::default());
         }
     };
-    let ends_before_0_3 = compat::exemptions::ends_before_0_3(&history);
+    let ends_before_0_3 = migration::exemptions::ends_before_0_3(&history);
 
     let version = settings.identity.version.as_str();
     if is_writable && history.iter().all(|known| known.version != version) {

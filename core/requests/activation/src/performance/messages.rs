@@ -70,10 +70,10 @@ pub struct PrimaryAnswer {
     pub number: u64,
     /// The response, or the code and the text of the error.
     pub result: Result<SentResponse, (Code, String)>,
-    /// Code of the error's reason. Releases up to 0.3.0 neither send nor read this field.
+    /// Code of the error's reason.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// Faulty line of a text in the request. Older releases ignore it, like `reason`.
+    /// Faulty line of a text in the request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub line: Option<NonZeroU32>,
 }

@@ -125,10 +125,7 @@ impl Node {
         roles::begin::complete(&active, &self.replication.links(&active)).await?;
         store_seal_key(&active, unsealed).await?;
         if self.has_ha() {
-            // An active node of release 0.5.0 did not record which members it removed. They are
-            // recorded before the announcement replaces the record of that node, so a crash skips
-            // none.
-            lock_cluster::record_older_removals(&self.facts, &active, unsealed).await?;
+            lock_cluster::migration::record_removals(&self.facts, &active, unsealed).await?;
             leader::announce(&active, &self.facts, unsealed).await?;
         }
         Ok(active)

@@ -82,9 +82,9 @@ impl Node {
         self.archives.finish_restore(None).await.map_err(unfinished_restore)
     }
 
-    /// Deletes the entry of a former cluster's write gate, which releases up to 0.4.0 report as corrupt.
-    /// The caller is a single server.
-    pub(crate) async fn remove_write_gate(&self) {
+    /// Takes the write gate from a former cluster, which fences its last active node and waits for that
+    /// node's late writes. Then deletes the gate's entry. The caller is a single server.
+    pub(crate) async fn fence_former_cluster(&self) {
         let Some(gate) = &self.unused_gate else { return };
 
         if let Err(error) = gate.remove_entry(crypto::random::uuid()).await {

@@ -13,7 +13,6 @@ use logical::{Code, Error, Result};
 use supervision::{
     cluster::{
         leader::Record,
-        lock_cluster,
         sharing::{
             self, original,
             turn::{self, POLL, Presence},
@@ -81,19 +80,19 @@ impl Node {
         if original::blocks_lock(&self.facts, unsealed) {
             return Err(storage_copy_error());
         }
-        lock_cluster::check_id_for_older_node(&self.facts, unsealed).await
+        Ok(())
     }
 
     /// Returns the record of the last active node if that node may be a rival. This process is no
-    /// rival, and neither is a node that is known to have the same lock. Releases up to 0.5.0 store
-    /// no `lock` and answer no questions, so their nodes are no rivals either.
+    /// rival, and neither is a node that is known to have the same lock. A record that was migrated
+    /// from a clustered storage names no lock, and its node is no rival either.
     ///
     /// If the record cannot be read, a rival in the last record that this node has read still
     /// counts.
     async fn rival(&self, unsealed: &Unsealed) -> Result<Option<Record>> {
         let is_rival = |record: &Record| {
             record.node != self.facts.id
-                && record.lock.is_some()
+                && (record.lock.is_some() || record.is_of_old_release())
                 && sharing::match_record(&self.facts, unsealed, record) != LockMatch::Same
         };
 

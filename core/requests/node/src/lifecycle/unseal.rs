@@ -421,7 +421,7 @@ impl Node {
         unsealed: &Arc<Unsealed>,
     ) -> Result<()> {
         self.refuse_beside_cluster(unsealed).await?;
-        self.remove_write_gate().await;
+        self.fence_former_cluster().await;
 
         let lock = Arc::new(self.acquire_free_lock().await?);
         self.lead(transition, unsealed, &lock).await

@@ -112,9 +112,7 @@ impl<'a> Command<'a> {
                 "id: no secondary with this ID is connected; see the status, and try again later",
             ));
         }
-        if let Err(why) = self.links.check_release(id) {
-            return Err(Error::invalid(format!("id: the secondary {id} {why}")));
-        }
+
         self.active.replication.progress(self.kind, id).ask_for_comparison();
         Ok(())
     }

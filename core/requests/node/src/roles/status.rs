@@ -241,7 +241,7 @@ fn readiness_of(kind: Kind, own: &Profile, secondary: &link::SecondaryStatus) ->
         Some(profile) => compare(own, profile, candidate(kind), &who),
         None => Readiness {
             state: ReadinessState::NotChecked,
-            reason: Some(format!("{who} runs an older release")),
+            reason: Some(format!("{who} has sent no report yet")),
             differences: Vec::new(),
         },
     };

@@ -9,10 +9,10 @@ use crate::tests::site::{Site, until};
 
 const ENFORCEMENT: &str = "identity/mfa/login-enforcement/all";
 
-fn heartbeat(site: &Site, version: &str) {
+fn heartbeat(site: &Site, data_format: u32) {
     site.node.record_heartbeat(HaNode {
         cluster_address: "https://old:8201".to_owned(),
-        version: format!("1.21.4+strongroom.{version}"),
+        data_format,
         ..HaNode::default()
     });
 }
@@ -32,11 +32,11 @@ async fn assert_blocked(site: &Site, body: &Value, peer: &str) {
 async fn an_older_standby_blocks_a_feature_until_it_is_upgraded_or_gone() {
     for is_upgraded in [true, false] {
         let mut site = Site::start("west").await;
-        heartbeat(&site, "0.1.0");
+        heartbeat(&site, 1);
         let body = enforcement(&site).await;
         assert_blocked(&site, &body, "the standby old:8201").await;
         match is_upgraded {
-            true => heartbeat(&site, "0.2.0"),
+            true => heartbeat(&site, 2),
             false => site.clock.advance(std::time::Duration::from_secs(31)),
         }
         site.write(ENFORCEMENT, body).await;
@@ -49,7 +49,7 @@ async fn an_older_standby_blocks_a_feature_until_it_is_upgraded_or_gone() {
 async fn the_standby_of_a_secondary_blocks_a_feature() {
     let (west, mut east) = (Site::start("west").await, Site::start("east").await);
     east.join(Kind::Dr, &west).await;
-    heartbeat(&east, "0.1.0");
+    heartbeat(&east, 1);
     let is_known = async || west.active().readers().iter().any(|it| it.format == 1);
     until("the primary knows the standby", is_known).await;
     let peer = "the standby old:8201 of the dr secondary east";

@@ -14,7 +14,6 @@ use crate::{
         lock_cluster,
         sharing::{self, LockName},
     },
-    compat,
     facts::{Facts, state::Unsealed},
     health,
     readiness::{self, standbys},
@@ -42,12 +41,20 @@ pub struct Record {
     /// The roles in replication, which standbys report in `sys/health`.
     #[serde(default, skip_serializing_if = "is_disabled")]
     pub roles: Roles,
-    /// Name of the node's HA lock (see [`sharing`]). Releases up to 0.5.0 store none.
+    /// Name of the node's HA lock (see [`sharing`]). A clustered storage needs none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lock: Option<LockName>,
     /// Owner of the node's claim, in hex. A snapshot contains this record, but not the claim.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub claim: Option<String>,
+}
+
+impl Record {
+    /// Reports whether the node has release 0.5.0 or older, beside which this release does not run.
+    /// Only those releases store no `claim`.
+    pub const fn is_of_old_release(&self) -> bool {
+        self.claim.is_none()
+    }
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
@@ -131,10 +138,9 @@ pub fn as_ha_node(facts: &Facts, active: bool) -> HaNode {
         sent_at: Some(facts.clock.now()),
         data_format: replication::link::DATA_FORMAT,
         version,
-        settings: profile.as_deref().map(|it| compat::heartbeat_settings(facts, it)),
         profile,
         conditions: health::own_conditions(facts),
         is_lock_member: lock.map(|_| !lock_cluster::is_outside(facts)),
-        lock_fingerprint: Some(lock.map(|it| it.this_node().fingerprint).unwrap_or_default()),
+        lock_fingerprint: lock.map(|it| it.this_node().fingerprint).unwrap_or_default(),
     }
 }

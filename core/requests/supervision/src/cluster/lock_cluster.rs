@@ -4,13 +4,13 @@
 //! and so can the whole cluster (`bootstrap`).
 //!
 //! Each lock cluster has a random ID in its own entries. A marker beside the data names the one whose
-//! node was active last. An activation with any other lock, or with none, deletes the marker. Nodes of
-//! 0.5.0 become active only if the marker has the ID of their cluster.
+//! node was active last. An activation with any other lock, or with none, deletes the marker.
 
 pub mod bootstrap;
+pub mod migration;
 pub(crate) mod replacement;
 
-use std::sync::{Arc, Weak, atomic::Ordering};
+use std::sync::{Arc, Weak};
 
 use activation::{
     Active,
@@ -21,10 +21,7 @@ use barrier::Transaction;
 use logical::{Error, Result};
 use plugin_api::{Bytes, Candidate, Check, Entry, Membership, Storage, Write};
 
-use crate::{
-    endpoints::forbid_rejoin_except,
-    facts::{Facts, state::Unsealed},
-};
+use crate::facts::Facts;
 
 /// Storage key of the ID, in both storages. Snapshots and replication skip its prefix.
 pub const LOCK_CLUSTER_MARKER: &str = "core/check-lock-cluster";
@@ -66,22 +63,6 @@ pub async fn check_id(facts: &Facts) -> Result<()> {
     }
 }
 
-/// Calls [`check_id`] if the last active node has release 0.5.0 or older. Such a node answers no
-/// questions, so only the ID shows whether it has the same lock. There is no check if the key
-/// holders have authorized this node to replace the lock cluster. The caller holds the HA lock.
-pub async fn check_id_for_older_node(facts: &Facts, unsealed: &Unsealed) -> Result<()> {
-    if follows_older_node(unsealed) && !unsealed.may_replace_lock.load(Ordering::Relaxed) {
-        return check_id(facts).await;
-    }
-    Ok(())
-}
-
-/// Reports whether the last active node has release 0.5.0 or older. Those releases store no `lock`
-/// in their record.
-fn follows_older_node(unsealed: &Unsealed) -> bool {
-    unsealed.sharing.last_record().is_some_and(|record| record.lock.is_none())
-}
-
 /// Stores the ID of the lock cluster beside the data, for a node that is becoming active.
 pub(super) async fn mark(facts: &Facts, transaction: &Transaction) -> Result<()> {
     let Some(lock_storage) = facts.lock_storage() else { return Ok(()) };
@@ -99,28 +80,6 @@ pub(super) async fn mark(facts: &Facts, transaction: &Transaction) -> Result<()>
 
     transaction.write_plain(unchanged, Write::Put(key, id));
     Ok(())
-}
-
-/// Records the removals of members that an active node of release 0.5.0 has made. A node that is
-/// becoming active calls this before it replaces that node's record, so a crash skips none.
-pub async fn record_older_removals(
-    facts: &Facts,
-    active: &Active,
-    unsealed: &Unsealed,
-) -> Result<()> {
-    let Some(lock_storage) = facts.lock_storage() else { return Ok(()) };
-    if !follows_older_node(unsealed) {
-        return Ok(());
-    }
-
-    // A lock cluster that replaces a lost one lacks all former members, although none was removed.
-    let ids = read_marker(lock_storage).await?.zip(read_marker(facts.storage.as_ref()).await?);
-    if ids.is_none_or(|(id, stored)| id.value != stored.value) {
-        return Ok(());
-    }
-
-    let members = facts.clustered()?.members(op()).await.map_err(storage_error)?;
-    forbid_rejoin_except(active, &members).await
 }
 
 /// Deletes the marker of a lock cluster that the active node does not use.

@@ -11,6 +11,9 @@
 //! A standby that has the lock of the active node adopts the [`LockName`] of that node. So in a correct
 //! cluster, each node asks once after its unseal, and no failover waits for a question.
 //!
+//! A node of an [old release](Record::is_of_old_release) answers no questions. So nothing is forwarded
+//! to it, and only the end of its heartbeats shows that it has left.
+//!
 //! A clustered storage needs none of this, because it is its own lock and knows its members.
 //!
 //! A *contest* arises if two nodes with different HA locks try to become active on one storage. The
@@ -100,6 +103,11 @@ impl Sharing {
     /// Returns the record of the active node that this node has read last.
     pub fn last_record(&self) -> Option<Record> {
         self.known.lock().record.clone()
+    }
+
+    /// Reports whether that record [is of an old release](Record::is_of_old_release).
+    pub(crate) fn follows_old_release(&self) -> bool {
+        self.known.lock().record.as_ref().is_some_and(Record::is_of_old_release)
     }
 
     /// Records that this node has become active.

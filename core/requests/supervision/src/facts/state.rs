@@ -1,6 +1,6 @@
 //! The states of a node. Everything that needs the encryption keys exists only in an unsealed node.
 
-use std::sync::{Arc, OnceLock, atomic::AtomicBool};
+use std::sync::{Arc, OnceLock};
 
 use activation::{
     Active,
@@ -77,8 +77,6 @@ pub struct Unsealed {
     pub sharing: Sharing,
     /// The keys that were entered to replace a Raft lock.
     pub(crate) lock_replacement: tokio::sync::Mutex<Option<Authorization>>,
-    /// Whether these keys were complete and correct.
-    pub(crate) may_replace_lock: AtomicBool,
 }
 
 /// Command for the task that holds the HA lock.
@@ -151,7 +149,6 @@ impl Unsealed {
             take_over: tokio::sync::Mutex::default(),
             sharing: Sharing::new(),
             lock_replacement: tokio::sync::Mutex::default(),
-            may_replace_lock: AtomicBool::new(false),
         })
     }
 

@@ -22,13 +22,12 @@ use sys::{Fault, Finding, HaNode, ReadinessState};
 use tokio::time::{Instant, sleep};
 
 use crate::{
-    compat,
     facts::{
         Facts,
         checks::{StandbyTest, Succession},
         state::State,
     },
-    readiness::standbys::{missing_format, readiness_of},
+    readiness::standbys::{readiness_of, release_problem},
 };
 
 /// Time between two looks for an outage. A look uses only the memory.
@@ -206,9 +205,8 @@ fn best_standby(facts: &Facts) -> Option<Fitness> {
 fn fitness(facts: &Facts, standby: &HaNode) -> Fitness {
     let outage = outage(facts);
     if !facts.may_become_active(standby)
-        || missing_format(facts, standby).is_some()
+        || release_problem(facts, standby).is_some()
         || standby.conditions.iter().any(|it| prevents_succession(it, outage))
-        || (needs_gate_test(facts) && !compat::runs_gate_test(standby))
     {
         return Fitness::Unable;
     }

@@ -8,7 +8,7 @@ use replication::link::{DifferenceKind as Kind, Profile};
 use sys::{Difference, Fault, Readiness, ReadinessState};
 
 /// Value of a stanza that a node does not have.
-pub(crate) const MISSING: &str = "missing";
+const MISSING: &str = "missing";
 const DEFAULT_TTL: &str = "default_lease_ttl";
 const MAX_TTL: &str = "max_lease_ttl";
 
@@ -61,18 +61,15 @@ pub fn compare(active: &Profile, own: &Profile, kind: Candidate, who: &str) -> R
         _ => comparison.add_missing_protections(),
     }
 
-    let is_complete = !active.is_partial && !own.is_partial;
-    if is_complete && matches!(kind, Candidate::Dr | Candidate::Performance) {
+    if matches!(kind, Candidate::Dr | Candidate::Performance) {
         comparison.add_weaker_protections();
     }
     let has_same_data = matches!(kind, Candidate::Standby | Candidate::Dr);
-    if is_complete && has_same_data {
+    if has_same_data {
         comparison.compare_issuer();
     }
 
-    let reason = if !is_complete {
-        Some(format!("{} runs an older release", if own.is_partial { who } else { other }))
-    } else if own.untried.is_some() {
+    let reason = if own.untried.is_some() {
         own.untried.clone()
     } else if own.tried.is_none() || (has_same_data && own.tried != active.tried) {
         Some("the probes have no result for the current mounts yet".to_owned())
@@ -91,12 +88,12 @@ pub fn compare(active: &Profile, own: &Profile, kind: Candidate, who: &str) -> R
     Readiness { state, reason, differences: comparison.found }
 }
 
-pub(crate) fn audit_stanzas(profile: &Profile) -> BTreeMap<String, String> {
+fn audit_stanzas(profile: &Profile) -> BTreeMap<String, String> {
     let devices = profile.audit_devices.iter();
     devices.map(|(name, it)| (format!("audit \"{name:.100}\""), format!("set ({it})"))).collect()
 }
 
-pub(crate) fn seal_stanzas(profile: &Profile) -> BTreeMap<String, String> {
+fn seal_stanzas(profile: &Profile) -> BTreeMap<String, String> {
     let seals = profile.auto_seals.iter();
     seals.map(|name| (format!("seal \"{name:.100}\""), "set".to_owned())).collect()
 }

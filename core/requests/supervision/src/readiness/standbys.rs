@@ -1,36 +1,37 @@
 //! The readiness of the standbys, as the active node sees it.
 
-use replication::link::{DifferenceKind, supported_format};
+use replication::link::{DifferenceKind, Profile, check_release};
 use sys::{Difference, Fault, Finding, HaNode, Readiness, ReadinessState};
 
 use super::compare::{Candidate, compare};
-use crate::{compat, facts::Facts, readiness};
+use crate::{facts::Facts, readiness};
 
 /// Compares a standby with this active node.
 pub(crate) fn readiness_of(facts: &Facts, standby: &HaNode) -> Readiness {
-    let own = readiness::profile(facts);
-    let mut readiness = match &standby.profile {
-        Some(profile) => compare(&own, profile, Candidate::Standby, "the standby"),
-        None => compat::compare_settings(facts, &own, standby),
-    };
-
-    if let Some(format) = missing_format(facts, standby) {
-        readiness.state = ReadinessState::NotReady;
-        let message = format!(
-            "the standby cannot become active, because its release lacks data format {format}; \
-             upgrade or stop it"
-        );
-        let finding = Fault::STANDBY_NOT_READY.about("data format", message);
-        readiness.differences.insert(0, Difference { kind: DifferenceKind::Outage, finding });
+    if let Some(problem) = release_problem(facts, standby) {
+        let finding = Fault::STANDBY_NOT_READY.about("release", format!("the standby {problem}"));
+        let differences = vec![Difference { kind: DifferenceKind::Outage, finding }];
+        return Readiness { state: ReadinessState::NotReady, reason: None, differences };
     }
-    readiness
+
+    let unknown = Profile::default();
+    let profile = standby.profile.as_deref().unwrap_or(&unknown);
+    compare(&readiness::profile(facts), profile, Candidate::Standby, "the standby")
 }
 
-/// Returns the data format of the cluster, if the release of a standby lacks it.
-pub(crate) fn missing_format(facts: &Facts, standby: &HaNode) -> Option<u32> {
+/// Returns why the release of a standby must not replace this active node. The text completes a
+/// sentence that begins with the standby.
+pub(crate) fn release_problem(facts: &Facts, standby: &HaNode) -> Option<String> {
+    if let Err(problem) = check_release(&standby.version) {
+        return Some(problem);
+    }
+
     let format = facts.state.load().active()?.format.get();
-    let is_supported = supported_format(standby.data_format, &standby.version) >= format;
-    if is_supported { None } else { Some(format) }
+    (standby.data_format < format).then(|| {
+        format!(
+            "cannot become active, because its release lacks data format {format}; upgrade or stop it"
+        )
+    })
 }
 
 /// Returns a condition for each difference of a standby.
@@ -49,7 +50,7 @@ pub fn conditions(facts: &Facts) -> Vec<Finding> {
 
 /// Logs the differences of a standby that its previous heartbeat did not show.
 pub(crate) fn warn_of_differences(facts: &Facts, standby: &HaNode, before: Option<&HaNode>) {
-    if before.is_some_and(|it| it.profile == standby.profile && it.settings == standby.settings) {
+    if before.is_some_and(|it| it.profile == standby.profile) {
         return;
     }
 

@@ -1,7 +1,5 @@
 //! Tests of the comparison of two profiles.
 
-use std::collections::BTreeMap;
-
 use replication::link::{DifferenceKind, Failure, Profile};
 use sys::ReadinessState::{self, Differs, NotChecked, NotReady, Ready};
 
@@ -9,7 +7,6 @@ use super::compare::{
     Candidate::{self, Dr, Performance, Promoted, Standby},
     compare,
 };
-use crate::compat::{partial, stanzas};
 
 fn active() -> Profile {
     Profile {
@@ -46,7 +43,6 @@ fn only_what_works_on_the_active_node_must_work() {
 fn an_incomplete_or_outdated_profile_is_never_ready() {
     check(Standby, |it| it.tried = None, NotChecked, &[]);
     check(Standby, |it| it.untried = Some("on hold".into()), NotChecked, &[]);
-    check(Dr, |it| it.is_partial = true, NotChecked, &[]);
     check(Dr, |it| it.tried = Some("other".into()), NotChecked, &[]);
     check(Performance, |it| it.tried = Some("other".into()), Ready, &[]);
 }
@@ -71,14 +67,6 @@ fn settings_count_if_both_nodes_have_them_and_until_a_promotion() {
     check(Dr, |it| it.settings.values_mut().for_each(String::clear), Differs, &["setting"]);
     check(Promoted, |it| it.settings.values_mut().for_each(String::clear), Ready, &[]);
     check(Dr, |it| it.settings.clear(), Ready, &[]);
-}
-
-#[test]
-fn the_stanzas_of_an_older_release_keep_their_spelling() {
-    let sent = [("audit \"main\"", "set (file)"), ("seal \"kms\"", "set")];
-    let sent: BTreeMap<_, _> = sent.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
-    assert_eq!(stanzas(&partial(&sent)), sent);
-    assert_eq!(stanzas(&active()), sent);
 }
 
 #[test]

@@ -244,6 +244,9 @@ impl Links {
             return Some(Reply::Secondary(Vec::new()));
         }
 
+        if let Err(problem) = super::check_release(&greeting.release) {
+            return refusal(Reply::OlderFormat(identity.release), &format!("it {problem}"));
+        }
         let reads_format = self.state.formats.lock().admit(greeting);
         if !reads_format {
             let release = printable(&greeting.release);
@@ -261,8 +264,8 @@ impl Links {
         None
     }
 
-    /// Logs why a secondary is refused, and returns the `reply`. A refusal because of the data
-    /// format also appears in the status of that secondary.
+    /// Logs why a secondary is refused, and returns the `reply`. A refusal because of its
+    /// release also appears in the status of that secondary.
     fn logged_refusal(&self, greeting: &Greeting, reply: Reply, problem: &str) -> Reply {
         let Greeting { kind, id, .. } = greeting;
         let state = self.state.of(*kind);

@@ -221,14 +221,13 @@ impl Follower<'_> {
             own.learned = vec![address.clone()];
         }
 
-        // The connection needs only the fields above in the storage. If just the addresses, duties
-        // or profile below are new and the write fails, the connection continues.
+        // The connection needs only the fields above in the storage. If just the addresses or the
+        // profile below are new and the write fails, the connection continues.
         let essential = own.clone();
         if !primary.addresses.is_empty() {
             own.learned.clone_from(&primary.addresses);
         }
-        own.primary_duties.clone_from(&primary.duties);
-        own.primary_profile = primary.profile.as_deref().map(|it| Box::new(it.stable_part()));
+        own.primary_profile = Some(Box::new(primary.profile.stable_part()));
         if own == *known {
             return Ok(own);
         }
@@ -348,7 +347,7 @@ impl Follower<'_> {
         Heartbeat {
             addresses,
             limits: host.log().map(CommitLog::entry_limits),
-            report: Some(report.cleaned()),
+            report: report.cleaned(),
             api_address: host.identity().api_address,
             oldest_reader: host.oldest_reader(),
         }
@@ -356,11 +355,7 @@ impl Follower<'_> {
 
     /// Shows the primary's response to a heartbeat in the status, and offers the connection for calls.
     fn show_connected(&self, address: &str, client: &Arc<LinkClient>, primary: Primary) {
-        let profile = match primary.profile {
-            Some(profile) => *profile,
-            None => primary.duties.to_profile(),
-        };
-        self.links.note_primary(self.kind, profile);
+        self.links.note_primary(self.kind, *primary.profile);
 
         let status = PrimaryStatus {
             id: primary.id,

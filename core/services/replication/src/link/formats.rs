@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, time::Duration};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use crate::link::{Kind, LinkState, addresses::printable, messages::Greeting, supported_format};
+use crate::link::{Kind, LinkState, addresses::printable, messages::Greeting};
 
 /// The newest format of stored data that this release reads. The crate `activation` lists the features of
 /// each format.
@@ -92,7 +92,7 @@ impl LinkState {
 impl Formats {
     /// Reports whether a secondary supports the required format, and records its format if so.
     pub(super) fn admit(&mut self, greeting: &Greeting) -> bool {
-        let format = supported_format(greeting.data_format, &greeting.release);
+        let format = greeting.data_format;
         if format < self.required {
             return false;
         }
@@ -139,9 +139,8 @@ mod tests {
     use super::*;
     use crate::link::Identity;
 
-    fn admit(state: &LinkState, version: &str, data_format: u32) -> bool {
-        let (cluster_id, cluster_name, api_address) = Default::default();
-        let release = format!("1.21.4+strongroom.{version}");
+    fn admit(state: &LinkState, data_format: u32) -> bool {
+        let (cluster_id, cluster_name, api_address, release) = Default::default();
         let identity = Identity { cluster_id, cluster_name, api_address, release, data_format };
         state.formats.lock().admit(&Greeting::new(identity, Kind::Dr, "east", 0))
     }
@@ -149,15 +148,15 @@ mod tests {
     #[test]
     fn an_older_secondary_blocks_a_format_until_it_is_gone() {
         let state = LinkState::default();
-        assert!(admit(&state, "0.1.0", 1));
+        assert!(admit(&state, 1));
         assert_eq!(state.try_require_format(2).unwrap_err()[0].name, "the dr secondary east");
         state.formats.lock().secondaries.values_mut().for_each(|it| it.heard -= ABSENCE_MAX);
         state.try_require_format(2).unwrap();
-        assert!(!admit(&state, "0.1.0", 1));
-        assert!(admit(&state, "0.2.0", 1));
+        assert!(!admit(&state, 1));
+        assert!(admit(&state, 2));
         assert!(state.try_require_format(3).is_err());
 
-        assert!(admit(&state, "0.2.0", 3));
+        assert!(admit(&state, 3));
         let standby = Reader { name: "the standby b".to_owned(), format: 2 };
         state.formats.lock().note_heartbeat(Kind::Dr, "east", Some(&standby));
         let older = state.try_require_format(3).unwrap_err();

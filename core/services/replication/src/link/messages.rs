@@ -4,14 +4,11 @@ use barrier::EntryLimits;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use crate::{
-    compat::Duties,
-    link::{
-        Identity, Kind, Profile, Reader,
-        addresses::{printable, usable},
-        readiness::Report,
-        records::LinkSecret,
-    },
+use crate::link::{
+    Identity, Kind, Profile, Reader,
+    addresses::{printable, usable},
+    readiness::Report,
+    records::LinkSecret,
 };
 
 /// Version of these messages. A new optional field needs no new version.
@@ -66,7 +63,7 @@ pub(super) enum Reply {
     TokenExpired,
     /// Another cluster is connected with the same ID and secret.
     InUse,
-    /// The client cannot read the data format of the server, which runs this release.
+    /// The client is too old for the server, which runs this release, or for its data format.
     OlderFormat(String),
     /// The server speaks only this version of the protocol.
     OtherProtocol(u32),
@@ -85,12 +82,9 @@ pub(super) struct Primary {
     pub(super) is_demoted: bool,
     /// Whether the client must take over once it has all commits.
     pub(super) is_successor: bool,
-    /// Whether the primary has a path filter for the client. Older releases do not tell.
+    /// Whether the primary has a path filter for the client.
     pub(super) has_filter: Option<bool>,
-    #[serde(default)]
-    pub(super) duties: Duties,
-    /// Older releases send and read only `duties`.
-    pub(super) profile: Option<Box<Profile>>,
+    pub(super) profile: Box<Profile>,
     /// Number of times that the primary has asked the client for a proof that it can serve.
     #[serde(default)]
     pub(super) proofs_asked: u64,
@@ -107,9 +101,8 @@ pub(super) struct Primary {
 pub(super) struct Heartbeat {
     pub(super) addresses: Vec<String>,
     pub(super) api_address: String,
-    /// Older releases send neither the limits nor a report.
     pub(super) limits: Option<EntryLimits>,
-    pub(super) report: Option<Report>,
+    pub(super) report: Report,
     /// The standby or secondary of this secondary that supports the lowest data format.
     pub(super) oldest_reader: Option<Reader>,
 }
@@ -146,8 +139,7 @@ impl Primary {
             set_id: printable(&self.set_id),
             addresses: usable(&self.addresses),
             api_address: printable(&self.api_address),
-            duties: self.duties.cleaned(),
-            profile: self.profile.as_deref().map(|it| Box::new(it.bounded())),
+            profile: Box::new(self.profile.bounded()),
             outage: self.outage.as_deref().map(printable),
             ..self
         }

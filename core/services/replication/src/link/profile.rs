@@ -19,9 +19,6 @@ const SENTENCE_MAX: usize = 600;
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default)]
 pub struct Profile {
-    /// Whether this is only the part that an older release reports.
-    #[serde(skip)]
-    pub is_partial: bool,
     /// The compared settings of the configuration file.
     pub settings: BTreeMap<String, String>,
     /// A summary of each `audit` stanza, by name.

@@ -9,10 +9,7 @@ use std::{convert::Infallible, sync::atomic::Ordering::SeqCst, time::Duration};
 use serde::{Deserialize, Serialize};
 use tokio::{sync::watch, time::timeout};
 
-use crate::{
-    compat::Duties,
-    link::{Kind, Links, Profile, addresses::printable, state::Topic},
-};
+use crate::link::{Kind, Links, Profile, addresses::printable, state::Topic};
 
 /// Time for which a primary waits for the proof of its successor.
 const PROOF_MAX: Duration = Duration::from_secs(40);
@@ -21,32 +18,20 @@ const PROOF_MAX: Duration = Duration::from_secs(40);
 #[derive(Clone, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default)]
 pub(super) struct Report {
-    /// `None` from an older release, which sends and reads `duties` and `obstacle` instead.
-    profile: Option<Profile>,
-    duties: Duties,
-    /// The first failure that prevents a planned switch.
-    obstacle: Option<String>,
+    pub(super) profile: Profile,
     /// Number of the last request for a proof that the secondary has carried out.
     proven: u64,
     /// Why that proof has failed, or `None` if it has succeeded.
     refusal: Option<String>,
-    /// Whether the release of the secondary supports a move.
-    pub(super) supports_move: bool,
+    /// Always true. A primary of 0.6.0 refuses comparisons and moves without this field.
+    supports_move: bool,
 }
 
 impl Report {
-    pub(super) fn to_profile(&self) -> Profile {
-        self.profile
-            .clone()
-            .unwrap_or_else(|| self.duties.to_profile_with(self.obstacle.as_deref()))
-    }
-
     /// Returns a copy with short and printable texts, because they are shown.
     pub(super) fn cleaned(&self) -> Self {
         Self {
-            profile: self.profile.as_ref().map(Profile::bounded),
-            duties: self.duties.cleaned(),
-            obstacle: self.obstacle.as_deref().map(printable),
+            profile: self.profile.bounded(),
             proven: self.proven,
             refusal: self.refusal.as_deref().map(printable),
             supports_move: self.supports_move,
@@ -56,15 +41,10 @@ impl Report {
 
 impl Links {
     /// Asks a connected secondary for a proof, and waits for the result. The error completes a
-    /// sentence that begins with the secondary. A secondary of an older release sends no reports,
-    /// and passes with a warning.
+    /// sentence that begins with the secondary.
     pub async fn demand_proof(&self, kind: Kind, id: &str) -> Result<(), String> {
         let secondary = self.state.of(kind).secondary(id);
         let mut reports = secondary.report.subscribe();
-        if reports.borrow().is_none() {
-            tracing::warn!(%kind, id, "the successor's release cannot prove that it can serve");
-            return Ok(());
-        }
 
         let number = secondary.proofs_asked.fetch_add(1, SeqCst) + 1;
         let proven = reports.wait_for(|it| it.as_ref().is_some_and(|it| it.proven >= number));
@@ -84,17 +64,15 @@ impl Links {
     /// Adds the current profile of this secondary to its report.
     pub(super) fn complete_report(&self, kind: Kind, report: &mut Report) {
         let profile = self.host.profile();
-        report.obstacle = self.obstacle(kind, &profile);
         let state = self.state.of(kind);
-        if let Some(cause) = &report.obstacle
+        if let Some(cause) = &self.obstacle(kind, &profile)
             && state.should_log(Topic::Readiness, cause)
         {
             tracing::warn!(%kind, "this secondary could not serve as a primary: {cause}");
         }
 
-        report.duties = Duties::of(&profile);
         report.supports_move = true;
-        report.profile = Some(profile);
+        report.profile = profile;
     }
 
     /// Describes the first failure of this secondary that prevents a planned switch.

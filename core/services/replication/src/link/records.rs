@@ -16,10 +16,7 @@ use logical::{
 };
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::DeserializeOwned};
 
-use crate::{
-    compat::Duties,
-    link::{Kind, Profile},
-};
+use crate::link::{Kind, Profile};
 
 /// Version of all records in this file.
 const VERSION: u32 = 1;
@@ -64,11 +61,7 @@ pub(super) struct Own {
     pub(super) learned: Vec<String>,
     /// ID of the secondary that takes over from this demoted primary.
     pub(super) successor: Option<String>,
-    /// The names of the primary's snapshot schedules and audit devices. After a promotion, these
-    /// are those of the former primary.
-    #[serde(default)]
-    pub(super) primary_duties: Duties,
-    /// The profile of that primary, unless it runs an older release. The warnings of a promotion
+    /// The profile of the primary. After a promotion, this is the former primary, and the warnings
     /// use it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) primary_profile: Option<Box<Profile>>,
@@ -147,7 +140,6 @@ impl Own {
             given: Vec::new(),
             learned: Vec::new(),
             successor: None,
-            primary_duties: Duties::default(),
             primary_profile: None,
         }
     }

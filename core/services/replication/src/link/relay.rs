@@ -67,21 +67,9 @@ impl Links {
         }
     }
 
-    /// Checks that the release of a connected DR secondary supports comparisons of data and moves.
-    /// The error completes a sentence that begins with the secondary.
-    pub fn check_release(&self, id: &str) -> Result<(), String> {
-        let report = self.state.of(Kind::Dr).secondary(id).report.borrow().clone();
-        if !report.is_some_and(|report| report.supports_move) {
-            return Err("runs a release without comparisons and moves; upgrade it".to_owned());
-        }
-        Ok(())
-    }
-
-    /// Checks that this primary could relay requests to a DR secondary after a move. The error is
-    /// like that of [`check_release`](Self::check_release).
+    /// Checks that this primary could relay requests to a DR secondary after a move. The error
+    /// completes a sentence that begins with the secondary.
     pub async fn check_relay(&self, id: &str) -> Result<(), String> {
-        self.check_release(id)?;
-
         let records = self.read(Kind::Dr).await.map_err(|it| format!("cannot be read: {it}"))?;
         let records = records.ok_or("was removed")?;
         let member = records.members.get(id).ok_or("was removed")?;

@@ -303,7 +303,7 @@ fn miss_from_reply(address: &str, reply: Option<&Reply>, greeting: &Greeting) ->
         Some(Reply::InUse) => miss(Cause::Refused, IN_USE),
         Some(Reply::NoRelay) => miss(Cause::Refused, NO_RELAY),
         Some(Reply::Welcome(_)) => miss(Cause::UnknownLink, NO_PROOF),
-        None => miss(Cause::UnknownLink, "has sent an unknown reply; upgrade this cluster"),
+        None => miss(Cause::UnknownLink, "has sent an unknown reply; upgrade the older cluster"),
         Some(Reply::UnknownLink) => {
             let text = format!(
                 "does not know the {kind} secondary {id}: it was revoked, or replication was \
@@ -321,7 +321,7 @@ fn miss_from_reply(address: &str, reply: Option<&Reply>, greeting: &Greeting) ->
         }
         Some(Reply::OlderFormat(theirs)) => {
             let text = format!(
-                "runs release {}, whose data this cluster cannot read with release {release}; \
+                "runs release {}, which this cluster cannot follow with release {release}; \
                  upgrade this secondary, and always upgrade secondaries before their primary",
                 printable(theirs)
             );

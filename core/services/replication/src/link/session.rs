@@ -278,7 +278,7 @@ impl Session {
 
         let secondary = state.of(self.kind).secondary(id);
         *secondary.last_heartbeat.lock() = Some(self.links.host.now());
-        secondary.report.send_replace(heartbeat.report.as_ref().map(|report| report.cleaned()));
+        secondary.report.send_replace(Some(heartbeat.report.cleaned()));
     }
 
     /// Puts the addresses and the limits of a heartbeat into the table.

@@ -6,7 +6,6 @@ use std::sync::atomic::Ordering;
 use logical::Result;
 
 use crate::{
-    compat::Duties,
     link::{
         Kind, Links,
         messages::Primary,
@@ -70,15 +69,13 @@ impl Links {
         let own = &records.own;
         let is_demoted = state == PrimaryState::Demoted;
         let secondary = self.state.of(records.kind).secondary(id);
-        let profile = Box::new(self.host.profile());
 
         Primary {
             has_filter: match records.kind {
                 Kind::Dr => None,
                 Kind::Performance => self.host.has_filter(id).await,
             },
-            duties: Duties::of(&profile),
-            profile: Some(profile),
+            profile: Box::new(self.host.profile()),
             proofs_asked: secondary.proofs_asked.load(Ordering::SeqCst),
             may_relay: records.members.get(id).is_some_and(|member| member.relays),
             outage: self.host.outage().map(str::to_owned),

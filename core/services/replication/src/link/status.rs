@@ -137,7 +137,7 @@ impl Links {
             problem: upstream.problem.clone(),
             warning: state.rival_warning(),
             profile,
-            primary_profile: known.unwrap_or_else(|| Box::new(own.primary_duties.to_profile())),
+            primary_profile: known.unwrap_or_default(),
         }))
     }
 
@@ -185,7 +185,7 @@ impl Links {
         let last_heartbeat = *secondary.last_heartbeat.lock();
         let report = secondary.report.borrow().clone();
         SecondaryStatus {
-            profile: report.map(|report| report.to_profile()),
+            profile: report.map(|report| report.profile),
             id: id.to_owned(),
             is_pending,
             relays: member.relays,

@@ -154,8 +154,6 @@ fn describe_changed_key(snapshot: &Records, snapshot_record: &Record) -> String 
 }
 
 /// Returns the sentence for changed unseal keys or recovery keys.
-///
-/// Keep the words "keys have changed", because the CLI of release 0.3.0 looks for them.
 fn describe_changed_shares(kind: &str, flag: &str) -> String {
     format!(
         "The {kind} keys have changed since the snapshot. After the restore, only the keys of that \

@@ -206,11 +206,6 @@ fn with_advice(args: &Args, transfer: Transfer, error: &client::Error) -> Failur
                 Some(StatusCode::BAD_GATEWAY | StatusCode::GATEWAY_TIMEOUT)
             );
 
-    let is_resumable = transfer == Transfer::Copy
-        && args.flags.is("in-steps")
-        && args.name(0).ends_with('/')
-        && !args.flags.is("overwrite");
-
     let advice = match error.status() {
         Some(StatusCode::PAYLOAD_TOO_LARGE) if !args.flags.is("in-steps") => {
             "\n\nNothing was changed. Use -in-steps for a folder, or -newest for fewer versions."
@@ -218,11 +213,6 @@ fn with_advice(args: &Args, transfer: Transfer, error: &client::Error) -> Failur
         _ if error.reason() == Reason::UnsupportedPath => {
             "\n\nThis command needs a Strongroom server. With Vault or OpenBao, use \"kv export\" \
              and \"kv import\", which transfer only the current data."
-        }
-        Some(StatusCode::BAD_REQUEST) if is_resumable => {
-            "\n\nIf the server runs 0.3.0, an interrupted copy continues only with -after=NAME. \
-             NAME is the last secret that has reached the destination, relative to the folder. \
-             The flag skips all earlier names, even those that are not copied."
         }
         _ if is_response_lost && !args.flags.is("dry-run") => {
             "\n\nThe server may have applied this request. Repeat the command to continue."

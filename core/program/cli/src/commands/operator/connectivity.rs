@@ -1,6 +1,6 @@
 //! `operator connectivity`: tests all nodes of a cluster, and says whether all is well.
 
-pub(crate) mod report;
+mod report;
 
 use std::{
     thread::sleep,

@@ -165,8 +165,6 @@ fn revoke(args: &Args) -> Outcome {
     let request = ApiRequest::delete(format!("{path}/{id}"));
     Session::open(args)?.request(&format!("Error revoking the {what}"), &request)?;
 
-    // Scripts may match this line, so it keeps the API's name for a join token.
-    let revoked = if path == CREDENTIALS { "peer credential" } else { what };
-    out::line(&format!("Success! Revoked the {revoked}: {id}"));
+    out::line(&format!("Success! Revoked the {what}: {id}"));
     Ok(())
 }

@@ -27,7 +27,7 @@ use terminal::{
 };
 
 use self::state::{Kind, Mode, Replication, State};
-use crate::{compat::snapshots::check_saves_first, progress::Progress, session::Session};
+use crate::{progress::Progress, session::Session};
 
 pub(crate) const COMMANDS: &[Command] = &[
     status::COMMAND,
@@ -169,15 +169,7 @@ impl Cluster {
 }
 
 /// Returns a request that makes the cluster follow a primary, which may replace the cluster's data.
-///
-/// With `-reject-losses`, first checks that the server's release can save that data.
-fn follow_request(
-    args: &Args,
-    session: &Session,
-    kind: Kind,
-    endpoint: &str,
-    mut body: Value,
-) -> Outcome<ApiRequest> {
+fn follow_request(args: &Args, kind: Kind, endpoint: &str, mut body: Value) -> ApiRequest {
     if args.flags.is("reject-losses")
         && let Some(members) = body.as_object_mut()
     {
@@ -185,9 +177,7 @@ fn follow_request(
     }
 
     let path = format!("sys/replication/{}/secondary/{endpoint}", kind.name());
-    let request = ApiRequest::put(path, body);
-    check_saves_first(args, session, &request, &request.path)?;
-    Ok(request)
+    ApiRequest::put(path, body)
 }
 
 /// Sends a request without the usual time limit. Prints what the server reports meanwhile: the

@@ -3,7 +3,6 @@
 use std::path::Path;
 
 use plugin_tools::BuiltPlugin;
-use serde_json::Value;
 use terminal::{
     Args, Arguments, Command, Failure, Flag, Globals, Outcome, globals, out,
     show::{self, Document},
@@ -40,10 +39,8 @@ fn build(args: &Args) -> Outcome {
     let target = args.flags.text("target").unwrap_or("native");
     let built = plugin_tools::build(Path::new(folder), target, &out::note).map_err(Failure::of)?;
 
-    let mut members = show::members(&built);
-    // Scripts read the first kind under this name.
-    members.insert("kind".to_owned(), Value::from(built.kinds.first().cloned()));
-    let order = ["path", "sha256", "kind", "kinds", "name", "loader", "stanza", "test_commands"];
+    let members = show::members(&built);
+    let order = ["path", "sha256", "kinds", "name", "loader", "stanza", "test_commands"];
     show::output(args, &text(&built), &Document::ordered(&members, &order));
     Ok(())
 }

@@ -155,9 +155,8 @@ pub(super) fn info(args: &Args) -> Outcome {
         _ => return show::properties(args, &reply),
     };
 
-    // The fields of `data` also appear at the top level. Scripts for Vault read the top level, and
-    // scripts for our earlier releases read `data`.
-    show::document(args.format, &secret.document().with_defaults(secret.data()));
+    // Vault prints only the fields of `data`.
+    show::document(args.format, &Document::Leaf(secret.data().clone()));
     Ok(())
 }
 

@@ -7,12 +7,7 @@ use terminal::{
     show::{self, Document, text::printable},
 };
 
-use crate::{
-    commands::operator::replication::REJECT_LOSSES,
-    compat::snapshots::{check_saves_first, recover_remedy},
-    progress::Progress,
-    session::Session,
-};
+use crate::{commands::operator::replication::REJECT_LOSSES, progress::Progress, session::Session};
 
 const FLAGS: &[Flag] = &[
     Flag::text("mount", "The path of a secrets mount, such as \"pki\"."),
@@ -74,10 +69,9 @@ fn run(args: &Args) -> Outcome {
 
     let file = super::open(args, Failure::Remote)?;
     let session = Session::open(args)?.without_wrapping();
-    check_saves_first(args, &session, &request, &request.path)?;
 
     let progress = Progress::reading("Recovering from the snapshot", &file);
-    let session = session.reporting(&progress).with_remedy(recover_remedy);
+    let session = session.reporting(&progress);
     let context = "Error recovering from the snapshot";
     let reply = session.transfer(context, &request, Transfer::Upload(&file))?;
     drop(progress);

@@ -32,9 +32,8 @@ pub(super) struct Description {
     is_renewal_refused: bool,
     /// Why the storage of the node cannot store writes or lead.
     storage_problem: Option<String>,
-    /// All conditions of the node. Older releases send and read only `has_split_brain`,
-    /// `is_renewal_refused` and `storage_problem`.
-    conditions: Option<Vec<Finding>>,
+    /// All conditions of the node.
+    conditions: Vec<Finding>,
     pub(super) time: Option<Timestamp>,
     /// Index of the last write that the node has applied.
     pub(super) applied: u64,
@@ -46,7 +45,7 @@ pub(super) struct Description {
 impl Description {
     /// Returns the conditions whose messages contain no paths, addresses or settings.
     fn general_conditions(&self) -> Vec<Finding> {
-        let has_storage_fault = self.conditions.iter().flatten().any(|it| it.is(Fault::STORAGE));
+        let has_storage_fault = self.conditions.iter().any(|it| it.is(Fault::STORAGE));
         let general_cause = has_storage_fault.then_some(health::STORAGE_FAILS);
         let storage_cause = self.storage_problem.as_deref().or(general_cause);
 
@@ -55,7 +54,7 @@ impl Description {
             storage_cause.map(|why| Fault::STORAGE.because(why)),
             self.is_renewal_refused.then(|| Fault::RENEWAL_REFUSED.finding()),
         ];
-        let of_lock = self.conditions.iter().flatten();
+        let of_lock = self.conditions.iter();
         let of_lock =
             of_lock.filter(|it| it.is(Fault::CANNOT_TAKE_OVER) || it.is(Fault::OTHER_LOCK));
         all.into_iter().flatten().chain(of_lock.cloned()).collect()
@@ -72,10 +71,8 @@ impl Description {
 
     /// Returns the conditions that the report of this tester shows.
     fn conditions_for(&self, tester: Tester) -> Vec<Finding> {
-        let mut all = match &self.conditions {
-            Some(all) if tester == Tester::ActiveNode => all.clone(),
-            _ => self.general_conditions(),
-        };
+        let is_detailed = tester == Tester::ActiveNode;
+        let mut all = if is_detailed { self.conditions.clone() } else { self.general_conditions() };
 
         all.retain(|condition| !(self.is_removed && condition.is(Fault::RENEWAL_REFUSED)));
         if self.is_on_copy {
@@ -148,7 +145,7 @@ pub(super) fn describe(facts: &Facts) -> Description {
         has_split_brain: facts.has_split_brain(),
         is_renewal_refused: conditions.iter().any(|it| it.is(Fault::RENEWAL_REFUSED)),
         storage_problem: facts.storage_problem(),
-        conditions: Some(conditions),
+        conditions,
         time: Some(facts.clock.now()),
         applied: facts.storage_progress().unwrap_or_default().applied,
         hostname: identity.hostname.clone(),

@@ -4,13 +4,24 @@ use std::time::Duration;
 
 use jiff::SignedDuration;
 use logical::duration;
-use replication::link::{DifferenceKind, Profile};
+use replication::link::DifferenceKind;
 use sys::{Fault, Finding, HaNode, NodeConnection};
 
-use crate::{compat, facts::Facts, readiness::standbys};
+use crate::{facts::Facts, readiness::standbys};
 
 /// Largest difference of two clocks that is not a problem. The round trip is added to it.
 const CLOCK_DIFFERENCE_MAX: Duration = Duration::from_secs(5);
+
+/// The settings that must be equal on all nodes, because they limit TTLs or guard secrets.
+const ESSENTIAL_SETTINGS: [&str; 7] = [
+    "default_lease_ttl",
+    "max_lease_ttl",
+    "raw_storage_endpoint",
+    "unsafe_allow_api_audit_creation",
+    "unsafe_allow_api_audit_log_raw",
+    "audit_destinations",
+    "audit_directory",
+];
 
 /// The node that runs a test.
 #[derive(Clone, Copy, Eq, PartialEq)]
@@ -100,16 +111,13 @@ pub(super) fn check_heartbeat(
     };
 
     let readiness = standbys::readiness_of(facts, heartbeat);
-    // The *essential* settings are those that older releases compare too. Only their names matter
-    // here, so an empty profile is enough.
-    let essential = compat::heartbeat_settings(facts, &Profile::default());
     for difference in &readiness.differences {
         let is_warning = match difference.kind {
             // The addresses of the nodes must differ, so the node itself has no problem.
             DifferenceKind::Issuer => true,
             // A setting that is not essential causes only a warning. Scripts change such settings
             // node by node, and run this test in between.
-            DifferenceKind::Setting => !essential.contains_key(&difference.finding.subject),
+            DifferenceKind::Setting => !ESSENTIAL_SETTINGS.contains(&&*difference.finding.subject),
             DifferenceKind::Seal | DifferenceKind::AuditStanza | DifferenceKind::Outage => false,
             // A non-voter cannot become active, so it needs no plugins and databases.
             _ => tested.voter == Some(false),

@@ -114,7 +114,7 @@ async fn probe(facts: &Facts, clustered: &dyn ClusteredStorage, member: Member) 
     Probed { member, probe, description, ahead }
 }
 
-/// Finds the role of a member that has sent no description, such as one of an older version.
+/// Finds the role of a member that has sent no description, because it is still starting.
 /// Only an unsealed member accepts connections for forwarded requests.
 async fn find_role(facts: &Facts, tested: &mut NodeConnection, member: &Member) {
     if tested.role == NodeRole::Witness {

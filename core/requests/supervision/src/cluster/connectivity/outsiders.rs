@@ -8,8 +8,6 @@ use crate::facts::Facts;
 const LOST_DATA: &str = "the node has lost the Raft data of its HA lock, so it cannot take over; a \
     node that is enrolled or has retry_join rejoins by itself, or its log says why not. On any other \
     node, run \"strongroom operator raft join\"";
-const NO_MEMBER: &str = "the node is no member of the Raft cluster of the HA lock; give it this \
-    lock, and run \"strongroom operator raft join\" on it";
 
 /// Adds these standbys to the tested members. One that runs in the place of a silent member replaces
 /// the result of that member.
@@ -35,11 +33,6 @@ pub(super) fn add(facts: &Facts, nodes: &mut Vec<NodeConnection>) {
                 *member = NodeConnection { node_id, voter: member.voter, ..describe(standby) };
             }
             None if is_outside => nodes.push(describe(standby)),
-            // A standby of release 0.5.0 does not report its lock.
-            None if standby.is_lock_member.is_none() => {
-                standby.conditions.push(Fault::CANNOT_TAKE_OVER.because(NO_MEMBER));
-                nodes.push(describe(standby));
-            }
             // The member responds, or was removed after its last heartbeat.
             Some(_) | None => {}
         }

@@ -9,7 +9,7 @@ use http::{Request, Uri};
 use super::shared::TIMEOUT;
 use crate::facts::Facts;
 
-/// Path on the cluster port at which an active node names itself. Releases up to 0.4.0 lack it.
+/// Path on the cluster port at which an active node names itself.
 pub const IDENTITY_PATH: &str = "/identity";
 /// Header of the response with the `cluster_addr` of the active node.
 pub const IDENTITY_HEADER: &str = "x-strongroom-cluster-addr";

@@ -101,7 +101,6 @@ pub(super) fn of_other_node(mut nodes: Vec<NodeConnection>, take_over: TakeOver)
 fn merge_findings(nodes: &mut [NodeConnection], of_cluster: Vec<Finding>) -> Vec<Finding> {
     let mut all = Vec::new();
     for tested in nodes {
-        // A node of an older release has not merged its conditions.
         tested.conditions = runner::merge(take(&mut tested.conditions));
         let found = runner::merge(take(&mut tested.findings));
         tested.problems = problems(&found);

@@ -4,7 +4,7 @@
 //! - A lock cluster that replaces a lost one needs the unseal or recovery keys.
 //! - Beside an active node with another kind of lock, that node asks one of its standbys.
 
-use std::{sync::atomic::Ordering, time::Duration};
+use std::time::Duration;
 
 use activation::{
     background::presence,
@@ -182,8 +182,8 @@ async fn check_members_are_lost(facts: &Facts, unsealed: &Unsealed) -> Result<()
     join_all(checks).await.into_iter().collect()
 }
 
-/// Fails if the node at `address` is active or is a member of a lock cluster. An older release
-/// cannot say that, so its answer counts as that of a member.
+/// Fails if the node at `address` is active or is a member of a lock cluster. A node that
+/// rejects the question counts as a member.
 async fn check_member_is_lost(facts: &Facts, address: &str) -> Result<()> {
     match timeout(ANSWER_MAX, ask(facts, address, &Question::State)).await {
         Ok(Err(NoAnswer::Refused(_) | NoAnswer::Silent(_))) | Err(_) => return Ok(()),
@@ -191,7 +191,7 @@ async fn check_member_is_lost(facts: &Facts, address: &str) -> Result<()> {
             return Err(Error::invalid(BESIDE_ACTIVE_NODE));
         }
         Ok(Ok(answer)) if !answer.is_lock_member => return Ok(()),
-        Ok(Ok(_) | Err(NoAnswer::OlderActiveNode | NoAnswer::OlderStandby)) => {}
+        Ok(Ok(_) | Err(NoAnswer::Rejected(_))) => {}
     }
 
     // The request has no token, so only the log gets the address.
@@ -226,7 +226,6 @@ async fn enter_key(
 
     if entered.map_err(key_error)? {
         *attempt = None;
-        unsealed.may_replace_lock.store(true, Ordering::Relaxed);
         return Ok(None);
     }
 

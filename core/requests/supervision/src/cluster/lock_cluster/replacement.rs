@@ -31,7 +31,7 @@ pub(crate) async fn make_room(
     if facts.lock_storage().is_none() {
         return Ok(candidate);
     }
-    let standby = await_heartbeat(facts, node).await?;
+    await_heartbeat(facts, node).await?;
 
     let clustered = facts.clustered()?;
     let members = clustered.members(op()).await.map_err(storage_error)?;
@@ -39,10 +39,7 @@ pub(crate) async fn make_room(
         |it: &Member| it.node.id == node.id && it.node.fingerprint != node.fingerprint;
     let Some(former) = members.into_iter().find(is_namesake) else { return Ok(candidate) };
 
-    // The namesake stays if it still responds, or if the joining node has release 0.5.0 or older.
-    // Such a node sends no `lock_fingerprint`. It also sends heartbeats without proving that it
-    // uses the storage of this node, so it may run on a copy.
-    if standby.lock_fingerprint.is_none() || is_running(clustered, &former).await {
+    if is_running(clustered, &former).await {
         return Ok(candidate);
     }
 
@@ -58,19 +55,19 @@ pub(crate) async fn make_room(
     Ok(if was_demoted { Candidate::NonVoter } else { candidate })
 }
 
-/// Returns the heartbeat of a joining node. A standby sends it only when it has the keys, and has
+/// Waits for the heartbeat of a joining node. A standby sends it only when it has the keys, and has
 /// found a new heartbeat of this node in its storage.
-async fn await_heartbeat(facts: &Facts, node: &NodeIdentity) -> Result<HaNode> {
+async fn await_heartbeat(facts: &Facts, node: &NodeIdentity) -> Result<()> {
     // The last heartbeat from this address may be that of an earlier process.
     let is_node = |it: &HaNode| {
         it.cluster_address.trim_start_matches("https://") == node.address
-            && it.lock_fingerprint.as_ref().is_none_or(|it| *it == node.fingerprint)
+            && it.lock_fingerprint == node.fingerprint
     };
 
     let start = Instant::now();
     while start.elapsed() < HEARTBEAT_WAIT {
-        if let Some(standby) = facts.current_standbys().into_iter().find(is_node) {
-            return Ok(standby);
+        if facts.current_standbys().iter().any(is_node) {
+            return Ok(());
         }
         sleep(HEARTBEAT_POLL).await;
     }

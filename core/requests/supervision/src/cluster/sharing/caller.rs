@@ -22,10 +22,8 @@ pub enum NoAnswer {
     Refused(String),
     /// The node may still be running.
     Silent(String),
-    /// The node is active, but its release knows no questions.
-    OlderActiveNode,
-    /// The node is a standby, and its release knows no questions.
-    OlderStandby,
+    /// An unsealed node of this cluster runs at the address, but rejects the question.
+    Rejected(String),
 }
 
 /// The way to the cluster ports of other nodes.
@@ -66,10 +64,9 @@ impl NodeCaller for NetworkCaller {
                 let body = Limited::new(response.into_body(), INQUIRY_BYTES_MAX).collect().await;
                 Ok(body.map_err(|error| NoAnswer::Silent(error.to_string()))?.to_bytes())
             }
-            // An older release lacks the path. Its active node returns 400, and its standby 421.
-            StatusCode::BAD_REQUEST => Err(NoAnswer::OlderActiveNode),
-            StatusCode::MISDIRECTED_REQUEST => Err(NoAnswer::OlderStandby),
-            status => Err(NoAnswer::Silent(format!("{address} answered with status {status}"))),
+            status => Err(NoAnswer::Rejected(format!(
+                "{address} answered with status {status}; check its release and its log"
+            ))),
         }
     }
 }

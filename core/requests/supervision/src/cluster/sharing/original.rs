@@ -117,7 +117,7 @@ async fn read_nodes(facts: &Facts, unsealed: &Unsealed) -> barrier::Result<Optio
     // A restored snapshot has the record without its claim. It is meant to be a cluster of its own.
     let Some(Ok(active)) = record?.as_deref().map(leader::parse) else { return Ok(None) };
     let owner = claim?.owner().map(|owner| format!("{owner:x}"));
-    if active.claim.is_none() || active.claim != owner {
+    if active.is_of_old_release() || active.claim != owner {
         return Ok(None);
     }
 

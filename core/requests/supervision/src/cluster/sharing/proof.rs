@@ -54,6 +54,9 @@ pub async fn confirm(
     unsealed: &Arc<Unsealed>,
     record: &Record,
 ) -> Result<(), String> {
+    if record.is_of_old_release() {
+        return Err(Fault::OLD_RELEASE.public.to_owned());
+    }
     if is_trusted(facts, unsealed, record) {
         return Ok(());
     }
@@ -71,8 +74,10 @@ pub async fn confirm(
 /// Reports whether a standby may redirect clients to the node in a record, which it cannot ask. Only
 /// the heartbeats of that node can then show that the storage is no copy.
 pub async fn may_redirect(facts: &Facts, unsealed: &Unsealed, record: &Record) -> bool {
-    // Releases up to 0.5.0 store no `lock`. Their heartbeats are random text, which proves nothing.
-    if record.lock.is_none() || is_trusted(facts, unsealed, record) {
+    if record.is_of_old_release() {
+        return false;
+    }
+    if is_trusted(facts, unsealed, record) {
         return true;
     }
 
@@ -129,14 +134,10 @@ pub(super) async fn prove_storage(
     for _ in 0..ATTEMPTS_MAX {
         let answer = match ask(facts, address, &Question::Heartbeat).await {
             Ok(answer) if answer.is_active() => answer,
-            Err(NoAnswer::OlderActiveNode) => {
-                sharing.known.lock().proven_node = Some(process.to_owned());
-                return Proof::SameStorage;
+            Ok(_) => return Proof::Failed(not_active(facts, address)),
+            Err(NoAnswer::Refused(why) | NoAnswer::Silent(why) | NoAnswer::Rejected(why)) => {
+                return Proof::Failed(why);
             }
-            Ok(_) | Err(NoAnswer::OlderStandby) => {
-                return Proof::Failed(not_active(facts, address));
-            }
-            Err(NoAnswer::Refused(why) | NoAnswer::Silent(why)) => return Proof::Failed(why),
         };
 
         match find_evidence(facts, &answer.heartbeat, &mut own_value).await {

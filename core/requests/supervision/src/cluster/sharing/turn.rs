@@ -68,6 +68,10 @@ enum Suspicion {
 
 /// Finds out whether the node in a record is still active. The caller holds its own lock.
 pub async fn presence(facts: &Arc<Facts>, unsealed: &Arc<Unsealed>, record: &Record) -> Presence {
+    if record.is_of_old_release() {
+        return watch_heartbeat(facts, Suspicion::OtherLock).await;
+    }
+
     let is_suspect =
         match_record(facts, unsealed, record) == LockMatch::Other || lost_contests(unsealed) > 0;
     let suspicion = if is_suspect { Suspicion::OtherLock } else { Suspicion::None };
@@ -106,10 +110,8 @@ async fn await_answer(facts: &Facts, record: &Record, suspicion: Suspicion) -> O
     loop {
         match ask(facts, &record.cluster_addr, &Question::State).await {
             Ok(answer) => return Some(answer),
-            // The address leads to another process than the one that has written the record.
-            Err(NoAnswer::OlderActiveNode | NoAnswer::OlderStandby) => return None,
             Err(NoAnswer::Refused(_)) if suspicion == Suspicion::None => return None,
-            Err(NoAnswer::Refused(_) | NoAnswer::Silent(_)) => sleep(POLL).await,
+            Err(_) => sleep(POLL).await,
         }
     }
 }
@@ -131,7 +133,7 @@ async fn watch_heartbeat(facts: &Facts, suspicion: Suspicion) -> Presence {
                 return Presence::Active;
             }
             Ok(Some(entry)) => {
-                // A value that cannot be parsed has no time: a standby or a release up to 0.5.0 has
+                // A value that cannot be parsed has no time: a standby or an old release has
                 // written it. Under suspicion, only `SILENCE_MAX` then ends the wait.
                 let is_old = match Heartbeat::parse(&entry.value) {
                     Some(heartbeat) => age(facts, &heartbeat) > age_max,
@@ -196,17 +198,24 @@ pub async fn refuse_beside_cluster(
 ) -> Result<()> {
     // A single server leaves the record of a former cluster in place, but replaces the heartbeat.
     let entry = facts.storage.get(op(), HEARTBEAT_KEY).await.ok().flatten();
-    let heartbeat = entry.and_then(|entry| Heartbeat::parse(&entry.value));
-    if heartbeat.is_none_or(|it| it.node != record.node) {
+    let Some(entry) = entry else { return Ok(()) };
+
+    let is_active = match Heartbeat::parse(&entry.value) {
+        Some(heartbeat) if heartbeat.node == record.node => {
+            let proof = prove_storage(facts, unsealed, &record.cluster_addr, &record.node);
+            matches!(timeout(SINGLE_SERVER_WAIT, proof).await, Ok(Proof::SameStorage))
+        }
+        None if record.is_of_old_release() => {
+            presence(facts, unsealed, record).await == Presence::Active
+        }
+        Some(_) | None => false,
+    };
+    if !is_active {
         return Ok(());
     }
 
-    let proof = prove_storage(facts, unsealed, &record.cluster_addr, &record.node);
-    match timeout(SINGLE_SERVER_WAIT, proof).await {
-        Ok(Proof::SameStorage) => Err(Error::invalid(
-            "a node of a cluster is active on this storage, and this server has no HA lock; give \
-             it the ha_enabled or ha_storage of the cluster, or stop the cluster first",
-        )),
-        _ => Ok(()),
-    }
+    Err(Error::invalid(
+        "a node of a cluster is active on this storage, and this server has no HA lock; give it the \
+         ha_enabled or ha_storage of the cluster, or stop the cluster first",
+    ))
 }

@@ -7,13 +7,13 @@ use terminal::{
     show::{Document, table, text},
 };
 
-use crate::{commands::operator::members::ORDER, compat, help::wrap};
+use crate::{commands::operator::members::ORDER, help::wrap};
 
 /// Number of columns that the text may use.
 const WIDTH: usize = 80;
 const HEADER: [&str; 6] = ["Node", "Role", "Round Trip", "Clock", "Lag", "Result"];
 
-pub(crate) type Object = Map<String, Value>;
+type Object = Map<String, Value>;
 
 /// A response of `sys/ha-status/connectivity`.
 pub(super) struct Report {
@@ -29,8 +29,7 @@ impl Report {
     }
 
     pub(super) fn is_connected(&self) -> bool {
-        let connected = self.data.get("connected").and_then(Value::as_bool);
-        connected.unwrap_or_else(|| self.nodes.iter().all(|node| problems(node).is_empty()))
+        self.data.get("connected") == Some(&Value::Bool(true))
     }
 
     /// Reports whether the server expects the problems to end within seconds, so that waiting may
@@ -58,7 +57,7 @@ impl Report {
     pub(super) fn text(&self) -> String {
         let mut parts = vec![self.overview()];
 
-        let findings = self.findings();
+        let findings = findings(self.data.get("findings"));
         let mut failures: Vec<&Finding> = findings.iter().filter(|it| it.is_failure()).collect();
         // Each set of nodes gets one heading, in the order of the report.
         failures.sort_by_key(|it| findings.iter().position(|other| other.nodes == it.nodes));
@@ -81,15 +80,6 @@ impl Report {
             count => format!("Not connected: {count} problems"),
         });
         parts.join("\n\n")
-    }
-
-    /// Returns the findings of the nodes and of the cluster.
-    fn findings(&self) -> Vec<Finding> {
-        if self.data.contains_key("findings") {
-            return findings(self.data.get("findings"));
-        }
-
-        compat::connectivity::findings(&self.data, &self.nodes)
     }
 
     fn notes(&self) -> Vec<String> {
@@ -120,15 +110,13 @@ fn row(node: &Object) -> Vec<String> {
     let of = |name| printable(&text::of_member(node, name));
     let role = match of("role").as_str() {
         "standby" if of("voter") == "false" => "non-voter".to_owned(),
-        // An older server sends no role.
-        "" if of("active_node") == "true" => "active".to_owned(),
         role => role.to_owned(),
     };
 
     let round_trip = node.get("round_trip_ms").and_then(Value::as_f64);
     let clock = node.get("clock_difference_ms").and_then(Value::as_i64);
     let readiness = node.get("readiness").and_then(|it| it.get("state")?.as_str());
-    let result = match (problems(node).is_empty(), warnings(node).is_empty()) {
+    let result = match (texts(node.get("problems")).is_empty(), warnings(node).is_empty()) {
         (false, _) => "problem",
         (true, _) if readiness == Some("not-checked") => "not checked",
         (true, false) => "warning",
@@ -154,26 +142,13 @@ fn clock_difference(millis: i64) -> String {
     }
 }
 
-/// Returns the name of a node. Releases up to 0.4.0 send no name, so the ID or an address replaces
-/// it.
-pub(crate) fn name(node: &Object) -> String {
-    let fields = ["name", "node_id", "cluster_address", "api_address"];
-    let names = fields.map(|field| printable(&text::of_member(node, field)));
-    names.into_iter().find(|name| !name.is_empty()).unwrap_or_else(|| "this node".to_owned())
+fn name(node: &Object) -> String {
+    printable(&text::of_member(node, "name"))
 }
 
-/// Returns the problems of a node.
-pub(crate) fn problems(node: &Object) -> Vec<String> {
-    if node.contains_key("problems") {
-        return texts(node.get("problems"));
-    }
-
-    compat::connectivity::problems(node)
-}
-
-/// Returns the conditions of a node or of the cluster that have the severity of a warning.
-pub(crate) fn warnings(of: &Object) -> Vec<Finding> {
-    let mut all = findings(of.get("conditions"));
+/// Returns the conditions of a node that have the severity of a warning.
+fn warnings(node: &Object) -> Vec<Finding> {
+    let mut all = findings(node.get("conditions"));
     all.retain(|condition| condition.severity == Severity::Warning);
     all
 }
@@ -198,12 +173,12 @@ fn section(heading: &str, items: &[String]) -> Option<String> {
     (!list.is_empty()).then(|| format!("{}:\n{}", wrap(heading, 0), list.join("\n")))
 }
 
-pub(crate) fn texts(list: Option<&Value>) -> Vec<String> {
+fn texts(list: Option<&Value>) -> Vec<String> {
     let items = list.and_then(Value::as_array).into_iter().flatten();
     items.filter_map(Value::as_str).map(printable).collect()
 }
 
 /// Replaces control characters, because other nodes choose their names and errors.
-pub(crate) fn printable(text: &str) -> String {
+fn printable(text: &str) -> String {
     text.replace(char::is_control, " ")
 }

@@ -166,7 +166,7 @@ fn issue_token(
     filter: Option<Value>,
 ) -> Outcome<Activation> {
     let ttl = args.flags.ttl("ttl");
-    // An older server would warn of the unknown parameter.
+    // A policy may allow only the parameters that Vault knows.
     let body = if args.flags.is("relay") {
         json!({ "id": id, "ttl": ttl, "relay": true })
     } else {

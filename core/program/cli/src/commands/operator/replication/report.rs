@@ -74,7 +74,7 @@ pub(super) fn differences(state: &State, id: Option<&str>, switch: Switch) -> Ve
     let listed = listed.filter(|it| counts(&it.kind));
     let mut lines = Vec::from_iter(listed.map(|it| Line::new("Warning", &it.message)));
 
-    // Without a token, or from an older release, the status has only problems and warnings.
+    // Without a token, the status has only problems and warnings.
     if lines.is_empty() {
         let all = state.problems.iter().filter(|it| it.code == "not-ready").chain(&state.warnings);
         let own = all.filter(|it| it.secondary_id.as_deref() == id && counts(&it.code));

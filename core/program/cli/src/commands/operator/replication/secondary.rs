@@ -107,8 +107,7 @@ fn join(args: &Args) -> Outcome {
         ),
     )?;
 
-    let request =
-        follow_request(args, &cluster.session, kind, "enable", json!({ "token": token }))?;
+    let request = follow_request(args, kind, "enable", json!({ "token": token }));
     cluster.follow("Error joining", &request)?;
 
     let next = match kind {
@@ -144,7 +143,7 @@ fn update_primary(args: &Args) -> Outcome {
         &format!("The cluster at {address} discards all commits that its primary does not have."),
     )?;
 
-    let request = follow_request(args, &cluster.session, kind, "update-primary", body)?;
+    let request = follow_request(args, kind, "update-primary", body);
     cluster.follow("Error updating the primary", &request)?;
     finish(args, &cluster, kind, time, "")
 }

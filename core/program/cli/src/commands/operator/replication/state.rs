@@ -112,7 +112,7 @@ pub(super) struct Peer {
     pub(super) progress: LinkProgress,
 }
 
-/// Whether a secondary could replace its primary. Older releases do not send it.
+/// Whether a secondary could replace its primary.
 #[derive(Clone, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Readiness {

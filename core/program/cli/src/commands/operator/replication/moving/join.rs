@@ -151,8 +151,7 @@ pub(super) fn join(args: &Args, pair: &Pair) -> Outcome<String> {
     let token = reply.member("wrap_info").and_then(|info| info.get("token"));
     let token = token.ok_or_else(|| Failure::remote("The response has no activation token"))?;
 
-    let request =
-        follow_request(args, &pair.new.session, Kind::Dr, "enable", json!({ "token": token }))?;
+    let request = follow_request(args, Kind::Dr, "enable", json!({ "token": token }));
     // An activation token works only once, so the request is not retried.
     let once = pair.new.session.client().with_wrap_ttl("").without_retries();
     let reply = send_reporting(&pair.new.session, &once, &request);

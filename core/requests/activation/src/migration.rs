@@ -1,5 +1,4 @@
-//! Support for older releases: keeps them away from data that they would misread, and reads what
-//! they have stored.
+//! Reads what older releases have stored, and keeps them away from data that they would misread.
 //!
 //! | module | releases |
 //! |---|---|

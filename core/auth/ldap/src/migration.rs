@@ -1,4 +1,4 @@
-//! Support for the tokens and records of older releases.
+//! Reads the tokens and records that older releases have stored.
 //!
 //! - Releases up to 0.3.0 bind no names to directory entries. Their tokens need
 //!   [`check_unbound_groups`] at a renewal, and [`confirmed_names`] at a revocation by path.
