@@ -43,7 +43,6 @@ mod telemetry;
 mod witness;
 
 pub use hcl::network;
-pub use plugin_api::text;
 
 pub use crate::{
     address::Address,

@@ -4,11 +4,12 @@
 //! keys in its input: `{"$serde_json::private::Number":"7"}` becomes `7`. Only the first key of an
 //! object has that effect. But each position is rejected, because a `Value` sorts its keys.
 //!
-//! Use [`parse`] or [`check`] wherever JSON from outside becomes a `Value`.
+//! Use [`parse`] or [`check`] wherever JSON from outside becomes a `Value`. [`parse_stored`] is for
+//! data that a server has accepted already.
 
 use serde::{Deserialize, de::Error as _};
 
-pub use crate::migration::{to_raw_value, with_reserved_keys_last};
+pub use crate::migration::{parse_stored, to_raw_value, with_reserved_keys_last};
 
 mod migration;
 #[cfg(test)]
@@ -19,7 +20,7 @@ const RAW_VALUE_KEY: &str = "$serde_json::private::RawValue";
 /// The key with which `serde_json` marks a number of any precision.
 const NUMBER_KEY: &str = "$serde_json::private::Number";
 
-/// Maximum length of a reserved key in JSON text, with quotes and with each letter as `\uXXXX`.
+/// Maximum length of a reserved key in JSON text, with quotes and with each letter escaped.
 const SPELLING_BYTES_MAX: usize = 6 * RAW_VALUE_KEY.len() + 2;
 
 /// The error for an object key that `serde_json` reserves.

@@ -1,7 +1,8 @@
 //! Reads and writes the stored objects that have a reserved key.
 //!
-//! Releases up to 0.6.0 accepted such a key beside other keys, and stored it first in its object.
-//! `serde_json` rejects a raw value with the key in that position, and in no other.
+//! Releases up to 0.6.0 accepted such a key beside other keys. A name, or a parameter in the form
+//! `key=value`, can still become one. `serde_json` rejects a raw value in which the key is the first of
+//! its object.
 
 use std::borrow::Cow;
 
@@ -10,9 +11,52 @@ use serde::{
     Serialize,
     de::{Error as _, IgnoredAny},
 };
-use serde_json::value::RawValue;
+use serde_json::{Value, value::RawValue};
 
-use crate::RAW_VALUE_KEY;
+use crate::{RAW_VALUE_KEY, check};
+
+/// Parses JSON text to exactly its value, even if it has reserved keys.
+pub fn parse_stored(json: &[u8]) -> serde_json::Result<Value> {
+    if check(json).is_ok() {
+        return serde_json::from_slice(json);
+    }
+    serde_json::from_slice(&with_prefixed_keys(json)).map(without_key_prefixes)
+}
+
+/// Returns JSON text in which each key has one more letter at its start, so that none is reserved.
+fn with_prefixed_keys(mut json: &[u8]) -> Vec<u8> {
+    let mut prefixed = Vec::with_capacity(json.len());
+
+    while let Some(quote) = memchr::memchr(b'"', json)
+        && let Some(length) = json.get(quote..).and_then(value_length)
+    {
+        let (start, rest) = json.split_at(quote + 1);
+        let (string, rest) = rest.split_at(length - 1);
+
+        prefixed.extend_from_slice(start);
+        if rest.trim_ascii_start().starts_with(b":") {
+            prefixed.push(b'_');
+        }
+        prefixed.extend_from_slice(string);
+        json = rest;
+    }
+
+    prefixed.extend_from_slice(json);
+    prefixed
+}
+
+fn without_key_prefixes(value: Value) -> Value {
+    match value {
+        Value::Array(items) => items.into_iter().map(without_key_prefixes).collect(),
+        Value::Object(members) => members
+            .into_iter()
+            .map(|(key, member)| {
+                (String::from_iter(key.chars().skip(1)), without_key_prefixes(member))
+            })
+            .collect(),
+        other => other,
+    }
+}
 
 /// Serializes like `serde_json::value::to_raw_value`, but also stored data with a reserved key.
 pub fn to_raw_value(data: &impl Serialize) -> serde_json::Result<Box<RawValue>> {

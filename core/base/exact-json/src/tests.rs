@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{NUMBER_KEY, RAW_VALUE_KEY, ReservedKey, check, parse};
+use super::{NUMBER_KEY, RAW_VALUE_KEY, ReservedKey, check, parse, parse_stored};
 
 const KEYS: [&str; 2] = [NUMBER_KEY, RAW_VALUE_KEY];
 
@@ -49,6 +49,18 @@ fn similar_keys_and_strings_keep_their_value() {
             json!({"$ref": "7", "\u{1}": "$".repeat(1000), "$".repeat(1000): 1}),
         ] {
             assert_eq!(parse::<Value>(value.to_string().as_bytes()).unwrap(), value);
+        }
+    }
+}
+
+#[test]
+fn stored_data_is_parsed_exactly() {
+    for key in KEYS {
+        let value = json!({"": [{key: "7"}, "a\":", 1.5], key: {"_\"": {key: "[1]"}, "ä": key}});
+
+        for text in [format!("{value}"), format!("{value:#}")] {
+            assert_eq!(parse_stored(text.as_bytes()).unwrap(), value);
+            assert!(parse_stored(&text.as_bytes()[..text.len() - 4]).is_err());
         }
     }
 }

@@ -219,9 +219,10 @@ impl Response {
     pub fn members(&self) -> Option<Result<Cow<'_, Data>, &str>> {
         match (&self.data, &self.encoded_data) {
             (Some(data), _) => Some(Ok(Cow::Borrowed(data))),
-            (None, Some(text)) => Some(
-                exact_json::parse(text.get().as_bytes()).map(Cow::Owned).map_err(|_| text.get()),
-            ),
+            (None, Some(text)) => match exact_json::parse_stored(text.get().as_bytes()) {
+                Ok(Value::Object(members)) => Some(Ok(Cow::Owned(members))),
+                _ => Some(Err(text.get())),
+            },
             (None, None) => None,
         }
     }

@@ -229,20 +229,13 @@ impl Client {
         let Parts { status, headers, text } =
             parts.map_err(|why| Failure::Final(transport_error(request, url, why)))?;
 
-        exact_json::check(text.as_bytes()).map_err(|error| {
-            Failure::Final(Error::UnexpectedBody {
-                url: url.to_string(),
-                reason: error.to_string(),
-            })
-        })?;
-
         Ok(Reply {
             method: request.method.clone(),
             url: url.to_string(),
             namespace: self.settings.namespace.clone(),
             status,
             headers,
-            json: serde_json::from_str(&text).ok(),
+            json: exact_json::parse_stored(text.as_bytes()).ok(),
             text,
         })
     }

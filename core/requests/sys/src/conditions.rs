@@ -76,8 +76,8 @@ faults! {
         => "correct the storage stanza, or give the copy its own HA lock and restart its node once \
             it is active";
     OLD_RELEASE = Outage "old-release"
-        ("the last active node has release 0.5.0 or older, beside which this node does not run")
-        => "stop all nodes with such a release, and upgrade them";
+        ("the last active node has release 0.5.0 or older, which is too old for this node")
+        => "stop the old nodes, and upgrade them";
     CANNOT_TAKE_OVER = Outage "cannot-take-over"
         ("this standby cannot get the HA lock, so it cannot replace the active node")
         => "join or bootstrap its Raft lock and wait for its vote, or correct what its log names";

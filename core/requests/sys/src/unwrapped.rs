@@ -15,7 +15,7 @@ mod tests;
 /// Parses the stored JSON text of a wrapped response. Any other text becomes the body without
 /// changes.
 pub(crate) fn response(body: &Secret<String>) -> Response {
-    match exact_json::parse(body.expose().as_bytes()) {
+    match exact_json::parse_stored(body.expose().as_bytes()) {
         Ok(Value::Object(members)) if members.contains_key("lease_duration") => from_json(&members),
         _ => raw_response(body.expose()),
     }

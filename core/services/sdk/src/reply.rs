@@ -26,14 +26,28 @@ pub struct Keys {
 /// The data of a reply as JSON text, which many replies can share. Keep it in a value of
 /// `get_parsed`, and a frequent read neither parses nor formats its data.
 pub struct Encoded<T> {
-    text: Arc<RawValue>,
+    form: Form,
     data: PhantomData<fn() -> T>,
+}
+
+enum Form {
+    Text(Arc<RawValue>),
+    /// Data that `serde_json` does not take as text, because an object begins with a reserved key.
+    Members(Data),
 }
 
 impl<T: Serialize> Encoded<T> {
     /// Encodes data, which must serialize as an object. Clients get the fields in their order.
     pub fn new(data: &T) -> Result<Self> {
-        Self::of_object(exact_json::to_raw_value(data).map_err(Error::internal)?)
+        if let Ok(text) = serde_json::value::to_raw_value(data) {
+            return Self::of_object(text);
+        }
+
+        let text = serde_json::to_vec(data).map_err(Error::internal)?;
+        match exact_json::parse_stored(&text).map_err(Error::internal)? {
+            Value::Object(members) => Ok(Self { form: Form::Members(members), data: PhantomData }),
+            _ => Err(Error::internal("the data of a reply is not an object")),
+        }
     }
 
     /// Takes the JSON text of the data. Only its syntax is checked, which is faster than encoding
@@ -44,7 +58,7 @@ impl<T: Serialize> Encoded<T> {
 
     fn of_object(text: Box<RawValue>) -> Result<Self> {
         match text.get().starts_with('{') {
-            true => Ok(Self { text: text.into(), data: PhantomData }),
+            true => Ok(Self { form: Form::Text(text.into()), data: PhantomData }),
             false => Err(Error::internal("the data of a reply is not an object")),
         }
     }
@@ -102,7 +116,12 @@ impl<T> Reply<T> {
 
     /// Creates a reply with data that is encoded already.
     pub fn encoded(data: &Encoded<T>) -> Self {
-        Self::untyped(Response { encoded_data: Some(Arc::clone(&data.text)), ..Response::none() })
+        Self::untyped(match &data.form {
+            Form::Text(text) => {
+                Response { encoded_data: Some(Arc::clone(text)), ..Response::none() }
+            }
+            Form::Members(members) => Response::data(members.clone()),
+        })
     }
 
     /// Creates a reply whose body contains only a warning.

@@ -111,10 +111,7 @@ impl Kit {
             backend.handle(call).await
         };
         let mut response = self.run_twice(Some(writes), attempt).await?;
-        // Data that cannot be parsed stays encoded, as the client of a server gets it.
-        if response.members().is_some_and(|members| members.is_ok()) {
-            response.decode()?;
-        }
+        response.decode()?;
 
         // The node makes these writes when it creates the token.
         if let Some(login) = &response.login {

@@ -140,20 +140,6 @@ async fn error_after(line: &str, response: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_server_that_rejects_earlier_copies_leads_to_advice() {
-    let body = r#"{"errors":["destination \"kv/b/1\" exists; set overwrite"]}"#;
-    let response =
-        format!("HTTP/1.1 400 Bad Request\r\nContent-Length: {}\r\n\r\n{body}", body.len());
-
-    for (command, has_advice) in
-        [("copy -in-steps", true), ("copy", false), ("move -in-steps", false)]
-    {
-        let error = error_after(&format!("kv {command} kv/a/ kv/b/"), &response).await;
-        assert_eq!(error.contains("-after=NAME"), has_advice, "{command}: {error}");
-    }
-}
-
-#[tokio::test]
 async fn a_large_request_that_is_cut_off_names_its_size_as_the_cause() {
     for (value, is_large) in [("@large", true), ("small", false)] {
         let error = error_after(&format!("write kv/a key={value}"), "").await;

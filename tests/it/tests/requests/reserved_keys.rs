@@ -50,3 +50,14 @@ async fn a_secret_comes_back_as_written_or_is_rejected() {
         );
     }
 }
+
+#[tokio::test]
+async fn a_name_that_becomes_a_reserved_key_does_not_break_a_response() {
+    let world = World::with(&[]).await;
+
+    for key in KEYS {
+        world.put("identity/entity/name/a", json!({"metadata": [format!("{key}=7")]})).await;
+        let entity = world.root.read("identity/entity/name/a").await.unwrap().unwrap();
+        assert_eq!(entity.data().unwrap()["metadata"], json!({key: "7"}));
+    }
+}

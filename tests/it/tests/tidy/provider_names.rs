@@ -32,6 +32,7 @@ const ALLOWED: &[(&str, usize)] = &[
     ("services/audit/", ANY),
     ("clients/cloud/src/aws_partitions.rs", 2),
     ("clients/discovery/", ANY),
+    ("clients/sql/src/notation.rs", 1),
     ("base/config/src/initialize.rs", 1),
     ("base/config/src/registration.rs", 1),
     ("program/offline/src/checks/system.rs", 1),

@@ -61,13 +61,11 @@ async fn stored_secrets_with_a_reserved_key_open() {
     let key = "$serde_json::private::RawValue";
     let inner = json!({key: {"}": ","}, "b": "c"});
     let data = json!({key: inner, "a": [inner, inner.to_string()]});
-    let moved = format!(r#"{{"b":"c","{key}":{{"}}":","}}}}"#);
-    let expected = format!(r#"{{"a":[{moved},{}],"{key}":{moved}}}"#, json!(inner.to_string()));
 
     let record = format!(
         r#"{{"created":1,"updated":1,"current":3,"oldest":1,"versions":{{"1":{{"created":1}},
         "2":{{"created":1,"inline":{}}},"3":{{"created":1}}}},"max_versions":0,"cas_required":false,
-        "delete_version_after":0,"custom_metadata":{{"{key}":"x","a":"b"}},"metadata_version":0,
+        "delete_version_after":0,"custom_metadata":{{"{key}":"x"}},"metadata_version":0,
         "metadata_cas_required":false,"data":{data}}}"#,
         json!(data.to_string())
     );
@@ -78,8 +76,7 @@ async fn stored_secrets_with_a_reserved_key_open() {
 
     for (path, version) in [("data/a", 1), ("data/a", 2), ("data/a", 3), ("data/b", 1)] {
         let response = mount.kit.send(Operation::Read, path, json!({"version": version})).await;
-        let text = response.unwrap().encoded_data.unwrap();
-        assert!(text.get().contains(&expected), "{path} {version}: {text}");
+        assert_eq!(response.unwrap().data.unwrap()["data"], data, "{path} {version}");
     }
 
     let patch = json!({"data": {"a": null}});
@@ -90,5 +87,5 @@ async fn stored_secrets_with_a_reserved_key_open() {
         .unwrap();
     mount.kit.send(Operation::Patch, "data/c", patch).await.unwrap();
     let patched = mount.kit.send(Operation::Read, "data/c", json!({})).await.unwrap();
-    assert!(patched.encoded_data.unwrap().get().contains(&format!(r#"{{"b":2,"{key}":"x"}}"#)));
+    assert_eq!(patched.data.unwrap()["data"], json!({key: "x", "b": 2}));
 }

@@ -125,7 +125,7 @@ impl Interview<'_> {
         let config = self.layout.config_file();
         let Some(plugins) = plugins else {
             return Err(Failure::remote(
-                "The active node has release 0.5.0 or older, beside which this node does not run. \
+                "The active node has release 0.5.0 or older, which is too old for this node. \
                  Upgrade the cluster first. The join token is still valid.",
             ));
         };

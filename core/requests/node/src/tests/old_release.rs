@@ -75,6 +75,7 @@ async fn a_node_neither_uses_nor_replaces_an_old_active_node() {
 
     write_heartbeats(&new, 8).await;
     assert_eq!(new.node.outages(), [Fault::OLD_RELEASE]);
+    assert_eq!(new.node.outage_cause().unwrap(), Fault::OLD_RELEASE.public);
     let old = new.node.active_node().await.unwrap().unwrap();
     assert!(new.node.confirm_active_node(&old).await.unwrap_err().contains("upgrade them"));
     assert!(!new.node.may_redirect_to(&old).await);

@@ -134,7 +134,8 @@ pub async fn test_locally(
     });
     nodes.iter_mut().for_each(hide_details);
 
-    let report = verdict::of_other_node(nodes, TakeOver::of(facts));
+    let report =
+        verdict::of_other_node(nodes, TakeOver::of(facts), super::sharing::release_outage(facts));
     let local = Arc::new(LocalConnectivity { report, active, created: Instant::now() });
     *last = Some(Arc::clone(&local));
     Ok(local)

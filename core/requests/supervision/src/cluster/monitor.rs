@@ -118,6 +118,7 @@ pub fn outage_cause(facts: &Facts) -> Option<String> {
     let causes = [
         storage_cause(facts),
         majority_problem(facts),
+        super::sharing::release_outage(facts).map(|fault| fault.public.to_owned()),
         lock_cluster::is_outside(facts).then(|| lock_cluster::NOT_JOINED.to_owned()),
     ];
     causes.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"))

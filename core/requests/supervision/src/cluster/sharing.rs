@@ -75,6 +75,8 @@ struct PeerKnowledge {
     /// The first heartbeat that this node has read of an active node that it cannot ask.
     first_heartbeat: Option<Heartbeat>,
     lost_contests: Option<LostContests>,
+    /// Whether this node has logged that the active node has an old release.
+    has_logged_old_release: bool,
 }
 
 /// How often in a row another node has taken the storage while this node held its own lock.
@@ -157,6 +159,11 @@ fn match_member(facts: &Facts, fingerprint: &str) -> LockMatch {
 /// Compares the lock of the node in a record with that of this node, without asking that node.
 pub fn match_record(facts: &Facts, unsealed: &Unsealed, record: &Record) -> LockMatch {
     record.lock.as_ref().map_or(LockMatch::Unknown, |lock| match_lock(facts, unsealed, lock))
+}
+
+/// Returns the outage of a standby whose last active node has an old release.
+pub(crate) fn release_outage(facts: &Facts) -> Option<Fault> {
+    facts.as_standby()?.sharing.follows_old_release().then_some(Fault::OLD_RELEASE)
 }
 
 /// Returns the condition of a standby whose lock differs from that of the active node.

@@ -62,13 +62,20 @@ fn notes_about(nodes: &[NodeConnection], take_over: TakeOver) -> Vec<Finding> {
 }
 
 /// Returns the report of a node that cannot pass requests to an active node.
-pub(super) fn of_other_node(mut nodes: Vec<NodeConnection>, take_over: TakeOver) -> Connectivity {
+/// `known_outage` is the cause, if the node knows it without this test.
+pub(super) fn of_other_node(
+    mut nodes: Vec<NodeConnection>,
+    take_over: TakeOver,
+    known_outage: Option<Fault>,
+) -> Connectivity {
     let voters = nodes.iter().filter(|it| is_voter(it)).count();
     let responding = || nodes.iter().filter(|it| is_voter(it) && responds(it));
     let reached = responding().count();
     let majority = voters / 2 + 1;
 
-    let problem = if voters == 0 {
+    let problem = if let Some(fault) = known_outage.filter(|_| voters == 0 || reached >= majority) {
+        Some(fault.finding())
+    } else if voters == 0 {
         let text = "no node is active, or this node cannot reach it; check the storage, the HA \
                     lock and the logs of the nodes";
         nodes.iter().any(is_unsealed).then(|| Fault::NO_ACTIVE_NODE.because(text))

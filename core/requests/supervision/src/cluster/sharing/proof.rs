@@ -1,6 +1,6 @@
 //! The proof that another node is active on the storage of this node, and the test of their locks.
 
-use std::{sync::Arc, time::Duration};
+use std::{mem, sync::Arc, time::Duration};
 
 use activation::{
     background::presence::{HEARTBEAT_KEY, Heartbeat, write_as_standby},
@@ -75,6 +75,10 @@ pub async fn confirm(
 /// the heartbeats of that node can then show that the storage is no copy.
 pub async fn may_redirect(facts: &Facts, unsealed: &Unsealed, record: &Record) -> bool {
     if record.is_of_old_release() {
+        // A standby asks this only if no other node has become active within the time of a failover.
+        if !mem::replace(&mut unsealed.sharing.known.lock().has_logged_old_release, true) {
+            tracing::warn!("this node serves no requests: {}", Fault::OLD_RELEASE.public);
+        }
         return false;
     }
     if is_trusted(facts, unsealed, record) {
