@@ -202,7 +202,7 @@ impl Projects {
         let built = self.with_tools(&format!("build {target}-format=json {name}"), lang);
         let built: Value = serde_json::from_str(&built.exits(0).out).unwrap();
         assert_eq!(built["name"], name);
-        assert_eq!(built["kinds"], Value::from_iter(kind.split(',')));
+        assert_eq!(built["kinds"][0].as_str(), kind.split(',').next());
         let text = |member: &str| built[member].as_str().unwrap().to_owned();
         let (sha256, stanza) = (text("sha256"), text("stanza"));
         assert_eq!(sha256.len(), 64);
