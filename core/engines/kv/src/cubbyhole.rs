@@ -8,7 +8,10 @@ use std::sync::Arc;
 use logical::{Caller, PrefixView};
 use sdk::{Backend, Context, Data, Engine, Error, Keys, Reply, Result, Routes, View, WriteTarget};
 
-use crate::path::{self, AtPath, WholeSecret};
+use crate::{
+    path::{self, AtPath, WholeSecret},
+    stored,
+};
 
 /// Path at which the cubbyhole of a wrapping token holds the wrapped response.
 const WRAPPED_RESPONSE: &str = "response";
@@ -70,7 +73,7 @@ async fn read(_: &Cubbyhole, cx: Context<'_>, input: AtPath) -> Result<Reply<Dat
     let Some(value) = view.get(path).await? else { return Ok(Reply::none()) };
 
     let is_wrapping = cx.caller.is_some_and(|caller| caller.policies == [WRAPPING_POLICY]);
-    let reply = Reply::data(sdk::decode(path, &value)?);
+    let reply = Reply::data(stored::members(path, stored::value(path, &value)?)?);
     if path == WRAPPED_RESPONSE && is_wrapping {
         return Ok(reply.with_warning(DEPRECATION_WARNING));
     }

@@ -9,4 +9,5 @@ pub mod cubbyhole;
 pub mod kv;
 pub mod path;
 mod scan;
+mod stored;
 mod time;

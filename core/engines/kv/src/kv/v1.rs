@@ -10,7 +10,7 @@ use serde_json::value::RawValue;
 
 use crate::{
     path::{self, AtPath, WholeSecret},
-    scan,
+    scan, stored,
 };
 
 /// Prefix of the storage keys of KV version 1 secrets.
@@ -79,7 +79,9 @@ async fn read(_: &Kv1, cx: Context<'_>, input: AtPath) -> Result<Reply<Data>> {
     let Some(path) = path::secret(&input.path)? else { return Ok(Reply::none()) };
     let key = key(path);
     let Some(value) = cx.view.get(&key).await? else { return Ok(Reply::none()) };
-    let data = sdk::decode::<StoredSecret<Data>>(&key, &value)?.data;
+    let mut entry = stored::members(&key, stored::value(&key, &value)?)?;
+    let data = stored::members(&key, entry.remove("data").unwrap_or_default())?;
+
     let ttl = lease_ttl(&data).unwrap_or(cx.mount.default_ttl);
     Ok(Reply::data(data).with_ttl(ttl))
 }

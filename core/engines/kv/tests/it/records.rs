@@ -89,3 +89,19 @@ async fn stored_secrets_with_a_reserved_key_open() {
     let patched = mount.kit.send(Operation::Read, "data/c", json!({})).await.unwrap();
     assert_eq!(patched.data.unwrap()["data"], json!({key: "x", "b": 2}));
 }
+
+#[tokio::test]
+async fn a_stored_object_with_the_key_of_numbers_stays_an_object() {
+    let object = json!({"$serde_json::private::Number": "7"});
+    let entry = json!({"written": 1, "data": {"n": object}}).to_string();
+    let mut mount = Mount::kv("1");
+    mount.kit.storage.put("kv1/a", entry.into()).unwrap();
+    assert_eq!(mount.kit.read("a").await.unwrap()["n"], object);
+
+    mount.upgrade();
+    mount.kit.send(Operation::Patch, "data/a", json!({"data": {"b": 1}})).await.unwrap();
+    assert_eq!(mount.kit.read("data/a").await.unwrap()["data"], json!({"n": object, "b": 1}));
+
+    let subkeys = mount.kit.read("subkeys/a").await.unwrap();
+    assert_eq!(subkeys["subkeys"]["n"], json!({"$serde_json::private::Number": null}));
+}

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use sdk::{
-    Change, Context, Data, Encoded, Error, JsonSchema, Object, Outcome, Reply, Result, Routes,
+    Change, Context, Encoded, Error, JsonSchema, Object, Outcome, Reply, Result, Routes,
     WriteTarget,
 };
 use serde::Deserialize;
@@ -20,6 +20,7 @@ use crate::{
         record::Record,
     },
     path::{self, AtPath},
+    stored,
 };
 
 /// The input of a read of one version.
@@ -138,7 +139,7 @@ async fn patch(kv: &Kv2, cx: Context<'_>, input: Write) -> Result<Reply<VersionM
         return Ok(write_reply(cx, &record)?.with_outcome(Outcome::NotFound));
     }
 
-    let before: Option<Data> = sdk::decode(path, record.data.get().as_bytes())?;
+    let before = stored::data(path, record.data.get().as_bytes())?;
     let mut after =
         before.ok_or_else(|| Error::invalid("the current version has no data to patch"))?;
     merge(&mut after, change);

@@ -12,7 +12,7 @@ use crate::{
         Kv2, data,
         output::{VersionMetadata, audited},
     },
-    path,
+    path, stored,
 };
 
 #[derive(Deserialize, JsonSchema)]
@@ -49,7 +49,7 @@ async fn read(kv: &Kv2, cx: Context<'_>, input: Read) -> Result<Reply<Subkeys>> 
         // Clients expect one level for a negative depth.
         depth => usize::try_from(depth).unwrap_or(1),
     };
-    let secret = found.data.map(|data| sdk::decode(path, data.0.get().as_bytes())).transpose()?;
+    let secret = found.data.map(|data| stored::value(path, data.0.get().as_bytes())).transpose()?;
     let subkeys = secret.map(|secret| shape(secret, levels));
 
     let outcome = if subkeys.is_some() { Outcome::Done } else { Outcome::NotFound };

@@ -20,7 +20,7 @@ use crate::{
             store::{Store, version_key},
         },
     },
-    path,
+    path, stored,
 };
 
 /// The secrets of a KV mount of either version.
@@ -228,7 +228,7 @@ impl Secret {
     pub fn contents(&self) -> impl Iterator<Item = Result<Value>> {
         let current = self.record.data.get().as_bytes();
         let all = [current].into_iter().chain(self.older_data());
-        all.map(|data| sdk::decode("of a version", data))
+        all.map(|data| stored::value("of a version", data))
     }
 
     fn older_data(&self) -> impl Iterator<Item = &[u8]> {
@@ -241,7 +241,7 @@ impl Secret {
         if current.is_none_or(|version| version.is_gone(now)) {
             return Ok(None);
         }
-        let data: Option<Data> = sdk::decode("of a version", self.record.data.get().as_bytes())?;
+        let data = stored::data("of a version", self.record.data.get().as_bytes())?;
         Ok(data.filter(|data| !data.is_empty()))
     }
 
