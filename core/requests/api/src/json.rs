@@ -31,18 +31,18 @@ pub(crate) fn object(body: &[u8], limits: &RequestLimits, target: &str) -> Resul
     object_within_budget(&decode(body, reservation)?, limits, target, reservation)
 }
 
-/// Returns the text of a body. If decoding has made a copy, adds it to the memory reservation.
+/// Returns the text of a body. If decoding needs a copy, adds it to the memory reservation first.
 pub(crate) fn decode<'b>(
     body: &'b [u8],
     reservation: &mut Reservation,
 ) -> Result<Cow<'b, str>, Error> {
-    let text = offload::computation(body.len() >= LARGE_BYTES, || plugin_api::text::decode(body));
-    let text = text.map_err(undecodable)?;
-
-    if let Cow::Owned(copy) = &text {
-        reservation.grow(copy.capacity() as u64)?;
+    // The decoder copies all but valid UTF-8, and can turn one byte into three.
+    if str::from_utf8(body).is_err() {
+        reservation.grow(3 * body.len() as u64)?;
     }
-    Ok(text)
+
+    offload::computation(body.len() >= LARGE_BYTES, || plugin_api::text::decode(body))
+        .map_err(undecodable)
 }
 
 /// Parses a decoded body like [`object`], and adds the estimated size of its values to the request's

@@ -75,7 +75,7 @@ pub async fn confirm(
 /// the heartbeats of that node can then show that the storage is no copy.
 pub async fn may_redirect(facts: &Facts, unsealed: &Unsealed, record: &Record) -> bool {
     if record.is_of_old_release() {
-        // A standby asks this only if no other node has become active within the time of a failover.
+        // With a cluster port, a standby asks this only after the time of a failover has passed.
         if !mem::replace(&mut unsealed.sharing.known.lock().has_logged_old_release, true) {
             tracing::warn!("this node serves no requests: {}", Fault::OLD_RELEASE.public);
         }
