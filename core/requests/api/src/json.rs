@@ -36,13 +36,20 @@ pub(crate) fn decode<'b>(
     body: &'b [u8],
     reservation: &mut Reservation,
 ) -> Result<Cow<'b, str>, Error> {
-    // The decoder copies all but valid UTF-8, and can turn one byte into three.
-    if str::from_utf8(body).is_err() {
-        reservation.grow(3 * body.len() as u64)?;
-    }
+    offload::computation(body.len() >= LARGE_BYTES, || {
+        reservation.grow(copy_bytes_max(body) as u64)?;
+        plugin_api::text::decode(body).map_err(undecodable)
+    })
+}
 
-    offload::computation(body.len() >= LARGE_BYTES, || plugin_api::text::decode(body))
-        .map_err(undecodable)
+/// Returns the maximum size of the copy that the decoder makes of a body.
+const fn copy_bytes_max(body: &[u8]) -> usize {
+    match body {
+        // A unit of UTF-16 becomes up to three bytes, and so does a malformed byte of UTF-8.
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => 3 * body.len().div_ceil(2),
+        _ if str::from_utf8(body).is_err() => 3 * body.len(),
+        _ => 0,
+    }
 }
 
 /// Parses a decoded body like [`object`], and adds the estimated size of its values to the request's

@@ -3,7 +3,7 @@
 use config::RequestLimits;
 use serde_json::json;
 
-use super::{JSON_DEPTH_MAX, object};
+use super::{JSON_DEPTH_MAX, copy_bytes_max, object};
 
 const TARGET: &str = "map[string]interface {}";
 
@@ -91,4 +91,16 @@ fn bodies_over_a_limit_are_rejected() {
     too_complex(&format!("{{\"a\":\"{}\"}}", "x".repeat(3000)), small, memory);
     let many = format!("{{\"a\":[{}0]}}", "0,".repeat(100));
     too_complex(&many, small, memory);
+}
+
+#[test]
+fn the_reservation_matches_the_largest_copy_of_a_body() {
+    let text = "€".repeat(1000);
+    let utf16: Vec<u8> =
+        format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let malformed = [0xff; 1000];
+
+    assert_eq!(copy_bytes_max(text.as_bytes()), 0);
+    assert!((text.len()..text.len() + 10).contains(&copy_bytes_max(&utf16)));
+    assert_eq!(copy_bytes_max(&malformed), String::from_utf8_lossy(&malformed).len());
 }
