@@ -117,13 +117,13 @@ class Server:
             self.write(f"kv1/{name}", {"name": name, "n": 12345678901234567890, "o": [1.5, None, True]})
         # Vault prepares a new mount in the background.
         wait(lambda: self.send("GET", "kv2/config")[0] == 200)
+        self.write("kv2/metadata/cas", {"cas_required": True, "max_versions": 2, "delete_version_after": CENTURY})
         self.write("kv2/config", {"max_versions": 7})
         for n in range(1, 5):
             self.write("kv2/data/app", {"data": {"n": n}})
         self.write("kv2/delete/app", {"versions": [2]})
         self.write("kv2/destroy/app", {"versions": [3]})
         self.write("kv2/metadata/app", {"custom_metadata": {"owner": "ada"}})
-        self.write("kv2/metadata/cas", {"cas_required": True, "max_versions": 2, "delete_version_after": CENTURY})
         for n in range(3):
             self.write("kv2/data/cas", {"data": {"n": n}, "options": {"cas": n}})
         self.write("kv1/gone", {"n": 1})

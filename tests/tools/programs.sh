@@ -257,6 +257,7 @@ node_programs() {
   node_packages tests/testkit/objects "$TOOLS/azurite" --ignore-scripts
   ln -sf "$TOOLS/azurite/node_modules/.bin/azurite-blob" "$TOOLS/bin"
   oidc_provider
+  node_packages tests/it/node-vault "$TOOLS/node-vault" --ignore-scripts
   ui_tools
   # The tool that makes components from JavaScript, in the versions that `plugin new` uses.
   node_packages plugins/examples/storage-js "$NPM" ||

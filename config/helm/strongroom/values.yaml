@@ -35,7 +35,7 @@ ui: true
 logLevel: info
 logFormat: standard
 
-# Further text for the configuration file, such as audit stanzas.
+# A second configuration file, such as audit stanzas. Its keys override those of the chart.
 extraConfig: ""
 
 # The volume of each node. Kubernetes does not let an upgrade change these values.

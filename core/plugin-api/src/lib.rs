@@ -28,6 +28,7 @@ pub mod manifest;
 #[cfg(all(feature = "native", not(target_family = "wasm")))]
 pub mod native;
 pub mod op;
+pub mod plaintext;
 pub mod properties;
 pub mod provider;
 pub mod seal;

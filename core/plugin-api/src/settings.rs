@@ -16,7 +16,7 @@ use std::{
 
 pub use self::{
     setting::{Setting, asked, optional, required},
-    spelling::{nearest, suggestion},
+    spelling::nearest,
     value_type::SettingType,
 };
 use crate::{Error, ErrorKind, Result, Secret, bounded, units};
@@ -35,9 +35,13 @@ pub struct Settings {
     declared: &'static [Setting],
     /// Names that the provider knows, but that the stanza does not set.
     unset: BTreeSet<String>,
-    /// Names that the stanza sets and the provider has read, and names that the server reads.
+    /// Names that the stanza sets and the provider has read.
     used: BTreeSet<String>,
-    /// Receiver of the warnings about unknown settings. Without it, they are errors.
+    /// Keys of the stanza that the server reads itself.
+    server_keys: BTreeSet<String>,
+    /// Whether an empty value that is invalid counts as missing.
+    skips_empty: bool,
+    /// Receiver of the messages about unknown settings. Without it, they are errors.
     warn: Option<Arc<dyn Fn(String) + Send + Sync + RefUnwindSafe>>,
 }
 
@@ -62,19 +66,27 @@ impl Settings {
         Self { values, ..Self::default() }
     }
 
-    /// Makes [`finish`](Self::finish) pass a warning about each unknown setting to `warn`, instead
-    /// of failing. `server_keys` are the keys of the stanza that the server reads itself.
+    /// Marks the settings as those of a stanza, in which an empty value counts as missing.
+    /// `server_keys` are the keys that the server reads itself, so the provider need not know them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_stanza(mut self, server_keys: &[&str]) -> Self {
+        self.server_keys.extend(server_keys.iter().map(|key| (*key).to_owned()));
+        self.skips_empty = true;
+        self
+    }
+
+    /// Makes [`finish`](Self::finish) pass a message about each unknown setting to `warn`, instead of
+    /// failing. Otherwise it works like the settings of a stanza with these `server_keys`.
     ///
-    /// The server calls this for its bundled providers, because Vault ignores unknown settings.
+    /// This is for settings that were written for another program, such as Vault.
     #[must_use]
     pub fn tolerating_unknown(
-        mut self,
+        self,
         server_keys: &[&str],
         warn: impl Fn(String) + Send + Sync + RefUnwindSafe + 'static,
     ) -> Self {
-        self.used.extend(server_keys.iter().map(|key| (*key).to_owned()));
-        self.warn = Some(Arc::new(warn));
-        self
+        Self { warn: Some(Arc::new(warn)), ..self.of_stanza(server_keys) }
     }
 
     /// Makes [`require`](Self::require) and its variants use the defaults and help texts of the
@@ -91,15 +103,6 @@ impl Settings {
     /// Removes a provider setting and returns its value.
     pub fn take(&mut self, name: &str) -> Option<String> {
         let value = self.values.remove(name);
-
-        // Warns now about a key that differs only in case. If the setting is required, the provider
-        // fails before `finish` could point out the spelling.
-        if let Some(warn) = &self.warn
-            && let Some(written) = self.values.keys().find(|key| key.eq_ignore_ascii_case(name))
-        {
-            warn(unknown(written, &suggestion(written, name)));
-        }
-
         let names = if value.is_some() { &mut self.used } else { &mut self.unset };
         names.insert(name.to_owned());
         value
@@ -175,15 +178,24 @@ impl Settings {
             // A help text such as "The API token." becomes "set it to the API token".
             let meaning = declared.and_then(|setting| setting.help.strip_prefix("The "));
             let hint = meaning.map(|it| format!(" to the {}", it.trim_end_matches('.')));
-            invalid_setting(name, &format!("is missing; set it{}", hint.unwrap_or_default()))
+            let hint = hint.unwrap_or_default();
+
+            // The provider fails before `finish` could name a misspelling of this setting.
+            let is_declared = |key: &str| self.declared.iter().any(|setting| setting.name == key);
+            let others = self.values.keys().map(String::as_str).filter(|key| !is_declared(key));
+            let similar = nearest(name, others).map(|key| format!(", or correct \"{key}\""));
+            invalid_setting(
+                name,
+                &format!("is missing; set it{hint}{}", similar.unwrap_or_default()),
+            )
         })
     }
 
     /// Removes a provider setting and parses its value. `expected` describes the valid values for
     /// the error, and completes "the setting must be …".
     ///
-    /// After [`tolerating_unknown`](Self::tolerating_unknown), an empty value that `parse` rejects
-    /// counts as missing, with a warning. Templates for Vault leave such values.
+    /// In the stanza of a bundled provider, an empty value that `parse` rejects counts as missing.
+    /// Templates for Vault leave such values.
     pub fn take_parsed<T>(
         &mut self,
         name: &str,
@@ -192,12 +204,9 @@ impl Settings {
     ) -> Result<Option<T>> {
         let Some(text) = self.take(name) else { return Ok(None) };
         let invalid = || invalid_setting(name, &format!("must be {expected}, not \"{text}\""));
-        match (parse(&text), &self.warn) {
-            (None, Some(warn)) if text.is_empty() => {
-                warn(message(name, "is empty, so its default applies"));
-                Ok(None)
-            }
-            (value, _) => value.map(Some).ok_or_else(invalid),
+        match parse(&text) {
+            None if text.is_empty() && self.skips_empty => Ok(None),
+            value => value.map(Some).ok_or_else(invalid),
         }
     }
 
@@ -239,9 +248,6 @@ impl Settings {
 
     /// Returns an error that names an unknown setting, if one is left.
     ///
-    /// After [`tolerating_unknown`](Self::tolerating_unknown), fails only for a misspelled TLS
-    /// setting. Without such a setting, a provider may send its password in plain text.
-    ///
     /// # Panics
     ///
     /// Panics in a debug build if the provider has not read a setting that it has declared.
@@ -251,28 +257,19 @@ impl Settings {
             debug_assert!(is_read, "the provider declares \"{name}\", but does not read it");
         }
 
-        for name in self.values.keys() {
-            // The settings of a block have names such as `block.0.key`.
-            let key = name.split('.').next().unwrap_or(name);
-            let meant = nearest(key, self.unset.iter().chain(&self.used).map(String::as_str));
-            let Some(warn) = &self.warn else {
-                let hint = meant.map(|meant| format!(", or write \"{meant}\"")).unwrap_or_default();
-                return invalid(name, &format!("is not known here; remove it{hint}"));
-            };
-            let hint = match meant {
-                Some(meant) if meant.starts_with("tls_") && !self.used.contains(meant) => {
-                    let problem = format!(
-                        "is not known here; write \"{meant}\", or remove it to connect without \
-                         this protection"
-                    );
-                    return invalid(name, &problem);
-                }
-                Some(meant) => suggestion(key, meant),
-                None => "remove it".to_owned(),
-            };
-            warn(unknown(name, &hint));
+        let mut unknown = self.values.keys().filter(|name| !self.server_keys.contains(*name));
+        if let Some(warn) = &self.warn {
+            unknown.for_each(|name| warn(message(name, "is unknown and has no effect")));
+            return Ok(());
         }
-        Ok(())
+        let Some(name) = unknown.next() else { return Ok(()) };
+
+        // The settings of a block have names such as `block.0.key`.
+        let key = name.split('.').next().unwrap_or(name);
+        let known = self.unset.iter().chain(&self.used).chain(&self.server_keys);
+        let meant = nearest(key, known.map(String::as_str));
+        let hint = meant.map(|meant| format!(", or write \"{meant}\"")).unwrap_or_default();
+        invalid(name, &format!("is not known here; remove it{hint}"))
     }
 }
 
@@ -288,10 +285,6 @@ pub fn with_default_host(address: &str) -> String {
 /// Fails because of a provider setting. `problem` completes "the setting NAME …".
 pub fn invalid<T>(name: &str, problem: &str) -> Result<T> {
     Err(invalid_setting(name, problem))
-}
-
-fn unknown(name: &str, remedy: &str) -> String {
-    message(name, &format!("is unknown and has no effect; {remedy}"))
 }
 
 fn invalid_setting(name: &str, problem: &str) -> Error {

@@ -1437,11 +1437,9 @@ async function raw(method, path, options = {}) {
   }
 }
 function warningsOf(body, headers) {
-  const ignored = headers?.get("X-Strongroom-Ignored-Parameters");
   return [
     ...isObject(body) && Array.isArray(body.warnings) ? body.warnings : [],
-    headers?.get("X-Strongroom-Warning"),
-    ignored && `The server ignored these unrecognized parameters: ${ignored}`
+    headers?.get("X-Strongroom-Warning")
   ].filter((it) => typeof it === "string");
 }
 async function call(method, path, options = {}) {
@@ -1828,6 +1826,7 @@ function LoginForm({ namespace: namespace2, mounts, children }) {
   const [isKept, setKept] = s2(session.value?.isKept ?? false);
   const type = choice === "other" ? other.type : mounts[choice]?.type ?? "token";
   const mount = trimSlashes(choice === "other" ? other.path.replace(/^\/?auth\//, "") : choice) || type;
+  d2(() => setValues({}), [choice, type]);
   const attempt = { type, mount, namespace: namespace2, values };
   const { action, cancel, secondStep } = useLogin(attempt, isKept);
   const fields = CREDENTIALS.get(type);
@@ -6513,15 +6512,6 @@ function nameParameters(commonName, sans, hasCsr) {
   for (const [field2, entries] of Map.groupBy(names2, fieldOf)) parameters[field2] = entries.join();
   return parameters;
 }
-function canonical(name) {
-  const url = `http://[${name}]`;
-  return looksLikeIp(name) && URL.canParse(url) ? new URL(url).hostname : name;
-}
-function missingSans(requested, issued) {
-  const present = new Set(issued.map(canonical));
-  const checked = requested.map(bare2).filter((name) => ["ip_sans", "uri_sans"].includes(fieldOf(name)));
-  return checked.filter((name) => !present.has(canonical(name)));
-}
 
 // web/forms/inputs.tsx
 var POLICIES = /^(token_|(dis)?allowed_)?policies$/;
@@ -8167,7 +8157,7 @@ function IssuePage({ place }) {
   const body = { ...nameParameters(values.name.trim(), values.others, hasCsr), ...Object.fromEntries(options) };
   const issue = useAction(async () => setIssued(await api.write(path, body)), [path]);
   const domains = rules2 && allowedNames(rules2);
-  return /* @__PURE__ */ a3(Page, { title: "Issue a certificate", trail: place.trail, command: requestCommand("write", path, body), children: issued ? /* @__PURE__ */ a3(Files, { answer: issued, sans: values.others, place, onNext: () => setIssued(void 0) }) : !role.isOffered ? /* @__PURE__ */ a3(NoChoice, { choice: role, what: "roles", actions: /* @__PURE__ */ a3(SetupButton, { place }), children: 'A role defines which names a certificate can contain. Create a CA with its first role, or add one under "Roles".' }) : /* @__PURE__ */ a3("div", { class: "generated", children: /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(
+  return /* @__PURE__ */ a3(Page, { title: "Issue a certificate", trail: place.trail, command: requestCommand("write", path, body), children: issued ? /* @__PURE__ */ a3(Files, { answer: issued, place, onNext: () => setIssued(void 0) }) : !role.isOffered ? /* @__PURE__ */ a3(NoChoice, { choice: role, what: "roles", actions: /* @__PURE__ */ a3(SetupButton, { place }), children: 'A role defines which names a certificate can contain. Create a CA with its first role, or add one under "Roles".' }) : /* @__PURE__ */ a3("div", { class: "generated", children: /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(
     Form,
     {
       action: issue,
@@ -8226,10 +8216,8 @@ function Files(props) {
   const name = facts.commonName || facts.serial;
   const file = name.replace("*", "wildcard");
   const chain = ca_chain.map((it) => it.trim()).join("\n");
-  const missing = private_key ? [] : missingSans(props.sans, facts.sans);
   return /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3(Warnings, { warnings: props.answer.warnings }),
-    missing.length > 0 && /* @__PURE__ */ a3(Notice, { tone: "warning", title: `The certificate does not contain ${missing.join(", ")}`, children: "This role takes the SANs from the CSR. Add the names to the CSR, and issue again." }),
     private_key && /* @__PURE__ */ a3(Notice, { title: "Save the private key now", children: "The server does not store it." }),
     /* @__PURE__ */ a3(Card, { title: /* @__PURE__ */ a3(Name, { children: name }), children: [
       /* @__PURE__ */ a3("div", { class: "row", children: [
@@ -10777,9 +10765,13 @@ function protection({ mount }, { base, isPatch }) {
 }
 function ReviewDialog({ secret, write: write3, onConflict, onClose }) {
   const [expected, setExpected] = s2("");
+  const [isAgreed, setAgreed] = s2(false);
+  const replacesUnseen = write3.base.state === "unreadable" && !write3.isPatch;
   const changes2 = changesOf(write3.base.data ?? {}, write3.data);
   const asksVersion = secret.mount.version === 2 && write3.base.version === void 0;
+  const isReady = changes2.length > 0 && (isAgreed || !replacesUnseen);
   const action = useAction(async () => {
+    if (!isReady) return;
     const base = expected === "" ? write3.base : { ...write3.base, version: Number(expected) };
     const page = route.value;
     const outcome = await save2(secret, { ...write3, base });
@@ -10789,9 +10781,10 @@ function ReviewDialog({ secret, write: write3, onConflict, onClose }) {
   });
   const close2 = () => action.isBusy ? void 0 : onClose();
   const back = /* @__PURE__ */ a3(Button, { onClick: close2, children: "Back to editing" });
-  return /* @__PURE__ */ a3(Dialog, { title: "Review changes", wide: true, onClose: close2, children: /* @__PURE__ */ a3(Form, { action, submit: "Save", disabled: changes2.length === 0, actions: back, children: [
+  return /* @__PURE__ */ a3(Dialog, { title: "Review changes", wide: true, onClose: close2, children: /* @__PURE__ */ a3(Form, { action, submit: "Save", disabled: !isReady, actions: back, children: [
     /* @__PURE__ */ a3(Changes2, { label: "Your changes", changes: changes2 }),
     /* @__PURE__ */ a3("p", { class: "muted", children: protection(secret, write3) }),
+    replacesUnseen && /* @__PURE__ */ a3(CheckField, { label: "Remove the keys that I cannot see", value: isAgreed, onChange: setAgreed }),
     asksVersion && /* @__PURE__ */ a3(
       TextField,
       {

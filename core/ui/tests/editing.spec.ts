@@ -153,3 +153,24 @@ test("text that is typed during a save stays, and the next save stores it", asyn
     expect(JSON.stringify(stored), target).toContain(late.slice(-4));
   }
 });
+
+test("the editor keeps the keys that its user cannot read", async ({ page, servers }) => {
+  const server = await servers.dev();
+  const button = (name) => page.getByRole("button", { name, exact: true });
+  const field = (name) => page.getByLabel(name, { exact: true });
+  await server.write("secret/data/app", { data: { a: "1" } });
+  const token = await server.tokenWith('path "secret/data/app" { capabilities = ["update", "patch"] }');
+  await open(page, server, "secrets/secret/app?edit=1", token);
+  await field("Key 1").fill("b");
+
+  await field("Keep the other keys").uncheck();
+  await button("Review changes").click();
+  await expect(button("Save")).toBeDisabled();
+  await button("Back to editing").click();
+
+  await field("Keep the other keys").check();
+  await button("Review changes").click();
+  await button("Save").click();
+  await expect(page.getByRole("link", { name: "Write values", exact: true })).toBeVisible();
+  expect((await server.read("secret/data/app")).data).toEqual({ a: "1", b: "" });
+});

@@ -266,3 +266,26 @@ test("a DR secondary explains why it has no login @slow", async ({ page, servers
   await expect(page.getByRole("heading", { name: "This cluster is a DR secondary" })).toBeVisible();
   await inspect(page, "start-secondary");
 });
+
+test("no method gets what was typed for another one", async ({ page, servers }) => {
+  const server = await servers.dev();
+  await server.write("sys/namespaces/team");
+  await enable(server, "github", "github", "", "team/");
+  await page.goto(`${server.address}/ui/`);
+
+  // The first method of the new namespace replaces the token form.
+  await field(page, "Token").fill("s.typed");
+  await page.getByText("Namespace: root").press("Enter");
+  await field(page, "Namespace path").fill("team");
+  await expect(field(page, "GitHub token")).toHaveValue("");
+
+  await button(page, "Token").click();
+  await field(page, "Token").fill("s.typed");
+  await button(page, "github").click();
+  await expect(field(page, "GitHub token")).toHaveValue("");
+
+  await button(page, "Other method").click();
+  await field(page, "Password").fill("tulip");
+  await field(page, "Type").selectOption("ldap");
+  await expect(field(page, "Password")).toHaveValue("");
+});

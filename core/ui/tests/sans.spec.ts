@@ -6,7 +6,7 @@ import { controls } from "./support/tasks";
 
 test("IP addresses, email addresses and URIs get their own type of SAN", async ({ page, servers }) => {
   const server = await servers.dev();
-  const { main, press, field, visit, download, fact } = controls(page);
+  const { main, press, field, visit, download } = controls(page);
   await server.write("sys/mounts/pki", { type: "pki" });
   await server.write("pki/root/generate/internal", { common_name: "Root", key_type: "ec", ttl: "100h" });
   await server.write("pki/roles/hosts", { allow_any_name: true, allowed_uri_sans: "*", key_type: "ec", ttl: "1h" });
@@ -31,14 +31,13 @@ test("IP addresses, email addresses and URIs get their own type of SAN", async (
   ]);
   await expect(main.locator(".notice.warning")).toHaveCount(0);
 
-  // The role takes the names from the CSR, whose common name the server copies into a DNS name.
+  // The role takes the names from the CSR, so the server rejects the other names of the form.
   const request = await server.write("pki/intermediate/generate/internal", { common_name: "10.0.0.7", key_type: "ec" });
   await press("Issue another");
   await main.getByText("Use my own key").click();
   await field("Signing request").fill(request.data.csr);
   await press("Issue");
-  await expect(main).toContainText("The certificate does not contain 10.0.0.5, fd00::5");
-  await expect(fact("SANs")).toContainText("has 10.0.0.7 as a DNS name");
+  await expect(main).toContainText("the CSR lacks this name");
 
   await visit("engines/pki/?action=root/generate/{exported}");
   await field("DNS and email SANs").fill("10.0.0.5");

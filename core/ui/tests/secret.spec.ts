@@ -264,7 +264,12 @@ test("a token gets only the actions that it may take", async ({ page, servers })
   await link(page, "Write values").click();
   await expect(page.getByText("Saving replaces all its keys")).toBeVisible();
   await field(page, "Key 1").fill("c");
-  await reviewAndSave(page);
+  await button(page, "Review changes").click();
+  await expect(button(page, "Save")).toBeDisabled();
+  await field(page, "Current version").press("Enter");
+  expect(await get(server, "write")).toEqual({ a: "1", b: "2" });
+  await field(page, "Remove the keys that I cannot see").check();
+  await button(page, "Save").click();
   await expect(link(page, "Write values")).toBeVisible();
   expect(await get(server, "write")).toEqual({ c: "" });
 

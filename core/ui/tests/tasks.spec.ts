@@ -56,6 +56,7 @@ test("PKI: create a CA, issue, read the chain, revoke, and delete all issuers", 
   await main.getByText("Use my own key").click();
   const request = await server.write("pki-root/intermediate/generate/internal", {
     common_name: "own.example.com",
+    alt_names: "a.example.com,b.example.com",
     key_type: "ec",
   });
   await field("Signing request").fill(request.data.csr);

@@ -113,6 +113,14 @@ impl Config {
         let credentials = credentials(&mut settings, environment)?;
         let Identity { credentials, role } = with_role(credentials, &mut settings, &variable)?;
 
+        // With other credentials, the CA may serve the login.
+        if ca_file.is_some() && role.is_none() && matches!(credentials, Credentials::Key { .. }) {
+            let url = endpoint.clone().or_else(|| variable("AWS_ENDPOINT_URL_KMS"));
+            let url = url.or_else(|| variable("AWS_ENDPOINT_URL")).unwrap_or_default();
+            plugin_api::plaintext::check("the endpoint", &url, Some("tls_ca_file"))
+                .map_err(plugin_api::Error::config)?;
+        }
+
         settings.finish()?;
         Ok(Self { key_id, region, endpoint, ca_file, credentials, role })
     }

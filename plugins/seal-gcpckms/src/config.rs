@@ -83,6 +83,12 @@ impl Config {
         let endpoint = settings.take_filled("endpoint").unwrap_or(format!("cloudkms.{universe}"));
         let endpoint = url(endpoint.trim())?;
         let ca_file = settings.take_filled("tls_ca_file").map(PathBuf::from);
+        plugin_api::plaintext::check(
+            "endpoint",
+            &endpoint,
+            ca_file.as_ref().map(|_| "tls_ca_file"),
+        )
+        .map_err(plugin_api::Error::config)?;
         let headers = take_headers(&mut settings, environment)?;
 
         settings.finish()?;

@@ -19,7 +19,7 @@ mod tests;
 
 const NO_HMAC: &str = "AES-GCM and RSA-OAEP need no HMAC";
 /// Settings of Vault that are accepted without effect, with the reason.
-const WITHOUT_EFFECT: [(&str, &str); 7] = [
+const WITHOUT_EFFECT: [(&str, &str); 8] = [
     ("hmac_key_label", NO_HMAC),
     ("hmac_key_id", NO_HMAC),
     ("hmac_mechanism", NO_HMAC),
@@ -27,6 +27,7 @@ const WITHOUT_EFFECT: [(&str, &str); 7] = [
     ("force_rw_session", "the seal always opens read-write sessions"),
     ("max_parallel", "the seal sends one request at a time"),
     ("rsa_encrypt_local", "\"disable_software_encryption\" decides where RSA keys encrypt"),
+    ("default_key_label", "only data of Vault before 0.10.1 needs it"),
 ];
 
 /// Settings with the other name that OpenBao accepts for them.

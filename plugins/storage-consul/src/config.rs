@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use outbound::Proxies;
 use plugin_api::{
-    Declaration, Placement, Properties, Result, Secret, Setting, Settings, key,
+    Declaration, Error, Placement, Properties, Result, Secret, Setting, Settings, key, plaintext,
     settings::{asked, invalid, optional, with_default_host},
     units,
 };
@@ -42,7 +42,11 @@ const SETTINGS: &[Setting] = &[
     asked("tls_ca_file", "A CA file to use instead of the system trust store."),
     asked("tls_cert_file", "A client certificate file, if Consul requires one."),
     asked("tls_key_file", "The client certificate's key file."),
-    optional("scheme", "The protocol: `http` or `https`.").or("http"),
+    optional(
+        "scheme",
+        "The protocol: `http` or `https`. The default is `https` with a CA or a client \
+         certificate, and otherwise `http`.",
+    ),
     optional("tls_min_version", "The minimum TLS version: `tls12` or `tls13`.").or("tls12"),
     optional(
         "tls_skip_verify",
@@ -113,6 +117,8 @@ pub(crate) struct Tls {
     pub(crate) ca_path: Option<PathBuf>,
     /// Files of the client certificate and of its private key.
     pub(crate) identity: Option<(PathBuf, PathBuf)>,
+    /// The name of a setting that gives a certificate. `None` if at most variables give one.
+    written_certificate: Option<&'static str>,
     pub(crate) skips_verification: bool,
     pub(crate) needs_version_1_3: bool,
 }
@@ -133,13 +139,14 @@ impl Config {
         settings.declare(SETTINGS);
         let variable = |name: &str| lookup(name).filter(|it| !it.is_empty());
 
+        let tls = Tls::from_settings(&mut settings, &variable)?;
         let mut config = Self {
-            address: Address::from_settings(&mut settings, &variable)?,
+            address: Address::from_settings(&mut settings, &variable, &tls)?,
             path: take_path(&mut settings)?,
             token: Token::from_settings(&mut settings, &variable)?,
             basic_auth: variable("CONSUL_HTTP_AUTH").map(Secret::new),
             scope: Scope::from_variables(&variable)?,
-            tls: Tls::from_settings(&mut settings, &variable)?,
+            tls,
             proxies: Proxies::from_environment(lookup)?,
             ha_enabled: settings.require_bool("ha_enabled")?,
             max_parallel: settings
@@ -192,12 +199,23 @@ impl Scope {
 
 impl Address {
     /// Takes `address` and `scheme`. The variables of Consul's clients supply missing values.
-    fn from_settings(settings: &mut Settings, variable: Environment<'_>) -> Result<Self> {
+    fn from_settings(
+        settings: &mut Settings,
+        variable: Environment<'_>,
+        tls: &Tls,
+    ) -> Result<Self> {
         let text = settings.take_filled("address").or_else(|| variable("CONSUL_HTTP_ADDR"));
         let text = text.map_or_else(|| settings.require("address"), Ok)?;
         let text = text.trim();
         let scheme = settings.take_parsed("scheme", "\"http\" or \"https\"", known_scheme)?;
-        let has_ssl = variable("CONSUL_HTTP_SSL").and_then(|it| units::boolean(&it)) == Some(true);
+        if scheme.is_none() {
+            plaintext::check("address", text, tls.written_certificate).map_err(Error::config)?;
+        }
+
+        // A variable cannot turn off the TLS that a setting asks for.
+        let ssl_variable = variable("CONSUL_HTTP_SSL").and_then(|it| units::boolean(&it));
+        let has_ssl =
+            tls.written_certificate.is_some() || ssl_variable.unwrap_or(tls.has_certificate());
 
         let (scheme, rest, socket) = match text.split_once("://") {
             Some(("unix", path)) if !path.is_empty() => ("http", "localhost", Some(path.into())),
@@ -245,8 +263,12 @@ impl Token {
 
 impl Tls {
     fn from_settings(settings: &mut Settings, variable: Environment<'_>) -> Result<Self> {
-        let mut file =
-            |key, name| settings.take_filled(key).or_else(|| variable(name)).map(PathBuf::from);
+        let mut written_certificate = None;
+        let mut file = |key: &'static str, name: &str| {
+            let written = settings.take_filled(key);
+            written_certificate = written_certificate.or(written.as_ref().map(|_| key));
+            written.or_else(|| variable(name)).map(PathBuf::from)
+        };
         let ca_file = file("tls_ca_file", "CONSUL_CACERT");
         let certificate = file("tls_cert_file", "CONSUL_CLIENT_CERT");
         let identity = match (certificate, file("tls_key_file", "CONSUL_CLIENT_KEY")) {
@@ -262,9 +284,14 @@ impl Tls {
             ca_file,
             ca_path: variable("CONSUL_CAPATH").map(PathBuf::from),
             identity,
+            written_certificate,
             skips_verification: settings.require_bool("tls_skip_verify")?,
             needs_version_1_3,
         })
+    }
+
+    fn has_certificate(&self) -> bool {
+        self.ca_file.is_some() || self.ca_path.is_some() || self.identity.is_some()
     }
 }
 

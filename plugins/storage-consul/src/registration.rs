@@ -77,21 +77,21 @@ impl Registration {
         duration: fn(&str) -> Option<Duration>,
     ) -> Result<Option<Self>> {
         let meta = take_meta(&mut values)?;
-        let mut settings = Settings::new(values);
-        if settings.take_bool("disable_registration")? == Some(true) {
-            return Ok(None);
-        }
-        let service = Service::from_settings(&mut settings, api_addr, meta, duration)?;
+        let mut settings = Settings::new(values).of_stanza(&[]);
+        let service = match settings.take_bool("disable_registration")? {
+            Some(true) => None,
+            _ => Some(Service::from_settings(&mut settings, api_addr, meta, duration)?),
+        };
 
         // The other settings are those of the storage, which must not warn about the registration.
-        let mut values = settings.into_values();
-        values.insert("disable_registration".to_owned(), true.to_string());
-        let config = Arc::new(Config::from_settings(Settings::new(values), variable)?);
+        settings.set("disable_registration", "true");
+        let config = Arc::new(Config::from_settings(settings, variable)?);
+        Ok(service.map(|service| Self { config, agent: None, service, registered: None }))
+    }
 
-        for warning in &config.warnings {
-            tracing::warn!("service_registration \"consul\": {warning}");
-        }
-        Ok(Some(Self { config, agent: None, service, registered: None }))
+    /// Returns the warnings about the settings.
+    pub fn warnings(&self) -> &[String] {
+        &self.config.warnings
     }
 
     /// Returns the time after which [`update`](Self::update) must run again to keep the check alive.

@@ -84,11 +84,17 @@ impl Config {
         let region = region(&mut settings, &variable)?;
         let url = url(&mut settings, &variable, &region)?;
 
-        let (ca_file, source) = match settings.take_filled("tls_ca_file") {
+        let written = settings.take_filled("tls_ca_file");
+        // Without an access key, the CA may serve the login.
+        let is_for_service = written.is_some() && aws::has_storage_key(&settings, environment);
+        let (ca_file, source) = match written {
             Some(file) => (Some(file), "the setting \"tls_ca_file\""),
             None => (variable("AWS_CA_BUNDLE"), "the variable AWS_CA_BUNDLE"),
         };
         let trust = outbound::trust(ca_file.as_deref().map(Path::new), source)?;
+        plugin_api::plaintext::check("the endpoint", &url, is_for_service.then_some("tls_ca_file"))
+            .map_err(plugin_api::Error::config)?;
+
         let proxies = Proxies::from_environment(&**environment)?;
         // A client remembers its last refusal, so the requests for credentials have their own.
         let login = Http::with_trust(trust.clone(), proxies.clone())?;

@@ -101,10 +101,15 @@ impl Config {
 
         let tls = Tls::from_settings(&mut settings)?;
         let scheme = if tls == Tls::default() { "http" } else { "https" };
-        let address = address.unwrap_or(settings.require("address")?);
+        let default = settings.require("address")?.replacen("http", scheme, 1);
+        let endpoints = endpoints(&address.unwrap_or(default), scheme)?;
+        for url in &endpoints {
+            plugin_api::plaintext::check("address", url, tls.setting_name())
+                .map_err(plugin_api::Error::config)?;
+        }
 
         let config = Self {
-            endpoints: endpoints(&address, scheme)?,
+            endpoints,
             path: settings.require("path")?,
             ha_enabled: settings.require_bool("ha_enabled")?,
             sync: settings.require_bool("sync")?,
@@ -116,13 +121,6 @@ impl Config {
         };
         settings.finish()?;
 
-        if let Some(url) = config.unprotected_endpoint() {
-            tracing::warn!(
-                "storage \"etcd\": the tls_ settings have no effect on {url}, so this connection \
-                 is not encrypted; write https:// in \"address\""
-            );
-        }
-
         if config.max_txn_ops == 0 {
             return invalid("max_txn_ops", "must be greater than 0");
         }
@@ -130,12 +128,6 @@ impl Config {
             return invalid("max_request_bytes", "must be between 262144 and 33554432");
         }
         Ok(config)
-    }
-
-    /// Returns an address that is used without TLS although TLS files are set.
-    fn unprotected_endpoint(&self) -> Option<&String> {
-        let plain = self.endpoints.iter().find(|url| url.starts_with("http://"));
-        plain.filter(|_| self.tls != Tls::default())
     }
 }
 
@@ -151,6 +143,12 @@ impl Tls {
             (None, Some(_)) => return invalid("tls_cert_file", "is missing; set it, too"),
         };
         Ok(Self { ca_file, identity })
+    }
+
+    /// Returns the name of a setting that gives a certificate, if there is one.
+    fn setting_name(&self) -> Option<&'static str> {
+        let authority = self.ca_file.as_ref().map(|_| "tls_ca_file");
+        authority.or(self.identity.as_ref().map(|_| "tls_cert_file"))
     }
 }
 

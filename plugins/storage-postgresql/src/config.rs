@@ -11,9 +11,11 @@ use crate::query::Tables;
 /// names after 63 bytes.
 const TABLE_NAME_BYTES_MAX: usize = 55;
 /// Settings of OpenBao that are accepted without effect, with the reason.
-const WITHOUT_EFFECT: [(&str, &str); 2] = [
+const WITHOUT_EFFECT: [(&str, &str); 4] = [
     ("max_connect_retries", "the server waits until the database answers"),
     ("transaction_max_parallel", "max_parallel limits all connections"),
+    ("aws_db_region", "the identities of cloud providers are not supported"),
+    ("azure_client_id", "the identities of cloud providers are not supported"),
 ];
 /// Settings that protect the connection only as parameters of `connection_url`, with the names of
 /// these parameters.

@@ -63,8 +63,9 @@ impl Encryption {
     ) -> Result<Self> {
         let authorities = parameters.take("sslrootcert");
         let mode = take_mode(parameters, authorities.as_deref(), warnings)?;
-        let mode = if uses_tcp { mode } else { Mode::Disable };
-        let check = server_check(mode, authorities, environment, warnings)?;
+        let mode = if uses_tcp { mode } else { Some(Mode::Disable) };
+        let has_certificate = authorities.is_some() || parameters.has("sslcert");
+        let check = server_check(mode, authorities, has_certificate, environment, warnings)?;
         let guarantees = check.guarantees();
         refuse_revocation_lists(parameters, environment, guarantees, warnings)?;
 
@@ -128,7 +129,7 @@ fn take_mode(
     parameters: &mut Parameters,
     authorities: Option<&str>,
     warnings: &mut Vec<String>,
-) -> Result<Mode> {
+) -> Result<Option<Mode>> {
     // `requiressl=1` is libpq's older form of `sslmode=require`.
     let is_required = parameters.take("requiressl").is_some_and(|value| value.starts_with('1'));
     let mut name = parameters.take_choice("sslmode", &Mode::NAMES)?;
@@ -142,20 +143,22 @@ fn take_mode(
             "sslrootcert=system needs a check of the host name, so verify-full replaces \
              sslmode={weak}; set sslmode=verify-full"
         )),
-        (None | Some("disable" | "allow" | "prefer"), Some(_)) => warnings.push(format!(
-            "sslrootcert has no effect with sslmode={}, and the database server is not verified; \
-             set sslmode=verify-full",
-            name.unwrap_or("prefer")
+        (Some(weak @ ("disable" | "allow" | "prefer")), Some(_)) => warnings.push(format!(
+            "sslrootcert has no effect with sslmode={weak}, and the database server is not \
+             verified; set sslmode=verify-full"
         )),
         _ => (),
     }
-    Ok(name.and_then(Mode::from_name).unwrap_or(Mode::Prefer))
+    Ok(name.and_then(Mode::from_name))
 }
 
 /// Decides how the server's certificate is checked, and reads the authorities if they are needed.
+/// `has_certificate` says that a parameter names a CA or a client certificate. The files in the home
+/// folder do not count, because they may be meant for another program.
 fn server_check(
-    mode: Mode,
+    mode: Option<Mode>,
     authorities: Option<String>,
+    has_certificate: bool,
     environment: &Environment,
     warnings: &mut Vec<String>,
 ) -> Result<ServerCheck> {
@@ -165,6 +168,7 @@ fn server_check(
         Some(file) => (Authorities::Own, Some(file)),
         None => (Authorities::Unnamed, None),
     };
+    let mode = mode.unwrap_or(Mode::implied(named, has_certificate));
     if mode == Mode::VerifyCa && named == Authorities::Unnamed {
         let warning = "sslmode=verify-ca without sslrootcert accepts every certificate of a public \
                        authority; set sslmode=verify-full";

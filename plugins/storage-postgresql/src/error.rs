@@ -55,6 +55,10 @@ pub(crate) fn convert(error: &tokio_postgres::Error) -> Error {
         if let Some(cause) = tls::explain(error) {
             return tls_failure(&cause);
         }
+        if let Some(text) = sql::postgresql::explain_missing_tls(error) {
+            return Error::new(ErrorKind::Unavailable, format!("the database failed: {text}"));
+        }
+
         let cause = error.source().map(|cause| format!(": {cause}")).unwrap_or_default();
         return Error::new(ErrorKind::Unavailable, format!("the database failed: {error}{cause}"));
     };

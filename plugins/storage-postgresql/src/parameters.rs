@@ -76,6 +76,11 @@ impl Parameters {
         self.values.entry(name.to_owned()).or_insert_with(|| value.into());
     }
 
+    /// Reports whether a parameter is set and not empty.
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.values.get(name).is_some_and(|value| !value.is_empty())
+    }
+
     /// Removes a parameter and returns its value, unless the value is empty.
     pub(crate) fn take(&mut self, name: &str) -> Option<String> {
         self.take_bytes(name).map(|value| String::from_utf8_lossy(&value).into_owned())

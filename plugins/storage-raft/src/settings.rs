@@ -10,7 +10,7 @@ use plugin_api::{
 };
 
 /// Settings of Vault and OpenBao that this provider accepts, although it does not need them.
-const WITHOUT_EFFECT: [(&str, &str); 9] = [
+const WITHOUT_EFFECT: [(&str, &str); 12] = [
     ("snapshot_threshold", "the size of the log triggers checkpoints"),
     ("snapshot_interval", "the size of the log triggers checkpoints"),
     ("autopilot_reconcile_interval", "autopilot has a fixed interval"),
@@ -20,6 +20,9 @@ const WITHOUT_EFFECT: [(&str, &str); 9] = [
     ("raft_wal", "the storage always uses its own write-ahead log"),
     ("raft_log_verifier_enabled", "each record of the log has a checksum"),
     ("max_mount_and_namespace_table_entry_size", "each mount is an entry of its own"),
+    ("raft_log_verification_interval", "each record of the log has a checksum"),
+    ("max_append_entries", "the storage chooses the size of its messages"),
+    ("max_rpcs_in_flight", "the storage chooses the number of open messages"),
 ];
 
 /// Maximum size of a command for the Raft state machine. The leader must be able to send it in a

@@ -1,4 +1,4 @@
-//! Tests with the unmodified client library `vaultrs`.
+//! Tests with the unmodified client libraries `vaultrs` and node-vault.
 
 use std::collections::HashMap;
 
@@ -158,4 +158,15 @@ async fn vaultrs_wrapping() {
     assert_eq!(wrapped.lookup(&root).await.unwrap().creation_path, "kv/data/a");
     assert_eq!(wrapped.unwrap(&root).await.unwrap().data, json!({"n": 1}));
     assert!(matches!(wrapped.lookup(&root).await, Err(ClientError::WrapInvalidError)));
+}
+
+#[tokio::test]
+async fn node_vault_mounts_writes_and_revokes() {
+    let (server, _) = TestServer::dev().await;
+    let mut node = crate::support::isolated("node");
+    node.arg(testkit::repository().join("tests/it/node-vault/client.mjs"));
+    let output = node.arg(testkit::target().join("tools/node-vault")).arg(server.url()).output();
+
+    let output = output.unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }

@@ -55,7 +55,7 @@ async fn large_work_fits_with_the_stanza_of_the_helm_charts() {
     // The chart replaces HOST_IP in the address, and sets the addresses of the node.
     let stanzas = format!(
         "ui = true\nstorage \"consul\" {{\n path = \"vault\"\n address = {:?}\n}}\n\
-         service_registration \"kubernetes\" {{}}\n",
+         service_registration \"kubernetes\" {{ pod_name = \"a\" }}\n",
         consul.address()
     );
     let (server, root, keys) =

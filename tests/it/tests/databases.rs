@@ -30,9 +30,10 @@ async fn the_variables_of_vault_replace_the_login_to_mysql() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_etcd_stanza_with_an_unknown_key_starts() {
+async fn an_etcd_stanza_with_an_unknown_key_stops_the_start() {
     let store = Store::start(StoreKind::Etcd).await;
     let stanza = store.stanza("storage").replace("ha_enabled", "api = \"v3\"\n ha_enabled");
-    let (server, _root, _keys) = TestServer::unsealed(&stanza).await;
-    server.logged("is unknown and has no effect").await;
+    let mut server = TestServer::launch_at(free_address(), &stanza, "", Vec::new());
+    assert!(!server.ended().success());
+    assert!(server.log().contains("or write \"etcd_api\""), "{}", server.log());
 }

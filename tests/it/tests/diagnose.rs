@@ -127,13 +127,26 @@ fn a_good_configuration_passes_and_nothing_is_created() {
 }
 
 #[test]
+fn unknown_keys_are_failures() {
+    let folder = TempDir::new().unwrap();
+    let storage = "storage \"raft\" { path = \"{folder}/data\"\n";
+    for (rest, code, check, text) in [
+        ("} log_levle = 1", 4, "Parse Configuration", "diagnosed.hcl:2: log_levle: is not a known"),
+        ("nod_id = 1 }", 1, "Check Storage", "diagnosed.hcl:2: "),
+    ] {
+        let config = write(folder.path(), &format!("{storage}{rest}"));
+        diagnose(&config, &[], &[]).exits_with(code).expect(check, "fail", text);
+    }
+}
+
+#[test]
 fn one_run_names_all_problems() {
     let (folder, other) = (TempDir::new().unwrap(), TempDir::new().unwrap());
     issue(folder.path(), 1);
     issue(other.path(), 2);
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let text = format!(
-        "storage \"raft\" {{ path = \"{{folder}}/cert.pem/data\" }}\nlog_levle = \"info\"\n\
+        "storage \"raft\" {{ path = \"{{folder}}/cert.pem/data\" }}\nlog_requests_level = \"info\"\n\
          seal \"static\" {{ current_key_id = \"a\" current_key = \"canary\" }}\n\
          pid_file = \"{{folder}}/run/pid\"\napi_addr = \"https://other.example:1\"\n{}",
         listener(&taken.local_addr().unwrap().to_string())
@@ -143,7 +156,7 @@ fn one_run_names_all_problems() {
     let report = diagnose(&config, &[], &[]);
     report
         .exits_with(1)
-        .expect("Parse Configuration", "warn", "did you mean \"log_level\"")
+        .expect("Parse Configuration", "warn", "log_requests_level has no effect")
         .expect("Check Operating System", "warn", "pid_file")
         .expect("Check Storage", "fail", "is not a folder")
         .expect("Check Autounseal Encryption", "fail", "current_key")

@@ -19,6 +19,8 @@ use crate::{
 };
 
 const BEHIND_PROXY: &str = "x_forwarded_for_authorized_addrs = \"127.0.0.2\"\n\
+                            x_forwarded_for_reject_not_present = false\n\
+                            x_forwarded_for_reject_not_authorized = false\n\
                             x_forwarded_for_client_cert_header = \"Cert\"\n\
                             x_forwarded_for_client_cert_header_decoders = \"URL,DER\"\n";
 

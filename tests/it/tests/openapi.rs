@@ -2,6 +2,7 @@
 
 mod availability;
 mod reference;
+mod unknown;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -80,7 +80,7 @@ async fn check_in(projects: Projects, kind: &str, lang: Lang) {
 /// Starts a server with the stanzas of an HA lock from `plugin build`.
 async fn check_lock_in_server(built: &BuiltPlugin) {
     assert!(built.stanza.contains("ha_enabled = true"), "{}", built.stanza);
-    let rest = "storage \"inmem\" {}\napi_addr = \"http://127.0.0.1:1\"\ndisable_clustering = true";
+    let rest = "storage \"inmem\" {}\ndisable_clustering = true";
     let (_server, root, _) = TestServer::unsealed(&format!("{}\n{rest}\n", built.stanza)).await;
     let leader = root.read("sys/leader").await.unwrap().unwrap();
     assert_eq!(leader.member("ha_enabled"), Some(&json!(true)));
@@ -478,10 +478,7 @@ async fn three_nodes_use_a_provider_and_leave_no_data() {
     tested.exits(0).prints(&["N01 pass", "N01 all nodes are killed", "6 faults are linearizable"]);
 
     // A server can be initialized in the storage, and the command then refuses it.
-    let server = TestServer::with_config(&format!(
-        "{stanza}api_addr = \"http://127.0.0.1:1\"\ndisable_clustering = true\n"
-    ))
-    .await;
+    let server = TestServer::with_config(&format!("{stanza}disable_clustering = true\n")).await;
     server.client(None).init(&InitRequest::shamir(1, 1)).await.unwrap();
     projects.plugin("test -config=c.hcl -cluster etcd").exits(1).prints(&["already contains"]);
 }

@@ -344,7 +344,8 @@ async fn null_resets_a_setting() {
         ("auth/userpass/users/a", "token_policies", json!("admin"), json!([])),
         ("secret/metadata/a", "custom_metadata", json!({"a": "b"}), json!(null)),
     ] {
-        world.put(path, json!({"password": "p", name: before})).await;
+        let password = path.starts_with("auth/").then_some("p");
+        world.put(path, json!({"password": password, name: before})).await;
         world.put(path, json!({ name: null })).await;
         let shown = world.json("root", &format!("GET {path}"), json!({})).await;
         assert_eq!(shown["data"][name], after, "{name}");
@@ -451,11 +452,13 @@ async fn a_built_in_mount_takes_the_tune_request_of_vaults_command_line() {
 #[tokio::test]
 async fn the_command_line_revokes_a_lease_with_either_rule() {
     let world = World::with(&[]).await;
-    for (end, succeeds) in [("", true), ("/own/*", true), ("/other/*", false)] {
+    let unmatched = "no lease matched";
+    for (end, cause) in [("", unmatched), ("/own/*", unmatched), ("/other/*", "Code: 403")] {
         let token = world.token(&[&format!("sys/leases/revoke{end} update")]).await;
         let mut command = std::process::Command::new(binary());
         command.args(["lease", "revoke", "own/1"]).env_clear().env("HOME", world.server.folder());
         command.env("VAULT_ADDR", world.server.url()).env("VAULT_TOKEN", token);
-        assert_eq!(command.output().unwrap().status.success(), succeeds, "{end}");
+        let error = String::from_utf8(command.output().unwrap().stderr).unwrap();
+        assert!(error.contains(cause), "{end}: {error}");
     }
 }

@@ -72,8 +72,7 @@ async fn travel(stanzas: &[&str]) {
     run(&first, token, &["save"], &file);
     for (number, stanza) in (1..).zip(stanzas) {
         let listener = if *stanza == RAFT { cluster_listener() } else { String::new() };
-        let stanza = format!("api_addr = \"http://127.0.0.1:1\"\n{stanza}");
-        let (server, own, own_keys) = TestServer::unsealed_with_listener(&stanza, &listener).await;
+        let (server, own, own_keys) = TestServer::unsealed_with_listener(stanza, &listener).await;
         own.write("sys/policies/acl/replaced", &json!({"policy": "path \"a\" {}"})).await.unwrap();
         run(&server, &own_keys.root_token, &["restore", "-force"], &file);
         server.unseal(&keys).await;
@@ -103,8 +102,7 @@ async fn a_test_copy_saves_no_automatic_snapshots_until_its_release() {
     drop(first);
     std::fs::create_dir(&backups).unwrap();
 
-    let stanza = format!("api_addr = \"http://127.0.0.1:1\"\n{RAFT}");
-    let (lab, _, own) = TestServer::unsealed_with_listener(&stanza, &cluster_listener()).await;
+    let (lab, _, own) = TestServer::unsealed_with_listener(RAFT, &cluster_listener()).await;
     let refused = command(&lab, &own.root_token, &["restore", "-test-copy"], &file).output();
     assert!(String::from_utf8(refused.unwrap().stderr).unwrap().contains("needs -force"));
     run(&lab, &own.root_token, &["restore", "-force", "-test-copy"], &file);

@@ -6,12 +6,13 @@ use serde_json::{Value, json};
 mod audit;
 mod cors;
 mod expansion;
-mod ignored;
 mod kv_authors;
 mod parallel;
+mod parameters;
 mod quotas;
 mod remount;
 mod ui_headers;
+mod unused;
 mod web_ui;
 mod zero_values;
 

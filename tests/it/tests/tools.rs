@@ -50,6 +50,7 @@ async fn password_policies_are_checked_stored_and_used() {
     for body in [
         json!({}),
         json!({"policy": "length = 8"}),
+        json!({"policy": "length = 8\nrule \"charset\" { charset = \"0\" min_chars = 1 }"}),
         json!({"policy": "length = 8\nrule \"charset\" { charset = \"0\" }", "entropy_source": "seal"}),
     ] {
         assert_eq!(post(&root, path, body).await.0, 400);
@@ -57,9 +58,8 @@ async fn password_policies_are_checked_stored_and_used() {
     assert!(root.list("sys/policies/password").await.unwrap().is_empty());
     for digit in ["0", "1"] {
         let text =
-            format!("length = 6\nrule \"charset\" {{ charset = \"{digit}\" min_chars = 1 }}");
-        let reply = root.write(path, &json!({ "policy": text })).await.unwrap();
-        assert!(reply.member("warnings").unwrap().to_string().contains("min_chars"));
+            format!("length = 6\nrule \"charset\" {{ charset = \"{digit}\" min-chars = 1 }}");
+        root.write(path, &json!({ "policy": text })).await.unwrap();
         assert_eq!(read(&root, &format!("{path}/generate")).await["password"], digit.repeat(6));
     }
     for (path, digits) in [("", 64), ("/3", 6), ("/platform", 64), ("/all/131072", 262_144)] {

@@ -54,7 +54,7 @@ pub fn repository() -> PathBuf {
 
 /// Returns cargo's target folder, in which the running test program is `<profile>/deps/<name>`.
 /// A benchmark is `<profile>/<name>`.
-fn target() -> PathBuf {
+pub fn target() -> PathBuf {
     let program = env::current_exe().unwrap();
     let depth = if program.with_file_name("deps").is_dir() { 2 } else { 3 };
     program.ancestors().nth(depth).unwrap().to_owned()

@@ -53,8 +53,4 @@ disable_server_identity_in_namespaces = true
 
 log_level  = {{ quote .Values.logLevel }}
 log_format = {{ quote .Values.logFormat }}
-{{- with .Values.extraConfig }}
-
-{{ . }}
-{{- end }}
 {{- end }}

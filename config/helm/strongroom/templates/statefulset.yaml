@@ -26,7 +26,7 @@ spec:
         {{- include "strongroom.selector" . | nindent 8 }}
         {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
       annotations:
-        checksum/config: {{ include "strongroom.config" . | sha256sum | quote }}
+        checksum/config: {{ print (include "strongroom.config" .) .Values.extraConfig | sha256sum | quote }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       serviceAccountName: {{ $name }}
@@ -61,7 +61,7 @@ spec:
         - name: strongroom
           image: {{ quote .Values.image }}
           imagePullPolicy: {{ .Values.imagePullPolicy }}
-          args: [server, -config=/etc/strongroom/config/server.hcl]
+          args: [server, -config=/etc/strongroom/config/server.hcl, -config=/etc/strongroom/config/user.hcl]
           env:
             - name: STRONGROOM_K8S_POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}

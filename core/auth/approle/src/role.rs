@@ -45,6 +45,8 @@ pub(crate) struct Settings {
     /// Whether login requires a secret ID; true by default.
     pub(crate) bind_secret_id: bool,
     /// Keeps secret IDs local to this cluster. Can only be set when the role is created.
+    // hvac sends the other name.
+    #[schemars(extend("x-aliases" = ["enable_local_secret_ids"]))]
     pub(crate) local_secret_ids: bool,
     /// CIDR blocks from which clients may log in; empty for all.
     #[schemars(extend("x-aliases" = ["bound_cidr_list"]))]

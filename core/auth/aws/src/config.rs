@@ -134,7 +134,6 @@ pub(crate) async fn read(
 }
 
 pub(crate) async fn write(_: &Aws, cx: Context<'_>, changes: Changes<Config>) -> Result<Reply> {
-    let reply = sdk::refuse_automation(&cx.request.data)?;
     let mut config = changes.apply(CONFIG.get(cx.view).await?.as_ref())?;
 
     // An empty `access_key` removes the whole key.
@@ -144,7 +143,7 @@ pub(crate) async fn write(_: &Aws, cx: Context<'_>, changes: Changes<Config>) ->
 
     config.validate()?;
     CONFIG.put(cx.view, &config)?;
-    Ok(reply)
+    Ok(Reply::none())
 }
 
 pub(crate) async fn delete(_: &Aws, cx: Context<'_>, _: Nothing) -> Result<Reply> {

@@ -47,6 +47,9 @@ impl Engine for Aws {
             .exists(config::exists)
             .read(config::read)
             .write(config::write)
+            .lacks_rotation()
+            .lacks_federation()
+            .lacks(&["role_arn"])
             .delete(config::delete);
         routes
             .at("config/identity", "Configures the alias name and metadata set at login.")

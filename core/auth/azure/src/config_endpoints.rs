@@ -23,14 +23,11 @@ pub(crate) async fn read(
 }
 
 pub(crate) async fn write(_: &Azure, cx: Context<'_>, changes: Changes<Config>) -> Result<Reply> {
-    let unsupported = ["identity_token_audience", "rotation_period", "rotation_schedule"];
-    sdk::refuse_parameters(&cx.request.data, &unsupported)?;
-    let mut reply = sdk::ignore_automation(&cx.request.data);
-
     let config = changes.apply(CONFIG.get(cx.view).await?.as_ref())?;
     config.check_delays()?;
     // `Tenant::new` validates the settings, and sends no request.
     let tenant = Tenant::new(config.clone())?;
+    let mut reply = Reply::none();
     if roles::any_binds_resource(cx.view).await? {
         reply = tenant.check_resource_bounds(cx.mount, reply)?;
     }

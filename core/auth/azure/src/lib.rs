@@ -56,6 +56,9 @@ impl Engine for Azure {
             .exists(config_endpoints::exists)
             .read(config_endpoints::read)
             .write(config_endpoints::write)
+            .lacks_rotation()
+            .lacks_federation()
+            .tolerates(&["root_password_ttl"])
             .delete(config_endpoints::delete);
         routes.at("rotate-root", "Not supported.").hidden().write(config_endpoints::rotate);
         routes.at("role", "Lists the roles.").list_records(roles::RESOURCE);

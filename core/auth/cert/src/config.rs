@@ -47,6 +47,5 @@ pub(crate) async fn write(
     }
 
     CONFIG.put(cx.view, &config)?;
-    let why = "the server has one cache for all stored values";
-    Ok(Reply::none().ignoring(&cx.request.data, &["role_cache_size"], why))
+    Ok(Reply::none())
 }

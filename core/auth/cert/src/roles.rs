@@ -11,8 +11,8 @@ use crate::{
     trusted::TrustedRole,
 };
 
-/// The fields that cause a warning if they are set without `ocsp_enabled`. `ocsp_max_retries` is
-/// not among them, because Terraform always sends it.
+/// The fields that need `ocsp_enabled`. `ocsp_max_retries` is not among them, because Terraform
+/// always sends it.
 const OCSP_FIELDS: &[&str] = &[
     "ocsp_ca_certificates",
     "ocsp_servers_override",
@@ -55,14 +55,17 @@ pub(crate) async fn write(_: &CertMethod, cx: Context<'_>, input: Write) -> Resu
     let trusted = TrustedRole::try_from(Stored { settings: role, old })?;
     let role = &trusted.stored.settings;
     trusted.check_single_client()?;
+
+    // A client that sends `ocsp_enabled=false` knows that revocations are not checked.
+    if !role.ocsp.ocsp_enabled && sdk::is_omitted(&cx.request.data, "ocsp_enabled") {
+        sdk::refuse_unused(&cx.request.data, OCSP_FIELDS, "ocsp_enabled is not set")?;
+    }
+
     let keys_before = before.map(|it| it.lookup_keys()).unwrap_or_default();
     index(cx.view, &name, &keys_before, &trusted.lookup_keys())?;
     ROLES.put(cx.view, &name, &trusted.stored)?;
 
-    let warnings = trusted.warnings(cx.now);
-    let reply = Reply::none().with_warnings(warnings);
-    let unused = if role.ocsp.ocsp_enabled { &[] } else { OCSP_FIELDS };
-    Ok(reply.ignoring(&cx.request.data, unused, "ocsp_enabled is false"))
+    Ok(Reply::none().with_warnings(trusted.warnings(cx.now)))
 }
 
 pub(crate) async fn delete(_: &CertMethod, cx: Context<'_>, name: Named) -> Result<Reply> {

@@ -15,6 +15,7 @@ pub(crate) struct Config {
     /// CA certificates for `jwks_url`, in PEM format; empty for the system trust store.
     pub(crate) jwks_ca_pem: String,
     /// List of JWKS sources, each with `jwks_url` and `jwks_ca_pem`.
+    #[schemars(extend("x-members" = ["jwks_url", "jwks_ca_pem"]))]
     pub(crate) jwks_pairs: Vec<JwksPair>,
     /// URL of a JSON Web Key Set (JWKS).
     pub(crate) jwks_url: String,

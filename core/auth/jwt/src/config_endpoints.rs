@@ -19,6 +19,8 @@ pub(crate) async fn write(_: &JwtAuth, cx: Context<'_>, mut config: Config) -> R
     config.namespace_in_state =
         config.namespace_in_state.or(before.namespace_in_state).or(Some(true));
     let prepared = Prepared::checked(config)?;
+    prepared.refuse_unused()?;
+
     // An unreachable key set or discovery document is an error. Missing keys behind a discovery
     // document only cause a warning, because a new issuer may publish them later.
     cx.once_at(cx.path, prepared.config.clone(), prepared.keys.check()).await?;
@@ -29,9 +31,6 @@ pub(crate) async fn write(_: &JwtAuth, cx: Context<'_>, mut config: Config) -> R
     if let Err(why) = discovered {
         reply =
             reply.with_warning(format!("nobody can log in until the keys can be fetched: {why}"));
-    }
-    if let Some(field) = prepared.unused_field() {
-        reply = reply.with_warning(format!("{field} has no effect in this configuration"));
     }
     if let Some(text) = lifted_restrictions(&before, &prepared.config, &cx.request.data) {
         reply = reply.with_warning(text);

@@ -40,7 +40,8 @@ impl Engine for JwtAuth {
             .at("config", "Configures the JWT validation keys and the OIDC client.")
             .splitting(&[("jwks_pairs", config::split_pairs)])
             .read(config_endpoints::read)
-            .write(config_endpoints::write);
+            .write(config_endpoints::write)
+            .lacks(&["override_allowed_server_names", "skip_jwks_validation"]);
 
         routes.at("login", "Logs in with a JWT.").login(login::login);
         routes
@@ -50,6 +51,7 @@ impl Engine for JwtAuth {
             )
             .auth(PathAuth::None)
             .write(oidc::begin)
+            .ignoring_unknown_parameters()
             .writes(Writes::Local);
         routes
             .at(
@@ -58,10 +60,16 @@ impl Engine for JwtAuth {
             )
             .login_by_read(oidc::complete)
             .write(oidc::take_form)
+            .ignoring_unknown_parameters()
             .writes(Writes::Local);
 
         routes.at("role", "Lists the roles.").list_records(roles::RESOURCE);
-        routes.at("role/:name", "Manages a role.").role(roles::RESOURCE, roles::write);
+        routes
+            .at("role/:name", "Manages a role.")
+            .role(roles::RESOURCE, roles::write)
+            .lacks(&["oauth2_metadata", "token_policies_template_claims"])
+            // The handler checks `callback_mode`. The others apply only to the modes that it rejects.
+            .tolerates(&["callback_mode", "oidc_disable_confirmation", "poll_interval"]);
     }
 
     async fn login_role(&self, attempt: LoginAttempt<'_>) -> Result<Option<String>> {

@@ -27,23 +27,32 @@ impl Prepared {
         Self::try_from(config)
     }
 
-    /// Returns the name of a setting that has no effect with the other settings, for a warning.
-    pub(crate) fn unused_field(&self) -> Option<String> {
+    /// Fails for an unknown member of `provider_config`, and for a CA under the wrong name, which
+    /// would leave the system's CAs trusted.
+    pub(crate) fn refuse_unused(&self) -> Result<()> {
         let config = &self.config;
         let is_azure = matches!(self.dialect, Dialect::Azure { .. });
         let is_used = |key: &str| key == "provider" || (is_azure && key == "fetch_groups");
-        if let Some(key) = config.provider_config.keys().find(|key| !is_used(key)) {
-            return Some(format!("{key:?} in 'provider_config'"));
-        }
+        let unused: Vec<&str> =
+            config.provider_config.keys().map(String::as_str).filter(|key| !is_used(key)).collect();
+        let why = "this provider has no such setting in provider_config";
+        sdk::refuse_unused(&config.provider_config, &unused, why)?;
 
-        let has_provider = is_azure || !config.oidc_discovery_url.is_empty();
-        if !config.oidc_discovery_ca_pem.is_empty() && !has_provider {
-            return Some("'oidc_discovery_ca_pem'".to_owned());
-        }
-        if !config.jwks_ca_pem.is_empty() && config.jwks_url.is_empty() {
-            return Some("'jwks_ca_pem'".to_owned());
-        }
-        None
+        let has_discovery_ca = !config.oidc_discovery_ca_pem.is_empty();
+        let has_jwks_ca = !config.jwks_ca_pem.is_empty();
+        let problem = if has_jwks_ca && !has_discovery_ca && !config.oidc_discovery_url.is_empty() {
+            "jwks_ca_pem does not apply to oidc_discovery_url; use oidc_discovery_ca_pem"
+        } else if has_discovery_ca && !has_jwks_ca && !is_azure && !config.jwks_url.is_empty() {
+            "oidc_discovery_ca_pem does not apply to jwks_url; use jwks_ca_pem"
+        } else if has_discovery_ca
+            && !is_azure
+            && config.jwks_pairs.iter().any(|pair| pair.jwks_ca_pem.is_empty())
+        {
+            "oidc_discovery_ca_pem does not apply to jwks_pairs; give each pair its jwks_ca_pem"
+        } else {
+            return Ok(());
+        };
+        Err(Error::invalid(problem))
     }
 
     /// Returns the configuration of a mount, which logins need.

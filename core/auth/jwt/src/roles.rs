@@ -180,6 +180,10 @@ pub(crate) async fn find(view: &dyn View, config: &Config, given: &str) -> Resul
 
 pub(crate) async fn write(_: &JwtAuth, cx: Context<'_>, input: Write) -> Result<Reply> {
     let name = RESOURCE.key(&input.name)?;
+    if cx.request.data.get("callback_mode").is_some_and(|mode| mode != "client") {
+        sdk::refuse_unused(&cx.request.data, &["callback_mode"], "only client is supported")?;
+    }
+
     // `old` has the token settings that a read also shows under their deprecated names.
     let (before, mut old) = match ROLES.get(cx.view, &name).await? {
         Some(Role { rules, token, old }) => (Some(Settings { rules, token }), old),

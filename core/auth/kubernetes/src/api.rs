@@ -85,9 +85,18 @@ impl Api {
         let uses_pod_files = !config.disable_local_ca_jwt;
 
         let mut ca_pem = config.kubernetes_ca_cert.trim().to_owned();
-        if ca_pem.is_empty() && uses_pod_files {
+        let has_own_ca = !ca_pem.is_empty();
+        if !has_own_ca && uses_pod_files {
             ca_pem = pod_certificate(&folder.join("ca.crt"), files)?;
         }
+
+        let written = Some("kubernetes_ca_cert").filter(|_| has_own_ca);
+        plugin_api::plaintext::check("kubernetes_host", &url, written).map_err(Error::invalid)?;
+        // Each pod has this CA, so it does not contradict an explicit http://.
+        if plugin_api::plaintext::is_http(&url) {
+            ca_pem.clear();
+        }
+
         let client = Client::new(&Settings { ca_pem: &ca_pem, ..Settings::default() });
         let client = client.map_err(|it| Error::invalid(format!("kubernetes_ca_cert: {it}")))?;
 

@@ -20,7 +20,8 @@ pub(crate) struct Config {
     /// LDAP server URLs, separated by commas. They are tried in order.
     #[schemars(extend("format" = "comma-separated", "x-ignores-null" = true))]
     pub(crate) url: String,
-    /// Encrypts connections to `ldap://` URLs with StartTLS.
+    /// Encrypts connections to `ldap://` URLs with StartTLS. `certificate` and `client_tls_cert` also
+    /// turn it on.
     pub(crate) starttls: bool,
     /// Skips verification of the LDAP server's certificate. Insecure.
     pub(crate) insecure_tls: bool,

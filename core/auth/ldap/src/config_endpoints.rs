@@ -38,7 +38,7 @@ pub(crate) async fn write(
     config.token.validate()?;
 
     let directory = Directory::try_from(config)?;
-    let mut reply = directory.warn(sdk::ignore_automation(&cx.request.data));
+    let mut reply = directory.warn(Reply::none());
     let config = &directory.config;
 
     let was_disabled = before.as_ref().is_some_and(|it| it.disable_name_bindings);
@@ -53,11 +53,10 @@ pub(crate) async fn write(
     } else if before.password_policy != config.password_policy
         && rotation::NEXT.get(cx.view).await?.is_some()
     {
-        // The directory may already have the rotation's new password, so only the operator can
-        // discard it.
+        // The directory may already have the rotation's new password, so it stays.
         reply = reply.with_warning(
             "password_policy does not apply to the unfinished rotation; if the directory refuses \
-             its password, end it with a change of binddn or bindpass, and rotate again",
+             its password, rotate again",
         );
     }
     CONFIG.put(cx.view, config)?;

@@ -32,6 +32,10 @@ const SUCCESS: u32 = 0;
 const SIZE_LIMIT_EXCEEDED: u32 = 4;
 const REFERRAL: u32 = 10;
 const NO_SUCH_OBJECT: u32 = 32;
+/// The codes after which a change has certainly had no effect: problems with authentication,
+/// attributes, constraints, permissions or the schema, and `unwillingToPerform`. After other codes, a
+/// proxy may have passed the change on.
+const CHANGE_REJECTIONS: [u32; 10] = [8, 13, 16, 17, 19, 20, 21, 50, 53, 65];
 /// Result codes of a bind that say nothing about the account: protocolError,
 /// authMethodNotSupported, strongerAuthRequired, confidentialityRequired, busy and unavailable.
 const SERVER_FAILURES: [u32; 6] = [2, 7, 8, 13, 51, 52];
@@ -257,17 +261,17 @@ impl Connection {
             .await
     }
 
-    /// Changes an entry.
-    pub(crate) async fn modify(&self, dn: &str, changes: Vec<Change>) -> Result<()> {
+    /// Changes an entry. The inner error is a rejection. After the outer one, the outcome is unknown.
+    pub(crate) async fn modify(&self, dn: &str, changes: Vec<Change>) -> Result<Result<()>> {
         let mut ldap = self.ldap.clone();
         let result = self.request("a change", ldap.modify(dn, changes)).await?;
+
+        let fields = "schema, password_policy and the permissions of binddn";
+        let failure = || refused("a change", &result, fields);
         match result.rc {
-            SUCCESS => Ok(()),
-            _ => Err(refused(
-                "a change",
-                &result,
-                "schema, password_policy and the permissions of binddn",
-            )),
+            SUCCESS => Ok(Ok(())),
+            code if CHANGE_REJECTIONS.contains(&code) => Ok(Err(failure())),
+            _ => Err(failure()),
         }
     }
 

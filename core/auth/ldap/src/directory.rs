@@ -144,10 +144,6 @@ impl Directory {
                  enable_samaccountname_login",
             );
         }
-        if !config.deny_null_bind {
-            reply =
-                reply.with_warning("deny_null_bind has no effect; an empty password always fails");
-        }
         reply
     }
 

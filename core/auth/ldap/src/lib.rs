@@ -36,10 +36,13 @@ use sdk::{
 
 /// Returns the backend for one mount.
 pub fn open() -> Arc<dyn Backend> {
-    sdk::backend(LdapMethod)
+    sdk::backend(LdapMethod::default())
 }
 
-struct LdapMethod;
+#[derive(Default)]
+struct LdapMethod {
+    rejected_password: rotation::RejectedPassword,
+}
 
 impl Engine for LdapMethod {
     const HELP: &'static str = "Authenticates users against an LDAP directory. Configure the \
@@ -68,6 +71,7 @@ impl Engine for LdapMethod {
             .at("config", "Configures the LDAP connection.")
             .read(config_endpoints::read)
             .write(config_endpoints::write)
+            .lacks_rotation()
             .changing_dependencies();
         routes.at("config/rotate-root", "Rotates the binddn password.").write(rotation::start);
 

@@ -77,7 +77,9 @@ struct TlsSettings<'a> {
 impl TlsSettings<'_> {
     fn encryption(&self, scheme: Scheme, name: ServerName<'static>) -> Result<Encryption> {
         let is_plain = scheme == Scheme::Ldap;
-        if is_plain && !self.config.starttls {
+        // Clients send `starttls=false` when it is unset, so that value cannot overrule a certificate.
+        let has_certificate = self.own_trust.is_some() || self.identity.is_some();
+        if is_plain && !self.config.starttls && !has_certificate {
             return Ok(Encryption::None);
         }
         if self.versions.is_empty() {

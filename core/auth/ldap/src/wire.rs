@@ -52,7 +52,9 @@ pub(crate) async fn connect(server: &Server) -> Result<Box<dyn Stream>, String> 
     if *needs_start {
         stream.write_all(START_TLS).await.map_err(explain)?;
         if !read_message(&mut stream).await.is_ok_and(|reply| confirms_tls(&reply)) {
-            return Err("StartTLS failed; enable TLS on the server, or use ldaps://".to_owned());
+            let text = "StartTLS failed; enable TLS on the server, or use ldaps://; to connect \
+                        without encryption, clear starttls, certificate and the client certificate";
+            return Err(text.to_owned());
         }
     }
     let connector = TlsConnector::from(settings.clone());

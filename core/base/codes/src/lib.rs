@@ -9,8 +9,8 @@ use std::sync::LazyLock;
 pub const ERROR_HEADER: &str = "x-strongroom-error-code";
 /// Response header with one code for each warning of the body, in order and separated by commas.
 pub const WARNING_CODES_HEADER: &str = "x-strongroom-warning-codes";
-/// Header of a response without a body that names the parameters which its warnings call unused.
-pub const UNUSED_HEADER: &str = "x-strongroom-unused-parameters";
+/// Header of a successful response to a revocation that has matched nothing.
+pub const UNMATCHED_HEADER: &str = "x-strongroom-unmatched";
 
 /// The meaning of an error or a warning.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
@@ -70,6 +70,8 @@ pub enum Reason {
     KeyVersionTooOld,
     /// The transit key uses derivation, and the request has no context.
     ContextRequired,
+    /// The endpoint does not know a parameter of a write or a deletion, or it would have no effect.
+    RejectedParameter,
     /// The endpoint does not know the parameters that the warning lists in brackets.
     IgnoredParameters,
     /// The login has no token yet, and waits for a one-time code.
@@ -115,6 +117,7 @@ pub const NAMES: &[(Reason, &str)] = &[
     (Reason::UnknownKeyType, "unknown_key_type"),
     (Reason::KeyVersionTooOld, "key_version_too_old"),
     (Reason::ContextRequired, "context_required"),
+    (Reason::RejectedParameter, "rejected_parameter"),
     (Reason::IgnoredParameters, "ignored_parameters"),
     (Reason::MfaRequired, "mfa_required"),
     (Reason::MountUpgrading, "mount_upgrading"),

@@ -2,13 +2,24 @@
 
 use std::{collections::BTreeMap, fmt};
 
-use hcl::Value;
+use hcl::{Body, Value};
 
 use crate::{
     error::{Location, Result},
-    section::{Section, flag},
+    section::{Entry, Section},
     stanza::{Keys, scalars},
 };
+
+/// The options of all types of devices.
+const COMMON_OPTIONS: &str = "elide_list_responses exclude fallback filter format hmac_accessor \
+                              log_raw prefix skip_test";
+/// The further options of each type of device.
+const OPTIONS: [(&str, &str); 4] = [
+    ("file", "file_path mode path"),
+    ("http", "ca_pem headers uri write_timeout"),
+    ("socket", "address socket_type write_timeout"),
+    ("syslog", "facility socket_path tag write_timeout"),
+];
 
 /// An audit device, such as `audit "file" "main" { … }`.
 #[derive(Clone, Eq, PartialEq)]
@@ -47,8 +58,7 @@ pub(crate) fn read(root: &mut Section<'_>, warnings: &mut Vec<String>) -> Result
 }
 
 fn read_device(section: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<AuditStanza> {
-    let options = read_options(section)?;
-    check_filters(section, &options, warnings)?;
+    let options = read_options(section, warnings)?;
 
     let stanza = AuditStanza {
         kind: section.label(0),
@@ -58,41 +68,55 @@ fn read_device(section: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<
         options,
         location: section.location(),
     };
-    section.warn_unknown(warnings);
+    section.refuse_unknown()?;
     Ok(stanza)
 }
 
-fn read_options(section: &mut Section<'_>) -> Result<BTreeMap<String, String>> {
+/// Reads the block `options`, with its keys in lower case.
+fn read_options(
+    section: &mut Section<'_>,
+    warnings: &mut Vec<String>,
+) -> Result<BTreeMap<String, String>> {
     let Some(entry) = section.entry("options") else { return Ok(BTreeMap::new()) };
-    match &entry.item.value {
-        Value::Object(body) => scalars(entry, body),
+    let body = match &entry.item.value {
+        Value::Object(body) => body,
         // In JSON, the options may be a list with one object.
         Value::List(values) => match values.as_slice() {
-            [Value::Object(body)] => scalars(entry, body),
-            _ => Err(entry.error("must be one object")),
+            [Value::Object(body)] => body,
+            _ => return Err(entry.error("must be one object")),
         },
-        other => Err(entry.error(format!("must be an object, not {}", other.kind()))),
-    }
+        other => return Err(entry.error(format!("must be an object, not {}", other.kind()))),
+    };
+    check_options(&section.label(0), entry, body, warnings)?;
+
+    let written = scalars(entry, body)?.into_iter();
+    Ok(written.map(|(key, value)| (key.to_ascii_lowercase(), value)).collect())
 }
 
-/// Warns that the options `filter` and `exclude` have no effect. Fails if `log_raw` is set too,
-/// because the device would then log the secrets that the operator wants to leave out.
-fn check_filters(
-    section: &Section<'_>,
-    options: &BTreeMap<String, String>,
+/// Refuses unknown options. Also refuses `filter` and `exclude`, because the device would log what
+/// the operator wants to leave out.
+fn check_options(
+    kind: &str,
+    entry: Entry<'_>,
+    body: &Body,
     warnings: &mut Vec<String>,
 ) -> Result<()> {
-    let is_raw = options.get("log_raw").is_some_and(|value| flag(value) == Ok(true));
+    let mut options = Section::of_object(entry, body);
     for name in ["filter", "exclude"] {
-        if options.get(name).is_none_or(String::is_empty) {
-            continue;
+        if let Some((option, _)) = options.scalar(name)? {
+            return Err(option.error("is not supported; remove it, and the device logs everything"));
         }
-        if is_raw {
-            let why = "is not supported, so log_raw would log all secrets; remove one of the two";
-            return Err(section.error(name, why));
-        }
-        let location = section.location();
-        warnings.push(format!("{location}: {name} has no effect; the device logs everything"));
     }
-    Ok(())
+    options.warn_without_effect(&["fallback"], warnings);
+
+    // The audit service refuses an unknown type.
+    let Some(known) = audit_options(kind) else { return Ok(()) };
+    options.allow(&known);
+    options.refuse_unknown()
+}
+
+/// Returns the names of the options of an audit device, or `None` for an unknown type.
+pub fn audit_options(kind: &str) -> Option<Vec<&'static str>> {
+    let (_, own) = OPTIONS.iter().find(|(name, _)| *name == kind)?;
+    Some(COMMON_OPTIONS.split(' ').chain(own.split(' ')).collect())
 }

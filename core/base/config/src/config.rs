@@ -9,6 +9,7 @@ use crate::{
     error::{Error, Location, Result},
     ha_lock,
     initialize::{self, FirstNode, InitStanza},
+    limits::{IGNORED_PARAMETERS_MAX, PARAMETER_NAME_BYTES_MAX},
     listener::{self, Bind, ListenerStanza, RequestLimits},
     lockout::{self, UserLockout},
     log::{self, LogSettings},
@@ -50,8 +51,7 @@ pub struct Config {
     pub pod_registration: Option<PodRegistration>,
     /// The stanza `service_registration "consul"`.
     pub consul_registration: Option<Stanza>,
-    /// The `initialize` stanzas, in the order of the files. `None` if the files have none, and
-    /// empty if one of them has a mistake.
+    /// The `initialize` stanzas, in the order of the files. `None` if the files have none.
     pub initialize: Option<Vec<InitStanza>>,
     /// The Raft node that runs the `initialize` stanzas.
     pub initialize_first_node: Option<FirstNode>,
@@ -86,6 +86,8 @@ pub struct Config {
     pub user_lockout: UserLockout,
     /// Whether only mounts of the root namespace may use the server's cloud or pod identity.
     pub disable_server_identity_in_namespaces: bool,
+    /// Names of unknown parameters that writes may send, and that the server ignores.
+    pub ignored_request_parameters: Vec<String>,
     /// Whether the storage has no cache.
     pub disable_cache: bool,
     /// Number of entries in the cache of the storage.
@@ -128,7 +130,7 @@ pub struct Config {
 pub struct LoadedConfig {
     /// Settings of the server.
     pub config: Config,
-    /// One warning for each configuration key that is unknown, is repeated or has no effect.
+    /// One warning for each configuration key that has no effect.
     pub warnings: Vec<String>,
 }
 
@@ -138,25 +140,30 @@ pub struct LoadedConfig {
 /// permits, or belongs to a feature that it lacks. `cluster_cipher_suites` selects suites of TLS
 /// 1.2, and nodes use only TLS 1.3.
 const WITHOUT_EFFECT: &[&str] = &[
+    "adaptive_overload_protection",
     "administrative_namespace_path",
     "allow_audit_log_prefixing",
     "allow_unauthenticated_workflows",
     "cluster_cipher_suites",
     "detect_deadlocks",
+    "disable_goroutine_trace_dump",
     "disable_indexing",
     "disable_printable_check",
     "disable_sealwrap",
     "disable_sentinel_trace",
+    "disable_ssct_tokens",
+    "enable_multiseal",
     "enable_post_unseal_trace",
     "enable_response_header_raft_node_id",
     "enable_ui",
-    "enable_unauthenticated_access",
-    "entropy",
     "experiments",
     "imprecise_lease_role_tracking",
+    "kms_library",
+    "license_entitlement",
     "license_path",
     "log_requests_level",
     "observations",
+    "operator_namespace_path",
     "plugin_auto_download",
     "plugin_auto_register",
     "plugin_download_behavior",
@@ -168,13 +175,17 @@ const WITHOUT_EFFECT: &[&str] = &[
     "reporting",
     "request_limiter",
     "sentinel",
+    "ui_settings",
     "unsafe_cross_namespace_identity",
     "unsafe_relative_paths",
 ];
 
-/// Durations for which Vault accepts a negative value. Here, such a value is ignored with a
-/// warning.
-const SIGNED_DURATIONS: &[&str] = &["default_lease_ttl", "default_max_request_duration"];
+/// Keys of Vault for protections that this server has without them.
+const BUILT_IN: &[(&str, &str)] = &[(
+    "deny_slash_in_templated_paths",
+    "only a policy with allow_slashes_in_identity_templates accepts slashes in template values",
+)];
+
 const SERVER_IDENTITY: &str = "disable_server_identity_in_namespaces";
 const LEASE_TTL_DEFAULT: Duration = Duration::from_secs(768 * 3600);
 const REQUEST_DURATION_DEFAULT: Duration = RequestLimits::DEFAULT.max_request_duration;
@@ -193,7 +204,7 @@ impl Config {
         files: &str,
         env: Environment<'_>,
     ) -> Result<LoadedConfig> {
-        let mut warnings = root.discard_negative(SIGNED_DURATIONS);
+        let mut warnings = Vec::new();
         let storages = storage::read(root, files, env, &mut warnings)?;
         let plugins = plugin::read(root)?;
         let seals = seal::read(root, &plugins, env, &mut warnings)?;
@@ -214,9 +225,9 @@ impl Config {
             prometheus_metrics: telemetry.prometheus_metrics,
             usage_gauge_period: telemetry.usage_gauge_period,
             maximum_gauge_cardinality: telemetry.maximum_gauge_cardinality,
-            pod_registration: registration::read(root, env, &mut warnings),
-            consul_registration: registration::read_consul(root, &mut warnings),
-            initialize: initialize::read(root, &mut warnings),
+            pod_registration: registration::read_kubernetes(root, env, &mut warnings)?,
+            consul_registration: registration::read_consul(root, &mut warnings)?,
+            initialize: initialize::read(root)?,
             initialize_first_node: initialize::first_node(root)?,
             audit: audit::read(root, &mut warnings)?,
             plugins,
@@ -230,8 +241,9 @@ impl Config {
             cluster_name: root.text("cluster_name")?,
             default_lease_ttl,
             max_lease_ttl,
-            user_lockout: lockout::read(root, env, &mut warnings)?,
-            disable_server_identity_in_namespaces: root.is_on(SERVER_IDENTITY)?,
+            user_lockout: lockout::read(root, env)?,
+            disable_server_identity_in_namespaces: root.flag(SERVER_IDENTITY)?.unwrap_or(true),
+            ignored_request_parameters: ignored_request_parameters(root)?,
             disable_cache: root.is_on("disable_cache")?,
             cache_size: root.limit("cache_size", CACHE_SIZE_DEFAULT)?,
             ui: read_ui(root, env)?,
@@ -259,10 +271,16 @@ impl Config {
         };
 
         permissions::check_plugins(root, &config, env, &mut warnings)?;
-        // These checks come last, because each key that has not been read by now counts as unknown.
+        if let Some(entry) = root.entry("entropy") {
+            return Err(entry.error(
+                "is not supported; remove it to use only the random numbers of the operating system",
+            ));
+        }
+
         root.warn_without_effect(WITHOUT_EFFECT, &mut warnings);
-        root.warn_unknown(&mut warnings);
-        root.refuse_misspelled(&[SERVER_IDENTITY])?;
+        root.warn_with_consequence(BUILT_IN, &mut warnings);
+        // This check comes last, because each key that has not been read by now counts as unknown.
+        root.refuse_unknown()?;
         Ok(LoadedConfig { config, warnings })
     }
 }
@@ -278,6 +296,21 @@ pub(crate) fn lease_ttls(root: &mut Section<'_>) -> Result<(Duration, Duration)>
         }
         (default, _) => Ok((default.unwrap_or(LEASE_TTL_DEFAULT.min(max)), max)),
     }
+}
+
+/// Reads the names of the unknown parameters that writes may send.
+fn ignored_request_parameters(root: &mut Section<'_>) -> Result<Vec<String>> {
+    const KEY: &str = "ignored_request_parameters";
+    let names = root.list(KEY)?;
+    let is_name = |name: &String| (1..=PARAMETER_NAME_BYTES_MAX).contains(&name.len());
+    if names.len() > IGNORED_PARAMETERS_MAX || !names.iter().all(is_name) {
+        let problem = format!(
+            "must list at most {IGNORED_PARAMETERS_MAX} names, each of 1 to \
+             {PARAMETER_NAME_BYTES_MAX} bytes"
+        );
+        return Err(root.error(KEY, problem));
+    }
+    Ok(names)
 }
 
 /// The URLs of this node for clients and for other nodes.

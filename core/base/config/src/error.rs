@@ -82,16 +82,6 @@ pub enum Error {
         /// Explanation of why the setting is invalid, and of the valid values.
         problem: String,
     },
-    /// Another error asks for a key that the configuration has with upper-case letters.
-    #[error("{error}; keys are case-sensitive, so write {key} at {location} in lower case")]
-    KeyCase {
-        /// The error that the missing key causes.
-        error: Box<Self>,
-        /// Position of the key with upper-case letters.
-        location: Location,
-        /// The key as the file has it.
-        key: String,
-    },
     /// A stanza that may exist once exists twice.
     #[error("{location}: a second {stanza} stanza (the first is at {first}): keep one of them")]
     Duplicate {
@@ -112,14 +102,12 @@ pub enum Error {
     NoStorage(String),
     /// A listener uses TLS, but has no certificate or no private key.
     #[error(
-        "{location}: listener: TLS is on, but {missing} is not set: set tls_cert_file and tls_key_file, or tls_disable = true{hint}"
+        "{location}: listener: TLS is on, but {missing} is not set: set tls_cert_file and tls_key_file, or tls_disable = true"
     )]
     NoCertificate {
         /// Position of the listener stanza that lacks a TLS certificate or key.
         location: Location,
         /// Name of the TLS setting that the listener stanza lacks.
         missing: &'static str,
-        /// End of the message, which names a misspelled key. It is empty if there is none.
-        hint: String,
     },
 }

@@ -5,7 +5,7 @@ use std::{path::Path, time::Duration};
 use crate::{
     config::lease_ttls,
     error::{Error, Location, Result},
-    key_case, load,
+    load,
     section::{Entry, Section},
     stanza::Stanza,
     storage::by_precedence,
@@ -42,7 +42,7 @@ impl SourceConfig {
         let mut root = Section::root(entries.collect());
 
         let storage = last_storage(&mut root, ["backend", "storage"])?;
-        let missing = || key_case::explain(Error::NoStorage(path.display().to_string()), &root);
+        let missing = || Error::NoStorage(path.display().to_string());
         let mut config = Self {
             storage: storage.ok_or_else(missing)?,
             ha_storage: last_storage(&mut root, ["ha_backend", "ha_storage"])?,

@@ -1,8 +1,4 @@
 //! The `initialize` stanzas: requests with which a new server configures itself.
-//!
-//! A mistake in these stanzas is only a warning, because a server that is already initialized must
-//! still start. One mistake disables all stanzas, so that no server gets a part of its settings.
-//! A new server still rejects `sys/init` then, which would give a root token to any client.
 
 use std::{collections::BTreeSet, fmt, path::PathBuf};
 
@@ -10,7 +6,6 @@ use hcl::{Body, Item, Value};
 
 use crate::{
     error::{Location, Result},
-    repeated::bodies,
     section::{Entry, Section},
 };
 
@@ -146,43 +141,8 @@ pub enum EvalType {
 /// may refer only to these requests.
 type KnownRequests = BTreeSet<(String, String)>;
 
-/// Reads all `initialize` stanzas. Returns `None` if there are none, and an empty list if one of them
-/// has a mistake.
-pub(crate) fn read(root: &mut Section<'_>, warnings: &mut Vec<String>) -> Option<Vec<InitStanza>> {
-    match read_stanzas(root).and_then(|found| refuse_stray(root).map(|()| found)) {
-        Ok(found) => (!found.is_empty()).then_some(found),
-        Err(error) => {
-            warnings.push(format!(
-                "{error}; {KEY} has no effect, and a new server stays uninitialized: correct the \
-                 stanza, or remove it and run \"strongroom operator init\""
-            ));
-            Some(Vec::new())
-        }
-    }
-}
-
-/// Fails if an `initialize` stanza is not recognized as one: its key is misspelled, or a misplaced
-/// brace has moved it into another stanza.
-fn refuse_stray(root: &Section<'_>) -> Result<()> {
-    let is_request =
-        |item: &Item| item.key == "request" && contains(item, &|it| it.key == "operation");
-    for entry in root.entries().iter().filter(|entry| entry.item.key != KEY) {
-        let Item { key, value, .. } = entry.item;
-        let is_misspelled = !bodies(value).is_empty() && hcl::nearest(key, [KEY]).is_some();
-        if is_misspelled || contains(entry.item, &is_request) {
-            return Err(entry.error(format!("requests belong into a top-level stanza \"{KEY}\"")));
-        }
-    }
-    Ok(())
-}
-
-/// Reports whether an item, or an item at any depth within it, passes a test.
-fn contains(item: &Item, test: &dyn Fn(&Item) -> bool) -> bool {
-    test(item)
-        || bodies(&item.value).into_iter().flat_map(|it| &it.items).any(|it| contains(it, test))
-}
-
-fn read_stanzas(root: &mut Section<'_>) -> Result<Vec<InitStanza>> {
+/// Reads all `initialize` stanzas. Returns `None` if there are none.
+pub(crate) fn read(root: &mut Section<'_>) -> Result<Option<Vec<InitStanza>>> {
     let mut stanzas = Vec::<InitStanza>::new();
     let mut known = KnownRequests::new();
     for mut section in root.sections(KEY, 1)? {
@@ -193,14 +153,14 @@ fn read_stanzas(root: &mut Section<'_>) -> Result<Vec<InitStanza>> {
 
         let when = read_expression(&mut section, "when", &known)?;
         let requests = read_requests(&mut section, &name, &mut known)?;
-        refuse_unknown(&section)?;
+        section.refuse_unknown()?;
         if requests.is_empty() {
             return Err(section.error(KEY, "must contain a block request \"NAME\" { … }"));
         }
 
         stanzas.push(InitStanza { name, when, requests, location: section.location() });
     }
-    Ok(stanzas)
+    Ok((!stanzas.is_empty()).then_some(stanzas))
 }
 
 /// Reads the requests of one stanza, and adds each to `known` so that later ones can refer to it.
@@ -242,7 +202,7 @@ fn read_request(block: &mut Section<'_>, known: &KnownRequests) -> Result<InitRe
         when: read_expression(block, "when", known)?,
         location: block.location(),
     };
-    refuse_unknown(block)?;
+    block.refuse_unknown()?;
     Ok(request)
 }
 
@@ -253,11 +213,6 @@ fn checked_name(section: &Section<'_>, key: &str) -> Result<String> {
         && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte));
     let problem = "its name must consist of letters, digits, _ and -, and begin with a letter or _";
     if is_valid { Ok(name) } else { Err(section.error(key, problem)) }
-}
-
-/// Fails for a key that was not read. A misspelled key would change a request silently.
-fn refuse_unknown(section: &Section<'_>) -> Result<()> {
-    section.rest().next().map_or(Ok(()), |entry| Err(entry.error("is not a known key here")))
 }
 
 /// Reads the value of an optional key.
@@ -317,7 +272,7 @@ fn read_source<'a>(entry: Entry<'a>, body: &'a Body, known: &KnownRequests) -> R
         }
     };
     let kind = section.parsed("eval_type", eval_type)?.unwrap_or(EvalType::Any);
-    refuse_unknown(section)?;
+    section.refuse_unknown()?;
     Ok(Expression::Source(source, kind))
 }
 

@@ -2,8 +2,8 @@
 //!
 //! [`Config::load`] reads files and folders, applies environment variables and returns a
 //! [`Config`] with typed values and all defaults. The keys are those of Vault and OpenBao. An
-//! invalid value is an error with file and line. An unknown key, a repeated key, or a known key
-//! without effect on this server is a warning.
+//! invalid value, an unknown key or a repeated key is an error with file and line. A known key
+//! without effect on this server is a warning. The letter case of keys does not matter.
 //!
 //! The stanzas of providers (`storage`, `ha_storage`, `seal`) become a [`Stanza`] of plain strings,
 //! which only the provider interprets.
@@ -20,7 +20,6 @@ mod error;
 mod ha_lock;
 mod import;
 mod initialize;
-mod key_case;
 mod limits;
 mod listener;
 mod load;
@@ -46,7 +45,7 @@ pub use hcl::network;
 
 pub use crate::{
     address::Address,
-    audit::AuditStanza,
+    audit::{AuditStanza, audit_options},
     backends::{Backends, OnlyRaft},
     config::{Config, LoadedConfig},
     env::ExpandAddress,

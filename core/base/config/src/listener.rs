@@ -5,7 +5,7 @@ use std::{path::PathBuf, time::Duration};
 use crate::{
     address::Address,
     env::Environment,
-    error::{Location, Result},
+    error::{Error, Location, Result},
     section::Section,
 };
 
@@ -119,6 +119,9 @@ pub struct UnixSocket {
 /// or concern features and endpoints that this server does not have.
 const WITHOUT_EFFECT: &[&str] = &[
     "agent_api",
+    "consistency_fallback_behavior",
+    "consistency_max_index_wait",
+    "consistency_missing_header_forward",
     "cors_allow_credentials",
     "cors_allowed_headers",
     "cors_allowed_origins",
@@ -128,15 +131,18 @@ const WITHOUT_EFFECT: &[&str] = &[
     "profiling",
     "proxy_api",
     "purpose",
+    "tls_acme_alpn_challenge_port",
     "tls_acme_ca_directory",
     "tls_acme_ca_root",
     "tls_acme_cache_path",
+    "tls_acme_challenge_host",
     "tls_acme_disable_alpn_challenge",
     "tls_acme_disable_http_challenge",
     "tls_acme_domains",
     "tls_acme_eab_key_id",
     "tls_acme_eab_mac_key",
     "tls_acme_email",
+    "tls_acme_http_challenge_port",
     "tls_acme_key_type",
     "tls_acme_test_ca_directory",
     "tls_prefer_server_cipher_suites",
@@ -144,16 +150,16 @@ const WITHOUT_EFFECT: &[&str] = &[
     "x_forwarded_for_client_cert_keep_unauthorized",
 ];
 
-/// Settings that keep clients out, or that identify the client behind a proxy. A misspelling of
-/// these keys is an error, because the listener would run without the protection.
-const PROTECTIONS: &[&str] = &[
-    "chroot_namespace",
-    "proxy_protocol_behavior",
-    "tls_require_and_verify_client_cert",
-    "x_forwarded_for_authorized_addrs",
-    "x_forwarded_for_client_cert_header",
-    "x_forwarded_for_reject_not_present",
-];
+/// Vault's top-level key that opens groups of endpoints to key holders without a token.
+const UNAUTHENTICATED: &str = "enable_unauthenticated_access";
+
+/// The top-level settings that apply to each listener without its own value.
+#[derive(Clone, Copy)]
+struct Defaults {
+    request_duration: Duration,
+    disable_unauthed_rekey: bool,
+    disable_unauthed_generate_root: bool,
+}
 
 /// Reads all listener stanzas. `request_duration` is the default of `max_request_duration`.
 pub(crate) fn read(
@@ -162,16 +168,40 @@ pub(crate) fn read(
     env: Environment<'_>,
     warnings: &mut Vec<String>,
 ) -> Result<Vec<ListenerStanza>> {
+    let opened = root.list(UNAUTHENTICATED)?;
+    for group in &opened {
+        match group.as_str() {
+            "rekey" | "generate-root" => {}
+            "generate-operation-token" => {
+                let text =
+                    "has no effect for generate-operation-token, which needs no token anyway";
+                warn(root, UNAUTHENTICATED, text, warnings);
+            }
+            other => {
+                let problem = format!(
+                    "must list rekey, generate-root or generate-operation-token, not {other:?}"
+                );
+                return Err(root.error(UNAUTHENTICATED, problem));
+            }
+        }
+    }
+
+    let is_closed = |name: &str| opened.iter().all(|group| group != name);
+    let defaults = Defaults {
+        request_duration,
+        disable_unauthed_rekey: is_closed("rekey"),
+        disable_unauthed_generate_root: is_closed("generate-root"),
+    };
     let sections = root.sections("listener", 1)?;
     sections
         .into_iter()
-        .map(|mut section| read_listener(&mut section, request_duration, env, warnings))
+        .map(|mut section| read_listener(&mut section, defaults, env, warnings))
         .collect()
 }
 
 fn read_listener(
     section: &mut Section<'_>,
-    request_duration: Duration,
+    defaults: Defaults,
     env: Environment<'_>,
     warnings: &mut Vec<String>,
 ) -> Result<ListenerStanza> {
@@ -184,13 +214,17 @@ fn read_listener(
 
     let is_for_metrics = section.parsed("role", is_metrics_role)?;
     section.parsed("chroot_namespace", require_root_namespace)?;
-    let mut metrics = read_metrics(section, warnings)?;
+    let mut metrics = read_metrics(section)?;
     metrics.only |= is_for_metrics == Some(true);
 
-    let proxy_protocol = proxy::read(section, &bind, warnings)?;
+    let proxy_protocol = proxy::read(section, &bind)?;
     let key_vault = key_vault::read(section)?;
-    let tls = tls::read(section, &bind, key_vault.as_ref(), warnings)?;
-    let forwarded_for = forwarded::read(section, warnings)?;
+    // A missing certificate is reported last, because its cause may be a misspelled key.
+    let (tls, missing_certificate) = match tls::read(section, &bind, key_vault.as_ref(), warnings) {
+        Err(error @ Error::NoCertificate { .. }) => (None, Some(error)),
+        other => (other?, None),
+    };
+    let forwarded_for = forwarded::read(section)?;
     let certificate_header = certificate_header::read(
         section,
         forwarded_for.as_ref(),
@@ -205,32 +239,31 @@ fn read_listener(
         cluster_address,
         key_vault: key_vault.filter(|_| tls.is_some()),
         tls,
-        limits: limits::requests(section, request_duration)?,
-        timeouts: limits::timeouts(section, warnings)?,
+        limits: limits::requests(section, defaults.request_duration, warnings)?,
+        timeouts: limits::timeouts(section)?,
         forwarded_for,
         redaction: Redaction {
             addresses: section.is_on("redact_addresses")?,
             cluster_name: section.is_on("redact_cluster_name")?,
             version: section.is_on("redact_version")?,
         },
-        response_headers: headers::read(section, warnings)?,
+        response_headers: headers::read(section)?,
         metrics,
         require_request_header: section.is_on("require_request_header")?,
         disable_unauthed_rekey_endpoints: section
             .flag("disable_unauthed_rekey_endpoints")?
-            .unwrap_or(true),
+            .unwrap_or(defaults.disable_unauthed_rekey),
         disable_unauthed_generate_root_endpoints: section
             .flag("disable_unauthed_generate_root_endpoints")?
-            .unwrap_or(true),
+            .unwrap_or(defaults.disable_unauthed_generate_root),
         disable_replication_status_endpoints: section
             .is_on("disable_replication_status_endpoints")?,
         location: section.location(),
     };
 
     section.warn_without_effect(WITHOUT_EFFECT, warnings);
-    section.warn_unknown(warnings);
-    section.refuse_misspelled(PROTECTIONS)?;
-    Ok(listener)
+    section.refuse_unknown()?;
+    missing_certificate.map_or(Ok(listener), Err)
 }
 
 fn is_metrics_role(role: &str) -> Result<bool, String> {
@@ -258,7 +291,7 @@ fn warn(section: &mut Section<'_>, key: &'static str, text: &str, warnings: &mut
 }
 
 /// Reads the `telemetry` block of a listener.
-fn read_metrics(section: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<MetricsSettings> {
+fn read_metrics(section: &mut Section<'_>) -> Result<MetricsSettings> {
     let Some(mut inner) = section.merged("telemetry")? else { return Ok(Default::default()) };
     let metrics = MetricsSettings {
         unauthenticated: inner.is_on("unauthenticated_metrics_access")?,
@@ -266,8 +299,7 @@ fn read_metrics(section: &mut Section<'_>, warnings: &mut Vec<String>) -> Result
         disallowed: inner.is_on("disallow_metrics")?,
         path: inner.text("metrics_path")?,
     };
-    inner.warn_unknown(warnings);
-    inner.refuse_misspelled(&["metrics_only"])?;
+    inner.refuse_unknown()?;
     Ok(metrics)
 }
 
@@ -277,7 +309,7 @@ fn read_bind(
     env: Environment<'_>,
     warnings: &mut Vec<String>,
 ) -> Result<Bind> {
-    match read_type(section, warnings).as_str() {
+    match read_type(section)?.as_str() {
         "tcp" => {
             section.warn_without_effect(&["socket_mode", "socket_user", "socket_group"], warnings);
             let address = section.parsed("address", |text| env.address(text, Address::parse))?;
@@ -301,12 +333,7 @@ fn socket_mode(text: &str) -> Result<u32, String> {
     u32::from_str_radix(text, 8).map_err(|_| format!("must be like 0660, not \"{text}\""))
 }
 
-/// Returns the type of a listener in lower case. A valid key `type` takes precedence over the label.
-fn read_type(section: &mut Section<'_>, warnings: &mut Vec<String>) -> String {
-    let given = section.text("type").unwrap_or_default().unwrap_or_default().to_lowercase();
-    if matches!(given.as_str(), "tcp" | "unix") {
-        return given;
-    }
-    warn(section, "type", "has no effect, because it is not tcp or unix", warnings);
-    section.label(0).to_lowercase()
+/// Returns the type of a listener in lower case. The key `type` takes precedence over the label.
+fn read_type(section: &mut Section<'_>) -> Result<String> {
+    Ok(section.text("type")?.unwrap_or_else(|| section.label(0)).to_lowercase())
 }

@@ -15,7 +15,6 @@ use crate::{
     config::{Config, LoadedConfig},
     env::{Environment, ExpandAddress},
     error::{Error, Result},
-    key_case,
     limits::FILES_MAX,
     permissions::Expected,
     repeated,
@@ -25,8 +24,8 @@ use crate::{
 impl Config {
     /// Loads files, and from folders all files that end in `.hcl` or `.json`, sorted by name.
     ///
-    /// If a key exists twice, the last one counts. Stanzas that may exist several times are all
-    /// kept. `env` returns an environment variable. If `paths` is empty, `STRONGROOM_CONFIG_PATH`
+    /// If several files set a key, the last one counts. Stanzas that may exist several times are
+    /// all kept. `env` returns an environment variable. If `paths` is empty, `STRONGROOM_CONFIG_PATH`
     /// counts. Refuses address templates; see [`Config::load_for`].
     pub fn load(paths: &[PathBuf], env: &dyn Fn(&str) -> Option<String>) -> Result<LoadedConfig> {
         Self::load_for(paths, env, |text| Ok(text.to_owned()), &OnlyRaft)
@@ -74,6 +73,8 @@ impl Config {
         env: Environment<'_>,
         backends: &dyn Backends,
     ) -> Result<LoadedConfig> {
+        sources.iter().try_for_each(|(file, body)| repeated::refuse(file, body))?;
+
         let names: Vec<_> = sources.iter().map(|(name, _)| &**name).collect();
         let entries = sources
             .iter()
@@ -81,15 +82,8 @@ impl Config {
         let mut root = Section::root(entries.collect());
 
         // The clustered backends must be known first, because their stanzas take further keys.
-        let loaded = backends::clustered(&mut root, backends).and_then(|clustered| {
-            Self::read(&mut root, &names.join(", "), Environment { clustered: &clustered, ..env })
-        });
-        let mut loaded = loaded.map_err(|error| key_case::explain(error, &root))?;
-
-        for (file, body) in sources {
-            repeated::warn(file, body, &mut loaded.warnings);
-        }
-        Ok(loaded)
+        let clustered = backends::clustered(&mut root, backends)?;
+        Self::read(&mut root, &names.join(", "), Environment { clustered: &clustered, ..env })
     }
 }
 

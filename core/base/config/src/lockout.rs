@@ -48,11 +48,7 @@ impl LockoutStanza {
 }
 
 /// Reads the stanzas. The settings of a later stanza override those of an earlier one.
-pub(crate) fn read(
-    root: &mut Section<'_>,
-    env: Environment<'_>,
-    warnings: &mut Vec<String>,
-) -> Result<UserLockout> {
+pub(crate) fn read(root: &mut Section<'_>, env: Environment<'_>) -> Result<UserLockout> {
     let mut stanzas = BTreeMap::<String, LockoutStanza>::new();
     for mut section in root.sections("user_lockout", 1)? {
         let label = section.label(0).to_lowercase();
@@ -68,7 +64,7 @@ pub(crate) fn read(
             counter_reset: section.nonzero_duration("lockout_counter_reset")?,
             is_disabled: section.flag("disable_lockout")?,
         };
-        section.warn_unknown(warnings);
+        section.refuse_unknown()?;
         let earlier = stanzas.entry(label).or_default();
         *earlier = stanza.or(*earlier);
     }

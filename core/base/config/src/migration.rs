@@ -7,7 +7,7 @@ use crate::{
     config::{Config, LoadedConfig},
     env::{self, Environment, ExpandAddress},
     error::{Error, Location, Result},
-    key_case, load,
+    load,
     permissions::Expected,
     raft, repeated,
     section::{Entry, Section},
@@ -24,7 +24,7 @@ pub struct MigrationConfig {
     /// The other keys, such as `cluster_addr` and `plugin`, as a server reads them. The storage of
     /// this configuration is a placeholder.
     pub rest: Config,
-    /// One warning for each key that is unknown, is repeated or has no effect.
+    /// One warning for each key that has no effect.
     pub warnings: Vec<String>,
 }
 
@@ -40,10 +40,11 @@ impl MigrationConfig {
         let env = Environment { lookup: env, expand, clustered: &[] };
         Expected::of_configuration(env)?.map_or(Ok(()), |expected| expected.check(path))?;
         let (file, body) = load::source(path)?;
+        repeated::refuse(&file, &body)?;
 
         let entries = || body.items.iter().map(|item| Entry { file: &file, item });
         let is_server_storage = |entry: &Entry<'_>| {
-            matches!(entry.item.key.as_str(), "storage" | "backend" | "ha_storage" | "ha_backend")
+            ["storage", "backend", "ha_storage", "ha_backend"].iter().any(|key| entry.has_key(key))
         };
         if let Some(entry) = entries().find(is_server_storage) {
             return Err(entry.error(
@@ -62,16 +63,9 @@ impl MigrationConfig {
         let clustered = backends::clustered(&mut root, backends)?;
         let env = Environment { clustered: &clustered, ..env };
 
-        let mut warnings = Vec::new();
-        let mut read = |key| {
-            read_storage(&mut root, key, &file, env)
-                .map_err(|error| key_case::explain(error, &root))
-        };
-        let source = read("storage_source")?;
-        let destination = read("storage_destination")?;
-        let LoadedConfig { config, warnings: others } = Config::read(&mut root, &file, env)?;
-        warnings.extend(others);
-        repeated::warn(&file, &body, &mut warnings);
+        let source = read_storage(&mut root, "storage_source", &file, env)?;
+        let destination = read_storage(&mut root, "storage_destination", &file, env)?;
+        let LoadedConfig { config, warnings } = Config::read(&mut root, &file, env)?;
         Ok(Self { source, destination, rest: config, warnings })
     }
 }

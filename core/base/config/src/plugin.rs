@@ -110,5 +110,5 @@ fn remaining_settings(section: &Section<'_>) -> Result<BTreeMap<String, String>>
             return Err(entry.error("unknown block"));
         }
     }
-    Ok(Stanza::rest_of(section)?.settings)
+    Ok(Stanza::with_known_keys(section)?.settings)
 }

@@ -110,7 +110,7 @@ fn program(section: &mut Section<'_>) -> Result<ProgramStanza> {
     if stanza.file.is_none() && !(stanza.args.is_empty() && stanza.env.is_empty()) {
         return Err(section.error("path", "is missing, but args and env apply only to that file"));
     }
-    refuse_unknown(section).map(|()| stanza)
+    section.refuse_unknown().map(|()| stanza)
 }
 
 /// Reads a setting that has another name in OpenBao.
@@ -137,14 +137,14 @@ fn read_rights(section: &mut Section<'_>) -> Result<ProgramRights> {
 
     for mut grant in section.sections("grant", 2)? {
         add_grant(&mut rights, &mut grant)?;
-        refuse_unknown(&grant)?;
+        grant.refuse_unknown()?;
     }
     if let Some(mut limits) = section.section("limits", 0)? {
         rights.memory_bytes = limits.parsed("memory", memory_size)?.unwrap_or(MEMORY_BYTES_DEFAULT);
         rights.call_time = limits.parsed("call_time", call_time)?.unwrap_or(CALL_TIME_DEFAULT);
         let lines = limits.count("log_lines_per_second")?;
         rights.log_lines_per_second = lines.unwrap_or(LOG_LINES_PER_SECOND_DEFAULT);
-        refuse_unknown(&limits)?;
+        limits.refuse_unknown()?;
     }
     Ok(rights)
 }
@@ -210,13 +210,5 @@ fn port_of_origin(text: &str) -> Option<u16> {
         true => None,
         false if has_port => port_of_address(host),
         false => Some(default),
-    }
-}
-
-/// Refuses the settings that were not read, because their author may expect a restriction.
-fn refuse_unknown(section: &Section<'_>) -> Result<()> {
-    match section.rest().next() {
-        Some(entry) => Err(entry.error("is unknown for a plugin that is a program; remove it")),
-        None => Ok(()),
     }
 }

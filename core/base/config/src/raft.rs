@@ -13,6 +13,21 @@ use crate::{
 const NOT_A_BLOCK: &str = "must be a block, or a string with a JSON list of objects; for each \
                            node, write retry_join { leader_api_addr = \"https://HOST:8200\" }";
 
+/// The keys of a `retry_join` block.
+const BLOCK_KEYS: &[&str] = &[
+    "auto_join",
+    "auto_join_port",
+    "auto_join_scheme",
+    "leader_api_addr",
+    "leader_ca_cert",
+    "leader_ca_cert_file",
+    "leader_client_cert",
+    "leader_client_cert_file",
+    "leader_client_key",
+    "leader_client_key_file",
+    "leader_tls_servername",
+];
+
 /// Settings with which a node without data joins the cluster of a clustered storage, such as Raft.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct RaftJoin {
@@ -104,15 +119,9 @@ impl RetryJoin {
         let entries = body.items.iter().map(|item| Entry { file: &file, item }).collect();
         let mut section = Section::root(entries);
         let mut ignored = Vec::new();
-        // A request is stricter than a file: unknown keys and the `ignored` mistakes are errors
-        // here.
-        let join =
-            read_block(&mut section, &mut ignored).and_then(|join| match section.rest().next() {
-                Some(unknown) => {
-                    Err(unknown.error("is not known in a retry_join block; remove it"))
-                }
-                None => ignored.pop().map_or(Ok(join), Err),
-            });
+        // A request is stricter than a file: the `ignored` mistakes are errors here.
+        let join = read_block(&mut section, &mut ignored);
+        let join = join.and_then(|join| ignored.pop().map_or(Ok(join), Err));
         join.map_err(|error| match error {
             Error::Setting { key, problem, .. } => format!("{key}: {problem}"),
             other => other.to_string(),
@@ -166,7 +175,6 @@ fn read_blocks(storage: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<
     let mut ignored = Vec::new();
     for mut section in sections {
         joins.push(read_block(&mut section, &mut ignored)?);
-        section.warn_unknown(warnings);
     }
     warnings.extend(ignored.iter().map(Error::to_string));
     Ok(joins)
@@ -174,6 +182,13 @@ fn read_blocks(storage: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<
 
 /// Reads a `retry_join` block. `ignored` receives the mistakes that only cause a warning in a file.
 fn read_block(block: &mut Section<'_>, ignored: &mut Vec<Error>) -> Result<RetryJoin> {
+    if let Some(entry) = block.entry("auto_join_plugin") {
+        return Err(entry.error("is not supported; write the search in auto_join"));
+    }
+    // Unknown keys come first, because a misspelled key would otherwise count as missing.
+    block.allow(BLOCK_KEYS);
+    block.refuse_unknown()?;
+
     let leader = read_join_address(block, ignored)?;
     let leader_tls_servername = block.text("leader_tls_servername")?;
     let leader_ca_cert = read_pem(block, "leader_ca_cert", "leader_ca_cert_file", ignored)?;
@@ -192,6 +207,15 @@ fn read_block(block: &mut Section<'_>, ignored: &mut Vec<Error>) -> Result<Retry
             return Err(block.error("leader_client_key", problem));
         }
     };
+
+    if let JoinAddress::Api(url) = &leader {
+        let certificate = match &leader_ca_cert {
+            Some(_) => Some("the CA certificate"),
+            None => leader_client_cert.as_ref().map(|_| "the client certificate"),
+        };
+        plugin_api::plaintext::check("the address", url, certificate)
+            .map_err(|problem| block.error("leader_api_addr", problem))?;
+    }
 
     let location = block.location();
     Ok(RetryJoin { leader, leader_tls_servername, leader_ca_cert, leader_client_cert, location })

@@ -79,6 +79,11 @@ pub(crate) fn read(
                 return Err(Error::TooManySeals(section.location()));
             }
             seals.push(read_one(&mut section, warnings)?);
+
+            // A Shamir seal has no provider that would refuse its unknown keys.
+            if section.label(0) == "shamir" && env.get("SEAL_TYPE").is_none() {
+                section.refuse_unknown()?;
+            }
         }
     }
     apply_seal_type(env, &mut seals);
@@ -90,9 +95,42 @@ pub(crate) fn read(
         seal.ignores_variables |= named.any(PluginStanza::grants_key);
     }
 
+    // A variable can supply the address. Its certificates do not count, because they may be meant
+    // for the CLI.
+    let certificates: Vec<_> = seals.iter().map(transit_certificate).collect();
     variables::apply(env, &mut seals, warnings);
+    for (seal, certificate) in seals.iter().zip(certificates) {
+        check_address(&seal.stanza, certificate)?;
+    }
+
     name_successor(&mut seals);
     Ok(seals)
+}
+
+/// Returns the name of a setting that gives a CA or a client certificate to a `transit` seal.
+fn transit_certificate(seal: &SealStanza) -> Option<&'static str> {
+    let names = [
+        "tls_ca_cert",
+        "tls_ca_cert_bytes",
+        "tls_ca_path",
+        "tls_client_cert",
+        "tls_client_cert_bytes",
+    ];
+    let Stanza { label, settings, .. } = &seal.stanza;
+    let is_set = |name: &&str| settings.get(*name).is_some_and(|value| !value.is_empty());
+    names.into_iter().find(is_set).filter(|_| label == "transit")
+}
+
+/// Fails if the address of a seal has no TLS, although its stanza has this certificate.
+fn check_address(stanza: &Stanza, certificate: Option<&str>) -> Result<()> {
+    let address = stanza.settings.get("address").map_or("", String::as_str);
+    plugin_api::plaintext::check("address", address, certificate).map_err(|problem| {
+        Error::Setting {
+            location: stanza.location.clone(),
+            key: format!("seal \"{}\"", stanza.label),
+            problem,
+        }
+    })
 }
 
 fn read_one(section: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<SealStanza> {
@@ -153,6 +191,7 @@ fn apply_seal_type(env: Environment<'_>, seals: &mut Vec<SealStanza>) {
                 settings: BTreeMap::new(),
                 blocks: Vec::new(),
                 location: env::location(),
+                lines: BTreeMap::new(),
             },
             disabled: false,
             health_checks: Some(HealthChecks::default()),

@@ -1,6 +1,7 @@
 //! Typed access to the keys of a stanza.
 //!
-//! A [`Section`] remembers which keys were read. All other keys are unknown.
+//! A [`Section`] remembers which keys were read. All other keys are unknown. The letter case of a
+//! key does not matter.
 
 use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
 
@@ -9,8 +10,8 @@ use hcl::{Block, Body, Item, Value, units};
 use crate::error::{Error, Location, Result};
 
 /// The labels of the storage backends and seals that this server shares with Vault or OpenBao.
-const PROVIDERS: &str = "azure consul dynamodb etcd file gcs inmem mysql postgresql raft s3 \
-                         awskms azurekeyvault gcpckms pkcs11 shamir static transit";
+pub(crate) const PROVIDERS: &str = "azure consul dynamodb etcd file gcs inmem mysql postgresql \
+                                    raft s3 awskms azurekeyvault gcpckms pkcs11 shamir static transit";
 
 /// A setting or a block, with the path of its file.
 #[derive(Clone, Copy)]
@@ -20,6 +21,17 @@ pub(crate) struct Entry<'a> {
 }
 
 impl Entry<'_> {
+    /// Reports whether the entry has this key, in any letter case.
+    pub(crate) fn has_key(&self, key: &str) -> bool {
+        self.item.key.eq_ignore_ascii_case(key)
+    }
+
+    /// Returns the error for an unknown key. `meant` is the nearest known key.
+    pub(crate) fn unknown(&self, meant: Option<&str>) -> Error {
+        let hint = meant.map(|meant| format!(", or write \"{meant}\"")).unwrap_or_default();
+        self.error(format!("is not a known key; remove it{hint}"))
+    }
+
     pub(crate) fn location(&self) -> Location {
         Location { file: Arc::clone(self.file), line: self.item.at.line }
     }
@@ -60,10 +72,12 @@ impl<'a> Section<'a> {
         self.location.clone()
     }
 
-    /// Returns an error about a configuration key. The error points to the stanza, because the key
-    /// may be missing.
+    /// Returns an error about a configuration key. The error points to the key, or to the stanza
+    /// if the key is missing.
     pub(crate) fn error(&self, key: &str, problem: impl Into<String>) -> Error {
-        Error::Setting { location: self.location(), key: key.to_owned(), problem: problem.into() }
+        let entry = self.entries.iter().rev().find(|entry| entry.has_key(key));
+        let location = entry.map_or_else(|| self.location(), Entry::location);
+        Error::Setting { location, key: key.to_owned(), problem: problem.into() }
     }
 
     /// Returns a label of the stanza, such as `raft` in `storage "raft" { … }`.
@@ -78,61 +92,26 @@ impl<'a> Section<'a> {
 
     /// Returns the configuration entries whose keys were not read.
     pub(crate) fn rest(&self) -> impl Iterator<Item = Entry<'a>> {
-        self.entries.iter().copied().filter(|entry| !self.read.contains(entry.item.key.as_str()))
+        self.entries.iter().copied().filter(|entry| !self.read.iter().any(|key| entry.has_key(key)))
     }
 
-    /// Adds a warning for each configuration key that was not read. The text equals OpenBao's,
-    /// followed by the nearest known key.
-    pub(crate) fn warn_unknown(&self, warnings: &mut Vec<String>) {
-        warnings.extend(self.rest().map(|entry| {
-            let key = &entry.item.key;
-            let location = entry.location();
-            let column = entry.item.at.column;
-            let meant = hcl::nearest(key, self.read.iter().copied());
-            let hint =
-                meant.map(|meant| format!("; {}", hcl::suggestion(key, meant))).unwrap_or_default();
-            format!(
-                "unknown or unsupported field {key} found in configuration at \
-                 {location}:{column}{hint}"
-            )
-        }));
+    /// Marks keys as known without reading them.
+    pub(crate) fn allow(&mut self, keys: &[&'static str]) {
+        self.read.extend(keys);
     }
 
-    /// Returns the end of an error message if an unread key resembles one of `keys`. An error hides
-    /// all warnings, including the one about that key.
-    pub(crate) fn misspelling_of(&self, keys: &[&str]) -> Option<String> {
-        self.rest().find_map(|entry| {
-            let key = &entry.item.key;
-            // The words may also be in the wrong order, as in `disable_tls`.
-            let reversed = key.rsplit(['_', '-']).collect::<Vec<_>>().join("_");
-            let meant = keys.iter().copied().find(|known| *known == reversed);
-            let meant = meant.or_else(|| hcl::nearest(key, keys.iter().copied()))?;
+    /// Fails if the section has a key that was not read. The error names the nearest known key.
+    pub(crate) fn refuse_unknown(&self) -> Result<()> {
+        let Some(entry) = self.rest().next() else { return Ok(()) };
+        let (key, known) = (entry.item.key.to_ascii_lowercase(), self.read.iter().copied());
 
-            let line = entry.location().line;
-            Some(format!("; {key} in line {line} is unknown; {}", hcl::suggestion(key, meant)))
-        })
-    }
-
-    /// Fails if an unknown key looks like a misspelling of one of `protections`. These are the keys
-    /// without which the server would be less secure. The caller must have read all known keys.
-    ///
-    /// A misspelled key is harmless if its value is off, or if the correct key is set too.
-    pub(crate) fn refuse_misspelled(&self, protections: &[&str]) -> Result<()> {
-        for entry in self.rest() {
-            let Item { key, value, .. } = entry.item;
-            let Some(meant) = hcl::nearest(key, self.read.iter().copied()) else { continue };
-            // If the lengths differ by more than two letters, the key is a different word and no
-            // typo.
-            let is_typo = protections.contains(&meant) && key.len().abs_diff(meant.len()) <= 2;
-            let is_off = value.scalar().is_some_and(|it| it.is_empty() || flag(it) == Ok(false));
-            if is_typo && !is_off && self.entries.iter().all(|it| it.item.key != meant) {
-                return Err(entry.error(format!(
-                    "is not a known key; write \"{meant}\", or remove it to run without this \
-                     protection"
-                )));
-            }
-        }
-        Ok(())
+        // A long key is easy to shorten, as in `tls_require_client_cert`.
+        let has_all_words = |long: &&str| {
+            let mut words = long.split('_');
+            key.contains('_') && key.split('_').all(|word| words.any(|it| it == word))
+        };
+        let longer = || known.clone().filter(has_all_words).min_by_key(|long| long.len());
+        Err(entry.unknown(hcl::nearest(&key, known.clone()).or_else(longer)))
     }
 
     /// Adds a "has no effect" warning for each of `keys` that the section has. Marks the keys as
@@ -142,7 +121,7 @@ impl<'a> Section<'a> {
         keys: &[&'static str],
         warnings: &mut Vec<String>,
     ) {
-        for entry in self.entries.iter().filter(|entry| keys.contains(&entry.item.key.as_str())) {
+        for entry in self.entries.iter().filter(|entry| keys.iter().any(|key| entry.has_key(key))) {
             let key = &entry.item.key;
             let location = entry.location();
             warnings.push(format!("{location}: {key} has no effect on this version of the server"));
@@ -167,32 +146,10 @@ impl<'a> Section<'a> {
         }
     }
 
-    /// Removes the entries with one of `keys`, so that their values cannot cause an error.
-    pub(crate) fn discard(&mut self, keys: &[&str]) {
-        self.entries.retain(|entry| !keys.contains(&entry.item.key.as_str()));
-    }
-
-    /// Removes the entries with one of `keys` whose value is a negative duration, because Vault
-    /// starts with such values. Returns a warning for each.
-    pub(crate) fn discard_negative(&mut self, keys: &[&str]) -> Vec<String> {
-        let mut warnings = Vec::new();
-        self.entries.retain(|entry| {
-            let Item { key, value, .. } = entry.item;
-            let is_negative = keys.contains(&key.as_str())
-                && value.scalar().is_some_and(|text| text.starts_with('-'));
-            if is_negative {
-                let location = entry.location();
-                warnings.push(format!("{location}: {key} has no effect, because it is negative"));
-            }
-            !is_negative
-        });
-        warnings
-    }
-
     /// Returns the last entry with this key, and marks the key as read.
     pub(crate) fn entry(&mut self, key: &'static str) -> Option<Entry<'a>> {
         self.read.insert(key);
-        self.entries.iter().rev().copied().find(|entry| entry.item.key == key)
+        self.entries.iter().rev().copied().find(|entry| entry.has_key(key))
     }
 
     /// Reads a string, number or boolean as text. An empty string counts as a missing key.
@@ -285,7 +242,7 @@ impl<'a> Section<'a> {
     pub(crate) fn sections(&mut self, key: &'static str, labels: usize) -> Result<Vec<Self>> {
         self.read.insert(key);
         let mut sections = Vec::new();
-        for entry in self.entries.iter().filter(|entry| entry.item.key == key) {
+        for entry in self.entries.iter().filter(|entry| entry.has_key(key)) {
             let file = entry.file;
             let blocks = entry
                 .item
@@ -330,6 +287,24 @@ impl<'a> Section<'a> {
         Ok(sections)
     }
 
+    /// Returns the last of several stanzas with the key `key`, which replaces those of earlier
+    /// files with a warning. Two of them in one file are an error.
+    pub(crate) fn last_of(
+        mut sections: Vec<Self>,
+        key: &'static str,
+        warnings: &mut Vec<String>,
+    ) -> Result<Option<Self>> {
+        for (earlier, later) in sections.iter().zip(sections.iter().skip(1)) {
+            let first = earlier.location();
+            if first.file == later.location.file {
+                return Err(Error::Duplicate { location: later.location(), first, stanza: key });
+            }
+            warnings
+                .push(format!("{first}: {key} has no effect, because a later stanza replaces it"));
+        }
+        Ok(sections.pop())
+    }
+
     /// Returns the stanza with this key. Two of them are an error.
     pub(crate) fn section(&mut self, key: &'static str, labels: usize) -> Result<Option<Self>> {
         let mut sections = self.sections(key, labels)?.into_iter();
@@ -346,7 +321,7 @@ impl<'a> Section<'a> {
 
 /// Returns the keys that can replace the labels of a stanza, or `None` if it needs exact labels.
 fn label_keys(stanza: &str) -> Option<&'static [&'static str]> {
-    match stanza {
+    match stanza.to_ascii_lowercase().as_str() {
         "listener" | "user_lockout" => Some(&["type"]),
         "audit" => Some(&["type", "path"]),
         "plugin" => Some(&["type", "name"]),
@@ -365,7 +340,7 @@ fn labeled_by_keys(item: &Item) -> Option<Vec<Block<'_>>> {
         let mut blocks = item.blocks(labels).ok()?;
         for block in &mut blocks {
             let body = block.body;
-            let values = keys.iter().map(|key| body.last(key)?.value.as_str());
+            let values = keys.iter().map(|key| last_item(body, key)?.value.as_str());
             block.labels = values.collect::<Option<Vec<_>>>()?;
         }
         Some(blocks)
@@ -373,15 +348,20 @@ fn labeled_by_keys(item: &Item) -> Option<Vec<Block<'_>>> {
 }
 
 /// Returns the keys that only repeat a label of their stanza, such as `type = "tcp"`. They count as
-/// read from the start, so that they cause no warning.
+/// read from the start, so that they are not unknown.
 fn keys_of_labels<'a>(stanza: &str, block: &Block<'a>) -> BTreeSet<&'a str> {
     let mut keys = BTreeSet::new();
     for (&key, &label) in label_keys(stanza).unwrap_or_default().iter().zip(&block.labels) {
-        if block.body.last(key).and_then(|item| item.value.as_str()) == Some(label) {
+        if last_item(block.body, key).and_then(|item| item.value.as_str()) == Some(label) {
             keys.insert(key);
         }
     }
     keys
+}
+
+/// Returns the last item with this key, in any letter case.
+fn last_item<'a>(body: &'a Body, key: &str) -> Option<&'a Item> {
+    body.items.iter().rev().find(|item| item.key.eq_ignore_ascii_case(key))
 }
 
 /// Parses a number such as `0x1F`.

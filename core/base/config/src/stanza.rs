@@ -8,8 +8,13 @@ use hcl::{Body, Value};
 
 use crate::{
     error::{Location, Result},
-    section::{Entry, Section, texts},
+    section::{Entry, PROVIDERS, Section, texts},
 };
+
+/// The settings of known providers that are not spelled in lower case.
+const MIXED_CASE_KEYS: [&str; 2] = ["accountName", "accountKey"];
+/// The settings of a plugin's stanza that the server reads too.
+const SERVER_KEYS: [&str; 2] = ["advertise_addr", "ha_enabled"];
 
 /// A provider and its settings, such as `storage "raft" { … }`.
 #[derive(Clone, Eq, PartialEq)]
@@ -23,6 +28,8 @@ pub struct Stanza {
     pub(crate) blocks: Vec<(String, BTreeMap<String, String>)>,
     /// Position of the stanza in the configuration files.
     pub location: Location,
+    /// Line of each setting and block, by key.
+    pub(crate) lines: BTreeMap<String, u32>,
 }
 
 /// Prints the keys of the settings without their values, which may be secrets.
@@ -34,7 +41,7 @@ impl fmt::Debug for Stanza {
             .field("settings", &Keys(&self.settings))
             .field("blocks", &blocks)
             .field("location", &self.location)
-            .finish()
+            .finish_non_exhaustive()
     }
 }
 
@@ -61,24 +68,51 @@ impl Stanza {
         all
     }
 
-    /// Creates a stanza from the settings of a configuration section that were not read yet.
+    /// Returns the position of the setting that an error message of the provider is about, or else
+    /// that of the stanza.
+    pub fn location_of(&self, message: &str) -> Location {
+        let quoted = message.split_once("the setting \"").map(|(_, rest)| rest);
+        let key = quoted.and_then(|rest| rest.split(['"', '.']).next());
+        let line = key.and_then(|key| self.lines.get(key)).copied();
+        Location { line: line.unwrap_or(self.location.line), ..self.location.clone() }
+    }
+
+    /// Creates the stanza of a provider from the settings of a section that were not read yet.
+    ///
+    /// The keys of a known provider get its own spelling. Those of a plugin stay as written,
+    /// because only the plugin knows their spelling.
     pub(crate) fn rest_of(section: &Section<'_>) -> Result<Self> {
+        let label = section.label(0);
+        if label == "kubernetes" || PROVIDERS.split(' ').any(|known| known == label) {
+            return Self::with_known_keys(section);
+        }
+        Self::with_spelling(section, |key| spelled(key, &SERVER_KEYS).unwrap_or(key).to_owned())
+    }
+
+    /// Works like [`Self::rest_of`] for a block whose keys are part of the server.
+    pub(crate) fn with_known_keys(section: &Section<'_>) -> Result<Self> {
+        Self::with_spelling(section, |key| {
+            spelled(key, &MIXED_CASE_KEYS).map_or_else(|| key.to_ascii_lowercase(), str::to_owned)
+        })
+    }
+
+    fn with_spelling(section: &Section<'_>, spell: impl Fn(&str) -> String) -> Result<Self> {
         let mut stanza = Self {
             label: section.label(0),
             settings: BTreeMap::new(),
             blocks: Vec::new(),
             location: section.location(),
+            lines: BTreeMap::new(),
         };
         for entry in section.rest() {
-            stanza.add(entry)?;
+            stanza.add(spell(&entry.item.key), entry)?;
         }
         Ok(stanza)
     }
 
     /// Adds an entry as a setting, or as nested blocks if its value is an object or a list of
     /// objects.
-    fn add(&mut self, entry: Entry<'_>) -> Result<()> {
-        let key = &entry.item.key;
+    fn add(&mut self, key: String, entry: Entry<'_>) -> Result<()> {
         if !entry.item.labels.is_empty() {
             return Err(entry.error("must have no labels"));
         }
@@ -97,8 +131,15 @@ impl Stanza {
                 self.settings.insert(key.clone(), text(entry, value)?);
             }
         }
+
+        self.lines.insert(key, entry.item.at.line);
         Ok(())
     }
+}
+
+/// Returns the name in `known` that differs from `key` at most in letter case.
+fn spelled(key: &str, known: &[&'static str]) -> Option<&'static str> {
+    known.iter().copied().find(|name| name.eq_ignore_ascii_case(key))
 }
 
 /// Returns the settings of a block, which must have no nested blocks.

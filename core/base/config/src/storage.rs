@@ -37,8 +37,8 @@ pub(crate) fn read(
     warnings: &mut Vec<String>,
 ) -> Result<Storages> {
     let storage = effective_stanza(root, "storage", "backend", warnings)?;
-    let mut section = storage.ok_or_else(|| Error::NoStorage(files.to_owned()))?;
     let mut ha = effective_stanza(root, "ha_storage", "ha_backend", warnings)?;
+    let mut section = storage.ok_or_else(|| missing_storage(root, files))?;
 
     // The order of the fields matters: `rest_of` gives the provider all keys that are still unread.
     let mut storages = Storages {
@@ -76,6 +76,14 @@ pub(crate) fn read(
     Ok(storages)
 }
 
+/// Returns the error for files without a `storage` stanza, which may have a misspelled one.
+fn missing_storage(root: &Section<'_>, files: &str) -> Error {
+    match root.rest().find(|entry| hcl::nearest(&entry.item.key, ["storage"]).is_some()) {
+        Some(entry) => entry.unknown(Some("storage")),
+        None => Error::NoStorage(files.to_owned()),
+    }
+}
+
 /// Returns `advertise_addr`, Vault's first name of `redirect_addr`, if it is a URL. The key stays in
 /// the stanza, because a plugin may have a setting with this name.
 fn advertised(stanza: &Stanza) -> Option<(String, Location)> {
@@ -102,7 +110,7 @@ pub(crate) fn by_precedence<'a>(
 }
 
 /// Returns the stanza that takes precedence, and adds a warning for each other one. Fails if one
-/// file has the same key twice.
+/// file has two of them.
 fn effective_stanza<'a>(
     root: &mut Section<'a>,
     name: &'static str,
@@ -113,7 +121,7 @@ fn effective_stanza<'a>(
     for ((key, earlier), (later_key, later)) in sections.iter().zip(sections.iter().skip(1)) {
         let first = earlier.location();
         let location = later.location();
-        if first.file == location.file && key == later_key {
+        if first.file == location.file {
             return Err(Error::Duplicate { location, first, stanza: name });
         }
 

@@ -56,24 +56,17 @@ pub(crate) struct Telemetry {
     pub(crate) maximum_gauge_cardinality: usize,
 }
 
-/// Reads the `telemetry` stanza. If there are several stanzas, the last one counts.
+/// Reads the `telemetry` stanza. If several files have one, the last one counts.
 pub(crate) fn read(root: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<Telemetry> {
-    let mut sections = root.sections("telemetry", 0)?;
-    let mut section = sections.pop().unwrap_or_else(|| Section::root(Vec::new()));
-    warnings.extend(sections.iter().map(|earlier| {
-        format!(
-            "{}: telemetry has no effect, because a later stanza replaces it",
-            earlier.location()
-        )
-    }));
-    warnings.extend(section.discard_negative(&["prometheus_retention_time"]));
+    let last = Section::last_of(root.sections("telemetry", 0)?, "telemetry", warnings)?;
+    let mut section = last.unwrap_or_else(|| Section::root(Vec::new()));
     let retention = section.duration("prometheus_retention_time")?;
     let period = section.parsed("usage_gauge_period", parse_period)?;
     let cardinality = section.parsed("maximum_gauge_cardinality", parse_cardinality)?;
 
     section.warn_without_effect(WITHOUT_EFFECT, warnings);
     section.warn_with_consequence(FILTERS, warnings);
-    section.warn_unknown(warnings);
+    section.refuse_unknown()?;
     Ok(Telemetry {
         prometheus_metrics: retention != Some(Duration::ZERO),
         usage_gauge_period: period.unwrap_or(Some(USAGE_PERIOD_DEFAULT)),

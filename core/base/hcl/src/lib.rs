@@ -20,10 +20,7 @@ pub mod text;
 mod token;
 pub mod units;
 
-pub use plugin_api::{
-    settings::{nearest, suggestion},
-    variables::VARIABLE_PREFIXES,
-};
+pub use plugin_api::{settings::nearest, variables::VARIABLE_PREFIXES};
 
 pub use crate::{
     error::{Cause, Error, Pos, Result},

@@ -69,6 +69,8 @@ pub struct MountInfo {
     pub lockout: LockoutRules,
     /// Whether the operator forbids this mount to use the server's cloud or pod identity.
     pub denies_server_identity: bool,
+    /// Names of unknown parameters that the operator lets writes and deletions ignore.
+    pub ignored_parameters: Arc<[String]>,
 }
 
 impl MountInfo {

@@ -64,7 +64,8 @@ pub trait DatabasePlugin: Send + Sync {
     /// repeated. An error has the code `Unconfirmed` if the plugin has not answered.
     async fn create_user(&self, user: NewDatabaseUser<'_>) -> Result<String>;
 
-    /// Changes or drops a user. Without `statements`, the plugin uses its own.
+    /// Changes or drops a user. Without `statements`, the plugin uses its own. An error has the code
+    /// `Unconfirmed` if the plugin may have got the call, but has not answered.
     async fn change_user(
         &self,
         user: &str,

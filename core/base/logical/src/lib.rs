@@ -25,7 +25,6 @@ mod error;
 mod external;
 mod field;
 mod flag;
-mod ignored;
 mod late;
 mod memo;
 mod namespace;
@@ -43,10 +42,11 @@ mod response;
 mod rotation;
 mod stored;
 pub mod testing;
+mod unknown;
 mod view;
 mod warning;
 
-pub use codes::{ERROR_HEADER, Reason, UNUSED_HEADER, WARNING_CODES_HEADER};
+pub use codes::{ERROR_HEADER, Reason, UNMATCHED_HEADER, WARNING_CODES_HEADER};
 pub use hcl::{network, units::boolean};
 pub use plugin_api::{
     Account, Page,
@@ -82,7 +82,6 @@ pub use crate::{
     },
     field::{Field, FieldType, NullMeaning, ValueFormat, comma_separated},
     flag::Flag,
-    ignored::IGNORED_HEADER,
     late::{Late, LateSecret, client_left, has_client_left, unless_abandoned, without_client},
     memo::Memo,
     namespace::{NAMESPACE_NAMES, NAMESPACES, Namespace, ROOT_NAMESPACE},
@@ -95,11 +94,12 @@ pub use crate::{
     report::{Report, report_progress, warn_early, with_reports},
     request::{POLICY_OVERRIDE_HEADER, Peer, Request, TlsSession, Upload, Wrap, WrapFormat},
     response::{
-        AwaitedRevocation, HEADER_SEPARATOR, LeaseTerms, NodeAction, Outcome, Raw, Refusal,
-        Response, WrapInfo,
+        AwaitedRevocation, HEADER_SEPARATOR, IfUnsaved, LeaseTerms, NodeAction, Outcome, Raw,
+        Refusal, Response, WrapInfo,
     },
     rotation::{RotationCheck, RotationWarnings, ServerAccounts},
     stored::{CredentialKind, RotatedCredential, StoredFeature},
+    unknown::{BARE_MARKER, QUERY_MARKER, check_names, is_blank, is_padding, repeats_path},
     view::{INTENTS, PASSWORD_POLICIES, PeekView, View, WRITES_MAX},
     warning::{WARNING_HEADER, Warning, Warnings, warn_from_task},
 };

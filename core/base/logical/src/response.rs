@@ -85,8 +85,6 @@ pub struct Response {
     /// Whether the handler has only checked the request. The pipeline commits the use of the token,
     /// and then calls it once more, [detached](crate::Memo::is_detached).
     pub is_pending: bool,
-    /// Whether the handler has also used the parameters that its endpoint does not declare.
-    pub uses_all_parameters: bool,
     /// Whether a revocation or deletion has found nothing, and already warns of that.
     pub is_unmatched: bool,
     /// Whether the request has had no effect, so that an overloaded server may ask the client to
@@ -158,11 +156,29 @@ pub enum NodeAction {
     Restore {
         /// The snapshot.
         archive: Arc<File>,
-        /// Whether the restore fails if it discards keys or credentials, or cannot be undone.
+        /// Whether the restore fails if it discards keys or credentials.
         rejects_losses: bool,
+        /// What the restore does if its safety snapshot fails.
+        if_unsaved: IfUnsaved,
         /// Whether the client has used an endpoint that accepts snapshots with other keys.
         is_forced: bool,
     },
+}
+
+/// What a restore, a join or an overwrite does if it cannot save all of the present data first.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum IfUnsaved {
+    /// Fails, and changes nothing.
+    Reject,
+    /// Continues with a warning.
+    Warn,
+}
+
+impl IfUnsaved {
+    /// Interprets the request parameters of these names. The stricter one wins.
+    pub const fn from_parameters(allow_unsaved: bool, reject_losses: bool) -> Self {
+        if allow_unsaved && !reject_losses { Self::Warn } else { Self::Reject }
+    }
 }
 
 impl Response {

@@ -114,7 +114,7 @@ impl Warnings {
     }
 
     /// Returns the text of the first warning with this code.
-    pub(crate) fn find(&self, reason: Reason) -> Option<&str> {
+    pub fn find(&self, reason: Reason) -> Option<&str> {
         self.0.iter().find(|it| it.reason == reason).map(|it| it.text.as_str())
     }
 

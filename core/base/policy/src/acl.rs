@@ -217,7 +217,9 @@ impl Rules {
             Err(Refusal::NoRule | Refusal::MissingCapability(_))
                 if request.auth == PathAuth::AnyToken =>
             {
-                return Ok(Grant::new(None, None, None));
+                let mut grant = Grant::new(None, None, None);
+                grant.may_read = false;
+                return Ok(grant);
             }
             found => found?,
         };
@@ -243,6 +245,7 @@ impl Rules {
         let mut grant =
             Grant::new(permissions.granting(request.capability), page_limit, list_filter);
         grant.requires_wrapping = permissions.restrictions.requires_wrapping();
+        grant.may_read = permissions.set.contains(Capability::Read) && !grant.requires_wrapping;
         Ok(grant)
     }
 

@@ -22,6 +22,7 @@ pub struct Grant {
     /// Present if the policies of the caller deny or restrict anything.
     pub(crate) denials: Option<Arc<Denials>>,
     pub(crate) requires_wrapping: bool,
+    pub(crate) may_read: bool,
     page_limit: Option<u64>,
     list_filter: Option<Arc<ListFilter>>,
 }
@@ -72,6 +73,7 @@ impl Grant {
             controls_twins: true,
             denials: None,
             requires_wrapping: false,
+            may_read: true,
             page_limit,
             list_filter,
         }
@@ -96,6 +98,11 @@ impl Grant {
     /// Reports whether the caller may get the response only in wrapped form.
     pub fn requires_wrapping(&self) -> bool {
         self.requires_wrapping
+    }
+
+    /// Reports whether the caller may also read the path of the request, without wrapping.
+    pub fn may_read(&self) -> bool {
+        self.may_read
     }
 
     /// Reports whether [`denies_other_name`](Self::denies_other_name) can return `true`.

@@ -81,16 +81,14 @@ impl Reply {
         self.warnings().find(|it| it.0 == reason).map(|(_, text)| text)
     }
 
-    /// Returns the names of the parameters that the endpoint does not know, separated by spaces.
+    /// Returns the names of the parameters that a warning calls unknown, separated by spaces.
     pub fn ignored_parameters(&self) -> Option<&str> {
-        let listed = self.warning(Reason::IgnoredParameters).and_then(codes::listed_names);
-        listed.or_else(|| self.header("x-strongroom-ignored-parameters"))
+        self.warning(Reason::IgnoredParameters).and_then(codes::listed_names)
     }
 
-    /// Reports whether the server has warned that the parameter `name` has no effect.
-    pub fn explains_unused(&self, name: &str) -> bool {
-        let names = self.header(codes::UNUSED_HEADER).unwrap_or_default();
-        names.split(' ').any(|unused| unused == name)
+    /// Reports whether the server says that a revocation has matched nothing. Vault never does.
+    pub fn is_unmatched(&self) -> bool {
+        self.header(codes::UNMATCHED_HEADER).is_some()
     }
 
     /// Returns the warnings of a response without a body.

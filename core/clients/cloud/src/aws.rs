@@ -30,7 +30,7 @@ pub use self::{
     profiles::profile_changes,
     propagation::Propagation,
     reasons::{credentials_failure, summary},
-    stanza::{storage_account, storage_credentials},
+    stanza::{has_storage_key, storage_account, storage_credentials},
     transport::SdkSender,
 };
 pub use crate::aws_partitions::{EndpointVariant, domains, iam_endpoint, partition_of, url};

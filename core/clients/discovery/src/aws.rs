@@ -69,12 +69,18 @@ impl Aws {
             variables.insert("AWS_REGION".to_owned(), region);
         }
         let endpoint = take_endpoint(keys, &variables, &service)?;
+        let ca_file = keys.take("tls_ca_file");
+        // Without an access key, the CA may serve the login.
+        if let (Some(url), Some(_), Some(_)) = (&endpoint, &ca_file, &credentials) {
+            plugin_api::plaintext::check("the endpoint", url, Some("tls_ca_file"))
+                .map_err(Error::config)?;
+        }
 
         Ok(Self {
             service,
             tag: Tag { key, value: keys.take("tag_value").unwrap_or_default() },
             endpoint,
-            ca_file: keys.take("tls_ca_file"),
+            ca_file,
             credentials,
             variables,
             pause: Arc::default(),

@@ -95,6 +95,14 @@ impl Context {
         Ok(Network { trust, proxies: Proxies::from_environment(&*self.environment)? })
     }
 
+    /// Fails if the service's URL has no TLS, although `tls_ca_file` is set. Callers skip this check
+    /// if the CA may serve their login.
+    fn check_encryption(&self, url: &Url) -> Result<()> {
+        let certificate = self.ca_file.as_ref().map(|_| "tls_ca_file");
+        plugin_api::plaintext::check("endpoint", url.as_str(), certificate)
+            .map_err(plugin_api::Error::config)
+    }
+
     /// Creates the HTTP client for the requests that get credentials.
     fn login_client(&self, network: &Network) -> Result<Http> {
         Http::with_resolver(self.resolver, network.trust.clone(), network.proxies.clone())

@@ -67,6 +67,16 @@ impl Mode {
         })
     }
 
+    /// Returns the mode of a connection without `sslmode`. A CA or a client certificate means verified
+    /// TLS.
+    pub fn implied(authorities: Authorities, has_certificate: bool) -> Self {
+        match authorities {
+            _ if !has_certificate => Self::Prefer,
+            Authorities::Own => Self::VerifyCa,
+            Authorities::System | Authorities::Unnamed => Self::VerifyFull,
+        }
+    }
+
     /// Returns the mode that applies instead of this one. It is never weaker.
     #[must_use]
     pub fn effective(self, authorities: Authorities, rules: Rules) -> Self {
@@ -102,6 +112,16 @@ impl Mode {
             Self::Disable | Self::Prefer | Self::Require => Verification::Off,
         })
     }
+}
+
+/// Returns the cause and the remedy if a connection has failed because the database offers no TLS.
+pub fn explain_missing_tls(error: &Error) -> Option<&'static str> {
+    // The driver has no code for this error.
+    let cause = std::error::Error::source(error)?.to_string();
+    (cause == "server does not support TLS").then_some(
+        "the server does not support TLS, which sslmode or a certificate asks for; enable TLS in \
+         PostgreSQL, or remove the certificates and set sslmode=disable",
+    )
 }
 
 /// Connects to the one host of `config`, and logs in. With `prefer`, retries a refused login

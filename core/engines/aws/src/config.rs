@@ -216,7 +216,14 @@ pub(crate) async fn lease_terms(view: &dyn View) -> Result<LeaseTerms> {
 }
 
 pub(crate) fn routes(routes: &mut Routes<AwsEngine>) {
-    routes.at("config/root", "Configures access to AWS.").exists(exists).read(read).write(write);
+    routes
+        .at("config/root", "Configures access to AWS.")
+        .exists(exists)
+        .read(read)
+        .write(write)
+        .lacks_rotation()
+        .lacks_federation()
+        .lacks(&["role_arn"]);
     routes
         .at("config/lease", "Configures the leases of IAM users.")
         .read(read_lease)
@@ -237,7 +244,6 @@ async fn read(
 }
 
 async fn write(_: &AwsEngine, cx: Context<'_>, changes: Changes<Config>) -> Result<Reply> {
-    let reply = sdk::refuse_automation(&cx.request.data)?;
     // A write must be able to replace a corrupt record.
     let before = Error::unless_damaged(CONFIG.get(cx.view).await)?.flatten();
     let mut config = changes.apply(before.as_ref())?;
@@ -252,7 +258,7 @@ async fn write(_: &AwsEngine, cx: Context<'_>, changes: Changes<Config>) -> Resu
         ROTATION.delete(cx.view)?;
     }
     CONFIG.put(cx.view, &config)?;
-    Ok(reply)
+    Ok(Reply::none())
 }
 
 async fn read_lease(_: &AwsEngine, cx: Context<'_>, _: Nothing) -> Result<Reply<LeaseSettings>> {

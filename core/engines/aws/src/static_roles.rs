@@ -178,6 +178,7 @@ pub(crate) fn routes(routes: &mut Routes<AwsEngine>) {
         .at("static-roles/:name", "Manages a static role, which rotates the key of an IAM user.")
         .read(read)
         .write(write)
+        .lacks(&OTHER_ACCOUNTS)
         .delete(delete);
     routes
         .at("static-creds/:name", "Returns the access key of a static role.")
@@ -190,7 +191,6 @@ async fn read(_: &AwsEngine, cx: Context<'_>, input: Named) -> Result<Reply<Show
 }
 
 async fn write(engine: &AwsEngine, cx: Context<'_>, input: Write) -> Result<Reply<Shown>> {
-    sdk::refuse_parameters(&cx.request.data, &OTHER_ACCOUNTS)?;
     check_name(&input.name)?;
 
     let mut role = match STATIC_ROLES.get(cx.view, &input.name).await? {

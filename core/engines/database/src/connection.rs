@@ -32,6 +32,10 @@ pub(crate) struct Connection {
     /// The further parameters of an external plugin. `None` if a built-in one serves the connection.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) plugin_parameters: Option<Data>,
+    /// Whether PostgreSQL gets SCRAM verifiers without `password_authentication`. It is false for
+    /// imported connections, and for those that a release up to 0.6.0 has stored.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) hashes_by_default: bool,
 }
 
 #[derive(Clone, Deserialize, JsonSchema, Serialize)]

@@ -2,7 +2,7 @@
 
 use sdk::{
     Changes, Context, Data, Error, JsonSchema, NoRotation, Reply, Resource, Result, Routes, Writes,
-    check_name, refuse_parameters,
+    check_name, refuse_unused,
 };
 use serde::{Deserialize, Serialize};
 
@@ -93,6 +93,11 @@ pub(crate) fn routes(routes: &mut Routes<DatabaseEngine>) {
         })])
         .read(read)
         .write(write)
+        .using_all_parameters_if(has_external_plugin)
+        .lacks(&UNSUPPORTED)
+        .tolerates(&["disable_automated_rotation"])
+        // External plugins take these parameters. The handler rejects them for the others.
+        .tolerates(&CLOUD_LOGIN)
         .delete(delete)
         // The deletion warns that the users of the connection stay valid.
         .revoking_nothing()
@@ -139,7 +144,6 @@ async fn read(_: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result<Reply
 
 async fn write(engine: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result<Reply> {
     check_name("the name of a connection", &input.name)?;
-    refuse_parameters(&cx.request.data, &UNSUPPORTED)?;
 
     let before = CONNECTIONS.get(cx.view, &input.name).await?;
     let has_password = input.details.has("password");
@@ -149,6 +153,7 @@ async fn write(engine: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result
         next_password: None,
         sent_passwords: Vec::new(),
         plugin_parameters: None,
+        hashes_by_default: before.as_ref().is_none_or(|it| it.hashes_by_default),
     };
 
     match external_version(engine, &connection.settings, before.as_ref()).await? {
@@ -156,7 +161,11 @@ async fn write(engine: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result
             connection.settings.plugin_version = version;
             connection.use_plugin(before.as_ref(), &cx.request.data)?;
         }
-        None => refuse_parameters(&cx.request.data, &CLOUD_LOGIN)?,
+        None => refuse_unused(
+            &cx.request.data,
+            &CLOUD_LOGIN,
+            "the built-in plugins lack logins through a cloud",
+        )?,
     }
 
     connection.validate()?;
@@ -175,8 +184,22 @@ async fn write(engine: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result
     }
 
     CONNECTIONS.put(cx.view, &input.name, &connection)?;
-    let reply = warnings::of_connection(&connection)?;
-    Ok(if connection.is_external() { reply.using_all_parameters() } else { reply })
+    warnings::of_connection(&connection)
+}
+
+/// Reports whether a write configures an external plugin, which gets all parameters.
+async fn has_external_plugin(
+    engine: &DatabaseEngine,
+    cx: Context<'_>,
+    input: Write,
+) -> Result<bool> {
+    let before = CONNECTIONS.get(cx.view, &input.name).await?;
+    let settings = input.settings.apply(before.as_ref().map(|it| &it.settings))?;
+    // Without a plugin, a misspelled `plugin_name` is the better explanation.
+    if settings.plugin_name.is_empty() {
+        return Ok(false);
+    }
+    Ok(external_version(engine, &settings, before.as_ref()).await?.is_some())
 }
 
 /// Returns the version of the external plugin that a connection gets, or `None` for a built-in one.

@@ -36,8 +36,9 @@ pub(crate) struct Details {
     /// Has no effect, because the username and the password never need escaping.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) disable_escaping: Option<bool>,
-    /// With "scram-sha-256", new passwords are hashed before they are sent to PostgreSQL. The
-    /// default is "password".
+    /// With "scram-sha-256", PostgreSQL gets a hash for each {{password}}, and with "password"
+    /// the password itself. By default, a new connection sends hashes if the statements use
+    /// {{password}} only as the password of a role.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-ignores-null" = true))]
     pub(crate) password_authentication: Option<String>,

@@ -22,7 +22,7 @@ use sdk::{Code, Data, Destinations, Error, Result, View};
 use crate::{
     change::{Action, Change},
     connection::{CONNECTIONS, Connection, Settings},
-    failure::Failure,
+    failure::{FailedChange, Failure},
     time_limit::plugin_in_time,
 };
 
@@ -157,7 +157,7 @@ impl Plugins {
         name: &str,
         connection: &Connection,
         change: &Change<'_>,
-    ) -> Result<()> {
+    ) -> Result<(), FailedChange> {
         let order = match change.action {
             Action::Renew(time) => UserChange::Expiration(time),
             Action::SetPassword(password) => UserChange::Password(password.expose()),
@@ -166,7 +166,7 @@ impl Plugins {
             Action::DropIfExists => return Ok(()),
             Action::Create { .. } => {
                 let text = format!("config/{name} now has an external plugin; try again");
-                return Err(Error::new(Code::Upstream, text));
+                return Err(Error::new(Code::Upstream, text).into());
             }
         };
 
@@ -179,7 +179,12 @@ impl Plugins {
 
         let password = change.password().unwrap_or_default();
         changed.map_err(|error| {
-            without_passwords(error, connection, password, &change.error_context())
+            // The protocol has no kinds of errors, so each error of the plugin itself counts.
+            let is_rejection = error.code == Code::Upstream;
+            // Each change can be repeated, so an unknown outcome is an ordinary failure for callers.
+            let code = if error.code == Code::Unconfirmed { Code::Upstream } else { error.code };
+            let error = without_passwords(error, connection, password, &change.error_context());
+            FailedChange { error: Error { code, ..error }, is_rejection }
         })
     }
 

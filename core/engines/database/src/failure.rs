@@ -65,6 +65,20 @@ impl From<Error> for Failure {
     }
 }
 
+/// A failed change of a user.
+pub(crate) struct FailedChange {
+    pub(crate) error: Error,
+    /// Whether the database or its plugin has answered with a rejection. Otherwise the change has not
+    /// arrived, or its outcome is unknown.
+    pub(crate) is_rejection: bool,
+}
+
+impl From<Error> for FailedChange {
+    fn from(error: Error) -> Self {
+        Self { error, is_rejection: false }
+    }
+}
+
 /// Logs a failed step of a revocation, which goes on with its other steps. `verb` follows "cannot".
 pub(crate) fn log_step(result: Answer<()>, verb: &str, user: &str) {
     if let Err(failure) = result {

@@ -54,6 +54,8 @@ pub async fn complete_connection(
 ) -> Result<()> {
     let mut connection = Connection::named(view, name).await?;
     connection.settings.verify_connection = verify_connection;
+    // The source has sent the passwords themselves, and the database or its clients may need that.
+    connection.hashes_by_default = false;
     for password in other_passwords {
         root::remember_sent_password(&mut connection, password);
     }

@@ -22,6 +22,7 @@ mod password;
 mod plugin;
 mod pool;
 mod postgresql;
+mod rejections;
 mod roles;
 mod root;
 mod rotation;
@@ -73,6 +74,7 @@ struct DatabaseEngine {
     /// The last entry of `due/` that `rotation::correct_plans` has read. Its next call continues
     /// there.
     plan_cursor: Arc<parking_lot::Mutex<String>>,
+    rejections: rejections::Rejections,
 }
 
 /// A stored change of a database.

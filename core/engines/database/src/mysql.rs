@@ -91,7 +91,7 @@ impl Session {
             self.lock_out(change.user).await;
         }
         // The locks of an open session could block the statements.
-        self.end_sessions(change.user).await;
+        log_step(self.end_sessions(change.user).await, "end the sessions of", change.user);
 
         // A proxy may refuse the variable.
         let is_limited = !is_default && self.execute(LIMIT_WAITS).await.is_ok();
@@ -100,8 +100,10 @@ impl Session {
             self.lock_out(change.user).await;
         }
 
-        self.end_sessions(change.user).await;
+        // A retry still finds the sessions of a dropped user, because they keep its name.
+        let ended = self.end_sessions(change.user).await;
         dropped?;
+        ended?;
         if is_limited { self.execute(RESTORE_WAITS).await } else { Ok(()) }
     }
 
@@ -136,12 +138,9 @@ impl Session {
         }
     }
 
-    /// Ends the sessions of a user, which keep their privileges even after `DROP USER`.
-    async fn end_sessions(&mut self, user: &str) {
-        log_step(self.kill_sessions(user).await, "end the sessions of", user);
-    }
-
-    async fn kill_sessions(&mut self, user: &str) -> Answer<()> {
+    /// Ends the sessions of a user, which keep their privileges even after `DROP USER`. Fails if a
+    /// visible session stays open.
+    async fn end_sessions(&mut self, user: &str) -> Answer<()> {
         // A proxy such as MaxScale numbers sessions itself, so `KILL` would end those of other
         // users. Behind a proxy, the session ID from the handshake differs from the low 32 bits of
         // `CONNECTION_ID()`. The query then returns 0 instead of each ID.
@@ -153,11 +152,30 @@ impl Session {
             hex::encode(user)
         );
 
-        for id in self.column(&query).await.map_err(failure)? {
-            if id == "0" {
-                return Err(Failure::unavailable("this needs a connection without a proxy"));
+        let ids = match self.column(&query).await.map_err(failure) {
+            // Some compatible databases have no list of sessions.
+            Err(refusal) if refusal.kind == FailureKind::Statement => {
+                log_step(Err(refusal), "list the sessions of", user);
+                Vec::new()
             }
-            self.execute_accepting(&format!("KILL {id}"), &[NO_SUCH_SESSION]).await?;
+            listed => listed?,
+        };
+
+        for id in ids {
+            if id == "0" {
+                return Err(Failure::unavailable(
+                    "its sessions stay open behind a proxy; connect directly, or end them yourself",
+                ));
+            }
+
+            let killed = self.execute_accepting(&format!("KILL {id}"), &[NO_SUCH_SESSION]).await;
+            killed.map_err(|Failure { kind, text }| Failure {
+                kind,
+                text: format!(
+                    "its sessions stay open ({text}); grant CONNECTION_ADMIN to the connection's \
+                     user, or end them yourself"
+                ),
+            })?;
         }
         Ok(())
     }

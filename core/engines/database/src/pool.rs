@@ -20,7 +20,7 @@ use crate::{
     connection::Connection,
     details::Details,
     external::{Plugins, Verification},
-    failure::{Answer, Failure, FailureKind},
+    failure::{Answer, FailedChange, Failure, FailureKind},
     session::Session,
     time_limit::{in_time, plugin_in_time},
 };
@@ -108,9 +108,19 @@ impl Pools {
         connection: &Connection,
         change: &Change<'_>,
     ) -> Result<()> {
+        self.attempt(name, connection, change).await.map_err(|failed| failed.error)
+    }
+
+    /// Works like [`apply`](Self::apply), and tells a rejection from other failures.
+    pub(crate) async fn attempt(
+        &self,
+        name: &str,
+        connection: &Connection,
+        change: &Change<'_>,
+    ) -> Result<(), FailedChange> {
         if connection.is_external() {
-            let applied = self.external.apply(name, connection, change);
-            return plugin_in_time(applied, &change.error_context()).await;
+            let applied = async { Ok(self.external.apply(name, connection, change).await) };
+            return plugin_in_time(applied, &change.error_context()).await?;
         }
 
         let pool = self.pool(name, connection);
@@ -125,7 +135,10 @@ impl Pools {
             pool.give_back(borrowed);
             Ok(())
         };
-        in_time(call).await.map_err(|failure| failure.into_error(&change.error_context()))
+        in_time(call).await.map_err(|failure| FailedChange {
+            is_rejection: failure.kind == FailureKind::Statement,
+            error: failure.into_error(&change.error_context()),
+        })
     }
 
     /// Logs in with a new session, and returns the password that the database has accepted. During

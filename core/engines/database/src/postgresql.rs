@@ -1,5 +1,6 @@
 //! Changes of the users of PostgreSQL. Each change is one transaction.
 
+mod hashing;
 mod options;
 mod skipped;
 
@@ -10,7 +11,7 @@ use tokio_postgres::{Client, SimpleQueryMessage, error::SqlState};
 use zeroize::Zeroizing;
 
 pub(crate) use self::options::{Options, WITHOUT_EFFECT};
-use self::skipped::Skipped;
+use self::{hashing::Hashing, skipped::Skipped};
 use crate::{
     change::{Action, Change},
     failure::{Answer, Failure, FailureKind, log_step},
@@ -55,6 +56,17 @@ const MEMBERSHIPS: &str = "
 const END_SESSIONS: &str = "
     SELECT pg_catalog.pg_terminate_backend(pid) FROM pg_catalog.pg_stat_activity
     WHERE pid <> pg_catalog.pg_backend_pid() AND usesysid = ";
+/// Lists the sessions of a role, by its OID.
+const SESSIONS: &str = "
+    SELECT pid FROM pg_catalog.pg_stat_activity
+    WHERE pid <> pg_catalog.pg_backend_pid() AND usesysid = ";
+/// Lists the settings that load a module whose name matches a pattern. Only a superuser or a member of
+/// `pg_read_all_settings` sees them.
+const PRELOADED: &str = "
+    SELECT name FROM pg_catalog.pg_settings
+    WHERE name LIKE '%_preload_libraries' AND setting ~ ";
+/// The modules that check the strength of new passwords.
+const PASSWORD_CHECKS: &str = "passwordcheck|credcheck";
 /// Classes of SQLSTATE for transient problems, such as a lack of resources, a lock or a standby.
 const TRANSIENT_CLASSES: [&str; 8] = ["08", "25", "40", "53", "55", "57", "58", "XX"];
 
@@ -63,7 +75,7 @@ pub(crate) struct Session {
     client: Client,
     /// The task that owns the socket.
     task: AbortHandle,
-    hashes_passwords: bool,
+    hashing: Hashing,
     skipped: Skipped,
 }
 
@@ -78,7 +90,7 @@ impl Session {
     }
 
     pub(crate) async fn apply(&self, change: &Change<'_>) -> Answer<()> {
-        if change.is_drop() { self.revoke(change).await } else { self.commit(change).await }
+        if change.is_drop() { self.revoke(change).await } else { self.commit(change, None).await }
     }
 
     /// Drops a user and ends its sessions. If that fails, as it does for the owner of an object,
@@ -87,7 +99,7 @@ impl Session {
         let user = change.user;
         let query = "SELECT oid FROM pg_catalog.pg_roles WHERE rolname = ";
         let Some(oid) = self.column(query, user).await?.pop() else {
-            return self.commit(change).await;
+            return self.commit(change, None).await;
         };
 
         // The locks of an open session could block the statements.
@@ -97,7 +109,7 @@ impl Session {
             self.forbid_login(user).await;
         }
 
-        let dropped = self.commit(change).await;
+        let dropped = self.commit(change, Some(&oid)).await;
         let user_remains = dropped.is_err() && self.execute("ROLLBACK").await.is_ok();
         if user_remains {
             self.forbid_login(user).await;
@@ -121,17 +133,44 @@ impl Session {
         log_step(self.column(END_SESSIONS, oid).await.map(drop), "end the sessions of", user);
     }
 
+    /// Ends the sessions of a role inside a transaction, and fails if one stays open. The role must
+    /// then remain, because a retry finds the sessions only through it.
+    async fn require_ended_sessions(&self, oid: &str) -> Answer<()> {
+        // A transaction keeps its first view of the sessions, and the statements may have ended some.
+        self.try_execute("SELECT pg_catalog.pg_stat_clear_snapshot()").await?;
+        let ending = format!("{END_SESSIONS}{}", escape_literal(oid));
+        if self.try_execute(&ending).await? || self.column(SESSIONS, oid).await?.is_empty() {
+            return Ok(());
+        }
+
+        let text = "its sessions stay open; grant pg_signal_backend to the connection's user, or \
+                    end them yourself";
+        Err(Failure { kind: FailureKind::Statement, text: text.to_owned() })
+    }
+
     async fn forbid_login(&self, user: &str) {
         let role = escape_identifier(user);
         let sql = format!("SET LOCAL lock_timeout = '2s'; ALTER ROLE {role} NOLOGIN");
         log_step(self.execute(&sql).await, "lock", user);
     }
 
-    /// Runs a change in one transaction, under the engine's lock.
-    async fn commit(&self, change: &Change<'_>) -> Answer<()> {
+    /// Reports whether the statements of a change get a SCRAM verifier instead of the password.
+    async fn sends_verifier(&self, change: &Change<'_>) -> Answer<bool> {
+        let applies = self.hashing.applies_to(change.statements);
+        if !applies || !matches!(self.hashing, Hashing::RolePasswords) {
+            return Ok(applies);
+        }
+
+        // A verifier would evade the database's own check of the password's strength.
+        Ok(self.column(PRELOADED, PASSWORD_CHECKS).await?.is_empty())
+    }
+
+    /// Runs a change in one transaction, under the engine's lock. `revoked` is the OID of a role
+    /// that must have no sessions afterwards.
+    async fn commit(&self, change: &Change<'_>, revoked: Option<&str>) -> Answer<()> {
         let mut filler = change.filler(Dialect::Postgresql);
         let hash = match filler.password {
-            Some(password) if self.hashes_passwords => Some(hash(password).await?),
+            Some(password) if self.sends_verifier(change).await? => Some(hash(password).await?),
             _ => None,
         };
         let secrets = [filler.password, hash.as_deref()];
@@ -143,6 +182,9 @@ impl Session {
         }
         let changed = self.change(change, &filler).await;
         changed.map_err(|it| it.without(hash.as_deref().unwrap_or_default()))?;
+        if let Some(oid) = revoked {
+            self.require_ended_sessions(oid).await?;
+        }
         self.execute("COMMIT").await?;
 
         let warnings = self.skipped.take();
@@ -246,13 +288,14 @@ impl Session {
         Ok(())
     }
 
-    /// Runs a statement in a savepoint, and ignores its rejection. The transaction stays usable.
-    async fn try_execute(&self, sql: &str) -> Answer<()> {
+    /// Runs a statement in a savepoint, and reports whether the database has accepted it. The
+    /// transaction stays usable after a rejection.
+    async fn try_execute(&self, sql: &str) -> Answer<bool> {
         match self.execute(&format!("SAVEPOINT attempt; {sql}; RELEASE attempt")).await {
             Err(refusal) if refusal.kind == FailureKind::Statement => {
-                self.execute("ROLLBACK TO attempt").await
+                self.execute("ROLLBACK TO attempt").await.map(|()| false)
             }
-            other => other,
+            other => other.map(|()| true),
         }
     }
 

@@ -7,10 +7,7 @@ use sdk::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    DatabaseEngine,
-    connection::{CONNECTIONS, Connection},
-    credential::Credential,
-    rotation::STATIC_ROLES,
+    DatabaseEngine, connection::CONNECTIONS, credential::Credential, rotation::STATIC_ROLES,
     statements::Statements,
 };
 
@@ -31,7 +28,7 @@ pub(crate) struct Role {
     pub(crate) creation_statements: Statements,
     /// SQL statements that drop a user, instead of the default ones.
     pub(crate) revocation_statements: Statements,
-    /// SQL statements that renew a user, instead of the default one.
+    /// SQL statements that renew a user, instead of the default one. MySQL runs none.
     pub(crate) renew_statements: Statements,
     /// Statements that an external plugin runs to roll back a failed creation.
     pub(crate) rollback_statements: Statements,
@@ -91,28 +88,10 @@ async fn write(_: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result<Repl
 
     let mut role = input.changes.apply(ROLES.get(cx.view, &input.name).await?.as_ref())?;
     role.validate()?;
-    let connection = CONNECTIONS.get(cx.view, &role.db_name).await?;
-    if let Some(connection) = &connection {
+    if let Some(connection) = CONNECTIONS.get(cx.view, &role.db_name).await? {
         connection.check_socket(cx.mount)?;
     }
 
     ROLES.put(cx.view, &input.name, &role)?;
-    reply_for(&role, connection.as_ref())
-}
-
-/// Returns the empty reply, with a warning for each kind of statements that has no effect.
-fn reply_for(role: &Role, connection: Option<&Connection>) -> Result<Reply> {
-    let mut reply = Reply::none();
-    if !role.rollback_statements.is_empty() && !connection.is_some_and(Connection::is_external) {
-        reply = reply.with_warning(
-            "rollback_statements has no effect. After a failed creation, the revocation runs.",
-        );
-    }
-    if !role.renew_statements.is_empty()
-        && let Some(connection) = connection
-        && !connection.renews_users()?
-    {
-        reply = reply.with_warning("renew_statements has no effect on MySQL.");
-    }
-    Ok(reply)
+    Ok(Reply::none())
 }

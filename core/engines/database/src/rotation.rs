@@ -45,7 +45,8 @@ pub(crate) struct StaticRole {
     pub(crate) next_password: Option<Sensitive>,
     pub(crate) last_rotation: Option<Timestamp>,
     pub(crate) next_rotation: Option<Timestamp>,
-    /// The time of the role's entry in [`DUE`]. A role with an unfinished rotation has none.
+    /// The time of the role's entry in [`DUE`]. A role with an unfinished rotation has none, unless
+    /// the database has rejected its password.
     due: Option<Timestamp>,
 }
 
@@ -121,6 +122,11 @@ impl StaticRole {
     fn is_planned_too_late(&self, now: Timestamp) -> bool {
         let latest = self.first_after(after(now, AHEAD_MAX.unsigned_abs())).ok().flatten();
         self.due.zip(latest).is_some_and(|(due, latest)| due > latest)
+    }
+
+    /// Reports whether the role has an entry in the folder of planned rotations.
+    pub(crate) const fn is_planned(&self) -> bool {
+        self.due.is_some()
     }
 
     /// Moves or removes the role's entry in the folder of planned rotations.
@@ -205,7 +211,13 @@ pub(crate) async fn finish(
     let connection = Connection::named(&PeekView(call.view), db_name).await?;
     role.settings.check_user(&connection)?;
     let change = Change { action: Action::SetPassword(password), user: username, statements };
-    engine.pools.apply(db_name, &connection, &change).await?;
+    engine.rejections.check(name, password)?;
+    if let Err(failed) = engine.pools.attempt(db_name, &connection, &change).await {
+        if failed.is_rejection && role.next_password.is_some() {
+            engine.rejections.record(name, password, &failed.error, call.now);
+        }
+        return Err(failed.error);
+    }
 
     if let Some(next) = role.next_password.take() {
         try_password(&engine.pools, &connection, name, &role, &next).await?;
@@ -256,6 +268,10 @@ pub(crate) async fn start_due(engine: &DatabaseEngine, call: BackgroundCall<'_>)
     let BackgroundCall { view, now, .. } = call;
     // Each role changes three keys.
     let mut room = view.writes_max() / 3;
+    room -= engine.rejections.plan_rotations(view, room.div_ceil(2)).await?;
+    if room == 0 {
+        return Ok(());
+    }
 
     for key in view.list(DUE, "", room).await?.keys {
         let Some((seconds, name)) = key.split_once('-') else { continue };

@@ -56,6 +56,7 @@ impl Session {
                 Ok::<_, Failure>(match connection.plugin()? {
                     Plugin::Postgresql => {
                         let options = postgresql::Options::new(&address, details)?;
+                        let options = options.with_default_hashing(connection);
                         let options = if is_trial { options.for_trial() } else { options };
                         Self::Postgresql(options.open(host, user, password).await?)
                     }

@@ -1,9 +1,6 @@
 //! The endpoints of static roles, each of which owns the password of an existing user.
 
-use sdk::{
-    Changes, Code, Context, Error, JsonSchema, Reply, Result, Routes, Seconds, check_name,
-    refuse_parameters,
-};
+use sdk::{Changes, Code, Context, Error, JsonSchema, Reply, Result, Routes, Seconds, check_name};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -62,6 +59,7 @@ pub(crate) fn routes(routes: &mut Routes<DatabaseEngine>) {
         .at("static-roles/:name", "Reads, writes and deletes a static role.")
         .read(read)
         .write(write)
+        .lacks(&["self_managed_password", "skip_import_rotation"])
         .delete(delete)
         // The deletion warns that the role's password stays valid.
         .revoking_nothing()
@@ -84,7 +82,6 @@ async fn read(_: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result<Reply
 async fn write(engine: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result<Reply> {
     let Write { name, changes } = input;
     check_name("a role name", &name)?;
-    refuse_parameters(&cx.request.data, &["self_managed_password", "skip_import_rotation"])?;
     if ROLES.contains(cx.view, &name).await? {
         return Err(Error::invalid(NAME_IN_USE));
     }

@@ -37,6 +37,7 @@ impl Engine for Cubbyhole {
             .at(":path*", "Stores data that only the token that wrote it can read.")
             .read(read)
             .write(write)
+            .using_all_parameters()
             // This tells the node that the write stores data in the cubbyhole of the caller's
             // token.
             .filling_cubbyhole()
@@ -88,7 +89,7 @@ async fn write(_: &Cubbyhole, cx: Context<'_>, input: WholeSecret) -> Result<Rep
         return Err(Error::invalid("missing data fields"));
     }
     view.put(path, sdk::encode(path, data)?)?;
-    Ok(Reply::none().using_all_parameters())
+    Ok(Reply::none())
 }
 
 async fn delete(_: &Cubbyhole, cx: Context<'_>, input: AtPath) -> Result<Reply> {

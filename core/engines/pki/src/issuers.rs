@@ -55,6 +55,12 @@ fn management_routes(routes: &mut Routes<Pki>) {
         .read(settings::read)
         .write(settings::write)
         .patch(settings::write)
+        .lacks(&[
+            "disable_critical_extension_checks",
+            "disable_name_checks",
+            "disable_name_constraint_checks",
+            "disable_path_length_checks",
+        ])
         .delete(settings::delete)
         .revoking_nothing();
     routes
@@ -82,6 +88,7 @@ fn signing_routes(routes: &mut Routes<Pki>) {
         .also_at("issuer/:issuer_ref/sign-intermediate")
         .survives_revocation(crate::REVOCATION_WARNING)
         .write(intermediate::sign)
+        .tolerates(intermediate::OF_KEY)
         .writes(Writes::Local);
 
     let help = "Signs a self-issued CA certificate without validating its content.";
@@ -132,12 +139,15 @@ fn creation_routes(routes: &mut Routes<Pki>) {
     routes
         .at("intermediate/generate/:exported", "Generates a CSR for an intermediate CA.")
         .also_at("issuers/generate/intermediate/:exported")
-        .write(intermediate::generate);
+        .write(intermediate::generate)
+        .tolerates(intermediate::OF_CERTIFICATE)
+        .tolerates(intermediate::LIMITS);
     let help = "Generates a CSR for an existing key.";
     routes
         .at("intermediate/cross-sign", help)
         .part_of(&["intermediate/generate/existing", "issuers/generate/intermediate/existing"])
-        .write(intermediate::cross_sign);
+        .write(intermediate::cross_sign)
+        .tolerates(intermediate::OF_CERTIFICATE);
 
     routes
         .at("config/ca", "Imports issuers and keys.")

@@ -73,6 +73,7 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
         .closing_alone("issuer/:issuer_ref/issue/:role")
         .survives_revocation(REVOCATION_WARNING)
         .write(issue)
+        .lacks(&["cert_metadata"])
         .writes(Writes::Local);
 
     routes
@@ -81,6 +82,7 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
         .closing_alone("issuer/:issuer_ref/sign/:role")
         .survives_revocation(REVOCATION_WARNING)
         .write(sign)
+        .lacks(&["cert_metadata"])
         .writes(Writes::Local);
 
     routes
@@ -90,6 +92,7 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
         .also_at("issuer/:issuer_ref/sign-verbatim/:role")
         .survives_revocation(REVOCATION_WARNING)
         .write(verbatim::sign)
+        .lacks(&["cert_metadata"])
         .writes(Writes::Local);
 
     routes.lease::<CertificateLease>();
@@ -145,7 +148,6 @@ async fn issue(_: &Pki, cx: Context<'_>, order: Order) -> Result<Reply<Issued>> 
     let certificate = signer.issue(&cx, template, scheme(&role)?).await?;
 
     let issued = Issued::new(&order, &signer, &certificate, Some(&*key))?;
-    warnings.extend(order.unused_issuer_warning(&cx, &role));
     issued.store_and_reply(&cx, &role, &signer, &certificate, warnings)
 }
 
@@ -159,6 +161,11 @@ async fn sign(_: &Pki, cx: Context<'_>, input: Sign) -> Result<Reply<Issued>> {
     let mut warnings = Vec::new();
     let identity = order.names.resolve(&role, Some(&csr), &mut warnings)?;
     identity.check(&role, Requester(cx.caller))?;
+    if role.use_csr_sans {
+        let missing = order.names.missing_alt_names(&identity.alt_names);
+        let why = "the role has use_csr_sans, and the CSR lacks this name";
+        sdk::refuse_unused(&cx.request.data, &missing, why)?;
+    }
     if csr.extensions.iter().any(|extension| extension.extn_id == oid::BASIC_CONSTRAINTS) {
         let text = "specified CSR contained a Basic Constraints extension that was ignored during \
                     issuance";
@@ -172,30 +179,32 @@ async fn sign(_: &Pki, cx: Context<'_>, input: Sign) -> Result<Reply<Issued>> {
     let certificate = signer.issue(&cx, template, scheme(&role)?).await?;
 
     let issued = Issued::new(order, &signer, &certificate, None)?;
-    warnings.extend(order.unused_issuer_warning(&cx, &role));
-    let reply = issued.store_and_reply(&cx, &role, &signer, &certificate, warnings)?;
-    let unused: &[&str] = if role.use_csr_sans { &["ip_sans", "uri_sans"] } else { &[] };
-    Ok(reply.ignoring(&cx.request.data, unused, "the role has use_csr_sans"))
+    issued.store_and_reply(&cx, &role, &signer, &certificate, warnings)
 }
 
 impl Order {
     /// Loads the issuer that signs. Policies control the path, so a parameter cannot choose it.
     async fn signer(&self, cx: &Context<'_>, role: &Role) -> Result<Signer> {
-        sdk::refuse_parameters(&cx.request.data, &["cert_metadata"])?;
-
         let is_in_path = cx.path.starts_with("issuer/");
         let reference = if is_in_path { &self.issuer_ref } else { &role.issuer_ref };
         let issuers = Issuers::load(cx.view).await?;
 
-        // Without a role, Vault obeys the parameter `issuer_ref`. Its clients expect that issuer,
-        // so fail rather than sign with another one.
-        if self.role.is_empty() && !self.issuer_ref.is_empty() {
+        // Fail rather than sign with another issuer than the client expects. With a role, `default`
+        // asks for nothing, because it is the default of the parameter.
+        let has_role = !self.role.is_empty();
+        let names_issuer = match self.issuer_ref.as_str() {
+            "" => false,
+            "default" => !has_role,
+            _ => true,
+        };
+        if names_issuer && !is_in_path {
             let wanted = issuers.get(&self.issuer_ref)?;
             if !issuers.find(reference).is_some_and(|it| Arc::ptr_eq(it, wanted)) {
-                return Err(Error::invalid(
-                    "issuer_ref names another issuer than the default one; write to \
-                     issuer/REF/sign-verbatim",
-                ));
+                let chosen = if has_role { "that of the role" } else { "the default one" };
+                return Err(Error::invalid(format!(
+                    "issuer_ref names another issuer than {chosen}; write to issuer/REF/{}",
+                    cx.path
+                )));
             }
         }
 
@@ -206,17 +215,6 @@ impl Order {
             issuers.check_denials(cx, reference)?;
         }
         Signer::load(cx.view, &issuers, reference, Usage::IssuingCertificates).await
-    }
-
-    /// Returns a warning if a parameter names another issuer than the role.
-    fn unused_issuer_warning(&self, cx: &Context<'_>, role: &Role) -> Option<String> {
-        let is_other = !self.issuer_ref.is_empty() && self.issuer_ref != role.issuer_ref;
-        if !is_other || cx.path.starts_with("issuer/") {
-            return None;
-        }
-
-        let text = "issuer_ref has no effect, because it is not in the path; use issuer/REF/";
-        Some(format!("{text}{}", cx.path))
     }
 }
 

@@ -61,6 +61,8 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
         .read_record(RESOURCE)
         .write(write)
         .patch(patch)
+        .tolerates(&["backend", "no_store_metadata"])
+        .lacks(&["allow_slashes_in_identity_templates"])
         .delete_record(RESOURCE)
         // The deletion warns that the role's certificates stay valid.
         .revoking_nothing();

@@ -26,6 +26,17 @@ const RESTRICTIONS: &[&str] = &[
     "allowed_user_key_lengths",
 ];
 
+/// The fields that limit or select what a certificate allows, and that a password would not obey.
+const CA_RESTRICTIONS: &[&str] = &[
+    "allowed_domains",
+    "allowed_extensions",
+    "allowed_users_template",
+    "default_critical_options",
+    "default_extensions",
+    "default_user_template",
+    "enforce_default_critical_options",
+];
+
 #[derive(Deserialize, JsonSchema)]
 struct Named {
     /// Name of the role.
@@ -82,6 +93,9 @@ pub(crate) fn routes(routes: &mut Routes<Ssh>) {
         .at("roles/:role", "Manages a role. A write resets omitted fields to their defaults.")
         .read(read)
         .write(write)
+        // hvac sends these settings of dynamic keys with each role.
+        .tolerates(&["admin_user", "install_script", "key", "key_bits", "key_option_specs"])
+        .lacks(&["allow_slashes_in_identity_templates", "allow_wildcards_in_identity_templates"])
         .delete(delete)
         // The deletion warns that the role's certificates and passwords stay valid.
         .revoking_nothing();
@@ -113,11 +127,15 @@ async fn read(_: &Ssh, cx: Context<'_>, input: Named) -> Result<Reply<Shown>> {
 
 async fn write(_: &Ssh, cx: Context<'_>, mut input: Write) -> Result<Reply> {
     sdk::check_name("apart from \"@\", a role name", &input.role.replace('@', "."))?;
-    // hvac sends the default port with each role, so that value gets no warning. Read it before
-    // `validate` clears it.
-    let has_default_port = input.fields.otp.port == 22;
     input.fields.validate()?;
     let role = &input.fields;
+    if !role.is_ca() {
+        sdk::refuse_unused(
+            &cx.request.data,
+            CA_RESTRICTIONS,
+            "the role issues one-time passwords",
+        )?;
+    }
     check_issuer_choice(&cx, &input.role, role).await?;
 
     // A write must be able to replace a corrupt role.
@@ -125,11 +143,6 @@ async fn write(_: &Ssh, cx: Context<'_>, mut input: Write) -> Result<Reply> {
     ROLES.put(cx.view, &input.role, role)?;
 
     let mut reply = Reply::none();
-    if !role.is_ca() {
-        reply = warn_of_ca_fields(&cx, reply);
-    } else if !has_default_port {
-        reply = reply.ignoring(&cx.request.data, &["port"], "the role issues certificates");
-    }
     if !role.ca.default_critical_options.is_empty()
         && sdk::is_omitted(&cx.request.data, "enforce_default_critical_options")
     {
@@ -158,15 +171,6 @@ async fn check_issuer_choice(cx: &Context<'_>, name: &str, role: &Role) -> Resul
 
     let issuers = Issuers::load(cx.view).await?;
     check_issuer_denials(cx, &issuers, reference)
-}
-
-/// Adds a warning for each setting of certificates in the request for an OTP role.
-fn warn_of_ca_fields(cx: &Context<'_>, reply: Reply) -> Reply {
-    // The JSON has `enforce_default_critical_options` only if it is true.
-    let all = json!(CaSettings { enforce_default_critical_options: true, ..CaSettings::default() });
-    let fields = all.as_object().into_iter().flatten();
-    let names: Vec<&str> = fields.map(|(name, _)| name.as_str()).collect();
-    reply.ignoring(&cx.request.data, &names, "the role issues one-time passwords")
 }
 
 /// Names the restrictions that a write has reset.

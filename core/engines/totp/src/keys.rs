@@ -71,14 +71,17 @@ async fn write(_: &Totp, cx: Context<'_>, mut input: Write) -> Result<Reply<Expo
         return Err(Error::invalid("the skew value must be 0 or 1"));
     }
 
+    if !input.generate && !input.url.expose().is_empty() {
+        sdk::refuse_unused(&cx.request.data, &["key"], "url contains the key")?;
+    }
+
     let key = if input.generate { generate(&mut input)? } else { import(&mut input)? };
     let key = Key { key, skew, settings: input.settings };
     KEYS.put(cx.view, &input.name, &key)?;
     used::restore(cx.view, &input.name).await?;
 
     if !input.generate || input.exported == Some(false) {
-        let replaced: &[&str] = if input.url.expose().is_empty() { &[] } else { &["key"] };
-        return Ok(Reply::none().ignoring(&cx.request.data, replaced, "url contains the key"));
+        return Ok(Reply::none());
     }
 
     let size = u16::try_from(input.qr_size.unwrap_or(200)).ok().filter(|it| *it <= QR_SIZE_MAX);

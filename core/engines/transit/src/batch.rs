@@ -42,10 +42,17 @@ pub(crate) fn decode(text: &str) -> Result<Zeroizing<Vec<u8>>> {
     })
 }
 
-/// Adds a warning for each of the parameters `names` that the request has outside `batch_input`. A
-/// batch takes these parameters only from its items.
-pub(crate) fn warn_of_ignored<T>(reply: Reply<T>, request: &Data, names: &[&str]) -> Reply<T> {
-    reply.ignoring(request, names, "each item of batch_input has its own")
+/// Fails if a request with `batch_input` has one of the parameters `names`, and an item does not
+/// repeat it. A batch takes these parameters only from its items.
+pub(crate) fn refuse_shared(request: &Data, names: &[&str]) -> Result<()> {
+    let items = request.get("batch_input").and_then(|batch| batch.as_array());
+    let is_repeated = |name: &str| {
+        let Some(value) = request.get(name) else { return true };
+        items.is_some_and(|items| items.iter().all(|item| item.get(name) == Some(value)))
+    };
+
+    let unused: Vec<&str> = names.iter().copied().filter(|name| !is_repeated(name)).collect();
+    sdk::refuse_unused(request, &unused, "each item of batch_input needs its own")
 }
 
 /// Returns the results of a batch in which items have failed, with this HTTP status.

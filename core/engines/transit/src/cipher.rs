@@ -56,6 +56,16 @@ pub(crate) fn encrypt(
         return Err(Error::invalid("provided nonce not allowed for this key"));
     }
 
+    // A convergent nonce does not depend on the associated data. Two tags under one nonce reveal
+    // the authentication key.
+    if key.convergent && !options.associated_data.is_empty() {
+        return Err(Error::invalid(
+            "a convergent key cannot encrypt with associated_data, because its nonce would repeat \
+             and allow forgeries; put that data into context, or use a key without \
+             convergent_encryption",
+        ));
+    }
+
     let bytes = match key.kind.secret_bytes() {
         Some(size) => encrypt_symmetric(key, version, size, plaintext, options)?,
         None => version.public()?.encrypt(padding, plaintext).map_err(|error| {

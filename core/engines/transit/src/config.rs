@@ -36,6 +36,8 @@ struct Configure {
     /// Oldest version that may decrypt, verify or be exported.
     min_decryption_version: Option<u32>,
     /// Oldest version that may encrypt or sign. 0 allows all.
+    // Terraform's provider misspells the name for a new key.
+    #[schemars(extend("x-aliases" = ["min_encryption_versoin"]))]
     min_encryption_version: Option<u32>,
     /// Whether the key may be deleted.
     deletion_allowed: Option<bool>,
@@ -81,6 +83,13 @@ async fn configure(_: &Transit, cx: Context<'_>, input: Configure) -> Result<Rep
     key.auto_rotate_period = input.auto_rotate_period.unwrap_or(key.auto_rotate_period);
     let tries_to_turn_off = key.exportable && input.exportable == Some(false)
         || key.allow_plaintext_backup && input.allow_plaintext_backup == Some(false);
+    if tries_to_turn_off {
+        return Err(Error::invalid(
+            "exportable and allow_plaintext_backup cannot be turned off; leave them out, or create \
+             another key",
+        ));
+    }
+
     key.exportable |= input.exportable == Some(true);
     key.allow_plaintext_backup |= input.allow_plaintext_backup == Some(true);
     key.store(cx.view, name)?;
@@ -88,9 +97,6 @@ async fn configure(_: &Transit, cx: Context<'_>, input: Configure) -> Result<Rep
     let mut reply = keys::describe(name, &key, &[]).await?;
     if input.min_decryption_version == Some(0) {
         reply = reply.with_warning("key versions start at 1, so min_decryption_version is 1");
-    }
-    if tries_to_turn_off {
-        reply = reply.with_warning("exportable and allow_plaintext_backup cannot be turned off");
     }
     Ok(reply)
 }
@@ -180,5 +186,5 @@ async fn write_cache(
         return Err(Error::invalid("size must be 0 or a value greater or equal to 10"));
     }
     CACHE_CONFIG.put(cx.view, &input)?;
-    Ok(Reply::new(&input)?.ignoring(&cx.request.data, &["size"], "one cache serves all mounts"))
+    Reply::new(&input)
 }

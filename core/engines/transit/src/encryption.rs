@@ -23,10 +23,16 @@ pub(crate) fn routes(routes: &mut Routes<Transit>) {
     routes
         .at("encrypt/:name", "Encrypts data. Creates a missing key if a policy allows \"create\".")
         .write(encrypt)
+        .lacks(&["iv"])
         .writes(Writes::Nothing)
         .exists(exists)
         .creating_shared();
-    routes.at("decrypt/:name", "Decrypts a ciphertext.").write(decrypt).writes(Writes::Nothing);
+    routes
+        .at("decrypt/:name", "Decrypts a ciphertext.")
+        .write(decrypt)
+        // Clients send back the whole result of an encryption. The ciphertext has the version too.
+        .tolerates(&["key_version"])
+        .writes(Writes::Nothing);
     routes
         .at("rewrap/:name", "Rewraps a ciphertext without returning the plaintext.")
         .write(rewrap)

@@ -87,7 +87,10 @@ pub(crate) fn routes(routes: &mut Routes<Transit>) {
         .at("wrapping_key", "Returns the public wrapping key for importing keys.")
         .read(wrapping_key)
         .writes(Writes::Shared);
-    routes.at("keys/:name/import", "Imports a key that was generated elsewhere.").write(import);
+    routes
+        .at("keys/:name/import", "Imports a key that was generated elsewhere.")
+        .write(import)
+        .lacks(&["convergent_encryption"]);
     routes.at("keys/:name/import_version", "Imports a version of a key.").write(import_version);
 }
 
@@ -106,10 +109,6 @@ async fn wrapping_key(_: &Transit, cx: Context<'_>, _: sdk::Nothing) -> Result<R
 }
 
 async fn import(_: &Transit, cx: Context<'_>, input: ImportInput) -> Result<Reply> {
-    if cx.request.data.get("convergent_encryption").is_some_and(|it| !it.is_null()) {
-        let text = "import cannot be used on keys with convergent encryption enabled";
-        return Err(Error::invalid(text));
-    }
     if input.auto_rotate_period != Seconds(0) && !input.allow_rotation {
         let text = "allow_rotation must be set to true if auto-rotation is enabled";
         return Err(Error::invalid(text));
@@ -134,7 +133,7 @@ async fn import(_: &Transit, cx: Context<'_>, input: ImportInput) -> Result<Repl
     let version = read_version(cx, &record, &input.source).await?;
     add_version(&mut record, version)?;
     record.store(cx.view, &input.name)?;
-    Ok(Reply::none().ignoring(&cx.request.data, &["context"], "each request gives its own"))
+    Ok(Reply::none())
 }
 
 async fn import_version(_: &Transit, cx: Context<'_>, input: VersionInput) -> Result<Reply> {

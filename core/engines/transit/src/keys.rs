@@ -16,8 +16,9 @@ use crate::{
     record::{self, Event, KEYS, Record, Version},
 };
 
-/// Parameters for managed and post-quantum keys of Vault Enterprise.
-pub(crate) const ENTERPRISE: [&str; 5] = [
+/// Parameters for keys in other systems, and for post-quantum keys.
+pub(crate) const UNSUPPORTED: [&str; 6] = [
+    "external_key_ref",
     "managed_key_name",
     "managed_key_id",
     "parameter_set",
@@ -27,7 +28,14 @@ pub(crate) const ENTERPRISE: [&str; 5] = [
 
 pub(crate) fn routes(routes: &mut Routes<Transit>) {
     routes.at("keys", "Lists the names of the keys.").list_records(Resource::new(KEYS));
-    routes.at("keys/:name", "Manages a key.").read(read).write(create).delete(delete);
+    routes
+        .at("keys/:name", "Manages a key.")
+        .read(read)
+        .write(create)
+        .lacks(&UNSUPPORTED)
+        // Only a read uses the context, but Terraform also sends it with a new key.
+        .tolerates(&["context"])
+        .delete(delete);
     routes
         .at(
             "keys/:name/soft-delete",
@@ -216,14 +224,23 @@ async fn read(_: &Transit, cx: Context<'_>, input: Read) -> Result<Reply<KeyInfo
 }
 
 async fn create(_: &Transit, cx: Context<'_>, input: Create) -> Result<Reply<KeyInfo>> {
-    sdk::refuse_parameters(&cx.request.data, &ENTERPRISE)?;
     let mut key = Record::new(KeyType::parse(&input.kind)?);
 
-    // Scripts create their keys on each start, so an existing key is no error.
+    // Scripts create their keys on each start, so an existing key with these settings is no error.
     if let Some(existing) = KEYS.get_cached(cx.view, &input.name).await? {
         let names = differences(&input, key.kind, &existing);
-        let reply = describe(&input.name, &existing, &[]).await?;
-        return Ok(reply.ignoring(&cx.request.data, &names, "the key exists with another value"));
+        sdk::refuse_unused(&cx.request.data, &names, "the key exists with another value")?;
+        // `false` is no request for other settings, but here it would be a restriction.
+        let is_given = |name: &&str| {
+            names.contains(name)
+                && cx.request.data.get(*name).is_some_and(|it| !logical::is_blank(it))
+        };
+        if ["exportable", "allow_plaintext_backup"].iter().any(is_given) {
+            return Err(Error::invalid(
+                "the key exists, and its exportable and allow_plaintext_backup cannot be turned off",
+            ));
+        }
+        return describe(&input.name, &existing, &[]).await;
     }
 
     key.key_size = input.key_size;

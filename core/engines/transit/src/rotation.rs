@@ -28,12 +28,14 @@ enum Task {
 }
 
 pub(crate) fn routes(routes: &mut Routes<Transit>) {
-    routes.at("keys/:name/rotate", "Rotates a key by adding a new version.").write(rotate);
+    routes
+        .at("keys/:name/rotate", "Rotates a key by adding a new version.")
+        .write(rotate)
+        .lacks(&keys::UNSUPPORTED);
     routes.internal_task(run_task);
 }
 
 async fn rotate(_: &Transit, cx: Context<'_>, Name { name }: Name) -> Result<Reply<KeyInfo>> {
-    sdk::refuse_parameters(&cx.request.data, &keys::ENTERPRISE)?;
     let key = record::load(cx.view, &name).await?;
     let mut key = key.ok_or_else(|| Error::invalid("key not found"))?;
     if !key.may_rotate() {

@@ -54,10 +54,10 @@ struct VerifyInput {
     /// The HMAC, with its prefix.
     hmac: Option<String>,
     /// Not supported.
-    #[expect(dead_code, reason = "the handler refuses the parameter by its name")]
+    #[expect(dead_code, reason = "the endpoint refuses the parameter by its name")]
     cmac: Option<String>,
     /// Not supported.
-    #[expect(dead_code, reason = "the handler refuses the parameter by its name")]
+    #[expect(dead_code, reason = "the endpoint refuses the parameter by its name")]
     mac_length: Option<i64>,
 }
 
@@ -71,6 +71,7 @@ pub(crate) fn routes(routes: &mut Routes<Transit>) {
         .at("verify/:name", "Reports whether a signature or an HMAC is valid.")
         .also_at("verify/:name/:urlalgorithm")
         .write(verify)
+        .lacks(&["cmac", "mac_length"])
         .writes(Writes::Nothing);
 }
 
@@ -83,7 +84,6 @@ async fn sign(_: &Transit, cx: Context<'_>, input: SignInput) -> Result<Reply<Re
 }
 
 async fn verify(_: &Transit, cx: Context<'_>, input: VerifyInput) -> Result<Reply<Response>> {
-    sdk::refuse_parameters(&cx.request.data, &["cmac", "mac_length"])?;
     let VerifyInput { common, parameters, signature, hmac, .. } = input;
     let Common { name, input: data, context, signature_context, batch_input } = common;
     let single =

@@ -18,6 +18,8 @@ pub(crate) fn routes(routes: &mut Routes<Transit>) {
         .also_at("random/:urlbytes")
         .also_at("random/:source/:urlbytes")
         .write(tools::random::<Transit>)
+        // A single segment can also be the source, so the handler compares this with the path.
+        .tolerates(&["bytes"])
         .writes(Writes::Nothing);
 }
 

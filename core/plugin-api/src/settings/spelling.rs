@@ -19,21 +19,15 @@ pub fn nearest<'k>(name: &str, known: impl IntoIterator<Item = &'k str>) -> Opti
     let rated = known.into_iter().filter(|known| *known != name).filter_map(|known| {
         // This distance counts a swap of two neighbours as one error.
         let errors = strsim::osa_distance(&plain, known);
-        let is_near = errors <= allowed || lacks_word(&plain, known) || lacks_word(known, &plain);
+        let is_near = errors <= allowed || is_variant(&plain, known) || is_variant(known, &plain);
         is_near.then_some((errors, known))
     });
     rated.min().map(|(_, known)| known)
 }
 
-/// Returns the end of a warning about the unknown `name`, which resembles `meant`.
-#[doc(hidden)]
-pub fn suggestion(name: &str, meant: &str) -> String {
-    let cause = if name.eq_ignore_ascii_case(meant) { "keys are case-sensitive; " } else { "" };
-    format!("{cause}did you mean \"{meant}\"?")
-}
-
-/// Reports whether `short` is `long` without its first or last word.
-fn lacks_word(short: &str, long: &str) -> bool {
-    long.split_once('_').is_some_and(|(_, rest)| rest == short)
+/// Reports whether `short` is `long` without its first or last word, or its singular in `y`.
+fn is_variant(short: &str, long: &str) -> bool {
+    short.strip_suffix('y').is_some_and(|stem| long.strip_suffix("ies") == Some(stem))
+        || long.split_once('_').is_some_and(|(_, rest)| rest == short)
         || long.rsplit_once('_').is_some_and(|(rest, _)| rest == short)
 }

@@ -1,7 +1,5 @@
 //! Tests of unknown settings and of settings without effect.
 
-use std::sync::{Arc, Mutex};
-
 use super::{Setting, Settings, nearest, optional, required, with_default_host};
 
 const KNOWN: [&str; 5] = ["address", "path", "etcd_api", "ha_enabled", "tls_ca_file"];
@@ -13,15 +11,6 @@ fn settings(names: &[&str]) -> Settings {
 fn read(mut settings: Settings) -> Result<(), String> {
     KNOWN.iter().for_each(|name| drop(settings.take(name)));
     settings.finish().map_err(|error| error.message)
-}
-
-/// Returns the warnings of a provider that tolerates unknown settings, or its error.
-fn tolerated(names: &[&str]) -> Result<Vec<String>, String> {
-    let warnings = Arc::new(Mutex::new(Vec::new()));
-    let log = Arc::clone(&warnings);
-    let warn = move |warning| log.lock().unwrap().push(warning);
-    read(settings(names).tolerating_unknown(&["retry_join"], warn))?;
-    Ok(warnings.lock().unwrap().clone())
 }
 
 #[test]
@@ -40,26 +29,15 @@ fn unknown_settings_are_errors_by_default() {
 }
 
 #[test]
-fn tolerated_settings_cause_a_warning_each() {
-    let warning =
-        |name, hint| format!("the setting \"{name}\" is unknown and has no effect; {hint}");
-    assert_eq!(
-        tolerated(&["adress", "path", "retry_joins.0.a", "zone"]).unwrap(),
-        [
-            warning("adress", "did you mean \"address\"?"),
-            warning("retry_joins.0.a", "did you mean \"retry_join\"?"),
-            warning("zone", "remove it"),
-        ]
-    );
+fn the_keys_of_the_server_count_as_known() {
+    let read = |name| read(settings(&[name]).of_stanza(&["retry_join"]));
+    read("retry_join").unwrap();
+    assert!(read("retry_joins.0.a").unwrap_err().ends_with("or write \"retry_join\""));
 }
 
 #[test]
-fn a_misspelled_tls_setting_is_never_tolerated() {
-    for name in ["tls_ca_fiel", "ca_file", "tls_ca", "TLS-CA-FILE"] {
-        let error = tolerated(&[name]).unwrap_err();
-        assert!(error.contains(name) && error.contains("write \"tls_ca_file\""), "{error}");
-        assert_eq!(tolerated(&[name, "tls_ca_file"]).unwrap().len(), 1, "nothing is lost");
-    }
+fn the_settings_of_another_program_may_be_unknown() {
+    read(settings(&["zone", "tls_ca_fiel"]).tolerating_unknown(&[], drop)).unwrap();
 }
 
 #[test]
@@ -124,19 +102,16 @@ fn empty_values_and_limits_below_1_select_the_default() {
     for (value, want) in [("-1", None), ("0", None), ("1", Some(1))] {
         assert_eq!(with(value).take_limit("limit").unwrap(), want);
     }
-    let (sender, warnings) = std::sync::mpsc::channel();
-    let mut empty = with("").tolerating_unknown(&[], move |text| sender.send(text).unwrap());
-    assert_eq!(empty.take_limit("limit").unwrap(), None);
-    assert!(warnings.try_recv().unwrap().contains("is empty"));
+    assert_eq!(with("").of_stanza(&[]).take_limit("limit").unwrap(), None);
     with("").take_limit("limit").unwrap_err();
-    with("x").tolerating_unknown(&[], drop).take_limit("limit").unwrap_err();
+    with("x").of_stanza(&[]).take_limit("limit").unwrap_err();
 }
 
 const DECLARED: &[Setting] =
     &[required("path", "The data directory."), optional("tls_depth", "A limit.").or("8")];
 
 fn declared(name: &str, value: &str) -> Settings {
-    let mut settings = Settings::default().tolerating_unknown(&[], drop);
+    let mut settings = Settings::default().of_stanza(&[]);
     settings.set(name, value);
     settings.declare(DECLARED);
     settings
@@ -155,11 +130,9 @@ fn the_declaration_supplies_defaults_and_remedies() {
 }
 
 #[test]
-fn a_default_does_not_hide_a_misspelled_tls_setting() {
-    let mut settings = declared("tls_dept", "1");
-    settings.take("path");
-    assert_eq!(settings.require("tls_depth").unwrap(), "8");
-    settings.finish().unwrap_err();
+fn a_missing_setting_names_its_misspelling() {
+    let error = declared("pth", "a").require("path").unwrap_err();
+    assert!(error.message.ends_with("the data directory, or correct \"pth\""), "{error}");
 }
 
 #[cfg(debug_assertions)]

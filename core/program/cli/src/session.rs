@@ -17,9 +17,11 @@ mod tests;
 
 use std::{borrow::Cow, cell::RefCell, convert::Infallible, sync::Once};
 
-use client::{ApiRequest, Client, ClientSettings, Method, Reply, Transfer};
+use client::{ApiRequest, Client, ClientSettings, Method, Reply, StatusCode, Transfer};
+use serde_json::Value;
 use terminal::{Args, Failure, Outcome, api_path, node_file::NodeFile, out, pasted, warnings};
 
+pub(crate) use self::settings::check_encryption;
 use self::{
     printing::{curl, policy},
     settings::{add_mfa_headers, apply, has_address, warn_of_hidden_variables, warn_of_path},
@@ -77,6 +79,7 @@ impl Session {
             node.apply(&mut settings);
         }
 
+        check_encryption(args, &["ca-cert", "ca-path", "client-cert"], &settings.address)?;
         warn_of_path(&settings.address);
         HIDDEN_VARIABLES.call_once(|| warn_of_hidden_variables(args));
 
@@ -269,8 +272,27 @@ impl Session {
     /// Works like [`send_once`](Self::send_once), for a request that the command can do without. The
     /// server rejects the request instead of spending a use of a limited token.
     pub(crate) fn send_preview(&self, request: &ApiRequest) -> Result<Reply, client::Error> {
-        let client = self.client.with_header("X-Strongroom-Preview", "true");
-        self.send_with(&client.with_wrap_ttl("").without_retries(), request)
+        self.send_with(&self.for_previews().without_retries(), request)
+    }
+
+    fn for_previews(&self) -> Client {
+        self.client.with_header("X-Strongroom-Preview", "true").with_wrap_ttl("")
+    }
+
+    /// Returns the data of a [preview](Self::send_preview), which is null if nothing is found.
+    /// Returns `None` if the token may not send the request. `context` begins an error message.
+    pub(crate) fn preview_data(
+        &self,
+        context: &str,
+        request: &ApiRequest,
+    ) -> Outcome<Option<Value>> {
+        match self.send_with(&self.for_previews(), request).and_then(Reply::found) {
+            Err(error) if error.status() == Some(StatusCode::FORBIDDEN) => Ok(None),
+            Err(error) => Err(Failure::request(context, &error)),
+            Ok(reply) => {
+                Ok(Some(reply.as_ref().and_then(Reply::data).cloned().unwrap_or_default()))
+            }
+        }
     }
 
     /// Sends a request with a changed [`client`](Self::client).

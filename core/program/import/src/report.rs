@@ -209,7 +209,7 @@ impl Display for Report {
 impl PartReport {
     /// Reports whether a `-skip` for an item of this part weakens security.
     fn is_weakened_without(&self, kind: ItemKind) -> bool {
-        // The leases of a mount stay behind with it.
+        // The leases and static roles of a mount stay behind with it.
         kind.weakening().is_some() || (kind == ItemKind::Mount && self.has_weakening_skip)
     }
 }
@@ -315,6 +315,25 @@ mod tests {
         let (harmless, weakening) = text.split_once("These flags weaken").unwrap();
         assert!(harmless.ends_with("add:\n\n  -skip=kv/a\n\n"), "{text}");
         assert!(weakening.ends_with("  -skip=db/ \\\n  -skip=sys/p\n"), "{text}");
+    }
+
+    #[test]
+    fn a_skip_says_what_it_weakens() {
+        for (kind, loss) in [
+            (ItemKind::LdapUser, "also those that deny"),
+            (ItemKind::GitHubUser, "also those that deny"),
+            (ItemKind::GitHubTeam, "also those that deny"),
+            (ItemKind::Namespace, "nothing revokes the secrets of leases"),
+            (ItemKind::DatabaseConnection, "Nothing revokes the users"),
+            (ItemKind::PkiIssuer, "may accept revoked certificates"),
+            (ItemKind::UnfinishedIamUser, "Nothing deletes"),
+        ] {
+            let mut report = Report::default();
+            report.add_skipped("a/", kind, "a/b");
+
+            let warning = report.weakening_skips();
+            assert!(warning.contains(loss) && warning.ends_with("    a/b\n"), "{warning}");
+        }
     }
 
     #[test]

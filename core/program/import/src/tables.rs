@@ -19,6 +19,16 @@ mod namespaces;
 
 /// The types of the mounts that each namespace has.
 const BUILT_IN: [&str; 4] = ["cubbyhole", "identity", "system", "token"];
+/// The folders of a secrets engine whose items need a running server: the type of the mount if only
+/// one has such items, the folder in the source, and the kind of the items. Leases are stored elsewhere.
+const DUTIES: [(Option<&str>, &str, ItemKind); 6] = [
+    (None, "static-role/", ItemKind::StaticRole),
+    (None, "static-roles/", ItemKind::StaticRole),
+    (None, "library/", ItemKind::StaticRole),
+    (Some("ad"), "roles/", ItemKind::StaticRole),
+    (Some("aws"), "wal/", ItemKind::UnfinishedIamUser),
+    (Some("pki"), "revoked/", ItemKind::PublishedRevocation),
+];
 /// A mount that Vault 2 creates by itself, and that Strongroom lacks.
 const AGENT_REGISTRY: &str = "agent_registry";
 
@@ -208,8 +218,27 @@ async fn convert_mount<'a>(
     if mount.state != MountState::Moved {
         // The entries of a mount that stays behind must not appear as unknown.
         mount.part.covered(&[""]);
+        report_ended_duties(&mount)?;
     }
     Ok(mount)
+}
+
+/// Reports the [`DUTIES`] of a mount that stays behind.
+fn report_ended_duties(mount: &Mounted<'_>) -> Result {
+    // In a KV mount, users choose the names of the folders.
+    if mount.class == MountClass::Auth || matches!(mount.record.kind.as_str(), "kv" | "generic") {
+        return Ok(());
+    }
+
+    let part = &mount.part;
+    for (mount_type, folder, kind) in DUTIES {
+        if mount_type.is_none_or(|only| only == mount.record.kind) {
+            for _ in 0..part.count(folder)? {
+                part.run.report().add_skipped(&part.path, kind, &part.path);
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Returns the type that converts a mount, and adapts the record to that type. Returns `None` for a

@@ -35,11 +35,7 @@ impl Target<'_> {
     pub(crate) async fn write(&self, path: &str, mut parameters: Data) -> Result<Data> {
         // In a record, null marks a setting that was never made.
         parameters.retain(|_, value| !value.is_null());
-        let response = self.call(Operation::Update, path, parameters).await?;
-        if let Some(names) = response.ignored_parameters() {
-            return Err(Error::item(format!("it has settings that Strongroom lacks: [{names}]")));
-        }
-        Ok(response.data.unwrap_or_default())
+        Ok(self.call(Operation::Update, path, parameters).await?.data.unwrap_or_default())
     }
 
     /// Reads an endpoint of the mount, which shows that the server can use what was written.

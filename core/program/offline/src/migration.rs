@@ -92,7 +92,7 @@ impl Migration {
             tracing::warn!("{warning}");
         }
 
-        let mut catalog = options.providers.clone().tolerating_unknown_settings();
+        let mut catalog = options.providers.clone().for_stanzas();
         let specs = plugins::specs(&config.rest)?;
         catalog.load(&specs).map_err(Error::of)?;
 

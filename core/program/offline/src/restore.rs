@@ -15,7 +15,7 @@ use barrier::Store;
 use config::{Config, LogLevel};
 use jiff::Timestamp;
 use node::StoppedStorage;
-pub use node::{SafetyFile, describe_undo_window};
+pub use node::{IfUnsaved, SafetyFile, describe_undo_window, not_saved};
 use plugin_api::{ClusteredStorage, ErrorKind, Membership, Storage, digest::sha256};
 use plugin_host::Catalog;
 use server::{

@@ -109,6 +109,7 @@ fn add_top_level(values: &mut Values, config: &Config) {
         ui, raw_storage_endpoint, introspection_endpoint, enable_response_header_hostname,
         unsafe_allow_api_audit_creation, unsafe_allow_api_audit_log_raw, audit_directory,
         audit_destinations, allow_core_dumps, prometheus_metrics, user_lockout, listeners, programs,
+        ignored_request_parameters,
         // The node compares the providers and audit devices that it has really opened.
         storage: _, ha_storage: _, seals: _, audit: _, plugins: _,
         // Addresses, paths and IDs.
@@ -132,6 +133,9 @@ fn add_top_level(values: &mut Values, config: &Config) {
     values.add("max_lease_ttl", duration::text(*max_lease_ttl));
     values.add_presence("audit_directory", audit_directory.is_some());
     values.add("audit_destinations", format!("{} entries", audit_destinations.len()));
+
+    let ignored: BTreeSet<_> = ignored_request_parameters.iter().map(String::as_str).collect();
+    values.add("ignored_request_parameters", format!("[{}]", Vec::from_iter(ignored).join(", ")));
 
     let retention = if *prometheus_metrics { "more than 0" } else { "0" };
     values.add("telemetry.prometheus_retention_time", retention);

@@ -13,23 +13,23 @@ use crate::registry::Registry;
 pub(crate) struct ConsulService(Registration);
 
 impl ConsulService {
-    /// Returns the service that the configuration asks for. A mistake is only a warning, because
-    /// earlier versions start with any content of the stanza.
-    pub(crate) fn of(config: &Config) -> Option<Self> {
-        let stanza = config.consul_registration.as_ref()?;
+    /// Returns the service that the configuration asks for, and contacts nobody.
+    pub(crate) fn of(config: &Config) -> crate::Result<Option<Self>> {
+        let Some(stanza) = &config.consul_registration else { return Ok(None) };
         let variable = plugin_api::variables::get;
         let duration = |text: &str| hcl::units::duration(text).ok();
         match Registration::new(stanza.flat(), config.api_addr.as_deref(), &variable, duration) {
-            Ok(registration) => registration.map(Self),
+            Ok(registration) => Ok(registration.map(Self)),
             Err(error) => {
-                let location = &stanza.location;
-                let problem = error.message;
-                tracing::warn!(
-                    "{location}: service_registration \"consul\" has no effect: {problem}"
-                );
-                None
+                let problem = format!("service_registration \"consul\": {}", error.message);
+                Err(crate::Error::at(&stanza.location_of(&problem), problem))
             }
         }
+    }
+
+    /// Returns the warnings about the settings of the stanza.
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
+        self.0.warnings().iter().map(|text| format!("service_registration \"consul\": {text}"))
     }
 }
 

@@ -98,7 +98,7 @@ fn load(
     })?;
 
     plugins::prefer_configured(&mut loaded.config, &file.path().to_string_lossy());
-    Ok(loaded)
+    crate::registration::check(loaded)
 }
 
 /// Returns the content of the generated configuration.
@@ -134,11 +134,10 @@ fn temporary_file(settings: &Value) -> Result<tempfile::NamedTempFile> {
 /// Reports whether configuration files name no storage. The entry points of container images always
 /// pass a folder, even an empty one.
 fn lacks_storage(paths: &[PathBuf]) -> bool {
-    match Config::load(paths, &|_| None) {
-        Err(ConfigError::NoPaths | ConfigError::NoFiles(_) | ConfigError::NoStorage(_)) => true,
-        Err(ConfigError::KeyCase { error, .. }) => matches!(*error, ConfigError::NoStorage(_)),
-        _ => false,
-    }
+    matches!(
+        Config::load(paths, &|_| None),
+        Err(ConfigError::NoPaths | ConfigError::NoFiles(_) | ConfigError::NoStorage(_))
+    )
 }
 
 /// Returns the settings of a listener stanza.

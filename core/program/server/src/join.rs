@@ -61,8 +61,9 @@ fn parse_search(block: &RetryJoin) -> Result<Option<Search>, crate::Error> {
     };
     let search = Search::parse(&text.0, variables::all().collect())
         .map_err(|error| crate::Error::at(location, format!("auto_join: {}", error.message)))?;
-    for key in search.unknown_keys() {
-        tracing::warn!("{location}: auto_join: the key {key} is unknown and has no effect");
+    if let Some(key) = search.unknown_keys().first() {
+        let problem = format!("auto_join: {key} is not a key of this search; correct or remove it");
+        return Err(crate::Error::at(location, problem));
     }
     Ok(Some(search))
 }

@@ -32,7 +32,7 @@ pub(crate) fn load(providers: &Catalog, config: &Config) -> Result<Arc<Runtime>>
 
 /// Returns the bundled providers and the KMS plugins, but no native or WASM plugin yet.
 pub fn catalog(providers: &Catalog, config: &Config) -> Result<Catalog> {
-    let mut catalog = providers.clone().tolerating_unknown_settings();
+    let mut catalog = providers.clone().for_stanzas();
     catalog.add_programs(kms(config)?);
     Ok(catalog)
 }

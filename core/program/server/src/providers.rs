@@ -145,7 +145,8 @@ pub fn properties_before_loading(catalog: &Catalog, config: &Config) -> Properti
 
 /// Returns the error for a stanza whose provider cannot be opened, with advice for the operator.
 pub fn open_error(stanza: &Stanza, error: &plugin_host::Error) -> Error {
-    Error::at(&stanza.location, format!("{error}{}", remedy(error)))
+    let message = format!("{error}{}", remedy(error));
+    Error::at(&stanza.location_of(&message), message)
 }
 
 /// Returns advice for the operator, to append to the error of opening a storage, HA lock or seal.

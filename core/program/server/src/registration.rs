@@ -6,7 +6,7 @@
 use std::{sync::Arc, time::Duration};
 
 use backoff::Backoff;
-use config::Config;
+use config::{Config, LoadedConfig};
 use node::{Health, HealthState, Node};
 use plugin_api::Result;
 use tokio::{
@@ -25,6 +25,26 @@ const RETRY_PAUSE_MAX: Duration = Duration::from_secs(5);
 /// Time limit for the last requests when the server stops.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// Fails if the stanza for Consul has a mistake, and adds the warnings about its settings.
+#[cfg(feature = "consul")]
+pub(crate) fn check(mut loaded: LoadedConfig) -> crate::Result<LoadedConfig> {
+    if let Some(service) = crate::consul_service::ConsulService::of(&loaded.config)? {
+        loaded.warnings.extend(service.warnings());
+    }
+    Ok(loaded)
+}
+
+/// Adds a warning if the configuration has a stanza for Consul, which this build lacks.
+#[cfg(not(feature = "consul"))]
+pub(crate) fn check(mut loaded: LoadedConfig) -> crate::Result<LoadedConfig> {
+    if loaded.config.consul_registration.is_some() {
+        let text = "service_registration \"consul\" has no effect: build the server with the \
+                    feature \"consul\"";
+        loaded.warnings.push(text.to_owned());
+    }
+    Ok(loaded)
+}
+
 /// The running tasks, one for each service.
 pub(crate) struct Registrations(Vec<Follower>);
 
@@ -42,14 +62,9 @@ impl Registrations {
     pub(crate) fn start(config: &Config, node: &Arc<Node>) -> Self {
         let mut all = Self(Vec::new());
         all.add(node, config.pod_registration.clone().map(PodLabels::new));
+        // `check` has accepted the stanza when the configuration was loaded.
         #[cfg(feature = "consul")]
-        all.add(node, crate::consul_service::ConsulService::of(config));
-        if !cfg!(feature = "consul") && config.consul_registration.is_some() {
-            tracing::warn!(
-                "service_registration \"consul\" has no effect: build the server with the feature \
-                 \"consul\""
-            );
-        }
+        all.add(node, crate::consul_service::ConsulService::of(config).ok().flatten());
         all
     }
 

@@ -22,7 +22,7 @@ use crate::{
     listeners,
     logging::Log,
     options::ServerOptions,
-    setup, web_ui,
+    registration, setup, web_ui,
 };
 
 /// Parts of a running server that a reload changes.
@@ -165,6 +165,7 @@ fn changes_that_need_a_restart(old: &Config, new: &Config) -> Vec<&'static str> 
         disable_server_identity_in_namespaces,
         disable_standby_reads,
         ha_lock_ttl,
+        ignored_request_parameters,
         introspection_endpoint,
         max_lease_ttl,
         peer_directory,
@@ -200,7 +201,7 @@ pub fn load_files(
     env: &dyn Fn(&str) -> Option<String>,
 ) -> Result<LoadedConfig> {
     let loaded = Config::load_for(paths, env, address_template::expand, providers);
-    loaded.map(web_ui::check_build).map_err(|error| {
+    let loaded = loaded.map(web_ui::check_build).map_err(|error| {
         let hint = match error {
             config::Error::Read { .. } => {
                 "; check the path, and that the server's user may read it"
@@ -208,5 +209,6 @@ pub fn load_files(
             _ => "",
         };
         Error::new(format!("{error}{hint}"))
-    })
+    })?;
+    registration::check(loaded)
 }

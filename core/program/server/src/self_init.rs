@@ -53,7 +53,6 @@ pub(crate) fn reserve(config: &Config, node: &Node) {
 /// Returns the stanzas, or the reason why this node cannot run them.
 fn usable_stanzas<'a>(config: &'a Config, node: &Node) -> Result<&'a [InitStanza], &'static str> {
     match config.initialize.as_deref() {
-        None | Some([]) => Err("a stanza has a mistake, which a warning names; correct it"),
         Some(stanzas) if node.initializes_itself() => Ok(stanzas),
         _ => Err("the server has no seal stanza for auto-unseal; add one"),
     }

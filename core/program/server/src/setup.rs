@@ -282,6 +282,7 @@ pub fn settings(config: &Config, plugins: &Arc<Runtime>, metrics: RenderMetrics)
         ttls: SystemTtls { default: config.default_lease_ttl, max: config.max_lease_ttl },
         lockout: Arc::new(crate::lockout::lockout_defaults(&config.user_lockout)),
         disable_server_identity_in_namespaces: config.disable_server_identity_in_namespaces,
+        ignored_request_parameters: config.ignored_request_parameters.as_slice().into(),
         storage_kind: config.storage.label.clone(),
         storage_placement: properties(plugins, config).placement,
         is_witness: config.witness,

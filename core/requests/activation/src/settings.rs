@@ -55,6 +55,8 @@ pub struct NodeSettings {
     pub lockout: Arc<LockoutDefaults>,
     /// Whether only mounts of the root namespace may use the server's cloud or pod identity.
     pub disable_server_identity_in_namespaces: bool,
+    /// Names of unknown parameters that writes and deletions ignore.
+    pub ignored_request_parameters: Arc<[String]>,
     /// Storage type, as reported by `sys/seal-status`.
     pub storage_kind: String,
     /// Where the storage backend keeps its data.

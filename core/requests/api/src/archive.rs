@@ -27,8 +27,6 @@ use crate::{error_log::logged, response::HttpResponse};
 
 /// Media type of snapshot archives.
 pub(crate) const GZIP: HeaderValue = HeaderValue::from_static("application/gzip");
-/// The endpoint that takes parameters in the query, because its body is an archive.
-pub(crate) const RECOVER: &str = "sys/storage/raft/snapshot-recover";
 /// Maximum time to wait for the next part of a snapshot archive that a client uploads.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 /// Number of bytes that are read from a file at once.

@@ -10,7 +10,10 @@ use http::{
     header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, ORIGIN, USER_AGENT},
     request::Parts,
 };
-use logical::{Code, Data, Error, Namespace, Operation, Peer, Request, Wrap, WrapFormat, duration};
+use logical::{
+    BARE_MARKER, Code, Data, Error, Namespace, Operation, Peer, QUERY_MARKER, Request, Wrap,
+    WrapFormat, duration, is_padding,
+};
 
 use crate::{
     client_header::CLIENT, json, memory::Reservation, query::Query, response::HttpResponse,
@@ -58,14 +61,13 @@ impl Method {
         })
     }
 
-    /// Reports whether the server reads the body of requests with this method. Bodies of other
-    /// requests are ignored, even if they are malformed. `Router::read_body` has one exception, for
-    /// a DELETE that cancels a rekey or the like.
+    /// Reports whether requests with this method send data, which may be long.
     pub(crate) const fn has_body(self) -> bool {
         matches!(self, Self::Write | Self::Patch)
     }
 
-    /// Reports whether a request with this method only reads, so that it can be repeated.
+    /// Reports whether a request with this method only reads, so that it can be repeated. The body of
+    /// such a request is ignored, even if it is malformed.
     pub(crate) const fn reads(self) -> bool {
         !matches!(self, Self::Write | Self::Patch | Self::Delete)
     }
@@ -95,6 +97,17 @@ impl RequestHead<'_> {
     pub(crate) fn lists(&self) -> bool {
         let Ok(mut query) = self.query() else { return false };
         operation(self.method, &mut query).is_ok_and(|operation| operation.lists())
+    }
+
+    /// Rejects a token that is longer than the listener's `max_token_header_size`.
+    pub(crate) fn check_token_size(&self, bytes_max: u64) -> Result<(), Error> {
+        let is_too_long = |token: Secret<String>| token.expose().len() as u64 > bytes_max;
+        if bytes_max < u64::MAX && token(&self.parts.headers).is_some_and(is_too_long) {
+            return Err(Error::invalid(format!(
+                "the token is too long; max_token_header_size of the listener is {bytes_max} bytes"
+            )));
+        }
+        Ok(())
     }
 
     /// Checks the content type of a patch before its body is read.
@@ -147,14 +160,30 @@ impl RequestHead<'_> {
         let has_body = operation.writes() || (operation == Operation::Delete && !body.is_empty());
         let body = json::decode(if has_body { body.as_ref() } else { &[] }, reservation)?;
         let mut node_headers = headers_for_node(headers);
-        let data = if !has_body {
-            query.into_data()
+        let mut data = if !has_body {
+            Data::new()
         } else if is_form(headers, body.as_bytes()) {
             node_headers.push((node::FORM_MARKER.to_owned(), String::new()));
-            form_data(&body, reservation)?
+            let form = form_data(&body, reservation)?;
+            node_headers.extend(bare_markers(&body));
+            form
         } else {
             json::object_within_budget(&body, limits, OBJECT, reservation)?
         };
+
+        if operation == Operation::Delete {
+            node_headers.extend(bare_markers(self.parts.uri.query().unwrap_or_default()));
+        }
+
+        let query = query.into_data();
+        if operation.writes() {
+            let unused = unused_names(query, &data, &path);
+            node_headers.extend(unused.map(|name| (QUERY_MARKER.to_owned(), name)));
+        } else if has_body {
+            add_query(&mut data, query)?;
+        } else {
+            data = query;
+        }
 
         Ok(Request {
             id: crypto::random::request_id(),
@@ -170,6 +199,46 @@ impl RequestHead<'_> {
             body: None,
         })
     }
+
+    /// Returns a request whose body is a file or has a binary format. Its parameters come from the
+    /// query.
+    pub(crate) fn request_from_query(
+        &self,
+        limits: &RequestLimits,
+    ) -> Result<Request, HttpResponse> {
+        let mut request = self.request(&Bytes::new(), limits, &mut Reservation::default())?;
+        request.headers.retain(|(name, _)| name != QUERY_MARKER);
+        request.data = self.query()?.into_data();
+        Ok(request)
+    }
+}
+
+/// Returns the names of the parameters in the query of a write that ask for more than its `body`.
+pub(crate) fn unused_names(query: Data, body: &Data, path: &str) -> impl Iterator<Item = String> {
+    query.into_iter().filter_map(move |(name, value)| {
+        (body.get(&name) != Some(&value) && !is_padding(&name, &value, path)).then_some(name)
+    })
+}
+
+/// Returns a header for each name without `=` in a form or query. A quoted empty object is no name.
+fn bare_markers(form: &str) -> impl Iterator<Item = (String, String)> {
+    let is_bare = |field: &&str| !field.contains('=');
+    let fields =
+        form.split('&').filter(is_bare).flat_map(|it| form_urlencoded::parse(it.as_bytes()));
+    fields
+        .filter(|(name, _)| name.contains(|it: char| !it.is_whitespace() && !"{}'\"".contains(it)))
+        .map(|(name, _)| (BARE_MARKER.to_owned(), name.into_owned()))
+}
+
+/// Adds the query of a deletion to the parameters of its body.
+fn add_query(data: &mut Data, query: Data) -> Result<(), Error> {
+    for (name, value) in query {
+        if data.insert(name, value.clone()).is_some_and(|other| other != value) {
+            let text = "the query and the body give one parameter different values; send it once";
+            return Err(Error::invalid(text));
+        }
+    }
+    Ok(())
 }
 
 /// Returns the name of the namespace in the header, which is empty for the root. A value that is not

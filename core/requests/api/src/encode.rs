@@ -59,7 +59,11 @@ fn encoded_bytes(response: &Response) -> usize {
 
 /// Encodes the response to a request.
 pub(crate) fn response(mut response: Response, info: &RequestInfo) -> HttpResponse {
-    let headers = std::mem::take(&mut response.headers);
+    let mut headers = std::mem::take(&mut response.headers);
+    if response.is_unmatched {
+        headers.insert(logical::UNMATCHED_HEADER.to_owned(), "true".to_owned());
+    }
+
     let mut encoded = match (response.archive.take(), response.raw.take()) {
         (Some(archive), _) => archive::response(&archive),
         (None, Some(body)) => raw(*body),

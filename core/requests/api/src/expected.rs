@@ -46,7 +46,7 @@ impl Router {
             None
         };
         let mut request = if is_binary {
-            self.with_binary_body(head, body, reservation)?
+            self.with_binary_body(head, body)?
         } else {
             match head.request(body, &self.settings.limits, reservation) {
                 Err(error) if head.method == Method::Write => {
@@ -75,11 +75,9 @@ impl Router {
         &self,
         head: &RequestHead<'_>,
         body: &Bytes,
-        reservation: &mut Reservation,
     ) -> Result<Request, HttpResponse> {
-        let mut request = head.request(&Bytes::new(), &self.settings.limits, reservation)?;
+        let mut request = head.request_from_query(&self.settings.limits)?;
         if request.operation == Operation::Update {
-            request.data = head.query()?.into_data();
             request.body = Some(body.clone());
         }
         Ok(request)
@@ -94,7 +92,7 @@ impl Router {
         body: &Bytes,
     ) -> Result<Request, HttpResponse> {
         // Other errors are not caused by the format of the body.
-        let request = self.with_binary_body(head, body, &mut Reservation::default());
+        let request = self.with_binary_body(head, body);
         let (StatusCode::BAD_REQUEST, Ok(request)) = (error.status, request) else {
             return Err(error);
         };

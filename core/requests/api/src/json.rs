@@ -13,10 +13,6 @@ use crate::{memory::Reservation, run::offload};
 
 mod scan;
 
-/// Maximum nesting depth of arrays and objects. The parser that reads stored values stops at 128,
-/// and the store adds a few levels of its own.
-pub(crate) const JSON_DEPTH_MAX: usize = 100;
-
 /// Size in bytes from which a body takes milliseconds to parse.
 pub(crate) const LARGE_BYTES: usize = 64 << 10;
 

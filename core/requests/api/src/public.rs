@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use http::StatusCode;
-use logical::{Error, Flag, Operation};
+use logical::{Data, Error, Flag, Operation};
 use node::{Fault, Node, PublicEndpoint, PublicHandler, UnsealRequest, decode_key, has_flag};
 
 use crate::{
-    decode::{Method, RequestHead},
+    decode::{Method, RequestHead, unused_names},
     error_log::logged,
     health::NodeHealth,
     json_writer::line,
@@ -31,6 +31,16 @@ pub(crate) struct PublicCall<'a> {
 }
 
 impl PublicCall<'_> {
+    /// Returns the body of a write. Fails if the query has parameters, which would have no effect.
+    fn body(&self) -> Result<strict::Body<'_>, Error> {
+        let ignored = &*self.router.node.settings().ignored_request_parameters;
+        let (query, none) = (self.head.query()?.into_data(), Data::new());
+        if let Some(name) = unused_names(query, &none, "").find(|it| !ignored.contains(it)) {
+            return Err(Error::query_parameter(&name));
+        }
+        Ok(strict::Body { bytes: self.body, limits: &self.router.settings.limits, ignored })
+    }
+
     /// Runs `work` to its end, even if the client disconnects.
     async fn run<T: Send + 'static>(
         &self,
@@ -84,7 +94,7 @@ async fn init(call: PublicCall<'_>) -> HandlerResult {
         return ok(line(&node.init_status()));
     }
 
-    let request = strict::init(call.body, &call.router.settings.limits)?;
+    let request = strict::init(call.body()?)?;
     let keys = call.run(async move { node.initialize(request).await }).await.map_err(logged)?;
 
     // The body has no member for warnings, so they are sent in headers. An empty response serves
@@ -99,7 +109,7 @@ async fn init(call: PublicCall<'_>) -> HandlerResult {
 
 async fn unseal(call: PublicCall<'_>) -> HandlerResult {
     let node = Arc::clone(&call.router.node);
-    let body = strict::unseal(call.body, &call.router.settings.limits)?;
+    let body = strict::unseal(call.body()?)?;
     let request = unseal_request(body, &node)?;
 
     let status = call.run(async move { node.unseal(request).await }).await.map_err(logged)?;
@@ -166,7 +176,7 @@ async fn leader(call: PublicCall<'_>) -> HandlerResult {
 
 async fn bootstrap(call: PublicCall<'_>) -> HandlerResult {
     let node = Arc::clone(&call.router.node);
-    let key = strict::bootstrap_key(call.body, &call.router.settings.limits);
+    let key = strict::bootstrap_key(call.body()?)?;
     let key = key.map(|key| decode_key(key.expose())).transpose()?;
 
     match call.run(async move { node.bootstrap(key).await }).await.map_err(logged)? {
@@ -178,7 +188,7 @@ async fn bootstrap(call: PublicCall<'_>) -> HandlerResult {
 /// Lets this node join a cluster that the request names.
 async fn join(call: PublicCall<'_>) -> HandlerResult {
     let node = Arc::clone(&call.router.node);
-    let request = strict::join(call.body, &call.router.settings.limits)?;
+    let request = strict::join(call.body()?)?;
     let result = call.run(async move { node.join(&request).await }).await;
     ok(sys_json::joined(&result.map_err(logged)?))
 }

@@ -23,7 +23,7 @@ use tokio::{
 
 use crate::{
     ListenerSettings, activity,
-    archive::{self, ArchiveUpload},
+    archive::ArchiveUpload,
     body, client_header, cors,
     decode::{Method, NAMESPACE, RequestHead, header, namespace_name},
     encode::{self, RequestInfo},
@@ -124,6 +124,7 @@ impl Router {
             node::check_path_in_namespace(&path)?;
         }
         self.check_token_is_sent(&head)?;
+        head.check_token_size(self.settings.limits.max_token_header_size)?;
         head.check_content_type()?;
 
         // These three kinds of requests are handled before their body is read.
@@ -204,20 +205,17 @@ impl Router {
         Ok(peer)
     }
 
-    /// Reads the body of a write or patch. Other methods have an empty body. The exception is a
-    /// DELETE that cancels a rekey or the like: Vault's clients send its nonce in the body.
+    /// Reads the body of a write, a patch or a deletion. Other methods have an empty body.
     async fn read_body(
         &self,
         head: &RequestHead<'_>,
         body: Incoming,
         guard: &activity::RequestGuard,
     ) -> Result<(Bytes, Reservation), HttpResponse> {
-        let has_keys = has_flag(head.path, Flag::CarriesKeys);
-        let has_body = head.method.has_body() || (has_keys && head.method == Method::Delete);
-        if !has_body {
+        if head.method.reads() {
             return Ok((Bytes::new(), Reservation::default()));
         }
-        if has_keys {
+        if has_flag(head.path, Flag::CarriesKeys) {
             // The connection closes after this request, because its buffers would keep the keys.
             guard.set_last();
         }
@@ -285,19 +283,10 @@ impl Router {
         }
         self.admit(head)?;
 
-        let mut reservation = Reservation::default();
-        let mut request = head.request(&Bytes::new(), &self.settings.limits, &mut reservation)?;
-        // The parameters come from the query. A recovery takes all of them. A restore takes only
-        // `reject_losses`, and ignores a query that cannot be parsed.
-        if head.path.trim_end_matches('/') == archive::RECOVER {
-            request.data = head.query()?.into_data();
-        } else if let Ok(query) = head.query() {
-            request.data = query.into_data();
-            request.data.retain(|name, _| name == "reject_losses");
-        }
-
+        let mut request = head.request_from_query(&self.settings.limits)?;
         request.upload = Some(Arc::new(ArchiveUpload::new(body)));
-        self.handle(head, request, reservation).await?.ok_or_else(|| self.no_active_node().into())
+        let response = self.handle(head, request, Reservation::default()).await?;
+        response.ok_or_else(|| self.no_active_node().into())
     }
 
     /// Handles a request that needs the request pipeline, on this node or on the active one. Tries

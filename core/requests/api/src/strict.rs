@@ -1,7 +1,6 @@
-//! Parses the bodies of `sys/init`, `sys/unseal` and `sys/storage/raft/join`. Unlike other
-//! endpoints, these do not convert types: a string is not accepted as a number.
-//!
-//! Member names are not case-sensitive, and unknown members are ignored.
+//! Parses the bodies of `sys/init`, `sys/unseal`, and of the join and the bootstrap of a Raft cluster.
+//! Unlike other endpoints, these do not convert types: a string is not accepted as a number. Member
+//! names are not case-sensitive.
 
 use config::RequestLimits;
 use crypto::Secret;
@@ -11,9 +10,45 @@ use serde_json::Value;
 
 use crate::json::{self, type_name, undecodable};
 
+/// The members of `sys/init`. Vault's clients also send `stored_shares`, which Vault ignores too.
+const INIT: &[&str] = &[
+    "secret_shares",
+    "secret_threshold",
+    "recovery_shares",
+    "recovery_threshold",
+    "pgp_keys",
+    "recovery_pgp_keys",
+    "root_token_pgp_key",
+    "stored_shares",
+];
+/// The members of `sys/unseal`. The documentation of node-vault adds `secret_shares`.
+const UNSEAL: &[&str] = &["key", "reset", "migrate", "seal", "secret_shares"];
+/// The members of `sys/storage/raft/join`.
+const JOIN: &[&str] = &[
+    "leader_api_addr",
+    "leader_tls_servername",
+    "leader_ca_cert",
+    "leader_client_cert",
+    "leader_client_key",
+    "auto_join",
+    "auto_join_scheme",
+    "auto_join_port",
+    "retry",
+    "non_voter",
+];
+
+/// The body of a request, with the settings of the server that apply to it.
+#[derive(Clone, Copy)]
+pub(crate) struct Body<'a> {
+    pub(crate) bytes: &'a [u8],
+    pub(crate) limits: &'a RequestLimits,
+    /// Names of the unknown members that the request may have.
+    pub(crate) ignored: &'a [String],
+}
+
 /// Parses the body of `sys/init`.
-pub(crate) fn init(body: &[u8], limits: &RequestLimits) -> Result<InitRequest, Error> {
-    let body = Members::parse(body, limits, "InitRequest")?;
+pub(crate) fn init(body: Body<'_>) -> Result<InitRequest, Error> {
+    let body = Members::parse(body, "InitRequest", INIT)?;
     Ok(InitRequest {
         secret_shares: body.int("secret_shares")?,
         secret_threshold: body.int("secret_threshold")?,
@@ -35,8 +70,8 @@ pub(crate) struct Unseal {
 }
 
 /// Parses the body of `sys/unseal`.
-pub(crate) fn unseal(body: &[u8], limits: &RequestLimits) -> Result<Unseal, Error> {
-    let body = Members::parse(body, limits, "UnsealRequest")?;
+pub(crate) fn unseal(body: Body<'_>) -> Result<Unseal, Error> {
+    let body = Members::parse(body, "UnsealRequest", UNSEAL)?;
     Ok(Unseal {
         key: body.text("key")?,
         reset: body.bool("reset")?,
@@ -46,18 +81,17 @@ pub(crate) fn unseal(body: &[u8], limits: &RequestLimits) -> Result<Unseal, Erro
 }
 
 /// Parses the body of `sys/storage/raft/join`.
-pub(crate) fn join(body: &[u8], limits: &RequestLimits) -> Result<JoinRequest, Error> {
-    let body = Members::parse(body, limits, "JoinRequest")?;
+pub(crate) fn join(body: Body<'_>) -> Result<JoinRequest, Error> {
+    let body = Members::parse(body, "JoinRequest", JOIN)?;
     let retry = body.bool("retry")?;
     let non_voter = body.bool("non_voter")?;
     Ok(JoinRequest { cluster: body.data, retry, non_voter })
 }
 
-/// Returns the key in the body of `sys/storage/raft/bootstrap`. The endpoint ignores all else.
-pub(crate) fn bootstrap_key(body: &[u8], limits: &RequestLimits) -> Option<Secret<String>> {
-    let body = Members::parse(body, limits, "BootstrapRequest").ok()?;
-    let key = body.get("key")?.as_str().filter(|key| !key.is_empty())?;
-    Some(Secret::new(key.to_owned()))
+/// Returns the key in the body of `sys/storage/raft/bootstrap`.
+pub(crate) fn bootstrap_key(body: Body<'_>) -> Result<Option<Secret<String>>, Error> {
+    let key = Members::parse(body, "BootstrapRequest", &["key"])?.text("key")?;
+    Ok((!key.is_empty()).then(|| Secret::new(key)))
 }
 
 /// Members of a JSON body, with typed access.
@@ -68,21 +102,24 @@ struct Members {
 }
 
 impl Members {
-    fn parse(
-        body: &[u8],
-        limits: &RequestLimits,
-        struct_name: &'static str,
-    ) -> Result<Self, Error> {
-        Ok(Self { data: json::object(body, limits, &format!("http.{struct_name}"))?, struct_name })
+    fn parse(body: Body<'_>, struct_name: &'static str, known: &[&str]) -> Result<Self, Error> {
+        let mut data = Data::new();
+        for (name, value) in json::object(body.bytes, body.limits, &format!("http.{struct_name}"))?
+        {
+            match known.iter().find(|it| it.eq_ignore_ascii_case(&name)) {
+                // The exact spelling of a name takes precedence.
+                Some(known) if *known != name => drop(data.entry(*known).or_insert(value)),
+                _ => drop(data.insert(name, value)),
+            }
+        }
+
+        logical::check_names(&data, known, body.ignored)?;
+        Ok(Self { data, struct_name })
     }
 
-    /// Returns a member, preferring the exact spelling of its name. `null` counts as missing.
+    /// Returns a member. `null` counts as missing.
     fn get(&self, name: &str) -> Option<&Value> {
-        let value = match self.data.get(name) {
-            Some(value) => value,
-            None => self.data.iter().find(|(own, _)| own.eq_ignore_ascii_case(name))?.1,
-        };
-        if value.is_null() { None } else { Some(value) }
+        self.data.get(name).filter(|value| !value.is_null())
     }
 
     fn int(&self, name: &str) -> Result<Option<i64>, Error> {

@@ -86,6 +86,8 @@ pub struct Losses {
     pub warnings: Vec<String>,
     /// Whether the same keys unseal before and after it.
     pub keeps_keys: bool,
+    /// Whether the snapshot comes from this cluster.
+    pub is_own: bool,
     /// The seal records and the keyring of the snapshot.
     pub keys: StoredKeys,
 }
@@ -110,7 +112,8 @@ impl Archives {
 
         let mut warnings = Vec::new();
         let mut keeps_keys = false;
-        if cluster_record::is_of(&active.barrier, &found.cluster_record, &active.cluster) {
+        let is_own = cluster_record::is_of(&active.barrier, &found.cluster_record, &active.cluster);
+        if is_own {
             // This describes how the seals and keys of the snapshot differ from the present ones.
             match self.protection.changes_by(&found.keys, &*self.storage, &active.barrier).await {
                 Ok(changes) => warnings.extend(changes),
@@ -136,6 +139,7 @@ impl Archives {
             return Ok(Losses {
                 warnings: vec![OTHER_KEYS.to_owned()],
                 keeps_keys,
+                is_own,
                 keys: found.keys,
             });
         }
@@ -143,7 +147,7 @@ impl Archives {
         if rejects_losses && !warnings.is_empty() {
             return Err(Error::invalid(format!("reject_losses is set: {}", warnings.join(" "))));
         }
-        Ok(Losses { warnings, keeps_keys, keys: found.keys })
+        Ok(Losses { warnings, keeps_keys, is_own, keys: found.keys })
     }
 }
 

@@ -116,14 +116,14 @@ impl RecoveryHost for Host {
     }
 
     async fn save_first(&self, overwrite: Overwrite<'_>, memo: &Memo) -> Result<Vec<String>> {
-        let Overwrite { paused, flag, name, rejects_losses } = overwrite;
+        let Overwrite { paused, flag, name, if_unsaved } = overwrite;
         let command = self.undo_command(flag, name)?;
 
         let mut texts = Vec::new();
         if let Some(replaced) = paused
             && let Err(error) = self.active.pause_writes(replaced, memo).await
         {
-            texts.push(not_saved(&error, rejects_losses)?);
+            texts.push(not_saved(&error, if_unsaved)?);
         }
 
         match self.archives.save_first(&self.active, Purpose::Recovery).await {
@@ -133,7 +133,7 @@ impl RecoveryHost for Host {
                 tracing::warn!("recovering from a snapshot: {}", undo.replace('\n', " "));
                 texts.push(undo);
             }
-            Err(error) => texts.push(not_saved(&error, rejects_losses)?),
+            Err(error) => texts.push(not_saved(&error, if_unsaved)?),
         }
         Ok(texts)
     }

@@ -5,11 +5,11 @@ pub mod folders;
 mod retention;
 pub mod window;
 
-use std::{fs::File, path::Path, sync::Arc};
+use std::{fmt::Display, fs::File, path::Path, sync::Arc};
 
 use activation::{Active, errors::no_longer_active};
 use jiff::Timestamp;
-use logical::{Error, Result, View, keys_below};
+use logical::{Error, IfUnsaved, Result, View, keys_below};
 use mount::{TransactionView, keys::known_rule};
 use serde_json::Value;
 use storage::EntryScan;
@@ -124,13 +124,16 @@ impl SafetySnapshot {
     }
 }
 
-/// Returns the warning about an error of [`Archives::save_first`]. With `rejects_losses`, returns
-/// an error instead, which stops the operation.
-pub fn not_saved(error: &Error, rejects_losses: bool) -> Result<String> {
-    if rejects_losses {
-        return Err(Error::invalid(format!("reject_losses is set: {error}; nothing was changed")));
+/// Handles a failed safety snapshot. Returns the error that stops the operation, or a warning if
+/// the operator lets it continue.
+pub fn not_saved(error: &dyn Display, if_unsaved: IfUnsaved) -> Result<String> {
+    match if_unsaved {
+        IfUnsaved::Reject => Err(Error::invalid(format!(
+            "{error}; nothing was changed. To continue although an undo may be impossible, pass \
+             -allow-unsaved (allow_unsaved=true in the API), without -reject-losses"
+        ))),
+        IfUnsaved::Warn => Ok(format!("An undo may be impossible: {error}.")),
     }
-    Ok(format!("An undo may be impossible: {error}."))
 }
 
 impl Archives {

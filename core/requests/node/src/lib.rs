@@ -46,11 +46,13 @@ pub use backup::{
     stopped::StoppedStorage,
     undo::{
         folders::{SafetyFile, SafetyFolders},
+        not_saved,
         window::describe_undo_window,
     },
 };
 pub use cluster::ClusterSecret;
 pub use ha::{Lock, LockMatch, TestLocks};
+pub use logical::IfUnsaved;
 pub use mount::{LockoutDefaults, SystemTtls};
 pub use pipeline::standby::Forward;
 pub use plugin_api::Progress;

@@ -279,10 +279,11 @@ impl Node {
                 self.log_wait_for_keys();
             }
             NodeAction::StepDown => self.facts.step_down("a client has requested it"),
-            NodeAction::Restore { archive, rejects_losses, is_forced } => {
+            NodeAction::Restore { archive, rejects_losses, if_unsaved, is_forced } => {
                 let restore = Restore {
                     archive,
                     rejects_losses,
+                    if_unsaved,
                     is_forced,
                     warnings: Vec::new(),
                     window_notice: None,

@@ -39,6 +39,9 @@ pub(super) fn commit<'a>(
 
     let awaited = match (&audited.decided, answer) {
         (Decided::Allowed(_), Err(_)) if used == Use::NotCounted => return unchanged(),
+        (Decided::Allowed(request), Err(error)) if spares_wrapping_token(request, error) => {
+            return unchanged();
+        }
         (Decided::Allowed(_), Err(_)) => return boxed(Box::pin(commit_use(active, audited, plan))),
         (Decided::Allowed(request), Ok(Answer::Response(response))) => {
             let mount = &request.target.mount;
@@ -131,6 +134,15 @@ async fn commit_writes(
 fn commit_error(active: &Active, error: Error) -> Error {
     let has_successor = is_deposed(&error) && !active.leader_lease.is_unlimited();
     if has_successor { no_longer_active() } else { error }
+}
+
+/// Reports whether a request has a wrapping token as its own, and has failed for a parameter. Its only use
+/// would destroy the wrapped response. Anybody can look such a token up without a use.
+fn spares_wrapping_token(request: &crate::stages::Authorized<'_>, error: &Error) -> bool {
+    let named = request.identified.routed.request.data.get("token");
+    error.reason == logical::Reason::RejectedParameter
+        && request.target.endpoint.takes_wrapping_token
+        && named.is_none_or(logical::is_blank)
 }
 
 /// Commits only the token use of a failed request, in a new transaction.

@@ -5,8 +5,8 @@ use std::{mem, sync::Arc};
 
 use activation::NamespaceState;
 use logical::{
-    CAN_CONFIRM_HEADER, Error, ErrorDetails, IGNORED_HEADER, POLICY_OVERRIDE_HEADER,
-    PREVIEW_HEADER, Request, Response, UNUSED_HEADER,
+    BARE_MARKER, CAN_CONFIRM_HEADER, Error, ErrorDetails, POLICY_OVERRIDE_HEADER, PREVIEW_HEADER,
+    QUERY_MARKER, Request, Response,
 };
 use mount::{Mount, Scope};
 
@@ -47,6 +47,7 @@ fn take_withheld(mount: &Mount, request: &mut Request) -> Vec<(String, String)> 
         contains_name(named, name)
             || (may_ask_to_confirm && name == CAN_CONFIRM_HEADER)
             || (mount.record.is_external && name == POLICY_OVERRIDE_HEADER)
+            || (!mount.record.is_external && [QUERY_MARKER, BARE_MARKER].contains(&name.as_str()))
     });
     request.headers = passing.collect();
     withheld
@@ -72,11 +73,7 @@ pub(crate) fn filter_response(mount: &Mount, response: &mut Response) {
 
     let allowed = &mount.record.config.allowed_response_headers;
     let is_trusted = mount.record.is_external || mount.builtin;
-    let always = match &response.raw {
-        Some(_) if is_trusted => ALLOWED_IN_RAW,
-        None if !mount.record.is_external => &[IGNORED_HEADER, UNUSED_HEADER],
-        _ => &[],
-    };
+    let always = if is_trusted && response.raw.is_some() { ALLOWED_IN_RAW } else { &[] };
     response.headers.retain(|name, _| {
         (contains_name(allowed, name) || contains_name(always, name))
             && !contains_name(&RESERVED, name)

@@ -1,7 +1,7 @@
 //! Decides which cluster runs the handler of a request to a performance secondary.
 
 use activation::Active;
-use logical::Writes;
+use logical::{Operation, Writes};
 use serde_json::Value;
 
 use crate::stages::Authorized;
@@ -30,11 +30,17 @@ pub(super) fn of(active: &Active, request: &Authorized<'_>) -> Placement {
 }
 
 /// Reports whether a request to `sys/` is about a local mount or audit device, or goes to
-/// `sys/raw`. A request that creates a local mount or device has the parameter `local`.
+/// `sys/raw`. A request that creates a local mount or device has the parameter `local`. The forced
+/// deletion of a namespace is local too, because each cluster revokes its own leases.
 fn is_about_local(active: &Active, request: &Authorized<'_>) -> bool {
     let Some(path) = system_path(request) else { return false };
     if parameter(request, "local") == Some(Value::Bool(true)) || path.starts_with("raw/") {
         return true;
+    }
+
+    if path.starts_with("namespaces/") {
+        return request.identified.routed.request.operation == Operation::Delete
+            && path.trim_end_matches('/').split('/').skip(2).eq(["force"]);
     }
 
     if let Some(device) = path.strip_prefix("audit/") {

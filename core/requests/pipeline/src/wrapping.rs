@@ -53,7 +53,9 @@ pub(super) async fn wrap(
         outer.warn(Warning::in_body(WRAPPED_MFA).with_reason(Reason::MfaRequired));
     }
     // The client that has sent the parameters does not see the wrapped warning about them.
-    outer.report_ignored(response.ignored_parameters().as_slice());
+    if let Some(text) = response.warnings.find(Reason::IgnoredParameters) {
+        outer.warn(Warning::in_body(text.to_owned()).with_reason(Reason::IgnoredParameters));
+    }
     Ok(Response {
         wrap_info: Some(Box::new(info)),
         mount_type: Some("".into()),

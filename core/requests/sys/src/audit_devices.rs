@@ -123,13 +123,22 @@ async fn list(
 
 async fn enable(sys: &Services, cx: Context<'_>, input: Device) -> Result<Reply> {
     let Device { path, kind, description, options, local } = input;
-    let is_set = |name: &str| options.get(name).is_some_and(|value| !value.is_empty());
-    let has_filter = is_set("filter") || is_set("exclude");
+    let is_set = |name: &&str| options.get(*name).is_some_and(|value| !value.is_empty());
+    if let Some(name) = ["filter", "exclude"].into_iter().find(is_set) {
+        return Err(Error::invalid(format!(
+            "the option {name} is not supported, because a device logs everything; leave it out"
+        )));
+    }
+
+    // The audit service refuses an unknown type. The documentation of Terraform's provider adds a
+    // description to the options.
+    if let Some(known) = config::audit_options(&kind) {
+        let known = [known.as_slice(), &["description"]].concat();
+        crate::values::check_options(&options, &known, cx.mount)?;
+    }
 
     sys.audit.enable(cx.view, &path, DeviceOptions { kind, description, local, options }).await?;
-
-    let warning = "The options filter and exclude have no effect. The device logs everything.";
-    Ok(if has_filter { Reply::none().with_warning(warning) } else { Reply::none() })
+    Ok(Reply::none())
 }
 
 async fn disable(sys: &Services, cx: Context<'_>, input: DevicePath) -> Result<Reply> {

@@ -80,6 +80,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .at("capabilities-self", "Returns the capabilities of the caller on the given paths.")
         .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .write(of_caller)
+        .lacks(&["namespace"])
         .writes(Writes::Nothing);
 }
 

@@ -50,6 +50,9 @@ struct Settings {
     /// Must be true if it is given. A delete request disables CORS.
     #[schemars(extend("x-keeps-null" = true))]
     enable: Option<bool>,
+    /// The field of the read. While CORS is enabled, it must not be false.
+    #[schemars(extend("x-keeps-null" = true))]
+    enabled: Option<bool>,
 }
 
 #[derive(JsonSchema, Serialize)]
@@ -152,10 +155,14 @@ async fn read(_: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<Shown>>
 }
 
 async fn write(_: &Services, cx: Context<'_>, input: Settings) -> Result<Reply> {
-    let Settings { cors, enable } = input;
+    let Settings { cors, enable, enabled } = input;
     if enable == Some(false) {
         return Err(Error::invalid("enable must be true; delete sys/config/cors to disable CORS"));
     }
+    if enabled == Some(false) && Cors::read(cx.view).await?.is_some() {
+        return Err(Error::invalid("enabled must be true; delete sys/config/cors to disable CORS"));
+    }
+
     store(cx.view, cors)?;
     Ok(Reply::none())
 }

@@ -164,6 +164,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .formerly_at("renew/:url_lease_id*")
         .flags(&[Flag::InNamespaces])
         .write(renew)
+        .ignoring_unknown_parameters()
         .writes(Writes::Local);
     routes
         .at("leases/revoke/:url_lease_id*", "Revokes a lease.")
@@ -451,5 +452,6 @@ async fn list_irrevocable(
 /// Returns a reply, with a warning if the request has asked for the leases of lower namespaces.
 fn of_one_namespace<T: Serialize>(cx: Context<'_>, data: &T) -> Result<Reply<T>> {
     let why = "each namespace reports only its own leases";
-    Ok(Reply::new(data)?.ignoring(&cx.request.data, &["include_child_namespaces"], why))
+    let unused = sdk::refuse_unused(&cx.request.data, &["include_child_namespaces"], why).err();
+    Ok(Reply::new(data)?.with_warnings(unused.map(|error| error.public.to_string())))
 }

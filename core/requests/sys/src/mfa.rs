@@ -45,6 +45,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .flags(&[Flag::InNamespaces])
         .auth(PathAuth::None)
         .write(validate)
+        .ignoring_unknown_parameters()
         .writes(Writes::Local);
 }
 

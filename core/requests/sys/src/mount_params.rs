@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use logical::{FieldType, duration};
+use logical::{FieldType, MountInfo, duration};
 use mount::{
     EnableRequest, IssuedTokens, LockoutChanges, Mount, MountClass, MountConfig, TuneRequest,
 };
-use sdk::{Data, DurationText, Error, JsonSchema, Reply, Result};
+use sdk::{Data, DurationText, Error, JsonSchema, Result};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -28,8 +28,20 @@ const CONFIG: &[&str] = &[
     "token_type",
 ];
 
-/// Parameters of Vault for tuning that this server ignores.
-const UNSUPPORTED_TUNING: &[&str] = &[
+/// Parameters of Vault for enabling a mount whose feature this server lacks.
+pub(crate) const LACKING_AT_ENABLING: &[&str] = &[
+    "config.allowed_managed_keys",
+    "config.delegated_auth_accessors",
+    "config.force_no_cache",
+    "config.identity_token_key",
+    "config.override_pinned_version",
+    "config.trim_request_trailing_slashes",
+    "external_entropy_access",
+    "seal_wrap",
+];
+
+/// Parameters of Vault for tuning whose feature this server lacks.
+pub(crate) const LACKING_AT_TUNING: &[&str] = &[
     "allowed_managed_keys",
     "delegated_auth_accessors",
     "force_no_cache",
@@ -38,6 +50,10 @@ const UNSUPPORTED_TUNING: &[&str] = &[
     "seal_wrap",
     "trim_request_trailing_slashes",
 ];
+
+/// The options of a built-in backend. Only KV has versions. The documentation of Terraform's provider
+/// adds `type`.
+const OPTIONS: [&str; 2] = ["version", "type"];
 
 /// The members of `user_lockout_config`.
 const LOCKOUT: &[&str] =
@@ -61,12 +77,6 @@ pub(crate) struct Enable {
     /// Whether the mount is local, and so not replicated to performance secondaries.
     #[serde(default)]
     local: bool,
-    /// Stored, but has no effect.
-    #[serde(default)]
-    seal_wrap: bool,
-    /// Stored, but has no effect.
-    #[serde(default)]
-    external_entropy_access: bool,
     /// Plugin version.
     #[serde(default)]
     plugin_version: String,
@@ -102,12 +112,10 @@ pub(crate) struct Tune {
     token_type: Option<String>,
     /// User lockout settings: `lockout_threshold`, `lockout_duration`,
     /// `lockout_counter_reset_duration` and `lockout_disable`.
+    #[schemars(extend("x-members" = LOCKOUT))]
     user_lockout_config: Option<Data>,
     /// Plugin version.
     plugin_version: Option<String>,
-    /// Accepted, but has no effect.
-    #[serde(rename = "allowed_managed_keys")]
-    _allowed_managed_keys: Option<Vec<String>>,
 }
 
 /// Reads the parameters of a new mount. `request` has them as the client sent them.
@@ -121,6 +129,14 @@ pub(crate) fn enable(class: MountClass, input: Enable, request: &Data) -> Result
         ("plugin", name) => name,
         _ => input.kind,
     };
+
+    // bank-vaults repeats the options in `config`.
+    let repeated = input.config.as_ref().and_then(|config| config.get("options"));
+    if let Some(repeated) = repeated.filter(|it| !logical::is_blank(it))
+        && FieldType::Pairs.convert(repeated).ok() != Some(serde_json::json!(input.options))
+    {
+        return Err(Error::invalid("config.options has no effect; put options beside config"));
+    }
 
     let mut config = match &input.config {
         Some(params) => config(class, params)?,
@@ -136,8 +152,6 @@ pub(crate) fn enable(class: MountClass, input: Enable, request: &Data) -> Result
         config,
         options: input.options,
         local: input.local,
-        seal_wrap: input.seal_wrap,
-        external_entropy_access: input.external_entropy_access,
         is_external: false,
     })
 }
@@ -178,24 +192,18 @@ pub(crate) fn skip_fixed_nulls(mount: &Mount, request: &Data, changes: &mut Tune
     }
 }
 
-/// Returns the reply to a request that has enabled a mount, with warnings of settings without effect.
-pub(crate) fn enable_reply(request: &Data) -> Reply {
-    Reply::none()
-        .ignoring(
-            request,
-            &["seal_wrap", "external_entropy_access"],
-            "seals protect only the root key",
-        )
-        .ignoring(request, &["default_lease_ttl", "max_lease_ttl"], "it belongs into config")
-        .ignoring_members(request, "config", CONFIG)
-}
-
-/// Adds warnings of settings without effect to the reply to a request that has tuned a mount.
-pub(crate) fn tune_reply(reply: Reply, request: &Data) -> Reply {
-    reply
-        .ignoring(request, UNSUPPORTED_TUNING, "the server lacks this feature")
-        .ignoring(request, &["config"], "tuning takes its members as parameters")
-        .ignoring_members(request, "user_lockout_config", LOCKOUT)
+/// Fails for an option that a built-in backend would ignore. `stored` has the options of the mount, which
+/// a client may write back.
+pub(crate) fn check_options(
+    given: &BTreeMap<String, String>,
+    stored: &BTreeMap<String, String>,
+    sys_mount: &MountInfo,
+) -> Result<()> {
+    let mut new = given.clone();
+    new.retain(|name, value| stored.get(name) != Some(value));
+    // The documentation of Terraform's provider gives this option to a transit mount.
+    new.retain(|name, value| !(name == "convergent_encryption" && value == "false"));
+    crate::values::check_options(&new, &OPTIONS, sys_mount)
 }
 
 /// Parses a tuned lease time. Vault's client for Go sends an empty text for each time that it does
@@ -256,14 +264,10 @@ impl ConfigParams<'_> {
 
 fn config(class: MountClass, members: &Data) -> Result<MountConfig> {
     let params = ConfigParams { class, members };
-    if members.get("user_lockout_config").is_some_and(|settings| !is_valid_lockout(settings)) {
-        return Err(params.conversion_error());
-    }
-
     Ok(MountConfig {
         default_lease_ttl: params.ttl("default_lease_ttl", "default")?,
         max_lease_ttl: params.ttl("max_lease_ttl", "max")?,
-        force_no_cache: params.read("force_no_cache", FieldType::Bool)?.as_bool().unwrap_or(false),
+        force_no_cache: false,
         audit_non_hmac_request_keys: params.strings("audit_non_hmac_request_keys")?,
         audit_non_hmac_response_keys: params.strings("audit_non_hmac_response_keys")?,
         listing_visibility: params.string("listing_visibility")?,
@@ -272,16 +276,6 @@ fn config(class: MountClass, members: &Data) -> Result<MountConfig> {
         token_type: Some(IssuedTokens::parse(&params.string("token_type")?)?),
         user_lockout: None,
         plugin_version: params.string("plugin_version")?,
-    })
-}
-
-/// Reports whether the lockout settings of a new mount are valid. They are not stored; only tuning
-/// changes them.
-fn is_valid_lockout(settings: &Value) -> bool {
-    let Some(members) = settings.as_object() else { return settings.is_null() };
-    members.iter().all(|(name, value)| match name.as_str() {
-        "lockout_disable" => value.is_boolean(),
-        _ => value.is_number(),
     })
 }
 

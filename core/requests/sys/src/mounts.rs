@@ -45,6 +45,7 @@ fn secrets_engine_routes(routes: &mut Routes<Services>) {
         .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .read(read_tune)
         .write(tune)
+        .lacks(mount_params::LACKING_AT_TUNING)
         .changing_dependencies();
 
     routes
@@ -54,6 +55,8 @@ fn secrets_engine_routes(routes: &mut Routes<Services>) {
         .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .read(read)
         .write(enable)
+        .lacks(mount_params::LACKING_AT_ENABLING)
+        .tolerates(&["config.options"])
         .delete(disable)
         .warning_of_other_clusters(survivors::OF_SHARED_MOUNT)
         .changing_dependencies();
@@ -75,6 +78,7 @@ fn auth_method_routes(routes: &mut Routes<Services>) {
         .auth(PathAuth::Sudo)
         .read(read_tune)
         .write(tune)
+        .lacks(mount_params::LACKING_AT_TUNING)
         .changing_dependencies();
 
     routes
@@ -86,6 +90,8 @@ fn auth_method_routes(routes: &mut Routes<Services>) {
         .auth(PathAuth::Sudo)
         .read(read)
         .write(enable)
+        .lacks(mount_params::LACKING_AT_ENABLING)
+        .tolerates(&["config.options"])
         .delete(disable)
         .warning_of_other_clusters(survivors::OF_SHARED_MOUNT)
         .changing_dependencies();
@@ -150,6 +156,9 @@ async fn tune(sys: &Services, cx: Context<'_>, input: Tune) -> Result<Reply> {
     if let Some(mount) = sys.mounts()?.at(&path) {
         mount_params::skip_fixed_nulls(&mount, &cx.request.data, &mut changes);
         plugin_mounts::check_tuning(sys, &cx, &mount, &mut changes).await?;
+        if let Some(options) = changes.options.as_ref().filter(|_| !mount.record.is_external) {
+            mount_params::check_options(options, &mount.info.options, cx.mount)?;
+        }
 
         let version = changes.options.as_ref().and_then(|options| options.get("version"));
         if version.is_some_and(|version| version == "2") {
@@ -160,8 +169,7 @@ async fn tune(sys: &Services, cx: Context<'_>, input: Tune) -> Result<Reply> {
 
     let mut warnings = sys.mounts()?.tune(cx.view, &path, changes).await?;
     warnings.extend(consequences.into_iter().map(Warning::in_body));
-    let reply = Reply::none().with_warnings(warnings);
-    Ok(mount_params::tune_reply(reply, &cx.request.data))
+    Ok(Reply::none().with_warnings(warnings))
 }
 
 async fn enable(sys: &Services, cx: Context<'_>, input: Enable) -> Result<Reply> {
@@ -169,9 +177,12 @@ async fn enable(sys: &Services, cx: Context<'_>, input: Enable) -> Result<Reply>
     let path = input.path.clone();
     let mut request = mount_params::enable(class, input, &cx.request.data)?;
     plugin_mounts::choose(sys, &cx, class, &mut request).await?;
+    if !request.is_external {
+        mount_params::check_options(&request.options, &BTreeMap::new(), cx.mount)?;
+    }
 
     sys.mounts()?.enable(cx.view, class, &path, request).await?;
-    Ok(mount_params::enable_reply(&cx.request.data))
+    Ok(Reply::none())
 }
 
 async fn disable(sys: &Services, cx: Context<'_>, input: MountPath) -> Result<Reply> {

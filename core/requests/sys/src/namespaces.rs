@@ -82,6 +82,12 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .list(list)
         .scan(list);
     lock::routes(routes);
+    // An older server would ignore a parameter of the deletion, and delete a namespace that exists.
+    routes
+        .at("namespaces/:path*/force", "Finishes a deletion whose revocations keep failing.")
+        .reaches(&["namespaces/:path*"])
+        .flags(&[Flag::InNamespaces])
+        .delete(force_deletion);
     routes
         .at("namespaces/:path*", "Creates, shows, changes or deletes a child namespace.")
         .flags(&[Flag::InNamespaces, Flag::OnStandbys])
@@ -177,6 +183,24 @@ async fn delete(sys: &Services, cx: Context<'_>, name: Name) -> Result<Reply<Del
     record.start_deletion(&*root, name.text(), cx.now)?;
     Ok(Reply::new(&Deletion { status: "in-progress" })?
         .with_warning(crate::survivors::OF_NAMESPACE))
+}
+
+/// Ends the wait of a deletion. A new namespace may have the name by now, and stays.
+async fn force_deletion(sys: &Services, cx: Context<'_>, name: Name) -> Result<Reply<Deletion>> {
+    let root = cx.view.in_namespace("")?;
+    name::check(name.text())?;
+    let path = format!("{}{}/", sys.namespace.path, name.text());
+    if !NamespaceRecord::force_deletions(&*root, &path).await? {
+        return Err(Error::invalid(
+            "this cluster has no unfinished deletion of that namespace; force only finishes one, \
+             so delete the namespace without force first",
+        ));
+    }
+
+    Ok(Reply::new(&Deletion { status: "in-progress" })?.with_warning(
+        "Secrets that cannot be revoked stay valid in other systems. The server log names their \
+         leases.",
+    ))
 }
 
 fn details(record: &NamespaceRecord) -> Details {

@@ -2,7 +2,7 @@
 
 use sdk::{
     Code, Collection, Context, Error, Flag, JsonSchema, Keys, Paging, PasswordPolicy, Reply,
-    Result, Routes, View, Warning,
+    Result, Routes, View,
 };
 use serde::{Deserialize, Serialize};
 
@@ -85,16 +85,15 @@ async fn write(_: &Services, cx: Context<'_>, input: Write) -> Result<Reply> {
         crypto::base64::decode(&stored.policy).ok().and_then(|it| String::from_utf8(it).ok());
     stored.policy = decoded.unwrap_or(stored.policy);
     let policy = PasswordPolicy::parse(&stored.policy)?;
-    POLICIES.put(cx.view, &name, &stored)?;
-
-    let mut reply = Reply::none();
-    for key in policy.ignored_keys() {
-        reply = reply.with_warning(Warning::in_body(format!(
-            "The key {key:?} has no effect. A policy has length and rule, and a rule has charset \
-             and min-chars."
+    if let Some(key) = policy.ignored_keys().next() {
+        return Err(Error::invalid(format!(
+            "the key {key:?} is unknown; a policy has length and rule, and a rule has charset and \
+             min-chars"
         )));
     }
-    Ok(reply)
+
+    POLICIES.put(cx.view, &name, &stored)?;
+    Ok(Reply::none())
 }
 
 /// Checks and stores a password policy in the view of its namespace.

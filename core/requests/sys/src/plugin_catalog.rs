@@ -114,6 +114,9 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .splitting(&[("command", |command| split_command(command.as_str()?))])
         .read(read)
         .write(register)
+        .lacks(&["download", "oci", "oci_image", "runtime"])
+        // Vault's Go client repeats the type as a number.
+        .tolerates(&["type"])
         .delete(deregister)
         .changing_dependencies();
 }

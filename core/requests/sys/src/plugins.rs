@@ -71,12 +71,14 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .at("plugins/reload/backend", help)
         .flags(&[Flag::InNamespaces])
         .write(reload)
+        .lacks(&["scope"])
         .writes(Writes::Nothing)
         .changing_dependencies();
     routes
         .at("plugins/reload/:type/:name", "Restarts an external plugin in all namespaces.")
         .auth(PathAuth::Sudo)
         .write(reload_everywhere)
+        .lacks(&["scope"])
         .writes(Writes::Nothing)
         .changing_dependencies();
 }

@@ -102,6 +102,7 @@ pub(crate) fn routes<E: RawAccess>(routes: &mut Routes<E>) {
         .auth(PathAuth::Sudo)
         .read(read::<E>)
         .write(write::<E>)
+        .tolerates(&["compression_type"])
         .delete(delete::<E>)
         .list(list::<E>);
 }
@@ -180,9 +181,7 @@ async fn write<E: RawAccess>(_: &E, cx: Context<'_>, input: NewEntry) -> Result<
 
     cx.view.put(unprotected_key(&input.entry.location)?, value.into())?;
     audit::<E>(&cx, &input.entry.location).await?;
-
-    let names = ["compressed", "compression_type"];
-    Ok(Reply::none().ignoring(&cx.request.data, &names, "values are not compressed"))
+    Ok(Reply::none())
 }
 
 async fn delete<E: RawAccess>(_: &E, cx: Context<'_>, input: Location) -> Result<Reply> {

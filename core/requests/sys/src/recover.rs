@@ -37,9 +37,6 @@ mod source;
 mod stage;
 mod undo;
 
-const PARAMETERS: [&str; 7] =
-    ["mount", "kv", "policy", "dry_run", "overwrite", "force", "reject_losses"];
-
 /// Maximum number of recovered secrets that get audit entries of their own.
 const AUDITED_MAX: usize = 10_000;
 
@@ -61,7 +58,9 @@ pub struct Input {
     overwrite: bool,
     /// Whether to accept a snapshot whose completeness cannot be verified.
     force: bool,
-    /// Whether to refuse an overwrite if the current data cannot be saved first.
+    /// Whether an overwrite continues if the current data cannot be saved first.
+    allow_unsaved: bool,
+    /// Whether to refuse an overwrite without a saved copy, even with `allow_unsaved`.
     reject_losses: bool,
 }
 
@@ -137,12 +136,11 @@ pub async fn run(
     }
 }
 
-/// Checks the names of the parameters, and the namespace of the caller.
+/// Checks the parameters, and the namespace of the caller.
 fn check_request(cx: &Context<'_>) -> Result<()> {
-    // A mistyped dry run must not replace data.
-    if cx.request.data.iter().any(|(name, it)| !PARAMETERS.contains(&name.as_str()) || it == "") {
-        let known = PARAMETERS.join(", ");
-        return Err(Error::invalid(format!("a parameter is empty or unknown; use only {known}")));
+    // A dry run without a value must not replace data.
+    if cx.request.data.values().any(|it| it == "") {
+        return Err(Error::invalid("a parameter is empty; give it a value, or leave it out"));
     }
 
     // A snapshot has the data of all tenants, also of an earlier namespace with the same name.

@@ -238,6 +238,8 @@ fn status(state: &State, required: usize) -> Value {
 }
 
 fn input<T: DeserializeOwned>(request: &Request) -> Result<T> {
+    logical::check_names(&request.data, &["key", "nonce", "otp", "pgp_key"], &[])?;
+
     // The message of the parser could quote a key.
     let invalid = |_| Error::invalid("key, nonce, otp and pgp_key must be strings");
     T::deserialize(Value::Object(request.data.clone())).map_err(invalid)

@@ -40,7 +40,9 @@ struct NewRekey {
     #[serde(flatten)]
     split: Split,
     /// Whether the server keeps a backup of the encrypted keys.
+    // Vault's client for Go sends the name with a capital.
     #[serde(default)]
+    #[schemars(extend("x-aliases" = ["Backup"]))]
     backup: bool,
     /// Whether the new keys take effect only after their holders have verified them.
     #[serde(default)]
@@ -65,6 +67,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
             .auth(auth)
             .read(status)
             .write(begin)
+            .tolerates(&["stored_shares"])
             .writes(Writes::Local)
             .delete(cancel)
             .writes(Writes::Local);

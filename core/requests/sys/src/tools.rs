@@ -20,5 +20,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .also_at("tools/random/:source/:urlbytes")
         .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .write(random::<Services>)
+        // A single segment can also be the source, so the handler compares this with the path.
+        .tolerates(&["bytes"])
         .writes(Writes::Nothing);
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use barrier::Barrier;
 use crypto::Secret;
+use jiff::Timestamp;
 use logical::{Namespace, Result};
 
 use crate::{BatchKeys, token::batch};
@@ -19,6 +20,12 @@ pub trait BatchCipher: Send + Sync {
     /// Decrypts the record of a batch token that Vault or OpenBao has encrypted with the keyring
     /// of this server. Returns `None` for any other blob.
     fn decrypt_imported(&self, blob: &[u8]) -> Result<Option<Secret<Vec<u8>>>>;
+
+    /// Returns the time at which a rotation has replaced the barrier's key that decrypts a blob.
+    /// Returns `None` if that key is still active, or is no key of the barrier.
+    fn rotation_time(&self, _blob: &[u8]) -> Result<Option<Timestamp>> {
+        Ok(None)
+    }
 }
 
 /// Associated data, so that other blobs are not accepted as batch tokens.
@@ -96,6 +103,14 @@ impl BatchCipher for NamespaceCipher {
             Err(error @ barrier::Error::Sealed) => Err(translate(error)),
             Err(_) => Ok(None),
         }
+    }
+
+    fn rotation_time(&self, blob: &[u8]) -> Result<Option<Timestamp>> {
+        // The former keys of a move belong to another barrier, and have their own expiry.
+        if !self.shared.accepts_older_tokens() {
+            return Ok(None);
+        }
+        self.barrier.rotation_time_of(blob).map_err(translate)
     }
 }
 

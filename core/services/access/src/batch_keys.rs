@@ -11,7 +11,7 @@
 //! stores a copy of its barrier's keys, the *former keys*. The new primary decrypts the origin's
 //! older tokens with them.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use barrier::{Barrier, ExportedKeys};
@@ -24,6 +24,10 @@ use logical::{Error, Result, View};
 pub const BATCH_KEYS: &str = "sys/token/batch-keys";
 /// Storage key of the barrier's keys from before a move. Performance secondaries do not get it.
 pub const FORMER_KEYS: &str = "sys/token/former-keys";
+
+/// Minimum time for which a replaced key of the barrier accepts batch tokens. The maximum TTL of an
+/// auth method may have been lowered since it issued a token.
+pub const OLD_KEYS_TIME_MIN: Duration = Duration::from_hours(768);
 
 /// Maximum number of keys in [`FORMER_KEYS`], so that each secondary can store the record.
 const FORMER_KEYS_MAX: usize = 512;
@@ -92,19 +96,23 @@ impl BatchKeys {
         Ok(())
     }
 
-    /// Stores the keys of the tokens that are older than the shared keys, for DR secondaries. The
-    /// tokens have all ended at `expiry`. Does nothing unless this cluster has issued them.
+    /// Stores the keys of the tokens that are older than the shared keys, for DR secondaries. No
+    /// token lasts longer than `longest_ttl`. Does nothing unless this cluster has issued them.
     pub fn export_former(
         &self,
         root: &dyn View,
         barrier: &Barrier,
-        expiry: Timestamp,
+        longest_ttl: Duration,
+        now: Timestamp,
     ) -> Result<()> {
         if !self.accepts_older_tokens() {
             return Ok(());
         }
 
-        let keys = barrier.export_keys(FORMER_KEYS_MAX).map_err(Error::internal)?;
+        let since = now.saturating_sub(longest_ttl).unwrap_or(Timestamp::MIN);
+        let keys = barrier.export_keys(FORMER_KEYS_MAX, since).map_err(Error::internal)?;
+
+        let expiry = now.saturating_add(longest_ttl).unwrap_or(Timestamp::MAX);
         let expiry = expiry.as_second().to_be_bytes();
         let parts: [&[u8]; 4] = [&[FORMAT], &self.cluster, &expiry, keys.expose()];
         root.put(FORMER_KEYS, parts.concat().into())

@@ -301,6 +301,6 @@ impl DatabasePlugin for PluginConnection {
             UserChange::Drop => self.call("DeleteUser", &Deletion { user, statements }).await,
         };
 
-        answer.map(drop).map_err(|it| if it.code == Code::Unconfirmed { upstream(it) } else { it })
+        answer.map(drop)
     }
 }

@@ -17,6 +17,9 @@ mod groups;
 mod lookup;
 mod shown;
 
+/// Parameters with which Vault links entities, groups and aliases to objects of other systems.
+const EXTERNAL_IDS: &[&str] = &["external_id", "issuer", "scim_client_id"];
+
 #[derive(Deserialize, JsonSchema)]
 struct ById {
     /// ID.
@@ -76,11 +79,13 @@ fn given(text: &str) -> Option<&str> {
     Some(text).filter(|text| !text.is_empty())
 }
 
-/// Returns the empty reply to an update. It warns of parameters that Vault has and this server
-/// ignores.
-fn updated<T>(cx: sdk::Context<'_>) -> Reply<T> {
-    let names = ["external_id", "issuer", "scim_client_id"];
-    Reply::none().ignoring(&cx.request.data, &names, "the server does not store it")
+/// Fails if a write by name has the `id` of another object than `named`. A client that writes back what
+/// it has read repeats the ID.
+fn check_repeated_id(id: &str, named: Option<&str>) -> Result<()> {
+    if given(id).is_none_or(|id| named == Some(id)) {
+        return Ok(());
+    }
+    Err(sdk::Error::invalid("id does not belong to the name in the path; leave it out"))
 }
 
 /// Reports whether a write only disables an entity, or empties lists such as its policies. Such a

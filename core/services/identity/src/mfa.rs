@@ -53,6 +53,7 @@ pub(crate) fn routes(routes: &mut Routes<IdentityBackend>) {
         )
         .auth(PathAuth::None)
         .write(enrolment::during_login)
+        .ignoring_unknown_parameters()
         .writes(Writes::Local);
 
     methods::routes(routes);

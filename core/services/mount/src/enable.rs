@@ -31,10 +31,6 @@ pub struct EnableRequest {
     pub options: BTreeMap<String, String>,
     /// Whether performance secondaries do not get the mount.
     pub local: bool,
-    /// Whether the seal encrypts the mount's values too. Stored, but without effect.
-    pub seal_wrap: bool,
-    /// Whether the backend uses random numbers of the seal. Stored, but without effect.
-    pub external_entropy_access: bool,
     /// Whether an external plugin serves the mount. The caller has found it in the catalog.
     pub is_external: bool,
 }
@@ -109,8 +105,6 @@ impl EnableRequest {
             config: MountConfig { token_type, ..self.config },
             options: Some(options),
             local: self.local,
-            seal_wrap: self.seal_wrap,
-            external_entropy_access: self.external_entropy_access,
             is_external: self.is_external,
             ..MountRecord::new(class, path, kind)
         })

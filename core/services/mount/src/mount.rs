@@ -77,6 +77,13 @@ impl Mount {
         Self { info: info(self.class, &record, system), record, ..self.clone() }
             .with_lockout(&self.lockout_defaults)
             .denying_server_identity(self.info.denies_server_identity)
+            .ignoring_parameters(&self.info.ignored_parameters)
+    }
+
+    /// Sets the names of the unknown parameters that writes and deletions ignore.
+    pub(crate) fn ignoring_parameters(mut self, names: &Arc<[String]>) -> Self {
+        self.info.ignored_parameters = Arc::clone(names);
+        self
     }
 
     /// Sets whether the mount must not use the server's cloud or pod identity.
@@ -189,5 +196,6 @@ pub(crate) fn info(class: MountClass, record: &MountRecord, system: SystemTtls) 
         max_ttl: terms.max,
         lockout: LockoutRules::default(),
         denies_server_identity: false,
+        ignored_parameters: Arc::default(),
     }
 }

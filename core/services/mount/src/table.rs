@@ -29,6 +29,7 @@ pub struct MountTable {
     pub(crate) system: SystemTtls,
     lockout: Arc<LockoutDefaults>,
     denies_server_identity: bool,
+    ignored_parameters: Arc<[String]>,
 }
 
 /// The mounts that [`MountTable::load`] has found so far.
@@ -53,6 +54,7 @@ impl MountTable {
             system,
             lockout: Arc::default(),
             denies_server_identity: false,
+            ignored_parameters: Arc::default(),
         }
     }
 
@@ -67,6 +69,13 @@ impl MountTable {
     #[must_use]
     pub const fn denying_server_identity(mut self, denies: bool) -> Self {
         self.denies_server_identity = denies;
+        self
+    }
+
+    /// Sets the names of the unknown parameters that writes and deletions ignore.
+    #[must_use]
+    pub fn ignoring_parameters(mut self, names: Arc<[String]>) -> Self {
+        self.ignored_parameters = names;
         self
     }
 
@@ -267,7 +276,10 @@ impl MountTable {
         let backend = (kind.open)(&record)?;
 
         let mount = Mount::new(record, class, Some(kind), backend, self.system);
-        Ok(mount.with_lockout(&self.lockout).denying_server_identity(self.denies_server_identity))
+        Ok(mount
+            .with_lockout(&self.lockout)
+            .denying_server_identity(self.denies_server_identity)
+            .ignoring_parameters(&self.ignored_parameters))
     }
 
     /// Opens the backend of a stored mount record. If this fails, the mount stays in the table, and

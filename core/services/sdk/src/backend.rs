@@ -13,8 +13,10 @@ use policy::Grant;
 
 use crate::{
     Context, Endpoint, Engine, Routes,
-    login::is_unset_automation,
-    params::{InvalidParameter, Values},
+    params::{
+        InvalidParameter, Values,
+        declared::{Given, Undeclared},
+    },
     slow::Queue,
 };
 
@@ -68,6 +70,48 @@ impl<E: Engine> Mounted<E> {
         let data = &call.request.data;
         let selectors = E::selectors(call.path, data);
         call.grant.with_restrictions(&call.mount.path, data, selectors, &info, wrap_ttl)
+    }
+
+    /// Fails for the parameters that a handler does not declare, unless it uses them, or the client
+    /// only writes back what it has read.
+    async fn check_suspects(
+        &self,
+        given: &Given<'_, E>,
+        names: &[&str],
+        values: &Values<'_>,
+    ) -> Result<()> {
+        let context = Context::new(given.call, given.call.memo, &self.queue);
+        if let Some(uses_all) = &given.route.uses_all_if
+            && uses_all(&self.engine, context, values).await?
+        {
+            return Ok(());
+        }
+
+        let shown = match self.read_target(given).await {
+            // Some endpoints report a missing object in this way.
+            Err(error) if matches!(error.code, Code::InvalidRequest | Code::NotFound) => None,
+            shown => shown?,
+        };
+        given.check_written_back(names, &shown.unwrap_or_default())
+    }
+
+    /// Returns what a read of a write's path shows, if the read has no effect of its own. A caller who
+    /// may not read gets nothing, because the comparison would confirm guesses.
+    async fn read_target(&self, given: &Given<'_, E>) -> Result<Option<Data>> {
+        let Given { endpoint, route, pattern, call } = *given;
+        let read = given.read().filter(|_| call.grant.may_read());
+        let read = read.filter(|it| it.writes == Writes::Nothing && it.handler != route.handler);
+        let Some(read) = read else { return Ok(None) };
+
+        let no_parameters = Data::new();
+        let values = Values::convert(&endpoint.info, &no_parameters, pattern, call.path)?;
+        let call = Call { operation: Operation::Read, ..call };
+        let context = Context::new(call, call.memo, &self.queue);
+
+        let mut response = (read.handle)(&self.engine, context, &values).await?;
+        read.hide_sensitive(&mut response)?;
+        response.decode()?;
+        Ok(response.data)
     }
 }
 
@@ -194,11 +238,19 @@ impl<E: Engine> Backend for Mounted<E> {
         let mut context = Context::new(call, call.memo, &self.queue);
         // Slow work for a login or a read is useless once its client has left.
         context.needs_client = route.renew_login.is_some() || route.writes == Writes::Nothing;
+
+        // A detached call follows the commit of a request that has passed this check.
+        let given = Given { endpoint, route, pattern, call };
+        let suspects = if call.memo.is_detached() { Vec::new() } else { given.check()? };
+        if !suspects.is_empty() {
+            Box::pin(self.check_suspects(&given, &suspects, &values)).await?;
+        }
+
         let mut response = (route.handle)(&self.engine, context, &values).await?;
 
         route.hide_sensitive(&mut response)?;
-        if !endpoint.is_free_form && (call.operation.writes() || !response.is_empty()) {
-            response.report_ignored(&ignored_parameters(endpoint, &values, &call));
+        if route.undeclared == Undeclared::Reported {
+            response.report_ignored(&values.ignored(call.operation));
         }
         if route.revokes_nothing {
             response.warn(crate::survivors::NOT_REVOKED);
@@ -277,23 +329,6 @@ impl<E: Engine> Backend for Mounted<E> {
     async fn close(&self) {
         self.engine.close().await;
     }
-}
-
-/// Returns the names of the unknown parameters about which the response warns.
-fn ignored_parameters<'v, E: Engine>(
-    endpoint: &Endpoint<E>,
-    values: &'v Values<'_>,
-    call: &Call<'_>,
-) -> Vec<&'v str> {
-    let mut ignored = values.ignored(call.operation);
-
-    // Clients write back the zero values that they have read.
-    ignored.retain(|name| {
-        let is_written_back = is_unset_automation(&call.request.data, name)
-            && endpoint.route(Operation::Read).is_some_and(|read| read.returns(name));
-        !is_written_back
-    });
-    ignored
 }
 
 /// Checks the size of a binary request body.

@@ -24,7 +24,8 @@ static SYSTEM_TRUST: LazyLock<Trust> = LazyLock::new(Trust::system_on_demand);
 /// that the setting is not used.
 #[derive(Clone, Copy, Default)]
 pub struct Settings<'a> {
-    /// Trusted certificates in PEM. They replace the authorities of the system.
+    /// Trusted certificates in PEM. They replace the authorities of the system. With these or with
+    /// `certificate_pem`, requests to `http://` URLs fail.
     pub ca_pem: &'a str,
     /// Certificate chain in PEM that the client presents.
     pub certificate_pem: &'a str,
@@ -39,7 +40,11 @@ pub struct Settings<'a> {
 
 /// An HTTP client with limits. Clones share the connections.
 #[derive(Clone)]
-pub struct Client(BoundedClient);
+pub struct Client {
+    bounded: BoundedClient,
+    /// A description of the configured certificate, which forbids requests without TLS.
+    certificate: Option<&'static str>,
+}
 
 impl Client {
     /// Creates a client. Wrong settings cause an error with the code `InvalidRequest`, so a handler
@@ -57,21 +62,35 @@ impl Client {
         };
         let identity = identity.transpose().map_err(|it| invalid("client certificate", it))?;
 
+        let certificate = match settings.ca_pem {
+            "" => identity.as_ref().map(|_| "the client certificate"),
+            _ => Some("the CA certificate"),
+        };
         let client = BoundedClient::new(trust, identity, proxies(settings.proxy)?, settings.limits);
-        client.map(Self).map_err(translate)
+        Ok(Self { bounded: client.map_err(translate)?, certificate })
+    }
+
+    /// Converts a request. Fails if it would not use the TLS that a certificate asks for.
+    fn checked(&self, request: Request<impl Into<Bytes>>) -> Result<Request<Bytes>> {
+        plugin_api::plaintext::check("the URL", &request.uri().to_string(), self.certificate)
+            .map_err(|text| Error::new(Code::Upstream, text))?;
+        Ok(request.map(Into::into))
     }
 
     /// Sends a request once, and returns the response, whatever its status is. If no complete one
     /// arrives, the error has the code `Upstream`. It contains no path, query, header or body.
     pub async fn send(&self, request: Request<impl Into<Bytes>>) -> Result<Response<Bytes>> {
-        self.0.send(request.map(Into::into)).await.map_err(translate)
+        self.bounded.send(self.checked(request)?).await.map_err(translate)
     }
 
     /// Sends a request that changes nothing. Repeats it twice after a network error, throttling or
     /// a server error, and obeys `Retry-After`.
     pub async fn query(&self, request: Request<impl Into<Bytes>>) -> Result<Response<Bytes>> {
-        let request: Request<Bytes> = request.map(Into::into);
-        Retries::default().run(|| Box::pin(self.0.send(request.clone()))).await.map_err(translate)
+        let request = self.checked(request)?;
+        Retries::default()
+            .run(|| Box::pin(self.bounded.send(request.clone())))
+            .await
+            .map_err(translate)
     }
 
     /// Sends a GET request once.

@@ -17,7 +17,6 @@ mod flags;
 mod help;
 #[cfg(feature = "http")]
 pub mod http;
-mod ignored;
 mod lease;
 mod login;
 mod omitted;
@@ -59,12 +58,12 @@ pub use crate::{
     login::{
         Accepted, AuthMethod, Lockout, LoginLimit, NoAutomation, NoAwsAutomation, NoRotation,
         OldTokenParams, RoleWrite, Subject, TokenChoice, TokenParams, Verdict, WithOldNames,
-        WithUnset, ignore_automation, refuse_automation, session_data, session_field,
+        WithUnset, session_data, session_field,
     },
     omitted::{is_omitted, reset_warning},
     params::{
         Base64, Change, Changes, Cidr, DurationText, Input, Nothing, Object, Paging, PolicyNames,
-        Seconds, Sensitive, SignedSeconds, check_size, refuse_parameters,
+        Seconds, Sensitive, SignedSeconds, check_size, refuse_unused,
     },
     password::PasswordPolicy,
     reply::{Encoded, Keys, Output, Reply},

@@ -11,11 +11,8 @@ mod lockout;
 mod roles;
 mod token_params;
 
-pub(crate) use self::automation::is_unset_automation;
 pub use self::{
-    automation::{
-        NoAutomation, NoAwsAutomation, NoRotation, WithUnset, ignore_automation, refuse_automation,
-    },
+    automation::{NoAutomation, NoAwsAutomation, NoRotation, WithUnset},
     limits::LoginLimit,
     lockout::Lockout,
     roles::{RoleWrite, WithOldNames},
@@ -121,7 +118,7 @@ impl<E: AuthMethod> Endpoint<E> {
             Box::pin(async move { handler.call(engine, cx, input?).await?.into_response() })
         });
         route.renew_login = Some(|engine, cx| Box::pin(renew(engine, cx)));
-        self.auth(PathAuth::None).add(route).writes(Writes::Local)
+        self.auth(PathAuth::None).add(route).writes(Writes::Local).ignoring_unknown_parameters()
     }
 }
 

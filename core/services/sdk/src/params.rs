@@ -8,14 +8,17 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 mod changes;
+pub(crate) mod declared;
 pub(crate) mod schema;
 mod types;
+mod unused;
 mod values;
 
 pub(crate) use self::values::{InvalidParameter, Values};
 pub use self::{
     changes::{Change, Changes},
     types::{Base64, Cidr, DurationText, Object, PolicyNames, Seconds, Sensitive, SignedSeconds},
+    unused::refuse_unused,
 };
 
 /// The parameters of a handler, including the named segments of the path.
@@ -57,17 +60,6 @@ impl Paging {
     /// Returns the maximum number of names, or 0 for all.
     pub fn limit(&self) -> usize {
         usize::try_from(self.limit).unwrap_or(0)
-    }
-}
-
-/// Fails if a request sets one of these parameters, which belong to a feature of Vault that the
-/// endpoint lacks. Tools send empty values and zeros for features that they do not use.
-pub fn refuse_parameters(given: &logical::Data, names: &[&str]) -> logical::Result<()> {
-    match names.iter().find(|name| given.get(**name).is_some_and(crate::ignored::is_set)) {
-        Some(name) => {
-            Err(logical::Error::invalid(format!("{name} is not supported; leave it out")))
-        }
-        None => Ok(()),
     }
 }
 

@@ -39,7 +39,7 @@ pub struct RandomInput {
     /// Number of bytes. The default is 32.
     #[schemars(extend("x-ignores-null" = true))]
     bytes: Option<i64>,
-    /// The number of bytes, as part of the path. It overrides "bytes".
+    /// The number of bytes, as part of the path. It must agree with "bytes".
     #[schemars(extend("x-stands-for" = "bytes"))]
     urlbytes: Option<String>,
     /// "platform", "seal" or "all". The bytes always come from the platform's random number
@@ -110,12 +110,15 @@ fn check_generator(source: Option<&str>, drbg: Option<&str>) -> Result<()> {
     Ok(())
 }
 
-/// Returns the number of random bytes. The number in the path overrides the parameter.
+/// Returns the number of random bytes, from the path or the parameter.
 fn byte_count(in_path: Option<&str>, parameter: Option<i64>) -> Result<usize> {
     let in_path = in_path.map(str::parse::<i64>).transpose();
     let in_path = in_path.map_err(|_| {
         Error::invalid("error parsing url-set byte count: urlbytes is not a number")
     })?;
+    if in_path.zip(parameter).is_some_and(|(in_path, parameter)| in_path != parameter) {
+        return Err(Error::invalid("bytes differs from the number in the path; leave it out"));
+    }
 
     match usize::try_from(in_path.or(parameter).unwrap_or(32)) {
         Ok(0) | Err(_) => Err(Error::invalid("'bytes' cannot be less than 1")),

@@ -2,6 +2,7 @@
 //! has encrypted for clients, such as batch tokens.
 
 use crypto::{Aead, Secret};
+use jiff::Timestamp;
 
 use crate::{Barrier, Result, barrier::blob_aad, entry::Entry};
 
@@ -13,11 +14,14 @@ const KEY_HEADER_BYTES: usize = 4 + 1;
 pub struct ExportedKeys(Vec<(u32, Aead)>);
 
 impl Barrier {
-    /// Returns at most `count` of the newest keys, in the format of [`ExportedKeys::parse`]. They
-    /// also decrypt the entries of this storage and of its snapshots.
-    pub fn export_keys(&self, count: usize) -> Result<Secret<Vec<u8>>> {
+    /// Returns at most `count` of the newest keys, in the format of [`ExportedKeys::parse`]. Leaves
+    /// out the keys that were replaced before `since`. The keys also decrypt the entries of this
+    /// storage and of its snapshots.
+    pub fn export_keys(&self, count: usize, since: Timestamp) -> Result<Secret<Vec<u8>>> {
         self.with_keyring(|keyring| {
-            let keys = || keyring.keys().rev().take(count);
+            let is_recent = |term| keyring.replacement_time(term).is_none_or(|time| time >= since);
+            let keys =
+                || keyring.keys().rev().filter(|(term, _)| is_recent(term.get())).take(count);
 
             // A buffer that grows would leave copies of the keys in freed memory.
             let size = keys().map(|(_, key)| KEY_HEADER_BYTES + key.len()).sum();

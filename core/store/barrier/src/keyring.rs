@@ -170,6 +170,17 @@ impl Keyring {
         self.keys.iter().map(|key| (key.term, key.value.expose().as_slice()))
     }
 
+    /// Returns the time at which the next key has replaced the key of this term.
+    pub(crate) fn replacement_time(&self, term: u32) -> Option<Timestamp> {
+        if term == self.active.term.get() {
+            return None;
+        }
+
+        self.key(term)?;
+        let next = self.keys.partition_point(|key| key.term.get() <= term);
+        Some(self.keys.get(next)?.install_time)
+    }
+
     pub(crate) fn rotation(&self) -> RotationConfig {
         self.rotation
     }

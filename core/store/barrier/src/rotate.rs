@@ -12,6 +12,7 @@ use plugin_api::Write;
 use crate::{
     Barrier, Error, KeyInfo, Result, RotationChange, RotationConfig, RotationReason,
     commit::{Batch, put},
+    entry::Entry,
     keyring::ROOT_KEY,
     root_key::RootKeyChange,
 };
@@ -34,6 +35,13 @@ impl Barrier {
     /// Returns the metadata of the active barrier key.
     pub fn key_info(&self) -> Result<KeyInfo> {
         self.with_keyring(|keyring| Ok(keyring.info()))
+    }
+
+    /// Returns the time at which a rotation has replaced the key that has encrypted a blob. Returns
+    /// `None` for the active key, and for a blob that names no key of this barrier.
+    pub fn rotation_time_of(&self, blob: &[u8]) -> Result<Option<Timestamp>> {
+        let Ok(entry) = Entry::parse(blob) else { return Ok(None) };
+        self.with_keyring(|keyring| Ok(keyring.replacement_time(entry.term)))
     }
 
     /// Returns when the barrier's encryption key is to be rotated.

@@ -87,12 +87,13 @@ impl SandboxGrant {
         let mut settings = stanza.settings.clone();
 
         let grant = match stanza.kind.as_str() {
-            "http" => Self::Http {
-                name,
-                origins: origins(&mut settings)?,
-                methods: settings.remove("methods").map(|text| list(&text)).unwrap_or_default(),
-                tls: GrantTls::from_values(&mut settings)?,
-            },
+            "http" => {
+                let origins = origins(&mut settings)?;
+                let methods = settings.remove("methods").map(|text| list(&text));
+                let tls = GrantTls::from_values(&mut settings)?;
+                tls.check_origins(&origins)?;
+                Self::Http { name, origins, methods: methods.unwrap_or_default(), tls }
+            }
             "tcp" => Self::Tcp {
                 name,
                 address: require(&mut settings, "address")?,
@@ -172,6 +173,18 @@ impl GrantTls {
             (None, Some(_)) => return Err(incomplete("client_key_file", "client_cert_file")),
         };
         Ok(Self { ca_file, client })
+    }
+
+    /// Fails if there is a certificate, but no origin with TLS that it could serve.
+    fn check_origins(&self, origins: &[String]) -> Result<(), String> {
+        let authority = self.ca_file.as_ref().map(|_| "ca_file");
+        let certificate = authority.or(self.client.as_ref().map(|_| "client_cert_file"));
+        match origins.first() {
+            Some(first) if origins.iter().all(|origin| plugin_api::plaintext::is_http(origin)) => {
+                plugin_api::plaintext::check("origins", first, certificate)
+            }
+            _ => Ok(()),
+        }
     }
 }
 

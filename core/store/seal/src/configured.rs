@@ -4,7 +4,10 @@
 //! and the *others* are in `core/seals` (`records.rs`). The *owner* of a record is the configured
 //! seal to which it belongs.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::atomic::{AtomicBool, Ordering::SeqCst},
+};
 
 use parking_lot::Mutex;
 
@@ -37,8 +40,8 @@ pub(crate) struct Configuration {
     /// Seals that the store had when the configuration was read, or that a restore has brought back.
     /// Only these can be renamed or removed: others come from a node with a newer configuration.
     removable: Mutex<Option<BTreeSet<SealName>>>,
-    /// Enabled seals that have had a record since the configuration was read.
-    recorded: Mutex<BTreeSet<SealName>>,
+    /// Whether a restore has brought back a main Shamir seal that a migration had replaced.
+    drops_shamir: AtomicBool,
     /// Whether the provider of a seal decrypts a wrapped data key, as far as this was tested.
     pub(crate) unwrap_results: Mutex<BTreeMap<UnwrapTest, bool>>,
     /// The last result of [`compare_key`](crate::Protection::compare_key) for each seal.
@@ -104,7 +107,7 @@ impl Configuration {
         Self {
             seals,
             removable: Mutex::default(),
-            recorded: Mutex::default(),
+            drops_shamir: AtomicBool::new(false),
             unwrap_results: Mutex::default(),
             key_comparisons: Mutex::default(),
         }
@@ -113,9 +116,6 @@ impl Configuration {
     /// Remembers which seals the storage contains.
     pub(crate) fn note_records(&self, records: &Records) {
         self.removable.lock().get_or_insert_with(|| records.all().map(Record::name).collect());
-
-        let recorded = self.enabled().filter(|seal| self.record(records, seal).is_some());
-        self.recorded.lock().extend(recorded.map(|seal| seal.name.clone()));
     }
 
     /// Lets this configuration rename or remove a stored seal.
@@ -125,10 +125,14 @@ impl Configuration {
         }
     }
 
-    /// Reports whether this configuration adds a seal. If the seal has lost its record since the
-    /// configuration was read, a node with a newer configuration may have removed it.
-    pub(crate) fn is_new_seal(&self, seal: &ConfiguredSeal) -> bool {
-        !self.recorded.lock().contains(&seal.name)
+    /// Sets whether this configuration replaces a main Shamir seal by its preferred seal.
+    pub(crate) fn set_drops_shamir(&self, drops: bool) {
+        self.drops_shamir.store(drops, SeqCst);
+    }
+
+    /// Reports whether the main seal is a Shamir seal that only a restore has brought back.
+    pub(crate) fn has_restored_shamir(&self, records: &Records) -> bool {
+        records.main.is_shamir() && self.drops_shamir.load(SeqCst)
     }
 
     /// Reports whether the last comparison has found that the key of a seal matches this record.

@@ -128,7 +128,10 @@ pub enum Error {
     )]
     RetiredKey(String),
     /// The configuration still has a seal that the cluster has removed.
-    #[error("the cluster has removed the seal; remove its stanza on this node, and send SIGHUP")]
+    #[error(
+        "the cluster has removed the seal; remove its stanza on this node, and send SIGHUP, or add \
+         the seal again with \"strongroom operator seals rewrap\""
+    )]
     RemovedSeal,
     /// Unsealing is refused, because a seal migration needs the keys of the previous seal.
     #[error(

@@ -53,11 +53,9 @@ async function raw(method: string, path: string, options: RequestOptions = {}): 
 }
 
 function warningsOf(body: unknown, headers?: Headers): string[] {
-  const ignored = headers?.get("X-Strongroom-Ignored-Parameters");
   return [
     ...(isObject(body) && Array.isArray(body.warnings) ? body.warnings : []),
     headers?.get("X-Strongroom-Warning"),
-    ignored && `The server ignored these unrecognized parameters: ${ignored}`,
   ].filter((it) => typeof it === "string");
 }
 

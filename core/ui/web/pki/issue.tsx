@@ -20,7 +20,7 @@ import { Warnings } from "../parts/warnings";
 import { ChoiceField, DownloadButton, NoChoice, useChoice, useValues } from "../tasks/parts";
 import { certificateFacts } from "./facts";
 import { SetupButton } from "./issuers";
-import { missingSans, nameParameters } from "./sans";
+import { nameParameters } from "./sans";
 import { parseCertificate } from "./x509";
 
 interface Issued {
@@ -80,7 +80,7 @@ export function IssuePage({ place }: { place: Place }): VNode {
   return (
     <Page title="Issue a certificate" trail={place.trail} command={requestCommand("write", path, body)}>
       {issued ? (
-        <Files answer={issued} sans={values.others} place={place} onNext={() => setIssued(undefined)} />
+        <Files answer={issued} place={place} onNext={() => setIssued(undefined)} />
       ) : !role.isOffered ? (
         <NoChoice choice={role} what="roles" actions={<SetupButton place={place} />}>
           A role defines which names a certificate can contain. Create a CA with its first role, or add one under
@@ -136,22 +136,15 @@ export function IssuePage({ place }: { place: Place }): VNode {
   );
 }
 
-function Files(props: { place: Place; answer: Answer<Issued>; sans: string[]; onNext(): void }): VNode {
+function Files(props: { place: Place; answer: Answer<Issued>; onNext(): void }): VNode {
   const { certificate, ca_chain, private_key } = props.answer.data;
   const facts = parseCertificate(certificate);
   const name = facts.commonName || facts.serial;
   const file = name.replace("*", "wildcard");
   const chain = ca_chain.map((it) => it.trim()).join("\n");
-  // A response with a private key had no CSR, which alone can replace the names.
-  const missing = private_key ? [] : missingSans(props.sans, facts.sans);
   return (
     <>
       <Warnings warnings={props.answer.warnings} />
-      {missing.length > 0 && (
-        <Notice tone="warning" title={`The certificate does not contain ${missing.join(", ")}`}>
-          This role takes the SANs from the CSR. Add the names to the CSR, and issue again.
-        </Notice>
-      )}
       {private_key && <Notice title="Save the private key now">The server does not store it.</Notice>}
       <Card title={<Name>{name}</Name>}>
         <div class="row">

@@ -39,16 +39,3 @@ export function nameParameters(commonName: string, sans: string[], hasCsr: boole
   for (const [field, entries] of Map.groupBy(names, fieldOf)) parameters[field] = entries.join();
   return parameters;
 }
-
-/** Returns one spelling for all forms of an IPv6 address. Other names stay as they are. */
-function canonical(name: string): string {
-  const url = `http://[${name}]`;
-  return looksLikeIp(name) && URL.canParse(url) ? new URL(url).hostname : name;
-}
-
-/** Returns the requested IP addresses and URIs that a certificate lacks. */
-export function missingSans(requested: string[], issued: string[]): string[] {
-  const present = new Set(issued.map(canonical));
-  const checked = requested.map(bare).filter((name) => ["ip_sans", "uri_sans"].includes(fieldOf(name)));
-  return checked.filter((name) => !present.has(canonical(name)));
-}

@@ -127,9 +127,13 @@ interface ReviewProps {
 
 function ReviewDialog({ secret, write, onConflict, onClose }: ReviewProps): VNode {
   const [expected, setExpected] = useState("");
+  const [isAgreed, setAgreed] = useState(false);
+  const replacesUnseen = write.base.state === "unreadable" && !write.isPatch;
   const changes = changesOf(write.base.data ?? {}, write.data);
   const asksVersion = secret.mount.version === 2 && write.base.version === undefined;
+  const isReady = changes.length > 0 && (isAgreed || !replacesUnseen);
   const action = useAction(async () => {
+    if (!isReady) return;
     const base = expected === "" ? write.base : { ...write.base, version: Number(expected) };
     const page = route.value;
     const outcome = await save(secret, { ...write, base });
@@ -142,9 +146,12 @@ function ReviewDialog({ secret, write, onConflict, onClose }: ReviewProps): VNod
   const back = <Button onClick={close}>Back to editing</Button>;
   return (
     <Dialog title="Review changes" wide onClose={close}>
-      <Form action={action} submit="Save" disabled={changes.length === 0} actions={back}>
+      <Form action={action} submit="Save" disabled={!isReady} actions={back}>
         <Changes label="Your changes" changes={changes} />
         <p class="muted">{protection(secret, write)}</p>
+        {replacesUnseen && (
+          <CheckField label="Remove the keys that I cannot see" value={isAgreed} onChange={setAgreed} />
+        )}
         {asksVersion && (
           <TextField
             label="Current version"

@@ -1,7 +1,7 @@
 // The login form, with one button for each auth method that the server shows without a token.
 
 import type { ComponentChildren, VNode } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { hasCode, hasStatus, messageOf, sendJson } from "../lib/http";
 import { type Action, useAction, useLoad } from "../lib/load";
 import { go, link, mayLeave, route } from "../lib/router";
@@ -110,6 +110,8 @@ function LoginForm({ namespace, mounts, children }: LoginFormProps): VNode {
   const [isKept, setKept] = useState(session.value?.isKept ?? false);
   const type = choice === "other" ? other.type : (mounts[choice]?.type ?? "token");
   const mount = trimSlashes(choice === "other" ? other.path.replace(/^\/?auth\//, "") : choice) || type;
+  // Another method must not receive what was typed for this one. A new namespace can change the method too.
+  useLayoutEffect(() => setValues({}), [choice, type]);
   const attempt: Attempt = { type, mount, namespace, values };
   const { action, cancel, secondStep } = useLogin(attempt, isKept);
   const fields = CREDENTIALS.get(type);

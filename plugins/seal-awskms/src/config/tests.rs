@@ -90,6 +90,14 @@ fn secrets_come_from_variables_and_files() {
 }
 
 #[test]
+fn a_ca_contradicts_an_endpoint_without_tls_unless_it_may_serve_the_login() {
+    let (endpoint, ca) = (("endpoint", "http://127.0.0.1:1"), ("tls_ca_file", "ca.pem"));
+    read(&[endpoint, ca], &[]).unwrap();
+    let error = read(&[endpoint, ca, ("access_key", "a"), ("secret_key", "s")], &[]).unwrap_err();
+    assert!(error.to_string().contains("tls_ca_file asks for TLS"), "{error}");
+}
+
+#[test]
 fn an_endpoint_without_a_scheme_uses_tls() {
     let endpoint = |text| read(&[("endpoint", text)], &[]).unwrap().endpoint;
     assert_eq!(endpoint("kms.example.com").as_deref(), Some("https://kms.example.com"));

@@ -80,6 +80,10 @@ async fn a_private_authority_must_be_configured() {
     let ca = kms.folder().join("cert.pem");
     let seal = open(&kms, &[endpoint, ("tls_ca_file", ca.to_str().unwrap())]).await.unwrap();
     round_trip(&seal).await.unwrap();
+
+    let plain = format!("http://{}", endpoint.1);
+    let opened = open(&kms, &[("endpoint", &plain), ("tls_ca_file", ca.to_str().unwrap())]).await;
+    assert!(opened.err().unwrap().message.contains("tls_ca_file asks for TLS"));
 }
 
 #[tokio::test]

@@ -138,7 +138,20 @@ async fn tls_verifies_both_sides() {
         assert!(!error.retryable, "{error}");
     }
     assert_fails(storage(&url, trust).await, ErrorKind::Unavailable, "the request to Consul");
-    assert_fails(storage(&host, &all).await, ErrorKind::Unavailable, "check the address");
+
+    // A certificate turns TLS on, unless an explicit mode turns it off.
+    storage(&host, &all).await.unwrap();
+    let plain = [&all[..], &[("scheme", "http")]].concat();
+    assert_fails(storage(&host, &plain).await, ErrorKind::Unavailable, "check the address");
+    let http = format!("http://{host}");
+    assert_fails(storage(&http, &all).await, ErrorKind::ConfigInvalid, "asks for TLS");
+
+    // The same holds for variables, but they do not contradict an http:// address.
+    variables[2] = ("CONSUL_CACERT", &ca);
+    variables[1].1 = "";
+    open_with(&[], &variables).await.unwrap();
+    let opened = open_with(&[("address", &http)], &variables).await;
+    assert_fails(opened, ErrorKind::Unavailable, "check the address");
 }
 
 #[tokio::test]

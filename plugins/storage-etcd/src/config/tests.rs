@@ -44,12 +44,11 @@ fn addresses() {
 }
 
 #[test]
-fn tls_files_without_effect_are_found() {
+fn a_certificate_means_tls() {
     let (address, ca) = (("address", "https://a,http://b"), ("tls_ca_file", "/ca.pem"));
-    assert_eq!(read(&[address, ca]).unprotected_endpoint().unwrap(), "http://b");
-    assert_eq!(read(&[ca]).unprotected_endpoint().unwrap(), "http://127.0.0.1:2379");
-    assert_eq!(read(&[address]).unprotected_endpoint(), None);
-    assert_eq!(read(&[("address", "a"), ca]).unprotected_endpoint(), None);
+    refused(&[address, ca], "tls_ca_file asks for TLS");
+    refused(&[address, ("tls_cert_file", "c"), ("tls_key_file", "k")], "tls_cert_file asks");
+    assert_eq!(read(&[ca]).endpoints, ["https://127.0.0.1:2379"]);
 }
 
 #[test]

@@ -128,7 +128,7 @@ fn a_protection_is_never_dropped_silently() {
         assert!(error.kind == ErrorKind::ConfigInvalid && error.message.contains(words), "{error}");
     }
     parse("host=h require_auth=scram-sha-256 channel_binding=require", &[]).unwrap();
-    let warnings = parse("host=h sslrootcert=ca.pem", &[]).unwrap().warnings;
+    let warnings = parse("host=h sslmode=prefer sslrootcert=ca.pem", &[]).unwrap().warnings;
     assert!(warnings.concat().contains("is not verified"), "{warnings:?}");
 }
 

@@ -74,6 +74,12 @@ async fn the_server_is_verified_as_by_libpq() {
         ("localhost", "PGSSLMODE=verify-full&PGSSLROOTCERT=~other.crt", "handshake failed"),
         ("localhost", "sslmode=require&PGSSLROOTCERT=~other.crt", "handshake failed"),
         ("localhost", "sslmode=require&HOME=~home", "handshake failed"),
+        // Without a mode, a certificate means verified TLS.
+        ("127.0.0.1", "sslrootcert=~ca.crt", ""),
+        ("localhost", "sslrootcert=~other.crt", "handshake failed"),
+        ("localhost", "PGSSLROOTCERT=~other.crt", "handshake failed"),
+        ("localhost", "sslcert=~strongroom.crt&sslkey=~strongroom.key", "authorit"),
+        ("localhost", "sslmode=prefer&sslrootcert=~other.crt", ""),
         ("localhost", "sslrootcert=system", "authorit"),
         ("localhost", "sslmode=prefer&PGSSLROOTCERT=system", "authorit"),
         ("localhost", "sslmode=verify-ca&sslrootcert=~ca.crt&PGSSLCRL=~ca.crl", "PGSSLCRL"),
@@ -92,16 +98,38 @@ async fn the_server_is_verified_as_by_libpq() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_certificate_allows_no_login_without_tls() {
+    let server = start();
+    fs::remove_file(server.path("server.crt")).unwrap();
+    server.restart(ShutdownMode::Fast);
+    let cases = [
+        ("localhost", "", ""),
+        ("localhost", "sslrootcert=~ca.crt", "enable TLS in PostgreSQL"),
+        ("localhost", "sslcert=~strongroom.crt&sslkey=~strongroom.key", "enable TLS in PostgreSQL"),
+        ("localhost", "sslrootcert=~ca.crt&sslmode=disable", ""),
+    ];
+    check(&server, &cases).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn client_certificates_are_sent_and_renewed() {
     let server = start();
     server.sql(&format!("ALTER SYSTEM SET ssl_ca_file = '{}'", server.path("ca.crt").display()));
     let rules = "hostssl all strongroom all cert\nhostnossl template1 strongroom all trust\n";
     fs::write(server.path("data/pg_hba.conf"), rules).unwrap();
-    server.restart(ShutdownMode::Fast);
+    serve(&server, "localhost");
     let cases = [
-        ("127.0.0.1", "sslcert=~strongroom.crt&sslkey=~strongroom.key", ""),
-        ("127.0.0.1", "PGSSLCERT=~strongroom.crt&PGSSLKEY=~encrypted.key&sslpassword=secret", ""),
-        ("127.0.0.1", "sslcert=~strongroom.crt&sslkey=~encrypted.key&sslpassword=a", "passphrase"),
+        ("127.0.0.1", "sslrootcert=~ca.crt&sslcert=~strongroom.crt&sslkey=~strongroom.key", ""),
+        (
+            "127.0.0.1",
+            "sslmode=require&PGSSLCERT=~strongroom.crt&PGSSLKEY=~encrypted.key&sslpassword=secret",
+            "",
+        ),
+        (
+            "127.0.0.1",
+            "sslmode=require&sslcert=~strongroom.crt&sslkey=~encrypted.key&sslpassword=a",
+            "passphrase",
+        ),
         ("127.0.0.1", "", "client certificate"),
         ("127.0.0.1", "HOME=~home&PGSSLPASSWORD=secret", ""),
         ("127.0.0.1", "HOME=~home&PGSSLPASSWORD=secret&sslcertmode=disable", "client certificate"),
@@ -121,7 +149,8 @@ async fn client_certificates_are_sent_and_renewed() {
     };
     install("strongroom");
     let [certificate, key] = ["client.crt", "client.key"].map(|name| server.path(name));
-    let parameters = format!("sslcert={}&sslkey={}", certificate.display(), key.display());
+    let parameters =
+        format!("sslmode=require&sslcert={}&sslkey={}", certificate.display(), key.display());
     let mut settings = Postgres::settings_at(&server.address(), &parameters);
     settings.insert("max_idle_connections".to_owned(), "0".to_owned());
     let storage = Postgres::open_in(settings, &[]).await.unwrap().storage.unwrap();

@@ -150,7 +150,7 @@ fn launch(folder: &Path, port: u16) -> Child {
     let path = |name: &str| folder.join(name).display().to_string();
     let log = fs::File::options().create(true).append(true).open(folder.join("log")).unwrap();
     let settings = [
-        "ssl=on".to_owned(),
+        format!("ssl={}", folder.join("server.crt").exists()),
         format!("ssl_cert_file={}", path("server.crt")),
         format!("ssl_key_file={}", path("server.key")),
     ];

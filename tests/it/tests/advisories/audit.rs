@@ -266,7 +266,11 @@ async fn json_from_windows_is_read_or_rejected_with_its_cause() {
     }
     assert_not_logged(&shared, "tulip");
 
-    for harmless in ["'{}'", "'{ }'", "\"{}\"", "a{0}=b"] {
+    // Without its `@`, curl sends the name of a file as the body.
+    let reply = post(&shared, "auth/token/create", FORM, b"payload.json").await;
+    reply.refused("a name without a value", "client_token");
+
+    for harmless in ["'{}'", "'{ }'", "\"{}\"", "a{0}="] {
         let reply = post(&shared, "sys/tools/random", FORM, harmless.as_bytes()).await;
         assert_eq!(reply.status, 200, "{harmless}");
     }
@@ -280,7 +284,7 @@ async fn a_secret_that_becomes_a_name_is_hashed() {
 
     for text in ["orchid", "orchid==", "format=hex&orchid", "format=hex&orchid=x", "k=a&q~=x"] {
         for (path, status) in [
-            ("sys/tools/random", 200),
+            ("sys/tools/random", 400),
             ("split/a", 204),
             ("cubbyhole/split", 204),
             ("no-mount/a", 404),
@@ -302,7 +306,9 @@ async fn a_secret_that_becomes_a_name_is_hashed() {
         shared.root.write("split/a", &body).await.unwrap();
         shared.root.read("split/a").await.unwrap();
     }
-    shared.root.write("sys/tools/random", &json!({"orchidorchidorchidorch": "="})).await.unwrap();
+    let split_key = json!({"orchidorchidorchidorch": "="});
+    shared.root.write("sys/tools/random", &split_key).await.unwrap_err();
+    assert_eq!(post(&shared, "split/a?orchid==", FORM, b"a=b").await.status, 400);
     assert_not_logged(&shared, "orchid");
     assert_not_logged(&shared, "q~");
 

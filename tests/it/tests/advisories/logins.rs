@@ -104,8 +104,9 @@ async fn a_denied_approle_is_denied_in_any_spelling() {
 async fn an_expired_secret_id_is_refused_at_once() {
     let shared = Shared::get().await;
     enable_approle(&shared.root, "expiring").await;
-    let ids = json!({"role_id": "app", "secret_id": "own", "ttl": 1});
-    shared.root.write("auth/expiring/role/app/custom-secret-id", &ids).await.unwrap();
+    let (own, ids) =
+        (json!({"secret_id": "own", "ttl": 1}), json!({"role_id": "app", "secret_id": "own"}));
+    shared.root.write("auth/expiring/role/app/custom-secret-id", &own).await.unwrap();
     let end = std::time::SystemTime::now() + std::time::Duration::from_secs(1);
     shared.server.until("pass the expiry time", async |_| std::time::SystemTime::now() > end).await;
     let reply = shared.send("", "POST /v1/auth/expiring/login", &ids.to_string()).await;

@@ -49,9 +49,12 @@ async fn an_accessor_of_another_namespace_is_unknown() {
     let shared = Shared::get().await;
     let (owner, other) = neighbours(&shared, "accessors").await;
     let own = owner.read("auth/token/lookup-self").await.unwrap().unwrap();
-    let body = json!({"accessor": text(&own, "/data/accessor"), "paths": ["kv/a"]});
+    let mut body = json!({"accessor": text(&own, "/data/accessor")});
     put(&other, "auth/token/revoke-accessor", body.clone()).await;
     for path in ["auth/token/lookup", "auth/token/renew", "sys/capabilities"] {
+        if path == "sys/capabilities" {
+            body["paths"] = json!(["kv/a"]);
+        }
         let path = format!("{path}-accessor");
         assert!(put(&other, &path, body.clone()).await >= 400, "{path}");
         assert_eq!(put(&owner, &path, body.clone()).await, 200, "{path}");

@@ -148,7 +148,8 @@ async fn the_api_registers_no_plugin() {
     ] {
         for method in ["PUT", "POST", "DELETE"] {
             let line = format!("{method} /v1/{path}");
-            let reply = shared.send(&shared.root_token, &line, &body).await;
+            let body = if method == "DELETE" { "" } else { &body };
+            let reply = shared.send(&shared.root_token, &line, body).await;
             assert!(matches!(reply.status, 404 | 405), "{line}: {reply:?}");
         }
     }

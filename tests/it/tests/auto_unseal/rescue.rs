@@ -150,7 +150,7 @@ async fn a_replaced_key_protects_nothing_until_an_operator_accepts_it() {
     lab.operator("seals rewrap", 2, "still does not work");
     write("transit/keys/seal", json!({})).await;
     // A new activation maintains the records of the seals.
-    lab.operator("raft snapshot restore -force old.snap", 0, "");
+    lab.operator("raft snapshot restore -force -allow-unsaved old.snap", 0, "");
     lab.server.logged("does not unwrap the stored root key").await;
     lab.root().write("sys/rotate/root", &json!({})).await.unwrap_err();
     assert!(lab.stored(WRAPPED) == wrapped && !lab.server.log().contains("works again"));

@@ -152,12 +152,14 @@ async fn a_failed_request_is_named_without_its_values() {
     let from_response = "token_ttl = { eval_source = \"response\", eval_type = \"string\", \
                          initialize_name = \"access\", response_name = \"root\", \
                          field_selector = [\"data\", \"id\"] }";
+    let admin = STANZAS.find("\"auth/userpass/users/admin").unwrap();
+    let admin = STANZAS[admin..].split_inclusive("[\"admin\"]").next().unwrap();
     for (from, to, message) in [
         ("password       =", "token_ttl =", "[redacted]"),
         ("token_policies = [\"admin\"]", literal, "[redacted]"),
         ("token_policies = [\"admin\"]", from_response, "[redacted]"),
         ("ADMIN_PASSWORD", "OTHER", "the variable OTHER is not set"),
-        ("auth/userpass/users/admin", "sys/seal", "needs a running cluster"),
+        (admin, "\"sys/seal\"\n data = {\n", "needs a running cluster"),
         ("auth/userpass/users/admin", "auth/../a", "no empty or relative segment"),
     ] {
         let mut server = setup.launch_at(free_address(), FILE, &STANZAS.replace(from, to));
@@ -179,7 +181,7 @@ async fn the_example_of_the_manual_works_and_notices_an_administrator_without_ri
     client.write("auth/userpass/login/admin", &body).await.unwrap();
 
     for (from, to, message) in [
-        ("token_policies", "token_polices", "the endpoint does not know token_polices;"),
+        ("token_policies", "token_polices", "unknown parameter \"token_polices\""),
         ("[\"admin\"]", "[\"admins\"]", "request \"check\""),
     ] {
         let mut server = setup.launch_at(free_address(), FILE, &example.replace(from, to));
@@ -317,20 +319,23 @@ async fn unusable_stanzas_let_no_client_initialize_the_server() {
     let setup = Setup::new().await;
     let auto_join = "storage \"raft\" {\npath = \"{folder}/data\"\n\
                      retry_join {\nauto_join = \"localhost\"\nauto_join_port = PORT\n}\n}\n";
-    for (storage, (from, to), warning) in [
-        (FILE, ("\"file\"", "\"cel\""), "\"cel\" is not supported"),
-        (FILE, ("allow_failure", "alow_failure"), "is not a known key"),
-        (FILE, ("\"skipped\"", "\"mount\""), "is used twice"),
-        (FILE, ("= \"login\"", "= \"store\""), "no earlier request is named"),
-        (FILE, ("initialize \"", "initialise \""), "belong into a top-level stanza"),
-        (auto_join, ("", ""), "set initialize_first_node"),
+    for (from, to, error) in [
+        ("\"file\"", "\"cel\"", "\"cel\" is not supported"),
+        ("allow_failure", "alow_failure", "is not a known key"),
+        ("\"skipped\"", "\"mount\"", "is used twice"),
+        ("= \"login\"", "= \"store\"", "no earlier request is named"),
+        ("initialize \"", "initialise \"", "or write \"initialize\""),
     ] {
-        let address = free_address();
-        let storage = storage.replace("PORT", address.rsplit_once(':').unwrap().1);
-        let server = setup.launch_at(address, &storage, &STANZAS.replace(from, to));
-        server.logged(warning).await;
-        check_unfinished(&server).await;
+        let mut server = setup.launch_at(free_address(), FILE, &STANZAS.replace(from, to));
+        assert!(!server.ended().success() && server.log().contains(error), "{}", server.log());
     }
+
+    let address = free_address();
+    let storage = auto_join.replace("PORT", address.rsplit_once(':').unwrap().1);
+    let server = setup.launch_at(address, &storage, STANZAS);
+    server.logged("set initialize_first_node").await;
+    check_unfinished(&server).await;
+
     let shamir = TestServer::with_config(&format!("{FILE}{STANZAS}")).await;
     shamir.logged("no seal stanza for auto-unseal").await;
     check_unfinished(&shamir).await;

@@ -34,15 +34,16 @@ const POLICIES_AND_TOKENS: &[Case] = &[
     ok("token lookup", &["id                  root\n", "policies            [root]\n"]),
     fails(2, "token lookup nosuch", &["Error looking up token", "* bad token"]),
     ok("token capabilities secret/data/x", &["root\n"]),
-    ok("token revoke -accessor nosuch", &["Success! Revoked token (if it existed)\n"])
-        .err(&["Check the namespace", "No token found"]),
+    fails(2, "token revoke nosuch", &["Check the namespace", "no valid token matched"]),
+    fails(2, "token revoke -mode=orphan nosuch", &["no valid token matched"]),
+    fails(2, "token revoke -accessor nosuch", &["Check the namespace", "no valid token matched"]),
+    fails(2, "token revoke -wrap-ttl=1m -accessor nosuch", &["no valid token matched"]),
+    ok("token revoke -mode=path auth/nosuch", &["Success!"]).err(&["No lease matched"]),
     fails(1, "token revoke", &["Not enough arguments (expected 1 or -self, got 0)\n"]),
     fails(2, "lease lookup nosuch", &["* invalid lease"]),
     fails(2, "lease renew nosuch", &["* lease not found"]),
-    ok("lease revoke nosuch", &["All revocation operations queued successfully!\n"])
-        .err(&["No lease matched"]),
-    ok("lease revoke -sync nosuch", &["Success! Revoked lease: nosuch\n"])
-        .err(&["No lease matched"]),
+    fails(2, "lease revoke nosuch", &["Check the namespace", "nosuch: no lease matched"]),
+    fails(2, "lease revoke -sync nosuch", &["Check the namespace", "nosuch: no lease matched"]),
     ok("lease revoke -sync -prefix nosuch/", &["Success! Revoked any leases"])
         .err(&["No lease matched"]),
     fails(1, "lease revoke -force x", &["requires also specifying -prefix"]),
@@ -121,4 +122,36 @@ fn a_policy_file_is_formatted_through_a_link() {
     ]);
     let text = std::fs::read_to_string(file).unwrap();
     assert_eq!(text, "path \"a\" {\n  capabilities = [\"read\", \"list\"]\n}\n");
+}
+
+#[tokio::test]
+async fn a_root_token_is_created_only_on_request() {
+    let (server, _client) = TestServer::dev().await;
+    let root = Terminal::new(&server.url(), "root");
+    root.output("write auth/token/roles/open orphan=true");
+    root.output("write auth/token/roles/mighty allowed_policies=root");
+    root.output("write auth/token/roles/narrow allowed_policies=app");
+    root.output("namespace create team");
+
+    let before = root.output("list auth/token/accessors");
+    let refused = [
+        "token create",
+        "token create -orphan -wrap-ttl=1m",
+        "token create -namespace=root",
+        "token create -role=open",
+        "token create -role=mighty",
+    ];
+    root.check(&refused.map(|line| fails(1, line, &["No token was created", "-policy=root"])));
+    assert_eq!(root.output("list auth/token/accessors"), before);
+
+    // This token may not look itself up.
+    root.write("p.hcl", r#"path "auth/token/create" { capabilities = ["update"] }"#);
+    root.output("policy write maker p.hcl");
+    root.output("token create -id=maker -policy=maker -no-default-policy");
+    root.check(&[
+        ok("token create -policy=root -field=policies", &["[root]"]),
+        ok("token create -role=narrow -field=policies", &["[app default]"]),
+        ok("token create -namespace=team -field=policies", &["[default]"]),
+        ok("STRONGROOM_TOKEN=maker token create -field=policies", &["[maker]"]),
+    ]);
 }

@@ -12,25 +12,16 @@ use super::{Terminal, describe, fails, ok};
 use crate::support::{INMEM, KillOnDrop, TestServer, binary, cluster_listener, free_address};
 
 #[tokio::test]
-async fn unknown_and_repeated_keys_are_warnings() {
-    let server = TestServer::with_config(
-        "storage \"file\" { path = \"{folder}/data\" node_id = \"one\" pth = \"a\" }
-         seal \"static\" {
-           current_key_id = \"a\"
-           current_key_id = \"b\"
-           current_key = \"0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef\"
-           priorty = 1
-         }\n",
-    )
-    .await;
-    let log = server.log();
-    for warning in [
-        "storage \"file\": the setting \"node_id\" is unknown and has no effect; remove it",
-        "the setting \"pth\" is unknown and has no effect; did you mean \"path\"?",
-        "seal \"static\": the setting \"priorty\" is unknown and has no effect; did you mean",
-        "current_key_id was already set in line",
+async fn a_reload_refuses_an_unknown_key() {
+    let server = TestServer::with_config("STORAGE \"file\" {\nPath = \"{folder}/data\"\n}").await;
+    let valid = fs::read_to_string(server.config()).unwrap();
+    for (text, error) in [
+        (format!("audti = 1\n{valid}"), "server.hcl:1: audti: is not a known key"),
+        (valid.replacen("Path", "zone = 1\nPath", 1), "cannot reload the storage stanza"),
     ] {
-        assert!(log.contains(warning), "{warning}\n{log}");
+        fs::write(server.config(), text).unwrap();
+        server.reload().await;
+        server.logged(error).await;
     }
 }
 
@@ -92,7 +83,10 @@ fn a_dev_server_listens_at_its_address_with_each_folder() {
         let mut printed = BufReader::new(server.0.stdout.take().unwrap()).lines();
         assert!(printed.any(|line| line.unwrap().starts_with("Root Token: ")), "{file}");
         assert_eq!(terminal.output("read -field=default_lease_ttl sys/mounts/secret/tune"), ttl);
-        assert_eq!(terminal.home.path().join("data/core").exists(), stanzas.contains(storage));
+        assert_eq!(
+            terminal.home.path().join("data/core").exists(),
+            stanzas.to_lowercase().contains(storage)
+        );
     }
 }
 
@@ -106,9 +100,15 @@ fn a_failed_start_names_the_cause_in_the_configuration() {
     );
 
     for (right, wrong, cause) in [
-        ("storage", "Storage", "case-sensitive, so write Storage at c.hcl:1 in lower case"),
-        ("tls_disable", "TLS_DISABLE", "TLS_DISABLE in line 2 is unknown; keys are case-sensitive"),
-        ("path", "PATH", "\"PATH\" is unknown and has no effect; keys are case-sensitive"),
+        (
+            "storage",
+            "storge",
+            "c.hcl:1: storge: is not a known key; remove it, or write \"storage\"",
+        ),
+        ("tls_disable", "tls_disbale", "c.hcl:2: tls_disbale: is not a known key"),
+        ("path", "pth", "or correct \"pth\""),
+        ("path", "\nnode_id = 1 path", "c.hcl:2: storage \"file\": the setting \"node_id\" is not"),
+        ("path", "path = \"a\" PATH", "c.hcl:1: PATH: was already set in line 1"),
         ("127.", "http://127.", "this address takes no scheme"),
     ] {
         terminal.write("c.hcl", valid.replacen(right, wrong, 1));

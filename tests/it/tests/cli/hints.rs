@@ -3,6 +3,17 @@
 use super::{Terminal, fails, ok, progress::shown};
 use crate::support::TestServer;
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_certificate_flag_contradicts_an_address_without_tls() {
+    let (server, _) = TestServer::dev().await;
+    let terminal = Terminal::new(&server.url(), "");
+    terminal.write("ca.pem", testkit::authority::Authority::default().pem(&["root"]));
+    terminal.check(&[
+        fails(1, "status -ca-cert=ca.pem", &["-ca-cert asks for TLS", "write https://"]),
+        ok("STRONGROOM_CACERT=ca.pem status", &["Initialized"]),
+    ]);
+}
+
 #[test]
 fn a_typo_gets_the_nearest_name() {
     Terminal::new("", "").check(&[
@@ -98,8 +109,8 @@ async fn only_a_single_value_hides_a_warning_and_no_warning_hides_a_success() {
         ok("token create -policy=typo", &["s."]).err(&["typo"]),
         ok("token create -policy=typo -field=token", &["s."]),
         ok("token create -policy=typo -field=token -format=json", &["s."]),
-        ok("VAULT_TOKEN=a token create -ttl=1.5s -period= -field=token", &["s."]),
-        ok("write -field=random_bytes sys/tools/random -byts=1", &["="]),
+        ok("VAULT_TOKEN=a token create -policy=root -ttl=1.5s -period= -field=token", &["s."]),
+        fails(2, "write -field=random_bytes sys/tools/random -byts=1", &["byts"]),
         fails(
             1,
             "VAULT_TOKEN=a token create -policy=typo -field=tokn",
@@ -110,8 +121,8 @@ async fn only_a_single_value_hides_a_warning_and_no_warning_hides_a_success() {
         ok("kv metadata put -cas-required=false secret/a", &["Success!"]).err(&["mandated"]),
     ]);
 
-    let on_terminal = shown(&terminal, "write -field=token auth/token/create policy=reader");
-    assert!(on_terminal.contains("WARNING!") && on_terminal.contains("policy"), "{on_terminal}");
+    let on_terminal = shown(&terminal, "write -field=token auth/token/create policies=reader");
+    assert!(on_terminal.contains("WARNING!") && on_terminal.contains("reader"), "{on_terminal}");
     let captured = std::fs::read_to_string(terminal.home.path().join("stdout")).unwrap();
     assert!(!captured.is_empty() && !captured.contains(char::is_whitespace), "{captured}");
 }

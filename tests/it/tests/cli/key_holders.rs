@@ -90,6 +90,21 @@ async fn key_holders_create_new_keys_and_a_root_token() {
 }
 
 #[tokio::test]
+async fn a_rekey_in_a_terminal_verifies_the_new_keys() {
+    let server = TestServer::with_config(INMEM).await;
+    let (_, root) = initialize(&server);
+
+    for (rest, verifies) in
+        [("", "true"), ("-verify=false", "false"), ("-non-interactive", "false"), (">out", "false")]
+    {
+        super::progress::in_terminal(&root, &format!("operator rekey -init {rest}"));
+        let status = root.output("operator rekey -status");
+        assert_eq!(value(&status, "Verification Required "), verifies, "{rest}");
+        root.output("operator rekey -cancel");
+    }
+}
+
+#[tokio::test]
 async fn new_keys_are_printed_although_responses_are_to_be_wrapped() {
     let server = TestServer::with_config(INMEM).await;
     let (old_keys, root) = initialize(&server);

@@ -118,7 +118,7 @@ async fn a_folder_is_not_taken_for_the_secret_of_its_name() {
     terminal.output("secrets enable -path=kv1/ kv");
     terminal.output("kv put kv1/shop k=kept");
     terminal.output("kv put secret/shop k=kept");
-    terminal.output("token create -id=limited -use-limit=1");
+    terminal.output("token create -policy=root -id=limited -use-limit=1");
     let lines = [
         "kv metadata delete secret/shop/",
         "kv delete -mount=secret shop/",
@@ -135,18 +135,21 @@ async fn a_folder_is_not_taken_for_the_secret_of_its_name() {
         ok("kv get -field=k secret/shop/", &["kept"]),
         ok("STRONGROOM_TOKEN=limited read -field=k kv1/shop", &["kept"]),
     ]);
-    terminal.output("token create -id=once -use-limit=1");
+    terminal.output("token create -policy=root -id=once -use-limit=1");
     let writes = [
         "kv put secret/shop/ k=v",
         "kv patch secret/shop/ k=w",
         "kv undelete -versions=1 secret/shop/",
         "kv metadata put -max-versions=5 secret/shop/",
+        "kv rollback -version=1 secret/shop/",
+        "kv put -mount=kv1 shop/. k=new",
+        "patch secret/data/shop/ k=w",
         "STRONGROOM_TOKEN=once write kv1/shop/ k=new",
     ];
-    terminal.check(&writes.map(|line| ok(line, &["/shop\n"]).err(&["slash is ignored"])));
+    terminal.check(&writes.map(|line| fails(1, line, &["shop/ is a folder", "was written"])));
     terminal.check(&[
-        ok("kv rollback -version=1 secret/shop/", &["version            4"]).err(&["is ignored"]),
-        ok("read -field=k kv1/shop", &["new"]),
+        ok("kv get -format=json secret/shop", &["kept", "\"version\": 1"]),
+        ok("STRONGROOM_TOKEN=once read -field=k kv1/shop", &["kept"]),
         ok("write secret/config/ max_versions=3", &["Success!"]),
         ok("delete sys/mounts/kv1/", &["Success!"]),
     ]);

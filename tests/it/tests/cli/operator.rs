@@ -27,7 +27,7 @@ const UNSEALED: &[Case] = &[
     ok("operator key-status", &["Key Term            1\nInstall Time        "]),
     ok("operator key-status -format=json", &["\"term\": 1"]),
     ok("operator rotate", &["Success! Rotated key\n", "Key Term            2\n"]),
-    ok("token create -id=once -use-limit=1", &["once"]).err(&["custom token"]),
+    ok("token create -policy=root -id=once -use-limit=1", &["once"]).err(&["custom token"]),
     fails(2, "STRONGROOM_TOKEN=once operator rotate", &["key was rotated", "reading key status"]),
     ok("plugin reload -mounts=cubbyhole,typo", &[]).err(&["no mount", "[\"typo\"]"]),
     ok("operator members", &["Host Name    ", "true           "]),

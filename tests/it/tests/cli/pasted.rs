@@ -48,7 +48,7 @@ async fn tokens_may_have_marks_quotes_and_line_ends() {
         assert_eq!(terminal.output("login -token-only token=@token"), "root");
     }
     terminal.check(&[ok("login -token-only", &["root"]).stdin("root\r\n")]);
-    let token = terminal.output("token create -field=token");
+    let token = terminal.output("token create -policy=root -field=token");
     let pasted = Terminal::new(&format!("\"{}/\"\r", server.url()), &format!("\u{feff}{token}\r"));
     assert_eq!(pasted.output("token lookup -field=id"), token);
     terminal.output(&format!("token revoke \"{token}\""));

@@ -49,10 +49,16 @@ const REFUSALS: &[Case] = &[
     ),
     fails(1, "pki issue pki/issuer/root pki common_name=A key_type=ec", &["delete pki/key/"]),
     fails(1, "pki reissue -type=existing pki-root/issuer/root pki/issuer/root pki", &["key_ref"]),
-    ok("pki issue pki-root/issuer/root pki common_name=A key_type=ec max_path=0", &["issuer_id"])
-        .err(&["unknown parameter max_path."]),
-    ok("pki issue pki-root/issuer/root pki common_name=B key_type=ec key_ref=a", &["issuer_id"])
-        .err(&["key_ref has no effect"]),
+    fails(
+        1,
+        "pki issue pki-root/issuer/root pki common_name=A key_type=ec max_path=0",
+        &["Error creating the signing request", "max_path"],
+    ),
+    fails(
+        1,
+        "pki issue pki-root/issuer/root pki common_name=B key_type=ec key_ref=a",
+        &["key_ref has no effect"],
+    ),
     fails(1, "pki issue -output-policy a/issuer/a pki common_name=A", &["cannot print"]),
     fails(1, "pki reissue -output-curl-string a/issuer/a b/issuer/b pki", &["cannot print"]),
     fails(1, "pki list-intermediates -output-policy a/issuer/a", &["cannot print"]),

@@ -7,8 +7,13 @@ use crate::support::{FILE, RAFT, TestServer, binary, cluster_listener};
 
 /// Runs a command line with standard error on a terminal, and returns what the terminal has got.
 pub(super) fn shown(terminal: &Terminal, line: &str) -> String {
+    in_terminal(terminal, &format!("{line} >stdout"))
+}
+
+/// Runs a command line on a terminal, and returns what the terminal has got.
+pub(super) fn in_terminal(terminal: &Terminal, line: &str) -> String {
     let mut script = Command::new("script");
-    script.args(["-qec", &format!("\"$PROGRAM\" {line} >stdout"), "/dev/null"]);
+    script.args(["-qec", &format!("\"$PROGRAM\" {line}"), "/dev/null"]);
     script.env_clear().env("PATH", std::env::var_os("PATH").unwrap()).env("PROGRAM", binary());
     script.env("STRONGROOM_ADDR", &terminal.url).env("STRONGROOM_TOKEN", &terminal.token);
     script.env("TERM", "xterm").env("STRONGROOM_CLI_NO_COLOR", "1");

@@ -170,23 +170,30 @@ async fn a_revocation_fails_if_its_credential_stays_valid() {
         assert!(!output.status.success() && error.contains(remedy), "{command}: {remedy}: {error}");
     }
 
-    for flag in ["", "", "-namespace=team"] {
-        terminal.output(&format!("token revoke {flag} {token}"));
+    terminal.output(&format!("token revoke {token}"));
+    for flag in ["", "-namespace=team"] {
+        assert!(matches_nothing(&terminal, &format!("{flag} {token}")), "{flag}");
     }
 }
 
+/// Reports whether the server accepts `token revoke`, and the command fails for lack of a match.
+fn matches_nothing(terminal: &Terminal, arguments: &str) -> bool {
+    let output = terminal.run(&format!("token revoke {arguments}"), "");
+    let error = String::from_utf8_lossy(&output.stderr);
+    output.status.code() == Some(2) && error.contains("no valid token matched")
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn the_revocation_of_a_credential_that_has_ended_succeeds() {
+async fn the_revocation_of_a_credential_that_has_ended_matches_nothing() {
     let (_server, root, terminal) = start().await;
     let (entity, ada) = user(&root).await;
-    let succeeds =
-        |arguments: &str| terminal.run(&format!("token revoke {arguments}"), "").status.success();
+    let is_unmatched = |arguments: &str| matches_nothing(&terminal, arguments);
 
     let settings = json!({"access_token_ttl": 1, "id_token_ttl": 1});
     let expiring = App::create(&root, settings).await.log_in(&ada).await;
     for name in ["access_token", "id_token"] {
         let token = text(expiring.member(name).unwrap());
-        testkit::poll::until("the token expires", async || succeeds(&token)).await;
+        testkit::poll::until("the token expires", async || is_unmatched(&token)).await;
     }
 
     let settings = json!({"access_token_ttl": "1h", "id_token_ttl": "1h"});
@@ -194,17 +201,17 @@ async fn the_revocation_of_a_credential_that_has_ended_succeeds() {
     root.write(&format!("identity/entity/id/{entity}"), json!({"disabled": true})).await;
     root.write("identity/oidc/key/default/rotate", json!({"verification_ttl": 0})).await;
     for name in ["access_token", "id_token"] {
-        assert!(succeeds(&text(ended.member(name).unwrap())), "{name}");
+        assert!(is_unmatched(&text(ended.member(name).unwrap())), "{name}");
     }
 
     terminal.output("namespace create -namespace=team old");
     let token = terminal.output("token create -namespace=team/old -policy=default -field=token");
     root.ok("DELETE team/sys/namespaces/old", Value::Null).await;
     let arguments = format!("-namespace=team {token}");
-    testkit::poll::until("the namespace is gone", async || succeeds(&arguments)).await;
+    testkit::poll::until("the namespace is gone", async || is_unmatched(&arguments)).await;
 
     for unknown in ["eyJ", "oidc_access_", "hvs.a.gone1", "/a//../", &"a/".repeat(5000)] {
-        assert!(succeeds(&format!("-namespace=team {unknown}")), "{unknown}");
+        assert!(is_unmatched(&format!("-namespace=team {unknown}")), "{unknown}");
     }
 }
 
@@ -220,6 +227,6 @@ async fn a_wrapping_token_in_jwt_format_is_revoked() {
     assert!(jwt.starts_with("eyJ"), "{jwt}");
 
     terminal.output(&format!("token revoke {jwt}"));
-    terminal.output(&format!("token revoke {jwt}"));
+    assert!(matches_nothing(&terminal, &jwt));
     assert_eq!(root.status("POST sys/wrapping/unwrap", json!({"token": jwt.trim()})).await, 400);
 }

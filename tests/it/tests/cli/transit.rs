@@ -15,7 +15,7 @@ const CASES: &[Case] = &[
         .stdin(SECOND),
     ok("read -field=keys team/keys/export/encryption-key/a", &[FIRST, SECOND]),
     ok("transit import team/keys/keys/signer @pair type=ecdsa-p256", &["Success"]),
-    ok("transit import team/keys/keys/d @first exportible=true", &["Success"]).err(&["exportible"]),
+    fails(3, "transit import team/keys/keys/d @first exportible=true", &["exportable"]),
     fails(3, "transit import team/keys/keys/a @first", &["400", "existing key"]),
     fails(3, "transit import-version team/keys/keys/none @first", &["Error importing"]),
     fails(3, "transit import none/keys/a @first", &["wrapping key", "404"]),

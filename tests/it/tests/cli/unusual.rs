@@ -5,10 +5,11 @@ use super::{Case, Terminal, fails, ok};
 use crate::support::TestServer;
 
 const PATHS: &[Case] = &[
-    ok("write cubbyhole//a/./b/ k=v", &["Success!"]).err(&["trailing slash is ignored"]),
+    ok("write cubbyhole//a/./b k=v", &["Success!"]),
+    fails(1, "write cubbyhole//a/./b/ k=w", &["cubbyhole/a/b/ is a folder path"]),
     ok("read -field=k cubbyhole/a/x/../b", &["v"]),
     ok("list cubbyhole//a//", &["Keys\n----\nb\n"]),
-    ok("kv put secret//team//a/ k=v", &["\nsecret/data/team/a\n"]).err(&["slash is ignored"]),
+    ok("kv put secret//team//a k=v", &["\nsecret/data/team/a\n"]),
     ok("kv get -mount= secret/team/a", &["\nsecret/data/team/a\n"]),
     ok("kv get -version=-1 -field=k -mount=/secret/ team//a", &["v"]),
     ok("kv put secret/%2e%2e/a?b#c\\d k=v", &["\nsecret/data/%2e%2e/a?b#c\\d\n"]),
@@ -19,9 +20,12 @@ const PATHS: &[Case] = &[
     fails(1, "kv delete -versions= secret/team/a", &["-versions is empty"]),
     ok("kv get -field=k secret/team/a", &["v"]),
     ok("secrets enable -path= kv", &["at: kv/\n"]),
-    ok("kv put -cas=0 kv/a k=v", &["Success!"]).err(&["-cas has no effect"]),
-    ok("kv get -version=2 kv/a", &["k      v"]).err(&["-version has no effect"]),
-    ok("kv delete -versions=2 kv/a", &["Success!"]).err(&["-versions has no effect"]),
+    ok("kv put kv/a k=v", &["Success!"]),
+    fails(1, "kv put -cas=0 kv/a k=w", &["-cas needs version 2"]),
+    fails(1, "kv get -version=2 kv/a", &["-version needs version 2"]),
+    fails(1, "kv delete -versions=2 kv/a", &["-versions needs version 2"]),
+    ok("kv get kv/a", &["k      v"]),
+    ok("kv delete kv/a", &["Success!"]),
 ];
 
 const VALUES: &[Case] = &[
@@ -36,7 +40,7 @@ const VALUES: &[Case] = &[
     ok("write -field=k cubbyhole/a k=v", &[]),
     ok("read -wrap-ttl=500ms cubbyhole/a", &["wrapping_token:"]).err(&["becomes 1s"]),
     ok("token create -policy= -field=policies", &["[default]"]),
-    fails(1, "token create -field=lease_duration", &["not present"]),
+    fails(1, "token create -policy=root -field=lease_duration", &["not present"]),
 ];
 
 /// Vault keeps the spaces only in `kv get`.
@@ -56,11 +60,14 @@ const SPACES: &[Case] = &[
 
 const FORMS: &[Case] = &[
     ok("kv get -address= -agent-address= -ca-cert= -format= -version= secret/db", &["plain"]),
-    ok("token create -ttl= -use-limit=0x10 -wrap-ttl= -format=pretty", &["token_accessor"])
-        .err(&["-ttl is empty", "-wrap-ttl is empty, so it requests no wrapping"]),
-    ok("token create -role= -use-limit=", &["token_accessor"])
+    ok(
+        "token create -policy=root -ttl= -use-limit=0x10 -wrap-ttl= -format=pretty",
+        &["token_accessor"],
+    )
+    .err(&["-ttl is empty", "-wrap-ttl is empty, so it requests no wrapping"]),
+    ok("token create -policy=root -role= -use-limit=", &["token_accessor"])
         .err(&["-role is empty, so it is ignored", "-use-limit is empty"]),
-    ok("token create -ttl= -ttl=1h -use-limit=0", &["token_accessor"]),
+    ok("token create -policy=root -ttl= -ttl=1h -use-limit=0", &["token_accessor"]),
     fails(1, "operator rekey -init -pgp-keys=", &["-pgp-keys is empty"]),
     ok("login -method= -token-only root", &["root"]),
     ok("secrets enable -plugin-name=totp -default-lease-ttl=system plugin", &["at: totp/"]),
@@ -69,7 +76,8 @@ const FORMS: &[Case] = &[
     ok("read -field=max_lease_ttl sys/mounts/totp/tune", &["3600"]),
     ok("secrets tune -max-lease-ttl=-5s totp", &["Success!"]),
     ok("read -field=max_lease_ttl sys/mounts/totp/tune", &["2764800"]),
-    ok("secrets enable -seal-wrap ssh", &["Success!"]).err(&["seal_wrap has no effect"]),
+    fails(2, "secrets enable -seal-wrap ssh", &["seal_wrap is not supported"]),
+    ok("secrets enable -seal-wrap=false ssh", &["Success!"]),
     ok("auth enable userpass", &["Success!"]),
     fails(1, "auth move userpass other", &["is like auth/userpass"]),
     ok("auth tune -user-lockout-threshold=3 userpass", &["Success!"]),

@@ -53,7 +53,8 @@ async fn each_flag_works_warns_or_is_refused() {
     let (server, _) = TestServer::dev().await;
     let terminal = Terminal::new(&server.url(), "root");
     terminal.check(CASES);
-    let token = terminal.output("token create -ttl=1h -explicit-max-ttl=2h -field=token");
+    let token =
+        terminal.output("token create -policy=root -ttl=1h -explicit-max-ttl=2h -field=token");
     Terminal::new(&server.url(), &token).check(&[
         ok("token renew -fail-if-not-fulfilled -increment=90m", &["1h30m"]),
         fails(1, "token renew --fail-if-not-fulfilled -increment=3h", &["less than -increment"]),

@@ -156,15 +156,16 @@ async fn haproxy_names_its_clients_with_and_without_tls() {
 }
 
 #[tokio::test]
-async fn direct_clients_are_served_unless_forwarded_for_is_required() {
-    let keys = format!("{PLAIN} x_forwarded_for_authorized_addrs = \"{PROXY}\"");
-    let strict = format!(
-        "{keys} x_forwarded_for_reject_not_present = true \
-         x_forwarded_for_reject_not_authorized = true"
+async fn direct_clients_are_rejected_unless_the_listener_allows_them() {
+    let strict = format!("{PLAIN} x_forwarded_for_authorized_addrs = \"{PROXY}\"");
+    let lenient = format!(
+        "{strict} x_forwarded_for_reject_not_present = false \
+         x_forwarded_for_reject_not_authorized = false"
     );
-    let audited = Audited::start(&[keys, strict]).await;
+    let audited = Audited::start(&[lenient, strict]).await;
     let two = "x-forwarded-for: 192.0.2.1\r\nx-forwarded-for: 192.0.2.2, [2001:db8::7]:77\r\n";
     for (from, headers, wanted) in [
+        (PROXY, "", [PROXY, "400"]),
         (OTHER, "", [OTHER, "400"]),
         (OTHER, "x-forwarded-for: 192.0.2.7\r\n", [OTHER, "400"]),
         (PROXY, "x-forwarded-for: 192.0.2.7:77\r\n", ["192.0.2.7"; 2]),
@@ -174,7 +175,6 @@ async fn direct_clients_are_served_unless_forwarded_for_is_required() {
             assert_eq!(audited.seen(from, address, b"", headers).await, want, "{headers}");
         }
     }
-    assert_eq!(audited.server.log().matches("does not keep other clients out").count(), 1);
 }
 
 #[tokio::test]

@@ -9,7 +9,7 @@ use crate::{
         link::DR,
         site::{Site, SiteSettings, Storage},
     },
-    support::{INMEM, TestServer, cluster_listener},
+    support::{INMEM, TestServer, cluster_listener, free_address},
 };
 
 /// The policy that the manual gives.
@@ -75,7 +75,7 @@ async fn tags_and_checks_follow_the_nodes_of_a_cluster() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn settings_apply_and_mistakes_do_not_stop_the_server() {
+async fn settings_apply_and_only_invalid_ones_stop_the_server() {
     let consul = Consul::start_with(&json!({"acl": acl()}));
     let start = async |settings: &str| {
         TestServer::unsealed(&format!("{INMEM}{}", stanza(&consul, settings))).await
@@ -88,11 +88,18 @@ async fn settings_apply_and_mistakes_do_not_stop_the_server() {
         (reader.as_str(), "set a token whose policy has service \"vault\""),
         ("token = \"00000000-0000-4000-8000-000000000001\"", "(ACL not found); check the token"),
         (reserved.as_str(), "check service_meta"),
+    ] {
+        start(settings).await.0.logged(warning).await;
+    }
+    for (settings, error) in [
+        ("tokn = \"a\"", "or write \"token\""),
         ("service = \"a/b\"", "at most 63 letters"),
         ("check_timeout = \"1ms\"", "from 1s to 1h"),
         ("service_meta = \"a\"", "must be an object"),
     ] {
-        start(settings).await.0.logged(warning).await;
+        let text = format!("{INMEM}{}", stanza(&consul, settings));
+        let mut server = TestServer::launch_at(free_address(), &text, "", Vec::new());
+        assert!(!server.ended().success() && server.log().contains(error), "{}", server.log());
     }
     let _disabled = start(&format!("{token}disable_registration = true")).await;
     let more =

@@ -33,7 +33,7 @@ async fn check_store(kind: StoreKind) {
     check(&separate, &[]).expect("HA Storage", good, "grants and releases");
     check(&stanza, &[]).exits_with(1).expect("Check Cluster Address", "fail", "set api_addr");
     let misspelled = stanza.replace("ha_enabled", "ha_enabeld");
-    check(&misspelled, &[]).expect("Check Storage", "warn", "did you mean \"ha_enabled\"");
+    check(&misspelled, &[]).expect("Check Storage", "fail", "or write \"ha_enabled\"");
     server.active().await;
     drop(server);
 

@@ -200,7 +200,7 @@ async fn a_user_is_created_at_most_once_and_never_stays_without_a_lease() {
     role(&root, "slow", json!({"creation_statements": "wait"})).await;
     let disable = async {
         until("the plugin has the request", async || files.counts().0 == 22).await;
-        root.write("sys/mounts/db/tune", &json!({"options": {"a": "b"}})).await.unwrap();
+        root.write("sys/mounts/db/tune", &json!({"options": {"type": "b"}})).await.unwrap();
         root.delete("sys/mounts/db").await.unwrap();
         until("the leases are revoked", async || files.counts().1 == 1).await;
         fs::write(files.path().join("go"), "").unwrap();

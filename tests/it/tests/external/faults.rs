@@ -109,7 +109,10 @@ async fn a_secret_whose_client_has_left_is_revoked() {
 async fn a_removed_mount_undoes_its_unfinished_work() {
     let folder = TempDir::new().unwrap();
     let grant = format!("grant \"dir\" \"a\" {{\n path = {:?}\n writable = true }}", folder.path());
-    let (server, root) = start(&grant).await;
+    let allowed = "disable_server_identity_in_namespaces = false\n";
+    let text = format!("{INMEM}{allowed}{}", probes(&grant));
+    let (server, root, _) = TestServer::unsealed(&text).await;
+    super::mount(&root, "probe").await;
     tenant(&root, "a").await;
     for mount in ["probe", "gone"] {
         root.write(&format!("a/sys/mounts/{mount}"), &json!({"type": "probe"})).await.unwrap();

@@ -69,12 +69,12 @@ async fn create_redis_user(api: &Api, valkey: &Valkey) -> Value {
 }
 
 async fn renew_and_revoke(api: &Api, issued: &Value) {
-    let lease = json!({"lease_id": issued["lease_id"], "increment": 600, "sync": true});
+    let lease = json!({"lease_id": issued["lease_id"], "increment": 600});
     // Kubernetes cannot extend a token.
     if issued["renewable"] == true {
         assert_eq!(api.ok("POST sys/leases/renew", lease.clone()).await["lease_duration"], 600);
     }
-    api.write("sys/leases/revoke", lease).await;
+    api.write("sys/leases/revoke", json!({"lease_id": issued["lease_id"], "sync": true})).await;
 }
 
 /// Starts a server with these stanzas, and returns a client for it like that of Vault.

@@ -133,7 +133,7 @@ async fn mounts_move_from_vault_with_their_data_leases_and_logins() {
         let lease = json!({"lease_id": issued["lease_id"], "increment": 600});
         let renewed = api.ok("POST sys/leases/renew", lease.clone()).await;
         assert!(renewed["lease_duration"] == 600 && renewed["renewable"] == true, "{renewed}");
-        api.write("sys/leases/revoke", lease).await;
+        api.write("sys/leases/revoke", json!({"lease_id": issued["lease_id"]})).await;
         assert!(!is_in_directory(api, &issued).await);
     }
     api.write("ldap/config", json!({"request_timeout": 20})).await;

@@ -63,9 +63,9 @@ async fn a_closed_pipe_fails_only_if_a_secret_is_lost() {
 
         wrapped=$(s read -wrap-ttl=1h -field=wrapping_token cubbyhole/a)
         s namespace create team
-        for line in "unwrap $wrapped" 'token create' 'login -token-only root' 'namespace lock team' \
-            'operator generate-root -init' 'operator seals create spare' 'operator peer create' \
-            'operator replication add east'; do
+        for line in "unwrap $wrapped" 'token create -policy=root' 'login -token-only root' \
+            'namespace lock team' 'operator generate-root -init' 'operator seals create spare' \
+            'operator peer create' 'operator replication add east'; do
             fails 1 'broken pipe. Nothing was changed' $line >&3
         done
         [[ $(s unwrap -field=n "$wrapped") == 1 ]]
@@ -85,9 +85,9 @@ async fn harmless_redirections_succeed() {
     let (server, _) = TestServer::dev().await;
     let script = r#"
         fails 0 'WARNING*/dev/null' operator seals create spare > /dev/null
-        "$PROGRAM" token create -ttl= > /dev/null 2> /dev/full
-        "$PROGRAM" token create -ttl= 2>&-
-        "$PROGRAM" token create -ttl= 2>&3
+        "$PROGRAM" token create -policy=root -ttl= > /dev/null 2> /dev/full
+        "$PROGRAM" token create -policy=root -ttl= 2>&-
+        "$PROGRAM" token create -policy=root -ttl= 2>&3
         s login -no-store root | grep -q .
 
         s secrets enable transit

@@ -111,23 +111,12 @@ async fn values_of_the_wrong_type() {
 }
 
 #[tokio::test]
-async fn unknown_fields_cause_a_warning() {
+async fn unknown_fields_fail_a_write() {
     let fixture = Fixture::new().await;
-    let warning = "Endpoint ignored these unrecognized parameters: [colour size]";
-    let body = r#"{"size":1,"colour":"red","ttl":"1h"}"#;
-    fixture.check("PUT /v1/auth/token/create", body, 200, warning).await;
-
-    // A write without a body keeps its status, also on a mount that allows no headers.
-    fixture.check("PUT /v1/sys/auth/userpass", r#"{"type":"userpass"}"#, 204, "").await;
-    let long = "x".repeat(600);
-    for (name, shown) in [
-        ("token_polices", "token_polices".to_owned()),
-        ("a\r\nb: é", r"a\r\nb: \u{e9}".to_owned()),
-        (&long, format!("{}...", &long[..500])),
-    ] {
-        let body = json!({"password": "secret", name: "dev"}).to_string();
-        let header = format!("\r\nx-strongroom-ignored-parameters: {shown}\r\n");
-        fixture.check("PUT /v1/auth/userpass/users/ada", &body, 204, &header).await;
+    let long = "x".repeat(200);
+    for (name, shown) in [("a\r\nb: é", r"a\r\nb: é"), (&long, "a name of 200 bytes")] {
+        let body = json!({"ttl": "1h", name: "dev"}).to_string();
+        fixture.check("PUT /v1/auth/token/create", &body, 400, shown).await;
     }
 
     // The names in a secret are no parameters.

@@ -74,7 +74,7 @@ fn invalid_stanzas_are_reported() {
     refused(&storage(""), &["{home}/c.hcl:2: ", "the setting \"path\" is missing", "set it"]);
     refused(
         &storage("path = \"\""),
-        &["{home}/c.hcl:2: ", "\"path\" is empty; set it to a folder"],
+        &["{home}/c.hcl:3: ", "\"path\" is empty; set it to a folder"],
     );
     refused(
         "storage \"flie\" {}\n",

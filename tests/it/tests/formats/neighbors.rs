@@ -88,7 +88,7 @@ fn add_bare_neighbor(data: &Path) {
 
 /// Restores a cluster that has a running neighbor at `a/b/`. `stanza` takes a path.
 async fn restore_beside_neighbor(stanza: impl Fn(&str) -> String) {
-    let config = |path| format!("{RAW}api_addr = \"http://127.0.0.1:1\"\n{}", stanza(path));
+    let config = |path| format!("{RAW}{}", stanza(path));
     let (server, root, keys) = TestServer::unsealed(&config("vault/")).await;
     write_decoys(&root, "saved").await;
     operator(&server, &keys.root_token, "snapshot save before.snap", 0);
@@ -240,7 +240,7 @@ async fn a_corrupt_entry_with_the_name_of_a_record_hides_nothing() {
     write_decoys(&root, "later").await;
     fs::write(server.folder().join("data/x/core/_keyring"), "").unwrap();
     fs::write(server.folder().join("data/x/core/_seal-config"), r#"{"Value":"AAAAAAAA"}"#).unwrap();
-    operator(&server, &keys.root_token, "snapshot restore a.snap", 0);
+    operator(&server, &keys.root_token, "snapshot restore -allow-unsaved a.snap", 0);
     assert_decoys(&root, "").await;
     assert_intact(&root).await;
 }
@@ -270,7 +270,7 @@ async fn a_restore_replaces_an_unreadable_file_of_the_cluster() {
     operator(&server, &keys.root_token, "snapshot save a.snap", 0);
     fs::write(server.folder().join("data/sys/_broken"), "no entry").unwrap();
 
-    operator(&server, &keys.root_token, "snapshot restore a.snap", 0);
+    operator(&server, &keys.root_token, "snapshot restore -allow-unsaved a.snap", 0);
     assert_intact(&root).await;
 }
 

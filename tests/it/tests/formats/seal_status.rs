@@ -45,7 +45,7 @@ async fn a_migration_names_the_new_seal() {
 }
 
 #[tokio::test]
-async fn a_snapshot_from_before_a_migration_keeps_the_new_seal() {
+async fn a_snapshot_from_before_a_migration_keeps_only_the_new_seal() {
     let (mut server, root, keys) =
         TestServer::unsealed_with_listener(RAFT, &cluster_listener()).await;
     let snapshot = server.folder().join("old.snap");
@@ -57,12 +57,9 @@ async fn a_snapshot_from_before_a_migration_keeps_the_new_seal() {
 
     restore(&root, FORCE, &snapshot).await.check().unwrap();
     assert_eq!(status(&root).await[0], "static");
-    server.has_seals(&root, &["shamir", "static"]).await;
+    // With the Shamir seal, the recovery keys would unseal without the KMS.
+    server.has_seals(&root, &["static"]).await;
     server.restart().await;
     server.active().await;
-    // The keys of the operators are unseal keys again, until they remove the Shamir seal.
-    assert_eq!(status(&root).await, json!(["static", false, false]));
-    root.delete("sys/seals/shamir").await.unwrap();
-    server.has_seals(&root, &["static"]).await;
     assert_eq!(status(&root).await, json!(["static", true, false]));
 }

@@ -155,7 +155,7 @@ async fn a_partial_write_names_the_restrictions_that_it_resets() {
     let method = root.write("identity/mfa/method/totp", json!({"issuer": "a"})).await;
     let method = format!("identity/mfa/method/totp/{}", text(&method["method_id"]));
     let keys = json!({"jwt_validation_pubkeys": [pem]});
-    let host = json!({"kubernetes_host": root.url(), "disable_local_ca_jwt": true, "kubernetes_ca_cert": pem});
+    let host = json!({"kubernetes_host": root.url().replace("http:", "https:"), "disable_local_ca_jwt": true, "kubernetes_ca_cert": pem});
     let jwt = json!({"bound_issuer": "ci", "jwt_supported_algs": "ES256"});
     let kubernetes = json!({"pem_keys": [pem], "issuer": "a", "disable_iss_validation": false});
     let totp = json!({"max_validation_attempts": 2, "skew": 0, "digits": 8});

@@ -164,7 +164,7 @@ async fn a_join_counts_the_leases_that_it_would_not_revoke() {
     site.write("auth/token/create", json!({"id": "once", "num_uses": 1})).await;
     shell.check(&format!("{once} {join}"), 1, &["could not count them"]);
     shell.check(&format!("{once} strongroom token lookup"), 0, &[]);
-    let script = "STRONGROOM_TOKEN=$(strongroom token create -use-limit=2 -field=token) \
+    let script = "STRONGROOM_TOKEN=$(strongroom token create -policy=root -use-limit=2 -field=token) \
                   strongroom operator replication join -yes s.AnotherToken";
     shell.check(script, 2, &["without revoking", "not an activation token"]);
 

@@ -104,3 +104,20 @@ async fn a_mount_does_not_move_without_its_key() {
     let refused = destination.import(&vault, &vault.config(), &["-skip=aws/config/root"]).await;
     assert!(!refused.succeeded && refused.says("identity of the server"), "{}", refused.text);
 }
+
+#[tokio::test]
+async fn a_skipped_mount_names_its_static_roles() {
+    let mut vault = OldVault::start("2.0.1", OldVault::FILE).await;
+    let destination = Destination::new(&vault, FILE);
+    vault.api.mount("aws", "aws").await;
+    vault.api.mount("idle", "aws").await;
+    let mount = vault.api.read("sys/mounts/aws").await;
+    let key = format!("sys/raw/logical/{}/static-roles/app", mount["uuid"].as_str().unwrap());
+    vault.api.write(&key, json!({"value": "{}"})).await;
+    vault.stop().await;
+
+    let outcome = destination.import(&vault, &vault.config(), &["-skip=aws", "-skip=idle"]).await;
+    let warning = "Nothing rotates the passwords of these roles.\n    aws/\n";
+    assert!(outcome.succeeded && outcome.text.contains(warning), "{}", outcome.text);
+    assert!(!outcome.text.contains("    idle/\n"), "{}", outcome.text);
+}

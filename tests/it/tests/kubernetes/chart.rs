@@ -57,7 +57,8 @@ fn other_values_give_a_valid_configuration() {
     let values = json!({
         "image": "i", "replicas": 1, "tls": {"disable": true}, "listenAddress": "::",
         "seals": [{"type": "awskms", "settings": {"kms_key_id": "a\"<b>", "disabled": false}}],
-        "logFormat": "json", "extraConfig": "cluster_name = \"a\"\nmax_lease_ttl = 60",
+        "logFormat": "json",
+        "extraConfig": "cluster_name = \"a\"\nmax_lease_ttl = 60\nlog_level = \"warn\"",
     });
     let all = helm(&["template"], &values, None).unwrap();
     assert!(!all.contains("PodDisruptionBudget") && !all.contains("/tls"), "{all}");
@@ -67,7 +68,10 @@ fn other_values_give_a_valid_configuration() {
     let file = folder.path().join("server.hcl");
     fs::write(&file, rest.split_once("\n---").unwrap().0).unwrap();
     let env = |name: &str| (name == "STRONGROOM_K8S_POD_NAME").then(|| "a".to_owned());
-    let loaded = Config::load(&[file], &env).unwrap();
+    let extra = all.lines().find_map(|line| line.trim().strip_prefix("user.hcl: ")).unwrap();
+    let extra_file = folder.path().join("user.hcl");
+    fs::write(&extra_file, serde_json::from_str::<String>(extra).unwrap()).unwrap();
+    let loaded = Config::load(&[file, extra_file], &env).unwrap();
     assert_eq!(loaded.warnings, [""; 0]);
     assert_eq!(loaded.config.max_lease_ttl, Duration::from_secs(60));
     assert!(loaded.config.listeners[0].tls.is_none() && loaded.config.seals.len() == 1);

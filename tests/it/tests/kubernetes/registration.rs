@@ -20,7 +20,6 @@ async fn start(variables: Variables) -> TestServer {
 
 #[tokio::test]
 async fn a_server_outside_of_a_pod_starts_and_warns() {
-    start(Vec::new()).await.logged("STRONGROOM_K8S_POD_NAME").await;
     let mut server = start(vec![("VAULT_K8S_POD_NAME", "one".into())]).await;
     server.logged("does not run in a Kubernetes pod").await;
     assert!(server.stop().success());

@@ -284,7 +284,12 @@ async fn wrong_settings_are_not_stored_and_a_silent_cluster_delays_only_its_logi
         ("config", json!({"kubernetes_host": ""}), "no host provided"),
         ("config", json!({"kubernetes_host": "ftp://127.0.0.1"}), "kubernetes_host must be"),
         ("config", json!({"disable_local_ca_jwt": false}), "outside a pod"),
-        ("config", json!({"kubernetes_ca_cert": "text"}), "kubernetes_ca_cert"),
+        ("config", json!({"kubernetes_ca_cert": "text"}), "kubernetes_ca_cert asks for TLS"),
+        (
+            "config",
+            json!({"kubernetes_host": host.replace("http:", "https:"), "kubernetes_ca_cert": "text"}),
+            "cannot use the CA certificates",
+        ),
         ("config", json!({"pem_keys": "text"}), "pem_keys"),
         ("config", json!({"token_reviewer_jwt": "a\nb"}), "token_reviewer_jwt"),
         ("role/a", json!({"bound_service_account_names": ""}), "can not be empty"),

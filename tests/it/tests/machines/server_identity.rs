@@ -56,7 +56,8 @@ impl Tenants {
 
 #[tokio::test]
 async fn mounts_in_namespaces_need_their_own_credentials() {
-    let (mut server, root, keys) = TestServer::unsealed(FILE).await;
+    let allowed = format!("{SETTING} = false\n");
+    let (mut server, root, keys) = TestServer::unsealed(&format!("{FILE}{allowed}")).await;
     let (url, heads) = scripted(&[("403", ""); 9]).unwrap();
     fs::write(server.folder().join("token"), CANARY).unwrap();
     fs::write(server.folder().join("ca.crt"), Authority::default().pem(&["root"])).unwrap();
@@ -74,14 +75,13 @@ async fn mounts_in_namespaces_need_their_own_credentials() {
     server.unseal(&keys).await;
     let tenants = Tenants { root, url, heads };
     tenants.write("sys/namespaces/team", json!({})).await;
-    server.logged(&format!("set {SETTING} = true")).await;
     for namespace in ["", "team/"] {
         tenants.configure(namespace).await;
     }
     assert_eq!(tenants.calls("team/").await, [true; 2]);
 
     let config = fs::read_to_string(server.config()).unwrap();
-    fs::write(server.config(), format!("{config}\n{SETTING} = true\n")).unwrap();
+    fs::write(server.config(), config.replace(&allowed, "")).unwrap();
     server.restart().await;
     server.unseal(&keys).await;
     tenants.write("team/sys/auth/aws/tune", json!({"max_lease_ttl": 60})).await;

@@ -54,8 +54,11 @@ async fn a_reload_applies_new_changed_and_removed_stanzas() {
     assert_eq!(hash().await, first_hash);
 
     reconfigure(&server, STANZA, "audid \"file\" \"main\" {}").await;
+    assert!(has_line(&server, &["ERROR", "audid"]));
+    assert!(is_audited(&server, &root, "audit.log").await);
+
+    reconfigure(&server, "audid \"file\" \"main\" {}", "").await;
     assert!(has_line(&server, &["WARN", "requests are no longer audited", "main/"]));
-    assert!(has_line(&server, &["WARN", "audid"]));
     assert!(!is_audited(&server, &root, "audit.log").await);
 }
 

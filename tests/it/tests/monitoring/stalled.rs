@@ -44,9 +44,11 @@ fn expect_line(reader: &mut BufReader<UnixStream>, text: &str) {
 async fn an_unread_log_drops_lines_and_reports_them() {
     let (mut server, root, keys) = TestServer::unsealed(FILE).await;
     server.stop();
-    // Each reload logs a warning with this unknown key.
-    let (process, mut reader) = start(&server, &format!("{} = 1\n", "k".repeat(500_000)));
+    let (process, mut reader) = start(&server, "");
     server.ready().await;
+    // Each reload logs an error with this unknown key.
+    fs::write(server.config(), format!("storage \"inmem\" {{}}\n{} = 1", "k".repeat(500_000)))
+        .unwrap();
     server.unseal(&keys).await;
     poll::until("a dropped line", async || {
         signal(&process, "-HUP");
@@ -90,8 +92,9 @@ async fn log_lines_do_not_split_audit_entries() {
                    audit \"file\" \"b\" { options { file_path = \"discard\" } }\n";
     let (mut server, root, keys) = TestServer::unsealed(&format!("{FILE}{devices}")).await;
     server.stop();
-    // The warning about this key and the entries are larger than the buffer of the socket.
-    let (_process, reader) = start(&server, &format!("{} = 1\n", "k".repeat(500_000)));
+    // The warning about this address and the entries are larger than the buffer of the socket.
+    let (_process, reader) =
+        start(&server, &format!("cluster_addr = \"127.0.0.1:1/{}\"\n", "k".repeat(500_000)));
     server.ready().await;
     server.unseal(&keys).await;
     root.write("cubbyhole/marker", &json!({"values": vec!["a"; 5000]})).await.unwrap();

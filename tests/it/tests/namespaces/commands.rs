@@ -54,6 +54,10 @@ async fn both_command_lines_manage_namespaces() {
         assert!(run("read team/app/kv-v2/data/a").unwrap_err().contains("has been locked"));
         run(&format!("namespace unlock -unlock-key={key} team")).unwrap();
         assert!(run("namespace delete team").unwrap_err().contains("child namespaces"));
+        let unforced = run("delete -namespace=team sys/namespaces/app/force").unwrap_err();
+        assert!(unforced.contains("no unfinished deletion"), "{unforced}");
+        let unforced = run("namespace delete -force -namespace=team app").unwrap_err();
+        assert!(program != binary() || unforced.contains("no unfinished deletion"), "{unforced}");
         run("namespace delete -namespace=team app").unwrap();
         run("namespace delete team").unwrap();
         assert!(run("namespace lookup team").unwrap_err().contains("Namespace not found"));

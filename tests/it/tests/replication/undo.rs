@@ -169,15 +169,15 @@ async fn a_refused_join_keeps_the_data_and_the_activation_token() {
     // No seal opens a snapshot without this entry.
     fs::remove_file(east[0].server.folder().join("data/core/hsm/_barrier-unseal-keys")).unwrap();
     // The refusal counts a use of this token while the writes are still paused.
-    let limited = "VAULT_TOKEN=$(strongroom token create -use-limit=9 -field=token)";
-    let line =
-        format!("{limited} strongroom operator replication join -yes -reject-losses {token}");
-    shell.check(&line, 2, &["could not be saved", "nothing was changed"]);
+    let limited = "VAULT_TOKEN=$(strongroom token create -policy=root -use-limit=9 -field=token)";
+    let line = format!("{limited} strongroom operator replication join -yes {token}");
+    shell.check(&line, 2, &["could not be saved", "nothing was changed", "-allow-unsaved"]);
     Ledger::new(100).write(&east, 1).await;
     Site::start("north", Storage::File).await.write(ENABLE, json!({"token": token})).await;
 
     let token = west.activation_token(DR, "second").await;
-    let joined = shell.check(&format!("replication join -yes {token}"), 0, &["could not be saved"]);
+    let line = format!("replication join -yes -allow-unsaved {token}");
+    let joined = shell.check(&line, 0, &["could not be saved"]);
     assert!(!joined.err.contains("snapshot restore"), "{joined:?}");
 }
 

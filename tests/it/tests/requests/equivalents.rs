@@ -338,9 +338,14 @@ async fn an_entity_or_group_is_denied_by_its_name_and_its_id() {
             let alias = json!({"name": "a", "canonical_id": id, "mount_accessor": accessor});
             assert_eq!(world.send(&token, &format!("POST {at}-alias"), alias).await.status, 403);
             if kind == "entity" {
-                let body = json!({"entity_ids": id, "from_entity_ids": id, "to_entity_id": "b"});
-                for line in ["POST identity/entity/batch-delete", "POST identity/entity/merge"] {
-                    assert_eq!(world.send(&token, line, body.clone()).await.status, 403, "{line}");
+                for (line, body) in [
+                    ("POST identity/entity/batch-delete", json!({"entity_ids": id})),
+                    (
+                        "POST identity/entity/merge",
+                        json!({"from_entity_ids": id, "to_entity_id": "b"}),
+                    ),
+                ] {
+                    assert_eq!(world.send(&token, line, body).await.status, 403, "{line}");
                 }
             }
             world

@@ -39,7 +39,8 @@ impl World {
         let folder = TempDir::new().unwrap();
         let path = folder.path();
         let grant = format!("grant \"dir\" \"a\" {{\n path = {path:?}\n writable = true }}");
-        let config = format!("{INMEM}{}", if has_plugin { probes(&grant) } else { String::new() });
+        let plugins = if has_plugin { probes(&grant) } else { String::new() };
+        let config = format!("{INMEM}disable_server_identity_in_namespaces = false\n{plugins}");
         let variables = [adjustable_clock(path), no_metadata()].concat();
         let server = TestServer::launch_at(free_address(), &config, "", variables);
         server.ready().await;

@@ -34,7 +34,7 @@ impl Disaster {
         fs::write(new.home().join("revoked"), &revoked).unwrap();
         fs::write(new.home().join("password"), format!("{PASSWORD}\n")).unwrap();
 
-        old.keys["root_token"] = run(&old, "token create -orphan -field=token").into();
+        old.keys["root_token"] = run(&old, "token create -policy=root -orphan -field=token").into();
         run(&old, &format!("token revoke {revoked}"));
         create_users(&old);
         let mfa_url = demand_mfa(&old);

@@ -26,7 +26,7 @@ async fn the_readable_entries_are_saved_and_can_be_verified_and_restored() {
 
     assert!(server.stop().success());
     fs::write(server.folder().join("data/logical/_broken"), "corrupt").unwrap();
-    let warning = ends_with(0, &server, &restore, &file);
+    let warning = ends_with(0, &server, &[restore[0], restore[1], "-allow-unsaved"], &file);
     let (_, rest) = warning.split_once("readable entries is at ").expect(&warning);
     let partial = Path::new(rest.split('"').nth(1).unwrap());
 

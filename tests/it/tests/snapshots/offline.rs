@@ -34,9 +34,8 @@ struct Saved {
 
 impl Saved {
     async fn start(stanza: &str, value: &str) -> Self {
-        let stanza = format!("api_addr = \"http://127.0.0.1:1\"\n{stanza}");
         let (server, root, keys) =
-            TestServer::unsealed_with_listener(&stanza, &cluster_listener()).await;
+            TestServer::unsealed_with_listener(stanza, &cluster_listener()).await;
         mount_kv(&root).await;
         put(&root, "a", value).await;
 
@@ -174,17 +173,20 @@ async fn wrong_input_changes_nothing() {
 }
 
 #[tokio::test]
-async fn corrupt_data_is_replaced_unless_losses_are_rejected() {
+async fn corrupt_data_is_replaced_only_with_allow_unsaved() {
     let mut own = Saved::start(FILE, "old").await;
     own.stop();
     let keyring = own.server.folder().join("data/core/_keyring");
     fs::write(&keyring, "corrupt").unwrap();
 
-    let refusal = ends_with(2, offline(&own.server, &["-reject-losses"], &own.file));
-    assert!(refusal.contains("could not be saved"), "{refusal}");
+    let refusal = ends_with(2, offline(&own.server, &[], &own.file));
+    assert!(
+        refusal.contains("could not be saved") && refusal.contains("-allow-unsaved"),
+        "{refusal}"
+    );
     assert_eq!(fs::read(&keyring).unwrap(), b"corrupt");
 
-    let printed = ends_with(0, offline(&own.server, &[], &own.file));
+    let printed = ends_with(0, offline(&own.server, &["-allow-unsaved"], &own.file));
     assert!(
         printed.contains("could not be saved") && !printed.contains("undo-window"),
         "{printed}"

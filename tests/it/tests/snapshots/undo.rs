@@ -47,8 +47,7 @@ fn save(server: &TestServer, token: &str) -> PathBuf {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_undo_brings_back_every_acknowledged_write() {
     for (storage, listener) in [(FILE, String::new()), (RAFT, cluster_listener())] {
-        let stanza = format!("api_addr = \"http://127.0.0.1:1\"\n{storage}");
-        let (server, root, keys) = TestServer::unsealed_with_listener(&stanza, &listener).await;
+        let (server, root, keys) = TestServer::unsealed_with_listener(storage, &listener).await;
         let rule = r#"path "sys/storage/raft/snapshot" { capabilities = ["read", "update"] }"#;
         root.write("sys/policies/acl/backup", &json!({"policy": rule})).await.unwrap();
         let token = crate::support::create_token(&root, json!({"policies": ["backup"]})).await;
@@ -106,18 +105,22 @@ async fn only_a_cluster_without_user_data_saves_nothing() {
 }
 
 #[tokio::test]
-async fn a_corrupt_store_is_restored_with_a_warning_unless_losses_are_rejected() {
+async fn a_corrupt_store_is_restored_only_with_allow_unsaved() {
     let (server, root, keys) = TestServer::unsealed(&format!("disable_cache = true\n{FILE}")).await;
     mount_kv(&root).await;
     let file = save(&server, &keys.root_token);
     put(&root, "a", "later").await;
     fs::write(server.folder().join("data/core/_keyring"), r#"{"Value":"AAAA"}"#).unwrap();
 
-    let refusal = restore(&server, &keys.root_token, "-reject-losses", &file).unwrap_err();
-    assert!(refusal.contains("could not be saved") && refusal.contains("400"), "{refusal}");
-    assert_eq!(get(&root, "a").await, "later");
+    for flags in ["", "-allow-unsaved -reject-losses"] {
+        let refusal = restore(&server, &keys.root_token, flags, &file).unwrap_err();
+        for part in ["could not be saved", "400", "-allow-unsaved"] {
+            assert!(refusal.contains(part), "{refusal}");
+        }
+        assert_eq!(get(&root, "a").await, "later");
+    }
 
-    let printed = restore(&server, &keys.root_token, "", &file).unwrap();
+    let printed = restore(&server, &keys.root_token, "-allow-unsaved", &file).unwrap();
     assert!(
         printed.contains("may be impossible: the present data could not be saved"),
         "{printed}"
@@ -214,7 +217,7 @@ async fn an_unreadable_entry_costs_no_other_data() {
     put(&root, "a", "later").await;
     fs::write(server.folder().join("data/logical/_broken"), "corrupt").unwrap();
 
-    let printed = restore(&server, &keys.root_token, "", &file).unwrap();
+    let printed = restore(&server, &keys.root_token, "-allow-unsaved", &file).unwrap();
     assert_eq!(get(&root, "a").await, Value::Null);
     restore(&server, &keys.root_token, "-force", unverified_copy(&printed)).unwrap();
     assert_eq!(get(&root, "a").await, "later");
@@ -226,7 +229,7 @@ async fn neither_a_seal_nor_a_kms_outage_during_the_save_loses_data() {
     admin.write("sys/mounts/transit", &json!({"type": "transit"})).await.unwrap();
     admin.write("transit/keys/a", &json!({})).await.unwrap();
     let config = format!(
-        "api_addr = \"http://127.0.0.1:1\"\n{RAFT}seal \"transit\" {{\n address = \"{}\"\n \
+        "{RAFT}seal \"transit\" {{\n address = \"{}\"\n \
          token = \"{}\"\n mount_path = \"transit/\"\n key_name = \"a\"\n}}\n",
         kms.url(),
         keys.root_token

@@ -62,9 +62,8 @@ async fn mount_database(root: &Client, database: &postgresql::Server) {
 
 async fn undo_finds_the_database_unchanged(storage: &str) {
     let database = postgresql::Server::start().unwrap();
-    let stanza = format!("api_addr = \"http://127.0.0.1:1\"\n{storage}");
     let (mut server, root, keys) =
-        TestServer::unsealed_with_listener(&stanza, &cluster_listener()).await;
+        TestServer::unsealed_with_listener(storage, &cluster_listener()).await;
     let token = &keys.root_token;
     mount_database(&root, &database).await;
 

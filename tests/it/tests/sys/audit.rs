@@ -58,14 +58,15 @@ async fn clients_enable_devices_only_for_the_destinations_of_the_configuration()
     other.set_nonblocking(true).unwrap();
     assert_eq!(other.accept().unwrap_err().kind(), ErrorKind::WouldBlock);
 
-    let options =
-        json!({"address": path, "socket_type": "unix", "write_timeout": "30s", "filter": "a"});
+    let filtered = json!({"type": "socket", "options": {"address": path, "filter": "a"}});
+    refused(&root, "sys/audit/d", filtered, "filter is not supported").await;
+
+    let options = json!({"address": path, "socket_type": "unix", "write_timeout": "30s"});
     let device = json!({"type": "socket", "options": options});
     refused(&root, "sys/audit/d", device.clone(), "failed test message").await;
     let receiver = UnixListener::bind(&path).unwrap();
     let reply = put(&root, "sys/audit/d", device).await;
     assert_eq!(reply.status, 204);
-    assert!(reply.header_warning().unwrap().contains("no effect"));
     assert_eq!(data(&root, "sys/audit").await["d/"]["type"], "socket");
     response_to(&receiver, "sys/audit").await;
 }

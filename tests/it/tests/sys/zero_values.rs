@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{data, get, put, set};
+use super::{data, get, refused, set};
 use crate::support::TestServer;
 
 /// Covers endpoints that `tests/compare` skips. The fields are those of Vault 2.0.1.
@@ -37,10 +37,8 @@ async fn unsupported_settings_are_read_and_written_as_zero_values() {
         set(&root, path, json!({"rotation_schedule": null})).await;
         let config = data(&root, path).await;
         assert_eq!(config["rotation_period"], 0, "{path}");
-        let reply = put(&root, path, config).await.check().unwrap();
-        assert_eq!(reply.ignored_parameters(), None, "{path}");
-        let reply = put(&root, path, json!({"disable_automated_rotation": true})).await;
-        assert_eq!(reply.ignored_parameters(), Some("disable_automated_rotation"), "{path}");
+        set(&root, path, config).await;
+        refused(&root, path, json!({"rotation_period": 60}), "rotation_period").await;
     }
 }
 

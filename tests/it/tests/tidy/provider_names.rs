@@ -11,7 +11,9 @@ const ANY: usize = usize::MAX;
 const ALLOWED: &[(&str, usize)] = &[
     // The configuration, the environment variables and the stored data of Vault.
     ("base/config/src/env.rs", 1),
+    ("base/config/src/seal.rs", 1),
     ("base/config/src/seal/variables.rs", ANY),
+    ("base/config/src/stanza.rs", 1),
     ("program/import/", ANY),
     ("program/offline/src/import/destination.rs", 1),
     ("program/server/src/cloud_keys.rs", 2),

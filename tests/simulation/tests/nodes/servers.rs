@@ -390,6 +390,7 @@ fn settings(machine: Machine) -> NodeSettings {
         ttls: SystemTtls { default: month, max: month },
         lockout: Arc::default(),
         disable_server_identity_in_namespaces: false,
+        ignored_request_parameters: Arc::default(),
         storage_kind: "simulated".to_owned(),
         storage_placement: Placement::Shared,
         is_witness: false,

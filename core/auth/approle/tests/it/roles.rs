@@ -23,7 +23,9 @@ async fn each_setting_is_read_set_and_reset_on_its_own() {
         let path = format!("role/App/{path}");
         refuses(&mut kit, &path, json!({}), &format!("missing {name}")).await;
         // The endpoint of one setting must not change another one.
-        kit.write(&path, json!({name: value, "token_no_default_policy": true})).await.unwrap();
+        let two = json!({name: value, "token_no_default_policy": true});
+        refuses(&mut kit, &path, two, "token_no_default_policy").await;
+        kit.write(&path, json!({name: value})).await.unwrap();
         assert_eq!(kit.read(&path).await.unwrap(), json!({name: value}));
         let mut want = defaults.clone();
         want[name] = value;

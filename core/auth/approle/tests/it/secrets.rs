@@ -85,8 +85,12 @@ async fn an_expired_secret_id_is_gone_before_it_is_deleted() {
     login(&mut kit, "own").await.unwrap();
     kit.now += Duration::from_secs(1);
     assert_eq!(login(&mut kit, "own").await.unwrap_err().public, "invalid role or secret ID");
-    assert_eq!(kit.write("role/app/secret-id/lookup", own.clone()).await.unwrap(), Value::Null);
-    let found = kit.send(Operation::Update, "role/app/secret-id-accessor/lookup", created).await;
+    assert_eq!(
+        kit.write("role/app/secret-id/lookup", json!({"secret_id": "own"})).await.unwrap(),
+        Value::Null
+    );
+    let accessor = json!({"secret_id_accessor": created["secret_id_accessor"]});
+    let found = kit.send(Operation::Update, "role/app/secret-id-accessor/lookup", accessor).await;
     assert_eq!(found.unwrap().outcome, Outcome::NotFound);
     kit.write("role/app/custom-secret-id", own).await.unwrap();
     kit.now += Duration::from_secs(2);

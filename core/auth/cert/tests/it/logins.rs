@@ -278,10 +278,14 @@ async fn a_role_that_admits_nobody_is_stored_with_a_warning() {
     for (path, fields, warning) in [
         ("certs/old", json!({"token_ttl": 60}), "expired at"),
         ("certs/old", json!({"certificate": mount.ca.pem(&["brief", "root"])}), "expired at"),
-        ("certs/old", json!({"ocsp_fail_open": true}), "ocsp_fail_open has no effect"),
-        ("config", json!({"role_cache_size": 9}), "role_cache_size has no effect"),
     ] {
         let response = mount.kit.send(Operation::Update, path, fields).await.unwrap();
         assert!(response.warnings.header().unwrap().contains(warning), "{warning}");
     }
+
+    let refused = mount.kit.write("certs/old", json!({"ocsp_fail_open": true})).await;
+    assert!(refused.unwrap_err().public.contains("ocsp_enabled is not set"));
+    let switched_off = json!({"ocsp_fail_open": true, "ocsp_enabled": false});
+    mount.kit.write("certs/old", switched_off).await.unwrap();
+    mount.kit.write("config", json!({"role_cache_size": 9})).await.unwrap();
 }

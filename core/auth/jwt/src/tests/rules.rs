@@ -194,17 +194,25 @@ async fn wrong_settings_are_refused_and_not_stored() {
 }
 
 #[tokio::test]
-async fn a_setting_without_effect_gets_a_warning() {
+async fn a_setting_without_effect_is_refused_if_it_would_restrict() {
     let mut it = Signed::new(json!({})).await;
-    for (changes, name) in [
-        (json!({"provider_config": {"provider": "azure", "fetch_group": true}}), "fetch_group"),
-        (json!({"jwks_ca_pem": "a"}), "jwks_ca_pem"),
-        (json!({"oidc_discovery_ca_pem": "a"}), "oidc_discovery_ca_pem"),
+    let misspelled = json!({"provider_config": {"provider": "azure", "fetch_group": true}});
+    let config = with(it.config.clone(), misspelled);
+    assert_refused(it.kit.write("config", config).await, "fetch_group has no effect");
+
+    let url = "https://127.0.0.1:1/";
+    for (config, remedy) in [
+        (json!({"oidc_discovery_url": url, "jwks_ca_pem": "a"}), "use oidc_discovery_ca_pem"),
+        (json!({"jwks_url": url, "oidc_discovery_ca_pem": "a"}), "use jwks_ca_pem"),
     ] {
-        let config = with(it.config.clone(), changes);
-        let response = it.kit.send(Operation::Update, "config", config).await.unwrap();
-        assert!(response.warnings.header().unwrap().contains(name), "{name}: {response:?}");
+        assert_refused(it.kit.write("config", config).await, remedy);
     }
+
+    let device = json!({"callback_mode": "device"});
+    assert_refused(it.kit.write("role/r", device).await, "only client is supported");
+
+    // With static keys, no connection needs a CA.
+    it.kit.write("config", with(it.config.clone(), json!({"jwks_ca_pem": "a"}))).await.unwrap();
 }
 
 #[tokio::test]

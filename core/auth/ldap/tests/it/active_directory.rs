@@ -181,6 +181,28 @@ async fn a_refused_rotation_outlasts_a_new_policy_and_ends_with_another_spelling
 }
 
 #[tokio::test]
+async fn a_rotation_reuses_a_password_only_if_the_outcome_was_unknown() {
+    // 19 is a violated constraint, and 52 an unavailable server.
+    for (code, is_reused) in [(19, false), (52, true)] {
+        let server = Scripted::start(move |request| {
+            Some(match request.operation {
+                BIND => vec![done(0x61, if request.has(PASSWORD) { 0 } else { 49 })],
+                SEARCH => vec![done(0x65, 0)],
+                _ => vec![done(0x67, code)],
+            })
+        })
+        .await;
+        let mut kit = mount(config(&server), account()).await;
+        kit.write("config/rotate-root", Value::Null).await.unwrap();
+        let first = kit.storage.entries()["next-bindpass"].clone();
+        assert_fails(kit.work().await, "refused a change");
+
+        kit.write("config/rotate-root", Value::Null).await.unwrap();
+        assert_eq!(kit.storage.entries()["next-bindpass"] == first, is_reused, "{code}");
+    }
+}
+
+#[tokio::test]
 async fn a_sign_that_looks_like_a_letter_makes_another_user_and_another_group() {
     const NAMES: [&str; 4] = ["kim", "\u{e5}sa", "\u{3c9}", "\u{3b8}"];
     const WITH_SIGNS: [&str; 4] = ["\u{212a}im", "\u{212b}sa", "\u{2126}", "\u{3f4}"];

@@ -55,7 +55,7 @@ async fn incomplete_and_ineffective_settings_get_a_warning() {
         (json!({"url": "LDAPS://127.0.0.1:1/, ldap://[::1]:1/o=a"}), ""),
         (json!({"rotation_period": "0s", "rotation_schedule": [], "rotation_window": "0s"}), ""),
         (json!({"userdn": ""}), "cannot find users"),
-        (json!({"deny_null_bind": false}), "deny_null_bind has no effect"),
+        (json!({"deny_null_bind": false}), ""),
         (json!({"userfilter": "(a=b)(c={{.Username}})"}), "invalid userfilter: it has a syntax"),
         (json!({"userfilter": "!".repeat(9999)}), "syntax error"),
         (json!({"groupdn": "o=a", "groupfilter": "(member)"}), "invalid groupfilter: it has a"),
@@ -67,11 +67,9 @@ async fn incomplete_and_ineffective_settings_get_a_warning() {
             json!({"starttls": true, "tls_min_version": "tls10", "tls_max_version": "tls11"}),
             "set tls_max_version",
         ),
-        (json!({"rotation_period": 60}), "rotation_period has no effect"),
-        (json!({"rotation_schedule": "0 0 * * *"}), "rotation_schedule has no effect"),
         (json!({"rotation_url": "host"}), "rotation_url must have"),
         (json!({"userfilter": "(a_b={{.Username}})"}), "in attribute names"),
-        (json!({"rotation_window": 60}), "rotation_window has no effect"),
+        (json!({"rotation_window": 60}), ""),
         (json!({"discoverdn": true, "upndomain": "a", "userfilter": by_name}), "finds nobody"),
     ] {
         let mut kit = mount(json!({"url": "ldap://127.0.0.1:1"}), json!({"userdn": "o=a"})).await;

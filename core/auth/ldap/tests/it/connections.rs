@@ -16,7 +16,8 @@ async fn servers_are_verified_with_starttls_and_ldaps() {
     let slapd = Slapd::start_with("security tls=1");
     let saved = format!("\u{feff}{}", slapd.authority.pem(&["root"]).replace('\n', "\r\n"));
     assert_fails(login(&mut mount(slapd.config(), json!({})).await, "ada").await, "check starttls");
-    for way in [json!({"starttls": true}), json!({"url": slapd.tls_url()})] {
+    // In the last way, only the certificate asks for StartTLS.
+    for way in [json!({"starttls": true}), json!({"url": slapd.tls_url()}), json!({})] {
         let mut kit = mount(slapd.config(), way).await;
         for (change, failure) in [
             (json!({"certificate": Authority::default().pem(&["root"])}), Some("cannot connect")),
@@ -79,11 +80,18 @@ async fn the_next_url_is_tried_and_a_silent_server_is_given_up() {
 #[tokio::test]
 async fn no_password_is_sent_if_starttls_is_refused() {
     let server = Scripted::start(|_| Some(vec![crate::scripted::done(0x78, 2)])).await;
-    let mut kit =
-        mount(json!({"url": server.url, "userdn": "dc=test"}), json!({"starttls": true})).await;
-    server.take_requests();
-    assert_fails(login(&mut kit, "ada").await, "StartTLS failed");
-    assert_eq!(server.take_requests().len(), 1);
+    let ca = Authority::default();
+    ca.issue("client", "root", "/CN=client", &[]);
+    for way in [
+        json!({"starttls": true}),
+        json!({"starttls": false, "certificate": ca.pem(&["root"])}),
+        json!({"client_tls_cert": ca.pem(&["client"]), "client_tls_key": ca.read("client.key")}),
+    ] {
+        let mut kit = mount(json!({"url": server.url, "userdn": "dc=test"}), way).await;
+        server.take_requests();
+        assert_fails(login(&mut kit, "ada").await, "StartTLS failed");
+        assert_eq!(server.take_requests().len(), 1);
+    }
 }
 
 #[tokio::test]

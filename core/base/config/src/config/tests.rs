@@ -205,16 +205,39 @@ fn node_addresses_are_read_or_derived() {
 }
 
 #[test]
-fn unknown_keys_cause_a_warning() {
-    warns("zzz = 1", &["unknown or unsupported field zzz found in configuration at c.hcl:1:20"]);
-    warns(
-        "\nlistener \"tcp\" {\n tls_disable = 1\n zzz = 1 }",
-        &["unknown or unsupported field zzz found in configuration at c.hcl:4:2"],
-    );
-    warns(
-        "\nlistener \"tcp\" {\n tls_disable = 1\n telemetry { zzz = 1 } }",
-        &["unknown or unsupported field zzz found in configuration at c.hcl:4:14"],
-    );
+fn unknown_keys_are_errors() {
+    for text in [
+        "\nzzz = 1",
+        "\nzzz \"a\" {}",
+        &plain_listener("\nzzz = 1"),
+        &plain_listener("telemetry {\nzzz = 1 }"),
+        "telemetry {\nzzz = 1 }",
+        "user_lockout \"all\" {\nzzz = 1 }",
+        "audit \"file\" \"a\" {\nzzz = 1 }",
+        "audit \"file\" \"a\" { options {\nzzz = 1 } }",
+        "seal \"shamir\" {\nzzz = 1 }",
+    ] {
+        refuses(text, "c.hcl:2: zzz: is not a known key; remove it");
+    }
+    let error = load(&plain_listener("tls_require_client_cert = true")).unwrap_err();
+    assert!(error.ends_with("or write \"tls_require_and_verify_client_cert\""), "{error}");
+}
+
+#[test]
+fn namespaces_get_the_identity_of_the_server_only_on_request() {
+    let is_denied = |config: &Config| config.disable_server_identity_in_namespaces;
+    check("", is_denied, true);
+    check("disable_server_identity_in_namespaces = false", is_denied, false);
+}
+
+#[test]
+fn ignored_request_parameters_have_a_limit() {
+    let text = |names: &[String]| format!("ignored_request_parameters = {names:?}");
+    let names = vec!["a".to_owned(); 100];
+    check(&text(&names), |config| config.ignored_request_parameters.clone(), names.clone());
+    for names in [vec!["a".to_owned(); 101], vec!["a".repeat(129)], vec![String::new()]] {
+        assert!(load(&text(&names)).unwrap_err().contains("at most 100 names"));
+    }
 }
 
 #[test]
@@ -225,14 +248,16 @@ fn keys_without_effect_cause_a_warning() {
         warns(text, &want.iter().map(String::as_str).collect::<Vec<_>>());
     };
     check("log_requests_level = \"info\"", &["log_requests_level"]);
-    check("entropy \"seal\" { mode = \"augmentation\" }", &["entropy"]);
+    check("kms_library \"pkcs11\" { name = \"a\" }", &["kms_library"]);
     check("telemetry { statsd_address = \"x\" }", &["statsd_address"]);
     check("seal \"x\" { purpose = \"y\" }", &["purpose"]);
     let listener = plain_listener("cors_enabled = true profiling {}");
     check(&listener, &["cors_enabled", "profiling"]);
     check(&plain_listener("socket_mode = \"0600\""), &["socket_mode"]);
-    let replaced = "c.hcl:1: telemetry has no effect, because a later stanza replaces it";
-    warns("telemetry {} telemetry {}", &[replaced]);
+
+    let texts = ["storage \"inmem\" {} telemetry {}", "telemetry {}"];
+    let error = Config::from_texts("c.hcl", &texts, &|_| None).unwrap_err().to_string();
+    assert!(error.contains("a second telemetry stanza"), "{error}");
 }
 
 #[test]

@@ -16,7 +16,7 @@ pub struct CertificateHeader {
     pub name: String,
     /// Steps that turn the value of the header into certificates.
     pub decoders: Vec<CertificateDecoder>,
-    /// Networks of the proxies that may set the header. Empty if the settings are unusable.
+    /// Networks of the proxies that may set the header.
     pub proxies: Vec<IpNet>,
     /// Whether other addresses may use the certificate of their connection. This needs a reliable
     /// way to tell them from proxies.
@@ -35,9 +35,6 @@ pub enum CertificateDecoder {
 }
 
 /// Reads the settings. Returns `None` if the listener names no such header.
-///
-/// Unusable settings do not stop the server. They cause a warning, and give rules under which no
-/// certificate can log in at this listener.
 pub(super) fn read(
     section: &mut Section<'_>,
     forwarded_for: Option<&ForwardedFor>,
@@ -61,14 +58,11 @@ pub(super) fn read(
         }
         (Some(decoders), Some(rules), _) => Ok((decoders, rules.authorized.clone())),
     };
-    if let Err(remedy) = &usable {
-        let text = format!("is unusable, so no certificate can log in at this listener: {remedy}");
-        warn(section, HEADER, &text, warnings);
-    }
+    let (decoders, proxies) =
+        usable.map_err(|remedy| section.error(HEADER, format!("is unusable: {remedy}")))?;
 
     // The PROXY protocol hides the address of the proxy that has made the TLS connection.
-    let allows_direct_clients = usable.is_ok() && proxy_protocol.is_none();
-    let (decoders, proxies) = usable.unwrap_or_default();
+    let allows_direct_clients = proxy_protocol.is_none();
     if proxies.iter().any(|network| network.prefix_len() == 0) {
         let text = "lets all who reach this listener log in with the certificate of anybody else; \
                     name only the proxies in x_forwarded_for_authorized_addrs";

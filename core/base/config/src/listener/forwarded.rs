@@ -4,7 +4,6 @@ use std::net::SocketAddr;
 
 use hcl::network::{self, IpNet};
 
-use super::warn;
 use crate::{error::Result, section::Section};
 
 /// Rules of a listener for the header `X-Forwarded-For`.
@@ -26,38 +25,28 @@ const NOT_PRESENT: &str = "x_forwarded_for_reject_not_present";
 const NOT_AUTHORIZED: &str = "x_forwarded_for_reject_not_authorized";
 
 /// Reads the `x_forwarded_for_*` settings. Returns `None` if no proxy is trusted.
-pub(super) fn read(
-    section: &mut Section<'_>,
-    warnings: &mut Vec<String>,
-) -> Result<Option<ForwardedFor>> {
+pub(super) fn read(section: &mut Section<'_>) -> Result<Option<ForwardedFor>> {
     let not_present = section.flag(NOT_PRESENT)?;
     let not_authorized = section.flag(NOT_AUTHORIZED)?;
     let forwarded = ForwardedFor {
         authorized: networks(section, ADDRESSES)?,
         hop_skips: section.count("x_forwarded_for_hop_skips")?.unwrap_or(0),
-        reject_not_present: not_present.unwrap_or(false),
-        reject_not_authorized: not_authorized.unwrap_or(false),
+        reject_not_present: not_present.unwrap_or(true),
+        reject_not_authorized: not_authorized.unwrap_or(true),
     };
 
-    if forwarded.authorized.is_empty() {
-        for (key, value) in [(NOT_PRESENT, not_present), (NOT_AUTHORIZED, not_authorized)] {
-            if value == Some(true) {
-                warn(section, key, &format!("has no effect without {ADDRESSES}"), warnings);
-            }
-        }
-        return Ok(None);
+    if !forwarded.authorized.is_empty() {
+        return Ok(Some(forwarded));
     }
 
-    // Vault's documentation says that both `reject_*` settings are on by default, but Vault has
-    // them off. So an operator who omits them may wrongly expect that other clients are rejected.
-    if not_present.is_none() || not_present == Some(true) && not_authorized.is_none() {
-        let text = format!(
-            "does not keep other clients out; set {NOT_PRESENT} and {NOT_AUTHORIZED} to true to \
-             refuse them, or to false to serve them"
-        );
-        warn(section, ADDRESSES, &text, warnings);
+    for (key, value) in [(NOT_PRESENT, not_present), (NOT_AUTHORIZED, not_authorized)] {
+        if value == Some(true) {
+            return Err(
+                section.error(key, format!("needs {ADDRESSES}; set it, or remove this key"))
+            );
+        }
     }
-    Ok(Some(forwarded))
+    Ok(None)
 }
 
 /// Reads a list of addresses and networks. Ignores the port of an address, as Vault does.

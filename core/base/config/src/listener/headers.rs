@@ -54,16 +54,13 @@ impl StatusPattern {
 }
 
 /// Reads the block `custom_response_headers`. The result has the order of the file.
-pub(super) fn read(
-    section: &mut Section<'_>,
-    warnings: &mut Vec<String>,
-) -> Result<Vec<ResponseHeaders>> {
+pub(super) fn read(section: &mut Section<'_>) -> Result<Vec<ResponseHeaders>> {
     let blocks = section.sections("custom_response_headers", 1)?;
-    blocks.iter().map(|block| read_status_block(block, warnings)).collect()
+    blocks.iter().map(read_status_block).collect()
 }
 
-/// Reads the headers for one status pattern. Skips the headers with unusable names, with a warning.
-fn read_status_block(block: &Section<'_>, warnings: &mut Vec<String>) -> Result<ResponseHeaders> {
+/// Reads the headers for one status pattern.
+fn read_status_block(block: &Section<'_>) -> Result<ResponseHeaders> {
     let label = block.label(0);
     let status = StatusPattern::parse(&label).ok_or_else(|| {
         block.error(&label, "must be \"default\", a class like \"4xx\" or a status like \"404\"")
@@ -72,16 +69,15 @@ fn read_status_block(block: &Section<'_>, warnings: &mut Vec<String>) -> Result<
     let mut headers = Vec::new();
     for entry in block.rest() {
         let name = &entry.item.key;
-        let value = read_value(entry)?;
-        let problem = if name.to_ascii_lowercase().starts_with("x-vault-") {
-            "headers that begin with X-Vault- are the server's own"
-        } else if name.is_empty() || !name.bytes().all(is_token) {
-            "it is not a valid header name"
-        } else {
-            headers.push((name.clone(), value));
-            continue;
-        };
-        warnings.push(format!("{}: {name:?} has no effect: {problem}", entry.location()));
+        if name.to_ascii_lowercase().starts_with("x-vault-") {
+            return Err(
+                entry.error("headers that begin with X-Vault- are the server's own; rename it")
+            );
+        }
+        if name.is_empty() || !name.bytes().all(is_token) {
+            return Err(entry.error("is not a valid header name; use letters, digits and hyphens"));
+        }
+        headers.push((name.clone(), read_value(entry)?));
     }
     Ok(ResponseHeaders { status, headers })
 }

@@ -37,5 +37,7 @@ pub(super) fn read(listener: &mut Section<'_>) -> Result<Option<KeyVaultCertific
     if refresh_interval < REFRESH_MIN {
         return Err(block.error("refresh_interval", "must be at least 1s"));
     }
-    Ok(Some(KeyVaultCertificate { cache_file, refresh_interval, stanza: Stanza::rest_of(&block)? }))
+
+    let stanza = Stanza::with_known_keys(&block)?;
+    Ok(Some(KeyVaultCertificate { cache_file, refresh_interval, stanza }))
 }

@@ -2,7 +2,7 @@
 
 use hcl::network::IpNet;
 
-use super::{Bind, forwarded::networks, warn};
+use super::{Bind, forwarded::networks};
 use crate::{error::Result, section::Section};
 
 const BEHAVIOR: &str = "proxy_protocol_behavior";
@@ -20,11 +20,7 @@ pub enum ProxyProtocol {
 }
 
 /// Reads the `proxy_protocol_*` settings. Returns `None` if the listener expects no such headers.
-pub(super) fn read(
-    section: &mut Section<'_>,
-    bind: &Bind,
-    warnings: &mut Vec<String>,
-) -> Result<Option<ProxyProtocol>> {
+pub(super) fn read(section: &mut Section<'_>, bind: &Bind) -> Result<Option<ProxyProtocol>> {
     let authorized = networks(section, ADDRESSES)?;
     let has_proxies = !authorized.is_empty();
     let rules = section.parsed(BEHAVIOR, |behavior| match behavior {
@@ -44,13 +40,14 @@ pub(super) fn read(
 
     match rules {
         None | Some(ProxyProtocol::UseAlways) if has_proxies => {
-            let text = format!("needs {BEHAVIOR} allow_authorized or deny_unauthorized");
-            warn(section, ADDRESSES, &format!("has no effect: it {text}"), warnings);
+            let problem = format!(
+                "needs {BEHAVIOR} allow_authorized or deny_unauthorized; set one, or remove this key"
+            );
+            Err(section.error(ADDRESSES, problem))
         }
         Some(ProxyProtocol::AllowAuthorized(_)) if !has_proxies => {
-            warn(section, BEHAVIOR, &format!("trusts no proxy; set {ADDRESSES}"), warnings);
+            Err(section.error(BEHAVIOR, format!("trusts no proxy; set {ADDRESSES}")))
         }
-        _ => {}
+        rules => Ok(rules),
     }
-    Ok(rules)
 }

@@ -103,10 +103,6 @@ pub(super) fn read(
     warnings: &mut Vec<String>,
 ) -> Result<Option<TlsSettings>> {
     let disabled = section.is_on("tls_disable")?;
-    // Without TLS, an invalid value of these keys must not stop the server.
-    if disabled {
-        section.discard(&["tls_min_version", "tls_max_version", "tls_disable_client_certs"]);
-    }
 
     // All keys are read even without TLS, so that none is reported as unknown. An error about the
     // certificate counts only below, if the listener needs these files.
@@ -119,11 +115,13 @@ pub(super) fn read(
     let client_ca_file = section.path("tls_client_ca_file")?;
     let reload = section.is_on("tls_auto_reload")?;
     let interval = section.duration("tls_auto_reload_interval")?.unwrap_or(RELOAD_DEFAULT);
+    // This key of Vault both turns the reload on and sets its interval.
+    let reload = section.nonzero_duration("tls_reload_interval")?.or(reload.then_some(interval));
 
     if disabled {
         if client_certificates == ClientCertificates::Required {
-            let text = "has no effect, because tls_disable is set: all clients are served";
-            warn(section, "tls_require_and_verify_client_cert", text, warnings);
+            let problem = "cannot be set together with tls_disable; remove one of them";
+            return Err(section.error("tls_require_and_verify_client_cert", problem));
         }
         return Ok(None);
     }
@@ -147,7 +145,7 @@ pub(super) fn read(
             let files = CertificateFiles::Pem { cert_file: file.clone(), key_file: file.clone() };
             (files, Some(RELOAD_MIN))
         }
-        None => (certificate?, reload.then_some(interval.max(RELOAD_MIN))),
+        None => (certificate?, reload.map(|interval| interval.max(RELOAD_MIN))),
     };
     Ok(Some(TlsSettings {
         certificate,
@@ -171,11 +169,7 @@ fn read_certificate_files(section: &mut Section<'_>) -> Result<CertificateFiles>
     let pkcs12_file = section.path("tls_pkcs12_file")?;
     let password = section.text("tls_pkcs12_password")?.map(Password);
 
-    let missing = |key| Error::NoCertificate {
-        location: section.location(),
-        missing: key,
-        hint: section.misspelling_of(&["tls_disable", key]).unwrap_or_default(),
-    };
+    let missing = |key| Error::NoCertificate { location: section.location(), missing: key };
     match (pkcs12_file, cert_file, key_file) {
         (Some(file), None, None) => {
             Ok(CertificateFiles::Pkcs12 { file, password: password.unwrap_or_default() })

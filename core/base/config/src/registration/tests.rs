@@ -25,18 +25,18 @@ fn variables_take_precedence_over_keys() {
 }
 
 #[test]
-fn mistakes_are_only_warnings() {
+fn mistakes_are_errors() {
     let good = "service_registration \"kubernetes\" { pod_name = \"b\" }\n";
-    for (text, registers, want) in [
-        ("service_registration \"kubernetes\" {}", false, "STRONGROOM_K8S_POD_NAME"),
-        ("service_registration \"kubernetes\" { pod_name = [] }", false, "must be a string"),
-        ("service_registration = true", false, "labels no pod"),
-        ("service_registration \"nomad\" { address = \"a\" }", false, "\"nomad\" has no effect"),
-        (good.repeat(2).as_str(), true, "a later stanza replaces it"),
-        (good.replace('}', "namespaze = 1 }").as_str(), true, "did you mean \"namespace\""),
+    for (text, want) in [
+        ("service_registration \"kubernetes\" {}", "STRONGROOM_K8S_POD_NAME"),
+        ("service_registration \"kubernetes\" { pod_name = [] }", "must be a string"),
+        ("service_registration = true", "must be a block"),
+        ("service_registration \"nomad\" { address = \"a\" }", "not \"nomad\""),
+        (good.repeat(2).as_str(), "a second service_registration stanza"),
+        (good.replace('}', "namespaze = 1 }").as_str(), "or write \"namespace\""),
     ] {
-        let (pod, warnings) = load(text, &[]);
-        assert_eq!(pod.is_some(), registers, "{text}");
-        assert!(matches!(&warnings[..], [only] if only.contains(want)), "{text}: {warnings:?}");
+        let texts = ["storage \"inmem\" {}", text];
+        let error = Config::from_texts("c.hcl", &texts, &|_| None).unwrap_err().to_string();
+        assert!(error.contains(want), "{text}: {error}");
     }
 }

@@ -263,8 +263,13 @@ pub fn complete_key_grant(
     }
 
     let env = Environment { lookup, expand: |text| Ok(text.to_owned()), clustered: &[] };
-    let mut stanza =
-        Stanza { label: label.to_owned(), settings, blocks: Vec::new(), location: env::location() };
+    let mut stanza = Stanza {
+        label: label.to_owned(),
+        settings,
+        blocks: Vec::new(),
+        location: env::location(),
+        lines: BTreeMap::new(),
+    };
     placeholder::fill(env, &mut stanza, &mut Vec::new());
 
     let mut key_rows = rows(label).iter().filter(|row| GRANTED_KEY_SETTINGS.contains(&row.0));

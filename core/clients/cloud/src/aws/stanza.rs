@@ -51,6 +51,13 @@ pub fn storage_account(
     }
 }
 
+/// Reports whether [`storage_credentials`] uses an access key with these settings, and so calls no
+/// login service.
+pub fn has_storage_key(settings: &Settings, environment: &EnvironmentLookup) -> bool {
+    settings.clone().take_filled("access_key").is_some()
+        || environment("AWS_ACCESS_KEY_ID").is_some_and(|id| !id.is_empty())
+}
+
 /// Returns the access key of the settings, or else that of the variables.
 fn access_key(
     settings: &mut Settings,

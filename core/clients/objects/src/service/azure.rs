@@ -58,7 +58,10 @@ pub(crate) fn open(settings: &mut Settings, context: &Context) -> Result<Bucket>
     let client_id = settings.take_filled("client_id");
     // An account key takes precedence over the identity of the machine, pod or application.
     let credentials = match context.secret(settings, "accountKey")? {
-        Some(key) => account_key(key)?,
+        Some(key) => {
+            context.check_encryption(&url)?;
+            account_key(key)?
+        }
         None => {
             let login = choose_login(client_id, cloud.authority, context)?;
             token_cache(login, context.login_client(&network)?)

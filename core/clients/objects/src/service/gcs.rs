@@ -25,6 +25,7 @@ const TOKEN_TIME: Duration = Duration::from_secs(40);
 pub(crate) fn open(settings: &mut Settings, context: &Context) -> Result<Bucket> {
     let name = take_name(settings, "bucket")?;
     let url = parse_endpoint(&settings.require_filled("endpoint")?, "https")?;
+    context.check_encryption(&url)?;
 
     let credentials = credentials(settings, context)?;
     let login = Arc::new(Login::new(credentials.clone()));

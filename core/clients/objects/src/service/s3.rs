@@ -21,8 +21,12 @@ pub(crate) async fn open(settings: &mut Settings, context: &Context) -> Result<B
     let name = take_name(settings, "bucket")?;
     let region = take_region(settings, context)?;
     let regional = aws::EndpointVariant::of(&*context.environment).url("s3", &region);
-    let url = bucket_url(settings, &name, &regional)?;
+    let disables_tls = settings.require_bool("disable_ssl")?;
+    let url = bucket_url(settings, &name, &regional, if disables_tls { "http" } else { "https" })?;
     let network = context.network(Some("AWS_CA_BUNDLE"))?;
+    if !disables_tls && aws::has_storage_key(settings, &context.environment) {
+        context.check_encryption(&url)?;
+    }
 
     let builder = AmazonS3Builder::new()
         .with_bucket_name(&name)
@@ -64,9 +68,8 @@ fn take_region(settings: &mut Settings, context: &Context) -> Result<String> {
 }
 
 /// Returns the URL with the name of the bucket in its host or in its path. `regional` is the
-/// default endpoint.
-fn bucket_url(settings: &mut Settings, bucket: &str, regional: &str) -> Result<Url> {
-    let scheme = if settings.require_bool("disable_ssl")? { "http" } else { "https" };
+/// default endpoint, and `scheme` the default scheme.
+fn bucket_url(settings: &mut Settings, bucket: &str, regional: &str, scheme: &str) -> Result<Url> {
     let is_forced = settings.require_bool("s3_force_path_style")?;
     let default = || regional.replacen("https", scheme, 1);
     let url = parse_endpoint(&settings.take_filled("endpoint").unwrap_or_else(default), scheme)?;

@@ -1,6 +1,6 @@
 //! Runs the conformance suite, and the other checks that each cloud must pass.
 
-use std::{collections::BTreeMap, fs, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -10,7 +10,6 @@ use conformance::{
 use futures_util::future::join_all;
 use objects::ObjectProvider;
 use plugin_api::{Check, ErrorKind, Op, Provider as _, Result, Storage, Write};
-use tempfile::NamedTempFile;
 use testkit::objects::{ACCOUNT_KEY, BUCKET, Cloud, EMAIL, SECRET_KEY, Service};
 use tokio::{task::JoinSet, time::sleep};
 
@@ -28,8 +27,6 @@ struct ObjectFactory {
     cloud: Cloud,
     service: Service,
     provider: ObjectProvider,
-    /// The suite opens many instances, and each would read all authorities of the system.
-    authority: NamedTempFile,
     /// The cases that the service is known to fail.
     exceptions: Vec<Exception>,
 }
@@ -40,10 +37,7 @@ impl ObjectFactory {
     }
 
     fn on(cloud: Cloud, service: Service) -> Self {
-        let authority = NamedTempFile::new().unwrap();
-        let made = rcgen::generate_simple_self_signed(["unused".to_owned()]).unwrap();
-        fs::write(&authority, made.cert.pem()).unwrap();
-        Self { cloud, service, provider: provider(cloud, &[]), authority, exceptions: Vec::new() }
+        Self { cloud, service, provider: provider(cloud, &[]), exceptions: Vec::new() }
     }
 
     fn except(mut self, id: &str, reason: &str) -> Self {
@@ -52,8 +46,8 @@ impl ObjectFactory {
     }
 
     fn settings(&self, address: &str) -> BTreeMap<String, String> {
-        let (parallel, authority) = (PARALLEL.to_string(), self.authority.path().to_str().unwrap());
-        let more = [("max_parallel", parallel.as_str()), ("tls_ca_file", authority)];
+        let parallel = PARALLEL.to_string();
+        let more = [("max_parallel", parallel.as_str())];
         with(self.service.settings_at(address, BUCKET), &more)
     }
 }

@@ -346,6 +346,10 @@ async fn a_private_authority_comes_from_the_stanza_or_the_variable() {
     let settings = [KEY[0], KEY[1], ("endpoint", &without_host), ("tls_ca_file", &own)];
     stub.expect(Cloud::S3, &settings, &[("AWS_CA_BUNDLE", &other)], &[]).await;
     stub.expect(Cloud::S3, &settings[..3], &[("AWS_CA_BUNDLE", &own)], &[]).await;
+    let plain = format!("http://{}", stub.address);
+    let contradicting = [KEY[0], KEY[1], ("endpoint", &plain), ("tls_ca_file", &own)];
+    let (error, _) = stub.open(Cloud::S3, &contradicting, &[]).await;
+    assert!(error.to_string().contains("tls_ca_file asks for TLS"), "{error}");
     let (error, _) = stub.open(Cloud::S3, &settings[..3], &[("AWS_CA_BUNDLE", &other)]).await;
     assert!(!refusal::<()>(Err(error), ErrorKind::Unavailable, "certificate").retryable);
 }

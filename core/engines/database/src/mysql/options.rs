@@ -207,6 +207,10 @@ fn login_failure(error: mysql_async::Error) -> Failure {
     match error {
         // Proxies refuse a password with various codes.
         mysql_async::Error::Server(it) => Failure { kind: FailureKind::Login, text: it.message },
+        mysql_async::Error::Driver(DriverError::NoClientSslFlagFromServer) => Failure::unavailable(
+            "the server does not support TLS, which tls or a certificate asks for; enable TLS in \
+             the database, or remove these settings",
+        ),
         other => Failure::of_transport(&other),
     }
 }

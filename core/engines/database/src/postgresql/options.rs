@@ -18,9 +18,10 @@ use tokio_postgres::{
 };
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-use super::{Session, Skipped};
+use super::{Hashing, Session, Skipped};
 use crate::{
     address::{Address, Host},
+    connection::Connection,
     details::{Details, given},
     failure::{Answer, Failure, FailureKind},
 };
@@ -49,7 +50,7 @@ pub(crate) struct Options {
     encryption: Encryption,
     /// SQL statements that set parameters such as `search_path`.
     setup: String,
-    hashes_passwords: bool,
+    hashing: Hashing,
 }
 
 struct Encryption {
@@ -101,7 +102,18 @@ impl Options {
         }
 
         let encryption = Encryption::new(address, details)?;
-        Ok(Self { config, encryption, setup, hashes_passwords: details.hashes_passwords()? })
+        let hashing = if details.hashes_passwords()? { Hashing::Always } else { Hashing::Never };
+        Ok(Self { config, encryption, setup, hashing })
+    }
+
+    /// Applies the default for `password_authentication` that the connection has.
+    pub(crate) fn with_default_hashing(self, connection: &Connection) -> Self {
+        if connection.hashes_by_default
+            && given(&connection.details.password_authentication).is_none()
+        {
+            return Self { hashing: Hashing::RolePasswords, ..self };
+        }
+        self
     }
 
     /// Returns the options for a login that only tries a password. They omit the variables, which
@@ -126,7 +138,7 @@ impl Options {
     }
 
     async fn connect(self, host: &Host, user: &str) -> Answer<Session> {
-        let Self { mut config, encryption, setup, hashes_passwords } = self;
+        let Self { mut config, encryption, setup, hashing } = self;
         let mode = if host.is_socket() { SslMode::Disable } else { encryption.mode.to_ssl_mode() };
         config.host(&host.name).port(host.port).user(user).ssl_mode(mode);
         let connector = tokio::task::spawn_blocking(|| encryption.connector());
@@ -144,12 +156,15 @@ impl Options {
         let (client, socket) = connected.map_err(|error| match error.as_db_error() {
             // Connection poolers refuse a password with various codes.
             Some(refusal) => Failure { kind: FailureKind::Login, text: refusal.message().into() },
-            None => Failure::of_transport(&error),
+            None => match postgresql::explain_missing_tls(&error) {
+                Some(text) => Failure::unavailable(text),
+                None => Failure::of_transport(&error),
+            },
         })?;
 
         let skipped = Skipped::default();
         let task = tokio::spawn(skipped.clone().collect(socket)).abort_handle();
-        let session = Session { client, task, hashes_passwords, skipped };
+        let session = Session { client, task, hashing, skipped };
         if !setup.is_empty() {
             session.execute(&setup).await?;
         }
@@ -172,13 +187,17 @@ impl Encryption {
             _ => Authorities::Own,
         };
 
-        let mode = Mode::from_name(parameter("sslmode").map_or("prefer", String::as_str));
+        let has_certificate = named != Authorities::Unnamed || identity.is_some();
+        let mode = match parameter("sslmode") {
+            Some(name) => Mode::from_name(name),
+            None => Some(Mode::implied(named, has_certificate)),
+        };
         let mode = mode.ok_or_else(|| {
             Error::invalid(
                 "sslmode must be disable, allow, prefer, require, verify-ca or verify-full",
             )
         })?;
-        if mode == Mode::Disable && (named != Authorities::Unnamed || identity.is_some()) {
+        if mode == Mode::Disable && has_certificate {
             let text = "sslmode=disable would ignore the certificates; set sslmode=verify-full";
             return Err(Error::invalid(text));
         }

@@ -97,7 +97,10 @@ async fn postgresql_is_verified_as_sslmode_says() {
         (file("other.pem"), "certificate"),
         (file("missing"), "no readable file"),
         (json!({"username": "client"}), "client certificate"),
-        (identity, ""),
+        // A client certificate alone verifies the server with the system trust store.
+        (identity.clone(), "certificate"),
+        (with(&identity, url("sslmode=require")), ""),
+        (with(&identity, json!({"tls_ca": root})), ""),
     ];
     check(&with(&login, url("")), cases).await;
     check_with_system_trust(&ca, &with(&login, url("sslmode=verify-ca")));

@@ -189,9 +189,14 @@ async fn no_session_is_ended_through_a_proxy(server: &Server) {
     mount.role(CREATE, "").await;
     let user = mount.user().await;
     let mut session = log_in(server, &user.name, &user.password).await.unwrap();
-    mount.end(&user).await;
+    assert!(failure(mount.revoke(&user.lease).await).contains("sessions stay open"));
     assert!(!exists(server, &user.name));
     session.ping().await.unwrap();
+
+    session.disconnect().await.unwrap();
+    let open = format!("SELECT 1 FROM information_schema.processlist WHERE user = '{}'", user.name);
+    testkit::poll::until("the session ends", async || server.sql(&open).unwrap().is_empty()).await;
+    mount.end(&user).await;
 }
 
 async fn a_trial_needs_only_the_password(server: &Server) {

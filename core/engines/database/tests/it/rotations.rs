@@ -23,6 +23,7 @@ async fn rotations_of_postgresql() {
     a_clock_that_was_ahead_by_less_than_a_period_delays_no_rotation(&server).await;
     a_role_never_rotates_the_user_of_its_connection(&server).await;
     a_password_that_does_not_work_replaces_none(&server).await;
+    a_rejected_password_is_replaced(&server).await;
     the_root_password_is_replaced(&server).await;
     failed_rotations_lose_no_root_password(&server).await;
     late_commands_are_undone(&server).await;
@@ -182,6 +183,26 @@ async fn a_password_that_does_not_work_replaces_none(server: &Server) {
     assert!(
         server.accepts("tried", &mount.password("a").await) && !server.accepts("tried", &first)
     );
+}
+
+async fn a_rejected_password_is_replaced(server: &Server) {
+    let mut mount = Mount::on(server).await;
+    let check = "SELECT 1 / (strpos('{{password}}', 'x') = 0)::int";
+    let checked = with(&role("app"), json!({"rotation_statements": [check, SET_PASSWORD]}));
+    mount.use_charset("ab").await;
+    mount.set("static-roles/app", checked).await;
+    let first = mount.password("app").await;
+
+    mount.use_charset("xy").await;
+    mount.now += Duration::from_secs(100);
+    assert!(failure(mount.work().await).contains("division by zero"));
+    mount.use_charset("cd").await;
+    assert!(failure(mount.work().await).contains("division by zero"));
+    assert_eq!(mount.password("app").await, first);
+
+    mount.wait(10).await;
+    let second = mount.password("app").await;
+    assert!(second.contains('c') && server.accepts("app", &second));
 }
 
 async fn the_root_password_is_replaced(server: &Server) {

@@ -78,8 +78,6 @@ async fn a_setting_without_effect_gets_a_warning() {
         ("config/db", json!({"tls_skip_verify": true}), "tls_skip_verify"),
         ("config/db", json!({"disable_escaping": true}), "disable_escaping"),
         ("config/db", json!({"max_open_connections": -1}), "max_open_connections"),
-        ("roles/a", json!({"db_name": "db", "renew_statements": "DO 1"}), "renew_statements"),
-        ("roles/a", json!({"db_name": "db", "rollback_statements": "DO 1"}), "rollback_statements"),
     ] {
         let mut mount = Mount::new();
         mount.set("config/db", base.clone()).await;
@@ -124,7 +122,7 @@ async fn wrong_connections_are_refused() {
         (url("?require_auth=gss"), "cannot have require_auth"),
         (json!({"username": ""}), "set username"),
         (json!({"password": "canary".repeat(2000)}), "at most 8192 bytes"),
-        (json!({"auth_type": "gcp_iam"}), "auth_type is not supported"),
+        (json!({"auth_type": "gcp_iam"}), "auth_type has no effect"),
         (json!({"self_managed": true}), "self_managed is not supported"),
         (json!({"rotation_period": 60}), "rotation_period is not supported"),
         (json!({"max_connection_lifetime": "soon"}), "max_connection_lifetime"),

@@ -134,6 +134,7 @@ async fn names_and_passwords_stay_text(server: &Server) {
     mount.use_charset("'\"\\`;$-%{}ä").await;
     mount.caller.as_mut().unwrap().display_name = "o'n\"; -- $$\\".to_owned();
     let config = json!({
+        "password_authentication": "password",
         "username_template": r#"a'b"c\;{{.DisplayName}}{{random 4}}"#,
         "connection_url": crate::mount::url_of(server) + "?standard_conforming_strings=off",
     });
@@ -260,6 +261,79 @@ async fn a_revoked_owner_has_no_access(server: &Server) {
         assert!(session.batch_execute("SELECT 1").await.is_err(), "{revocation}");
         assert_eq!(column(server, rights, &user), "f", "{revocation}");
     }
+}
+
+#[tokio::test]
+async fn open_sessions_keep_the_lease() {
+    let server = Server::start().unwrap();
+    server.sql("CREATE ROLE weak LOGIN CREATEROLE PASSWORD 'weak'").unwrap();
+    let url = crate::mount::url_of(&server);
+    let mut mount = Mount::connected(POSTGRESQL, &url, "weak", "weak").await;
+    mount.role(CREATE_ROLE, "").await;
+    let (idle, user) = (mount.user().await, mount.user().await);
+    mount.end(&idle).await;
+
+    let session = log_in(&server, &user.name, &user.password).await;
+    for _ in 0..2 {
+        assert!(failure(mount.revoke(&user.lease).await).contains("grant pg_signal_backend"));
+        assert!(exists(&server, &user) && !server.accepts(&user.name, &user.password));
+    }
+
+    server.sql("GRANT pg_signal_backend TO weak").unwrap();
+    mount.end(&user).await;
+    assert!(!exists(&server, &user) && session.batch_execute("SELECT 1").await.is_err());
+}
+
+#[tokio::test]
+async fn a_new_connection_sends_verifiers_where_they_work() {
+    let server = Server::start().unwrap();
+    // The comment of the role shows the statement that the database has received.
+    let echo = r#"DO $do$ BEGIN
+        EXECUTE format('COMMENT ON ROLE %I IS %L', '{{name}}', current_query());
+    END $do$"#;
+    let sends_password = async |mount: &mut Mount, more: &str| {
+        mount.role(format!("{CREATE_ROLE}; {more}; {echo}"), "").await;
+        let user = mount.user().await;
+        assert!(server.accepts(&user.name, &user.password));
+        column(&server, "shobj_description(oid, 'pg_authid')", &user).contains(&user.password)
+    };
+
+    let mut mount = Mount::on(&server).await;
+    mount.set("config/db", json!({"max_open_connections": 2})).await;
+    assert!(!sends_password(&mut mount, "").await);
+    assert!(sends_password(&mut mount, "SELECT '{{password}}'").await);
+    server.sql("CREATE FOREIGN DATA WRAPPER w; CREATE SERVER s FOREIGN DATA WRAPPER w").unwrap();
+    let mapping =
+        r#"CREATE USER MAPPING FOR "{{name}}" SERVER s OPTIONS (password '{{password}}')"#;
+    assert!(sends_password(&mut mount, mapping).await);
+
+    // A connection of 0.6.0 keeps its meaning, also after a write.
+    let mut record = mount.stored("config/db");
+    record.as_object_mut().unwrap().remove("hashes_by_default").unwrap();
+    sdk::View::put(&mount.storage, "config/db", record.to_string().into()).unwrap();
+    mount.set("config/db", json!({"max_open_connections": 3})).await;
+    assert!(sends_password(&mut mount, "").await);
+
+    let mut mount = Mount::on(&server).await;
+    mount.set("config/db", json!({"password_authentication": "password"})).await;
+    assert!(sends_password(&mut mount, "").await);
+}
+
+#[tokio::test]
+async fn a_database_that_checks_passwords_gets_them() {
+    let server = Server::start_with(&[], &["shared_preload_libraries=passwordcheck"]).unwrap();
+    let mut mount = Mount::on(&server).await;
+    mount.role(CREATE_ROLE, "").await;
+    mount.use_charset("ab").await;
+
+    mount.request_user().await.unwrap();
+    assert!(mount.work().await.unwrap_err().public.contains("letters and nonletters"));
+
+    let mut mount = Mount::on(&server).await;
+    mount.role(CREATE_ROLE, "").await;
+    mount.use_charset("a1").await;
+    let strong = mount.user().await;
+    assert!(server.accepts(&strong.name, &strong.password));
 }
 
 async fn filled_statements_have_a_limit(server: &Server) {

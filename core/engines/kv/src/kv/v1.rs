@@ -40,6 +40,7 @@ impl Engine for Kv1 {
             .at(":path*", "Stores secrets. A write replaces the whole secret.")
             .read(read)
             .write(write)
+            .using_all_parameters()
             .delete(delete)
             .list(list)
             .scan(scan)
@@ -101,7 +102,7 @@ async fn write(_: &Kv1, cx: Context<'_>, input: WholeSecret) -> Result<Reply> {
     }
     let key = key(path);
     cx.view.put(&key, sdk::encode(&key, &StoredSecret { written: cx.now, data })?)?;
-    Ok(Reply::none().using_all_parameters())
+    Ok(Reply::none())
 }
 
 async fn delete(_: &Kv1, cx: Context<'_>, input: AtPath) -> Result<Reply> {

@@ -101,6 +101,25 @@ async fn data_of_removed_versions_is_deleted() {
 }
 
 #[tokio::test]
+async fn a_secret_cannot_get_fewer_versions_than_its_mount() {
+    let mut m = Mount::kv("2");
+    write(&mut m, "metadata/a", json!({"max_versions": 2})).await;
+    write(&mut m, "config", json!({"max_versions": 5})).await;
+
+    for operation in [Update, Patch] {
+        let reply = m.send(operation, "metadata/a", json!({"max_versions": 1})).await;
+        assert_eq!(reply.status, 400);
+        assert!(reply.body.unwrap().to_string().contains("would have no effect"));
+    }
+    check(&mut m, (Read, "metadata/a", json!({})), 200, "/data/max_versions", json!(2)).await;
+
+    // The first number is the stored one.
+    for count in [2, 5, 6, 0] {
+        write(&mut m, "metadata/a", json!({"max_versions": count})).await;
+    }
+}
+
+#[tokio::test]
 async fn earlier_deletion_time_applies() {
     let mut m = Mount::kv("2");
     write(&mut m, "config", json!({"delete_version_after": "10s"})).await;

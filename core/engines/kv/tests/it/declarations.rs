@@ -20,7 +20,7 @@ fn policies_know_the_parameters_and_their_types() {
         (Mount::of(engine_kv::cubbyhole::open()), "a", ""),
         (Mount::kv("2"), "a", ""),
         (Mount::kv("2"), "config", settings),
-        (Mount::kv("2"), "data/a", "data:Map options:Map version:Int"),
+        (Mount::kv("2"), "data/a", "cas:Int data:Map options:Map version:Int"),
         (Mount::kv("2"), "delete/a", "versions:IntList"),
         (Mount::kv("2"), "undelete/a", "versions:IntList"),
         (Mount::kv("2"), "destroy/a", "versions:IntList"),

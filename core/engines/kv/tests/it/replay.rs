@@ -29,7 +29,7 @@ const SKIPPED: &[(&str, &[u32], &str)] = &[
 /// Responses that differ on purpose, mostly where OpenBao returns 500 or an unusual format for a mistake
 /// of the client.
 const DEVIATIONS: &[(&str, u32, u16, &str)] = &[
-    ("kv2", 26, 200, "an unknown option gets a warning"),
+    ("kv2", 26, 400, "an unknown option is rejected"),
     ("kv2", 39, 404, "there is no secret at a path that ends like a folder"),
     ("kv2", 41, 400, "there is nothing to patch in a secret that is null"),
     ("cubbyhole", 9, 400, "a write without data is the client's mistake"),
@@ -39,7 +39,7 @@ const DEVIATIONS: &[(&str, u32, u16, &str)] = &[
 const AUTHORS: [&str; 3] = ["created_by", "deleted_by", "last_updated_by"];
 
 /// Recorded calls whose error text differs from OpenBao's.
-const OTHER_ERROR_TEXTS: &[(&str, u32)] = &[("kv2", 73)];
+const OTHER_ERROR_TEXTS: &[(&str, u32)] = &[("kv2", 21), ("kv2", 52), ("kv2", 73)];
 
 #[derive(Deserialize)]
 struct Line {
@@ -95,11 +95,17 @@ impl Server {
                     self.write("kv", path, json!({"v": path})).await;
                 }
             }
+            // Only OpenBao has accepted the unknown option of the call before.
+            ("kv2", 27) => self.write("s", "data/opt", json!({"data": {"a": 1}})).await,
             ("kv2", 62) => {
                 for i in 0..3 {
                     self.write("s", "data/b", json!({"data": {"i": i}})).await;
                 }
             }
+            // These calls store a `max_versions` below the mount's, which only OpenBao accepts. So
+            // the mount has no limit during them.
+            ("kv2", 90 | 118 | 148) => self.write("s", "config", json!({"max_versions": 0})).await,
+            ("kv2", 91 | 119 | 149) => self.write("s", "config", json!({"max_versions": 4})).await,
             ("kv2", 120) => {
                 for path in ["dir/x", "dir/y", "dir/z", "dir/sub/q"] {
                     self.write("s", &format!("data/{path}"), json!({"data": {"v": path}})).await;

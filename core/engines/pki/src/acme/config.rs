@@ -41,7 +41,7 @@ pub(super) struct Config {
     /// Whether certificates get the extended key usages of their role, instead of only `ServerAuth`.
     pub(super) allow_role_ext_key_usage: bool,
     /// Policy for ACME directories without a role in their path: `sign-verbatim`, `forbid` or
-    /// `role:NAME`.
+    /// `role:NAME`. `sign-verbatim` acts as `forbid` unless `allowed_roles` is `*`.
     #[schemars(extend("x-ignores-null" = true))]
     default_directory_policy: String,
     /// IP address and port of the DNS server for challenges. Defaults to the system resolvers.
@@ -112,7 +112,9 @@ impl Config {
         let policy = self.default_directory_policy.as_str();
         match (policy, policy.strip_prefix("role:")) {
             ("forbid", _) => Ok(DefaultPolicy::Forbid),
-            ("sign-verbatim", _) => Ok(DefaultPolicy::SignVerbatim),
+            ("sign-verbatim", _) if self.allows_role("*") => Ok(DefaultPolicy::SignVerbatim),
+            // Signing without a role would bypass the limits of the allowed roles.
+            ("sign-verbatim", _) => Ok(DefaultPolicy::Forbid),
             (_, Some(name)) if !name.is_empty() => Ok(DefaultPolicy::Role(name)),
             _ => Err(Error::invalid(
                 "invalid default_directory_policy; write sign-verbatim, forbid or role:NAME",
@@ -186,6 +188,7 @@ impl Config {
                 format!("{variable} is set on the server; set eab_policy to always-required");
             return Err(Error::invalid(text));
         }
+        self.default_policy()?;
         self.resolver()?;
         self.address_rules().map(drop)
     }
@@ -253,19 +256,17 @@ async fn show(view: &dyn View, config: &Config) -> Result<Reply<Config>> {
 async fn write(_: &Pki, cx: Context<'_>, changes: Changes<Config>) -> Result<Reply<Config>> {
     let config = changes.apply(Some(&Config::load(cx.view).await?))?;
     config.check_forms()?;
-    let is_verbatim = matches!(config.default_policy()?, DefaultPolicy::SignVerbatim);
     // A role that was deleted must not keep an operator from turning ACME off.
     if config.enabled {
         config.check_references(cx.view).await?;
     }
     CONFIG.put(cx.view, &config)?;
 
-    let reply = show(cx.view, &config).await?;
-    if is_verbatim && !config.allows_role("*") {
-        return Ok(reply.with_warning(
-            "allowed_roles does not limit the directories without a role, which sign any verified \
-             name. Set default_directory_policy to forbid or to role:NAME.",
-        ));
-    }
-    Ok(reply)
+    let is_overruled =
+        config.default_directory_policy == "sign-verbatim" && !config.allows_role("*");
+    let warning = is_overruled.then_some(
+        "With allowed_roles, the directories without a role refuse all clients. To serve them, set \
+         default_directory_policy to role:NAME.",
+    );
+    Ok(show(cx.view, &config).await?.with_warnings(warning))
 }

@@ -101,7 +101,8 @@ impl Directory {
             }
             DefaultPolicy::Forbid => {
                 return Cause::Unauthorized.fail(
-                    "default directory not allowed by ACME policy; use the directory of a role",
+                    "default directory not allowed by ACME policy; use the directory of a role, or \
+                     set default_directory_policy to role:NAME",
                 );
             }
         };

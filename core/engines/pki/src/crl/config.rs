@@ -151,6 +151,5 @@ async fn write(_: &Pki, cx: Context<'_>, changes: Changes<Config>) -> Result<Rep
     // Saving raises the version of the shared journal, which gives all CRLs a new number.
     Journal::load(cx.view).await?.save(cx.view, cx.now)?;
 
-    let why = "a delta CRL contains each revocation at once";
-    Ok(Reply::new(&config)?.ignoring(&cx.request.data, &["delta_rebuild_interval"], why))
+    Reply::new(&config)
 }

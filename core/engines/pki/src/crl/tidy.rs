@@ -123,20 +123,7 @@ async fn start(_: &Pki, cx: Context<'_>, mut settings: Settings) -> Result<Reply
     run.begin(call).await?;
     run.save(cx.view)?;
 
-    Ok(warn_of_absent_data(&cx, Reply::warning(warning).with_outcome(Outcome::Accepted)))
-}
-
-/// Adds warnings about the settings for data that only Vault has.
-fn warn_of_absent_data<T>(cx: &Context<'_>, reply: Reply<T>) -> Reply<T> {
-    let names = [
-        "tidy_move_legacy_ca_bundle",
-        "tidy_revocation_queue",
-        "tidy_cross_cluster_revoked_certs",
-        "tidy_cert_metadata",
-        "tidy_cmpv2_nonce_store",
-        "revocation_queue_safety_buffer",
-    ];
-    reply.ignoring(&cx.request.data, &names, "a mount has no such data")
+    Ok(Reply::warning(warning).with_outcome(Outcome::Accepted))
 }
 
 async fn cancel(_: &Pki, cx: Context<'_>, _: Nothing) -> Result<Reply<Report>> {
@@ -223,10 +210,7 @@ async fn write_config(
     let mut config = changes.apply(AUTO_TIDY.get(cx.view).await?.as_ref())?;
     config.validate()?;
     AUTO_TIDY.put(cx.view, &config)?;
-
-    let names = ["min_startup_backoff_duration", "max_startup_backoff_duration"];
-    let reply = warn_of_absent_data(&cx, show_config(config)?);
-    Ok(reply.ignoring(&cx.request.data, &names, "the time of the last tidy operation is stored"))
+    show_config(config)
 }
 
 fn show_config(mut config: AutoTidy) -> Result<Reply<AutoTidy>> {

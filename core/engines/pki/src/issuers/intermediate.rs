@@ -21,20 +21,30 @@ use crate::{
 
 /// Maximum length of a subject key identifier.
 const KEY_ID_BYTES_MAX: usize = 64;
-/// The parameters that `use_csr_values` overrides.
-const NAMES_OF_CSR: &[&str] = &[
-    "common_name",
-    "alt_names",
-    "ip_sans",
-    "uri_sans",
-    "serial_number",
-    "ou",
-    "organization",
-    "country",
-    "locality",
-    "province",
-    "street_address",
-    "postal_code",
+const TAKEN_FROM_CSR: &str = "use_csr_values takes the names from the CSR, which lacks this one";
+
+// `vault pki issue` and `vault pki reissue` send the same parameters to `intermediate/generate` and
+// to `sign-intermediate`. So each endpoint accepts those of the other.
+
+/// The parameters that only `intermediate/generate` uses.
+pub(super) const OF_KEY: &[&str] =
+    &["add_basic_constraints", "key_bits", "key_name", "key_ref", "key_type", "private_key_format"];
+/// The parameters that only `sign-intermediate` uses, and that restrict nothing.
+pub(super) const OF_CERTIFICATE: &[&str] =
+    &["enforce_leaf_not_after_behavior", "issuer_name", "skid", "use_csr_values", "use_pss"];
+/// The parameters with which `sign-intermediate` restricts a CA.
+pub(super) const LIMITS: &[&str] = &[
+    "excluded_dns_domains",
+    "excluded_email_addresses",
+    "excluded_ip_ranges",
+    "excluded_uri_domains",
+    "ext_key_usage",
+    "ext_key_usage_oids",
+    "max_path_length",
+    "permitted_dns_domains",
+    "permitted_email_addresses",
+    "permitted_ip_ranges",
+    "permitted_uri_domains",
 ];
 
 #[derive(Default, Deserialize, JsonSchema)]
@@ -104,11 +114,12 @@ pub(super) async fn generate(
     let der = cx.compute((csr, key, scheme), |(csr, key, scheme)| csr.sign(key, *scheme)).await?;
     let csr = exported.bundle(input.format, input.format.encode("CERTIFICATE REQUEST", &der));
 
-    let of_key = input.key.warning(&record);
     let reply = Reply::new(&Request { csr, key_id: record.id, exported })?;
     let times = ["ttl", "not_after", "not_before", "not_before_duration"];
-    let reply = reply.ignoring(&cx.request.data, &times, "the signer of a CSR sets the validity");
-    Ok(reply.with_warnings(KeyUsage::warnings(&input.key_usage)).with_warnings(of_key))
+    let limit = LIMITS.iter().chain(&times).find(|name| !sdk::is_omitted(&cx.request.data, name));
+    let of_limit =
+        limit.map(|name| format!("a CSR cannot set {name}; send it to sign-intermediate"));
+    Ok(reply.with_warnings(KeyUsage::warnings(&input.key_usage)).with_warnings(of_limit))
 }
 
 pub(super) async fn cross_sign(
@@ -156,7 +167,6 @@ pub(super) async fn sign(_: &Pki, cx: Context<'_>, input: Sign) -> Result<Reply<
     let signer = load_signer(&cx, input.issuer_ref.as_deref()).await?;
     let scheme = input.fields.scheme()?;
     let format = input.fields.format;
-    let overridden = if input.use_csr_values { NAMES_OF_CSR } else { &[] };
     let mut warnings = Vec::new();
     if signer.urls == Urls::default() {
         warnings.push(NO_URLS.into());
@@ -178,12 +188,6 @@ pub(super) async fn sign(_: &Pki, cx: Context<'_>, input: Sign) -> Result<Reply<
         serial_number: certificate.serial.to_string(),
         expiration: certificate.not_after,
     })?;
-
-    let reply = reply.ignoring(&cx.request.data, overridden, "use_csr_values is set").ignoring(
-        &cx.request.data,
-        &["issuer_name"],
-        "the mount that imports an issuer names it",
-    );
     Ok(reply.with_warnings(warnings))
 }
 
@@ -199,6 +203,16 @@ impl Sign {
         let csr = Csr::from_pem("csr", &self.csr)?;
         let requested = Subject::of(&csr.subject);
         let names = &mut self.fields.names;
+        if self.use_csr_values {
+            sdk::refuse_unused(&cx.request.data, &names.missing_in(&csr), TAKEN_FROM_CSR)?;
+
+            // Terraform and hvac require a common name, so another one is no error.
+            if !names.common_name.is_empty() && names.common_name != requested.common_name {
+                warnings
+                    .push(format!("common_name has no effect, because {TAKEN_FROM_CSR}").into());
+            }
+        }
+
         if names.common_name.is_empty() {
             names.common_name = requested.common_name;
         }

@@ -8,14 +8,14 @@ use serde::{Deserialize, Serialize};
 use super::{
     DEFAULT, Records,
     keys::{CaKey, NewKey},
-    records::KeyRecord,
     signer::private_key,
 };
 use crate::{
     output::{Format, KeyFormat},
     roles::check_texts,
     x509::{
-        self, AltNames, Constraints, Key, KeyUsage, Name, NameLimits, OtherName, Subject, Template,
+        self, AltNames, Constraints, Csr, Key, KeyUsage, Name, NameLimits, OtherName, Subject,
+        Template,
     },
 };
 
@@ -64,7 +64,18 @@ pub(super) struct Names {
 
 impl Names {
     pub(super) fn subject(&self) -> Result<Name> {
-        let subject = Subject {
+        self.attributes().to_name()
+    }
+
+    /// Returns the parameters with a name that a CSR lacks, apart from the common name.
+    pub(super) fn missing_in(&self, csr: &Csr) -> Vec<&'static str> {
+        let mut missing = self.attributes().missing_in(&csr.subject);
+        missing.extend(csr.alt_names.lacks(&self.alt_names, &self.ip_sans, &self.uri_sans));
+        missing
+    }
+
+    fn attributes(&self) -> Subject {
+        Subject {
             common_name: self.common_name.clone(),
             serial_number: self.serial_number.clone(),
             country: self.country.clone(),
@@ -75,8 +86,7 @@ impl Names {
             organization: self.organization.clone(),
             ou: self.ou.clone(),
             user_ids: Vec::new(),
-        };
-        subject.to_name()
+        }
     }
 
     pub(super) fn alt_names(&self) -> Result<AltNames> {
@@ -268,10 +278,6 @@ impl CaFields {
         let path_length = match self.max_path_length {
             None => path_length_max,
             Some(-1) => None,
-            Some(..=-2) => {
-                warnings.push("max_path_length is below -1, so this CA has no limit".into());
-                None
-            }
             Some(length) => Some(u8::try_from(length).map_err(|_| {
                 Error::invalid("max_path_length must be from 0 to 255, or -1 for no limit")
             })?),
@@ -354,12 +360,22 @@ impl ExportedKey {
     }
 }
 
+fn unused_key_parameter(text: &'static str) -> Error {
+    Error::invalid(text).with_reason(Reason::UnusedKeyParameter)
+}
+
 impl KeySource {
     /// Returns the key. A new key is added to the records.
     pub(super) async fn obtain(&self, cx: &Context<'_>, records: &mut Records) -> Result<CaKey> {
         self.new.refuse_managed(&self.exported)?;
         match self.exported.as_str() {
-            "internal" | "exported" => self.new.generate(cx, records).await,
+            "internal" | "exported" => match self.key_ref.as_deref() {
+                None | Some("" | DEFAULT) => self.new.generate(cx, records).await,
+                Some(_) => Err(unused_key_parameter(
+                    "key_ref has no effect, because the path does not end in existing; leave it \
+                     out, or change the path",
+                )),
+            },
             "existing" if self.new.key_type.is_some() || self.new.key_bits.is_some() => {
                 Err(Error::invalid("an existing key has its type; leave out key_type and key_bits"))
             }
@@ -367,24 +383,17 @@ impl KeySource {
                 let reference = self.key_ref.as_deref().unwrap_or(DEFAULT);
                 records.check_key_denials(cx, reference)?;
                 let record = records.key(reference)?.clone();
+                if !self.new.key_name.is_empty() && self.new.key_name != record.name {
+                    return Err(unused_key_parameter(
+                        "key_name has no effect, because the key exists; select it with key_ref",
+                    ));
+                }
+
                 let key = private_key(cx.view, &record.id).await?;
                 Ok(CaKey { record, key })
             }
             _ => Err(Error::invalid("the path must end in internal, exported or existing")),
         }
-    }
-
-    /// Returns a warning if a parameter does not apply to the source of the key in `record`.
-    pub(super) fn warning(&self, record: &KeyRecord) -> Option<Warning> {
-        let name = &self.new.key_name;
-        let text = match (self.exported.as_str(), self.key_ref.as_deref()) {
-            ("existing", _) if !name.is_empty() && *name != record.name => {
-                "key_name has no effect, because the key exists; select it with key_ref"
-            }
-            ("existing", _) | (_, None | Some("" | DEFAULT)) => return None,
-            _ => "key_ref has no effect, because the path does not end in existing",
-        };
-        Some(Warning::from(text).with_reason(Reason::UnusedKeyParameter))
     }
 
     /// Returns the private key for the response, if the path ends in `exported`.

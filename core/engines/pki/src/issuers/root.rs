@@ -57,7 +57,6 @@ pub(super) async fn generate(engine: &Pki, cx: Context<'_>, input: Input) -> Res
     let urls = records.urls.resolve(cx.view, &id).await?;
 
     let CaKey { record: key_record, key } = input.key.obtain(&cx, &mut records).await?;
-    warnings.extend(input.key.warning(&key_record));
     template.public_key = key.public_key().to_vec();
     let certificate = cx.compute((template, key.clone(), urls, scheme), self_sign).await?;
 

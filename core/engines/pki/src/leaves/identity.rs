@@ -87,18 +87,25 @@ impl Names {
         self.other_sans.iter().map(|text| OtherName::parse("other_sans", text)).collect()
     }
 
-    /// Adds Vault's warnings about parameters over which a CSR takes precedence.
+    /// Returns the parameters with an alternative name that is not among `names`.
+    pub(super) fn missing_alt_names(&self, names: &AltNames) -> Vec<&'static str> {
+        names.lacks(&self.alt_names, &self.ip_sans, &self.uri_sans)
+    }
+
+    /// Returns the parameters with an attribute that `subject` lacks, apart from the common name.
+    pub(super) fn missing_attributes(&self, subject: &Name) -> Vec<&'static str> {
+        let serial_number = self.serial_number.clone();
+        let user_ids = self.user_ids.clone();
+        Subject { serial_number, user_ids, ..Subject::default() }.missing_in(subject)
+    }
+
+    /// Adds Vault's warning if the common name of a CSR takes precedence. It is no error, because
+    /// Terraform and hvac require the parameter.
     pub(super) fn warn_of_overrides(&self, role: &Role, warnings: &mut Vec<String>) {
-        let overrides = [
-            ("common_name", &self.common_name, "use_csr_common_name", role.use_csr_common_name),
-            ("alt_names", &self.alt_names, "use_csr_sans", role.use_csr_sans),
-        ];
-        for (field, value, setting, is_set) in overrides {
-            if is_set && !value.is_empty() {
-                warnings.push(format!(
-                    "the {field} field was provided but the role is set with \"{setting}\" set to true"
-                ));
-            }
+        if role.use_csr_common_name && !self.common_name.is_empty() {
+            let text = "the common_name field was provided but the role is set with \
+                        \"use_csr_common_name\" set to true";
+            warnings.push(text.to_owned());
         }
     }
 

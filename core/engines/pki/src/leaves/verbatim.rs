@@ -1,8 +1,16 @@
 //! The endpoint `sign-verbatim`, which copies the subject and the extensions of a CSR.
 
+use std::collections::BTreeSet;
+
 use sdk::{Context, Error, JsonSchema, Reply, Result};
 use serde::Deserialize;
-use x509_cert::{der::Decode as _, ext::pkix::BasicConstraints};
+use x509_cert::{
+    der::Decode as _,
+    ext::{
+        Extension,
+        pkix::{BasicConstraints, ExtendedKeyUsage},
+    },
+};
 
 use super::{Identity, Issued, Sign, Validity, scheme, template};
 use crate::{
@@ -57,7 +65,11 @@ pub(super) async fn sign(_: &Pki, cx: Context<'_>, input: Verbatim) -> Result<Re
     let validity = Validity::requested(&cx, &role, order.ttl, &order.not_after, &mut warnings)?;
     let validity = validity.checked(&cx, &role, &signer)?;
 
-    let unused = overridden_parameters(&csr);
+    let mut missing = order.names.missing_alt_names(&csr.alt_names);
+    missing.extend(order.names.missing_attributes(&csr.subject));
+    let why = "sign-verbatim takes the names from the CSR, which lacks this one";
+    sdk::refuse_unused(&cx.request.data, &missing, why)?;
+
     let Csr { subject, public_key, mut alt_names, mut extensions } = csr;
     let others = order.names.other_names()?;
     // The server writes these two extensions itself. With `other_sans`, it also builds the
@@ -70,13 +82,14 @@ pub(super) async fn sign(_: &Pki, cx: Context<'_>, input: Verbatim) -> Result<Re
     alt_names.others.extend(others);
 
     let defaults = template(&role, Identity::default(), validity, key)?;
+    let overridden = overridden_usages(&defaults, &extensions)?;
+    sdk::refuse_unused(&cx.request.data, &overridden, "the CSR asks for other usages")?;
+
     let template = Template { subject, public_key, alt_names, extensions, ..defaults };
     let certificate = signer.issue(&cx, template, scheme(&role)?).await?;
 
     let issued = Issued::new(order, &signer, &certificate, None)?;
-    warnings.extend(order.unused_issuer_warning(&cx, &role));
-    let reply = issued.store_and_reply(&cx, &role, &signer, &certificate, warnings)?;
-    Ok(reply.ignoring(&cx.request.data, &unused, "sign-verbatim takes this value from the CSR"))
+    issued.store_and_reply(&cx, &role, &signer, &certificate, warnings)
 }
 
 impl Verbatim {
@@ -102,17 +115,24 @@ impl Verbatim {
     }
 }
 
-/// Returns the parameters over which a CSR takes precedence, and of which Vault does not warn.
-fn overridden_parameters(csr: &Csr) -> Vec<&'static str> {
-    let mut names = vec!["ip_sans", "uri_sans", "serial_number", "user_ids"];
-    let has = |id| csr.extensions.iter().any(|it| it.extn_id == id);
-    if has(oid::KEY_USAGE) {
+/// Returns the parameters for usages that an extension of the CSR replaces with other usages.
+fn overridden_usages(wanted: &Template, extensions: &[Extension]) -> Result<Vec<&'static str>> {
+    let of_csr = |id| extensions.iter().find(|it| it.extn_id == id).map(|it| &it.extn_value);
+    let mut names = Vec::new();
+    if let Some(usages) = of_csr(oid::KEY_USAGE)
+        && *usages != wanted.key_usage.to_extension()?.extn_value
+    {
         names.push("key_usage");
     }
-    if has(oid::EXT_KEY_USAGE) {
-        names.extend(["ext_key_usage", "ext_key_usage_oids"]);
+
+    if let Some(usages) = of_csr(oid::EXT_KEY_USAGE) {
+        let usages =
+            ExtendedKeyUsage::from_der(usages.as_bytes()).map(|it| it.0).unwrap_or_default();
+        if BTreeSet::from_iter(&usages) != BTreeSet::from_iter(&wanted.ext_key_usage) {
+            names.extend(["ext_key_usage", "ext_key_usage_oids"]);
+        }
     }
-    names
+    Ok(names)
 }
 
 /// Reports whether a CSR asks for `CA:FALSE`. Fails if it asks to become an authority.

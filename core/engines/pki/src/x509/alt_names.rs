@@ -1,6 +1,6 @@
 //! Subject alternative names.
 
-use std::net::IpAddr;
+use std::{collections::BTreeSet, net::IpAddr};
 
 use sdk::{Error, Result};
 use x509::GeneralName as Parsed;
@@ -49,6 +49,31 @@ impl OtherName {
 }
 
 impl AltNames {
+    /// Returns which of the parameters `alt_names`, `ip_sans` and `uri_sans` have a name that is not
+    /// among these. Clients such as cert-manager repeat the names of their CSR as parameters.
+    pub(crate) fn lacks(&self, hosts: &str, ips: &[String], uris: &[String]) -> Vec<&'static str> {
+        let texts = self.dns.iter().chain(&self.emails).chain(&self.uris);
+        // A comma in a URI has split the parameter.
+        let parts = texts.flat_map(|text| sdk::comma_separated(text).chain([text.as_str()]));
+        let texts: BTreeSet<String> = parts.map(str::to_ascii_lowercase).collect();
+        let addresses: BTreeSet<IpAddr> = self.ips.iter().map(IpAddr::to_canonical).collect();
+
+        let has_text = |text: &str| texts.contains(&text.to_ascii_lowercase());
+        let has_host = |host: &str| {
+            has_text(host) || idna::domain_to_ascii(host).is_ok_and(|ascii| has_text(&ascii))
+        };
+        let has_address = |text: &String| {
+            text.parse::<IpAddr>().is_ok_and(|ip| addresses.contains(&ip.to_canonical()))
+        };
+
+        let checks = [
+            ("alt_names", sdk::comma_separated(hosts).all(has_host)),
+            ("ip_sans", ips.iter().all(has_address)),
+            ("uri_sans", uris.iter().all(|uri| has_text(uri))),
+        ];
+        checks.into_iter().filter(|(_, has_all)| !has_all).map(|(name, _)| name).collect()
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         let texts = [&self.dns, &self.emails, &self.uris];
         texts.iter().all(|it| it.is_empty()) && self.ips.is_empty() && self.others.is_empty()

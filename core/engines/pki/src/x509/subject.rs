@@ -1,6 +1,6 @@
 //! The attributes of a distinguished name.
 
-use std::slice::from_ref;
+use std::{collections::BTreeSet, slice::from_ref};
 
 use sdk::{Error, Result};
 use x509_cert::{
@@ -55,6 +55,30 @@ impl Subject {
             user_ids: texts_of(name, USER_ID),
             ..Self::default()
         }
+    }
+
+    /// Returns the parameters with a value that `name` lacks, apart from the common name.
+    pub(crate) fn missing_in(&self, name: &Name) -> Vec<&'static str> {
+        let sets: [(&'static str, Oid, &[String]); 9] = [
+            ("country", COUNTRY, &self.country),
+            ("province", PROVINCE, &self.province),
+            ("locality", LOCALITY, &self.locality),
+            ("street_address", STREET_ADDRESS, &self.street_address),
+            ("postal_code", POSTAL_CODE, &self.postal_code),
+            ("organization", ORGANIZATION, &self.organization),
+            ("ou", UNIT, &self.ou),
+            ("serial_number", SERIAL_NUMBER, from_ref(&self.serial_number)),
+            ("user_ids", USER_ID, &self.user_ids),
+        ];
+
+        let missing = sets.into_iter().filter(|(_, oid, values)| {
+            // A comma in a parameter separates values, but is a part of the value in a CSR.
+            let present = texts_of(name, *oid);
+            let parts = present.iter().flat_map(|text| sdk::comma_separated(text));
+            let known: BTreeSet<&str> = parts.chain(present.iter().map(String::as_str)).collect();
+            values.iter().any(|value| !value.is_empty() && !known.contains(value.as_str()))
+        });
+        missing.map(|(parameter, ..)| parameter).collect()
     }
 
     /// Returns the name with Vault's order and string types. A reissued CA needs the same bytes.

@@ -83,13 +83,12 @@ async fn the_mount_limits_the_ttl_of_a_root() {
 }
 
 #[tokio::test]
-async fn a_path_length_below_minus_one_gets_a_warning() {
+async fn a_path_length_below_minus_one_is_refused() {
     let mut kit = mount();
-    for (length, warns) in [(-1, false), (-2, true)] {
-        let given = json!({"common_name": "Root", "key_type": "ec", "max_path_length": length});
-        let reply = kit.send(Operation::Update, "root/generate/internal", given).await.unwrap();
-        assert_eq!(reply.warnings.body().concat().contains("has no limit"), warns);
-    }
+    let given =
+        |length: i64| json!({"common_name": "Root", "key_type": "ec", "max_path_length": length});
+    assert_refused(&mut kit, "root/generate/internal", given(-2), "-1 for no limit").await;
+    kit.write("root/generate/internal", given(-1)).await.unwrap();
 }
 
 #[tokio::test]

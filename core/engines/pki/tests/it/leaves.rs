@@ -145,12 +145,12 @@ async fn only_the_role_or_the_path_chooses_the_issuer() {
     let second = kit.write("root/generate/internal", second).await.unwrap()["certificate"].clone();
     let request = json!({"common_name": "a.org", "csr": csr(&content("a.org", Vec::new()))});
     for path in ["issue/r", "sign/r", "sign-verbatim/r", "sign-verbatim"] {
-        let request = merged(request.clone(), json!({"issuer_ref": "second", "ttl": "1h"}));
-        let mut accepted = request.clone();
-        if path == "sign-verbatim" {
-            assert_refused(&mut kit, path, request.clone(), "issuer/REF/sign-verbatim").await;
-            accepted["issuer_ref"] = "root".into();
+        let mut request = merged(request.clone(), json!({"issuer_ref": "second", "ttl": "1h"}));
+        if path == "issue/r" {
+            request.as_object_mut().unwrap().remove("csr");
         }
+        assert_refused(&mut kit, path, request.clone(), &format!("issuer/REF/{path}")).await;
+        let accepted = merged(request.clone(), json!({"issuer_ref": "root"}));
         assert_eq!(kit.write(path, accepted).await.unwrap()["issuing_ca"], root, "{path}");
         let issued = kit.write(&format!("issuer/second/{path}"), request).await.unwrap();
         assert_eq!(issued["issuing_ca"], second, "{path}");

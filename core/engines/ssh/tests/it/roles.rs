@@ -6,17 +6,17 @@ use serde_json::{Value, json};
 use crate::{merged, refuses, set_role, with_role};
 
 #[tokio::test]
-async fn a_role_for_certificates_warns_of_a_port_unless_it_is_the_default() {
+async fn a_role_refuses_only_the_restrictions_of_the_other_type() {
     let mut kit = with_role(json!({})).await;
-    for (port, warns) in [(22, false), (2222, true)] {
-        let role = json!({"key_type": "ca", "allow_user_certificates": true, "port": port});
-        let response = kit.send(Operation::Update, "roles/r", role).await.unwrap();
-        assert_eq!(
-            response.warnings.header().is_some_and(|it| it.contains("port has no")),
-            warns,
-            "{port}"
-        );
-    }
+    let role =
+        json!({"key_type": "ca", "allow_user_certificates": true, "port": 22, "key_bits": 1024});
+    let response = kit.send(Operation::Update, "roles/r", role).await.unwrap();
+    assert!(response.warnings.header().is_none_or(|text| !text.contains("no effect")));
+
+    let otp = json!({"key_type": "otp", "default_user": "a", "algorithm_signer": "default"});
+    kit.write("roles/otp", otp.clone()).await.unwrap();
+    let forced = merged(otp, json!({"default_critical_options": {"force-command": "ls"}}));
+    refuses(&mut kit, "roles/otp", forced, "default_critical_options has no effect").await;
 }
 
 #[tokio::test]

@@ -153,19 +153,17 @@ impl Items {
             )));
         }
 
-        let Self { action, is_batch, partial_status, .. } = self;
-        let job = Job { key, items: self };
-        let ItemsReply { reply, has_success } = if job.is_slow() {
-            respond(action, &*Box::pin(cx.compute(job, Job::run)).await?, partial_status)?
-        } else {
-            respond(action, &job.run()?, partial_status)?
-        };
+        if self.is_batch {
+            batch::refuse_shared(&cx.request.data, ITEM_PARAMETERS)?;
+        }
 
-        let ignored = if is_batch { ITEM_PARAMETERS } else { &[] };
-        Ok(ItemsReply {
-            reply: batch::warn_of_ignored(reply, &cx.request.data, ignored),
-            has_success,
-        })
+        let Self { action, partial_status, .. } = self;
+        let job = Job { key, items: self };
+        if job.is_slow() {
+            respond(action, &*Box::pin(cx.compute(job, Job::run)).await?, partial_status)
+        } else {
+            respond(action, &job.run()?, partial_status)
+        }
     }
 }
 

@@ -152,20 +152,19 @@ impl Items {
         }
 
         let bytes: usize = items.iter().flat_map(|item| &item.input).map(String::len).sum();
-        let ignored: &[&str] = match self {
-            Self::Single(_) => &[],
-            Self::Batch(_) => &["input", "context", "signature_context", "signature", "hmac"],
-        };
+        if matches!(self, Self::Batch(_)) {
+            let names = ["input", "context", "signature_context", "signature", "hmac"];
+            batch::refuse_shared(&cx.request.data, &names)?;
+        }
 
         let job = Job { key, operation, items: self };
-        let reply = if count * micros + bytes / BYTES_PER_MICRO > INLINE_MICROS_MAX {
-            Reply::new(&*cx.compute(job, Job::run).await?)?
+        if count * micros + bytes / BYTES_PER_MICRO > INLINE_MICROS_MAX {
+            Reply::new(&*cx.compute(job, Job::run).await?)
         } else {
             // The factor 2/3 makes a request of 0.2 ms reach `budget::LARGE`.
             budget::spend(budget::of_bytes(bytes) + count * micros * 2 / 3).await;
-            Reply::new(&job.run()?)?
-        };
-        Ok(batch::warn_of_ignored(reply, &cx.request.data, ignored))
+            Reply::new(&job.run()?)
+        }
     }
 }
 

@@ -17,7 +17,10 @@ async fn a_restore_replaces_a_key_only_with_force() {
     kit.write("restore", backup).await.unwrap();
     let key = kit.read("keys/a").await.unwrap();
     assert!(key["latest_version"] == 1 && key["restore_info"]["version"] == 1, "{key}");
-    assert_eq!(kit.write("decrypt/a", encrypted).await.unwrap()["plaintext"], "eA==");
+    assert_eq!(
+        kit.write("decrypt/a", crate::support::ciphertext_of(&encrypted)).await.unwrap()["plaintext"],
+        "eA=="
+    );
 }
 
 #[tokio::test]

@@ -19,6 +19,7 @@ async fn a_ciphertext_opens_only_with_its_context_and_associated_data() {
         let first = kit.write(&encrypt, body.clone()).await.unwrap();
         assert_ne!(first, kit.write(&encrypt, body.clone()).await.unwrap());
         assert_eq!(kit.read(&format!("keys/{kind}")).await.unwrap()["type"], kind);
+        (body["plaintext"], body["type"]) = (Value::Null, Value::Null);
         body["ciphertext"] = first["ciphertext"].clone();
         assert_eq!(kit.write(&decrypt, body.clone()).await.unwrap()["plaintext"], b64("secret"));
         for field in ["context", "associated_data"] {
@@ -43,6 +44,20 @@ async fn a_convergent_key_repeats_a_ciphertext_only_for_the_same_input() {
     // The 16 characters after the prefix are the nonce.
     assert_ne!(first[..25], encrypt("y", "a").await[..25]);
     assert_ne!(first[..25], encrypt("x", "b").await[..25]);
+}
+
+#[tokio::test]
+async fn a_convergent_key_does_not_encrypt_with_associated_data() {
+    let mut kit = kit();
+    kit.write("keys/a", json!({"derived": true, "convergent_encryption": true})).await.unwrap();
+
+    let data_key = json!({"context": b64("a"), "associated_data": b64("row 1")});
+    let mut encrypt = data_key.clone();
+    encrypt["plaintext"] = b64("x").into();
+    for (path, body) in [("encrypt/a", encrypt), ("datakey/wrapped/a", data_key)] {
+        let text = refused(&mut kit, path, body).await;
+        assert!(text.contains("put that data into context"), "{path}: {text}");
+    }
 }
 
 #[tokio::test]
@@ -72,8 +87,9 @@ async fn a_batch_keeps_its_order_and_reports_each_failure() {
     let encrypted = kit.write("encrypt/a", json!({ "batch_input": items })).await.unwrap();
     kit.write("keys/a/rotate", json!({})).await.unwrap();
     let body = json!({"batch_input": encrypted["batch_results"], "key_version": 2});
+    assert!(refused(&mut kit, "rewrap/a", body).await.contains("key_version has no effect"));
+    let body = json!({"batch_input": encrypted["batch_results"]});
     let response = kit.send(Operation::Update, "rewrap/a", body).await.unwrap();
-    assert!(response.warnings.body()[0].contains("key_version has no effect"));
     let mut batch = response.data.unwrap()["batch_results"].clone();
     batch[1]["ciphertext"] = "vault:v1:AAAA".into();
     let body = json!({"batch_input": batch, "partial_failure_response_code": 207});
@@ -94,7 +110,7 @@ async fn a_data_key_has_the_requested_size_and_is_shown_only_on_request() {
     for (bits, characters) in [(128, 24), (256, 44), (512, 88)] {
         let wrapped = kit.write("datakey/wrapped/a", json!({ "bits": bits })).await.unwrap();
         assert!(wrapped.get("plaintext").is_none());
-        let key = kit.write("decrypt/a", wrapped).await.unwrap();
+        let key = kit.write("decrypt/a", crate::support::ciphertext_of(&wrapped)).await.unwrap();
         assert_eq!(key["plaintext"].as_str().unwrap().len(), characters);
     }
 }

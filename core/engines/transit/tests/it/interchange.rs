@@ -63,9 +63,13 @@ impl Both {
         for (make, check, field) in operations {
             let mut made = Vec::new();
             for (from, to) in SIDES {
-                let mut body = options.clone();
-                (body["plaintext"], body["input"]) = (b64("text").into(), b64("text").into());
+                let mut body = if make == "hmac" { json!({}) } else { options.clone() };
+                if make == "sign" {
+                    body.as_object_mut().unwrap().remove("padding_scheme");
+                }
+                body[if make == "encrypt" { "plaintext" } else { "input" }] = b64("text").into();
                 made.push(self.write(from, &format!("{make}/{name}"), &body).await[field].clone());
+                body.as_object_mut().unwrap().remove("plaintext");
                 body[field] = made.last().unwrap().clone();
                 let data = self.write(to, &format!("{check}/{name}"), &body).await;
                 assert!(data["valid"] == true || data["plaintext"] == b64("text"), "{name} {make}");
@@ -112,6 +116,7 @@ fn settings_and_options() -> Vec<(Value, Value)> {
         for convergent in [false, true] {
             let settings =
                 json!({"type": kind, "derived": true, "convergent_encryption": convergent});
+            let data = if convergent { "" } else { data.as_str() };
             all.push((settings, json!({"context": context, "associated_data": data})));
         }
     }
@@ -137,6 +142,22 @@ async fn keys_ciphertexts_and_signatures_move_in_both_directions() {
         old_versions_survive(&mut both, sides).await;
     }
     early_schemes_work(&mut both).await;
+    convergent_ciphertexts_with_associated_data_open(&mut both).await;
+}
+
+async fn convergent_ciphertexts_with_associated_data_open(both: &mut Both) {
+    let settings = json!({"derived": true, "convergent_encryption": true});
+    both.write(Side::Vault, "keys/bound", &open(settings)).await;
+    both.copy((Side::Vault, Side::Ours), "bound").await;
+
+    let mut body = json!({"context": "eA==", "associated_data": "eQ==", "plaintext": "eg=="});
+    let encrypted = both.write(Side::Vault, "encrypt/bound", &body).await;
+    body.as_object_mut().unwrap().remove("plaintext");
+    body["ciphertext"] = encrypted["ciphertext"].clone();
+    assert_eq!(both.write(Side::Ours, "decrypt/bound", &body).await["plaintext"], "eg==");
+
+    let error = both.kit.write("rewrap/bound", body).await.unwrap_err();
+    assert!(error.public.contains("convergent key cannot encrypt"), "{error}");
 }
 
 async fn old_versions_survive(both: &mut Both, (from, to): (Side, Side)) {
@@ -158,7 +179,9 @@ async fn old_versions_survive(both: &mut Both, (from, to): (Side, Side)) {
         both.copy((from, to), &name).await;
         both.write(to, &format!("{key}/rotate"), &none).await;
         both.write(to, &config, &minimum(oldest)).await;
-        let decrypted = both.write(to, &format!("decrypt/{name}"), &encrypted).await;
+        let decrypted = both
+            .write(to, &format!("decrypt/{name}"), &crate::support::ciphertext_of(&encrypted))
+            .await;
         assert_eq!(decrypted["plaintext"], "eA==");
         both.copy((to, from), &name).await;
         both.check_reads(&name).await;
@@ -185,6 +208,6 @@ async fn early_schemes_work(both: &mut Both) {
     let mut body = json!({"context": "eA==", "nonce": b64([7; 12]), "plaintext": "eQ=="});
     let encrypted = both.write(Side::Vault, "encrypt/early-1", &body).await;
     assert_eq!(both.write(Side::Ours, "encrypt/early-1", &body).await, encrypted);
-    body["ciphertext"] = encrypted["ciphertext"].clone();
+    (body["plaintext"], body["ciphertext"]) = (Value::Null, encrypted["ciphertext"].clone());
     assert_eq!(both.write(Side::Ours, "decrypt/early-1", &body).await["plaintext"], "eQ==");
 }

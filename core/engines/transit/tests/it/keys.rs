@@ -12,6 +12,7 @@ async fn minimum_versions_block_old_versions_until_they_are_lowered_or_trimmed()
     let mut kit = kit();
     kit.write("keys/a", open(json!({}))).await.unwrap();
     let old = kit.write("encrypt/a", json!({"plaintext": "eA=="})).await.unwrap();
+    let old = crate::support::ciphertext_of(&old);
     kit.write("keys/a/rotate", json!({})).await.unwrap();
     let only =
         |version: u32| json!({"min_decryption_version": version, "min_encryption_version": 2});
@@ -53,8 +54,7 @@ async fn secrets_leave_only_with_the_settings_that_allow_it() {
     kit.write("keys/a/config", json!({"exportable": true})).await.unwrap();
     assert!(kit.read("backup/a").await.unwrap_err().public.contains("plaintext backup"));
     let off = json!({"exportable": false});
-    let response = kit.send(Operation::Update, "keys/a/config", off).await.unwrap();
-    assert!(response.warnings.body()[0].contains("cannot be turned off"));
+    assert!(refused(&mut kit, "keys/a/config", off).await.contains("cannot be turned off"));
     for (format, start) in [("", "-----BEGIN EC "), ("pem", "-----BEGIN PRIVATE"), ("der", "MI")] {
         let read = kit.send(Operation::Read, "export/signing-key/a", json!({ "format": format }));
         let data = read.await.unwrap().data.unwrap();
@@ -69,24 +69,29 @@ async fn a_soft_deleted_key_is_unusable_until_it_is_restored() {
     let encrypted = kit.write("encrypt/a", json!({"plaintext": "eA=="})).await.unwrap();
     kit.send(Operation::Delete, "keys/a/soft-delete", Value::Null).await.unwrap();
     assert_eq!(kit.read("keys/a").await.unwrap()["soft_deleted"], true);
-    let body = json!({"plaintext": "", "input": "eA==", "ciphertext": encrypted["ciphertext"]});
-    for path in
-        ["encrypt/a", "decrypt/a", "rewrap/a", "datakey/wrapped/a", "hmac/a", "keys/a/rotate"]
-    {
-        assert!(refused(&mut kit, path, body.clone()).await.contains("soft-deleted"), "{path}");
-    }
+    let ciphertext = crate::support::ciphertext_of(&encrypted);
+    let cases = [
+        ("encrypt/a", json!({"plaintext": ""})),
+        ("decrypt/a", ciphertext.clone()),
+        ("rewrap/a", ciphertext.clone()),
+        ("datakey/wrapped/a", json!({})),
+        ("hmac/a", json!({"input": "eA=="})),
+        ("keys/a/rotate", json!({})),
+    ];
+    all_refused(&mut kit, &cases.map(|(path, body)| (path, body, "soft-deleted"))).await;
     for path in ["export/encryption-key/a", "backup/a"] {
         assert!(kit.read(path).await.unwrap_err().public.contains("soft-deleted"), "{path}");
     }
     kit.write("keys/a/soft-delete-restore", json!({})).await.unwrap();
-    assert_eq!(kit.write("decrypt/a", encrypted).await.unwrap()["plaintext"], "eA==");
+    assert_eq!(kit.write("decrypt/a", ciphertext).await.unwrap()["plaintext"], "eA==");
 }
 
 #[tokio::test]
 async fn a_deletion_needs_its_setting_and_leaves_nothing() {
     let mut kit = kit();
     let created = kit.write("keys/a", json!({"auto_rotate_period": "1h"})).await.unwrap();
-    assert_eq!(kit.write("keys/a", json!({"type": "ed25519"})).await.unwrap(), created);
+    assert_eq!(kit.write("keys/a", json!({"type": "aes256-gcm96"})).await.unwrap(), created);
+    assert!(refused(&mut kit, "keys/a", json!({"type": "ed25519"})).await.contains("key exists"));
     assert!(kit.send(Operation::Delete, "keys/a", Value::Null).await.is_err());
     let config = json!({"deletion_allowed": true, "auto_rotate_period": "2h"});
     kit.write("keys/a/config", config).await.unwrap();

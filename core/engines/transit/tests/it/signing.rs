@@ -105,8 +105,9 @@ async fn wrong_parameters_are_refused_with_their_cause() {
         ("verify/ecdsa-p256", mixed, "must all provide"),
         ("hmac/ed25519/none", json!({}), "invalid hash algorithm"),
         ("hash", json!({ "input": null }), "input missing"),
-        ("random/all/all", json!({}), "not a number"),
-        ("random/0", json!({}), "cannot be less than 1"),
+        ("random/all/all", json!({ "input": null }), "not a number"),
+        ("random/0", json!({ "input": null }), "cannot be less than 1"),
+        ("random/16", json!({ "input": null, "bytes": 3 }), "differs from the number in the path"),
     ] {
         let parameters = with(&json!({ "input": b64("text") }), parameters);
         assert_refused(&mut kit, path, parameters, cause).await;

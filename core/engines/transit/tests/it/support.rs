@@ -32,6 +32,11 @@ pub(crate) async fn all_refused(kit: &mut Kit, cases: &[(&str, Value, &str)]) {
     }
 }
 
+/// Returns the parameters that decrypt the result of an encryption.
+pub(crate) fn ciphertext_of(encrypted: &Value) -> Value {
+    json!({ "ciphertext": encrypted["ciphertext"] })
+}
+
 /// Returns the settings of a key, with exports and backups allowed.
 pub(crate) fn open(mut settings: Value) -> Value {
     settings["exportable"] = true.into();

@@ -1,6 +1,6 @@
 //! `read`, `write`, `patch`, `delete`, `unwrap` and `path-help`: commands for any path of the API.
 
-use client::{ApiRequest, Method, Reason, Reply, StatusCode, Token};
+use client::{ApiRequest, Method, Reply, StatusCode, Token};
 use serde_json::{Map, Value, json};
 use terminal::{
     Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pairs, pasted,
@@ -124,9 +124,6 @@ fn read(args: &Args) -> Outcome {
     let path = args.path(0);
     let request = with_parameters(ApiRequest::get(&path), args.rest(1))?;
     let reply = Session::open(args)?.find(&format!("Error reading {path}"), &request)?;
-    if let Some(reply) = &reply {
-        warn_of_ignored(reply);
-    }
 
     let lease = reply.as_ref().and_then(|reply| reply.member("lease_id")?.as_str());
     // A response with a lease contains a new credential, so its loss must fail the command.
@@ -151,7 +148,7 @@ fn send_data(args: &Args, method: Method) -> Outcome {
     let request = ApiRequest::new(method, &path).body(Value::Object(data));
     let context = format!("Error writing data to {path}");
     let session = Session::open(args)?;
-    // Warns if the path of a KV secret ends in a slash.
+    // Fails if the path of a KV secret ends in a slash.
     folder::check_api_path(Effect::Write, args, &session)?;
     if responds_once(&path) {
         stdout::check(args, Content::OnlyCopy)?;
@@ -201,8 +198,6 @@ pub(super) fn print_delete_reply(args: &Args, path: &str, reply: &Reply) -> Outc
 
 /// Prints a response, or the success line if it is empty.
 fn print_reply_or(args: &Args, reply: &Reply, message: &str, path: &str) -> Outcome {
-    warn_of_ignored(reply);
-
     // A write of KV metadata has a body only to carry warnings, and scripts expect its success line.
     let counts_as_empty = |secret: &Secret| {
         args.format == Format::Table && path.contains("/metadata/") && secret.rows().is_empty()
@@ -219,20 +214,6 @@ fn print_reply_or(args: &Args, reply: &Reply, message: &str, path: &str) -> Outc
 pub(super) fn print_success(args: &Args, message: &str, path: &str) {
     if args.format == Format::Table && args.field().is_none() {
         out::line(&format!("{message}: {path}"));
-    }
-}
-
-/// Warns of the parameters that the server has ignored. Leaves out those that a warning of the
-/// server names already.
-pub(super) fn warn_of_ignored(reply: &Reply) {
-    let mut names: Vec<&str> = reply.ignored_parameters().unwrap_or_default().split(' ').collect();
-    names.retain(|name| !reply.explains_unused(name));
-    let names = names.join(" ");
-    if !names.is_empty() && reply.warning(Reason::IgnoredParameters).is_none() {
-        out::warning(&format!(
-            "WARNING! The server ignored these unknown parameters: {names}\nCheck their spelling \
-             with \"strongroom path-help\"."
-        ));
     }
 }
 

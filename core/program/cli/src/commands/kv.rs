@@ -279,13 +279,14 @@ impl SecretPath {
         text::printable(&format!("{}/{}", self.mount, self.rest))
     }
 
-    /// Warns that `flag` has no effect if it was given, and the mount has no versions.
-    fn warn_if_unversioned(&self, is_given: bool, flag: &str) {
+    /// Fails if `flag` was given, and the mount has no versions.
+    fn refuse_if_unversioned(&self, is_given: bool, flag: &str) -> Outcome {
         if is_given && !self.versioned {
-            out::warning(&format!(
-                "WARNING! -{flag} has no effect, because the mount has version 1 of the KV engine."
-            ));
+            return Err(Failure::local(format!(
+                "-{flag} needs version 2 of the KV engine, and this mount has version 1; leave it out"
+            )));
         }
+        Ok(())
     }
 
     /// Returns the API path of the secret at an endpoint of KV version 2, such as `data` or

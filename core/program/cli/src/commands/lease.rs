@@ -53,8 +53,8 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "lease revoke",
         summary: "Revoke a lease, or all leases with a prefix",
         usage: "[options] ID",
-        about: "Revokes a lease and its secret. With -prefix, revokes all leases whose IDs begin \
-                with the argument.",
+        about: "Revokes a lease and its secret, and exits with 2 if there is no such lease. With \
+                -prefix, revokes all leases whose IDs begin with the argument.",
         examples: &[
             ("Revoke a lease:", "strongroom lease revoke database/creds/app/2f6a614c"),
             ("Revoke all leases of a role:", "strongroom lease revoke -prefix database/creds/app"),
@@ -140,6 +140,9 @@ fn revoke_one(session: &Session, id: &str, sync: bool) -> Outcome {
         reply = session.send(&request)?.and_then(client::Reply::check);
     }
 
-    reply.map_err(|error| Failure::request(&format!("Error revoking lease {id}"), &error))?;
+    let context = format!("Error revoking lease {id}");
+    if reply.map_err(|error| Failure::request(&context, &error))?.is_unmatched() {
+        return Err(Failure::Remote(format!("{context}: no lease matched")));
+    }
     Ok(())
 }

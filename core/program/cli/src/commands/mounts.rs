@@ -47,12 +47,12 @@ pub(super) const TUNE: &[Flag] = &[
 
 /// Flags for settings that are fixed when a mount is enabled.
 pub(super) const ENABLE: &[Flag] = &[
-    Flag::boolean("external-entropy-access", "Accepted for compatibility; has no effect."),
-    Flag::boolean("force-no-cache", "Accepted for compatibility; has no effect."),
+    Flag::boolean("external-entropy-access", "Not supported: the server rejects true."),
+    Flag::boolean("force-no-cache", "Not supported: the server rejects true."),
     Flag::boolean("local", "Do not replicate the mount to other clusters."),
     Flag::text("path", "The mount path. The default is its type."),
     Flag::text("plugin-name", "The type of the mount, if the argument is \"plugin\"."),
-    Flag::boolean("seal-wrap", "Accepted for compatibility; has no effect."),
+    Flag::boolean("seal-wrap", "Not supported: the server rejects true."),
 ];
 
 /// Flag for the version of the key-value secrets engine.

@@ -41,9 +41,13 @@ pub(super) const COMMANDS: &[Command] = &[
         usage: "[options] NAME",
         about: "Deletes a child of the current namespace, which must have no children itself. Its \
                 tokens become invalid immediately. The server then revokes its leases and deletes \
-                its data.",
+                its data. It keeps the data while a revocation fails.",
         examples: &[("Delete a namespace:", "strongroom namespace delete team")],
-        flags: &[],
+        flags: &[&[Flag::boolean(
+            "force",
+            "Finish an earlier deletion whose revocations keep failing. Those secrets stay valid in \
+             other systems.",
+        )]],
         globals: Globals::Http,
         arguments: Arguments::Exactly(1),
         run: delete,
@@ -160,7 +164,8 @@ fn list(args: &Args, request: &ApiRequest) -> Outcome {
 }
 
 fn delete(args: &Args) -> Outcome {
-    let request = ApiRequest::delete(path(args, ""));
+    let action = if args.flags.is("force") { "/force" } else { "" };
+    let request = ApiRequest::delete(path(args, "") + action);
     let reply = Session::open(args)?.request("Error deleting namespace", &request)?;
     if reply.data().is_some_and(Value::is_object) {
         out::line(&format!("Success! Namespace deleted at: {}/", args.path(0)));

@@ -17,7 +17,10 @@ use terminal::{
     show::{self, Document, table, text::printable},
 };
 
-use crate::{output_file::OutputFile, progress::Progress, session::Session};
+use crate::{
+    commands::operator::replication::ALLOW_UNSAVED, output_file::OutputFile, progress::Progress,
+    session::Session,
+};
 
 mod offline;
 mod recover;
@@ -66,9 +69,8 @@ const SAVE: Command = Command {
 
 const REJECT_LOSSES: Flag = Flag::boolean(
     "reject-losses",
-    "Change nothing if the present data cannot be saved first, or if a restore would discard \
-     current seal keys, recovery keys, rotated credentials or leases. The keys of secrets engines \
-     are not compared.",
+    "Change nothing if a restore would discard current seal keys, recovery keys, rotated \
+     credentials or leases. The keys of secrets engines are not compared. Overrides -allow-unsaved.",
 );
 
 const RESTORE: Command = Command {
@@ -103,6 +105,7 @@ const RESTORE: Command = Command {
             "With -force: the restored cluster makes no changes to external systems, and does not \
          resume replication. Without this flag, it acts as the original.",
         ),
+        ALLOW_UNSAVED,
         REJECT_LOSSES,
         offline::CONFIG,
     ]],
@@ -186,8 +189,10 @@ fn restore(args: &Args) -> Outcome {
         }
     };
     let mut request = ApiRequest::new(Method::POST, format!("sys/storage/raft/{endpoint}"));
-    if args.flags.is("reject-losses") {
-        request = request.query("reject_losses", "true");
+    for flag in ["allow-unsaved", "reject-losses"] {
+        if args.flags.is(flag) {
+            request = request.query(flag.replace('-', "_"), "true");
+        }
     }
 
     let context = "Error installing the snapshot";

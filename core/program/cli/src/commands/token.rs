@@ -2,6 +2,7 @@
 
 mod entity;
 mod manage;
+mod root;
 
 use client::ApiRequest;
 use serde_json::{Map, Value};
@@ -30,7 +31,8 @@ const CREATE: &[Flag] = &[
     ),
     Flag::list(
         "policy",
-        "A policy for the token. May be repeated. The default is your token's policies.",
+        "A policy for the token. May be repeated. The default is your token's policies, unless \
+         that is root.",
     ),
     Flag::boolean("renewable", "Whether the token can be renewed. The default is true."),
     Flag::text("role", "The token role to create the token with."),
@@ -67,7 +69,8 @@ pub(super) const COMMANDS: &[Command] = &[
         summary: "Create a token",
         usage: "[options]",
         about: "Creates a token. Without -orphan, it is a child of your token and is revoked \
-                together with it. Without -policy, it inherits your token's policies.",
+                together with it. Without -policy, it inherits your token's policies. A root token \
+                needs -policy=root.",
         examples: &[
             ("Create a token with a one-hour TTL:", "strongroom token create -policy=app -ttl=1h"),
             (
@@ -117,7 +120,8 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "token revoke",
         summary: "Revoke a token",
         usage: "[options] [TOKEN | ACCESSOR]",
-        about: "Revokes a token, its child tokens, and all their leases.",
+        about: "Revokes a token, its child tokens, and all their leases. Exits with 2 if the token \
+                or accessor matches no valid token.",
         examples: &[
             ("Revoke your own token:", "strongroom token revoke -self"),
             ("Revoke a token by its accessor:", "strongroom token revoke -accessor 9793c9b3e04a"),
@@ -152,8 +156,11 @@ fn create(args: &Args) -> Outcome {
     };
 
     stdout::check(args, Content::Secret)?;
+    let session = Session::open(args)?;
+    root::refuse_unnamed(args, &session)?;
+
     let request = ApiRequest::post(path, Value::Object(create_request(args)));
-    let reply = Session::open(args)?.request("Error creating token", &request)?;
+    let reply = session.request("Error creating token", &request)?;
     match Secret::of(&reply) {
         Some(secret) => show::secret(args, &secret),
         None => Err(Failure::remote("Error creating token: the response contains no token")),

@@ -80,8 +80,7 @@ fn send(args: &Args, endpoint: &str) -> Outcome {
 
     body.insert("ciphertext".to_owned(), STANDARD.encode(wrapped).into());
     let request = ApiRequest::put(format!("{path}/{endpoint}"), Value::Object(body));
-    let reply = session.request("Error importing the key", &request)?;
-    super::generic::warn_of_ignored(&reply);
+    session.request("Error importing the key", &request)?;
     out::line(&format!("Success! Imported the key to: {path}"));
     Ok(())
 }

@@ -3,7 +3,7 @@
 use std::env;
 
 use client::{ClientSettings, settings::PREFIXES};
-use terminal::{Args, out, pasted};
+use terminal::{Args, Failure, Outcome, out, pasted};
 
 /// Reports whether a flag or a variable names a server or an agent.
 pub(super) fn has_address(args: &Args) -> bool {
@@ -75,6 +75,14 @@ pub(super) fn warn_of_path(address: &str) {
              path, unless a proxy needs it."
         ));
     }
+}
+
+/// Fails if one of these flags gives a certificate, but the address has no TLS. Variables do not
+/// count, because they may be meant for another server.
+pub(crate) fn check_encryption(args: &Args, flags: &[&str], address: &str) -> Outcome<()> {
+    let given = flags.iter().find(|name| args.flags.non_empty(name).is_some());
+    let flag = given.map(|name| format!("-{name}"));
+    plugin_api::plaintext::check("the address", address, flag.as_deref()).map_err(Failure::local)
 }
 
 /// Overrides the client settings with the command-line flags.

@@ -52,11 +52,18 @@ fn config(part: &Part<'_>, entry: &Entry, target: &Target<'_>) -> Result {
         );
     }
 
+    let host: String = record.take("host")?;
+    if !certificate.is_empty() && plugin_api::plaintext::is_http(&host) {
+        part.note(
+            "Logins fail until kubernetes_host has https://, or kubernetes_ca_cert is empty.",
+        );
+    }
+
     record
         .set("disable_iss_validation", skips_issuer)
         .set("disable_local_ca_jwt", skips_pod)
         .set("kubernetes_ca_cert", certificate)
-        .rename("host", "kubernetes_host")
+        .set("kubernetes_host", host)
         .keep(&["issuer", "pem_keys", "token_reviewer_jwt", "use_annotations_as_alias_metadata"]);
     Ok(import::configure(target.view, record.finish()?)?)
 }

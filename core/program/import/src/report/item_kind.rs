@@ -68,6 +68,8 @@ pub(crate) enum ItemKind {
     Chain,
     CrlNumber,
     PkiIssuer,
+    /// A revocation in a mount that stays behind as a whole.
+    PublishedRevocation,
     Revocation,
     RevokedIssuer,
 
@@ -87,10 +89,14 @@ pub(crate) enum ItemKind {
 pub(super) enum Weakening {
     DefaultSettings,
     EndedLockout,
+    LeftoverUser,
+    LostConnection,
     LostMembership,
+    LostNamespace,
     LostPolicy,
     LostRevocation,
     NoAudit,
+    NoCrl,
     NoMfa,
     NoQuota,
     NoRotation,
@@ -143,7 +149,7 @@ impl ItemKind {
             Self::PkiIssuer | Self::SshIssuer => "issuers",
             Self::Policy => "policies",
             Self::Quota => "quotas",
-            Self::Revocation => "revocations",
+            Self::PublishedRevocation | Self::Revocation => "revocations",
             Self::RevocationList => "revocation lists",
             Self::RevokedIssuer => "revoked issuers",
             Self::Role => "roles",
@@ -166,14 +172,18 @@ impl ItemKind {
     pub(super) const fn weakening(self) -> Option<Weakening> {
         match self {
             Self::AuditDevice => Some(Weakening::NoAudit),
+            Self::DatabaseConnection => Some(Weakening::LostConnection),
             Self::Lease => Some(Weakening::UnrevokedSecret),
             Self::LockedOutUser => Some(Weakening::EndedLockout),
             Self::MfaEnforcement => Some(Weakening::NoMfa),
             Self::MfaKey => Some(Weakening::OpenMfaEnrolment),
+            Self::Namespace => Some(Weakening::LostNamespace),
+            Self::PkiIssuer | Self::PublishedRevocation => Some(Weakening::NoCrl),
             Self::Policy => Some(Weakening::LostPolicy),
             Self::Quota => Some(Weakening::NoQuota),
             Self::Setting => Some(Weakening::DefaultSettings),
             Self::StaticRole => Some(Weakening::NoRotation),
+            Self::UnfinishedIamUser => Some(Weakening::LeftoverUser),
 
             Self::Revocation | Self::RevocationList | Self::RevokedIssuer => {
                 Some(Weakening::LostRevocation)
@@ -187,12 +197,15 @@ impl ItemKind {
             | Self::Entity
             | Self::EntityAlias
             | Self::ExternalGroupMember
+            | Self::GitHubTeam
+            | Self::GitHubUser
             | Self::Group
             | Self::GroupAlias
             | Self::LdapGroup
+            | Self::LdapUser
             | Self::Subgroup => Some(Weakening::LostMembership),
 
-            // The leases that stay behind with a mount get their own warning.
+            // The items that stay behind with a mount get their own warnings.
             Self::Mount => None,
 
             Self::AcmeAccount
@@ -206,20 +219,14 @@ impl ItemKind {
             | Self::Chain
             | Self::CrlNumber
             | Self::CubbyholeEntry
-            | Self::DatabaseConnection
             | Self::EngineKey
-            | Self::GitHubTeam
-            | Self::GitHubUser
             | Self::IdentityTokenIssuer
             | Self::IdentityTokenKey
             | Self::IdentityTokenRole
-            | Self::LdapUser
             | Self::MfaMethod
-            | Self::Namespace
             | Self::OidcProviderObject
             | Self::OneTimePassword
             | Self::PasswordPolicy
-            | Self::PkiIssuer
             | Self::PluginEntry
             | Self::Role
             | Self::Secret
@@ -228,7 +235,6 @@ impl ItemKind {
             | Self::SshIssuer
             | Self::Token
             | Self::TokenKey
-            | Self::UnfinishedIamUser
             | Self::UnfinishedRotation
             | Self::UserpassUser
             | Self::Workflow
@@ -243,9 +249,17 @@ impl Weakening {
         match self {
             Self::DefaultSettings => "Defaults replace these settings, and may allow more.",
             Self::EndedLockout => "These users can try passwords again.",
+            Self::LeftoverUser => "Nothing deletes these unfinished IAM users.",
+            Self::LostConnection => {
+                "Nothing revokes the users of these connections, or rotates their passwords."
+            }
             Self::LostMembership => {
                 "Users lose the policies that they get through these items, also those that deny, and \
                  any duty to use MFA."
+            }
+            Self::LostNamespace => {
+                "In these namespaces and below them, nothing revokes the secrets of leases, rotates \
+                 the passwords of static roles, or publishes revoked certificates."
             }
             Self::LostPolicy => {
                 "Tokens lose the deny rules and all other limits of these policies."
@@ -253,6 +267,10 @@ impl Weakening {
             Self::LostRevocation => "These revoked certificates are valid again.",
             Self::NoAudit => {
                 "These audit devices log nothing. Without a device, nothing is audited."
+            }
+            Self::NoCrl => {
+                "Nothing publishes the revocations of these CAs, so clients may accept revoked \
+                 certificates."
             }
             Self::NoMfa => "These logins do not require MFA.",
             Self::NoQuota => "These quotas no longer limit clients.",

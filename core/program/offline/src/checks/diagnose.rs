@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use config::{Config, LoadedConfig, Pem};
+use config::{Config, LoadedConfig, Pem, Stanza};
 use plugin_host::Catalog;
 use server::{join, listeners, providers::properties, reload, seals, setup, startup::Requirement};
 
@@ -242,7 +242,7 @@ impl Diagnosis<'_> {
     fn check_plugins(&mut self, config: &Config) -> Option<Catalog> {
         let have_started = self.check_programs(config);
 
-        let bundled = self.options.providers.clone().tolerating_unknown_settings();
+        let bundled = self.options.providers.clone().for_stanzas();
         if config.plugins.is_empty() && config.programs.is_empty() {
             return Some(bundled);
         }
@@ -285,14 +285,16 @@ impl Diagnosis<'_> {
 
     fn check_providers(&mut self, catalog: &Catalog, config: &Config) {
         let time = self.options.timeout;
-        self.check(Check::Storage, || provider::storage(catalog, config, time));
+        self.check(Check::Storage, || {
+            located(provider::storage(catalog, config, time), &config.storage)
+        });
         if let Some(folder) =
             server::criteria::local_folder(&config.storage, properties(catalog, &config.storage))
         {
             self.check(Check::Disk, || disk::check(folder, time));
         }
         if let Some(stanza) = &config.ha_storage {
-            self.check(Check::Lock, || provider::lock(catalog, stanza, time));
+            self.check(Check::Lock, || located(provider::lock(catalog, stanza, time), stanza));
         }
         if uses_ha_lock(catalog, config) {
             self.check_take_over(catalog, config);
@@ -312,7 +314,9 @@ impl Diagnosis<'_> {
             self.check(Check::Seal, || failure(error));
         }
         for seal in &config.seals {
-            self.check(Check::Seal, || provider::seal(catalog, &seal.stanza, time));
+            self.check(Check::Seal, || {
+                located(provider::seal(catalog, &seal.stanza, time), &seal.stanza)
+            });
         }
 
         // This check opens the seals again. After a failure, that could repeat a wrong PIN.
@@ -368,6 +372,14 @@ impl Diagnosis<'_> {
             self.check(Check::Tls, || certificate::listener(config, stanza, ca_file, time));
         }
     }
+}
+
+/// Adds the file and the line to a failure that is about a setting of a provider.
+fn located(mut finding: Finding, stanza: &Stanza) -> Finding {
+    if finding.is_failure() && plugin_api::settings::has_message(&finding.cause) {
+        finding.cause = format!("{}: {}", stanza.location_of(&finding.cause), finding.cause);
+    }
+    finding
 }
 
 /// Reports whether a configuration asks for an HA lock, and so describes a node of a cluster.

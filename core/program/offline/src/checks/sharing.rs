@@ -50,8 +50,7 @@ pub fn compare_with_cluster(
             return Ok(Comparison::Unknown("the active node has not answered".to_owned()));
         };
 
-        let catalog =
-            provider::load_plugins(providers.clone().tolerating_unknown_settings(), config)?;
+        let catalog = provider::load_plugins(providers.clone().for_stanzas(), config)?;
         let compared = runtime.block_on(compare(&catalog, config, &state, &ask));
         Ok(compared.unwrap_or_else(Comparison::Unknown))
     });

@@ -150,7 +150,7 @@ pub(super) async fn source(
         Err(plugin_host::Error::Open { source, .. }) => format!("cannot open the source: {source}"),
         Err(error) => return Err(open_error(stanza, &error)),
     };
-    Err(Error::at(&stanza.location, problem))
+    Err(Error::at(&stanza.location_of(&problem), problem))
 }
 
 /// Opens the source as a server would. A clustered storage opens no port.
@@ -198,7 +198,8 @@ pub(crate) async fn writable(
             Error::at(&stanza.location, problem)
         }
         plugin_host::Error::Open { source, .. } => {
-            Error::at(&stanza.location, format!("cannot open the {role}: {source}"))
+            let problem = format!("cannot open the {role}: {source}");
+            Error::at(&stanza.location_of(&problem), problem)
         }
         _ => open_error(stanza, &error),
     })?;

@@ -77,8 +77,16 @@ fn add_limits(values: &mut Values, limits: &RequestLimits, timeouts: &HttpTimeou
         max_request_duration,
         max_request_json_memory,
         max_request_json_strings,
+        max_json_depth,
+        max_json_string_value_length,
+        max_json_object_entry_count,
+        max_json_array_element_count,
+        max_json_token,
+        max_token_header_size,
     } = limits;
     add!(values: max_request_size, max_request_json_memory, max_request_json_strings);
+    add!(values: max_json_depth, max_json_string_value_length, max_json_object_entry_count);
+    add!(values: max_json_array_element_count, max_json_token, max_token_header_size);
     values.add("max_request_duration", duration::text(*max_request_duration));
 
     let HttpTimeouts { read_header, read, write, idle } = *timeouts;

@@ -13,7 +13,7 @@
 //! and removes the records of old ones (`node/src/lifecycle/seals.rs`).
 
 use config::{Config, ProgramStanza};
-use plugin_api::Settings;
+use plugin_api::{Settings, settings::has_message};
 use plugin_host::{Catalog, Change, ProviderKind, StagedProviders};
 
 use super::{Outcome, Reload, warn_backend_kept, warn_needs_restart};
@@ -107,8 +107,9 @@ impl Reload<'_> {
 
 /// Stages the HA lock, and replaces the storage backend. Fails if a new plugin file does not work.
 ///
-/// New settings that do not work cause only a warning. They may be meant for a migration, and must
-/// not keep the seals from changing. The restart check reports settings that lead to other data.
+/// An unknown setting or an invalid value is refused. Valid settings that do not work cause only a
+/// warning, because they may be meant for a migration. Neither keeps the seals from changing. The
+/// restart check reports settings that lead to other data.
 async fn replace_backends(staged: &mut StagedProviders<'_>, config: &Config) -> Result<Outcome> {
     let mut outcome = Outcome::Accepted;
     let storage = storage_stanza(staged.catalog(), config);
@@ -120,7 +121,15 @@ async fn replace_backends(staged: &mut StagedProviders<'_>, config: &Config) -> 
         let settings = Settings::new(stanza.flat());
         let change = staged.backend(kind, provider_name(&stanza.label), settings).await;
 
-        match change.map_err(|error| open_error(stanza, &error))? {
+        let change = change.map_err(|error| open_error(stanza, &error))?;
+        if let Some(mistake) = mistake_in_settings(staged.catalog(), kind, stanza, &change) {
+            let error = Error::at(&stanza.location_of(&mistake), mistake);
+            tracing::error!(%error, "cannot reload the {key} stanza, keeping the previous one");
+            outcome = Outcome::Refused;
+            continue;
+        }
+
+        match change {
             Change::None | Change::Replaced => (),
             Change::NeedsRestart => warn_needs_restart(key),
             Change::Kept(why) => warn_backend_kept(key, &why),
@@ -131,4 +140,23 @@ async fn replace_backends(staged: &mut StagedProviders<'_>, config: &Config) -> 
         }
     }
     Ok(outcome)
+}
+
+/// Returns the provider's error about a setting, if that is why a backend keeps its old settings.
+fn mistake_in_settings(
+    catalog: &Catalog,
+    kind: ProviderKind,
+    stanza: &config::Stanza,
+    change: &Change,
+) -> Option<String> {
+    let why = match change {
+        Change::Kept(why) if has_message(why) => why.clone(),
+        // The reload may have kept the backend without trying the new settings.
+        Change::Kept(_) | Change::NeedsRestart => {
+            let provider = catalog.find(kind, provider_name(&stanza.label)).ok()?;
+            provider.inspect(Settings::new(stanza.flat())).err()?.message
+        }
+        Change::None | Change::Replaced | Change::Refused(_) => return None,
+    };
+    has_message(&why).then_some(why)
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use config::{EvalType, InitRequestBlock, InitStanza};
-use logical::{Envelope, Namespace, Operation, Outcome, Request, Response};
+use logical::{Envelope, Namespace, Operation, Outcome, Reason, Request, Response};
 use node::{InitScript, InitSession};
 use plugin_api::{Secret, async_trait};
 use serde_json::{Value, json};
@@ -116,7 +116,8 @@ async fn send(
     if values.flag("when", block.when.as_ref()).await? == Some(false) {
         return Ok(());
     }
-    let may_fail = values.flag("allow_failure", block.allow_failure.as_ref()).await? == Some(true);
+    let mut may_fail =
+        values.flag("allow_failure", block.allow_failure.as_ref()).await? == Some(true);
 
     let request = build_request(session, values, block).await?;
     let sent = json!({
@@ -128,12 +129,13 @@ async fn send(
     tracing::info!(stanza, request = name, "self-initialization sends a request");
     let result = timeout(REQUEST_TIMEOUT, session.send(request)).await;
     let result = result.map_err(|_| format!("it did not end within {REQUEST_TIMEOUT:?}"))?;
+    // A misspelled parameter is a mistake in the file. To skip its request could lock everybody out.
+    may_fail &= !result.as_ref().is_err_and(|error| error.reason == Reason::RejectedParameter);
     let result =
         result.map_err(|error| values.redact(&error.with_cause())).and_then(require_success);
 
     let received = match result {
         Ok(response) => {
-            check_parameters(&response)?;
             log_warnings(&response, values, stanza, name);
             serde_json::to_value(Envelope { request_id: &id, response: &response })
                 .map_err(|error| format!("cannot encode its response: {error}"))?
@@ -159,13 +161,6 @@ fn log_warnings(response: &Response, values: &Values, stanza: &str, request: &st
     for warning in warnings.map(|it| values.redact(it)) {
         tracing::warn!(stanza, request, warning, "the response has a warning");
     }
-}
-
-/// Fails for a parameter that the endpoint has ignored, because a misspelled one could lock everybody
-/// out, or leave out a restriction. The request has taken effect, so `allow_failure` does not apply.
-fn check_parameters(response: &Response) -> Result<(), String> {
-    let Some(names) = response.ignored_parameters() else { return Ok(()) };
-    Err(format!("the endpoint does not know {names}; correct or remove this in data"))
 }
 
 /// Converts a response that reports a failure to an error.

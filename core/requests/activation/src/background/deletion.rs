@@ -5,18 +5,21 @@
 //!
 //! 1. Revoke all leases, including those of tokens. The intent holds the last lease ID.
 //! 2. Wait until the backends have revoked their secrets and finished their tasks. Then let
-//!    external plugins undo their unfinished work.
+//!    external plugins undo their unfinished work. Only an operator ends the wait for a backend
+//!    that keeps failing, because the data has the only record of its secrets.
 //! 3. Delete the record of the namespace. Each commit in the namespace checks it, so none follows.
 //! 4. Delete the keys.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use access::{LEASES, RevokeMode};
 use bytes::Bytes;
 use jiff::Timestamp;
 use logical::{Error, INTENTS, Namespace, PeekView, Result, View, Walk};
 use mount::{Mount, PURGE_INTENTS};
-use sys::{NAMESPACE_DELETIONS, NAMESPACE_RECORDS, NamespaceRecord};
+use sys::{
+    DELETION_FORCED, DELETION_WAITING, NAMESPACE_DELETIONS, NAMESPACE_RECORDS, NamespaceRecord,
+};
 
 use crate::{
     active::{Active, intent_queue::OpenIntent, namespaces::NamespaceState},
@@ -27,31 +30,18 @@ use crate::{
     performance::{self, filtered},
 };
 
-/// Time after which the deletion gives up the leases and tasks whose backends keep failing. Nobody
-/// can correct the settings of their mounts any more.
-const WAIT_MAX: Duration = Duration::from_secs(24 * 60 * 60);
-
-/// Value of the intent after step 1, when the revocation of all leases has begun. No lease has this
-/// ID.
-const ALL_LEASES_QUEUED: &str = "/";
-
 /// Number of writes to revoke one lease again.
 const LEASE_WRITES: usize = 5;
+
+/// Number of attempts after which the log reports that a deletion waits.
+const QUIET_ATTEMPTS: u32 = 10;
 
 /// Whether a deletion still waits for backends that keep failing.
 #[derive(Clone, Copy, PartialEq)]
 enum Patience {
     Waits,
-    /// More than [`WAIT_MAX`] has passed since the request.
+    /// An operator has forced the deletion.
     GivesUp,
-}
-
-impl Patience {
-    fn of(record: &NamespaceRecord, now: Timestamp) -> Self {
-        let waited = now.duration_since(record.deleted.unwrap_or(now));
-        let is_overdue = Duration::try_from(waited).is_ok_and(|waited| waited > WAIT_MAX);
-        if is_overdue { Self::GivesUp } else { Self::Waits }
-    }
 }
 
 /// Does the next step of a deletion. Each write of the intent queues it again.
@@ -75,28 +65,35 @@ pub(super) async fn resume(
     let Some(namespace) = active.namespace(uuid).await? else { return Err(mount::conflict()) };
 
     // Step 1: revoke the next leases.
-    if progress != ALL_LEASES_QUEUED {
+    if progress != DELETION_WAITING && progress != DELETION_FORCED {
         let after = String::from_utf8_lossy(&progress);
         let last = namespace.access.leases.revoke_all(&*view, &after, now).await?;
-        return root.put(key, last.map_or(Bytes::from(ALL_LEASES_QUEUED), Bytes::from));
+        return root.put(key, last.map_or(Bytes::from(DELETION_WAITING), Bytes::from));
     }
 
     // Step 2: wait for the backends.
-    let patience = Patience::of(&record, now);
-    let gives_up = patience == Patience::GivesUp;
-    // After `WAIT_MAX`, the failed leases are revoked by force, one batch in each commit. Writing
+    let gives_up = progress == DELETION_FORCED;
+    let patience = if gives_up { Patience::GivesUp } else { Patience::Waits };
+    // A forced deletion revokes the failed leases by force, one batch in each commit. Writing
     // the intent queues the next batch.
     if revoke_again(&namespace, &*view, patience, now).await? && gives_up {
         return root.put(key, progress);
     }
 
     // Leases are checked first, because the revocation of a lease may create a task. The deletion
-    // always waits for leases, but for tasks and secondaries only until `WAIT_MAX`.
+    // always waits for leases, but for tasks and secondaries only until it is forced.
     let has_leases = has_keys(&*view, LEASES).await?;
     let has_tasks = has_tasks(active, &namespace, &*view).await?;
     if has_leases
         || (!gives_up && (has_tasks || is_needed_by_secondary(active, &namespace, &*view).await?))
     {
+        if !gives_up && open.failures >= QUIET_ATTEMPTS {
+            tracing::warn!(
+                namespace = record.path,
+                "the deletion of a namespace waits for revocations, background work or a \
+                 secondary; remove the cause, or give up with \"strongroom namespace delete -force\""
+            );
+        }
         active.intents.retry(open.clone());
         return Ok(());
     }

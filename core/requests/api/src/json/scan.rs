@@ -5,7 +5,7 @@ use config::RequestLimits;
 use logical::Error;
 use memchr::memchr2;
 
-use crate::json::{JSON_DEPTH_MAX, undecodable};
+use crate::json::undecodable;
 
 /// Estimated memory for a JSON value in bytes, without its text.
 const NODE_BYTES: u64 = 64;
@@ -46,11 +46,12 @@ impl Expected {
 /// malformed or exceeds a limit. The syntax of numbers and of `true`, `false` and `null` is left to
 /// the parser.
 pub(super) fn check(text: &[u8], limits: &RequestLimits) -> Result<u64, Error> {
-    let mut scan = Scanner { text, at: 0, open: Vec::new(), strings: 0, memory: 0 };
+    let mut scan =
+        Scanner { text, limits, at: 0, open: Vec::new(), strings: 0, tokens: 0, memory: 0 };
     let mut next = Expected::Top;
     while let Some(byte) = scan.skip_space() {
         next = scan.step(next, byte)?;
-        scan.check_limits(limits)?;
+        scan.check_limits()?;
     }
     if next == Expected::End { Ok(scan.memory) } else { Err(undecodable("unexpected EOF")) }
 }
@@ -63,10 +64,14 @@ enum Container {
 
 struct Scanner<'a> {
     text: &'a [u8],
+    limits: &'a RequestLimits,
     at: usize,
-    /// Stack of the JSON arrays and objects that are open at the scanner's position.
-    open: Vec<Container>,
+    /// Stack of the JSON arrays and objects that are open at the scanner's position, each with
+    /// the number of its values so far.
+    open: Vec<(Container, u64)>,
     strings: u64,
+    /// Number of names, values, braces and brackets so far.
+    tokens: u64,
     memory: u64,
 }
 
@@ -85,6 +90,7 @@ impl Scanner<'_> {
             (Expected::FirstEntry | Expected::AfterEntry, b']')
             | (Expected::FirstName | Expected::AfterMember, b'}') => {
                 self.at += 1;
+                self.tokens += 1;
                 self.open.pop();
                 Ok(self.after_value())
             }
@@ -92,6 +98,7 @@ impl Scanner<'_> {
             (Expected::AfterMember, b',') => self.take(Expected::Name),
             (Expected::Colon, b':') => self.take(Expected::Member),
             (Expected::FirstName | Expected::Name, b'"') => {
+                self.tokens += 1;
                 self.string()?;
                 Ok(Expected::Colon)
             }
@@ -108,9 +115,12 @@ impl Scanner<'_> {
     }
 
     fn value(&mut self, next: Expected, byte: u8) -> Result<Expected, Error> {
-        self.memory += NODE_BYTES;
+        self.count_value()?;
         match byte {
-            b'"' => self.string()?,
+            b'"' => {
+                let limit = self.limits.max_json_string_value_length;
+                within(self.string()?, limit, "string length; max_json_string_value_length")?;
+            }
             b'{' => return self.enter(Container::Object),
             b'[' => return self.enter(Container::Array),
             b't' | b'f' | b'n' | b'-' | b'0'..=b'9' => self.skip_literal(),
@@ -119,11 +129,32 @@ impl Scanner<'_> {
         Ok(self.after_value())
     }
 
+    /// Counts a value that begins, also as a part of its array or object.
+    fn count_value(&mut self) -> Result<(), Error> {
+        self.memory += NODE_BYTES;
+        self.tokens += 1;
+        let Some((container, count)) = self.open.last_mut() else { return Ok(()) };
+        *count += 1;
+
+        let (limit, name) = match container {
+            Container::Array => (
+                self.limits.max_json_array_element_count,
+                "array length; max_json_array_element_count",
+            ),
+            Container::Object => (
+                self.limits.max_json_object_entry_count,
+                "object size; max_json_object_entry_count",
+            ),
+        };
+        within(*count, limit, name)
+    }
+
     fn enter(&mut self, container: Container) -> Result<Expected, Error> {
         self.at += 1;
-        self.open.push(container);
-        if self.open.len() > JSON_DEPTH_MAX {
-            return Err(too_complex(format_args!("nesting depth; the limit is {JSON_DEPTH_MAX}")));
+        self.open.push((container, 0));
+        let depth = self.limits.max_json_depth;
+        if self.open.len() as u64 > depth {
+            return Err(too_complex(format_args!("nesting depth; the limit is {depth}")));
         }
 
         Ok(match container {
@@ -135,13 +166,15 @@ impl Scanner<'_> {
     fn after_value(&self) -> Expected {
         match self.open.last() {
             None => Expected::End,
-            Some(Container::Object) => Expected::AfterMember,
-            Some(Container::Array) => Expected::AfterEntry,
+            Some((Container::Object, _)) => Expected::AfterMember,
+            Some((Container::Array, _)) => Expected::AfterEntry,
         }
     }
 
-    fn string(&mut self) -> Result<(), Error> {
+    /// Skips a string, and returns its length in bytes. An escape with `\u` counts as three bytes.
+    fn string(&mut self) -> Result<u64, Error> {
         let start = self.at + 1;
+        let mut saved_bytes = 0;
         let mut at = start;
         loop {
             let rest = self.text.get(at..).unwrap_or_default();
@@ -149,6 +182,7 @@ impl Scanner<'_> {
             if self.text.get(at) == Some(&b'"') {
                 break;
             }
+            saved_bytes += if self.text.get(at + 1) == Some(&b'u') { 3 } else { 1 };
             // The character after a backslash does not end the string.
             at += 2;
         }
@@ -156,7 +190,7 @@ impl Scanner<'_> {
         self.strings += 1;
         self.memory += NODE_BYTES + (at - start) as u64;
         self.at = at + 1;
-        Ok(())
+        Ok((at - start).saturating_sub(saved_bytes) as u64)
     }
 
     /// Skips a number, `true`, `false` or `null`, without checking its syntax.
@@ -167,13 +201,11 @@ impl Scanner<'_> {
         self.at += rest.iter().position(|byte| !is_part(byte)).unwrap_or(rest.len());
     }
 
-    fn check_limits(&self, limits: &RequestLimits) -> Result<(), Error> {
+    fn check_limits(&self) -> Result<(), Error> {
+        let limits = self.limits;
         let strings = limits.max_request_json_strings;
-        if self.strings > strings {
-            return Err(too_complex(format_args!(
-                "number of strings; max_request_json_strings of the listener is {strings}"
-            )));
-        }
+        within(self.strings, strings, "number of strings; max_request_json_strings")?;
+        within(self.tokens, limits.max_json_token, "number of tokens; max_json_token")?;
 
         let bytes = limits.max_request_json_memory;
         if self.memory > bytes {
@@ -183,6 +215,14 @@ impl Scanner<'_> {
         }
         Ok(())
     }
+}
+
+/// Fails if a count exceeds a limit. `name` describes the limit, and ends with its key.
+fn within(count: u64, limit: u64, name: &str) -> Result<(), Error> {
+    if count > limit {
+        return Err(too_complex(format_args!("{name} of the listener is {limit}")));
+    }
+    Ok(())
 }
 
 fn too_complex(limit: impl std::fmt::Display) -> Error {

@@ -3,8 +3,9 @@
 use config::RequestLimits;
 use serde_json::json;
 
-use super::{JSON_DEPTH_MAX, copy_bytes_max, object};
+use super::{copy_bytes_max, object};
 
+const JSON_DEPTH_MAX: usize = 100;
 const TARGET: &str = "map[string]interface {}";
 
 fn accepted(body: &str, want: serde_json::Value) {
@@ -25,6 +26,28 @@ fn too_complex(body: &str, limits: RequestLimits, want: &str) {
         got.public,
         format!("refused JSON input due to high complexity: exceeded maximum {want}")
     );
+}
+
+#[test]
+fn the_limits_of_vault_apply() {
+    let body = r#"{"long name": ["a\nc", [1], 2], "b": {}}"#;
+    type Limit = fn(&mut RequestLimits) -> &mut u64;
+    let cases: [(Limit, u64, &str); 5] = [
+        (|it| &mut it.max_json_depth, 3, "nesting depth"),
+        (|it| &mut it.max_json_string_value_length, 3, "max_json_string_value_length"),
+        (|it| &mut it.max_json_object_entry_count, 2, "max_json_object_entry_count"),
+        (|it| &mut it.max_json_array_element_count, 3, "max_json_array_element_count"),
+        (|it| &mut it.max_json_token, 13, "max_json_token"),
+    ];
+    for (limit, needed, name) in cases {
+        let mut limits = RequestLimits::DEFAULT;
+        *limit(&mut limits) = needed;
+        object(body.as_bytes(), &limits, TARGET).unwrap();
+
+        *limit(&mut limits) = needed - 1;
+        let error = object(body.as_bytes(), &limits, TARGET).unwrap_err();
+        assert!(error.public.contains(name), "{}", error.public);
+    }
 }
 
 #[test]

@@ -2,19 +2,23 @@
 
 use config::RequestLimits;
 
-use super::{init, unseal};
+use super::{Body, bootstrap_key, init, join, unseal};
+
+fn of(bytes: &[u8]) -> Body<'_> {
+    Body { bytes, limits: &RequestLimits::DEFAULT, ignored: &[] }
+}
 
 fn refused(body: &str, want: &str) {
-    let got = init(body.as_bytes(), &RequestLimits::DEFAULT).unwrap_err();
+    let got = init(of(body.as_bytes())).unwrap_err();
     assert_eq!(got.public, format!("failed to decode JSON input: json: cannot unmarshal {want}"));
 }
 
 #[test]
 fn bodies_of_init() {
-    let got = init(b"", &RequestLimits::DEFAULT).unwrap();
+    let got = init(of(b"")).unwrap();
     assert_eq!((got.secret_shares, got.pgp_keys.len()), (None, 0));
     let body = br#"{"Secret_Shares":5,"secret_threshold":3,"unknown":{},"pgp_keys":null}"#;
-    let got = init(body, &RequestLimits::DEFAULT).unwrap();
+    let got = init(of(body)).unwrap();
     assert_eq!((got.secret_shares, got.secret_threshold), (Some(5), Some(3)));
     let field = |what: &str, name: &str, kind: &str| {
         format!("{what} into Go struct field InitRequest.{name} of type {kind}")
@@ -29,10 +33,30 @@ fn bodies_of_init() {
 
 #[test]
 fn bodies_of_unseal() {
-    let got = unseal(br#"{"key":"ab","reset":true}"#, &RequestLimits::DEFAULT).unwrap();
+    let got = unseal(of(br#"{"key":"ab","reset":true}"#)).unwrap();
     assert_eq!((got.key.as_str(), got.reset, got.migrate), ("ab", true, false));
-    let got = unseal(br#"{"key":5}"#, &RequestLimits::DEFAULT).unwrap_err();
+    let got = unseal(of(br#"{"key":5}"#)).unwrap_err();
     assert!(got.public.ends_with("number into Go struct field UnsealRequest.key of type string"));
-    let got = unseal(br#"{"reset":"true"}"#, &RequestLimits::DEFAULT).unwrap_err();
+    let got = unseal(of(br#"{"reset":"true"}"#)).unwrap_err();
     assert!(got.public.ends_with("string into Go struct field UnsealRequest.reset of type bool"));
+}
+
+#[test]
+fn an_unknown_member_is_rejected() {
+    let errors = [
+        (init(of(br#"{"pgp_key":["a"]}"#)).err(), r#""pgp_key"; did you mean "pgp_keys"?"#),
+        (unseal(of(br#"{"migrat":false}"#)).err(), r#""migrat"; did you mean "migrate"?"#),
+        (join(of(br#"{"nonvoter":true}"#)).err(), r#""nonvoter"; did you mean "non_voter"?"#),
+        (
+            bootstrap_key(of(br#"{"force":0}"#)).err(),
+            r#""force"; the command path-help lists the parameters of this endpoint"#,
+        ),
+    ];
+    for (error, want) in errors {
+        assert_eq!(error.unwrap().public, format!("unknown parameter {want}"));
+    }
+
+    assert!(init(of(br#"{"stored_shares":1,"requestOptions":{"a":1}}"#)).is_ok());
+    let ignored = ["trace".to_owned()];
+    assert!(unseal(Body { ignored: &ignored, ..of(br#"{"trace":1}"#) }).is_ok());
 }

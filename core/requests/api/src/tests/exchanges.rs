@@ -76,8 +76,9 @@ async fn requests_reach_the_node() {
     fixture.check_body("LIST /v1/kv", "", 404, "errors").await;
     fixture.check_body("PUT /v1/kv/a", "{bad", 400, "invalid character 'b'").await;
     fixture.check_body("GET /v1/kv/a", "{bad", 200, "read").await;
-    fixture.check_body("DELETE /v1/kv/a", "{bad", 204, "").await;
-    fixture.check_body("DELETE /v1/sys/rekey/init", "{bad", 400, "invalid character 'b'").await;
+    fixture.check_body("DELETE /v1/kv/a", "{}", 204, "").await;
+    fixture.check_body("DELETE /v1/kv/a?a=1", r#"{"a":2}"#, 400, "different values").await;
+    fixture.check_body("DELETE /v1/kv/a", "{bad", 400, "invalid character 'b'").await;
     let got = fixture.request("GET /v1/standby", &[], "").await;
     assert!(got.status == 503 && got.head.contains("retry-after: 1"), "{}", got.head);
     let got = fixture.request("HEAD /v1/denied", &[], "").await;

@@ -85,6 +85,7 @@ pub(super) async fn node(
         ttls: SystemTtls { default: month, max: month },
         lockout: Arc::default(),
         disable_server_identity_in_namespaces: false,
+        ignored_request_parameters: Arc::default(),
         storage_kind: "inmem".to_owned(),
         storage_placement: storage.placement,
         is_witness: false,

@@ -54,6 +54,19 @@ async fn archives_may_exceed_the_size_limit() {
 }
 
 #[tokio::test]
+async fn the_size_of_a_token_is_limited() {
+    let limits = RequestLimits { max_token_header_size: 3, ..RequestLimits::DEFAULT };
+    let fixture = limited(limits).await;
+    for (token, is_too_long) in [("abc", false), ("abcd", true)] {
+        let request = format!(
+            "GET /v1/kv/a HTTP/1.1\r\nHost: a\r\nConnection: close\r\nX-Vault-Token: {token}\r\n\r\n"
+        );
+        let got = fixture.raw(request.as_bytes()).await;
+        assert_eq!(got.contains("max_token_header_size"), is_too_long, "{got}");
+    }
+}
+
+#[tokio::test]
 async fn json_complexity_is_limited() {
     let limits = RequestLimits {
         max_request_json_strings: 6,

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use activation::Active;
-use logical::NodeAction;
+use logical::{IfUnsaved, NodeAction};
 use sdk::{Context, Error, Flag, JsonSchema, Nothing, Reply, Result, Routes, Writes};
 use serde::Deserialize;
 use sys::Services;
@@ -42,8 +42,11 @@ pub(super) fn routes(routes: &mut Routes<Services>) {
 #[serde(default)]
 struct Restore {
     /// Query parameter: whether the request fails if the snapshot lacks current keys, credentials
-    /// or leases, or if the present data cannot be saved first.
+    /// or leases. It then always fails if the present data cannot be saved.
     reject_losses: bool,
+    /// Query parameter: whether the restore continues if the present data cannot be saved first.
+    /// A forced restore and a test copy imply it.
+    allow_unsaved: bool,
 }
 
 /// The snapshots that an endpoint restores.
@@ -114,6 +117,9 @@ async fn restore(sys: &Services, cx: Context<'_>, input: Restore, mode: Mode) ->
     // The original of a test copy still has the later leases.
     let warning = if mode == Mode::TestCopy { None } else { Some(SURVIVORS) };
     let reply = Reply::none().with_warnings(warning);
-    let action = NodeAction::Restore { archive, rejects_losses: input.reject_losses, is_forced };
+    let rejects_losses = input.reject_losses;
+    let allows_unsaved = input.allow_unsaved || is_forced;
+    let if_unsaved = IfUnsaved::from_parameters(allows_unsaved, rejects_losses);
+    let action = NodeAction::Restore { archive, rejects_losses, if_unsaved, is_forced };
     Ok(reply.edit(|response| response.then = Some(action)))
 }

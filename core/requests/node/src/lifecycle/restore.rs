@@ -15,7 +15,7 @@ use backup::{
     transfer_op,
     undo::{self, window::describe_undo_window},
 };
-use logical::{Error, Response, Result};
+use logical::{Error, IfUnsaved, Response, Result};
 use mount::translate;
 use plugin_api::{ClusteredStorage, ErrorKind};
 use replication::Kind;
@@ -36,6 +36,7 @@ const PRIMARY_WARNING: &str = "Secondaries may stop following, also after an und
 pub(crate) struct Restore {
     pub(crate) archive: Arc<File>,
     pub(crate) rejects_losses: bool,
+    pub(crate) if_unsaved: IfUnsaved,
     pub(crate) is_forced: bool,
     /// The warnings that the client has not received yet, the undo first.
     pub(crate) warnings: Vec<String>,
@@ -99,7 +100,7 @@ impl Node {
                 Some(saved.undo_or_offline("operator snapshot restore"))
             }
             Ok(Some(saved)) => Some(saved.undo_by_restore()),
-            Err(error) => Some(undo::not_saved(&error, restore.rejects_losses)?),
+            Err(error) => Some(undo::not_saved(&error, restore.if_unsaved)?),
         };
 
         // Another node may have been active during a long save, and have acknowledged writes.
@@ -108,7 +109,7 @@ impl Node {
         }
 
         // This lets the next activation remove the snapshot's seals that have no stanza.
-        self.facts.protection.expect_restore(&losses.keys).await;
+        self.facts.protection.expect_restore(&losses.keys, losses.is_own).await;
 
         let is_primary = Kind::ALL.into_iter().any(|kind| active.roles.is_primary(kind));
         let primary_warning = if is_primary { Some(PRIMARY_WARNING.to_owned()) } else { None };

@@ -97,8 +97,8 @@ impl Node {
 
     /// Returns the seal that `sys/seal-status` names.
     ///
-    /// This is the seal that unseals this node, which need not be the main seal: a snapshot from
-    /// before a migration brings back the Shamir seal as the main one. Before the initialization
+    /// This is the seal that unseals this node, which need not be the main seal: a Shamir seal
+    /// stays the main one if a KMS seal is added beside it. Before the initialization
     /// and during a migration it is the seal of the configuration, as in Vault.
     pub(crate) fn reported_seal(&self) -> ReportedSeal {
         if self.is_witness() {

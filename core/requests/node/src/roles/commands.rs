@@ -17,7 +17,7 @@ use replication::{
 };
 use sys::PathFilters;
 
-pub(crate) use self::kinds::{FollowCommand, IfIncomplete, IfUnsaved, ReplicationCommand};
+pub(crate) use self::kinds::{FollowCommand, IfIncomplete, ReplicationCommand};
 use super::errors::receiver_error;
 use crate::Node;
 

@@ -103,7 +103,12 @@ async fn approle() {
                 assert_ne!(auth.entity_id, "");
             }
             assert_eq!(log_in().await.is_ok(), uses == 0, "{name}");
-            server.write(&format!("{role}/secret-id/destroy"), credentials.clone()).await;
+            server
+                .write(
+                    &format!("{role}/secret-id/destroy"),
+                    json!({"secret_id": secret["secret_id"]}),
+                )
+                .await;
             assert_eq!(log_in().await.unwrap_err().code, Code::InvalidRequest);
         }
         server.write("auth/approle/tidy/secret-id", json!({})).await;

@@ -57,7 +57,8 @@ async fn writes_after_a_rollback_survive_a_restart() {
         let backup = storage.copy();
         match lost {
             "restart" => server = restart(&storage, &server).await,
-            path => server.write(path, json!({"type": "kv"})).await,
+            "sys/mounts/late" => server.write(lost, json!({"type": "kv"})).await,
+            path => server.write(path, json!({})).await,
         }
         storage.return_to(&backup);
         let write = |path| TestRequest::new(WRITE, path).with(json!({"k": "v"}));

@@ -64,6 +64,26 @@ impl<'a> TestRequest<'a> {
     }
 }
 
+/// Returns the parameters of a request. Most test nodes have no folder for safety snapshots, so a
+/// request that saves one gets `allow_unsaved`, unless the test sets it.
+pub(super) fn allowing_unsaved(path: &str, data: &Value) -> Data {
+    const SAVING: [&str; 7] = [
+        "raft/snapshot",
+        "raft/snapshot-force",
+        "raft/snapshot-copy",
+        "raft/snapshot-recover",
+        "secondary/enable",
+        "secondary/update-primary",
+        "/reindex",
+    ];
+
+    let mut data = data.as_object().cloned().unwrap_or_default();
+    if SAVING.iter().any(|ending| path.ends_with(ending)) {
+        data.entry("allow_unsaved").or_insert(true.into());
+    }
+    data
+}
+
 impl Server {
     /// Starts a server on an empty storage.
     pub(super) async fn start() -> Self {
@@ -126,6 +146,7 @@ impl Server {
             ttls: SystemTtls { default: MONTH, max: MONTH },
             lockout: Arc::default(),
             disable_server_identity_in_namespaces: false,
+            ignored_request_parameters: Arc::default(),
             storage_kind: "inmem".to_owned(),
             storage_placement: plugin_api::Placement::Memory,
             is_witness: false,
@@ -231,7 +252,7 @@ impl Server {
             path: request.path.to_owned(),
             namespace: Namespace::root(),
             token: Some(Secret::new(token.to_owned())),
-            data: request.data.as_object().cloned().unwrap_or_default(),
+            data: allowing_unsaved(request.path, &request.data),
             headers: Vec::new(),
             wrap: request.wrap,
             peer: Peer::default(),

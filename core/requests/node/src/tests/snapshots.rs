@@ -24,7 +24,7 @@ use crate::{
     tests::{
         READ, WRITE,
         replica::{Replica, TestCluster},
-        server::{Server, TestRequest},
+        server::{Server, TestRequest, allowing_unsaved},
     },
 };
 
@@ -81,7 +81,9 @@ impl SingleNode {
     async fn send(&self, operation: Operation, path: &str, content: Content) -> Result<Response> {
         let (data, upload) = match content {
             Content::Data(data) => (data.as_object().cloned().unwrap(), None),
-            Content::Archive(archive) => (Default::default(), Some(CompleteUpload(archive))),
+            Content::Archive(archive) => {
+                (allowing_unsaved(path, &json!({})), Some(CompleteUpload(archive)))
+            }
         };
         let request = Request {
             id: crypto::random::uuid(),

@@ -224,7 +224,5 @@ async fn configure(sys: &Services, cx: Context<'_>, input: ConfigChanges) -> Res
     config.update(&input);
     config.check(&input)?;
     config.write(cx.view)?;
-
-    let why = "autopilot does not automate upgrades";
-    Ok(Reply::none().ignoring(&cx.request.data, &["disable_upgrade_migration"], why))
+    Ok(Reply::none())
 }

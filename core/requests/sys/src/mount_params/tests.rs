@@ -60,11 +60,9 @@ fn enable_parameters_are_checked() {
     let ttl = "unable to parse default TTL of abc: time: invalid duration \"abc\"";
     check(Secret, config(json!({"default_lease_ttl": "abc"})), ttl);
     check(Secret, config(json!({"default_lease_ttl": "1h", "max_lease_ttl": 7200})), "ok");
-    let auth_error = "unable to convert given auth config information";
     let lockout = |lockout: Value| config(json!({"user_lockout_config": lockout}));
-    check(Auth, lockout(json!({"lockout_threshold": 4, "lockout_duration": "10m"})), auth_error);
-    check(Auth, lockout(json!({"lockout_threshold": "4"})), auth_error);
-    check(Auth, lockout(json!({"lockout_threshold": 4})), "ok");
+    let refused = message(enabled(Auth, &lockout(json!({"lockout_threshold": 4}))));
+    assert!(refused.starts_with("unknown parameter \"config.user_lockout_config\""), "{refused}");
     check(Auth, lockout(Value::Null), "ok");
     check(Auth, config(json!({"token_type": "x"})), "invalid value for 'token_type'");
 }
@@ -72,14 +70,13 @@ fn enable_parameters_are_checked() {
 #[test]
 fn settings_of_a_new_mount() {
     let given = json!({"type": "kv", "config": {
-        "default_lease_ttl": "1h", "max_lease_ttl": 7200, "force_no_cache": true,
+        "default_lease_ttl": "1h", "max_lease_ttl": 7200,
         "audit_non_hmac_request_keys": ["a"], "audit_non_hmac_response_keys": "b,c",
         "listing_visibility": "unauth", "passthrough_request_headers": ["X-Foo"],
     }});
     let request = enabled(MountClass::Secret, &given).unwrap();
     let config = request.config;
     assert_eq!((config.default_lease_ttl, config.max_lease_ttl), (3600, 7200));
-    assert!(config.force_no_cache);
     assert_eq!(config.audit_non_hmac_response_keys, ["b", "c"]);
     assert_eq!(config.listing_visibility, "unauth");
 }

@@ -20,6 +20,13 @@ pub const NAMESPACE_RECORDS: &str = "core/namespaces/";
 /// Folder of the intents to delete namespaces, by UUID.
 pub const NAMESPACE_DELETIONS: &str = "core/namespace-deletions/";
 
+/// Value of a deletion's intent once the revocation of all leases has begun. Until then, the value
+/// is the last lease ID. No lease ID starts with a slash.
+pub const DELETION_WAITING: &str = "/";
+
+/// Value of the intent of a deletion that no longer waits for failing backends.
+pub const DELETION_FORCED: &str = "/forced";
+
 /// Folder of the UUIDs of all namespaces, by ID.
 pub const NAMESPACE_IDS: &str = "core/namespace-ids/";
 
@@ -166,6 +173,30 @@ impl NamespaceRecord {
         root.delete(&name_key(&self.parent, name))?;
         root.put(&format!("{NAMESPACE_DELETIONS}{}", self.uuid), Bytes::new())?;
         Self { deleted: Some(now), ..self.clone() }.put(root)
+    }
+
+    /// Forces this cluster's unfinished deletions of the namespaces at or below a full path.
+    /// Reports whether there are any.
+    pub(crate) async fn force_deletions(root: &dyn View, path: &str) -> Result<bool> {
+        let mut has_any = false;
+        for uuid in root.list(NAMESPACE_DELETIONS, "", 0).await?.keys {
+            let record = Self::by_uuid(root, &uuid).await?;
+            if !record.is_some_and(|record| record.path.starts_with(path)) {
+                continue;
+            }
+
+            let key = format!("{NAMESPACE_DELETIONS}{uuid}");
+            let Some(progress) = root.get(&key).await? else { continue };
+            if progress != DELETION_WAITING && progress != DELETION_FORCED {
+                return Err(logical::Error::invalid(
+                    "the deletion has not yet tried to revoke all leases; force it again later",
+                ));
+            }
+
+            root.put(&key, Bytes::from(DELETION_FORCED))?;
+            has_any = true;
+        }
+        Ok(has_any)
     }
 
     async fn by_index(root: &dyn View, key: &str) -> Result<Option<Arc<Self>>> {

@@ -3,7 +3,7 @@
 use access::Policies;
 use barrier::Class;
 use engine_kv::kv::SecretEntry;
-use logical::{Error, Memo, Namespace, Result, warn_early};
+use logical::{Error, IfUnsaved, Memo, Namespace, Result, warn_early};
 use mount::keys;
 
 use super::{Locality, Recovery};
@@ -39,8 +39,8 @@ pub struct Overwrite<'a> {
     pub flag: &'static str,
     /// The value of that flag.
     pub name: &'a str,
-    /// Whether a failed save refuses the recovery.
-    pub rejects_losses: bool,
+    /// What the recovery does if the save fails.
+    pub if_unsaved: IfUnsaved,
 }
 
 /// The outcome of the save, which all later attempts of the request share.
@@ -97,8 +97,11 @@ impl Recovery<'_> {
             None => {}
         }
 
-        let rejects_losses = self.input.reject_losses;
-        let overwrite = Overwrite { paused: paused.as_ref(), flag, name, rejects_losses };
+        let if_unsaved = IfUnsaved::from_parameters(
+            self.input.allow_unsaved || self.input.force,
+            self.input.reject_losses,
+        );
+        let overwrite = Overwrite { paused: paused.as_ref(), flag, name, if_unsaved };
         let texts = self.host(Locality::Local)?.save_first(overwrite, self.cx.memo).await?;
 
         // `warn_early` sends a text at once if the client listens, and otherwise returns it for the

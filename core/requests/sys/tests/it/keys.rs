@@ -113,7 +113,9 @@ async fn an_operation_with_keys_can_only_be_cancelled_with_its_nonce() {
         ("sys/rekey/init", "sys/rekey/update"),
         ("sys/generate-root/attempt", "sys/generate-root/update"),
     ] {
-        let two = json!({"secret_shares": 2, "secret_threshold": 2});
+        let is_rekey = attempt.contains("rekey");
+        let two =
+            if is_rekey { json!({"secret_shares": 2, "secret_threshold": 2}) } else { json!({}) };
         begin(&server, attempt, two.clone()).await;
         assert_eq!(send(&server, WRITE, attempt, two.clone()).await.0, 400, "{attempt}");
         assert_eq!(send(&server, DELETE, attempt, json!({"nonce": "x"})).await.0, 400, "{attempt}");

@@ -23,12 +23,12 @@ async fn empty_times_and_lockout_settings_change_nothing() {
 }
 
 #[tokio::test]
-async fn the_settings_show_access_to_external_entropy() {
+async fn access_to_external_entropy_is_rejected() {
     let server = Server::start(&[]).await;
     let mount = json!({ "type": "kv", "external_entropy_access": true });
-    server.send(server.as_root(Update, "sys/mounts/a", mount)).await;
-    let (_, settings) = server.send(server.as_root(Read, "sys/mounts/a/tune", json!({}))).await;
-    assert_eq!(settings["data"]["external_entropy_access"], true);
+    let (status, body) = server.send(server.as_root(Update, "sys/mounts/a", mount)).await;
+    assert_eq!(status, 400);
+    assert_eq!(body["errors"][0], "external_entropy_access is not supported; leave it out");
 }
 
 #[tokio::test]

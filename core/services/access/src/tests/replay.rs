@@ -21,6 +21,9 @@ const CORPUS: &str = include_str!("../../tests/corpus/tokens.jsonl");
 /// Numbers of the recorded requests whose warnings are worded differently than in OpenBao.
 const OTHER_WARNINGS: &[u32] = &[37, 57, 137, 138];
 
+/// Number of the recorded request with an unknown parameter, which OpenBao ignores.
+const UNKNOWN_PARAMETER: u32 = 36;
+
 const P1: &str = r#"path "secret/*" { capabilities = ["read"] }
 path "auth/token/create*" { capabilities = ["create","update","sudo"] }"#;
 const P2: &str = r#"path "secret/*" { capabilities = ["read"] }
@@ -66,6 +69,10 @@ async fn recorded_token_requests_get_the_same_responses() -> Result<()> {
     for line in lines.iter().filter(|line| !is_left_out(line.n)) {
         prepare(&server, &mut names, line.n).await?;
         let (status, got) = replay(&server, &names, line).await;
+        if line.n == UNKNOWN_PARAMETER {
+            assert_eq!(status, 400, "{got}");
+            continue;
+        }
         let mut want = line.response.clone();
         if let (true, Some(members)) = (OTHER_WARNINGS.contains(&line.n), want.as_object_mut()) {
             members.insert("warnings".to_owned(), got.get("warnings").cloned().unwrap_or_default());

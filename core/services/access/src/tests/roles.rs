@@ -123,6 +123,7 @@ async fn wrong_roles_are_not_stored() -> Result<()> {
         (json!({"path_suffix": "a".repeat(513)}), "at most 512 bytes"),
         (json!({"token_max_ttl": "1h"}), "no setting token_max_ttl"),
         (json!({"token_policies": "a"}), "no setting token_policies"),
+        (json!({"token_strictly_bind_ip": true}), "use token_bound_cidrs"),
         (json!({"token_num_uses": -1}), "token_num_uses"),
         (json!({"token_type": "batch", "orphan": true}), "renewable tokens"),
     ] {
@@ -131,22 +132,5 @@ async fn wrong_roles_are_not_stored() -> Result<()> {
     }
     let error = server.write(&server.root, "auth/token/create/bad", json!({})).await.unwrap_err();
     assert_eq!(error.public, "unknown role bad");
-    Ok(())
-}
-
-#[tokio::test]
-async fn a_role_with_strict_binding_is_stored_with_a_warning() -> Result<()> {
-    let (server, maker) = with_role(json!({"token_strictly_bind_ip": true})).await?;
-    create(&server, &maker, json!({})).await?;
-
-    for is_strict in [true, false] {
-        let rules = json!({"token_strictly_bind_ip": is_strict});
-        let response = server.write(&server.root, "auth/token/roles/r", rules).await?;
-        assert!(response.is_empty());
-        assert_eq!(
-            response.warnings.header().is_some_and(|it| it.contains("token_bound_cidrs")),
-            is_strict
-        );
-    }
     Ok(())
 }

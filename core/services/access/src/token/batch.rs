@@ -5,7 +5,7 @@ use crypto::Secret;
 use jiff::Timestamp;
 use logical::{Result, TokenType, View};
 
-use crate::{TokenEntry, Tokens, time::whole_seconds, token::imported};
+use crate::{OLD_KEYS_TIME_MIN, TokenEntry, Tokens, time::whole_seconds, token::imported};
 
 pub(crate) const PREFIX: &str = "b.";
 
@@ -35,11 +35,10 @@ impl Tokens {
         token: &str,
         now: Timestamp,
     ) -> Result<Option<TokenEntry>> {
-        let entry = match self.read_batch(token)? {
-            None => self.read_imported_batch(token)?,
-            own => own,
-        };
-        let Some(entry) = entry else { return Ok(None) };
+        let Some((entry, blob)) = self.read_batch(token)? else { return Ok(None) };
+        if self.has_expired_key(&entry, &blob, now)? {
+            return Ok(None);
+        }
 
         let has_mount = self.has_mount(&entry);
         let has_moved =
@@ -70,13 +69,27 @@ impl Tokens {
         }
     }
 
-    /// Decrypts the record of a batch token. Returns `None` if this namespace has not created
-    /// the token.
-    pub(crate) fn read_batch(&self, token: &str) -> Result<Option<TokenEntry>> {
-        let Some(blob) = blob(token, &self.suffix()) else { return Ok(None) };
-        let Some(record) = self.cipher.decrypt(&blob)? else { return Ok(None) };
+    /// Reports whether a token's key was replaced so long ago that all its real tokens have
+    /// expired. Such a key may come from an old backup, so the times in the token prove nothing.
+    fn has_expired_key(&self, entry: &TokenEntry, blob: &[u8], now: Timestamp) -> Result<bool> {
+        let Some(rotated) = self.cipher.rotation_time(blob)? else { return Ok(false) };
 
-        let entry = serde_json::from_slice(record.expose()).ok();
-        Ok(entry.filter(|entry: &TokenEntry| entry.kind == TokenType::Batch))
+        let max_ttl = self.mounts.limits(&entry.path).map(|limits| limits.max).unwrap_or_default();
+        Ok(rotated.checked_add(max_ttl.max(OLD_KEYS_TIME_MIN)).is_ok_and(|end| end < now))
+    }
+
+    /// Returns the record of a batch token, and the blob that contains it. Returns `None` if
+    /// neither this namespace nor the source of its import has created the token.
+    fn read_batch(&self, token: &str) -> Result<Option<(TokenEntry, Vec<u8>)>> {
+        if let Some(blob) = blob(token, &self.suffix())
+            && let Some(record) = self.cipher.decrypt(&blob)?
+        {
+            let entry = serde_json::from_slice(record.expose()).ok();
+            let entry = entry.filter(|entry: &TokenEntry| entry.kind == TokenType::Batch);
+            return Ok(entry.zip(Some(blob)));
+        }
+
+        let entry = self.read_imported_batch(token)?;
+        Ok(entry.zip(imported::decode_encrypted_record(token, &self.namespace.id)))
     }
 }

@@ -207,7 +207,7 @@ pub(crate) fn read_batch(
 
 /// Returns the encrypted record in the text of a batch token, or `None` if the text is no batch
 /// token of this namespace.
-fn decode_encrypted_record(token: &str, namespace: &str) -> Option<Vec<u8>> {
+pub(super) fn decode_encrypted_record(token: &str, namespace: &str) -> Option<Vec<u8>> {
     let rest = token.strip_prefix(BATCH_PREFIX).or_else(|| token.strip_prefix(batch::PREFIX))?;
     if token.len() > TOKEN_BYTES_MAX || namespace_of_token(token)? != namespace {
         return None;

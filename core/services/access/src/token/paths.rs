@@ -162,15 +162,18 @@ impl Engine for TokenBackend {
             .at("renew-self", "Renews the caller's token.")
             .flags(&[Flag::FollowsOwnToken])
             .write(Self::renew::<Own>)
+            .ignoring_unknown_parameters()
             .writes(Writes::Local);
         routes
             .at("renew", "Renews a token.")
             .flags(&[Flag::FollowsNamedToken])
             .write(Self::renew::<ByToken>)
+            .ignoring_unknown_parameters()
             .writes(Writes::Local);
         routes
             .at("renew-accessor", "Renews a token by accessor.")
             .write(Self::renew::<ByAccessor>)
+            .ignoring_unknown_parameters()
             .writes(Writes::Local);
 
         // `using_reserve` lets a revocation use the space that a full storage backend keeps free.

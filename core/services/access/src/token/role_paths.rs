@@ -20,15 +20,13 @@ const OLDER_NAMES: [&str; 3] = ["bound_cidrs", "explicit_max_ttl", "period"];
 
 /// Settings of auth methods that token roles lack, each with the setting to use instead. The
 /// Terraform provider always sends them, without a value.
-const UNSUPPORTED: [(&str, &str); 3] = [
+const UNSUPPORTED: [(&str, &str); 4] = [
     ("token_max_ttl", "token_explicit_max_ttl"),
     ("token_policies", "allowed_policies"),
+    // The server knows only the address of a token's creator, who usually passes the token on.
+    ("token_strictly_bind_ip", "token_bound_cidrs"),
     ("token_ttl", "token_explicit_max_ttl, or ttl in each request"),
 ];
-
-/// The server knows only the address of a token's creator, who usually passes the token on.
-const BINDS_NO_ADDRESS: &str =
-    "only a login binds a token to the address of its client; use token_bound_cidrs";
 
 const ALLOWS_OTHER_POLICIES: &str = "This role only disallows policies, so its callers can create \
     tokens with any other policy except root, even one that they lack. Set allowed_policies or \
@@ -78,6 +76,8 @@ pub(super) fn routes(routes: &mut Routes<TokenBackend>) {
         .record_exists(RESOURCE)
         .read(read)
         .write(write)
+        // The handler rejects their values, and names the setting to use instead.
+        .tolerates(&UNSUPPORTED.map(|(name, _)| name))
         .delete_record(RESOURCE)
         // Deleting a role revokes no tokens. These two calls add a warning that says so, and that
         // counts the role's valid tokens.
@@ -119,7 +119,7 @@ async fn write(_: &TokenBackend, cx: Context<'_>, input: Write) -> Result<Reply>
     let role = TokenRole { name: name.to_owned(), rules, older_names };
     ROLES.put(cx.view, name, &role)?;
 
-    Ok(reply_to_write(&role.rules, sent, cx.mount.max_ttl))
+    Ok(reply_to_write(&role.rules, cx.mount.max_ttl))
 }
 
 fn normalize_aliases(aliases: &mut Vec<String>) {
@@ -142,7 +142,7 @@ fn older_names_in_use(sent: &Data, before: &TokenRole) -> Vec<String> {
 }
 
 /// Returns the reply to a write, with warnings about settings that may surprise the operator.
-fn reply_to_write(rules: &Rules, sent: &Data, max_ttl: Duration) -> Reply {
+fn reply_to_write(rules: &Rules, max_ttl: Duration) -> Reply {
     let reply = match Duration::from(rules.token_explicit_max_ttl) > max_ttl {
         true => Reply::warning(format!(
             "token_explicit_max_ttl is greater than the maximum TTL of {} seconds, so it limits \
@@ -152,7 +152,6 @@ fn reply_to_write(rules: &Rules, sent: &Data, max_ttl: Duration) -> Reply {
         false => Reply::none(),
     };
 
-    let reply = reply.ignoring(sent, &["token_strictly_bind_ip"], BINDS_NO_ADDRESS);
     if rules.allows_unnamed_policies() { reply.with_warning(ALLOWS_OTHER_POLICIES) } else { reply }
 }
 

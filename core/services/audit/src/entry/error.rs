@@ -5,7 +5,7 @@
 
 use std::{borrow::Cow, cmp::Reverse};
 
-use logical::Error;
+use logical::{Error, QUERY_MARKER};
 use serde_json::Value;
 
 use crate::{
@@ -113,6 +113,10 @@ impl<'t> RequestValues<'t> {
             values.add_all(value);
         }
 
+        // The query of a write is not among its parameters.
+        for (_, name) in info.request.headers.iter().filter(|(header, _)| header == QUERY_MARKER) {
+            values.add(name.trim());
+        }
         if let Some(token) = &info.request.token {
             values.add(token.expose());
         }

@@ -89,7 +89,16 @@ pub(super) fn special_parameters(path: &str) -> SpecialParameters {
             SpecialParameters { plain: &["source", "destination"], hashed: &[] }
         }
         "sys/storage/raft/snapshot-recover" => SpecialParameters {
-            plain: &["mount", "kv", "policy", "dry_run", "overwrite", "force", "reject_losses"],
+            plain: &[
+                "mount",
+                "kv",
+                "policy",
+                "dry_run",
+                "overwrite",
+                "force",
+                "allow_unsaved",
+                "reject_losses",
+            ],
             hashed: &[],
         },
         "sys/policies/explain" => SpecialParameters { plain: &[], hashed: &["parameters"] },

@@ -26,7 +26,11 @@ pub(super) struct HttpDevice {
 impl HttpDevice {
     pub(super) fn from_options(record: &DeviceRecord, timeout: Duration) -> Result<Self> {
         let uri = parse_uri(record.option("uri"))?;
-        let trust = trust(record.option("ca_pem"))?;
+        let ca_pem = record.option("ca_pem");
+        let certificate = (!ca_pem.is_empty()).then_some("ca_pem");
+        plugin_api::plaintext::check("uri", record.option("uri"), certificate)
+            .map_err(Error::invalid)?;
+        let trust = trust(ca_pem)?;
 
         // The caller's timeout must come first, because it pauses the device.
         let limits =

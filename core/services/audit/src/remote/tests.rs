@@ -157,6 +157,7 @@ async fn wrong_options_and_destinations_are_refused() {
         ("syslog", vec![syslog, ("tag", "a\n<0>b")], "tag must"),
         ("syslog", vec![syslog, ("facility", "x")], "facility must"),
         ("http", vec![http], "audit_destinations"),
+        ("http", vec![http, ("ca_pem", "any")], "ca_pem asks for TLS"),
         ("http", vec![("uri", path)], "uri must"),
         ("http", vec![http, ("headers", r#"{"Host": ["a"]}"#)], "headers must"),
     ] {

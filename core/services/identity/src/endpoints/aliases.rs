@@ -36,7 +36,8 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
         .at("entity-alias", "Creates an entity alias, or updates the one with this ID or name.")
         .formerly_at("alias")
         .formerly_at("persona")
-        .write(write);
+        .write(write)
+        .lacks(super::EXTERNAL_IDS);
     routes
         .at("entity-alias/id", "Lists the entity aliases by ID.")
         .formerly_at("alias/id")
@@ -49,7 +50,9 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
         .formerly_at("persona/id/:id")
         .flags(&[Flag::OnStandbys])
         .read(read)
+        .tolerates(super::shown::CHANGED_BY_WRITES)
         .write(write)
+        .lacks(super::EXTERNAL_IDS)
         .delete(delete)
         .revoking_nothing();
 }
@@ -136,8 +139,7 @@ async fn update(
     }
 
     if alias == old && moves_to.is_none() {
-        let why = "only logins set it; use custom_metadata";
-        return Ok(super::updated(cx).ignoring(&cx.request.data, &["metadata"], why));
+        return Ok(Reply::none());
     }
 
     let was_disabled = entity.disabled;

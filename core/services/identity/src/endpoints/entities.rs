@@ -78,14 +78,19 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
         .part_of(&["entity/name/:name*"])
         .closing_alone("entity/name/:name*")
         .write(write)
-        .using_reserve_if(super::only_blocks_access);
+        .using_reserve_if(super::only_blocks_access)
+        .lacks(super::EXTERNAL_IDS);
     routes.at("entity/id", "Lists the entities by ID.").flags(&[Flag::OnStandbys]).list(list_ids);
     routes
         .at("entity/id/:id", "Manages an entity by its ID.")
         .flags(&[Flag::OnStandbys])
         .read(read_by_id)
+        // Terraform's provider sends this attribute of its own in an update.
+        .tolerates(&["external_policies"])
+        .tolerates(super::shown::CHANGED_BY_WRITES)
         .write(write)
         .using_reserve_if(super::only_blocks_access)
+        .lacks(super::EXTERNAL_IDS)
         .delete(delete_by_id);
     routes
         .at("entity/name", "Lists the names of the entities.")
@@ -96,8 +101,10 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
         .flags(&[Flag::OnStandbys])
         .ignoring_case()
         .read(read_by_name)
+        .tolerates(super::shown::CHANGED_BY_WRITES)
         .write(write_by_name)
         .using_reserve_if(super::only_blocks_access)
+        .lacks(super::EXTERNAL_IDS)
         .delete(delete_by_name);
     routes
         .at("entity/batch-delete", "Deletes several entities.")
@@ -112,8 +119,11 @@ async fn write_by_name(
     input: EntityInput,
 ) -> Result<Reply<Created>> {
     // A policy that allows one name must not allow the change of other entities.
-    let reply = write(backend, cx, EntityInput { id: String::new(), ..input }).await?;
-    Ok(reply.ignoring(&cx.request.data, &["id"], "the path names the entity"))
+    if !input.id.is_empty() {
+        let named = Entity::by_name(cx.view, &input.name).await?;
+        super::check_repeated_id(&input.id, named.as_ref().map(|entity| entity.id.as_str()))?;
+    }
+    write(backend, cx, input).await
 }
 
 async fn write(
@@ -151,7 +161,7 @@ async fn write(
     }
     backend.identities.update_entity(cx.view, &mut entity, cx.now)?;
 
-    let reply = super::updated(cx);
+    let reply = Reply::none();
     Ok(if input.disabled == Some(true) { reply.with_warning(NOT_REVOKED_WARNING) } else { reply })
 }
 

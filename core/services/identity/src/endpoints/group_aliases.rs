@@ -36,6 +36,7 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
         .at("group-alias/id/:id", "Manages a group alias by its ID.")
         .flags(&[Flag::OnStandbys])
         .read(read)
+        .tolerates(super::shown::CHANGED_BY_WRITES)
         .write(write)
         .delete(delete);
 }

@@ -75,14 +75,19 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
         .part_of(&["group/name/:name*"])
         .closing_alone("group/name/:name*")
         .write(write)
-        .using_reserve_if(super::only_blocks_access);
+        .using_reserve_if(super::only_blocks_access)
+        .lacks(super::EXTERNAL_IDS);
     routes.at("group/id", "Lists the groups by ID.").flags(&[Flag::OnStandbys]).list(list_ids);
     routes
         .at("group/id/:id", "Manages a group by its ID.")
         .flags(&[Flag::OnStandbys])
         .read(read_by_id)
+        // Terraform's provider sends this attribute of its own in an update.
+        .tolerates(&["external_policies"])
+        .tolerates(super::shown::CHANGED_BY_WRITES)
         .write(write)
         .using_reserve_if(super::only_blocks_access)
+        .lacks(super::EXTERNAL_IDS)
         .delete(delete_by_id);
     routes
         .at("group/name", "Lists the names of the groups.")
@@ -93,8 +98,10 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
         .flags(&[Flag::OnStandbys])
         .ignoring_case()
         .read(read_by_name)
+        .tolerates(super::shown::CHANGED_BY_WRITES)
         .write(write_by_name)
         .using_reserve_if(super::only_blocks_access)
+        .lacks(super::EXTERNAL_IDS)
         .delete(delete_by_name);
 }
 
@@ -104,8 +111,11 @@ async fn write_by_name(
     input: GroupInput,
 ) -> Result<Reply<Created>> {
     // A policy that allows one name must not allow the change of other groups.
-    let reply = write(backend, cx, GroupInput { id: String::new(), ..input }).await?;
-    Ok(reply.ignoring(&cx.request.data, &["id"], "the path names the group"))
+    if !input.id.is_empty() {
+        let named = Group::by_name(cx.view, &input.name).await?;
+        super::check_repeated_id(&input.id, named.as_ref().map(|group| group.id.as_str()))?;
+    }
+    write(backend, cx, input).await
 }
 
 async fn write(
@@ -148,11 +158,7 @@ async fn write(
     }
 
     backend.identities.put_group(cx.view, &mut group, cx.now).await?;
-    if is_new {
-        Reply::new(&Created { id: group.id, name: group.name })
-    } else {
-        Ok(super::updated(cx))
-    }
+    if is_new { Reply::new(&Created { id: group.id, name: group.name }) } else { Ok(Reply::none()) }
 }
 
 /// Returns the IDs that a parameter sets as members, or `None` if they stay. `null` empties the

@@ -11,6 +11,9 @@ use crate::{
 
 /// Time fields, which audit entries contain in clear text.
 const TIMES: &[&str] = &["creation_time", "last_update_time"];
+
+/// The fields of a read that each write changes. A client may write back older values.
+pub(super) const CHANGED_BY_WRITES: &[&str] = &["last_update_time", "modify_index"];
 /// Fields whose content comes from clients.
 const PAIRS: &[&str] = &["metadata", "custom_metadata"];
 

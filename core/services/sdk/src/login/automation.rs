@@ -1,19 +1,9 @@
 //! Vault's parameters for the automatic rotation and the federation of a mount's own credentials.
 
-use logical::{Data, Result};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::{Reply, ignored::is_set, refuse_parameters};
-
-/// Parameters that turn such a feature on.
-const SWITCHES: [&str; 4] =
-    ["identity_token_audience", "role_arn", "rotation_period", "rotation_schedule"];
-/// Parameters that only adjust such a feature.
-const DETAILS: [&str; 4] =
-    ["identity_token_ttl", "root_password_ttl", "rotation_policy", "rotation_window"];
-/// Flags that only switch off a part of such a feature.
-const OPT_OUTS: [&str; 2] = ["disable_automated_rotation", "skip_static_role_import_rotation"];
+use crate::{Endpoint, Engine};
 
 /// A configuration as a read returns it, with the fields `U` of unsupported features.
 ///
@@ -68,21 +58,16 @@ pub struct NoAwsAutomation {
     role_arn: &'static str,
 }
 
-/// Reports whether `name` is a setting of rotation or federation that has its zero value in `given`.
-pub(crate) fn is_unset_automation(given: &Data, name: &str) -> bool {
-    (SWITCHES.contains(&name) || DETAILS.contains(&name) || OPT_OUTS.contains(&name))
-        && !given.get(name).is_some_and(is_set)
-}
+/// A parameter that turns such a feature on is rejected. One that only adjusts it restricts nothing.
+impl<E: Engine> Endpoint<E> {
+    /// Declares the parameters of scheduled rotation.
+    pub fn lacks_rotation(&mut self) -> &mut Self {
+        self.lacks(&["rotation_period", "rotation_schedule"]);
+        self.tolerates(&["disable_automated_rotation", "rotation_policy", "rotation_window"])
+    }
 
-/// Fails if a configuration turns on automatic rotation or workload identity federation. Otherwise
-/// returns the reply to the write, with a warning for each setting of these features.
-pub fn refuse_automation(given: &Data) -> Result<Reply> {
-    refuse_parameters(given, &SWITCHES)?;
-    Ok(ignore_automation(given))
-}
-
-/// Returns the reply to the write of a configuration, with a warning for each setting of automatic
-/// rotation or workload identity federation.
-pub fn ignore_automation(given: &Data) -> Reply {
-    Reply::none().ignoring(given, &[SWITCHES, DETAILS].concat(), "its feature is not supported")
+    /// Declares the parameters of workload identity federation.
+    pub fn lacks_federation(&mut self) -> &mut Self {
+        self.lacks(&["identity_token_audience"]).tolerates(&["identity_token_ttl"])
+    }
 }

@@ -34,11 +34,15 @@ pub struct RoleWrite<S> {
 impl<E: AuthMethod> Endpoint<E> {
     /// Handles all operations on one role. The session of a login must name it in the field `role`,
     /// so that a deletion can count the tokens that stay valid.
-    pub fn role<T: Record + JsonSchema, I: Input, H>(&mut self, roles: Resource<T>, write: H)
+    pub fn role<T: Record + JsonSchema, I: Input, H>(
+        &mut self,
+        roles: Resource<T>,
+        write: H,
+    ) -> &mut Self
     where
         H: for<'a> Handler<'a, E, Context<'a>, I, Reply>,
     {
         self.record_exists(roles).read_record(roles).write(write);
-        self.delete_record(roles).revoking_nothing().leaving_tokens(tokens_of_role);
+        self.delete_record(roles).revoking_nothing().leaving_tokens(tokens_of_role)
     }
 }

@@ -74,6 +74,35 @@ pub(crate) fn fields(schema: &Value) -> Vec<Field> {
     fields
 }
 
+/// The name of a parameter or of a member of one, with its own members if it is an object with fixed
+/// keys.
+pub(crate) struct Shape {
+    pub(crate) name: String,
+    pub(crate) members: Vec<Self>,
+}
+
+/// Returns the members of an object under all their names, or none if its keys are not fixed.
+pub(crate) fn shapes(schema: &Value) -> Vec<Shape> {
+    if schema.get("additionalProperties").is_some_and(|others| others != false) {
+        return listed_shapes(schema).collect();
+    }
+    let of_alternatives = alternatives(schema).flat_map(shapes);
+    listed_shapes(schema).chain(declared_shapes(schema)).chain(of_alternatives).collect()
+}
+
+/// Returns the properties of a schema under all their names.
+pub(crate) fn declared_shapes(schema: &Value) -> impl Iterator<Item = Shape> {
+    schema["properties"].as_object().into_iter().flatten().flat_map(move |(name, property)| {
+        let names = aliases(schema, name).chain([name.as_str()]);
+        names.map(move |name| Shape { name: name.to_owned(), members: shapes(property) })
+    })
+}
+
+fn listed_shapes(schema: &Value) -> impl Iterator<Item = Shape> {
+    let names = schema[MEMBERS].as_array().into_iter().flatten().filter_map(Value::as_str);
+    names.map(|name| Shape { name: name.to_owned(), members: Vec::new() })
+}
+
 /// Reports whether `field` chooses the same setting as the parameter or path segment `name`. One of
 /// them may be an older name of the other, or stand for it in the path.
 pub(crate) fn is_same_setting(all: &[Field], field: &Field, name: &str) -> bool {

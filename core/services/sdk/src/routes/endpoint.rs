@@ -12,6 +12,7 @@ use crate::{
     Context, Engine, Handler, Input, Output, Reply,
     params::{
         Values,
+        declared::Undeclared,
         schema::{self, is_same_setting},
     },
     routes::{BoxFuture, Route, leak},
@@ -28,6 +29,10 @@ pub struct Endpoint<E> {
     pub(crate) routes: Vec<Route<E>>,
     pub(crate) exists: Option<Box<Exists<E>>>,
     pub(crate) is_free_form: bool,
+    /// Parameters of Vault or OpenBao that restrict nothing here.
+    pub(crate) tolerated: Vec<&'static str>,
+    /// Parameters of Vault or OpenBao whose feature this server lacks.
+    pub(crate) lacking: Vec<&'static str>,
     pub(crate) is_enabled: fn(&E) -> bool,
     pub(crate) is_hidden: bool,
     pub(crate) twins: Twins,
@@ -81,6 +86,8 @@ impl<E: Engine> Endpoint<E> {
             routes: Vec::new(),
             exists: None,
             is_free_form: false,
+            tolerated: Vec::new(),
+            lacking: Vec::new(),
             is_enabled: |_| true,
             is_hidden: false,
             twins: Twins::default(),
@@ -197,8 +204,50 @@ impl<E: Engine> Endpoint<E> {
         self
     }
 
-    /// Accepts undeclared parameters without a warning. The handler finds them in
-    /// `cx.request.data`.
+    /// Declares parameters that a write accepts with any value, and that have no effect: those of Vault or
+    /// OpenBao that restrict nothing here, and the fields of the read that each write changes, such as
+    /// times. `config.name` is a member of the object `config`.
+    pub fn tolerates(&mut self, names: &[&'static str]) -> &mut Self {
+        self.tolerated.extend(names);
+        self
+    }
+
+    /// Declares parameters of Vault or OpenBao whose feature this server lacks. They are accepted only
+    /// with `false`, 0 or an empty value. `config.name` is a member of the object `config`.
+    pub fn lacks(&mut self, names: &[&'static str]) -> &mut Self {
+        self.lacking.extend(names);
+        self
+    }
+
+    /// Declares that the handler before this call uses all of `cx.request.data`, such as the fields
+    /// of a secret.
+    pub fn using_all_parameters(&mut self) -> &mut Self {
+        self.declare(|route| route.undeclared = Undeclared::Used)
+    }
+
+    /// Declares [`using_all_parameters`](Self::using_all_parameters) for the requests that meet a
+    /// condition. It is checked only if a request has an undeclared parameter.
+    pub fn using_all_parameters_if<I: Input, H>(&mut self, condition: H) -> &mut Self
+    where
+        H: for<'a> Handler<'a, E, Context<'a>, I, bool>,
+    {
+        let condition = leak(condition);
+        self.declare(|route| {
+            route.uses_all_if = Some(Box::new(move |engine, cx, values| {
+                let input = values.parse::<I>();
+                Box::pin(async move { condition.call(engine, cx, input?).await })
+            }));
+        })
+    }
+
+    /// Declares that the handler before this call is a renewal or a step of a login. Like a read, it
+    /// only warns of unknown parameters.
+    pub fn ignoring_unknown_parameters(&mut self) -> &mut Self {
+        self.declare(|route| route.undeclared = Undeclared::Reported)
+    }
+
+    /// Accepts undeclared parameters in each operation, and says so in the help. The handler finds
+    /// them in `cx.request.data`.
     pub fn free_form(&mut self) -> &mut Self {
         self.is_free_form = true;
         self
@@ -266,8 +315,15 @@ impl<E: Engine> Endpoint<E> {
     pub(crate) fn finish(&mut self) {
         let mut fields: Vec<Field> = Vec::new();
         let mut write_parameters = Vec::new();
-        for route in &self.routes {
-            for field in schema::fields(&(route.input)()) {
+        let mut routes = std::mem::take(&mut self.routes);
+        for route in &mut routes {
+            let input = (route.input)();
+            route.parameters = schema::declared_shapes(&input).collect();
+            if self.is_free_form {
+                route.undeclared = Undeclared::Used;
+            }
+
+            for field in schema::fields(&input) {
                 if sends_data(route.operation) || self.is_free_form {
                     write_parameters.push(field.name);
                 }
@@ -279,6 +335,7 @@ impl<E: Engine> Endpoint<E> {
                 }
             }
         }
+        self.routes = routes;
 
         let fields: &'static [Field] = fields.leak();
         self.fields = self

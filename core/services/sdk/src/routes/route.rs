@@ -9,13 +9,21 @@ use serde_json::Value;
 
 use crate::{
     Context, Input, Nothing, Output, Renewal,
-    params::{Values, schema},
+    params::{
+        Values,
+        declared::Undeclared,
+        schema::{self, Shape},
+    },
     routes::BoxFuture,
     survivors::SelectTokens,
 };
 
 type Handle<E> =
     dyn for<'a> Fn(&'a E, Context<'a>, &Values<'_>) -> BoxFuture<'a, Response> + Send + Sync;
+
+/// A check whether a handler uses the parameters that it does not declare.
+type UsesAll<E> =
+    dyn for<'a> Fn(&'a E, Context<'a>, &Values<'_>) -> BoxFuture<'a, bool> + Send + Sync;
 
 /// A function that decodes the stored session of a token, and calls `AuthMethod::renew`.
 type RenewLogin<E> = for<'a> fn(&'a E, Renewal<'a>) -> BoxFuture<'a, LoginTerms>;
@@ -35,6 +43,11 @@ pub(crate) struct Route<E> {
     pub(crate) handler: TypeId,
     /// Renews the token of a login. It is set only for login handlers.
     pub(crate) renew_login: Option<RenewLogin<E>>,
+    /// The parameters that the handler declares, including the named segments of the path.
+    pub(crate) parameters: Vec<Shape>,
+    pub(crate) undeclared: Undeclared,
+    /// Decides whether one request may have undeclared parameters, although they are rejected.
+    pub(crate) uses_all_if: Option<Box<UsesAll<E>>>,
     /// Generates the schema of the input.
     pub(crate) input: fn() -> Value,
     output: Option<fn() -> Value>,
@@ -76,6 +89,9 @@ impl<E> Route<E> {
             consequences: Consequences::NONE,
             live_tokens: None,
             renew_login: None,
+            parameters: Vec::new(),
+            undeclared: if reads { Undeclared::Reported } else { Undeclared::Rejected },
+            uses_all_if: None,
             input,
             output,
             sensitive,

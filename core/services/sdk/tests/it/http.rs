@@ -67,10 +67,13 @@ async fn a_mount_trusts_its_own_authorities() {
     let request = Request::delete(&url).header("x-a", "b").body("").unwrap();
     let trusting = trusting.unwrap();
     let plain = format!("http://127.0.0.1:{}", serve(None).await);
-    let upgrade = trusting.get_public(&format!("{plain}/redirect?{url}")).await.unwrap();
+    let upgrade = trusting.get_public(&format!("{plain}/redirect?{url}")).await.unwrap_err();
+    for error in [upgrade, trusting.get(&plain).await.unwrap_err()] {
+        assert!(error.public.contains("the CA certificate asks for TLS"), "{error}");
+    }
     let downgrade = url.replace("/a", &format!("/redirect?{plain}/a"));
     let downgrade = trusting.get_public(&downgrade).await.unwrap();
-    assert_eq!([upgrade.status(), downgrade.status()], [200, 307]);
+    assert_eq!(downgrade.status(), 307);
     let body = trusting.send(request).await.unwrap().into_body();
     let text = String::from_utf8_lossy(&body);
     assert!(text.starts_with("DELETE /a ") && text.contains("x-a: b"), "{text}");

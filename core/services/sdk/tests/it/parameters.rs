@@ -181,14 +181,16 @@ async fn missing_null_and_set_differ() {
 }
 
 #[tokio::test]
-async fn the_path_wins_and_unknown_parameters_get_a_warning() {
-    let given = json!({ "name": "y", "colour": 1 });
-    let response = kit().send(Operation::Update, "echo/x", given).await.unwrap();
-    assert!(response.data.unwrap().contains_key("x"));
-    assert_eq!(
-        response.warnings.body(),
-        ["Endpoint ignored these unrecognized parameters: [colour]"]
-    );
+async fn a_parameter_that_would_be_ignored_is_rejected() {
+    let mut kit = kit();
+    assert!(kit.write("echo/x", json!({ "name": "x", "colour": "" })).await.is_ok());
+    for (given, text) in [
+        (json!({ "name": "y" }), r#"the parameter "name" differs from the path"#),
+        (json!({ "colour": 0 }), r#"unknown parameter "colour""#),
+    ] {
+        let error = kit.write("echo/x", given).await.unwrap_err();
+        assert!(error.public.starts_with(text), "{error:?}");
+    }
 }
 
 #[test]

@@ -258,11 +258,28 @@ async fn exported_keys_decrypt_only_entries_of_their_terms_at_the_same_path() {
     rotate(&barrier, now()).await.unwrap();
     barrier.put("new", "two").await.unwrap();
 
-    let keys = ExportedKeys::parse(barrier.export_keys(1).unwrap().expose()).unwrap();
+    let keys = ExportedKeys::parse(barrier.export_keys(1, now()).unwrap().expose()).unwrap();
     let stored = storage.raw("new").unwrap();
     assert_eq!(keys.decrypt_entry("new", &stored).unwrap(), b"two");
     assert_eq!(keys.decrypt_entry("moved", &stored), None);
     assert_eq!(keys.decrypt_entry("old", &storage.raw("old").unwrap()), None);
+}
+
+#[tokio::test]
+async fn an_export_leaves_out_keys_that_were_replaced_earlier() {
+    let (_, barrier) = fresh(Kind::Checked).await;
+    let old = barrier.encrypt_blob(b"token", b"old").unwrap();
+    let rotated = now() + Duration::from_secs(60);
+    rotate(&barrier, rotated).await.unwrap();
+    let new = barrier.encrypt_blob(b"token", b"new").unwrap();
+    assert_eq!(barrier.rotation_time_of(&old), Ok(Some(rotated)));
+    assert_eq!(barrier.rotation_time_of(&new), Ok(None));
+
+    for (since, has_old) in [(rotated, true), (rotated + Duration::from_secs(1), false)] {
+        let keys = ExportedKeys::parse(barrier.export_keys(9, since).unwrap().expose()).unwrap();
+        assert_eq!(keys.decrypt_blob(b"token", &old).is_some(), has_old);
+        assert!(keys.decrypt_blob(b"token", &new).is_some());
+    }
 }
 
 #[tokio::test]

@@ -1,13 +1,10 @@
 //! What the host adds to the bundled providers, which are linked into the binary.
 //!
-//! A shared storage without an HA lock gets one. On request, unknown settings become warnings,
-//! because Vault ignores such settings. Plugins decide about their own settings, and the conformance
-//! suite opens all providers strictly.
+//! A shared storage without an HA lock gets one. In the stanzas of a configuration, a provider
+//! also accepts empty values and the keys that the server reads itself. The conformance suite opens
+//! providers without this addition.
 
-use std::{
-    collections::BTreeSet,
-    sync::{Arc, Mutex},
-};
+use std::sync::Arc;
 
 use plugin_api::{
     Account, Capabilities, Declaration, Existing, Opened, Placement, Properties, Provider, Result,
@@ -34,68 +31,62 @@ const SEAL_KEYS: &[&str] = &[
 ];
 
 impl Catalog {
-    /// Makes the present providers of the catalog log a warning for an unknown setting, instead of
-    /// refusing it. Plugins that are loaded later are not affected.
+    /// Makes the present providers of the catalog take their settings from stanzas of a
+    /// configuration. Plugins that are loaded later are not affected.
     #[must_use]
-    pub fn tolerating_unknown_settings(mut self) -> Self {
+    pub fn for_stanzas(mut self) -> Self {
         for ListedProvider { kind, provider, .. } in &mut self.providers {
             let inner = Arc::clone(provider);
-            *provider = Arc::new(Linked { kind: *kind, inner, logged: Some(Arc::default()) });
+            *provider = Arc::new(Linked { kind: *kind, inner, step: Step::Stanza });
         }
         self
     }
 }
 
-/// Wraps a provider that is linked into the binary. The *strict* wrapper applies the provider's
-/// declaration to the settings. A *tolerant* wrapper around it turns unknown settings into
-/// warnings.
+/// Wraps a provider that is linked into the binary, and prepares its settings.
 pub(super) struct Linked {
     kind: ProviderKind,
     inner: Arc<dyn Provider>,
-    /// The warnings that were already logged, or `None` in a strict wrapper. Each is logged only
-    /// once, because the server opens a provider repeatedly while its service is down.
-    logged: Option<Arc<Mutex<BTreeSet<String>>>>,
+    step: Step,
+}
+
+/// What a wrapper does with the settings.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Step {
+    /// Applies the provider's declaration. Each provider has this wrapper once.
+    Declaration,
+    /// Marks the settings as those of a stanza. This wrapper surrounds the other one.
+    Stanza,
 }
 
 impl Linked {
-    /// Wraps a provider so that unknown settings remain errors.
+    /// Wraps a provider so that its declaration applies to its settings.
     pub(super) fn strict(kind: ProviderKind, inner: Arc<dyn Provider>) -> Arc<dyn Provider> {
-        Arc::new(Self { kind, inner, logged: None })
+        Arc::new(Self { kind, inner, step: Step::Declaration })
     }
 
     /// Returns the settings for the inner provider.
     fn prepare(&self, mut settings: Settings) -> Result<Settings> {
-        // A tolerant provider wraps a strict one, so the declaration is applied once.
-        let Some(logged) = self.logged.clone() else {
+        if self.step == Step::Declaration {
             return declared::settings::apply(self.declaration(), self.kind, settings);
-        };
+        }
 
-        let server_keys = match (self.kind, self.properties().placement) {
-            (ProviderKind::Seal, _) => SEAL_KEYS,
-            (_, Placement::Clustered) => CLUSTERED_KEYS,
-            _ => {
+        Ok(match (self.kind, self.properties().placement) {
+            (ProviderKind::Seal, _) => settings.of_stanza(SEAL_KEYS),
+            (_, Placement::Clustered) => settings.of_stanza(CLUSTERED_KEYS),
+            (_, placement) => {
                 // The server has already read this key, and left it in the stanza only for plugins.
-                // Removing it avoids a warning.
                 settings.take("advertise_addr");
-                STORAGE_KEYS
-            }
-        };
+                settings = settings.of_stanza(STORAGE_KEYS);
 
-        let stanza = format!("{} \"{}\"", self.kind, self.name());
-        let is_shared =
-            self.kind != ProviderKind::Seal && self.properties().placement == Placement::Shared;
-
-        Ok(settings.tolerating_unknown(server_keys, move |warning| {
-            // The host reads this setting itself when it adds the HA lock to a shared storage.
-            if is_shared && warning.starts_with(&format!("the setting {:?}", ha_enabled::NAME)) {
-                return;
+                // The host reads this setting itself when it adds the HA lock to a shared storage.
+                if placement == Placement::Shared {
+                    settings.clone().take_bool(ha_enabled::NAME)?;
+                    settings = settings.of_stanza(&[ha_enabled::NAME]);
+                }
+                settings
             }
-
-            let is_new = logged.lock().is_ok_and(|mut logged| logged.insert(warning.clone()));
-            if is_new {
-                tracing::warn!("{stanza}: {warning}");
-            }
-        }))
+        })
     }
 }
 

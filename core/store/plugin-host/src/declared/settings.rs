@@ -15,6 +15,7 @@ pub(crate) fn apply(
     kind: ProviderKind,
     mut settings: Settings,
 ) -> Result<Settings> {
+    respell(declaration, &mut settings);
     if declaration.reject_unknown_settings {
         reject_unknown(declaration, kind, &settings)?;
     }
@@ -28,6 +29,19 @@ pub(crate) fn apply(
         }
     }
     Ok(settings)
+}
+
+/// Gives the declared spelling to each setting that differs from it only in letter case.
+fn respell(declaration: Declaration, settings: &mut Settings) {
+    for (written, value) in settings.clone().into_values() {
+        let mut names = declaration.settings.iter().map(|setting| &*setting.name);
+        if declaration.setting(&written).is_none()
+            && let Some(name) = names.find(|name| name.eq_ignore_ascii_case(&written))
+        {
+            settings.take(&written);
+            settings.set(name, &value);
+        }
+    }
 }
 
 /// Fails if a setting is neither declared nor read by the server.
@@ -122,6 +136,14 @@ mod tests {
         check("pin", &source, Ok(Some("1234")));
         check("url", &source, Ok(Some(&source)));
         check("pin", "env://NOT_SET", Err("the variable NOT_SET, which is not set"));
+    }
+
+    #[test]
+    fn a_setting_gets_its_declared_spelling() {
+        let declaration = Declaration::new("", SETTINGS).rejecting_unknown_settings();
+        let settings = Settings::new([("TLS".to_owned(), "1".to_owned())].into());
+        let got = apply(declaration, ProviderKind::Storage, settings).unwrap().into_values();
+        assert_eq!(got, [("tls".to_owned(), "true".to_owned())].into());
     }
 
     #[test]

@@ -81,6 +81,8 @@ fn grants() {
     check_grant("http", &[origins], "tls: GrantTls { ca_file: None, client: None }");
     check_grant("http", &[origins, ca], r#"ca_file: Some("/ca"), client: None"#);
     check_grant("http", &[origins, cert, key], r#"client: Some(("/cert", "/key"))"#);
+    check_grant("http", &[("origins", "http://a"), ca], "ca_file asks for TLS");
+    check_grant("http", &[("origins", "http://a,https://b"), ca], r#"ca_file: Some("/ca")"#);
     check_grant("http", &[origins, cert], "\"client_cert_file\" requires \"client_key_file\"");
     check_grant("http", &[origins, key], "\"client_key_file\" requires \"client_cert_file\"");
     let (address, tls, name) = (("address", "db:5432"), ("tls", "true"), ("tls_server_name", "n"));

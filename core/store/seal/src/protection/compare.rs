@@ -28,7 +28,13 @@ impl Protection {
     /// `maintain` normally keeps a stored seal that is unknown to this configuration, because a
     /// node with a newer configuration may have added it. The seals of a snapshot are not new, so
     /// they are removed if they have no stanza.
-    pub async fn expect_restore(&self, snapshot_keys: &StoredKeys) {
+    ///
+    /// If this cluster has migrated from Shamir since its own snapshot, that migration is repeated.
+    /// The recovery keys would otherwise be unseal keys again. `is_own` is false for the snapshot
+    /// of another cluster.
+    pub async fn expect_restore(&self, snapshot_keys: &StoredKeys, is_own: bool) {
+        self.configuration().set_drops_shamir(is_own && self.is_auto());
+
         let current_seals = self.seals();
         for key in snapshot_keys.wrapping_keys().await.unwrap_or_default() {
             if current_seals.iter().all(|seal| seal.name != key.seal) {
@@ -77,9 +83,15 @@ impl Protection {
         }
 
         for name in snapshot.all().map(Record::name).filter(|name| !current.contains(name)) {
-            changes.push(format!(
-                "The snapshot has the removed seal \"{name}\", so its keys unseal again."
-            ));
+            let is_dropped = name == snapshot.main.name()
+                && snapshot.main.is_shamir()
+                && !current.main.is_shamir();
+            let result = if is_dropped {
+                "which this node removes again. Its unseal keys become the recovery keys"
+            } else {
+                "so its keys unseal again"
+            };
+            changes.push(format!("The snapshot has the removed seal \"{name}\", {result}."));
         }
 
         if !have_same_recovery_keys(&snapshot, &current) {

@@ -145,7 +145,10 @@ impl Draft<'_> {
     /// Removes the seals that the configuration no longer has, and retires their keys.
     async fn remove_obsolete(&mut self, seals: &Configuration) -> Result<()> {
         let records = self.records.clone();
-        if seals.has_removed(&records, &records.main)
+        // The key of a Shamir seal becomes the recovery key of its successor.
+        let drops_shamir =
+            seals.has_restored_shamir(&records) && self.keys.contains_key(&records.main.name());
+        if (drops_shamir || seals.has_removed(&records, &records.main))
             && let Some(successor) = self.successor(seals)
         {
             successor.becomes_main = true;

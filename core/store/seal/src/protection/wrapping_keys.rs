@@ -77,8 +77,7 @@ impl Protection {
         let retired = RetiredKeys::parse(barrier.get(RETIRED_KEYS).await)?;
         // The status of a plugin may name a cached version.
         let new = provider.wrap(&random::secret(32)).await?;
-        let is_retired = !seals.is_new_seal(seal)
-            && retired.is_return_to_retired_key(provider, stored.as_ref(), &new).await?;
+        let is_retired = retired.is_return_to_retired_key(provider, stored.as_ref(), &new).await?;
 
         let message = mismatch_message(stored.as_ref(), &new, is_retired);
         let mismatch =

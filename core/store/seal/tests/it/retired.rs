@@ -181,7 +181,12 @@ async fn a_standby_does_not_undo_the_replacement_of_a_seal_but_an_operator_can()
         assert_eq!(store.names(), ["new", "spare"]);
         assert_eq!(found, Some(true));
 
-        store.protection.configure(all.clone());
+        // A start or a reload with the outdated stanza does not add the seal either.
+        assert_eq!(follow(&store, all.clone()).await, [Error::RemovedSeal]);
+        assert_eq!(mismatch(&store).await, Some(true));
+        assert_eq!(store.names(), ["new", "spare"]);
+
+        assert!(rewrap(&store).await.unwrap().contains("to the retired key"));
         assert_eq!(mismatch(&store).await, None);
         assert_eq!(store.settle(None).await.unwrap(), []);
         assert_eq!(store.names(), ["new", "spare", "kms"]);

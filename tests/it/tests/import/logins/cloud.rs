@@ -84,7 +84,7 @@ pub(super) struct Cloud {
 async fn fill_kubernetes(vault: &Api, url: &str, signer: &Signer) -> Login {
     enable(vault, "kubernetes", "kubernetes").await;
     let config = json!({
-        "kubernetes_host": url, "kubernetes_ca_cert": signer.certificate(), "issuer": "cluster",
+        "kubernetes_host": url, "issuer": "cluster",
         "token_reviewer_jwt": REVIEWER, "pem_keys": [signer.public_key()],
         "disable_iss_validation": false, "disable_local_ca_jwt": true,
     });

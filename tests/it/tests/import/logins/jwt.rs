@@ -30,10 +30,6 @@ impl Signer {
             .to_owned()
     }
 
-    pub(super) fn certificate(&self) -> String {
-        self.0.pem(&["root"])
-    }
-
     pub(super) fn sign(&self, claims: &Value) -> String {
         let parts = [&json!({"alg": "RS256", "kid": "one"}), claims]
             .map(|it| BASE64.encode(it.to_string()));

@@ -10,52 +10,60 @@ use super::*;
 
 #[test]
 fn a_misspelled_key_gets_the_nearest_known_one() {
-    let warning = "unknown or unsupported field max_lease_tll found in configuration at c.hcl:1:20; \
-                   did you mean \"max_lease_ttl\"?";
-    warns("max_lease_tll = 1", &[warning]);
-}
-
-#[test]
-fn a_missing_certificate_names_the_misspelled_key() {
-    for (key, meant) in [
-        ("tls_disabled", "tls_disable"),
-        ("tls_disbale", "tls_disable"),
-        ("tls-disable", "tls_disable"),
-        ("disable_tls", "tls_disable"),
-        ("tls_certfile", "tls_cert_file"),
+    for (text, key, meant) in [
+        ("max_lease_tll = 1", "max_lease_tll", "max_lease_ttl"),
+        ("audti \"file\" \"a\" {}", "audti", "audit"),
+        ("Initialise \"a\" {}", "Initialise", "initialize"),
+        ("listener \"tcp\" { tls_disbale = true }", "tls_disbale", "tls_disable"),
+        ("listener \"tcp\" { tls_certfile = \"a\" }", "tls_certfile", "tls_cert_file"),
     ] {
-        let error = load(&format!("listener \"tcp\" {{\n{key} = true }}")).unwrap_err();
-        let hint = format!("; {key} in line 2 is unknown; did you mean \"{meant}\"?");
-        assert!(error.ends_with(&hint), "{error}");
+        refuses(
+            text,
+            &format!("c.hcl:1: {key}: is not a known key; remove it, or write {meant:?}"),
+        );
     }
 
-    let error = load("listener \"tcp\" { tls_disable_client_certs = true }").unwrap_err();
-    assert!(error.ends_with("or tls_disable = true"), "{error}");
+    let error = load_whole("c.hcl", "storge \"file\" {}").unwrap_err();
+    assert_eq!(error, "c.hcl:1: storge: is not a known key; remove it, or write \"storage\"");
 }
 
 #[test]
-fn repeated_keys_cause_a_warning() {
-    let warning = |key, line, earlier| {
-        format!(
-            "c.hcl:{line}: {key} was already set in line {earlier}; the server uses the last value, \
-             so remove the other one"
-        )
-    };
-    warns("cluster_name = \"a\"\ncluster_name = \"b\"", &[&warning("cluster_name", 2, 1)]);
-    assert!(!load("disable_cache = 1 disable_cache = 0").unwrap().config.disable_cache);
-    let listener = "listener \"tcp\" {\ntls_disable = false\ntls_disable = true }";
-    warns(listener, &[&warning("tls_disable", 3, 2)]);
-    warns("audit \"file\" \"a\" { options {}\noptions {} }", &[&warning("options", 2, 1)]);
+fn the_letter_case_of_keys_does_not_matter() {
+    let text = r#"Storage "azure" { ACCOUNTNAME = "a"
+            Container = "b" }
+        HA_Storage "plugin" { ownKey = 1 HA_Enabled = true }
+        Listener { Type = "tcp" TLS_Disable = true }
+        Audit "file" "a" { Options { File_Path = "c" } }
+        MAX_LEASE_TTL = 60"#;
+    let LoadedConfig { config, warnings } = load_whole("c.hcl", text).unwrap();
+    assert!(warnings.is_empty() && config.listeners[0].tls.is_none(), "{warnings:?}");
+    assert_eq!((config.max_lease_ttl, &*config.audit[0].options["file_path"]), (seconds(60), "c"));
+
+    let keys = |stanza: &crate::Stanza| stanza.flat().into_keys().collect::<Vec<_>>();
+    assert_eq!(keys(&config.storage), ["accountName", "container"]);
+    assert_eq!(keys(config.ha_storage.as_ref().unwrap()), ["ha_enabled", "ownKey"]);
+    assert_eq!(config.storage.location_of("the setting \"container\" is wrong").line, 2);
+    assert_eq!(config.storage.location_of("the service is down").line, 1);
+}
+
+#[test]
+fn repeated_keys_are_errors() {
+    let error = |key| format!("c.hcl:2: {key}: was already set in line 1; remove one of the two");
+    refuses("cluster_name = \"a\"\ncluster_name = \"b\"", &error("cluster_name"));
+    refuses(&plain_listener("\nTLS_DISABLE = true"), &error("TLS_DISABLE"));
+    refuses("audit \"file\" \"a\" { options {}\noptions {} }", &error("options"));
     let json = "{\"storage\": [{\"file\": {\"path\": \"a\",\n\"path\": \"b\"}}]}";
-    assert_eq!(load_whole("c.hcl", json).unwrap().warnings, [warning("path", 2, 1)]);
+    assert_eq!(load_whole("c.hcl", json).unwrap_err(), error("path"));
+
     warns(&[plain_listener(""), plain_listener("address = \":1\"")].concat(), &[]);
+    let request = r#"request "r" { operation = "update" path = "a" data = { a = 1, A = 2 } }"#;
+    warns(&format!("initialize \"i\" {{ {request} }}"), &[]);
 }
 
 #[test]
 fn keys_on_which_operators_rely_name_the_consequence() {
     for (text, want) in [
-        ("service_registration \"kubernetes\" {}", "labels no pod"),
-        ("initialize \"x\" {}", "run \"strongroom operator init\""),
+        ("deny_slash_in_templated_paths = true", "allow_slashes_in_identity_templates"),
         ("telemetry { prefix_filter = [\"-vault.token\"] }", "gets all metrics"),
         ("plugin_file_uid = 5", "ENABLE_FILE_PERMISSIONS_CHECK"),
     ] {
@@ -132,51 +140,23 @@ fn file_permissions_are_checked_on_request() {
 }
 
 #[test]
-fn a_misspelled_or_misplaced_initialize_stanza_disables_all_of_them() {
-    let count = |text: &str| load(text).unwrap().config.initialize.map(|it| it.len());
+fn a_mistake_in_an_initialize_stanza_is_an_error() {
     let request = "request \"r\" { operation = \"read\" path = \"sys/mounts\" }";
     let valid = format!("initialize \"a\" {{ {request} }}");
-    assert_eq!((count(&valid), count("other { request = 1 }")), (Some(1), None));
-    for stray in [
-        "Initialise \"b\" { reqest \"r\" {} }",
-        &format!("bootstrap {{ b = [{{ {request} }}] }}"),
-        &plain_listener(&valid),
-        request,
-    ] {
-        assert_eq!(
-            (count(stray), count(&format!("{valid} {stray}"))),
-            (Some(0), Some(0)),
-            "{stray}"
-        );
+    check(&valid, |config| config.initialize.as_ref().map(Vec::len), Some(1));
+    for text in ["initialize \"b\" {}", &plain_listener(&valid), request] {
+        load(text).unwrap_err();
     }
 }
 
 #[test]
-fn a_misspelled_key_is_an_error_only_if_a_protection_is_lost() {
-    for text in [
-        "disable_server_identity_in_namespace = true",
-        &plain_listener("tls_require_and_verify_client_certs = true"),
-        &plain_listener("x_forwarded_for_client_cert_heder = \"A\""),
-        &plain_listener("telemetry { metric_only = true }"),
+fn a_protection_that_the_server_lacks_is_an_error() {
+    for (text, key) in [
+        ("audit \"file\" \"a\" { options { exclude = \"x\" } }", "exclude"),
+        ("audit \"file\" \"a\" { options { filter = \"x\" } }", "filter"),
+        ("entropy \"seal\" { mode = \"augmentation\" }", "entropy"),
     ] {
-        assert!(load(text).unwrap_err().contains("without this protection"), "{text}");
+        let error = load(text).unwrap_err();
+        assert!(error.contains(&format!("{key}: is not supported")), "{error}");
     }
-    for text in [
-        "audti \"file\" \"a\" {}",
-        &plain_listener("require_request_headers = true"),
-        &plain_listener("tls_require_and_verify_client_certs = false"),
-        &plain_listener("telemetry { metric_only = true metrics_only = true }"),
-    ] {
-        assert_eq!(load(text).unwrap().warnings.len(), 1, "{text}");
-    }
-}
-
-#[test]
-fn an_audit_filter_is_an_error_only_with_log_raw() {
-    let with = |raw: bool| {
-        load(&format!("audit \"file\" \"a\" {{ options {{ exclude = \"x\" log_raw = {raw} }} }}"))
-    };
-    assert!(with(false).unwrap().warnings.concat().contains("exclude has no effect"));
-    let error = with(true).unwrap_err();
-    assert!(error.contains("exclude: is not supported"), "{error}");
 }

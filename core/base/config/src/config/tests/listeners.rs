@@ -138,8 +138,7 @@ fn invalid_listener_keys_are_rejected() {
 #[test]
 fn trusted_proxies() {
     check_listener(
-        "x_forwarded_for_authorized_addrs = \"127.0.0.1, 10.0.0.0/8\" \
-         x_forwarded_for_reject_not_present = true x_forwarded_for_reject_not_authorized = true",
+        "x_forwarded_for_authorized_addrs = \"127.0.0.1, 10.0.0.0/8\"",
         |it| {
             let forwarded = it.forwarded_for.clone().unwrap();
             (forwarded.authorized.len(), forwarded.reject_not_present, forwarded.hop_skips)
@@ -214,19 +213,48 @@ fn no_restriction_is_dropped_silently() {
     let raised = load(&tls_listener("tls_min_version = \"tls10\"")).unwrap().warnings;
     assert!(raised[0].contains("is raised to tls12"), "{raised:?}");
     check_listener("chroot_namespace = \"root/\"", |it| it.tls.is_none(), true);
+    let header =
+        "x_forwarded_for_authorized_addrs = \"::1\" x_forwarded_for_client_cert_header = \"A\"";
     for (keys, want) in [
-        ("proxy_protocol_authorized_addrs = \"::1\"", "it needs proxy_protocol_behavior"),
+        ("proxy_protocol_authorized_addrs = \"::1\"", "needs proxy_protocol_behavior"),
         ("proxy_protocol_behavior = \"allow_authorized\"", "trusts no proxy"),
-        ("x_forwarded_for_authorized_addrs = \"::1\"", "does not keep other clients out"),
-        ("x_forwarded_for_reject_not_present = true", "has no effect without"),
-        ("x_forwarded_for_client_cert_header = \"A\"", "no certificate can log in"),
-        ("tls_require_and_verify_client_cert = true", "because tls_disable is set"),
-        ("http_read_timeout = -1", "because it is negative"),
-        ("type = \"udp\"", "is not tcp or unix"),
+        ("x_forwarded_for_reject_not_present = true", "needs x_forwarded_for_authorized_addrs"),
+        ("x_forwarded_for_client_cert_header = \"A\"", "is unusable: name the proxies"),
+        (&format!("{header} x_forwarded_for_client_cert_decoders = \"HEX\""), "each decoder"),
+        (&format!("{header} proxy_protocol_behavior = \"use_always\""), "lets any client"),
+        ("tls_require_and_verify_client_cert = true", "together with tls_disable"),
+        ("tls_min_version = \"1.2\"", "must be tls12 or tls13"),
+        ("http_read_timeout = -1", "write a duration"),
+        ("type = \"udp\"", "not \"udp\""),
         (r#"custom_response_headers "200" { "X-Vault-A" = "b" }"#, "are the server's own"),
         (r#"custom_response_headers "200" { "A b" = "c" }"#, "not a valid header name"),
     ] {
-        let warnings = load(&plain_listener(keys)).unwrap().warnings;
-        assert!(matches!(warnings.as_slice(), [one] if one.contains(want)), "{warnings:?}");
+        let error = load(&plain_listener(keys)).unwrap_err();
+        assert!(error.contains(want), "{error}");
     }
+}
+
+#[test]
+fn the_keys_of_vault_2_take_effect() {
+    check_listener("max_json_depth = 5", |it| it.limits.max_json_depth, 5);
+    check_listener("max_json_token = 6", |it| it.limits.max_json_token, 6);
+    check_listener("max_token_header_size = 7", |it| it.limits.max_token_header_size, 7);
+    let above = "c.hcl:1: max_json_depth has no effect above 100";
+    warns(&plain_listener("max_json_depth = 500"), &[above]);
+    let reload = |config: &Config| config.listeners[0].tls.as_ref().unwrap().auto_reload;
+    check(&tls_listener("tls_reload_interval = \"1m\""), reload, Some(seconds(60)));
+
+    let closed = |config: &Config| {
+        let it = &config.listeners[0];
+        (it.disable_unauthed_rekey_endpoints, it.disable_unauthed_generate_root_endpoints)
+    };
+    for (groups, keys, want) in [
+        ("generate-root", "", (true, false)),
+        ("rekey", "", (false, true)),
+        ("rekey,generate-root", "disable_unauthed_rekey_endpoints = true", (true, false)),
+    ] {
+        let text = format!("enable_unauthenticated_access = {groups:?} {}", plain_listener(keys));
+        check(&text, closed, want);
+    }
+    assert!(load("enable_unauthenticated_access = [\"rekye\"]").unwrap_err().contains("rekye"));
 }

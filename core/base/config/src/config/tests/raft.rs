@@ -11,7 +11,7 @@ fn raft(keys: &str) -> String {
 fn joining_a_raft_cluster() {
     let text = raft(
         r#"retry_join_as_non_voter = true
-        retry_join { leader_api_addr = "http://a:1/" leader_ca_cert = "PEM" }
+        retry_join { leader_api_addr = "https://a:1/" leader_ca_cert = "PEM" }
         retry_join { auto_join = "b" }
         retry_join { auto_join = "c" auto_join_scheme = "http" auto_join_port = 1 }"#,
     );
@@ -25,7 +25,7 @@ fn joining_a_raft_cluster() {
         port,
     };
     let leaders: Vec<_> = join.retry_join.iter().map(|join| join.leader.clone()).collect();
-    let first = JoinAddress::Api("http://a:1".to_owned());
+    let first = JoinAddress::Api("https://a:1".to_owned());
     assert_eq!(leaders, [first, host("b", "https", 8200), host("c", "http", 1)]);
     assert_eq!(join.retry_join[0].leader_ca_cert, Some(Pem::Text("PEM".to_owned())));
     assert_eq!(join.retry_join[1].location.line, 3);
@@ -82,6 +82,11 @@ fn invalid_retry_join_blocks_are_rejected() {
             "leader_client_cert: needs its private key: set leader_client_key_file",
         ),
         (
+            "leader_api_addr = \"http://a\" leader_ca_cert_file = \"b\"",
+            "leader_api_addr: the CA certificate asks for TLS, but the address has http://; write \
+             https://, or remove the CA certificate to connect without encryption",
+        ),
+        (
             "auto_join = \"a\" leader_client_key_file = \"b\"",
             "leader_client_key: needs its certificate: set leader_client_cert_file",
         ),
@@ -91,17 +96,14 @@ fn invalid_retry_join_blocks_are_rejected() {
 }
 
 #[test]
-fn unknown_keys_of_retry_join_cause_a_warning() {
-    let keys = "retry_join { auto_join = \"a\"\nleader_cluster_addr = \"b\"\nauto_join_prot = 1 }";
-    let loaded = load_whole("c.hcl", &raft(keys)).unwrap();
-    assert_eq!(loaded.config.raft.unwrap().retry_join.len(), 1);
-    assert_eq!(
-        loaded.warnings,
-        [
-            "unknown or unsupported field leader_cluster_addr found in configuration at c.hcl:2:1",
-            "unknown or unsupported field auto_join_prot found in configuration at c.hcl:3:1; did \
-             you mean \"auto_join_port\"?",
-        ]
+fn unknown_keys_of_retry_join_are_errors() {
+    check_error(
+        "retry_join { leader_api_adr = \"a\" }",
+        "leader_api_adr: is not a known key; remove it, or write \"leader_api_addr\"",
+    );
+    check_error(
+        "retry_join { auto_join_plugin {} }",
+        "auto_join_plugin: is not supported; write the search in auto_join",
     );
 }
 
@@ -144,14 +146,14 @@ fn a_search_is_kept_whole_and_hidden_in_debug_output() {
 
 #[test]
 fn keys_of_retry_join_that_vault_ignores_cause_a_warning() {
-    let keys = r#"retry_join { leader_api_addr = "http://a" auto_join_scheme = "http"
+    let keys = r#"retry_join { leader_api_addr = "https://a" auto_join_scheme = "http"
         leader_ca_cert = "b" leader_ca_cert_file = "c" }"#;
     let loaded = load_whole("c.hcl", &raft(keys)).unwrap();
     assert_eq!(
         loaded.warnings,
         [
             "c.hcl:1: auto_join_scheme: has no effect with leader_api_addr, which is a complete URL",
-            "c.hcl:1: leader_ca_cert: has no effect with leader_ca_cert_file: remove one of them",
+            "c.hcl:2: leader_ca_cert: has no effect with leader_ca_cert_file: remove one of them",
         ]
     );
     let join = loaded.config.raft.unwrap().retry_join.remove(0);
@@ -179,5 +181,4 @@ fn advertise_addr_is_the_last_choice_for_a_shared_storage() {
     };
     assert_eq!(api_addr("consul", ""), "http://a:1");
     assert_eq!(api_addr("consul", "redirect_addr = \"http://r:1\""), "http://r:1");
-    assert_eq!(api_addr("consul", "advertise_addr = \"no URL\""), "");
 }

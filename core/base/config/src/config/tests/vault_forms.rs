@@ -37,7 +37,6 @@ fn a_unix_listener_has_tls_only_with_a_certificate() {
 
 #[test]
 fn harmless_listener_values_are_accepted() {
-    check_listener(r#"tls_min_version = "1.2""#, |it| it.tls.is_none(), true);
     check_listener("telemetry { metrics_only = true } telemetry {}", |it| it.metrics.only, true);
     let text = r#"custom_response_headers "default" { A = ["b\nc\n"] }"#;
     check_listener(text, |it| it.response_headers[0].headers[0].1.clone(), "b c".to_owned());
@@ -54,10 +53,9 @@ fn numbers_may_be_hexadecimal_and_list_items_may_have_commas() {
 }
 
 #[test]
-fn storage_replaces_backend_in_the_same_file() {
-    let LoadedConfig { config, warnings } = load(r#"backend "file" {}"#).unwrap();
-    assert_eq!(config.storage.label, "inmem");
-    assert!(matches!(&*warnings, [one] if one.contains("backend has no effect")), "{warnings:?}");
+fn storage_and_backend_in_one_file_are_an_error() {
+    let error = load(r#"backend "file" {}"#).unwrap_err();
+    assert!(error.contains("a second storage stanza"), "{error}");
 }
 
 #[test]

@@ -88,6 +88,17 @@ fn all_types_of_seals_have_variables_with_a_suffix() {
 }
 
 #[test]
+fn only_a_written_certificate_contradicts_a_transit_address_without_tls() {
+    let plain = r#"seal "transit" { address = "http://a" }"#;
+    check(plain, &["VAULT_CACERT=file"], &["address=http://a tls_ca_cert=file"]);
+
+    let texts = ["storage \"inmem\" {}", r#"seal "transit" { tls_ca_cert = "file" }"#];
+    let lookup = |name: &str| (name == "VAULT_ADDR").then(|| "http://a".to_owned());
+    let error = Config::from_texts("c.hcl", &texts, &lookup).err().unwrap().to_string();
+    assert!(error.contains("tls_ca_cert asks for TLS"), "{error}");
+}
+
+#[test]
 fn variables_of_a_client_do_not_change_whom_a_transit_seal_trusts() {
     let variables = ["VAULT_CACERT=file", "VAULT_CAPATH=folder", "VAULT_NAMESPACE=team"];
     check(r#"seal "transit" {}"#, &variables, &["namespace=team tls_ca_cert=file"]);

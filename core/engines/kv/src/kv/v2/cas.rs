@@ -17,14 +17,23 @@ pub(super) struct Options {
     cas: Change<Value>,
 }
 
-/// Returns the version that a write expects.
-pub(super) fn expected(options: Option<Options>) -> Result<Option<i64>> {
+/// Returns the version that a write expects. `beside` is the parameter `cas` outside the options.
+pub(super) fn expected(options: Option<Options>, beside: Option<u32>) -> Result<Option<i64>> {
+    // Terraform's provider sends 0 there if its attribute is not set.
+    let beside = beside.filter(|version| *version > 0).map(i64::from);
     let number = match options.map(|options| options.cas).unwrap_or_default() {
-        Change::Keep => return Ok(None),
+        Change::Keep => return Ok(beside),
         Change::Clear => None,
         Change::Set(cas) => FieldType::Int.convert(&cas).ok().and_then(|number| number.as_i64()),
     };
-    number.map(Some).ok_or_else(|| Error::invalid("error parsing check-and-set parameter"))
+
+    match number {
+        None => Err(Error::invalid("error parsing check-and-set parameter")),
+        Some(_) if beside.is_some() && beside != number => {
+            Err(Error::invalid("cas and options.cas differ; give only options.cas"))
+        }
+        Some(_) => Ok(number),
+    }
 }
 
 /// Checks the secret version that a write to `data/` expects (check-and-set).

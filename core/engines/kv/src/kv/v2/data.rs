@@ -50,6 +50,8 @@ struct Write {
     data: Change<Object>,
     /// Write options, such as check-and-set.
     options: Option<cas::Options>,
+    /// Same as `options.cas`, except that 0 has no effect.
+    cas: Option<u32>,
 }
 
 /// Declares the endpoint `data/`.
@@ -60,6 +62,7 @@ pub(super) fn routes(routes: &mut Routes<Kv2>) {
         .write(write)
         .patch(patch)
         .delete(delete::delete_current)
+        .tolerates(&["metadata.version", "metadata.created_time", "metadata.deletion_time"])
         .exists(exists);
 }
 
@@ -75,13 +78,12 @@ pub(super) fn nothing_to_patch<T>() -> Reply<T> {
 }
 
 /// Returns the reply to a write of a KV secret: the metadata of its current version.
-fn write_reply<D>(cx: Context<'_>, record: &Record<D>) -> Result<Reply<VersionMetadata>> {
+fn write_reply<D>(record: &Record<D>) -> Result<Reply<VersionMetadata>> {
     let Some(metadata) = VersionMetadata::of(record, record.current) else {
         return Ok(Reply::none());
     };
 
-    let reply = audited(Reply::encoded(&Encoded::new(&metadata)?));
-    Ok(reply.ignoring_members(&cx.request.data, "options", &["cas"]))
+    Ok(audited(Reply::encoded(&Encoded::new(&metadata)?)))
 }
 
 fn no_data() -> Error {
@@ -108,7 +110,7 @@ async fn write(kv: &Kv2, cx: Context<'_>, input: Write) -> Result<Reply<VersionM
         Change::Clear => RawValue::NULL.to_owned(),
         Change::Set(Object(data)) => data,
     };
-    let cas = cas::expected(input.options)?;
+    let cas = cas::expected(input.options, input.cas)?;
 
     let config = Config::load(cx.view).await?;
     let record = kv.store.load(cx.view, path).await?;
@@ -116,7 +118,7 @@ async fn write(kv: &Kv2, cx: Context<'_>, input: Write) -> Result<Reply<VersionM
     cas::check(cas, &config, &record)?;
 
     add_version(kv, &cx, path, &mut record, data, &config).await?;
-    write_reply(cx, &record)
+    write_reply(&record)
 }
 
 /// Creates a new version of a secret by merging the request's data into the current version.
@@ -124,7 +126,7 @@ async fn patch(kv: &Kv2, cx: Context<'_>, input: Write) -> Result<Reply<VersionM
     let path = path::writable(&input.path)?;
     let Object(change) = input.data.value().ok_or_else(no_data)?;
     let change: &sdk::Data = &serde_json::from_str(change.get()).map_err(Error::internal)?;
-    let cas = cas::expected(input.options)?;
+    let cas = cas::expected(input.options, input.cas)?;
 
     let config = Config::load(cx.view).await?;
     let Some(mut record) = kv.store.load::<Box<RawValue>>(cx.view, path).await? else {
@@ -136,7 +138,7 @@ async fn patch(kv: &Kv2, cx: Context<'_>, input: Write) -> Result<Reply<VersionM
 
     cas::check(cas, &config, &record)?;
     if current.is_gone(cx.now) {
-        return Ok(write_reply(cx, &record)?.with_outcome(Outcome::NotFound));
+        return Ok(write_reply(&record)?.with_outcome(Outcome::NotFound));
     }
 
     let before = stored::data(path, record.data.get().as_bytes())?;
@@ -146,7 +148,7 @@ async fn patch(kv: &Kv2, cx: Context<'_>, input: Write) -> Result<Reply<VersionM
     let after = exact_json::to_raw_value(&after).map_err(Error::internal)?;
 
     add_version(kv, &cx, path, &mut record, after, &config).await?;
-    write_reply(cx, &record)
+    write_reply(&record)
 }
 
 /// Writes a new version of a secret.

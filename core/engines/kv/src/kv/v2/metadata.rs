@@ -27,7 +27,7 @@ struct Write {
     /// Expected current version of the metadata.
     #[schemars(extend("x-keeps-null" = true))]
     metadata_cas: Option<i64>,
-    /// Number of versions to keep. 0 means the mount's setting.
+    /// Number of versions to keep, at least the mount's setting. 0 means the mount's setting.
     #[serde(default)]
     max_versions: Change<VersionCount>,
     /// Whether writes require the check-and-set parameter.
@@ -108,6 +108,8 @@ pub(super) fn routes(routes: &mut Routes<Kv2>) {
         .delete(delete)
         .list(listing::list)
         .scan(listing::list)
+        .tolerates(&["current_metadata_version", "current_version", "last_updated_by"])
+        .tolerates(&["oldest_version", "updated_time"])
         .exists(data::exists);
 }
 
@@ -140,14 +142,33 @@ async fn write(kv: &Kv2, cx: Context<'_>, input: Write) -> Result<Reply> {
     // The check-and-set must see the record before `apply` changes it. Its result counts only if
     // the request changes a setting.
     let checked = cas::check_metadata(input.metadata_cas, &config, &record);
+    let stored_max_versions = record.max_versions;
     if input.apply(&mut record, cx.operation)? {
         checked?;
+        // A client may write back a stored number, which the mount's setting has passed since.
+        if record.max_versions != stored_max_versions {
+            check_max_versions(record.max_versions, &config)?;
+        }
+
         record.metadata_version += 1;
         record.updated = cx.now;
         kv.store.save(cx.view, path, &record)?;
     }
 
     Ok(reply_for(&input, &config))
+}
+
+/// Fails for a secret's `max_versions` that has no effect, because the mount's number is larger.
+fn check_max_versions(count: u32, config: &Config) -> Result<()> {
+    let of_mount = config.max_versions.0;
+    if count == 0 || count >= of_mount {
+        return Ok(());
+    }
+
+    Err(Error::invalid(format!(
+        "max_versions={count} would have no effect, because the mount's larger max_versions of \
+         {of_mount} applies; lower that setting in the mount's config first, or set it to 0"
+    )))
 }
 
 /// Returns the empty reply, with a warning for each check that only the mount can turn off.

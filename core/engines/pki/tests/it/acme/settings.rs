@@ -38,9 +38,23 @@ async fn bad_settings_are_refused() {
     ] {
         assert_refused(&mut site.kit, "config/acme", changes, part).await;
     }
-    let written = site.kit.send(Update, "config/acme", json!({"allowed_roles": "web"})).await;
-    assert!(written.unwrap().warnings.body()[0].contains("default_directory_policy"));
     assert_eq!(site.kit.read("config/acme").await.unwrap()["enabled"], true);
+}
+
+#[tokio::test]
+async fn the_default_directory_stays_within_the_allowed_roles() {
+    let mut site = Site::new().await;
+    add_role(&mut site, "web", json!({})).await;
+    site.get("acme/directory").await.ok();
+
+    site.configure(json!({"allowed_roles": "web"})).await;
+    site.get("roles/web/acme/directory").await.ok();
+    for path in ["acme/directory", "issuer/root/acme/directory"] {
+        site.get(path).await.assert_problem("unauthorized", "default_directory_policy");
+    }
+
+    site.configure(json!({"default_directory_policy": "role:web"})).await;
+    site.get("acme/directory").await.ok();
 }
 
 #[tokio::test]

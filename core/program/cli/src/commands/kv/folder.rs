@@ -1,7 +1,7 @@
-//! Keeps a command for the folder `shop/` from deleting the secret `shop`.
+//! Keeps a command for the folder `shop/` from changing the secret `shop`.
 //!
-//! Like Vault's CLI, commands remove a trailing slash from their path. A write with such a path can
-//! only mean one secret, so the command warns and continues.
+//! Like Vault's CLI, commands remove a trailing slash from their path. A write with such a path may
+//! lack the name of its secret, as with an empty shell variable, so the command fails.
 //!
 //! A deletion with such a path may mean the folder, so the request is never sent. If the token can
 //! see that no secret has that name, the command warns and succeeds. Otherwise it fails.
@@ -15,6 +15,8 @@ use crate::{commands::generic, session::Session};
 
 /// Types of the mounts that store secrets in folders.
 pub(crate) const KV_TYPES: [&str; 4] = ["kv", "generic", "cubbyhole", "ns_cubbyhole"];
+
+const CONTEXT: &str = "Error looking for the secret";
 
 /// The effect of a command on its secret.
 #[derive(Clone, Copy, PartialEq)]
@@ -34,15 +36,20 @@ impl SecretPath {
         Ok(path)
     }
 
-    /// Handles a path that ended in a slash: warns of a write, and ends the command for a deletion.
+    /// Handles a path that ended in a slash: ends the command, unless the path is no secret.
     fn check_trailing_slash(&self, effect: Effect<'_>, args: &Args, session: &Session) -> Outcome {
         match effect {
             // The root of a mount is not a secret.
             _ if self.rest.is_empty() => {}
-            Effect::Write => out::warning(&format!(
-                "WARNING! The trailing slash is ignored. This command applies to the secret {}.",
-                self.shown().trim_matches('/')
-            )),
+            Effect::Write => {
+                let name = self.shown();
+                let name = name.trim_matches('/');
+                return Err(Failure::Local(format!(
+                    "{name}/ is a folder path, but this command applies to one secret. Nothing was \
+                     written.\nIf you mean the secret {name}, remove the trailing slash. Otherwise, \
+                     add the name of a secret."
+                )));
+            }
             // The command itself rejects an endpoint that the mount lacks.
             Effect::Delete(endpoint) if !self.versioned && endpoint != "data" => {}
             Effect::Delete(endpoint) => return self.skip_deletion(endpoint, args, session),
@@ -86,27 +93,17 @@ impl SecretPath {
     fn may_exist(&self, session: &Session) -> Outcome<bool> {
         let metadata = self.api("metadata");
         let (parent, name) = metadata.rsplit_once('/').unwrap_or_default();
-        if let Some(listing) = preview_data(session, &ApiRequest::list(parent))? {
+        if let Some(listing) = session.preview_data(CONTEXT, &ApiRequest::list(parent))? {
             let keys = listing.get("keys").and_then(Value::as_array);
             return Ok(keys.into_iter().flatten().any(|key| key == name));
         }
 
         for path in [metadata, self.api("data")] {
-            if let Some(data) = preview_data(session, &ApiRequest::get(path))? {
+            if let Some(data) = session.preview_data(CONTEXT, &ApiRequest::get(path))? {
                 return Ok(!data.is_null());
             }
         }
         Ok(true)
-    }
-}
-
-/// Returns the data of a response, which is null if nothing is found. Returns `None` if the token
-/// may not send the request.
-fn preview_data(session: &Session, request: &ApiRequest) -> Outcome<Option<Value>> {
-    match session.send_preview(request).and_then(Reply::found) {
-        Err(error) if error.status() == Some(StatusCode::FORBIDDEN) => Ok(None),
-        Err(error) => Err(Failure::request("Error looking for the secret", &error)),
-        Ok(reply) => Ok(Some(reply.as_ref().and_then(Reply::data).cloned().unwrap_or_default())),
     }
 }
 
@@ -123,9 +120,23 @@ pub(crate) fn check_api_path(effect: Effect<'_>, args: &Args, session: &Session)
     }
 
     let path = api_path::clean(&args.path(0))?;
-    // The lookup spends no token use. If it fails, the command's own request reports the cause.
+    // Some of these endpoints also work on a server that cannot look up mounts.
+    if path.starts_with("sys/") {
+        return Ok(());
+    }
+
+    // The lookup spends no token use. It is denied for a mount that the token cannot change either.
     let lookup = ApiRequest::get(format!("sys/internal/ui/mounts/{path}"));
-    let reply = session.send_preparatory(&lookup).ok();
+    let reply = match session.send_preparatory(&lookup).and_then(Reply::found) {
+        Ok(reply) => reply,
+        Err(error) if error.status() == Some(StatusCode::FORBIDDEN) => None,
+        Err(_) if args.prints_requests() => None,
+        Err(error) => {
+            let context = "Error looking up the mount of a path with a trailing slash";
+            return Err(Failure::request(context, &error));
+        }
+    };
+
     let data = reply.as_ref().and_then(Reply::data).unwrap_or(&Value::Null);
     let field = |pointer: &str| data.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
     if !KV_TYPES.contains(&field("/type")) {

@@ -19,10 +19,8 @@ pub(super) fn get(args: &Args) -> Outcome {
 
     let mut request = ApiRequest::get(&path);
     let version = args.flags.number("version").filter(|version| *version > 0);
-    secret_path.warn_if_unversioned(version.is_some(), "version");
-    if secret_path.versioned
-        && let Some(version) = version
-    {
+    secret_path.refuse_if_unversioned(version.is_some(), "version")?;
+    if let Some(version) = version {
         request = request.query("version", version.to_string());
     }
 

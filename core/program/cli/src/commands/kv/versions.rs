@@ -26,9 +26,9 @@ pub(super) fn delete(args: &Args) -> Outcome {
     if versions.is_empty() && args.flags.has("versions") {
         return Err(Failure::local("-versions is empty; omit it to delete the latest version"));
     }
-    secret_path.warn_if_unversioned(!versions.is_empty(), "versions");
+    secret_path.refuse_if_unversioned(!versions.is_empty(), "versions")?;
 
-    let request = if versions.is_empty() || !secret_path.versioned {
+    let request = if versions.is_empty() {
         ApiRequest::delete(&path)
     } else {
         ApiRequest::put(secret_path.api("delete"), json!({ "versions": versions }))

@@ -20,7 +20,7 @@ pub(super) fn put(args: &Args) -> Outcome {
     let session = Session::open(args)?;
     let secret_path = SecretPath::find_to(Effect::Write, args, &session)?;
     let path = secret_path.api("data");
-    secret_path.warn_if_unversioned(cas(args).is_some(), "cas");
+    secret_path.refuse_if_unversioned(cas(args).is_some(), "cas")?;
     let body =
         if secret_path.versioned { write_body(data, cas(args)) } else { Value::Object(data) };
     let reply = session.request(&write_context(&path), &ApiRequest::put(&path, body))?;

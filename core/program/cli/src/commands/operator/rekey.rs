@@ -6,6 +6,8 @@
 
 mod show;
 
+use std::io::{self, IsTerminal};
+
 use client::{ApiRequest, Reply};
 use serde_json::json;
 use terminal::{
@@ -24,8 +26,8 @@ const FLAGS: &[Flag] = &[
     Flag::boolean("cancel", "Cancel the operation."),
     Flag::boolean(
         "verify",
-        "With -init: the old keys remain valid until enough new keys have been verified. \
-         Otherwise: verify a new key.",
+        "With -init: the old keys remain valid until enough new keys have been verified, which is \
+         the default in a terminal. Otherwise: verify a new key.",
     ),
     Flag::text(
         "target",
@@ -57,8 +59,9 @@ pub(super) const REKEY: Command = Command {
             without options and enters the key. The last one gets the new keys. If the connection \
             drops, resubmit the same key with -nonce within 10 minutes to get the new keys \
             again.\n\n\
-            Use -verify, so that a lost response cannot lock you out: the new keys then take \
-            effect after their holders have entered them.\n\n\
+            With -verify, a lost response cannot lock you out: the new keys take effect after \
+            their holders have entered them. That is the default for -init in a terminal, but not \
+            in a script.\n\n\
             The command uses your token, if you are logged in. Without a token, it only works if \
             the server's configuration allows that, and no participant may use a token.",
     examples: &[
@@ -137,12 +140,17 @@ fn endpoint_prefix(args: &Args, session: &Session) -> Outcome<&'static str> {
 
 fn begin(args: &Args, session: &Session, folder: &str) -> Outcome {
     let flags = &args.flags;
+    let verifies = match flags.boolean("verify") {
+        Some(given) => given,
+        None => verifies_by_default(args, session, folder)?,
+    };
+
     let body = json!({
         "secret_shares": flags.number("key-shares").unwrap_or(SHARES_DEFAULT.into()),
         "secret_threshold": flags.number("key-threshold").unwrap_or(THRESHOLD_DEFAULT.into()),
         "pgp_keys": pgp_key::of_flag(flags, "pgp-keys")?,
         "backup": flags.is("backup"),
-        "require_verification": flags.is("verify"),
+        "require_verification": verifies,
     });
     let request = ApiRequest::put(format!("{folder}/init"), body);
 
@@ -160,7 +168,7 @@ fn begin(args: &Args, session: &Session, folder: &str) -> Outcome {
 
     show::status(args, &state);
     let has_new_keys = state.get("n").is_some_and(|number| *number != 0);
-    if has_new_keys && !flags.is("verify") {
+    if has_new_keys && !verifies {
         out::warning(
             "WARNING! The old keys become invalid before anybody has seen the new ones. If the \
              response with\nthe new keys is lost, nobody has valid keys any more. To avoid this, \
@@ -168,6 +176,22 @@ fn begin(args: &Args, session: &Session, folder: &str) -> Outcome {
         );
     }
     Ok(())
+}
+
+/// Reports whether a person starts a rekey that creates keys. A script must ask for the verification,
+/// because it would take unverified keys for valid ones.
+fn verifies_by_default(args: &Args, session: &Session, folder: &str) -> Outcome<bool> {
+    if !args.is_interactive() || !io::stdout().is_terminal() {
+        return Ok(false);
+    }
+    if !matches!(folder, "sys/rotate/root" | "sys/rekey") {
+        return Ok(true);
+    }
+
+    // With auto-unseal, only the root key changes, so there is nothing to verify.
+    let status =
+        session.prepare("Error reading the status", &ApiRequest::get("sys/seal-status"))?;
+    Ok(status.member("recovery_seal").is_none_or(|has_recovery_keys| *has_recovery_keys != true))
 }
 
 /// Reports whether the cluster has no recovery keys yet, as after a self-initialization.

@@ -49,7 +49,12 @@ const KIND: Flag = Flag::text(
 const YES: Flag = Flag::boolean("yes", "Do not prompt for confirmation.");
 pub(in crate::commands) const REJECT_LOSSES: Flag = Flag::boolean(
     "reject-losses",
-    "Fail if the data that the command replaces cannot be saved first.",
+    "Fail if the data that the command replaces cannot be saved first, even with -allow-unsaved.",
+);
+pub(in crate::commands) const ALLOW_UNSAVED: Flag = Flag::boolean(
+    "allow-unsaved",
+    "Continue if the data that the command replaces cannot be saved first, for example because it \
+     is corrupt. An undo may then be impossible.",
 );
 pub(in crate::commands) const DR_TOKEN: Flag = Flag::text(
     "dr-token",
@@ -170,10 +175,12 @@ impl Cluster {
 
 /// Returns a request that makes the cluster follow a primary, which may replace the cluster's data.
 fn follow_request(args: &Args, kind: Kind, endpoint: &str, mut body: Value) -> ApiRequest {
-    if args.flags.is("reject-losses")
-        && let Some(members) = body.as_object_mut()
-    {
-        members.insert("reject_losses".to_owned(), true.into());
+    for flag in ["allow-unsaved", "reject-losses"] {
+        if args.flags.is(flag)
+            && let Some(members) = body.as_object_mut()
+        {
+            members.insert(flag.replace('-', "_"), true.into());
+        }
     }
 
     let path = format!("sys/replication/{}/secondary/{endpoint}", kind.name());

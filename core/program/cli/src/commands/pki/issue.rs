@@ -1,13 +1,48 @@
 //! `pki issue` and `pki reissue`: create an intermediate CA, have it signed, and import it.
 
-use client::{ApiRequest, Reason, Reply};
+use client::{ApiRequest, Reply};
 use serde_json::{Map, Value, json};
-use terminal::{
-    Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pairs, show, warnings,
-};
+use terminal::{Args, Arguments, Command, Failure, Flag, Globals, Outcome, pairs, show};
 
 use super::{Issuer, template, text, texts, with_exit_code_1};
 use crate::session::Session;
+
+/// Parameters that only `intermediate/generate` takes. Both endpoints get those in neither list, so
+/// the first request rejects an unknown parameter before it creates a key.
+const FOR_KEY: &[&str] = &[
+    "add_basic_constraints",
+    "key_bits",
+    "key_name",
+    "key_ref",
+    "key_type",
+    "managed_key_id",
+    "managed_key_name",
+    "private_key_format",
+];
+
+/// Parameters that have an effect only in `sign-intermediate`.
+const FOR_CERTIFICATE: &[&str] = &[
+    "enforce_leaf_not_after_behavior",
+    "excluded_dns_domains",
+    "excluded_email_addresses",
+    "excluded_ip_ranges",
+    "excluded_uri_domains",
+    "ext_key_usage",
+    "ext_key_usage_oids",
+    "issuer_name",
+    "max_path_length",
+    "not_after",
+    "not_before",
+    "not_before_duration",
+    "permitted_dns_domains",
+    "permitted_email_addresses",
+    "permitted_ip_ranges",
+    "permitted_uri_domains",
+    "skid",
+    "ttl",
+    "use_csr_values",
+    "use_pss",
+];
 
 const FLAGS: &[Flag] = &[
     Flag::text("issuer_name", "The name of the new issuer."),
@@ -115,16 +150,12 @@ fn create(args: &Args, session: &Session, mount: &str, mut body: Map<String, Val
 
     body.insert("format".to_owned(), "pem".into());
     let path = format!("{mount}/intermediate/generate/{source}");
-    let request = ApiRequest::put(path, Value::Object(body.clone()));
-    let reply = session.request("Error creating the signing request", &request)?;
+    let request = ApiRequest::put(path, Value::Object(without(&body, FOR_CERTIFICATE)));
+    let generated = data(&session.request("Error creating the signing request", &request)?);
 
-    // The other warnings concern parameters that are meant for `sign-intermediate`.
-    warnings::retain(|reason| reason == Reason::UnusedKeyParameter);
-    let generated = data(&reply);
-    let unused = ignored(&reply);
-
+    let mut body = without(&body, FOR_KEY);
     body.insert("csr".to_owned(), text(&generated, "csr").into());
-    let id = sign(session, parent_path, body, &unused).and_then(|pem| import(session, mount, &pem));
+    let id = sign(session, parent_path, body).and_then(|pem| import(session, mount, &pem));
     let id = id.map_err(|failure| match source {
         "internal" => {
             let key = text(&generated, "key_id");
@@ -167,27 +198,18 @@ fn name_and_import_chain(
     session.request("Error reading the new issuer", &ApiRequest::get(path))
 }
 
-/// Returns the signed certificate as PEM. `unused` has the parameters that the first request ignored.
-fn sign(
-    session: &Session,
-    parent: &str,
-    body: Map<String, Value>,
-    unused: &[String],
-) -> Outcome<String> {
+/// Returns the signed certificate as PEM.
+fn sign(session: &Session, parent: &str, body: Map<String, Value>) -> Outcome<String> {
     let request = ApiRequest::put(format!("{parent}/sign-intermediate"), Value::Object(body));
     let reply = session.request("Error signing the new issuer", &request)?;
-
-    // Both endpoints get all parameters, so only a parameter that both ignore is unknown.
-    for name in ignored(&reply).into_iter().filter(|name| unused.contains(name)) {
-        out::warning(&format!("WARNING! The server ignored the unknown parameter {name}."));
-    }
-    warnings::retain(|reason| reason != Reason::IgnoredParameters);
     Ok(text(&data(&reply), "certificate").to_owned())
 }
 
-/// Returns the names of the parameters that an endpoint does not know.
-fn ignored(reply: &Reply) -> Vec<String> {
-    reply.ignored_parameters().into_iter().flat_map(|it| it.split(' ')).map(str::to_owned).collect()
+/// Returns the parameters without those that belong to the other endpoint.
+fn without(parameters: &Map<String, Value>, foreign: &[&str]) -> Map<String, Value> {
+    let mut own = parameters.clone();
+    own.retain(|name, _| !foreign.contains(&name.as_str()));
+    own
 }
 
 /// Imports certificates, and returns the ID of the first one that is new in the mount.

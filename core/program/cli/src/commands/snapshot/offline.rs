@@ -10,7 +10,9 @@ use std::{
 };
 
 use jiff::Timestamp;
-use offline::restore::{Restore, RestoreOptions, SafetyFile, describe_undo_window};
+use offline::restore::{
+    IfUnsaved, Restore, RestoreOptions, SafetyFile, describe_undo_window, not_saved,
+};
 use server::{ServerOptions, error::Error};
 use terminal::{Args, Failure, Flag, Outcome, out, pairs};
 
@@ -101,18 +103,20 @@ fn repeat_as(user: u32, group: u32, archive: File) -> Failure {
     ))
 }
 
-/// Handles the result of saving the current data before the restore. Prints the undo command, or a
-/// warning if the save has failed. With `-reject-losses`, a failed save stops the restore.
+/// Handles the result of saving the current data before the restore. Prints the undo command. A
+/// failed save stops the restore, unless `-allow-unsaved` or `-force` is set.
 fn report_saved(args: &Args, saved: Result<SafetyFile, Error>) -> Result<(), Error> {
     let file = match saved {
         Ok(file) => file,
         Err(problem) => {
-            if args.flags.is("reject-losses") {
-                let refusal = format!("-reject-losses is set: {problem}; nothing was changed");
-                return Err(Error::new(refusal));
-            }
-
-            out::warning(&format!("WARNING! An undo may be impossible: {problem}."));
+            let is_set = |flag| args.flags.is(flag);
+            let if_unsaved = IfUnsaved::from_parameters(
+                is_set("allow-unsaved") || is_set("force"),
+                is_set("reject-losses"),
+            );
+            let warning =
+                not_saved(&problem, if_unsaved).map_err(|error| Error::new(error.to_string()))?;
+            out::warning(&format!("WARNING! {warning}"));
             return Ok(());
         }
     };

@@ -7,7 +7,11 @@ use terminal::{
     show::{self, Document, text::printable},
 };
 
-use crate::{commands::operator::replication::REJECT_LOSSES, progress::Progress, session::Session};
+use crate::{
+    commands::operator::replication::{ALLOW_UNSAVED, REJECT_LOSSES},
+    progress::Progress,
+    session::Session,
+};
 
 const FLAGS: &[Flag] = &[
     Flag::text("mount", "The path of a secrets mount, such as \"pki\"."),
@@ -26,6 +30,7 @@ const FLAGS: &[Flag] = &[
         "force",
         "Accept a snapshot of this cluster even if no current key can decrypt its checksums.",
     ),
+    ALLOW_UNSAVED,
     REJECT_LOSSES,
 ];
 
@@ -61,7 +66,7 @@ fn run(args: &Args) -> Outcome {
 
     let mut request =
         ApiRequest::new(Method::POST, "sys/storage/raft/snapshot-recover").query(kind, name);
-    for flag in ["dry-run", "overwrite", "force", "reject-losses"] {
+    for flag in ["dry-run", "overwrite", "force", "allow-unsaved", "reject-losses"] {
         if args.flags.is(flag) {
             request = request.query(flag.replace('-', "_"), "true");
         }

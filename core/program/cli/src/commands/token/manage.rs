@@ -115,7 +115,13 @@ pub(super) fn revoke(args: &Args) -> Outcome {
         (Some(_), other) => return Err(Failure::Local(format!("Invalid mode: {other}"))),
     };
 
-    Session::open(args)?.with_remedy(remedy).request("Error revoking token", &request)?;
+    // A wrapped response would hide that nothing has matched.
+    let session = Session::open(args)?.without_wrapping().with_remedy(remedy);
+    let reply = session.request("Error revoking token", &request)?;
+    if reply.is_unmatched() && mode != "path" {
+        return Err(Failure::remote("Error revoking token: no valid token matched"));
+    }
+
     out::line("Success! Revoked token (if it existed)");
     Ok(())
 }

@@ -56,23 +56,9 @@ pub struct SharedServices {
     pub settings: NodeSettings,
 }
 
-/// Reports whether the mounts of a namespace must not use the server's identity. Warns at the first
-/// namespace below the root whose mounts may.
+/// Reports whether the mounts of a namespace must not use the server's identity.
 fn denies_server_identity(namespace: &Namespace, settings: &NodeSettings) -> bool {
-    static WARNING: std::sync::Once = std::sync::Once::new();
-    if namespace.is_root() {
-        return false;
-    }
-
-    if !settings.disable_server_identity_in_namespaces {
-        WARNING.call_once(|| {
-            tracing::warn!(
-                "administrators of namespaces can use the cloud or pod identity of this server; \
-                 set disable_server_identity_in_namespaces = true"
-            );
-        });
-    }
-    settings.disable_server_identity_in_namespaces
+    !namespace.is_root() && settings.disable_server_identity_in_namespaces
 }
 
 /// Returns the function with which a child reads the MFA rules of a namespace and its ancestors.
@@ -164,6 +150,8 @@ impl NamespaceState {
     ) -> Result<Self> {
         let is_denied = denies_server_identity(&namespace, &shared.settings);
         let mounts = MountTable::new(shared.settings.ttls).denying_server_identity(is_denied);
+        let ignored = Arc::clone(&shared.settings.ignored_request_parameters);
+        let mounts = mounts.ignoring_parameters(ignored);
         let mounts = Arc::new(mounts.with_lockout(Arc::clone(&shared.settings.lockout)));
         let access = open_access(&namespace, parent.as_ref(), &mounts, view, shared, now).await?;
 

@@ -74,15 +74,11 @@ fn only_trusted_proxies_name_a_certificate_and_no_proxy_lends_its_own() {
     for lines in [vec![FORWARDED], vec![header], vec![FORWARDED, header]] {
         assert_eq!(seen(&other, &lines), none, "{lines:?}");
     }
-    for keys in [
-        String::new(),
-        format!("{TRUSTED} x_forwarded_for_client_cert_header_decoders = \"HEX\""),
-        format!("{TRUSTED} proxy_protocol_behavior = \"use_always\""),
-        format!("{other} proxy_protocol_behavior = \"allow_authorized\""),
-    ] {
-        assert_eq!(seen(&keys, &[]), none, "{keys}");
-        assert_eq!(seen(&keys, &[FORWARDED, header]), none, "{keys}");
-    }
+    let proxied = "proxy_protocol_behavior = \"allow_authorized\" \
+                   proxy_protocol_authorized_addrs = \"192.0.2.3\"";
+    let keys = format!("{other} {proxied}");
+    assert_eq!(seen(&keys, &[]), none);
+    assert_eq!(seen(&keys, &[FORWARDED, header]), none);
 }
 
 /// Returns what [`seen`] returns for one header of a trusted proxy.

@@ -1,6 +1,7 @@
 //! `sys/replication/dr/secondary/` and `sys/replication/performance/secondary/`, `reindex` and
 //! `recover`. The generation of operation tokens is in `sys/src/root_token.rs`.
 
+use logical::IfUnsaved;
 use replication::{DR_SECONDARY_FOLDER, Kind};
 use sdk::{
     Context, Error, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Sensitive, Writes,
@@ -9,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use sys::{Services, events::log_on_commit};
 
 use super::{DR_COMMAND, begin, command_routes, kind, non_blank, run, with_differences};
-use crate::roles::commands::{FollowCommand, IfIncomplete, IfUnsaved, ReplicationCommand};
+use crate::roles::commands::{FollowCommand, IfIncomplete, ReplicationCommand};
 
 /// The node takes this parameter out of the request, and uses it as the request's token.
 #[derive(Default, Deserialize, JsonSchema)]
@@ -25,7 +26,9 @@ struct Authorization {
 struct Enable {
     /// Activation token from the primary.
     token: Sensitive,
-    /// Whether the request fails if the present data cannot be saved first.
+    /// Whether the request continues if the present data cannot be saved first.
+    allow_unsaved: bool,
+    /// Whether the request fails without a saved copy, even with `allow_unsaved`.
     reject_losses: bool,
     /// Accepted, but has no effect: the secondary connects only to the cluster port.
     #[serde(rename = "primary_api_addr")]
@@ -52,7 +55,9 @@ struct Update {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Reindex {
-    /// Whether the request fails if the present data cannot be saved first.
+    /// Whether the request continues if the present data cannot be saved first.
+    allow_unsaved: bool,
+    /// Whether the request fails without a saved copy, even with `allow_unsaved`.
     reject_losses: bool,
     #[serde(flatten)]
     _authorization: Authorization,
@@ -138,15 +143,10 @@ async fn follow(
     event: &str,
 ) -> Result<Reply> {
     let kind = kind(&cx);
-    let if_unsaved = if_unsaved(input.reject_losses);
+    let if_unsaved = IfUnsaved::from_parameters(input.allow_unsaved, input.reject_losses);
     let undo = begin(sys, &cx, kind).await?.follow(command, if_unsaved, cx.memo).await?;
     log_on_commit(&cx, format!("{} replication: {event}", kind.as_str()));
-
-    // With these parameters, Vault reaches the API of the primary.
-    let ignored = &["primary_api_addr", "ca_file", "ca_path"];
-    let why = "the token names and authenticates the cluster port of the primary";
-    let reply = Reply::none().ignoring(&cx.request.data, ignored, why);
-    Ok(reply.with_warnings(undo))
+    Ok(Reply::none().with_warnings(undo))
 }
 
 async fn generate_public_key(
@@ -189,7 +189,7 @@ async fn reindex(sys: &Services, cx: Context<'_>, input: Reindex) -> Result<Repl
     let kind = if sys.control.is_dr_secondary()? { Kind::Dr } else { kind(&cx) };
 
     let command = FollowCommand::Reindex;
-    let if_unsaved = if_unsaved(input.reject_losses);
+    let if_unsaved = IfUnsaved::from_parameters(input.allow_unsaved, input.reject_losses);
     let undo = begin(sys, &cx, kind).await?.follow(command, if_unsaved, cx.memo).await?;
     log_on_commit(&cx, format!("{} replication: a full copy was requested", kind.as_str()));
     Ok(Reply::none().with_warnings(undo))
@@ -213,9 +213,4 @@ async fn delete_token(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Rep
     sys.tokens.revoke(&*own, &caller.token_id, cx.now).await?;
     log_on_commit(&cx, "an operation token was deleted");
     Ok(Reply::none())
-}
-
-/// Interprets the parameter `reject_losses`.
-const fn if_unsaved(reject_losses: bool) -> IfUnsaved {
-    if reject_losses { IfUnsaved::Reject } else { IfUnsaved::Warn }
 }

@@ -5,12 +5,12 @@
 
 use activation::errors::no_longer_active;
 use backup::undo::{Purpose, not_saved};
-use logical::{Error, Memo, Result};
+use logical::{Error, IfUnsaved, Memo, Result};
 use mount::TransactionView;
 use replication::{Consent, Kind, Mode, Role};
 use sys::Replaced;
 
-use super::{Command, FollowCommand, IfUnsaved, check_state_is_valid};
+use super::{Command, FollowCommand, check_state_is_valid};
 use crate::roles::{errors::receiver_error, secondary_kind::SecondaryKind};
 
 /// Key in the memo, which keeps results across the attempts of a request. It ensures that a request
@@ -88,7 +88,6 @@ impl Command<'_> {
     ) -> Result<Option<String>> {
         let node = self.node.upgrade().ok_or_else(no_longer_active)?;
         let is_secondary = self.role.mode == Mode::Secondary;
-        let rejects_losses = if_unsaved == IfUnsaved::Reject;
 
         // Another cluster may keep its entries in the same storage, where the copy would replace
         // them. That is an error, except on a secondary, which must be able to follow a new primary
@@ -113,9 +112,7 @@ impl Command<'_> {
             let paused = self.active.pause_writes(&Replaced::All, memo).await;
             check_state_is_valid(&self.active)?;
             if let Err(error) = paused {
-                // `not_saved` fails if the operator rejects losses, and otherwise returns a
-                // warning.
-                pause_warning = Some(not_saved(&error, rejects_losses)?);
+                pause_warning = Some(not_saved(&error, if_unsaved)?);
             }
         }
 
@@ -128,7 +125,7 @@ impl Command<'_> {
             Ok(None) => return Ok(None),
             Ok(Some(saved)) if becomes == SecondaryKind::Relaying => saved.undo_offline(),
             Ok(Some(saved)) => saved.undo_by_restore(),
-            Err(error) => return not_saved(&error, rejects_losses).map(Some),
+            Err(error) => return not_saved(&error, if_unsaved).map(Some),
         };
         tracing::warn!("following a primary: {}", undo.replace('\n', " "));
 

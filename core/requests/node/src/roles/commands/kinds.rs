@@ -49,11 +49,3 @@ pub(crate) enum IfIncomplete {
     /// Promotes the secondary anyway, so the missing data is lost.
     Promote,
 }
-
-/// What a [`FollowCommand`] does if it cannot save all of the present data first.
-#[derive(Clone, Copy, Eq, PartialEq)]
-pub(crate) enum IfUnsaved {
-    Reject,
-    /// Goes on, with a warning in the response.
-    Warn,
-}

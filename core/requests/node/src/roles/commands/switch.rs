@@ -5,7 +5,6 @@
 use std::{sync::Arc, time::Duration};
 
 use activation::{Active, background::load_namespaces, log_of, performance};
-use jiff::Timestamp;
 use logical::{Error, Result};
 use mount::{MountClass, TransactionView};
 use replication::{Kind, Mode, Phase, Role, Unfinished};
@@ -21,8 +20,6 @@ const PROBES_MAX: Duration = Duration::from_secs(12);
 /// Time for which a move waits for the successor while the requests are paused.
 const LAST_COMMITS_MAX: Duration = Duration::from_secs(2);
 
-/// Minimum time for which the keys of older batch tokens stay. The longest TTL may have been lowered.
-const FORMER_KEYS_TIME: Duration = Duration::from_hours(768);
 const NO_LINK: &str = "does not replicate at present; see the status, and try again later";
 
 impl Command<'_> {
@@ -37,7 +34,7 @@ impl Command<'_> {
     pub(super) async fn move_to(&self, id: &str) -> Result<()> {
         self.check_hold()?;
         let role = self.prepare_demotion(Some(id), SecondaryKind::Relaying).await?;
-        let expiry = batch_tokens_end(&self.active).await?;
+        let longest_ttl = longest_batch_ttl(&self.active).await?;
 
         let pause = self.requests.pause().await?;
         // The successor may have failed during the wait for the pause.
@@ -46,7 +43,8 @@ impl Command<'_> {
         let view = &TransactionView(self.transaction);
         let barrier = &self.active.barrier;
         Handover::store(view, barrier).await?;
-        self.active.namespaces.shared.batch_keys.export_former(view, barrier, expiry)?;
+        let batch_keys = &self.active.namespaces.shared.batch_keys;
+        batch_keys.export_former(view, barrier, longest_ttl, self.active.clock.now())?;
         self.store_role(&role, Some(pause))
     }
 
@@ -55,7 +53,7 @@ impl Command<'_> {
         self.require_mode(Mode::Primary)?;
         self.check_hold()?;
         self.check_successor(id, SecondaryKind::Relaying).await?;
-        batch_tokens_end(&self.active).await.map(drop)
+        longest_batch_ttl(&self.active).await.map(drop)
     }
 
     /// Checks a demotion and writes its records. Returns the role that completes it.
@@ -163,15 +161,15 @@ fn refusal(successor: &str, why: &str) -> Error {
     Error::invalid(format!("successor: the secondary {successor} {why}"))
 }
 
-/// Returns the time at which a batch token with the longest TTL of any auth method would end.
-async fn batch_tokens_end(active: &Arc<Active>) -> Result<Timestamp> {
+/// Returns the longest TTL that a batch token of any auth method can have.
+async fn longest_batch_ttl(active: &Arc<Active>) -> Result<Duration> {
     load_namespaces(Arc::clone(active)).await?;
 
-    let mut longest = FORMER_KEYS_TIME;
+    let mut longest = access::OLD_KEYS_TIME_MIN;
     for namespace in active.namespaces.loaded() {
         for method in namespace.mounts.list(MountClass::Auth) {
             longest = longest.max(method.info.max_ttl);
         }
     }
-    Ok(active.clock.now().saturating_add(longest).unwrap_or(Timestamp::MAX))
+    Ok(longest)
 }

@@ -22,7 +22,7 @@ async fn a_backend_is_closed_when_it_is_replaced() {
     open_sessions(&server, "", 1).await;
     tokio::task::yield_now().await;
     wait_for(&database, 1, 0).await;
-    server.write("sys/mounts/db/tune", json!({"options": {"a": "1"}})).await;
+    server.write("sys/mounts/db/tune", json!({"options": {"type": "1"}})).await;
     wait_for(&database, 2, 1).await;
     // The references stand for requests that still run.
     let before_reload = server.active();

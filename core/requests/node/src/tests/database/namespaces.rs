@@ -33,6 +33,10 @@ async fn delete_team(server: &Server) {
     server.send(TestRequest::new(Operation::Delete, "sys/namespaces/team")).await.unwrap();
 }
 
+fn force_deletion() -> TestRequest<'static> {
+    TestRequest::new(Operation::Delete, "sys/namespaces/team/force")
+}
+
 async fn restart(server: &Server) -> Server {
     server.node.seal().await.unwrap();
     let server = server.with_node(Server::node(server.storage.clone()).await);
@@ -119,26 +123,31 @@ async fn a_deletion_revokes_the_leases_first_and_survives_a_restart() {
 }
 
 #[tokio::test]
-async fn a_deletion_gives_up_failing_work_after_a_day() {
+async fn a_deletion_keeps_failing_work_until_it_is_forced() {
     let server = Server::start().await;
     let (uuid, database) = team(&server).await;
     server.send(create_user("")).await.unwrap();
     database.is_away.store(true, SeqCst);
+    server.check(force_deletion(), Err(Code::InvalidRequest)).await;
     delete_team(&server).await;
     wait_for_empty(&server, &format!("{NAMESPACES}{uuid}/sys/expire/id/")).await;
     let (active, root) = (server.active(), server.namespace());
     let key = format!("{NAMESPACE_DELETIONS}{uuid}");
     let open = OpenIntent { at: Instant::now(), key, failures: 0, is_inherited: false };
-    for (hours, records) in [(23, 1), (25, 0)] {
-        let now = active.clock.now() + SignedDuration::from_hours(hours);
-        Work::Resume(&open).run(&active, &root, now).await.unwrap();
-        assert_eq!(server.names(NAMESPACE_RECORDS).await.len(), records);
-    }
-    wait_for_empty(&server, NAMESPACES).await;
+    let later = active.clock.now() + SignedDuration::from_hours(1000);
+    Work::Resume(&open).run(&active, &root, later).await.unwrap();
+    assert_eq!(server.names(NAMESPACE_RECORDS).await.len(), 1);
+
+    // A new namespace with the same name stays.
+    server.write("sys/namespaces/team", json!({})).await;
+    wait_until(async || server.send(force_deletion()).await.is_ok()).await;
+    wait_for_empty(&server, NAMESPACE_DELETIONS).await;
+    assert!(server.names(&format!("{NAMESPACES}{uuid}/")).await.is_empty());
+    assert_eq!(server.read("sys/namespaces/team").await["path"], "team/");
 }
 
 #[tokio::test]
-async fn a_deletion_repeats_a_failed_revocation_and_forces_it_after_a_day() {
+async fn a_deletion_repeats_a_failed_revocation_and_forces_it_only_on_request() {
     let server = Server::start().await;
     let (uuid, _) = team(&server).await;
     server.stop_workers();
@@ -150,8 +159,11 @@ async fn a_deletion_repeats_a_failed_revocation_and_forces_it_after_a_day() {
     let key = format!("{NAMESPACE_DELETIONS}{uuid}");
     let open = OpenIntent { at: Instant::now(), key, failures: 0, is_inherited: false };
     let error = Error::new(Code::Upstream, "the database does not answer");
-    for (hours, state) in [(0, LeaseState::Live), (23, LeaseState::Live), (25, LeaseState::Forced)]
+    for (hours, state) in [(0, LeaseState::Live), (25, LeaseState::Live), (26, LeaseState::Forced)]
     {
+        if state == LeaseState::Forced {
+            server.send(force_deletion()).await.unwrap();
+        }
         let now = active.clock.now() + SignedDuration::from_hours(hours);
         Work::Resume(&open).run(&active, &root, now).await.unwrap();
         let transaction = active.begin();

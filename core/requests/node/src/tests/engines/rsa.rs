@@ -34,7 +34,8 @@ async fn waiting_rsa_keys_delay_no_other_slow_work_of_their_mount() {
     assert!(occupying.iter_mut().all(|it| it.now_or_never().is_none()));
 
     let write = |path, field: &str, value: &str| {
-        TestRequest::new(WRITE, path).with(json!({field: value, "key_bits": 0}))
+        let bits = (field == "key_type").then_some(0);
+        TestRequest::new(WRITE, path).with(json!({field: value, "key_bits": bits}))
     };
     let p384 = json!({"key_type": "ec", "key_bits": 384});
     for (rsa, other) in [

@@ -162,6 +162,6 @@ async fn a_rule_for_one_name_reaches_no_other_entity_and_holds_for_all_spellings
         assert!(!world.may_read(&token, &format!("identity/{path}")).await, "{path}");
     }
     let change = json!({"id": admin, "disabled": true});
-    world.call(&token, Operation::Update, "identity/entity/name/own", change).await.unwrap();
+    world.call(&token, Operation::Update, "identity/entity/name/own", change).await.unwrap_err();
     assert_eq!(world.show("entity", &admin).await["disabled"], false);
 }

@@ -16,8 +16,8 @@ async fn a_secondary_cannot_be_promoted_or_disabled_during_its_first_copy() {
     east.write("sys/replication/dr/secondary/enable", json!({"token": token})).await;
     west.storage.call_blocked().await;
     assert_eq!(east.status(Dr).await["has_data"], false);
-    for endpoint in ["promote", "disable"] {
-        let refused = east.operate(endpoint, json!({"force": true})).await;
+    for (endpoint, data) in [("promote", json!({"force": true})), ("disable", json!({}))] {
+        let refused = east.operate(endpoint, data).await;
         assert_refused(refused, Code::InvalidRequest, "its first copy has not ended");
     }
     let demote = west.call("sys/replication/dr/primary/demote", "", json!({"successor": "east"}));

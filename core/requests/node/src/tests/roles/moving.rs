@@ -85,3 +85,26 @@ async fn a_cluster_on_hold_does_not_move() {
     west.active().hold().begin(activation::hold::Reasons { has_flag: true, ..reasons });
     assert_refused(move_to(&west, &east).await, Code::InvalidRequest, "is on hold");
 }
+
+#[tokio::test]
+async fn a_replaced_key_accepts_batch_tokens_only_for_the_longest_ttl() {
+    const POLICY: &str = r#"path "sys/mounts" { capabilities = ["read"] }"#;
+    let west = Site::start("west").await;
+    let tune = async |max: &str| {
+        let ttls = json!({"default_lease_ttl": max, "max_lease_ttl": max});
+        west.write("sys/auth/token/tune", ttls).await;
+    };
+
+    // This token outlives the later limit, so it stands for a forged one.
+    tune("9000h").await;
+    let old = batch_token(&west, "reader", POLICY).await;
+    west.write("sys/rotate", json!({})).await;
+    let new = batch_token(&west, "reader", POLICY).await;
+    tune("1000h").await;
+
+    west.clock.advance(Duration::from_hours(999));
+    west.get("sys/mounts", &old).await.unwrap();
+    west.clock.advance(Duration::from_hours(2));
+    assert_refused(west.get("sys/mounts", &old).await, Code::PermissionDenied, "");
+    west.get("sys/mounts", &new).await.unwrap();
+}

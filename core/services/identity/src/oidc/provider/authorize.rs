@@ -85,6 +85,7 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
         .writes(Writes::Local)
         .survives_revocation(crate::oidc::STILL_VALID_WARNING)
         .write(authorize)
+        .ignoring_unknown_parameters()
         .writes(Writes::Local);
 }
 

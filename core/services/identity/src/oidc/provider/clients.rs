@@ -148,6 +148,9 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
         .exists(exists)
         .read(read)
         .write(write)
+        .lacks(&["client_credentials"])
+        // The handler rejects `false`.
+        .tolerates(&["authorization_code"])
         .delete(delete)
         .changing_dependencies();
 }
@@ -211,6 +214,12 @@ async fn write(
     cx: Context<'_>,
     Write { name, changes }: Write,
 ) -> Result<Reply> {
+    let has_code_flow = cx.request.data.get("authorization_code");
+    if has_code_flow.is_some_and(|value| *value == false || value == "false") {
+        let text = "authorization_code cannot be false, because it is the only flow; leave it out";
+        return Err(Error::invalid(text));
+    }
+
     let before = CLIENTS.get(cx.view, &name).await?;
     let settings = changes.apply(before.as_ref().map(|it| &it.settings))?;
 

@@ -67,12 +67,14 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
         .auth(PathAuth::None)
         .survives_revocation(crate::oidc::STILL_VALID_WARNING)
         .write(token)
+        .ignoring_unknown_parameters()
         .writes(Writes::Local);
     routes
         .at("oidc/provider/:name/userinfo", "Returns the claims about the user of an access token.")
         .auth(PathAuth::None)
         .read(userinfo)
         .write(userinfo)
+        .ignoring_unknown_parameters()
         .writes(Writes::Nothing);
 }
 

@@ -90,6 +90,8 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
         .exists(exists)
         .read(read)
         .write(write)
+        // Terraform's provider also sends the attributes from which it builds `issuer`.
+        .tolerates(&["https_enabled", "issuer_host"])
         .delete(delete)
         .changing_dependencies();
     routes

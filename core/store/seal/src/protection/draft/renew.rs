@@ -89,11 +89,6 @@ impl Draft<'_> {
 
         let WithDataKey { value: blob, data_key } =
             provider.protect(root_key, needs_envelope).await?;
-        // A seal that this configuration adds may use a retired key, which is then no longer
-        // retired.
-        if seals.is_new_seal(seal) {
-            self.retired_keys().await?.reinstate(provider, &blob).await;
-        }
         self.accept_key(provider, seals.blob(&self.records, seal), &blob).await?;
 
         let wrapped = blob.encode_to_vec().into();

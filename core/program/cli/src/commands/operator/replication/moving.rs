@@ -15,7 +15,7 @@ use terminal::{
 };
 
 use self::pair::{Pair, Stage};
-use super::{REJECT_LOSSES, YES, confirm, state::Kind};
+use super::{ALLOW_UNSAVED, REJECT_LOSSES, YES, confirm, state::Kind};
 
 pub(super) const COMMAND: Command = Command {
     name: "operator move",
@@ -53,6 +53,7 @@ pub(super) const COMMAND: Command = Command {
             "wait",
             "How long to wait for an unavailable cluster or replication link. The default is 1m.",
         ),
+        ALLOW_UNSAVED,
         REJECT_LOSSES,
         YES,
     ]],
@@ -165,7 +166,7 @@ fn finish(args: &Args, pair: &Pair, warnings: Option<&[String]>) -> Outcome {
     let new = pair.new.address();
     let at_new = format!("-address={new}{}", pair.new.authority_flag("ca-cert"));
     let mut to_old = format!("-to={old}");
-    if args.flags.non_empty("to-ca-cert").is_some() {
+    if args.flags.non_empty("to-ca-cert").is_some() && !to_old.starts_with("-to=http://") {
         let flag = pair.old.authority_flag("to-ca-cert");
         to_old += if flag.is_empty() { " -to-ca-cert=FILE" } else { &flag };
     }

@@ -8,8 +8,8 @@ use terminal::{
 };
 
 use super::{
-    Cluster, DR_TOKEN, KIND, REJECT_LOSSES, YES, chosen_kind, confirm, follow_request, leases,
-    print_result, report,
+    ALLOW_UNSAVED, Cluster, DR_TOKEN, KIND, REJECT_LOSSES, YES, chosen_kind, confirm,
+    follow_request, leases, print_result, report,
     state::{Kind, Mode, State},
     wait_time,
 };
@@ -43,6 +43,7 @@ pub(super) const JOIN: Command = Command {
     ],
     flags: &[&[
         Flag::text("kind", "dr or performance. The default is the token's kind."),
+        ALLOW_UNSAVED,
         REJECT_LOSSES,
         WAIT_FLAG,
         YES,
@@ -79,6 +80,7 @@ pub(super) const UPDATE_PRIMARY: Command = Command {
             "The cluster addresses of the new primary. By default, the known addresses are kept.",
         ),
         DR_TOKEN,
+        ALLOW_UNSAVED,
         REJECT_LOSSES,
         WAIT_FLAG,
         YES,

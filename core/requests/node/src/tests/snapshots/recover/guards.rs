@@ -35,8 +35,8 @@ async fn foreign_changed_and_truncated_snapshots_change_nothing() {
     }
     for (data, text) in [
         (json!({}), "exactly one"),
-        (json!({"mount": "kv", "dry-run": true}), "empty or unknown"),
-        (json!({"mount": "kv", "dry_run": ""}), "empty or unknown"),
+        (json!({"mount": "kv", "dry-run": true}), "unknown parameter"),
+        (json!({"mount": "kv", "dry_run": ""}), "a parameter is empty"),
         (json!({"policy": "Default"}), "lower case"),
         (json!({"mount": "kv", "policy": "p"}), "exactly one"),
         (json!({"mount": "other"}), "has no secrets mount"),

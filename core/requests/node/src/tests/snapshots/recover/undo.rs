@@ -120,13 +120,17 @@ async fn a_failed_save_warns_or_refuses() {
     for (kind, name) in [("mount", "kv"), ("kv", "kv/"), ("policy", "default")] {
         server.write("kv/destroy/team/a", json!({"versions": [1]})).await;
         let before = (content(&server).await, server.read("sys/policies/acl/default").await);
+        let plain = json!({kind: name, "overwrite": true, "allow_unsaved": false});
+        assert_refused(server.recover(&archive, plain).await, "allow_unsaved=true");
+        until_tidy(&server).await;
         let careful = json!({kind: name, "overwrite": true, "reject_losses": true});
         assert_refused(server.recover(&archive, careful).await, "could not be saved");
         until_tidy(&server).await;
         assert_eq!((content(&server).await, server.read("sys/policies/acl/default").await), before);
         server.write("kv/data/team/a", json!({"data": {"k": "not paused"}})).await;
 
-        let done = server.recover(&archive, json!({kind: name, "overwrite": true})).await.unwrap();
+        let forced = json!({kind: name, "overwrite": true, "allow_unsaved": true});
+        let done = server.recover(&archive, forced).await.unwrap();
         assert!(done["warnings"].to_string().contains("could not be saved"), "{done}");
     }
 }

@@ -14,7 +14,7 @@ use super::super::{
     state::{self, Kind, Mode, Replication},
     wait_time,
 };
-use crate::session::Session;
+use crate::session::{Session, check_encryption};
 
 /// Default of `-wait`.
 const WAIT_DEFAULT: Duration = Duration::from_mins(1);
@@ -54,6 +54,7 @@ impl Pair {
         let address = args.flags.text("to").map(pasted::clean).filter(|it| !it.is_empty());
         let address =
             address.ok_or(Failure::local("Give the address of the new cluster with -to."))?;
+        check_encryption(args, &["to-ca-cert"], address)?;
         let token = args.flags.text("to-token").map(|it| read_token("to-token", it)).transpose()?;
         let patience = wait_time(args, WAIT_DEFAULT)?;
 
@@ -170,7 +171,8 @@ impl Side {
 
     /// Returns a space and a flag with the file of this cluster's authority, if it has one.
     pub(super) fn authority_flag(&self, name: &str) -> String {
-        let file = self.session.client().settings().ca_cert.as_ref();
+        let ClientSettings { address, ca_cert, .. } = self.session.client().settings();
+        let file = ca_cert.as_ref().filter(|_| !plugin_api::plaintext::is_http(address));
         file.map(|file| format!(" -{name}={}", shell_word(&file.to_string_lossy())))
             .unwrap_or_default()
     }
