@@ -22,6 +22,15 @@ const LIMIT_WAITS: &str =
     "SET @strongroom_wait = @@SESSION.lock_wait_timeout, SESSION lock_wait_timeout = 5";
 const RESTORE_WAITS: &str = "SET SESSION lock_wait_timeout = @strongroom_wait";
 
+/// Needs the privilege `PROCESS`, and returns nothing. `SHOW GRANTS` cannot replace it, because it
+/// also lists privileges that only later sessions get.
+const USE_PROCESS: &str = "SHOW ENGINE MYISAM STATUS";
+
+/// The cause and remedy of a revocation that cannot see the user's sessions.
+pub(crate) const LACKS_PROCESS: &str = "the connection's user lacks the privilege PROCESS, which a \
+    revocation needs to find open sessions; run \"GRANT PROCESS, CONNECTION_ADMIN ON *.* TO\" that \
+    user (CONNECTION ADMIN on MariaDB, SUPER before MySQL 8)";
+
 /// Errors for a privilege or a user that does not exist.
 const GONE: [u16; 6] = [1133, 1141, 1147, 1269, 1403, NO_SUCH_USER];
 /// Error of `DROP USER` for a user that does not exist.
@@ -32,6 +41,10 @@ const NO_SUCH_SESSION: u16 = 1094;
 const PASSWORD_IN_HISTORY: u16 = 3638;
 /// Errors for a table or column that the session may not read.
 const ACCESS_DENIED: [u16; 3] = [1044, 1142, 1143];
+/// Error for a statement that needs a global privilege.
+const NEEDS_PRIVILEGE: u16 = 1227;
+/// Errors of compatible databases for a statement or a storage engine that they lack.
+const UNSUPPORTED: [u16; 3] = [1064, 1235, 1286];
 /// Errors of Galera clusters that forbid named locks.
 const NO_LOCKS: [u16; 2] = [1105, 1235];
 
@@ -51,6 +64,15 @@ impl Session {
             Ok(found) => Ok(Some(found.is_some())),
             Err(error) if has_code(&error, &ACCESS_DENIED) => Ok(None),
             Err(error) => Err(failure(error)),
+        }
+    }
+
+    /// Reports whether the database hides the sessions of other users, which it does without an error.
+    pub(crate) async fn hides_sessions(&mut self) -> Answer<bool> {
+        match self.0.query_drop(USE_PROCESS).await {
+            Err(error) if has_code(&error, &[NEEDS_PRIVILEGE]) => Ok(true),
+            Err(error) if !has_code(&error, &UNSUPPORTED) => Err(failure(error)),
+            _ => Ok(false),
         }
     }
 
@@ -139,8 +161,13 @@ impl Session {
     }
 
     /// Ends the sessions of a user, which keep their privileges even after `DROP USER`. Fails if a
-    /// visible session stays open.
+    /// session may stay open.
     async fn end_sessions(&mut self, user: &str) -> Answer<()> {
+        if self.hides_sessions().await? {
+            let text = format!("its sessions may stay open, because {LACKS_PROCESS}");
+            return Err(Failure { kind: FailureKind::Statement, text });
+        }
+
         // A proxy such as MaxScale numbers sessions itself, so `KILL` would end those of other
         // users. Behind a proxy, the session ID from the handshake differs from the low 32 bits of
         // `CONNECTION_ID()`. The query then returns 0 instead of each ID.
@@ -152,16 +179,7 @@ impl Session {
             hex::encode(user)
         );
 
-        let ids = match self.column(&query).await.map_err(failure) {
-            // Some compatible databases have no list of sessions.
-            Err(refusal) if refusal.kind == FailureKind::Statement => {
-                log_step(Err(refusal), "list the sessions of", user);
-                Vec::new()
-            }
-            listed => listed?,
-        };
-
-        for id in ids {
+        for id in self.column(&query).await.map_err(failure)? {
             if id == "0" {
                 return Err(Failure::unavailable(
                     "its sessions stay open behind a proxy; connect directly, or end them yourself",

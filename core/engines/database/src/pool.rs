@@ -27,7 +27,7 @@ use crate::{
 
 /// Time in which an idle session must answer. A firewall may have dropped it silently.
 const PING_TIME: Duration = Duration::from_secs(2);
-/// Time for a login that only tries a password.
+/// Time for a login that only tries a password or a privilege.
 const TRIAL_TIME: Duration = Duration::from_secs(5);
 const SESSIONS_DEFAULT: usize = 4;
 pub(crate) const SESSIONS_MAX: usize = 64;
@@ -244,6 +244,13 @@ impl Pool {
     fn give_back(&self, borrowed: Borrowed<'_>) {
         self.idle.push((borrowed.session, borrowed.opened));
     }
+}
+
+/// Reports whether a database answers in time that it hides the sessions of other users. The
+/// question needs a new session, because an idle one lacks the privileges of a recent `GRANT`.
+pub(crate) async fn hides_sessions(connection: &Connection) -> bool {
+    let trial = Box::pin(async { log_in(connection).await?.session.hides_sessions().await });
+    matches!(timeout(TRIAL_TIME, trial).await, Ok(Ok(true)))
 }
 
 /// Tries each password that the account of the connection may have.

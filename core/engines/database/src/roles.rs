@@ -7,7 +7,14 @@ use sdk::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    DatabaseEngine, connection::CONNECTIONS, credential::Credential, rotation::STATIC_ROLES,
+    DatabaseEngine,
+    connection::{CONNECTIONS, Connection},
+    credential::Credential,
+    external::LoginSettings,
+    mysql::LACKS_PROCESS,
+    plugin::Plugin,
+    pool,
+    rotation::STATIC_ROLES,
     statements::Statements,
 };
 
@@ -90,8 +97,26 @@ async fn write(_: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result<Repl
     role.validate()?;
     if let Some(connection) = CONNECTIONS.get(cx.view, &role.db_name).await? {
         connection.check_socket(cx.mount)?;
+        check_revocable(cx, &connection).await?;
     }
 
     ROLES.put(cx.view, &input.name, &role)?;
     Ok(Reply::none())
+}
+
+/// Fails if MySQL shows that each revocation would fail. The write of the connection cannot check
+/// this, because static roles need no `PROCESS`. A database that does not answer passes.
+async fn check_revocable(cx: Context<'_>, connection: &Connection) -> Result<()> {
+    if connection.is_external()
+        || !connection.settings.verify_connection
+        || connection.plugin()? == Plugin::Postgresql
+    {
+        return Ok(());
+    }
+
+    let trial = async { Ok(pool::hides_sessions(connection).await) };
+    if *cx.once_at(cx.path, LoginSettings::of(connection)?, trial).await? {
+        return Err(Error::invalid(LACKS_PROCESS));
+    }
+    Ok(())
 }

@@ -102,6 +102,14 @@ impl Session {
         }
     }
 
+    /// Reports whether the database hides the sessions of other users from this one.
+    pub(crate) async fn hides_sessions(&mut self) -> Answer<bool> {
+        match self {
+            Self::Postgresql(_) => Ok(false),
+            Self::Mysql(session) => session.hides_sessions().await,
+        }
+    }
+
     /// Carries out a change. After an error, the session must be dropped.
     pub(crate) async fn apply(&mut self, change: &Change<'_>) -> Answer<()> {
         let applied = match self {

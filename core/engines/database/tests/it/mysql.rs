@@ -39,6 +39,7 @@ async fn all_cases(server: &Server) {
     a_user_with_two_hosts_keeps_its_lease(server).await;
     tokio::join!(a_kept_lock_prevents_no_revocation(server), a_blocked_revocation_locks(server));
     no_session_is_ended_through_a_proxy(server).await;
+    hidden_sessions_keep_the_lease(server).await;
     a_trial_needs_only_the_password(server).await;
     a_revoked_user_has_no_access(server).await;
     the_addresses_of_go_work(server).await;
@@ -199,6 +200,39 @@ async fn no_session_is_ended_through_a_proxy(server: &Server) {
     mount.end(&user).await;
 }
 
+async fn hidden_sessions_keep_the_lease(server: &Server) {
+    let setup = "CREATE USER blind IDENTIFIED BY 'blind'; CREATE USER fixed;
+        GRANT CREATE USER ON *.* TO blind";
+    server.sql(setup).unwrap();
+    let mut mount = Mount::connected(MYSQL, &url_of(server, ""), "blind", "blind").await;
+    let creation = "CREATE USER IF NOT EXISTS '{{name}}' IDENTIFIED BY '{{password}}'";
+    let role = json!({"db_name": "db", "creation_statements": creation});
+    mount.refuses("roles/app", role.clone(), "GRANT PROCESS").await;
+
+    // A static role ends no sessions.
+    let fixed = json!({"db_name": "db", "username": "fixed", "rotation_period": 3600});
+    mount.set("static-roles/fixed", fixed).await;
+
+    mount.set("config/db", json!({"verify_connection": false})).await;
+    mount.set("roles/app", role.clone()).await;
+    let user = mount.user().await;
+    let mut session = log_in(server, &user.name, &user.password).await.unwrap();
+    for _ in 0..2 {
+        assert!(failure(mount.revoke(&user.lease).await).contains("GRANT PROCESS"));
+        assert!(!exists(server, &user.name));
+        session.ping().await.unwrap();
+    }
+
+    let is_mariadb = server.sql("SELECT VERSION()").unwrap().contains("MariaDB");
+    let kill = if is_mariadb { "CONNECTION ADMIN" } else { "CONNECTION_ADMIN" };
+    server.sql(&format!("GRANT PROCESS, {kill} ON *.* TO blind")).unwrap();
+    mount.end(&user).await;
+    assert!(session.query_drop("DO 1").await.is_err());
+
+    mount.set("config/db", json!({"verify_connection": true})).await;
+    mount.set("roles/app", role).await;
+}
+
 async fn a_trial_needs_only_the_password(server: &Server) {
     server.sql("CREATE USER tried").unwrap();
     let url = url_of(server, "mysql?sql_log_bin=0");
@@ -260,9 +294,9 @@ async fn passwords_are_rotated(server: &Server) {
 }
 
 async fn an_account_that_cannot_list_users_works(server: &Server) {
-    server
-        .sql("CREATE USER small IDENTIFIED BY 'small'; GRANT CREATE USER ON *.* TO small")
-        .unwrap();
+    let setup =
+        "CREATE USER small IDENTIFIED BY 'small'; GRANT CREATE USER, PROCESS ON *.* TO small";
+    server.sql(setup).unwrap();
     let mut mount = Mount::connected(MYSQL, &url_of(server, ""), "small", "small").await;
     mount.role("CREATE USER IF NOT EXISTS '{{name}}' IDENTIFIED BY '{{password}}'", REVOKE).await;
     let user = mount.user().await;
