@@ -59,7 +59,7 @@ pub(crate) fn routes(routes: &mut Routes<DatabaseEngine>) {
         .at("static-roles/:name", "Reads, writes and deletes a static role.")
         .read(read)
         .write(write)
-        .lacks(&["self_managed_password", "skip_import_rotation"])
+        .lacks(&["password", "self_managed_password", "skip_import_rotation"])
         .delete(delete)
         // The deletion warns that the role's password stays valid.
         .revoking_nothing()

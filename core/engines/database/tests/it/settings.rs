@@ -185,6 +185,7 @@ async fn wrong_static_roles_are_refused() {
         (json!({"username": "a\nb"}), "no control character"),
         (json!({"username": "u"}), "use rotate-root"),
         (json!({"skip_import_rotation": true}), "not supported"),
+        (json!({"password": "canary"}), "not supported"),
         (json!({"rotation_period": 4}), "5 seconds or more"),
         (json!({"rotation_window": 3600}), "invalid with use of rotation_period"),
         (json!({"rotation_schedule": "* * * * *"}), "mutually exclusive"),
