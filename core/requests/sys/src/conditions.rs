@@ -137,6 +137,9 @@ faults! {
         => "check the destination, its free space and its credentials";
     IRREVOCABLE_LEASES = Warning "irrevocable-leases"
         => "repair the system that has issued them, and revoke them again";
+    NAMESPACE_DELETION = Warning "namespace-deletion"
+        => "repair what the log names, or give up with \"strongroom namespace delete -force NAME\" \
+            in the parent namespace";
     HOLD = Warning "hold" => "wait, or run \"strongroom operator hold release\"";
     REPLICATION_LINK = Warning "replication-link"
         => "check that both clusters are unsealed, and that the secondary reaches the primary's \

@@ -96,10 +96,8 @@ pub use crate::{
     namespaces::{
         lock::UNLOCK_PATH,
         not_found as namespace_not_found,
-        record::{
-            DELETION_FORCED, DELETION_WAITING, NAMESPACE_DELETIONS, NAMESPACE_IDS,
-            NAMESPACE_RECORDS, NamespaceRecord,
-        },
+        progress::DeletionProgress,
+        record::{NAMESPACE_DELETIONS, NAMESPACE_IDS, NAMESPACE_RECORDS, NamespaceRecord},
     },
     path_filters::filter::{PathFilter, PathFilters, SHARED_FILTERS, is_built_in},
     public::{PublicEndpoint, PublicHandler, is_public_path},

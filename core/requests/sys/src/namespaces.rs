@@ -13,6 +13,7 @@ use crate::{NAMESPACE_RECORDS, NamespaceRecord, Services};
 pub(crate) mod import;
 pub(crate) mod lock;
 mod name;
+pub(crate) mod progress;
 pub(crate) mod record;
 pub(crate) mod root_only;
 mod tree;

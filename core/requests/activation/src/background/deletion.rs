@@ -3,7 +3,8 @@
 //! The request has made the namespace and its tokens unreachable, and has stored an intent. The
 //! intent stays until the last key is gone, so the next active node continues the deletion:
 //!
-//! 1. Revoke all leases, including those of tokens. The intent holds the last lease ID.
+//! 1. Revoke all leases, including those of tokens. The intent holds the last lease ID. An
+//!    operator who forces the deletion restarts this step, and each lease gets one last attempt.
 //! 2. Wait until the backends have revoked their secrets and finished their tasks. Then let
 //!    external plugins undo their unfinished work. Only an operator ends the wait for a backend
 //!    that keeps failing, because the data has the only record of its secrets.
@@ -13,13 +14,10 @@
 use std::sync::Arc;
 
 use access::{LEASES, RevokeMode};
-use bytes::Bytes;
 use jiff::Timestamp;
 use logical::{Error, INTENTS, Namespace, PeekView, Result, View, Walk};
 use mount::{Mount, PURGE_INTENTS};
-use sys::{
-    DELETION_FORCED, DELETION_WAITING, NAMESPACE_DELETIONS, NAMESPACE_RECORDS, NamespaceRecord,
-};
+use sys::{DeletionProgress, NAMESPACE_DELETIONS, NAMESPACE_RECORDS, NamespaceRecord};
 
 use crate::{
     active::{Active, intent_queue::OpenIntent, namespaces::NamespaceState},
@@ -33,16 +31,9 @@ use crate::{
 /// Number of writes to revoke one lease again.
 const LEASE_WRITES: usize = 5;
 
-/// Number of attempts after which the log reports that a deletion waits.
-const QUIET_ATTEMPTS: u32 = 10;
-
-/// Whether a deletion still waits for backends that keep failing.
-#[derive(Clone, Copy, PartialEq)]
-enum Patience {
-    Waits,
-    /// An operator has forced the deletion.
-    GivesUp,
-}
+/// Number of attempts after which the log and the health report say that a deletion waits. They
+/// take about a minute.
+const QUIET_ATTEMPTS: u32 = 6;
 
 /// Does the next step of a deletion. Each write of the intent queues it again.
 /// `root` is the view of the root namespace.
@@ -53,8 +44,14 @@ pub(super) async fn resume(
     now: Timestamp,
 ) -> Result<()> {
     let key = open.key.as_str();
-    let Some(progress) = root.get(key).await? else { return Ok(()) };
     let uuid = key.strip_prefix(NAMESPACE_DELETIONS).unwrap_or(key);
+    let Some(progress) = root.get(key).await? else {
+        // A changed path filter can bring a namespace back to a secondary, and end its deletion.
+        if let Some(namespace) = active.namespaces.if_loaded(uuid) {
+            *namespace.deletion_obstacle.lock() = None;
+        }
+        return Ok(());
+    };
     let view = root.in_namespace(&Namespace::storage_prefix_of(uuid))?;
 
     let Some(record) = NamespaceRecord::by_uuid(root, uuid).await? else {
@@ -65,33 +62,48 @@ pub(super) async fn resume(
     let Some(namespace) = active.namespace(uuid).await? else { return Err(mount::conflict()) };
 
     // Step 1: revoke the next leases.
-    if progress != DELETION_WAITING && progress != DELETION_FORCED {
-        let after = String::from_utf8_lossy(&progress);
-        let last = namespace.access.leases.revoke_all(&*view, &after, now).await?;
-        return root.put(key, last.map_or(Bytes::from(DELETION_WAITING), Bytes::from));
-    }
+    let leases = &namespace.access.leases;
+    let gives_up = match DeletionProgress::decode(&progress) {
+        DeletionProgress::Revoking(after) => {
+            let last = leases.revoke_all(&*view, &after, RevokeMode::Queued, now).await?;
+            let next = last.map_or(DeletionProgress::Waiting, DeletionProgress::Revoking);
+            return root.put(key, next.encode());
+        }
+        DeletionProgress::Forcing(after) => {
+            let last = leases.revoke_all(&*view, &after, RevokeMode::Forced, now).await?;
+            let next = last.map_or(DeletionProgress::Forced, DeletionProgress::Forcing);
+            return root.put(key, next.encode());
+        }
+        DeletionProgress::Waiting => false,
+        DeletionProgress::Forced => true,
+    };
 
     // Step 2: wait for the backends.
-    let gives_up = progress == DELETION_FORCED;
-    let patience = if gives_up { Patience::GivesUp } else { Patience::Waits };
-    // A forced deletion revokes the failed leases by force, one batch in each commit. Writing
-    // the intent queues the next batch.
-    if revoke_again(&namespace, &*view, patience, now).await? && gives_up {
-        return root.put(key, progress);
+    if !gives_up {
+        revoke_again(&namespace, &*view, now).await?;
     }
 
     // Leases are checked first, because the revocation of a lease may create a task. The deletion
     // always waits for leases, but for tasks and secondaries only until it is forced.
     let has_leases = has_keys(&*view, LEASES).await?;
     let has_tasks = has_tasks(active, &namespace, &*view).await?;
-    if has_leases
-        || (!gives_up && (has_tasks || is_needed_by_secondary(active, &namespace, &*view).await?))
-    {
-        if !gives_up && open.failures >= QUIET_ATTEMPTS {
+    let obstacle = if has_leases {
+        Some("the revocation of leases, whose credentials may still work")
+    } else if gives_up {
+        None
+    } else if has_tasks {
+        Some("the background work of a mount")
+    } else {
+        is_needed_by_secondary(active, &namespace, &*view).await?.then_some("a secondary")
+    };
+
+    if let Some(obstacle) = obstacle {
+        if open.failures >= QUIET_ATTEMPTS {
+            *namespace.deletion_obstacle.lock() = Some(obstacle);
             tracing::warn!(
                 namespace = record.path,
-                "the deletion of a namespace waits for revocations, background work or a \
-                 secondary; remove the cause, or give up with \"strongroom namespace delete -force\""
+                "the deletion of a namespace waits for {obstacle}; remove the cause, or give up \
+                 with \"strongroom namespace delete -force\""
             );
         }
         active.intents.retry(open.clone());
@@ -130,32 +142,15 @@ async fn mounts_with_data(namespace: &NamespaceState, view: &dyn View) -> Result
     Ok(mounts)
 }
 
-/// Repeats the revocation of some leases that have failed too often. Reports whether there are any.
-async fn revoke_again(
-    namespace: &NamespaceState,
-    view: &dyn View,
-    patience: Patience,
-    now: Timestamp,
-) -> Result<bool> {
+/// Repeats the revocation of some leases that have failed too often.
+async fn revoke_again(namespace: &NamespaceState, view: &dyn View, now: Timestamp) -> Result<()> {
     let leases = &namespace.access.leases;
     let failed = leases.irrevocable(view).await?;
-    let mode = match patience {
-        Patience::Waits => RevokeMode::Queued,
-        Patience::GivesUp => RevokeMode::Forced,
-    };
 
     for (id, _) in failed.iter().take(view.writes_max() / LEASE_WRITES) {
-        if patience == Patience::GivesUp {
-            tracing::error!(
-                namespace = &*namespace.namespace.path,
-                lease = %id,
-                "the server tries for the last time to revoke a lease of a deleted namespace; check \
-                 the external system for its secret"
-            );
-        }
-        leases.revoke(view, id, mode, now).await?;
+        leases.revoke(view, id, RevokeMode::Queued, now).await?;
     }
-    Ok(!failed.is_empty())
+    Ok(())
 }
 
 /// Reports whether the namespace has tasks that this cluster carries out.

@@ -51,17 +51,24 @@ pub(super) fn conditions(active: &Active) -> Vec<Finding> {
     all.extend(active.hold_reasons().iter().map(|sentence| Fault::HOLD.because(sentence)));
 
     all.extend(super::plugins::conditions(active));
-    all.extend(irrevocable_leases(active));
+    all.extend(unfinished_revocations(active));
     all.extend(super::issuers::conditions(active));
     all.extend(ReplicationMetrics::of(active).conditions());
     all
 }
 
-fn irrevocable_leases(active: &Active) -> Vec<Finding> {
+fn unfinished_revocations(active: &Active) -> Vec<Finding> {
     let mut all = Vec::new();
     for state in active.namespaces.loaded() {
         let count = state.access.leases.irrevocable_count();
-        if count > 0 {
+        let obstacle = *state.deletion_obstacle.lock();
+
+        // No request reaches a deleted namespace, so its leases need another remedy.
+        if let Some(obstacle) = obstacle {
+            let subject = format!("Namespace {}", state.namespace.path);
+            let cause = format!("its deletion waits for {obstacle}");
+            all.push(Fault::NAMESPACE_DELETION.about(subject, cause));
+        } else if count > 0 {
             let flag = state.namespace.flag();
             all.push(Fault::IRREVOCABLE_LEASES.because(format!(
                 "the revocation of {count} lease(s) keeps failing, so their credentials may still \

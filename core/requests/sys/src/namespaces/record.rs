@@ -12,20 +12,13 @@ use jiff::Timestamp;
 use logical::{NAMESPACE_NAMES, Namespace, Parse, Result, View};
 use serde::{Deserialize, Serialize};
 
-use crate::namespaces::name;
+use crate::namespaces::{name, progress::DeletionProgress};
 
 /// Folder of the records of all namespaces, by UUID.
 pub const NAMESPACE_RECORDS: &str = "core/namespaces/";
 
 /// Folder of the intents to delete namespaces, by UUID.
 pub const NAMESPACE_DELETIONS: &str = "core/namespace-deletions/";
-
-/// Value of a deletion's intent once the revocation of all leases has begun. Until then, the value
-/// is the last lease ID. No lease ID starts with a slash.
-pub const DELETION_WAITING: &str = "/";
-
-/// Value of the intent of a deletion that no longer waits for failing backends.
-pub const DELETION_FORCED: &str = "/forced";
 
 /// Folder of the UUIDs of all namespaces, by ID.
 pub const NAMESPACE_IDS: &str = "core/namespace-ids/";
@@ -185,15 +178,8 @@ impl NamespaceRecord {
                 continue;
             }
 
-            let key = format!("{NAMESPACE_DELETIONS}{uuid}");
-            let Some(progress) = root.get(&key).await? else { continue };
-            if progress != DELETION_WAITING && progress != DELETION_FORCED {
-                return Err(logical::Error::invalid(
-                    "the deletion has not yet tried to revoke all leases; force it again later",
-                ));
-            }
-
-            root.put(&key, Bytes::from(DELETION_FORCED))?;
+            let progress = DeletionProgress::Forcing(String::new());
+            root.put(&format!("{NAMESPACE_DELETIONS}{uuid}"), progress.encode())?;
             has_any = true;
         }
         Ok(has_any)

@@ -20,6 +20,9 @@ mod unit {
     mod host_info;
     mod key_text;
     mod mount_params;
+    mod namespaces {
+        mod progress;
+    }
     mod openapi {
         mod encoded;
     }

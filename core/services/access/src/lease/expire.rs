@@ -129,6 +129,11 @@ impl Leases {
 
         let tries = match &lease.state {
             LeaseState::Forced => {
+                tracing::warn!(
+                    lease = %id,
+                    "a forced revocation has failed, so the server deletes the lease; check the \
+                     external system for its secret"
+                );
                 self.note_abandoned(id);
                 return self.records.remove(view, id, &lease);
             }

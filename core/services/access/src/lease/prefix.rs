@@ -109,6 +109,7 @@ impl Leases {
         &self,
         view: &dyn View,
         after: &str,
+        mode: RevokeMode,
         now: Timestamp,
     ) -> Result<Option<String>> {
         let tree = ReadAhead::new(view);
@@ -128,7 +129,7 @@ impl Leases {
                 if !budget.has_room_for(view, &lease) {
                     return Ok(Some(last));
                 }
-                self.end(view, &id, &lease, RevokeMode::Queued, now, &mut budget).await?;
+                self.end(view, &id, &lease, mode, now, &mut budget).await?;
             }
 
             budget.spend(1);

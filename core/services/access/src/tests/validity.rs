@@ -130,7 +130,7 @@ async fn all_leases_of_a_namespace_are_revoked_in_steps() -> Result<()> {
     let mut next = Some(String::new());
     while let Some(after) = next {
         let view = server.store.begin();
-        next = leases.revoke_all(&view, &after, server.now()).await?;
+        next = leases.revoke_all(&view, &after, RevokeMode::Queued, server.now()).await?;
         assert_ne!(next, Some(after));
         commit(view)?;
     }

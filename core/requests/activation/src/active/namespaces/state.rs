@@ -8,6 +8,7 @@ use barrier::{Barrier, Transaction};
 use jiff::Timestamp;
 use logical::{Backend, Namespace, Result, View};
 use mount::{MountTable, NamespaceView, TransactionView};
+use parking_lot::Mutex;
 use sys::{Control, Endpoints, NamespaceRecord, Services};
 
 use crate::{
@@ -26,6 +27,8 @@ pub struct NamespaceState {
     pub access: Access,
     /// The quotas that apply to the namespace.
     pub quotas: NamespaceQuotas,
+    /// What the deletion of this namespace has long been waiting for, such as "a secondary".
+    pub deletion_obstacle: Mutex<Option<&'static str>>,
     /// `None` for the root, and for a deleted namespace whose parent is gone.
     parent: Option<Arc<Self>>,
     storage_prefix: String,
@@ -175,6 +178,7 @@ impl NamespaceState {
             mounts,
             access,
             quotas,
+            deletion_obstacle: Mutex::default(),
             parent,
         })
     }

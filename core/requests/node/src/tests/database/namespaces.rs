@@ -10,7 +10,8 @@ use activation::{
 use jiff::SignedDuration;
 use logical::{Code, Error, INTENTS, NAMESPACES, Operation};
 use serde_json::json;
-use sys::{NAMESPACE_DELETIONS, NAMESPACE_RECORDS};
+use supervision::health;
+use sys::{Fault, NAMESPACE_DELETIONS, NAMESPACE_RECORDS};
 use tokio::time::Instant;
 
 use crate::tests::{
@@ -140,7 +141,7 @@ async fn a_deletion_keeps_failing_work_until_it_is_forced() {
 
     // A new namespace with the same name stays.
     server.write("sys/namespaces/team", json!({})).await;
-    wait_until(async || server.send(force_deletion()).await.is_ok()).await;
+    server.send(force_deletion()).await.unwrap();
     wait_for_empty(&server, NAMESPACE_DELETIONS).await;
     assert!(server.names(&format!("{NAMESPACES}{uuid}/")).await.is_empty());
     assert_eq!(server.read("sys/namespaces/team").await["path"], "team/");
@@ -175,6 +176,38 @@ async fn a_deletion_repeats_a_failed_revocation_and_forces_it_only_on_request() 
     }
     Work::Resume(&open).run(&active, &root, active.clock.now()).await.unwrap();
     assert!(server.names(NAMESPACE_RECORDS).await.is_empty());
+}
+
+#[tokio::test]
+async fn a_waiting_deletion_is_reported_and_a_forced_one_needs_no_retries() {
+    let server = Server::start().await;
+    server.storage.limit_batches(32);
+    let server = restart(&server).await;
+    let (uuid, database) = team(&server).await;
+    for _ in 0..40 {
+        server.send(TestRequest::new(Operation::Read, "team/db/session")).await.unwrap();
+    }
+    database.is_away.store(true, SeqCst);
+    delete_team(&server).await;
+    assert_eq!(health::conditions(&server.node.facts), []);
+
+    let (active, root) = (server.active(), server.namespace());
+    let key = format!("{NAMESPACE_DELETIONS}{uuid}");
+    let open = OpenIntent { at: Instant::now(), key, failures: 6, is_inherited: false };
+    wait_until(async || {
+        Work::Resume(&open).run(&active, &root, active.clock.now()).await.unwrap();
+        !health::conditions(&server.node.facts).is_empty()
+    })
+    .await;
+    let finding = health::conditions(&server.node.facts).remove(0);
+    assert!(finding.is(Fault::NAMESPACE_DELETION), "{finding:?}");
+    assert_eq!(finding.subject, "Namespace team/");
+
+    // The retries of a lease would take five minutes.
+    server.send(force_deletion()).await.unwrap();
+    wait_for_empty(&server, NAMESPACE_DELETIONS).await;
+    assert!(server.names(&format!("{NAMESPACES}{uuid}/")).await.is_empty());
+    assert_eq!(health::conditions(&server.node.facts), []);
 }
 
 #[tokio::test]
