@@ -175,7 +175,8 @@ impl Drill {
         site.active();
         let report = site.attempt(&["operator", "verify"]).unwrap_err();
         assert!(report.contains("probe/") && report.contains("Damaged entries: 1 "), "{report}");
-        let reindex = ["write", "-force", "sys/replication/dr/secondary/reindex"];
+        // The damaged entry also fails the safety snapshot.
+        let reindex = ["write", "sys/replication/dr/secondary/reindex", "allow_unsaved=true"];
         site.run(if self.primary == EAST { &write } else { &reindex });
         site.insist(&["operator", "verify"]);
     }

@@ -10,6 +10,7 @@ use testkit::{
     postgresql,
 };
 
+use super::storage_reload::tuning;
 use crate::{
     cluster::store::{Store, StoreKind},
     dynamodb::Dynamodb,
@@ -228,7 +229,7 @@ async fn compare(label: &str, stanza: &str, elsewhere: &str) -> TestServer {
     let head = format!("storage \"{label}\" {{");
 
     edit(&server, &head, &format!("{head}\n {elsewhere}\n"), OTHER_DATA).await;
-    correct(&server, elsewhere, "max_parallel = 17").await;
+    correct(&server, elsewhere, tuning(label)).await;
     server
 }
 

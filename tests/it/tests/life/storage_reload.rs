@@ -44,10 +44,15 @@ fn revoke_password(database: &postgresql::Server) {
     database.sql(&format!("SELECT pg_terminate_backend(pid, 60000) FROM {sessions}")).unwrap();
 }
 
+/// Returns a setting of a storage backend that selects no data.
+pub(super) fn tuning(label: &str) -> &'static str {
+    if label == "etcd" { "request_timeout = \"6s\"" } else { "max_parallel = 17" }
+}
+
 /// Changes a setting that selects no data, and expects a new instance.
 async fn replace(server: &TestServer, label: &str) {
     let head = format!("storage \"{label}\" {{");
-    let log = reload(server, &head, &format!("{head}\n max_parallel = 17\n")).await;
+    let log = reload(server, &head, &format!("{head}\n {}\n", tuning(label))).await;
     assert!(log.contains("provider replaced"), "{log}");
 }
 

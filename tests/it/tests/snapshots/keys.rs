@@ -147,8 +147,13 @@ async fn each_change_of_keys_causes_one_snapshot_and_an_outage_none() {
     run(&lab.server, "root", &["save"], &backup);
 
     let split = json!({"secret_shares": 1, "secret_threshold": 1});
-    for (extras, path) in (1..).zip(["sys/rotate", "sys/rotate/root", "sys/seals/emergency"]) {
-        lab.root.write(path, &split).await.unwrap();
+    let changes = [
+        ("sys/rotate", json!({})),
+        ("sys/rotate/root", json!({})),
+        ("sys/seals/emergency", split.clone()),
+    ];
+    for (extras, (path, body)) in (1..).zip(changes) {
+        lab.root.write(path, &body).await.unwrap();
         lab.has_saved(extras).await;
     }
 
