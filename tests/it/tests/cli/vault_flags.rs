@@ -4,13 +4,15 @@ use super::{Case, Terminal, fails, ok};
 use crate::support::TestServer;
 
 const CASES: &[Case] = &[
-    ok("secrets enable -identity-token-key=k -allowed-managed-keys=a kv", &["Success"])
-        .err(&["-identity-token-key: Has no effect", "-allowed-managed-keys: Has no effect"]),
-    ok("secrets tune -delegated-auth-accessors=a -override-pinned-version kv", &["Success"])
-        .err(&["-override-pinned-version", "-delegated-auth-accessors"]),
-    ok("auth enable -trim-request-trailing-slashes=false -version=1 userpass", &["Success"]),
-    ok("auth tune -trim-request-trailing-slashes -version=1 userpass", &["Success"])
-        .err(&["-trim-request-trailing-slashes"]),
+    fails(1, "secrets enable -identity-token-key=k kv", &["-identity-token-key: Not supported"]),
+    fails(1, "secrets enable -allowed-managed-keys=a kv", &["-allowed-managed-keys: Not"]),
+    // The path is still free.
+    ok("secrets enable -identity-token-key= -override-pinned-version=false kv", &["Success"]),
+    fails(1, "secrets tune -delegated-auth-accessors=a kv", &["-delegated-auth-accessors: Not"]),
+    fails(1, "secrets tune -override-pinned-version kv", &["-override-pinned-version: Not"]),
+    fails(1, "auth enable -identity-token-key=k userpass", &["Remove the flag"]),
+    ok("auth enable -trim-request-trailing-slashes=false userpass", &["Success"]),
+    fails(1, "auth tune -trim-request-trailing-slashes userpass", &["-slashes: Not supported"]),
     ok("kv enable-versioning -format=json kv", &["Success"]),
     fails(1, "read -snapshot-id=a sys/mounts", &["-snapshot-id: Not supported"]),
     fails(1, "list -snapshot-id=a sys/policy", &["-snapshot-id: Not supported"]),
@@ -26,8 +28,8 @@ const CASES: &[Case] = &[
     ok("auth help people/", &["Logging in with userpass"]),
     fails(1, "auth help nobody/", &["no help for the auth method"]),
     fails(1, "plugin register -oci_image=a secret b", &["-oci_image: Not supported"]),
-    ok("plugin reload -type=secret -plugin=kv -scope=global", &["Success"])
-        .err(&["-scope: Has no"]),
+    fails(1, "plugin reload -type=secret -plugin=kv -scope=global", &["-scope: Not supported"]),
+    ok("plugin reload -type=secret -plugin=kv", &["Success"]),
     ok("plugin reload -type=auth -plugin=a -output-policy", &["sys/plugins/reload/auth/a"]),
     ok("plugin reload -type=auth -plugin=a -output-policy -ns=b", &["sys/plugins/reload/backend"]),
     fails(1, "plugin reload -type=auth -mounts=a", &["-type needs -plugin"]),

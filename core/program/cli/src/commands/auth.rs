@@ -99,7 +99,7 @@ pub(super) const COMMANDS: &[Command] = &[
 fn enable(args: &Args) -> Outcome {
     let kind = mounts::new_type(args);
     let path = mounts::new_path(args, kind);
-    let request = ApiRequest::post(format!("sys/auth/{path}"), mounts::enable_body(args, kind));
+    let request = ApiRequest::post(format!("sys/auth/{path}"), mounts::enable_body(args, kind)?);
     Session::open(args)?.request(&format!("Error enabling {kind} auth"), &request)?;
     out::line(&format!("Success! Enabled {kind} auth method at: {path}/"));
     Ok(())
@@ -107,7 +107,7 @@ fn enable(args: &Args) -> Outcome {
 
 fn tune(args: &Args) -> Outcome {
     let path = args.path(0);
-    let mut body = mounts::tune_body(args);
+    let mut body = mounts::tune_body(args)?;
     let lockout = lockout_config(args);
     if !lockout.is_empty() {
         body.insert("user_lockout_config".to_owned(), Value::Object(lockout));

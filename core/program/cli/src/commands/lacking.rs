@@ -1,7 +1,8 @@
 //! Commands and flags of Vault's command line for features that Strongroom lacks.
 //!
 //! A flag is ignored with a warning if the command still does what the user expects. Otherwise it is
-//! refused. The help text of the flag is also the text of the warning or error.
+//! refused, as is each flag whose parameter the API rejects. The help text of the flag is also the
+//! text of the warning or error.
 
 use terminal::{Args, Failure, Flag, FlagType, Outcome, out};
 
@@ -73,21 +74,23 @@ const NO_CONTAINERS: &str =
     "Not supported: plugins do not run in containers. Copy the binary to plugin_directory.";
 
 #[cfg(feature = "plugin-tools")]
-pub(super) const RELOAD_SCOPE: &[Flag] =
-    &[Flag::text("scope", "Has no effect: only the active node of this cluster reloads.")];
+pub(super) const RELOAD_SCOPE: &[Flag] = &[Flag::text(
+    "scope",
+    "Not supported: only the active node of this cluster reloads. Reload on each cluster.",
+)];
 
 pub(super) const MOUNT: &[Flag] = &[
-    Flag::text("identity-token-key", "Has no effect: mounts get no identity tokens of their own."),
-    Flag::boolean("override-pinned-version", "Has no effect: plugin versions are not pinned."),
+    Flag::text("identity-token-key", "Not supported: mounts get no identity tokens of their own."),
+    Flag::boolean("override-pinned-version", "Not supported: plugin versions are not pinned."),
     Flag::boolean(
         "trim-request-trailing-slashes",
-        "Has no effect: a trailing slash is never removed.",
+        "Not supported: a trailing slash is never removed.",
     ),
 ];
 
 pub(super) const ENGINE: &[Flag] = &[
-    Flag::list("allowed-managed-keys", "Has no effect: the server has no managed keys."),
-    Flag::list("delegated-auth-accessors", "Has no effect: engines cannot delegate logins."),
+    Flag::list("allowed-managed-keys", "Not supported: the server has no managed keys."),
+    Flag::list("delegated-auth-accessors", "Not supported: engines cannot delegate logins."),
 ];
 
 /// Returns the alternative to a command of Vault, if the manual has one.
@@ -105,7 +108,7 @@ pub(crate) fn alternative(command: &str) -> Option<String> {
 /// Returns an error if the command line uses one of the flags.
 pub(super) fn refuse(args: &Args, flags: &[Flag]) -> Outcome {
     match used(args, flags).next() {
-        Some(text) => Err(Failure::Local(text)),
+        Some(text) => Err(Failure::Local(format!("{text} Remove the flag."))),
         None => Ok(()),
     }
 }

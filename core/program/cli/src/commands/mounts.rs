@@ -90,10 +90,10 @@ const CONFIG_ORDER: [&str; 10] = [
     "user_lockout_config",
 ];
 
-/// Returns the mount settings for a request, from the flags. Warns of flags without effect.
-fn settings(args: &Args) -> Map<String, Value> {
-    lacking::warn(args, lacking::MOUNT);
-    lacking::warn(args, lacking::ENGINE);
+/// Returns the mount settings for a request, from the flags. Fails for a flag that cannot take effect.
+fn settings(args: &Args) -> Result<Map<String, Value>, Failure> {
+    lacking::refuse(args, lacking::MOUNT)?;
+    lacking::refuse(args, lacking::ENGINE)?;
 
     let flags = &args.flags;
     let mut config = Map::new();
@@ -124,7 +124,7 @@ fn settings(args: &Args) -> Map<String, Value> {
     if let Some(truth) = flags.boolean("force-no-cache") {
         config.insert(field_name("force-no-cache"), Value::Bool(truth));
     }
-    config
+    Ok(config)
 }
 
 /// Returns the mount options for a request, from the flags `-options` and `-version`.
@@ -139,21 +139,21 @@ fn options(args: &Args) -> Map<String, Value> {
 }
 
 /// Returns the request body that enables a mount of this type.
-pub(super) fn enable_body(args: &Args, kind: &str) -> Value {
+pub(super) fn enable_body(args: &Args, kind: &str) -> Result<Value, Failure> {
     let flags = &args.flags;
     let mut body = Map::new();
     body.insert("type".to_owned(), Value::from(kind));
-    body.insert("config".to_owned(), Value::Object(settings(args)));
+    body.insert("config".to_owned(), Value::Object(settings(args)?));
     body.insert("options".to_owned(), Value::Object(options(args)));
     body.insert("description".to_owned(), flags.text("description").unwrap_or_default().into());
     for name in ["local", "seal-wrap", "external-entropy-access"] {
         body.insert(field_name(name), Value::Bool(flags.is(name)));
     }
-    Value::Object(body)
+    Ok(Value::Object(body))
 }
 
 /// Returns the request body that changes the given settings of a mount.
-pub(super) fn tune_body(args: &Args) -> Map<String, Value> {
+pub(super) fn tune_body(args: &Args) -> Result<Map<String, Value>, Failure> {
     for name in ["default-lease-ttl", "max-lease-ttl"] {
         if args.flags.ttl(name).as_deref() == Some("0s") {
             out::warning(&format!(
@@ -162,7 +162,7 @@ pub(super) fn tune_body(args: &Args) -> Map<String, Value> {
         }
     }
 
-    let mut body = settings(args);
+    let mut body = settings(args)?;
     let options = options(args);
     if !options.is_empty() {
         body.insert("options".to_owned(), Value::Object(options));
@@ -170,7 +170,7 @@ pub(super) fn tune_body(args: &Args) -> Map<String, Value> {
     if let Some(description) = args.flags.text("description") {
         body.insert("description".to_owned(), Value::from(description));
     }
-    body
+    Ok(body)
 }
 
 /// Returns the type of a new mount. The type `plugin` stands for the value of `-plugin-name`.

@@ -82,7 +82,7 @@ pub(super) const COMMANDS: &[Command] = &[
 fn enable(args: &Args) -> Outcome {
     let kind = mounts::new_type(args);
     let path = mounts::new_path(args, kind);
-    let request = ApiRequest::post(format!("sys/mounts/{path}"), mounts::enable_body(args, kind));
+    let request = ApiRequest::post(format!("sys/mounts/{path}"), mounts::enable_body(args, kind)?);
     Session::open(args)?.request("Error enabling", &request)?;
     out::line(&format!("Success! Enabled the {kind} secrets engine at: {path}/"));
     Ok(())
@@ -90,7 +90,7 @@ fn enable(args: &Args) -> Outcome {
 
 fn tune(args: &Args) -> Outcome {
     let path = args.path(0);
-    let body = Value::Object(mounts::tune_body(args));
+    let body = Value::Object(mounts::tune_body(args)?);
     let request = ApiRequest::post(format!("sys/mounts/{path}/tune"), body);
     Session::open(args)?.request(&format!("Error tuning secrets engine {path}/"), &request)?;
     out::line(&format!("Success! Tuned the secrets engine at: {path}/"));

@@ -188,7 +188,7 @@ fn deregister(args: &Args) -> Outcome {
 }
 
 fn reload(args: &Args) -> Outcome {
-    lacking::warn(args, lacking::RELOAD_SCOPE);
+    lacking::refuse(args, lacking::RELOAD_SCOPE)?;
 
     let mounts = args.flags.list("mounts");
     let plugin = args.flags.text("plugin").unwrap_or_default();
