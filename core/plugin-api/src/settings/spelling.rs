@@ -8,7 +8,8 @@ const ERRORS_MAX: usize = 3;
 /// Returns the name in `known` that resembles `name` most, or `None` if all are too different.
 ///
 /// Two names resemble each other if they differ by a few typing errors, or if one lacks the first
-/// or last word of the other, as in `ca_file` and `tls_ca_file`. Case does not count.
+/// or last word of the other, as in `ca_file` and `tls_ca_file`. Case does not count. If no name
+/// is that near, a longer name with all words of `name` counts too.
 pub fn nearest<'k>(name: &str, known: impl IntoIterator<Item = &'k str>) -> Option<&'k str> {
     if name.len() > NAME_BYTES_MAX {
         return None;
@@ -20,9 +21,16 @@ pub fn nearest<'k>(name: &str, known: impl IntoIterator<Item = &'k str>) -> Opti
         // This distance counts a swap of two neighbours as one error.
         let errors = strsim::osa_distance(&plain, known);
         let is_near = errors <= allowed || is_variant(&plain, known) || is_variant(known, &plain);
-        is_near.then_some((errors, known))
+        (is_near || is_shortened(&plain, known)).then_some((!is_near, errors, known))
     });
-    rated.min().map(|(_, known)| known)
+    rated.min().map(|(.., known)| known)
+}
+
+/// Reports whether `short` consists of several words of `long`, in the same order. A long name is
+/// easy to shorten, as in `tls_require_client_cert`.
+fn is_shortened(short: &str, long: &str) -> bool {
+    let mut words = long.split('_');
+    short.contains('_') && short.split('_').all(|wanted| words.any(|word| word == wanted))
 }
 
 /// Reports whether `short` is `long` without its first or last word, or its singular in `y`.
