@@ -178,16 +178,7 @@ impl Settings {
             // A help text such as "The API token." becomes "set it to the API token".
             let meaning = declared.and_then(|setting| setting.help.strip_prefix("The "));
             let hint = meaning.map(|it| format!(" to the {}", it.trim_end_matches('.')));
-            let hint = hint.unwrap_or_default();
-
-            // The provider fails before `finish` could name a misspelling of this setting.
-            let is_declared = |key: &str| self.declared.iter().any(|setting| setting.name == key);
-            let others = self.values.keys().map(String::as_str).filter(|key| !is_declared(key));
-            let similar = nearest(name, others).map(|key| format!(", or correct \"{key}\""));
-            invalid_setting(
-                name,
-                &format!("is missing; set it{hint}{}", similar.unwrap_or_default()),
-            )
+            invalid_setting(name, &format!("is missing; set it{}", hint.unwrap_or_default()))
         })
     }
 
@@ -246,7 +237,7 @@ impl Settings {
         self.values
     }
 
-    /// Returns an error that names an unknown setting, if one is left.
+    /// Returns an error that names all unknown settings, if any are left.
     ///
     /// # Panics
     ///
@@ -257,19 +248,25 @@ impl Settings {
             debug_assert!(is_read, "the provider declares \"{name}\", but does not read it");
         }
 
-        let mut unknown = self.values.keys().filter(|name| !self.server_keys.contains(*name));
+        let unknown = self.values.keys().filter(|name| !self.server_keys.contains(*name));
         if let Some(warn) = &self.warn {
             unknown.for_each(|name| warn(message(name, "is unknown and has no effect")));
             return Ok(());
         }
-        let Some(name) = unknown.next() else { return Ok(()) };
 
-        // The settings of a block have names such as `block.0.key`.
-        let key = name.split('.').next().unwrap_or(name);
-        let known = self.unset.iter().chain(&self.used).chain(&self.server_keys);
-        let meant = nearest(key, known.map(String::as_str));
-        let hint = meant.map(|meant| format!(", or write \"{meant}\"")).unwrap_or_default();
-        invalid(name, &format!("is not known here; remove it{hint}"))
+        let describe = |name: &String| {
+            // The settings of a block have names such as `block.0.key`.
+            let key = name.split('.').next().unwrap_or(name);
+            let known = self.unset.iter().chain(&self.used).chain(&self.server_keys);
+            let meant = nearest(key, known.map(String::as_str));
+            let hint = meant.map(|meant| format!(", or write \"{meant}\"")).unwrap_or_default();
+            message(name, &format!("is not known here; remove it{hint}"))
+        };
+        let problems: Vec<_> = unknown.map(describe).collect();
+        if problems.is_empty() {
+            return Ok(());
+        }
+        Err(Error::new(ErrorKind::ConfigInvalid, problems.join("; ")))
     }
 }
 

@@ -68,12 +68,12 @@ impl Stanza {
         all
     }
 
-    /// Returns the position of the setting that an error message of the provider is about, or else
-    /// that of the stanza.
+    /// Returns the position of the first written setting that an error message of the provider
+    /// names, or else that of the stanza.
     pub fn location_of(&self, message: &str) -> Location {
-        let quoted = message.split_once("the setting \"").map(|(_, rest)| rest);
-        let key = quoted.and_then(|rest| rest.split(['"', '.']).next());
-        let line = key.and_then(|key| self.lines.get(key)).copied();
+        let quoted = message.split("the setting \"").skip(1);
+        let mut keys = quoted.filter_map(|rest| rest.split(['"', '.']).next());
+        let line = keys.find_map(|key| self.lines.get(key)).copied();
         Location { line: line.unwrap_or(self.location.line), ..self.location.clone() }
     }
 

@@ -29,6 +29,24 @@ fn unknown_settings_are_errors_by_default() {
 }
 
 #[test]
+fn one_error_names_all_unknown_settings() {
+    assert_eq!(
+        read(settings(&["zone", "pth"])).unwrap_err(),
+        "the setting \"pth\" is not known here; remove it, or write \"path\"; \
+         the setting \"zone\" is not known here; remove it"
+    );
+}
+
+#[test]
+fn a_shortened_name_counts_only_if_no_name_is_nearer() {
+    let long = "tls_require_and_verify_client_cert";
+    assert_eq!(nearest("tls_require_client_cert", [long]), Some(long));
+    assert_eq!(nearest("tls_cert", [long, "tls_certs"]), Some("tls_certs"));
+    assert_eq!(nearest("cert_tls", [long]), None);
+    assert_eq!(nearest("client", [long]), None);
+}
+
+#[test]
 fn the_keys_of_the_server_count_as_known() {
     let read = |name| read(settings(&[name]).of_stanza(&["retry_join"]));
     read("retry_join").unwrap();
@@ -127,12 +145,6 @@ fn the_declaration_supplies_defaults_and_remedies() {
 
     let error = declared("path", "").require_filled("path").unwrap_err();
     assert_eq!(error.message, "the setting \"path\" is missing; set it to the data directory");
-}
-
-#[test]
-fn a_missing_setting_names_its_misspelling() {
-    let error = declared("pth", "a").require("path").unwrap_err();
-    assert!(error.message.ends_with("the data directory, or correct \"pth\""), "{error}");
 }
 
 #[cfg(debug_assertions)]

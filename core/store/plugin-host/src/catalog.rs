@@ -3,6 +3,7 @@
 mod completed;
 mod inherited;
 mod linked;
+mod misspelled;
 
 use std::{path::Path, sync::Arc};
 
@@ -12,7 +13,7 @@ use plugin_api::{
     Storage, Transport,
 };
 
-use self::linked::Linked;
+use self::{linked::Linked, misspelled::SpellChecked};
 use crate::{Error, LoadedPlugin, PluginSpec, ProviderKind, declared};
 
 /// All providers of a server, identified by kind and label.
@@ -44,7 +45,7 @@ impl Catalog {
         let listed = bundled.into_iter().map(|(kind, provider)| ListedProvider {
             kind,
             label: provider.name().to_owned(),
-            provider: Linked::strict(kind, provider),
+            provider: SpellChecked::wrap(Linked::strict(kind, provider)),
         });
         Self { providers: listed.collect(), ..Self::default() }
     }
@@ -114,6 +115,7 @@ impl Catalog {
 
     /// Lists a provider, in place of the one with the same kind and label.
     fn insert(&mut self, kind: ProviderKind, label: &str, provider: Arc<dyn Provider>) {
+        let provider = SpellChecked::wrap(provider);
         self.providers.retain(|listed| !listed.is(kind, label));
         self.providers.push(ListedProvider { kind, label: label.to_owned(), provider });
     }

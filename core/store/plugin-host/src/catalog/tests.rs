@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use plugin_api::{Opened, Provider, Result, Settings, async_trait};
+use plugin_api::{
+    Declaration, Opened, Provider, Result, Settings, async_trait,
+    settings::{Setting, optional, required},
+};
 
 use super::{Catalog, ProviderKind};
 
@@ -13,6 +16,11 @@ struct Empty(&'static str);
 impl Provider for Empty {
     fn name(&self) -> &str {
         self.0
+    }
+
+    fn declaration(&self) -> Declaration {
+        const SETTINGS: &[Setting] = &[required("path", ""), optional("region", "")];
+        Declaration::new("", SETTINGS)
     }
 
     async fn open(&self, mut settings: Settings) -> Result<Opened> {
@@ -49,4 +57,13 @@ async fn errors_name_the_provider_and_the_setting() {
     )
     .await;
     check("file", &[("path", "x")], "the provider \"file\" offers no storage").await;
+}
+
+#[tokio::test]
+async fn a_missing_setting_names_all_misspelled_ones() {
+    let missing = "storage \"file\": the setting \"path\" is missing; set it";
+    let hints = "check the setting \"pth\", which resembles \"path\"; \
+                 check the setting \"regoin\", which resembles \"region\"";
+    check("file", &[("pth", "x"), ("regoin", "y")], &format!("{missing}; {hints}")).await;
+    check("file", &[("regoin", "y")], missing).await;
 }
