@@ -270,7 +270,7 @@ impl Config {
             raft: storages.raft,
         };
 
-        permissions::check_plugins(root, &config, env, &mut warnings)?;
+        permissions::check_plugins(root, &config, env)?;
         if let Some(entry) = root.entry("entropy") {
             return Err(entry.error(
                 "is not supported; remove it to use only the random numbers of the operating system",

@@ -1,6 +1,6 @@
 //! Errors of loading a configuration. Each names the file and says what to write instead.
 
-use std::{fmt, io, sync::Arc};
+use std::{fmt, io, slice, sync::Arc};
 
 use crate::limits::{FILES_MAX, SEALS_MAX};
 
@@ -50,7 +50,7 @@ pub enum Error {
     },
     /// The check of file permissions is on, and a file or folder has another owner or mode.
     #[error(
-        "the check of file permissions (ENABLE_FILE_PERMISSIONS_CHECK) failed: {file} {problem}"
+        "the check of file permissions (ENABLE_FILE_PERMISSIONS_CHECK or plugin_file_*) failed: {file} {problem}"
     )]
     Permissions {
         /// Path of the file or folder with the wrong owner or mode.
@@ -110,4 +110,17 @@ pub enum Error {
         /// Name of the TLS setting that the listener stanza lacks.
         missing: &'static str,
     },
+    /// The configuration has several problems. The message has one line for each.
+    #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))]
+    Several(Vec<Self>),
+}
+
+impl Error {
+    /// Returns the single problems of which this error consists.
+    pub fn problems(&self) -> &[Self] {
+        match self {
+            Self::Several(problems) => problems,
+            single => slice::from_ref(single),
+        }
+    }
 }

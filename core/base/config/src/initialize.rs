@@ -187,7 +187,7 @@ fn read_requests(
 
 fn read_request(block: &mut Section<'_>, known: &KnownRequests) -> Result<InitRequestBlock> {
     let mut required =
-        |key| read_expression(block, key, known)?.ok_or_else(|| block.error(key, "is missing"));
+        |key| read_expression(block, key, known)?.ok_or_else(|| block.missing(key, "is missing"));
     let operation = required("operation")?;
     let path = required("path")?;
 
@@ -290,14 +290,14 @@ fn read_reference(
     }
     let selector = section.list("field_selector")?;
     if selector.is_empty() {
-        return Err(section.error("field_selector", "is missing"));
+        return Err(section.missing("field_selector", "is missing"));
     }
     let (stanza, request) = names;
     Ok(ValueSource::Earlier { stanza, request, is_response: key == "response_name", selector })
 }
 
 fn required_text(section: &mut Section<'_>, key: &'static str) -> Result<String> {
-    section.text(key)?.ok_or_else(|| section.error(key, "is missing"))
+    section.text(key)?.ok_or_else(|| section.missing(key, "is missing"))
 }
 
 fn eval_type(name: &str) -> Result<EvalType, String> {

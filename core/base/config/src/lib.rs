@@ -2,8 +2,9 @@
 //!
 //! [`Config::load`] reads files and folders, applies environment variables and returns a
 //! [`Config`] with typed values and all defaults. The keys are those of Vault and OpenBao. An
-//! invalid value, an unknown key or a repeated key is an error with file and line. A known key
-//! without effect on this server is a warning. The letter case of keys does not matter.
+//! invalid value, an unknown key or a repeated key is an error with file and line. One error names
+//! all such problems. A known key without effect on this server is a warning. The letter case of
+//! keys does not matter.
 //!
 //! The stanzas of providers (`storage`, `ha_storage`, `seal`) become a [`Stanza`] of plain strings,
 //! which only the provider interprets.
@@ -30,6 +31,7 @@ mod migration;
 mod permissions;
 mod placeholder;
 mod plugin;
+mod problems;
 mod program;
 mod raft;
 mod registration;
@@ -60,6 +62,7 @@ pub use crate::{
     log_file::LogFileSettings,
     migration::MigrationConfig,
     plugin::{PluginGrant, PluginStanza},
+    problems::Rejection,
     program::{ProgramRights, ProgramStanza},
     raft::{JoinAddress, Pem, RaftJoin, RetryJoin, SearchText},
     registration::PodRegistration,

@@ -6,6 +6,9 @@ pub const FILES_MAX: usize = 1000;
 /// Maximum number of seal stanzas.
 pub const SEALS_MAX: usize = 3;
 
+/// Maximum number of times that a configuration is read again to find its next problem.
+pub(crate) const PROBLEMS_MAX: usize = 100;
+
 /// Maximum number of names in `ignored_request_parameters`.
 pub(crate) const IGNORED_PARAMETERS_MAX: usize = 100;
 

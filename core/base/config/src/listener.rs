@@ -205,7 +205,7 @@ fn read_listener(
     env: Environment<'_>,
     warnings: &mut Vec<String>,
 ) -> Result<ListenerStanza> {
-    let bind = read_bind(section, env, warnings)?;
+    let bind = read_bind(section, env)?;
     let given = section.parsed("cluster_address", |text| env.address(text, Address::parse))?;
     let cluster_address = match (given, &bind) {
         (None, Bind::Tcp(address)) => address.next_port(),
@@ -304,14 +304,14 @@ fn read_metrics(section: &mut Section<'_>) -> Result<MetricsSettings> {
 }
 
 /// Reads the address or the socket of a listener, depending on its type.
-fn read_bind(
-    section: &mut Section<'_>,
-    env: Environment<'_>,
-    warnings: &mut Vec<String>,
-) -> Result<Bind> {
+fn read_bind(section: &mut Section<'_>, env: Environment<'_>) -> Result<Bind> {
     match read_type(section)?.as_str() {
         "tcp" => {
-            section.warn_without_effect(&["socket_mode", "socket_user", "socket_group"], warnings);
+            section.refuse_protections(
+                &["socket_mode", "socket_user", "socket_group"],
+                "cannot restrict a tcp listener; write listener \"unix\", or remove this key",
+            )?;
+
             let address = section.parsed("address", |text| env.address(text, Address::parse))?;
             let standard = || Address { host: "127.0.0.1".to_owned(), port: 8200 };
             Ok(Bind::Tcp(address.unwrap_or_else(standard)))

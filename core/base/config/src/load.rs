@@ -17,6 +17,7 @@ use crate::{
     error::{Error, Result},
     limits::FILES_MAX,
     permissions::Expected,
+    problems::{self, Rejection, Source},
     repeated,
     section::{Entry, Section},
 };
@@ -38,6 +39,16 @@ impl Config {
         expand: ExpandAddress,
         backends: &dyn Backends,
     ) -> Result<LoadedConfig> {
+        Self::examine(paths, env, expand, backends).map_err(|rejection| rejection.error)
+    }
+
+    /// Loads files like [`Config::load_for`]. If they have problems, also returns their valid part.
+    pub fn examine(
+        paths: &[PathBuf],
+        env: &dyn Fn(&str) -> Option<String>,
+        expand: ExpandAddress,
+        backends: &dyn Backends,
+    ) -> Result<LoadedConfig, Rejection> {
         let env = Environment { lookup: env, expand, clustered: &[] };
         let from_env = env.get("CONFIG_PATH").map(PathBuf::from);
         let paths = if paths.is_empty() { from_env.as_slice() } else { paths };
@@ -46,9 +57,9 @@ impl Config {
         let sources = files.iter().map(|file| source(file)).collect::<Result<Vec<_>>>()?;
         if sources.is_empty() {
             let folder = paths.first().map(|folder| folder.display().to_string());
-            return Err(folder.map_or(Error::NoPaths, Error::NoFiles));
+            return Err(folder.map_or(Error::NoPaths, Error::NoFiles).into());
         }
-        Self::from_sources(&sources, env, backends)
+        problems::read_all(sources, |sources| Self::from_sources(sources, env, backends))
     }
 
     /// Parses a configuration that is not in a file yet. Each text is HCL or JSON, and errors call
@@ -64,12 +75,13 @@ impl Config {
         };
         let sources = texts.iter().map(parse).collect::<Result<Vec<_>>>()?;
         let env = Environment { lookup: env, expand: |it| Ok(it.to_owned()), clustered: &[] };
-        Self::from_sources(&sources, env, &OnlyRaft)
+        problems::read_all(sources, |sources| Self::from_sources(sources, env, &OnlyRaft))
+            .map_err(|rejection| rejection.error)
     }
 
-    /// Reads one configuration from the parsed files, each of which comes with its name.
+    /// Reads one configuration from the parsed files, and stops at the first problem.
     fn from_sources(
-        sources: &[(Arc<str>, Body)],
+        sources: &[Source],
         env: Environment<'_>,
         backends: &dyn Backends,
     ) -> Result<LoadedConfig> {

@@ -1,7 +1,8 @@
 //! Checks the owner and the mode of the configuration and of plugins.
 //!
 //! As in Vault, the variable `ENABLE_FILE_PERMISSIONS_CHECK` turns the check on. The keys
-//! `plugin_file_uid` and `plugin_file_permissions` change what it expects of plugins.
+//! `plugin_file_uid` and `plugin_file_permissions` change what it expects of plugins. Each also turns
+//! the check of plugins on, because it would otherwise protect nothing.
 
 use std::{
     fs,
@@ -28,10 +29,15 @@ pub(crate) struct Expected {
 }
 
 impl Expected {
+    /// Creates an expectation. The default owner is the user of this process.
+    fn new(uid: Option<u32>, mode: Option<u32>) -> Self {
+        Self { uid: uid.unwrap_or_else(|| rustix::process::geteuid().as_raw()), mode }
+    }
+
     /// Returns what the check expects of the configuration, or `None` if the check is off.
     pub(crate) fn of_configuration(env: Environment<'_>) -> Result<Option<Self>> {
         let is_on = env.parsed("ENABLE_FILE_PERMISSIONS_CHECK", flag)?.unwrap_or(false);
-        Ok(is_on.then(|| Self { uid: rustix::process::geteuid().as_raw(), mode: None }))
+        Ok(is_on.then(|| Self::new(None, None)))
     }
 
     /// Fails if a file or folder has another owner or mode.
@@ -60,24 +66,12 @@ impl Expected {
     }
 }
 
-/// Checks the folder and the files of plugins. Warns if keys are set while the check is off.
+/// Checks the folder and the files of plugins, if the variable or a key asks for it.
 pub(crate) fn check_plugins(
     root: &mut Section<'_>,
     config: &Config,
     env: Environment<'_>,
-    warnings: &mut Vec<String>,
 ) -> Result<()> {
-    let Some(default) = Expected::of_configuration(env)? else {
-        let consequence = "set the variable STRONGROOM_ENABLE_FILE_PERMISSIONS_CHECK to true";
-        for key in ["plugin_file_uid", "plugin_file_permissions"] {
-            let location = root.entry(key).map(|entry| entry.location());
-            warnings.extend(
-                location.map(|at| format!("{at}: {key} has no effect unless you {consequence}")),
-            );
-        }
-        return Ok(());
-    };
-
     let uid = root.parsed("plugin_file_uid", |text| {
         text.parse::<u32>().map_err(|_| format!("must be the number of a user, not \"{text}\""))
     })?;
@@ -85,11 +79,13 @@ pub(crate) fn check_plugins(
         let mode = u32::from_str_radix(text, 8).ok().filter(|mode| *mode <= 0o777);
         mode.ok_or_else(|| format!("must be an octal mode such as \"0750\", not \"{text}\""))
     })?;
+
     // In Vault, 0 selects the default of both keys.
-    let expected = Expected {
-        uid: uid.filter(|uid| *uid != 0).unwrap_or(default.uid),
-        mode: mode.filter(|mode| *mode != 0),
-    };
+    let (uid, mode) = (uid.filter(|uid| *uid != 0), mode.filter(|mode| *mode != 0));
+    if uid.is_none() && mode.is_none() && Expected::of_configuration(env)?.is_none() {
+        return Ok(());
+    }
+    let expected = Expected::new(uid, mode);
 
     let folder = config.plugin_directory.clone();
     let base = folder.clone().unwrap_or_default();

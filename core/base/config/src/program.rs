@@ -92,8 +92,8 @@ fn program(section: &mut Section<'_>) -> Result<ProgramStanza> {
     ) {
         (Some(path), Some(digest)) => Some((path, digest.to_ascii_lowercase())),
         (None, None) if api_registration => None,
-        (None, _) => return Err(section.error("path", "is missing; name the program's file")),
-        (_, None) => return Err(section.error("sha256", "is missing; sha256sum prints it")),
+        (None, _) => return Err(section.missing("path", "is missing; name the program's file")),
+        (_, None) => return Err(section.missing("sha256", "is missing; sha256sum prints it")),
     };
 
     let stanza = ProgramStanza {

@@ -13,6 +13,9 @@ use crate::error::{Error, Location, Result};
 pub(crate) const PROVIDERS: &str = "azure consul dynamodb etcd file gcs inmem mysql postgresql \
                                     raft s3 awskms azurekeyvault gcpckms pkcs11 shamir static transit";
 
+/// The start of the problem in each error about an unknown key.
+pub(crate) const UNKNOWN_KEY: &str = "is not a known key";
+
 /// A setting or a block, with the path of its file.
 #[derive(Clone, Copy)]
 pub(crate) struct Entry<'a> {
@@ -27,9 +30,9 @@ impl Entry<'_> {
     }
 
     /// Returns the error for an unknown key. `meant` is the nearest known key.
-    pub(crate) fn unknown(&self, meant: Option<&str>) -> Error {
+    fn unknown(&self, meant: Option<&str>) -> Error {
         let hint = meant.map(|meant| format!(", or write \"{meant}\"")).unwrap_or_default();
-        self.error(format!("is not a known key; remove it{hint}"))
+        self.error(format!("{UNKNOWN_KEY}; remove it{hint}"))
     }
 
     pub(crate) fn location(&self) -> Location {
@@ -103,15 +106,37 @@ impl<'a> Section<'a> {
     /// Fails if the section has a key that was not read. The error names the nearest known key.
     pub(crate) fn refuse_unknown(&self) -> Result<()> {
         let Some(entry) = self.rest().next() else { return Ok(()) };
-        let (key, known) = (entry.item.key.to_ascii_lowercase(), self.read.iter().copied());
+        let key = entry.item.key.to_ascii_lowercase();
+        Err(entry.unknown(hcl::nearest(&key, self.read.iter().copied())))
+    }
 
-        // A long key is easy to shorten, as in `tls_require_client_cert`.
-        let has_all_words = |long: &&str| {
-            let mut words = long.split('_');
-            key.contains('_') && key.split('_').all(|word| words.any(|it| it == word))
-        };
-        let longer = || known.clone().filter(has_all_words).min_by_key(|long| long.len());
-        Err(entry.unknown(hcl::nearest(&key, known.clone()).or_else(longer)))
+    /// Returns the error for an unread key that resembles the missing key `key`, if there is one.
+    pub(crate) fn misspelling_of(&self, key: &str) -> Option<Error> {
+        let entry = self.rest().find(|entry| hcl::nearest(&entry.item.key, [key]).is_some())?;
+        Some(entry.unknown(Some(key)))
+    }
+
+    /// Returns the error for a required key that the section lacks. A misspelling of the key comes
+    /// first, because it is the cause.
+    pub(crate) fn missing(&self, key: &str, problem: &str) -> Error {
+        self.misspelling_of(key).unwrap_or_else(|| self.error(key, problem))
+    }
+
+    /// Fails if the section asks for one of these protections, which cannot take effect because of
+    /// its other keys. `false`, 0 and an empty value ask for nothing.
+    pub(crate) fn refuse_protections(
+        &mut self,
+        keys: &[&'static str],
+        problem: &str,
+    ) -> Result<()> {
+        for key in keys {
+            if let Some((entry, text)) = self.scalar(key)?
+                && units::boolean(text) != Some(false)
+            {
+                return Err(entry.error(problem));
+            }
+        }
+        Ok(())
     }
 
     /// Adds a "has no effect" warning for each of `keys` that the section has. Marks the keys as

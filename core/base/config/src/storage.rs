@@ -38,7 +38,9 @@ pub(crate) fn read(
 ) -> Result<Storages> {
     let storage = effective_stanza(root, "storage", "backend", warnings)?;
     let mut ha = effective_stanza(root, "ha_storage", "ha_backend", warnings)?;
-    let mut section = storage.ok_or_else(|| missing_storage(root, files))?;
+    let mut section = storage.ok_or_else(|| {
+        root.misspelling_of("storage").unwrap_or_else(|| Error::NoStorage(files.to_owned()))
+    })?;
 
     // The order of the fields matters: `rest_of` gives the provider all keys that are still unread.
     let mut storages = Storages {
@@ -74,14 +76,6 @@ pub(crate) fn read(
             storages.ha_storage.iter().chain([&storages.storage]).find_map(advertised);
     }
     Ok(storages)
-}
-
-/// Returns the error for files without a `storage` stanza, which may have a misspelled one.
-fn missing_storage(root: &Section<'_>, files: &str) -> Error {
-    match root.rest().find(|entry| hcl::nearest(&entry.item.key, ["storage"]).is_some()) {
-        Some(entry) => entry.unknown(Some("storage")),
-        None => Error::NoStorage(files.to_owned()),
-    }
 }
 
 /// Returns `advertise_addr`, Vault's first name of `redirect_addr`, if it is a URL. The key stays in

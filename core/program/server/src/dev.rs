@@ -86,15 +86,18 @@ fn load(
     let env = plugin_api::variables::get;
     let paths = [&[file.path().to_owned()], options.config.as_slice()].concat();
     let loaded = Config::load_for(&paths, &env, address_template::expand, providers);
-    let mut loaded = loaded.map_err(|error| match error {
+    let mut loaded = loaded.map_err(|error| {
         // The operator does not know the temporary file, and only the address comes from the
         // operator.
-        ConfigError::Setting { problem, location, .. }
-            if *location.file == *file.path().to_string_lossy() =>
-        {
-            Error::new(format!("-dev-listen-address: {problem}"))
-        }
-        other => Error::new(other.to_string()),
+        let of_address = error.problems().iter().find_map(|problem| match problem {
+            ConfigError::Setting { problem, location, .. }
+                if *location.file == *file.path().to_string_lossy() =>
+            {
+                Some(format!("-dev-listen-address: {problem}"))
+            }
+            _ => None,
+        });
+        Error::new(of_address.unwrap_or_else(|| error.to_string()))
     })?;
 
     plugins::prefer_configured(&mut loaded.config, &file.path().to_string_lossy());

@@ -8,7 +8,7 @@ mod providers;
 use std::{path::PathBuf, sync::Arc};
 
 use api::Server;
-use config::{Config, LoadedConfig, Stanza};
+use config::{Config, LoadedConfig, Rejection, Stanza};
 use node::{Fault, Node};
 use plugin_api::variables;
 use plugin_host::{Catalog, Runtime};
@@ -201,14 +201,37 @@ pub fn load_files(
     env: &dyn Fn(&str) -> Option<String>,
 ) -> Result<LoadedConfig> {
     let loaded = Config::load_for(paths, env, address_template::expand, providers);
-    let loaded = loaded.map(web_ui::check_build).map_err(|error| {
-        let hint = match error {
-            config::Error::Read { .. } => {
-                "; check the path, and that the server's user may read it"
+    registration::check(loaded.map(web_ui::check_build).map_err(|error| load_error(&error))?)
+}
+
+/// Loads a configuration like [`load_files`], but returns each problem by itself. The configuration
+/// lacks its faulty parts then; see [`config::Rejection::rest`].
+pub fn examine_files(
+    providers: &Catalog,
+    paths: &[PathBuf],
+    env: &dyn Fn(&str) -> Option<String>,
+) -> (Option<LoadedConfig>, Vec<Error>) {
+    let (loaded, mut problems) =
+        match Config::examine(paths, env, address_template::expand, providers) {
+            Ok(loaded) => (Some(loaded), Vec::new()),
+            Err(Rejection { error, rest }) => {
+                (rest.map(|rest| *rest), error.problems().iter().map(load_error).collect())
             }
-            _ => "",
         };
-        Error::new(format!("{error}{hint}"))
-    })?;
-    registration::check(loaded)
+
+    let loaded = loaded.map(web_ui::check_build).map(|loaded| {
+        registration::check(loaded.clone()).unwrap_or_else(|problem| {
+            problems.push(problem);
+            loaded
+        })
+    });
+    (loaded, problems)
+}
+
+fn load_error(error: &config::Error) -> Error {
+    let hint = match error {
+        config::Error::Read { .. } => "; check the path, and that the server's user may read it",
+        _ => "",
+    };
+    Error::new(format!("{error}{hint}"))
 }

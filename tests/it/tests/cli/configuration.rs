@@ -106,7 +106,7 @@ fn a_failed_start_names_the_cause_in_the_configuration() {
             "c.hcl:1: storge: is not a known key; remove it, or write \"storage\"",
         ),
         ("tls_disable", "tls_disbale", "c.hcl:2: tls_disbale: is not a known key"),
-        ("path", "pth", "or correct \"pth\""),
+        ("path", "pth", "check the setting \"pth\", which resembles \"path\""),
         ("path", "\nnode_id = 1 path", "c.hcl:2: storage \"file\": the setting \"node_id\" is not"),
         ("path", "path = \"a\" PATH", "c.hcl:1: PATH: was already set in line 1"),
         ("127.", "http://127.", "this address takes no scheme"),
@@ -117,6 +117,38 @@ fn a_failed_start_names_the_cause_in_the_configuration() {
         let printed = describe(&output);
         assert!(output.status.code() == Some(1) && printed.contains(cause), "{printed}");
     }
+}
+
+#[test]
+fn one_run_names_all_mistakes_in_the_files() {
+    let address = free_address();
+    let terminal = Terminal::new(&format!("http://{address}"), "");
+    let text = format!(
+        "storage \"file\" {{ path = \"data\" zone = 1 area = 2 }}
+         audti = 1
+         log_level = \"loud\"
+         listener \"tcp\" {{ address = \"{address}\" tls_disable = true
+           tls_client_ca_file = \"ca.pem\" }}
+         seal \"static\" {{ current_key_id = \"1\"
+           curent_key = \"CANARY\" }}"
+    );
+    terminal.write("c.hcl", text);
+    let of_server = ["c.hcl:2: audti", "c.hcl:3: log_level", "c.hcl:5: tls_client_ca_file"];
+    let of_providers = ["\"zone\"", "\"area\"", "c.hcl:7: seal", "\"curent_key\""];
+
+    for (command, code, causes) in [
+        ("server", 1, of_server.to_vec()),
+        ("operator diagnose", 4, [&of_server[..], &of_providers].concat()),
+    ] {
+        let output = terminal.run(&format!("{command} -config=c.hcl"), "");
+
+        let printed = describe(&output);
+        let words = printed.split_whitespace().collect::<Vec<_>>().join(" ");
+        assert_eq!(output.status.code(), Some(code), "{printed}");
+        assert!(causes.iter().all(|cause| words.contains(cause)), "{printed}");
+        assert!(!words.contains("CANARY"), "{printed}");
+    }
+    assert!(!terminal.home.path().join("data").exists());
 }
 
 #[tokio::test]

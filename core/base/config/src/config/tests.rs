@@ -11,6 +11,7 @@ mod files;
 mod ha_lock;
 mod listeners;
 mod lockout;
+mod problems;
 mod raft;
 mod vault_forms;
 
@@ -253,7 +254,6 @@ fn keys_without_effect_cause_a_warning() {
     check("seal \"x\" { purpose = \"y\" }", &["purpose"]);
     let listener = plain_listener("cors_enabled = true profiling {}");
     check(&listener, &["cors_enabled", "profiling"]);
-    check(&plain_listener("socket_mode = \"0600\""), &["socket_mode"]);
 
     let texts = ["storage \"inmem\" {} telemetry {}", "telemetry {}"];
     let error = Config::from_texts("c.hcl", &texts, &|_| None).unwrap_err().to_string();

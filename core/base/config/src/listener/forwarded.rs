@@ -21,31 +21,25 @@ pub struct ForwardedFor {
 }
 
 const ADDRESSES: &str = "x_forwarded_for_authorized_addrs";
+const HOP_SKIPS: &str = "x_forwarded_for_hop_skips";
 const NOT_PRESENT: &str = "x_forwarded_for_reject_not_present";
 const NOT_AUTHORIZED: &str = "x_forwarded_for_reject_not_authorized";
 
 /// Reads the `x_forwarded_for_*` settings. Returns `None` if no proxy is trusted.
 pub(super) fn read(section: &mut Section<'_>) -> Result<Option<ForwardedFor>> {
-    let not_present = section.flag(NOT_PRESENT)?;
-    let not_authorized = section.flag(NOT_AUTHORIZED)?;
     let forwarded = ForwardedFor {
         authorized: networks(section, ADDRESSES)?,
-        hop_skips: section.count("x_forwarded_for_hop_skips")?.unwrap_or(0),
-        reject_not_present: not_present.unwrap_or(true),
-        reject_not_authorized: not_authorized.unwrap_or(true),
+        hop_skips: section.count(HOP_SKIPS)?.unwrap_or(0),
+        reject_not_present: section.flag(NOT_PRESENT)?.unwrap_or(true),
+        reject_not_authorized: section.flag(NOT_AUTHORIZED)?.unwrap_or(true),
     };
 
     if !forwarded.authorized.is_empty() {
         return Ok(Some(forwarded));
     }
 
-    for (key, value) in [(NOT_PRESENT, not_present), (NOT_AUTHORIZED, not_authorized)] {
-        if value == Some(true) {
-            return Err(
-                section.error(key, format!("needs {ADDRESSES}; set it, or remove this key"))
-            );
-        }
-    }
+    let problem = format!("needs {ADDRESSES}; set it, or remove this key");
+    section.refuse_protections(&[HOP_SKIPS, NOT_PRESENT, NOT_AUTHORIZED], &problem)?;
     Ok(None)
 }
 

@@ -31,7 +31,7 @@ pub(super) fn read(listener: &mut Section<'_>) -> Result<Option<KeyVaultCertific
     let cache_file = block.path("cache_file")?.ok_or_else(|| {
         let problem = "cache_file is missing; set it to a file that the server may write, such as \
                        /var/lib/strongroom/listener.pem";
-        block.error(BLOCK, problem)
+        block.misspelling_of("cache_file").unwrap_or_else(|| block.error(BLOCK, problem))
     })?;
     let refresh_interval = block.duration("refresh_interval")?.unwrap_or(REFRESH_DEFAULT);
     if refresh_interval < REFRESH_MIN {

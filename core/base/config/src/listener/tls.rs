@@ -95,6 +95,26 @@ pub enum ClientCertificates {
 const RELOAD_MIN: Duration = Duration::from_secs(5);
 const RELOAD_DEFAULT: Duration = Duration::from_secs(30);
 
+/// Keys with which a listener verifies its clients.
+const CLIENT_PROTECTIONS: &[&str] = &["tls_require_and_verify_client_cert", CLIENT_CA];
+const CLIENT_CA: &str = "tls_client_ca_file";
+
+/// Keys that only describe the TLS of the server. Templates leave them in a listener without TLS.
+const SERVER_KEYS: &[&str] = &[
+    "tls_auto_reload",
+    "tls_auto_reload_interval",
+    "tls_azurekeyvault",
+    "tls_cert_file",
+    "tls_cipher_suites",
+    "tls_key_exchange_preferences",
+    "tls_key_file",
+    "tls_max_version",
+    "tls_min_version",
+    "tls_pkcs12_file",
+    "tls_pkcs12_password",
+    "tls_reload_interval",
+];
+
 /// Reads the `tls_*` settings. Returns `None` if TLS is disabled.
 pub(super) fn read(
     section: &mut Section<'_>,
@@ -107,32 +127,36 @@ pub(super) fn read(
     // All keys are read even without TLS, so that none is reported as unknown. An error about the
     // certificate counts only below, if the listener needs these files.
     let certificate = read_certificate_files(section);
-    let min_version = min_version(section, warnings)?;
+    let mut version_warnings = Vec::new();
+    let min_version = min_version(section, &mut version_warnings)?;
     let max_version = section.parsed("tls_max_version", version)?.unwrap_or(TlsVersion::Tls13);
     let cipher_suites = section.list("tls_cipher_suites")?;
     let key_exchanges = section.list("tls_key_exchange_preferences")?;
     let client_certificates = client_certificates(section)?;
-    let client_ca_file = section.path("tls_client_ca_file")?;
+    let client_ca_file = section.path(CLIENT_CA)?;
     let reload = section.is_on("tls_auto_reload")?;
     let interval = section.duration("tls_auto_reload_interval")?.unwrap_or(RELOAD_DEFAULT);
     // This key of Vault both turns the reload on and sets its interval.
     let reload = section.nonzero_duration("tls_reload_interval")?.or(reload.then_some(interval));
 
     if disabled {
-        if client_certificates == ClientCertificates::Required {
-            let problem = "cannot be set together with tls_disable; remove one of them";
-            return Err(section.error("tls_require_and_verify_client_cert", problem));
-        }
-        return Ok(None);
+        let problem = "cannot be set together with tls_disable; remove one of them";
+        return check_plain(section, problem, warnings).map(|()| None);
     }
 
-    // Vault never uses TLS on a Unix socket. So such a listener needs no `tls_disable`, unless it
-    // has a certificate or requires client certificates.
-    let is_plain =
-        matches!(bind, Bind::Unix(_)) && key_vault.is_none() && lacks_certificate_files(section);
-    if is_plain && client_certificates != ClientCertificates::Required {
-        return Ok(None);
+    // Vault never uses TLS on a Unix socket. So such a listener needs no `tls_disable`.
+    if matches!(bind, Bind::Unix(_)) && key_vault.is_none() && lacks_certificate_files(section) {
+        let problem = "needs TLS; set tls_cert_file and tls_key_file, or remove this key";
+        return check_plain(section, problem, warnings).map(|()| None);
     }
+
+    warnings.append(&mut version_warnings);
+    if client_certificates == ClientCertificates::Ignored && client_ca_file.is_some() {
+        let text =
+            "has no effect, because tls_disable_client_certs rules out all client certificates";
+        warn(section, CLIENT_CA, text, warnings);
+    }
+
     if min_version > max_version {
         let problem = "must not be newer than tls_max_version";
         return Err(section.error("tls_min_version", problem));
@@ -157,6 +181,25 @@ pub(super) fn read(
         client_ca_file,
         auto_reload,
     }))
+}
+
+/// Checks the `tls_*` keys of a listener without TLS. A protection fails with `problem`, and all
+/// other keys share one warning.
+fn check_plain(section: &mut Section<'_>, problem: &str, warnings: &mut Vec<String>) -> Result<()> {
+    section.refuse_protections(CLIENT_PROTECTIONS, problem)?;
+
+    let is_set = |key: &&'static str| {
+        section.entry(key).is_some_and(|entry| entry.item.value.scalar() != Some(""))
+    };
+    let unused: Vec<_> = SERVER_KEYS.iter().copied().filter(is_set).collect();
+    if !unused.is_empty() {
+        warnings.push(format!(
+            "{}: the listener serves plain HTTP, so these keys have no effect: {}",
+            section.location(),
+            unused.join(", ")
+        ));
+    }
+    Ok(())
 }
 
 fn lacks_certificate_files(section: &mut Section<'_>) -> bool {

@@ -129,17 +129,11 @@ pub struct CheckResult {
 }
 
 /// Checks a configuration without starting a server. Calls `on_start` before each check. If the
-/// configuration cannot be loaded, this is the only result.
+/// files have problems, only the checks of plugins and providers follow.
 pub fn diagnose(options: &DiagnoseOptions, on_start: &dyn Fn(Check)) -> Vec<CheckResult> {
     let mut run = Diagnosis { options, on_start, results: Vec::new() };
-    let paths = options.config.clone();
-    let providers = options.providers.clone();
-    let loaded = run.prepare(Check::Configuration, "the configuration is valid", || {
-        limit::within("the disk of the configuration", limit::TIMEOUT, move |_| async move {
-            reload::load_files(&providers, &paths, &plugin_api::variables::get).map_err(failure)
-        })
-    });
-    let Some(LoadedConfig { config, warnings }) = loaded else { return run.results };
+    let Some(LoadedConfig { config, warnings }) = run.check_files() else { return run.results };
+    let are_files_valid = run.has_passed(Check::Configuration);
 
     // These warnings concern line breaks in environment variables. They are only notes, so that
     // they do not change the exit code. If a line break does harm, a later check fails.
@@ -150,12 +144,17 @@ pub fn diagnose(options: &DiagnoseOptions, on_start: &dyn Fn(Check)) -> Vec<Chec
         run.check(Check::Configuration, || warning(text));
     }
 
-    run.check_system(&config);
+    if are_files_valid {
+        run.check_system(&config);
+    }
+    // Only a provider knows its settings, so it must look at them even if the files are invalid.
     let catalog = run.check_plugins(&config);
     if let Some(catalog) = &catalog {
         run.check_providers(catalog, &config);
     }
-    run.check_listeners(catalog.as_ref().unwrap_or(&options.providers), &config);
+    if are_files_valid {
+        run.check_listeners(catalog.as_ref().unwrap_or(&options.providers), &config);
+    }
     Requirement::ALL.into_iter().for_each(|it| run.check_requirement(it, &config));
     run.results
 }
@@ -203,6 +202,33 @@ impl Diagnosis<'_> {
             Err(problem) => problem,
         });
         value
+    }
+
+    /// Records one failure for each problem in the files. Returns the configuration, which then
+    /// lacks its faulty parts.
+    fn check_files(&mut self) -> Option<LoadedConfig> {
+        let paths = self.options.config.clone();
+        let providers = self.options.providers.clone();
+        let examine = move |_| async move {
+            let env = &plugin_api::variables::get;
+            let (loaded, problems) = reload::examine_files(&providers, &paths, env);
+            Ok((loaded, problems.into_iter().map(failure).collect::<Vec<_>>()))
+        };
+
+        let mut loaded = None;
+        let mut problems = Vec::new().into_iter();
+        self.check(Check::Configuration, || {
+            let examined = limit::within("the disk of the configuration", limit::TIMEOUT, examine);
+            let (config, found) = examined.unwrap_or_else(|problem| (None, vec![problem]));
+            loaded = config;
+            problems = found.into_iter();
+            problems.next().unwrap_or_else(|| passed("the configuration is valid"))
+        });
+
+        for problem in problems {
+            self.check(Check::Configuration, || problem);
+        }
+        loaded
     }
 
     /// Runs one of the server's own startup checks, to find problems that the detailed checks miss.
@@ -377,7 +403,7 @@ impl Diagnosis<'_> {
 /// Adds the file and the line to a failure that is about a setting of a provider.
 fn located(mut finding: Finding, stanza: &Stanza) -> Finding {
     if finding.is_failure() && plugin_api::settings::has_message(&finding.cause) {
-        finding.cause = format!("{}: {}", stanza.location_of(&finding.cause), finding.cause);
+        finding.cause = format!("{}: {}", stanza.location_of(&finding.message()), finding.cause);
     }
     finding
 }

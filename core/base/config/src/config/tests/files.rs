@@ -15,6 +15,8 @@ fn a_misspelled_key_gets_the_nearest_known_one() {
         ("audti \"file\" \"a\" {}", "audti", "audit"),
         ("Initialise \"a\" {}", "Initialise", "initialize"),
         ("listener \"tcp\" { tls_disbale = true }", "tls_disbale", "tls_disable"),
+        ("initialize \"i\" { request \"r\" { opertion = \"read\" } }", "opertion", "operation"),
+        ("plugin \"auth\" \"a\" { pth = \"a\" sha256 = \"b\" }", "pth", "path"),
         ("listener \"tcp\" { tls_certfile = \"a\" }", "tls_certfile", "tls_cert_file"),
     ] {
         refuses(
@@ -65,7 +67,6 @@ fn keys_on_which_operators_rely_name_the_consequence() {
     for (text, want) in [
         ("deny_slash_in_templated_paths = true", "allow_slashes_in_identity_templates"),
         ("telemetry { prefix_filter = [\"-vault.token\"] }", "gets all metrics"),
-        ("plugin_file_uid = 5", "ENABLE_FILE_PERMISSIONS_CHECK"),
     ] {
         let warnings = load(text).unwrap().warnings;
         assert!(
@@ -124,9 +125,13 @@ fn file_permissions_are_checked_on_request() {
         chmod(&plugins, of_folder);
         chmod(&plugin, of_plugin);
         let paths = std::slice::from_ref(&file);
-        Config::load(paths, &|_| None).unwrap();
+        let without_variable = Config::load(paths, &|_| None).is_ok();
         let env = |name: &str| (name == "VAULT_ENABLE_FILE_PERMISSIONS_CHECK").then(|| "1".into());
-        Config::load(paths, &env).err().map(|error| error.to_string()).unwrap_or_default()
+        let error = Config::load(paths, &env).err().map(|error| error.to_string());
+
+        // A key turns the check of plugins on without the variable.
+        assert_eq!(without_variable, keys.is_empty() || error.is_none(), "{keys}");
+        error.unwrap_or_default()
     };
     assert_eq!(load("", [0o644, 0o755, 0o644]), "");
     assert!(load("", [0o664, 0o755, 0o644]).contains("c.hcl has the mode 664"));

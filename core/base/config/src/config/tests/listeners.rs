@@ -223,6 +223,10 @@ fn no_restriction_is_dropped_silently() {
         (&format!("{header} x_forwarded_for_client_cert_decoders = \"HEX\""), "each decoder"),
         (&format!("{header} proxy_protocol_behavior = \"use_always\""), "lets any client"),
         ("tls_require_and_verify_client_cert = true", "together with tls_disable"),
+        ("tls_client_ca_file = \"ca\"", "tls_client_ca_file: cannot be set together with tls_dis"),
+        ("x_forwarded_for_hop_skips = 1", "hop_skips: needs x_forwarded_for_authorized_addrs"),
+        ("socket_mode = \"0600\"", "socket_mode: cannot restrict a tcp listener"),
+        ("socket_group = \"a\"", "socket_group: cannot restrict a tcp listener"),
         ("tls_min_version = \"1.2\"", "must be tls12 or tls13"),
         ("http_read_timeout = -1", "write a duration"),
         ("type = \"udp\"", "not \"udp\""),
@@ -232,6 +236,35 @@ fn no_restriction_is_dropped_silently() {
         let error = load(&plain_listener(keys)).unwrap_err();
         assert!(error.contains(want), "{error}");
     }
+}
+
+#[test]
+fn a_socket_without_a_certificate_cannot_verify_clients() {
+    for key in ["tls_client_ca_file", "tls_require_and_verify_client_cert"] {
+        let problem = "needs TLS; set tls_cert_file and tls_key_file, or remove this key";
+        refuses(
+            &format!("listener \"unix\" {{ {key} = 1 }}"),
+            &format!("c.hcl:1: {key}: {problem}"),
+        );
+    }
+}
+
+#[test]
+fn leftover_keys_that_protect_nothing_cause_at_most_one_warning() {
+    warns(
+        &plain_listener(r#"tls_cert_file = "c" tls_key_file = "k" tls_min_version = "tls10""#),
+        &["c.hcl:1: the listener serves plain HTTP, so these keys have no effect: tls_cert_file, \
+           tls_key_file, tls_min_version"],
+    );
+    warns(
+        &tls_listener(r#"tls_client_ca_file = "ca" tls_disable_client_certs = true"#),
+        &["c.hcl:1: tls_client_ca_file has no effect, because tls_disable_client_certs rules out \
+           all client certificates"],
+    );
+
+    let unset = r#"tls_cert_file = "" tls_client_ca_file = "" x_forwarded_for_hop_skips = 0
+        tls_require_and_verify_client_cert = "false" tls_disable_client_certs = true"#;
+    warns(&plain_listener(unset), &[]);
 }
 
 #[test]

@@ -32,7 +32,7 @@ fn a_unix_listener_has_tls_only_with_a_certificate() {
     check(&unix(""), has_tls, false);
     check(&unix(r#"tls_cert_file = "c" tls_key_file = "k""#), has_tls, true);
     let error = load(&unix("tls_require_and_verify_client_cert = true")).unwrap_err();
-    assert!(error.contains("tls_cert_file is not set"), "{error}");
+    assert!(error.contains("needs TLS; set tls_cert_file"), "{error}");
 }
 
 #[test]
