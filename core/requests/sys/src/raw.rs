@@ -29,6 +29,7 @@ const PROTECTED: &[&str] = &[
     "core/replication",
     "core/retired-root-key",
     access::BATCH_KEYS,
+    access::BATCH_KEY_TIMES,
     access::FORMER_KEYS,
 ];
 

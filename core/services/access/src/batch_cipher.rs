@@ -21,8 +21,8 @@ pub trait BatchCipher: Send + Sync {
     /// of this server. Returns `None` for any other blob.
     fn decrypt_imported(&self, blob: &[u8]) -> Result<Option<Secret<Vec<u8>>>>;
 
-    /// Returns the time at which a rotation has replaced the barrier's key that decrypts a blob.
-    /// Returns `None` if that key is still active, or is no key of the barrier.
+    /// Returns the time at which a rotation has replaced the key that decrypts a blob. Returns
+    /// `None` if that key is still active, or is a former key of a move.
     fn rotation_time(&self, _blob: &[u8]) -> Result<Option<Timestamp>> {
         Ok(None)
     }
@@ -106,6 +106,10 @@ impl BatchCipher for NamespaceCipher {
     }
 
     fn rotation_time(&self, blob: &[u8]) -> Result<Option<Timestamp>> {
+        if let Some(time) = self.shared.rotation_time_of(blob) {
+            return Ok(Some(time));
+        }
+
         // The former keys of a move belong to another barrier, and have their own expiry.
         if !self.shared.accepts_older_tokens() {
             return Ok(None);

@@ -10,11 +10,14 @@
 //! A *move* is a planned switch of the primary role to another cluster. Before a move, the origin
 //! stores a copy of its barrier's keys, the *former keys*. The new primary decrypts the origin's
 //! older tokens with them.
+//!
+//! A replaced key accepts tokens only for the longest TTL after its *rotation time*. These times
+//! have a separate entry, because older releases read the keys too.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
-use barrier::{Barrier, ExportedKeys};
+use barrier::{Barrier, ExportedKeys, RotationReason};
 use bytes::Bytes;
 use crypto::{Aead, Hmac, Secret, aead::NONCE_BYTES, random, sha256};
 use jiff::Timestamp;
@@ -22,10 +25,12 @@ use logical::{Error, Result, View};
 
 /// Storage key of the shared keys, in the root namespace.
 pub const BATCH_KEYS: &str = "sys/token/batch-keys";
+/// Storage key of the rotation times of the shared keys. All secondaries get it.
+pub const BATCH_KEY_TIMES: &str = "sys/token/batch-key-times";
 /// Storage key of the barrier's keys from before a move. Performance secondaries do not get it.
 pub const FORMER_KEYS: &str = "sys/token/former-keys";
 
-/// Minimum time for which a replaced key of the barrier accepts batch tokens. The maximum TTL of an
+/// Minimum time for which a replaced key accepts batch tokens. The maximum TTL of an
 /// auth method may have been lowered since it issued a token.
 pub const OLD_KEYS_TIME_MIN: Duration = Duration::from_hours(768);
 
@@ -33,14 +38,18 @@ pub const OLD_KEYS_TIME_MIN: Duration = Duration::from_hours(768);
 const FORMER_KEYS_MAX: usize = 512;
 /// Maximum number of shared keys. A further rotation drops the oldest one, and so its tokens.
 const KEYS_MAX: usize = 1000;
-/// First byte of both stored records. Their layouts, with big-endian numbers:
+/// Minimum time between automatic rotations, so that [`KEYS_MAX`] keys cover at least 500 days.
+const ROTATION_PAUSE: Duration = Duration::from_hours(12);
+/// First byte of the stored records. Their layouts, with big-endian numbers:
 ///
 /// ```text
 /// BATCH_KEYS: format, origin (32 bytes), then for each key: number (4), key (32)
+/// BATCH_KEY_TIMES: format, then for each replaced key: fingerprint (8), Unix seconds (8)
 /// FORMER_KEYS: format, origin (32 bytes), expiry in Unix seconds (8), exported keys
 /// ```
 const FORMAT: u8 = 1;
 const KEY_BYTES: usize = 32;
+const FINGERPRINT_BYTES: usize = 8;
 /// Start of a token that a shared key has encrypted. The number of the key (4 bytes), the salt and
 /// the ciphertext follow. A blob of the barrier starts with its key term, which is never 0.
 const HEADER: [u8; 5] = [0, 0, 0, 0, 1];
@@ -53,6 +62,7 @@ pub struct BatchKeys {
     /// Hash of the ID of this cluster.
     cluster: [u8; 32],
     record: ArcSwap<SharedKeys>,
+    times: ArcSwap<RotationTimes>,
     former: ArcSwapOption<FormerKeys>,
 }
 
@@ -71,8 +81,14 @@ struct SharedKeys {
     keys: Vec<Key>,
 }
 
+/// Content of the storage entry [`BATCH_KEY_TIMES`], by the fingerprint of each key.
+#[derive(Default, PartialEq)]
+struct RotationTimes(BTreeMap<[u8; FINGERPRINT_BYTES], Timestamp>);
+
 struct Key {
     number: u32,
+    /// Identifies the key. Its number does not, because numbers start again after a loss of the keys.
+    fingerprint: [u8; FINGERPRINT_BYTES],
     bytes: Secret<Vec<u8>>,
 }
 
@@ -91,6 +107,11 @@ impl BatchKeys {
         let stored = Error::unless_damaged(root.peek(FORMER_KEYS).await)?.flatten();
         let former = stored.and_then(|stored| FormerKeys::parse(&stored, &record.origin));
 
+        // `maintain` replaces damaged times.
+        let stored = Error::unless_damaged(root.peek(BATCH_KEY_TIMES).await)?.flatten();
+        let times = stored.and_then(|stored| RotationTimes::parse(&stored)).unwrap_or_default();
+
+        self.times.store(Arc::new(times));
         self.former.store(former.map(Arc::new));
         self.record.store(Arc::new(record));
         Ok(())
@@ -153,7 +174,7 @@ impl BatchKeys {
         let number = record.newest_number().saturating_add(1);
         let bytes = Secret::new(random::bytes::<KEY_BYTES>().to_vec());
         record.keys.drain(..record.keys.len().saturating_sub(KEYS_MAX - 1));
-        record.keys.push(Key { number, bytes });
+        record.keys.push(Key::new(number, bytes));
         root.put(BATCH_KEYS, record.encode())?;
 
         let this = Arc::clone(self);
@@ -164,6 +185,45 @@ impl BatchKeys {
                 .rcu(|known| Arc::clone(if known.newest_number() < number { &new } else { known }));
         }));
         Ok(())
+    }
+
+    /// Stores `now` as the rotation time of each replaced key that has none. Also rotates the shared
+    /// key if the barrier's key is due. Only the cluster that owns the shared data may call this.
+    pub async fn maintain(
+        self: &Arc<Self>,
+        root: &dyn View,
+        due: Option<RotationReason>,
+        now: Timestamp,
+    ) -> Result<()> {
+        let record = self.record.load_full();
+        let known = self.times.load_full();
+        let Some((_, mut replaced)) = record.keys.split_last() else { return Ok(()) };
+
+        let has_paused =
+            |time: &Timestamp| time.checked_add(ROTATION_PAUSE).is_ok_and(|end| end < now);
+        if due.is_some() && known.0.values().all(has_paused) {
+            self.rotate(root).await?;
+            replaced = &record.keys;
+        }
+
+        let time_of = |key: &Key| (key.fingerprint, known.of(key).unwrap_or(now));
+        let times = RotationTimes(replaced.iter().map(time_of).collect());
+        if times != *known {
+            root.put(BATCH_KEY_TIMES, times.encode())?;
+            let this = Arc::clone(self);
+            root.on_commit(Box::new(move || this.times.store(Arc::new(times))));
+        }
+        Ok(())
+    }
+
+    /// Returns the rotation time of the shared key that a blob names, if that key is replaced.
+    pub(crate) fn rotation_time_of(&self, blob: &[u8]) -> Option<Timestamp> {
+        let (number, _) = blob.strip_prefix(&HEADER)?.split_first_chunk()?;
+        let number = u32::from_be_bytes(*number);
+
+        let record = self.record.load();
+        let key = record.find(number).filter(|_| number != record.newest_number())?;
+        self.times.load().of(key)
     }
 
     /// Reports whether the tokens that this cluster's barrier has encrypted are still valid.
@@ -192,7 +252,7 @@ impl BatchKeys {
         let (salt, sealed) = rest.split_first_chunk()?;
 
         let stored = self.record.load();
-        let key = stored.keys.iter().rev().find(|key| key.number == u32::from_be_bytes(*number))?;
+        let key = stored.find(u32::from_be_bytes(*number))?;
         key.derive(salt).ok()?.open_secret([0; NONCE_BYTES], purpose, sealed).ok()
     }
 }
@@ -210,9 +270,42 @@ impl FormerKeys {
     }
 }
 
+// === impl RotationTimes ===
+
+impl RotationTimes {
+    fn parse(stored: &[u8]) -> Option<Self> {
+        let parse_time = |pair: &[u8]| {
+            let (fingerprint, seconds) = pair.split_first_chunk()?;
+            let seconds = i64::from_be_bytes(seconds.try_into().ok()?);
+            Some((*fingerprint, Timestamp::from_second(seconds).ok()?))
+        };
+
+        let pairs = stored.strip_prefix(&[FORMAT])?.chunks(FINGERPRINT_BYTES + 8);
+        pairs.map(parse_time).collect::<Option<_>>().map(Self)
+    }
+
+    fn encode(&self) -> Bytes {
+        let mut out = vec![FORMAT];
+        for (fingerprint, time) in &self.0 {
+            out.extend(fingerprint);
+            out.extend(time.as_second().to_be_bytes());
+        }
+        out.into()
+    }
+
+    fn of(&self, key: &Key) -> Option<Timestamp> {
+        self.0.get(&key.fingerprint).copied()
+    }
+}
+
 // === impl Key ===
 
 impl Key {
+    fn new(number: u32, bytes: Secret<Vec<u8>>) -> Self {
+        let fingerprint = sha256(bytes.expose()).first_chunk().copied().unwrap_or_default();
+        Self { number, fingerprint, bytes }
+    }
+
     /// Parses a stored key: its number, followed by its bytes.
     fn parse(stored: &[u8]) -> Option<Self> {
         let (number, bytes) = stored.split_first_chunk()?;
@@ -220,7 +313,7 @@ impl Key {
             return None;
         }
 
-        Some(Self { number: u32::from_be_bytes(*number), bytes: Secret::new(bytes.to_vec()) })
+        Some(Self::new(u32::from_be_bytes(*number), Secret::new(bytes.to_vec())))
     }
 
     /// Derives the cipher of one token. It encrypts only that token, so a fixed nonce is safe.
@@ -258,6 +351,10 @@ impl SharedKeys {
             out.extend(key.bytes.expose());
         }
         out.into()
+    }
+
+    fn find(&self, number: u32) -> Option<&Key> {
+        self.keys.iter().rev().find(|key| key.number == number)
     }
 
     /// Returns the number of the newest key, or 0 if there is no key.

@@ -28,7 +28,7 @@ mod wrapping;
 pub use crate::{
     access::Access,
     batch_cipher::{BatchCipher, NamespaceCipher},
-    batch_keys::{BATCH_KEYS, BatchKeys, FORMER_KEYS, OLD_KEYS_TIME_MIN},
+    batch_keys::{BATCH_KEY_TIMES, BATCH_KEYS, BatchKeys, FORMER_KEYS, OLD_KEYS_TIME_MIN},
     intent::{REVOKE_INTENTS, is_prefix_revocation},
     lease::{
         Lease, LeaseState, LeaseSubject,

@@ -10,7 +10,7 @@
 
 use std::collections::BTreeSet;
 
-use access::{BATCH_KEYS, FORMER_KEYS, Policies, is_prefix_revocation};
+use access::{BATCH_KEY_TIMES, BATCH_KEYS, FORMER_KEYS, Policies, is_prefix_revocation};
 use audit::Broker;
 use identity::Profiles;
 use logical::{NAMESPACE_NAMES, Namespace, Result, View};
@@ -194,7 +194,7 @@ fn keys_of<'k>(changed: &[HeldKey<'k>], wanted: Held<'_>) -> Vec<&'k str> {
 fn held_in_root(key: &str) -> Option<Held<'_>> {
     match key {
         KEYRING => Some(Held::Keyring),
-        BATCH_KEYS | FORMER_KEYS => Some(Held::BatchKeys),
+        BATCH_KEYS | BATCH_KEY_TIMES | FORMER_KEYS => Some(Held::BatchKeys),
         _ if Quotas::has_key(key) => Some(Held::Quotas),
         _ if Broker::has_key(key) => Some(Held::Audit),
         _ if key.starts_with(NAMESPACE_IDS) => Some(Held::NamespaceIndex),

@@ -22,8 +22,8 @@ pub async fn maintain_keyring(active: Arc<Active>) -> Result<StepResult> {
     Ok(StepResult::Repeat)
 }
 
-/// Stores the barrier's encryption counters, and rotates its encryption key if that is due. Deletes
-/// keys that are no longer needed.
+/// Stores the barrier's encryption counters, and rotates its encryption key if that is due. Maintains
+/// the shared keys of batch tokens, and deletes keys that are no longer needed.
 pub async fn update_keyring(active: &Active, now: Timestamp) -> Result<()> {
     let transaction = active.begin();
     transaction.persist_counters().map_err(translate)?;
@@ -36,7 +36,12 @@ pub async fn update_keyring(active: &Active, now: Timestamp) -> Result<()> {
         transaction.remove_upgrades().await.map_err(translate)?;
     }
 
-    active.namespaces.shared.batch_keys.expire_former(&TransactionView(&transaction), now).await?;
+    let batch_keys = &active.namespaces.shared.batch_keys;
+    let view = &TransactionView(&transaction);
+    batch_keys.expire_former(view, now).await?;
+    if active.roles.owns_shared_data() {
+        batch_keys.maintain(view, due, now).await?;
+    }
     active.commit(transaction).await?;
 
     if let Some(reason) = due {

@@ -30,6 +30,7 @@ const NAMES: &[&str] = &[
     "sys/quotas/generation",
     "sys/token/batch-keys",
     "sys/token/former-keys",
+    "sys/token/batch-key-times",
     "sys/policy/default",
     "sys/policy/response-wrapping",
     "sys/token/salt",

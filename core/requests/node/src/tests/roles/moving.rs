@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use activation::background::update_keyring;
+use barrier::RotationReason;
 use logical::{Code, Result};
-use replication::Kind::Dr;
+use mount::TransactionView;
+use replication::Kind::{Dr, Performance};
 use serde_json::{Value, json};
 
 use super::{assert_refused, batch_token, pair, secret};
@@ -107,4 +109,68 @@ async fn a_replaced_key_accepts_batch_tokens_only_for_the_longest_ttl() {
     west.clock.advance(Duration::from_hours(2));
     assert_refused(west.get("sys/mounts", &old).await, Code::PermissionDenied, "");
     west.get("sys/mounts", &new).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_replaced_shared_key_accepts_batch_tokens_only_for_the_longest_ttl() {
+    const POLICY: &str = r#"path "sys/mounts" { capabilities = ["read"] }"#;
+    for is_automatic in [false, true] {
+        let (west, mut east) = (Site::start("west").await, Site::start("east").await);
+        east.join(Performance, &west).await;
+        let tune = async |max: &str| {
+            let ttls = json!({"default_lease_ttl": max, "max_lease_ttl": max});
+            west.write("sys/auth/token/tune", ttls.clone()).await;
+            east.write("sys/auth/token/tune", ttls).await;
+        };
+        let pass = async |hours| {
+            west.clock.advance(Duration::from_hours(hours));
+            east.clock.advance(Duration::from_hours(hours));
+            update_keyring(&west.active(), west.clock.now()).await.unwrap();
+            east.catch_up(Performance, &west).await;
+        };
+
+        // This token outlives the later limit, so it stands for a forged one.
+        tune("9000h").await;
+        let old = batch_token(&west, "reader", POLICY).await;
+        if is_automatic {
+            west.write("sys/rotate/config", json!({"interval": "24h"})).await;
+        } else {
+            west.write("sys/rotate", json!({})).await;
+        }
+        pass(25).await;
+        west.write("sys/rotate/config", json!({"interval": 0})).await;
+        let new = batch_token(&west, "reader", POLICY).await;
+        tune("1000h").await;
+
+        pass(999).await;
+        for site in [&west, &east] {
+            site.get("sys/mounts", &old).await.unwrap();
+        }
+
+        pass(2).await;
+        for site in [&west, &east] {
+            assert_refused(site.get("sys/mounts", &old).await, Code::PermissionDenied, "");
+            site.get("sys/mounts", &new).await.unwrap();
+        }
+    }
+}
+
+#[tokio::test]
+async fn frequent_automatic_rotations_do_not_fill_the_list_of_shared_keys() {
+    let west = Site::start("west").await;
+    west.write("sys/replication/dr/primary/enable", json!({})).await;
+    let active = west.active();
+    let size_after = async |hours| {
+        let transaction = active.begin();
+        let now = west.clock.now() + Duration::from_hours(hours);
+        let keys = &active.namespaces.shared.batch_keys;
+        let due = Some(RotationReason::Interval);
+        keys.maintain(&TransactionView(&transaction), due, now).await.unwrap();
+        active.commit(transaction).await.unwrap();
+        active.barrier.get(access::BATCH_KEYS).await.unwrap().unwrap().len()
+    };
+
+    let size = size_after(0).await;
+    assert_eq!(size_after(11).await, size);
+    assert!(size_after(13).await > size);
 }
