@@ -16,6 +16,7 @@ use mount::{
     translate,
 };
 use replication::{Kind, Mode, PlainEntries, Role};
+use seal::{Protection, RESTORED_SHAMIR, StoredKeys};
 use serde::de::IgnoredAny;
 
 use super::{
@@ -51,12 +52,17 @@ struct Saved {
     entries: PlainEntries,
     cluster_record: Bytes,
     root_key: Option<Bytes>,
+    keys: StoredKeys,
     needs_offline_restore: bool,
 }
 
 impl Kept {
     /// Returns the changes that a snapshot needs. The snapshot of another cluster needs none.
-    pub async fn find(active: &Active, archive: &Arc<File>) -> Result<Self> {
+    pub async fn find(
+        active: &Active,
+        protection: &Protection,
+        archive: &Arc<File>,
+    ) -> Result<Self> {
         let file = Arc::clone(archive);
         let barrier = active.barrier.clone();
         let saved = blocking(move || read_saved(&file, &barrier)).await?;
@@ -71,11 +77,15 @@ impl Kept {
             return Ok(Self::default());
         }
 
+        let mut present = read_present(&active.barrier).await?;
+        if protection.has_left_shamir_since(&saved.keys).await {
+            present.insert(RESTORED_SHAMIR.to_owned(), Some(Bytes::from_static(b"true")));
+        }
+
         let sample = saved.root_key.unwrap_or(saved.cluster_record);
         let saved = saved.entries;
         let mut kept = Self { sample, ..Self::default() };
 
-        let mut present = read_present(&active.barrier).await?;
         kept.keep_roles(active, &saved, &mut present).await?;
         // So far, all warnings are about roles.
         let has_new_role = !kept.warnings.is_empty();
@@ -269,6 +279,7 @@ fn read_saved(archive: &File, barrier: &Barrier) -> snapshot::Result<Saved> {
         }
 
         saved.needs_offline_restore |= barrier.needs_offline_restore(&key);
+        saved.keys.add(&key, &value);
         if key == cluster_record::CLUSTER {
             saved.cluster_record = value;
         } else if key == ROOT_KEY {

@@ -86,8 +86,6 @@ pub struct Losses {
     pub warnings: Vec<String>,
     /// Whether the same keys unseal before and after it.
     pub keeps_keys: bool,
-    /// Whether the snapshot comes from this cluster.
-    pub is_own: bool,
     /// The seal records and the keyring of the snapshot.
     pub keys: StoredKeys,
 }
@@ -123,7 +121,7 @@ impl Archives {
             }
             // So far, all warnings are about seals and keys.
             keeps_keys = warnings.is_empty();
-            warnings.extend(Kept::find(active, &archive).await?.warnings);
+            warnings.extend(Kept::find(active, &self.protection, &archive).await?.warnings);
             warnings.extend(describe_all(found.lost));
 
             let search = "The search for newer credentials and leases";
@@ -139,7 +137,6 @@ impl Archives {
             return Ok(Losses {
                 warnings: vec![OTHER_KEYS.to_owned()],
                 keeps_keys,
-                is_own,
                 keys: found.keys,
             });
         }
@@ -147,7 +144,7 @@ impl Archives {
         if rejects_losses && !warnings.is_empty() {
             return Err(Error::invalid(format!("reject_losses is set: {}", warnings.join(" "))));
         }
-        Ok(Losses { warnings, keeps_keys, is_own, keys: found.keys })
+        Ok(Losses { warnings, keeps_keys, keys: found.keys })
     }
 }
 

@@ -120,6 +120,7 @@ const PREFIXES: &[(&str, Class, OnRestore)] = &[
     ("core/journal/", Private, Replaced),
     ("core/hsm/", Private, Replaced),
     ("core/seals-retired", Private, Kept),
+    ("core/seals-restored-shamir", Private, Kept),
     ("core/seal", Private, Replaced),
     ("core/shamir-kek", Private, Replaced),
     ("core/recovery-", Private, Replaced),

@@ -4,10 +4,7 @@
 //! and the *others* are in `core/seals` (`records.rs`). The *owner* of a record is the configured
 //! seal to which it belongs.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::atomic::{AtomicBool, Ordering::SeqCst},
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use parking_lot::Mutex;
 
@@ -40,8 +37,6 @@ pub(crate) struct Configuration {
     /// Seals that the store had when the configuration was read, or that a restore has brought back.
     /// Only these can be renamed or removed: others come from a node with a newer configuration.
     removable: Mutex<Option<BTreeSet<SealName>>>,
-    /// Whether a restore has brought back a main Shamir seal that a migration had replaced.
-    drops_shamir: AtomicBool,
     /// Whether the provider of a seal decrypts a wrapped data key, as far as this was tested.
     pub(crate) unwrap_results: Mutex<BTreeMap<UnwrapTest, bool>>,
     /// The last result of [`compare_key`](crate::Protection::compare_key) for each seal.
@@ -107,7 +102,6 @@ impl Configuration {
         Self {
             seals,
             removable: Mutex::default(),
-            drops_shamir: AtomicBool::new(false),
             unwrap_results: Mutex::default(),
             key_comparisons: Mutex::default(),
         }
@@ -123,16 +117,6 @@ impl Configuration {
         if let Some(names) = self.removable.lock().as_mut() {
             names.insert(seal);
         }
-    }
-
-    /// Sets whether this configuration replaces a main Shamir seal by its preferred seal.
-    pub(crate) fn set_drops_shamir(&self, drops: bool) {
-        self.drops_shamir.store(drops, SeqCst);
-    }
-
-    /// Reports whether the main seal is a Shamir seal that only a restore has brought back.
-    pub(crate) fn has_restored_shamir(&self, records: &Records) -> bool {
-        records.main.is_shamir() && self.drops_shamir.load(SeqCst)
     }
 
     /// Reports whether the last comparison has found that the key of a seal matches this record.

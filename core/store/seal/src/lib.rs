@@ -43,8 +43,8 @@ pub use crate::{
     monitor::{HealthChecks, retry::with_retries},
     name::SealName,
     protection::{
-        KeyChange, KeyMismatch, MaintenanceOutcome, NextStep, Protection, SealFailure, SealInfo,
-        WrappingKey, wrapping_key_ids,
+        KeyChange, KeyMismatch, MaintenanceOutcome, NextStep, Protection, RESTORED_SHAMIR,
+        SealFailure, SealInfo, WrappingKey, wrapping_key_ids,
     },
     quorum::{Quorum, QuorumProgress, ShareOutcome},
     rekey::{NewKeys, Rekey, RekeyRequest, RekeyStatus, RekeyTarget},

@@ -16,7 +16,7 @@ use self::key_entry::{UnsealAttempt, key_config};
 pub use self::{
     change::KeyChange,
     join::wrapping_key_ids,
-    maintain::{MaintenanceOutcome, NextStep},
+    maintain::{MaintenanceOutcome, NextStep, RESTORED_SHAMIR},
     proof::SealFailure,
     wrapping_keys::{KeyMismatch, WrappingKey},
 };

@@ -19,6 +19,7 @@ use logical::{Error, IfUnsaved, Response, Result};
 use mount::translate;
 use plugin_api::{ClusteredStorage, ErrorKind};
 use replication::Kind;
+use seal::Protection;
 use supervision::facts::state::State;
 
 use crate::{HealthState, Node, lifecycle::reopen::Reloaded};
@@ -109,7 +110,7 @@ impl Node {
         }
 
         // This lets the next activation remove the snapshot's seals that have no stanza.
-        self.facts.protection.expect_restore(&losses.keys, losses.is_own).await;
+        self.facts.protection.expect_restore(&losses.keys).await;
 
         let is_primary = Kind::ALL.into_iter().any(|kind| active.roles.is_primary(kind));
         let primary_warning = if is_primary { Some(PRIMARY_WARNING.to_owned()) } else { None };
@@ -162,7 +163,9 @@ impl Node {
         active.gate.retire().await;
         let imported = match self.save_and_warn(active, restore).await {
             Ok(opens_undo_window) => {
-                import_into(clustered, active, &restore.archive, opens_undo_window).await
+                let protection = &self.facts.protection;
+                import_into(clustered, active, protection, &restore.archive, opens_undo_window)
+                    .await
             }
             Err(error) => Err(error),
         };
@@ -183,8 +186,9 @@ impl Node {
         let State::Active(activation) = &*state else { return Err(no_longer_active()) };
         let active = &activation.active;
         let storage = self.facts.storage.as_ref();
+        let protection = &self.facts.protection;
 
-        let kept = Kept::find(active, &archive).await.map_err(not_restored)?;
+        let kept = Kept::find(active, protection, &archive).await.map_err(not_restored)?;
         let mut staged = self.upload_while_serving(active, &archive, &kept).await?;
 
         let transition = self.transition.lock().await;
@@ -209,7 +213,7 @@ impl Node {
         // The restore keeps the present records of nodes and secondaries (`Kept`). If a request has
         // changed them during the upload, for example by a revocation, the upload is repeated.
         let upload_again = async {
-            let latest = Kept::find(active, &archive).await?;
+            let latest = Kept::find(active, protection, &archive).await?;
             if latest != kept {
                 let is_retired = true;
                 staged = Stage::upload(storage, active, &archive, &latest, is_retired).await?;
@@ -299,6 +303,7 @@ impl Node {
 async fn import_into(
     clustered: &dyn ClusteredStorage,
     active: &Active,
+    protection: &Protection,
     archive: &Arc<File>,
     opens_undo_window: bool,
 ) -> Result<()> {
@@ -307,7 +312,7 @@ async fn import_into(
         return Err(interrupted());
     }
 
-    let kept = Kept::find(active, archive).await.map_err(not_restored)?;
+    let kept = Kept::find(active, protection, archive).await.map_err(not_restored)?;
     let edits = kept.encrypt(&active.barrier).map_err(not_restored)?;
     let entries =
         ArchiveEntries::edited(Arc::clone(archive), edits.with_undo_window(opens_undo_window));

@@ -16,6 +16,7 @@ use crate::{
     tests::{
         READ, WRITE,
         server::{Server, TestRequest},
+        snapshots::CompleteUpload,
     },
 };
 
@@ -119,6 +120,38 @@ async fn another_node_resumes_an_interrupted_migration() {
         // The unseal key is a recovery key now.
         third.unseal_again().await.unwrap();
     }
+}
+
+/// Checks that the removal of a restored Shamir seal does not depend on the node that has restored
+/// it. That node stops after it has added the auto seal, when both seals would unseal.
+#[tokio::test]
+async fn another_node_removes_the_shamir_seal_of_a_restored_snapshot() {
+    let first = Server::start().await;
+    let saved = first.send(TestRequest::new(READ, "sys/storage/raft/snapshot")).await.unwrap();
+    let old_root_key = first.active().begin().root_key().unwrap();
+    first.node.seal().await.unwrap();
+
+    let second = first.with_node(node(&first, static_seal().await, None).await);
+    second.node.unseal(key(&first, true, None)).await.unwrap();
+    let has_migrated = || !second.active().barrier.verify_root_key(&old_root_key).unwrap();
+    until("the second node has migrated", has_migrated).await;
+
+    first.storage.block_return_at("core/seal-keys/static");
+    let mut restore = second.request(&TestRequest::new(WRITE, "sys/storage/raft/snapshot-force"));
+    restore.upload = Some(Arc::new(CompleteUpload(saved.archive.unwrap())));
+    second.node.handle(restore).await.unwrap();
+    first.storage.call_blocked().await;
+    second.node.seal().await.unwrap();
+
+    let third = first.with_node(node(&first, static_seal().await, None).await);
+    assert_eq!(third.node.facts.protection.seals().len(), 2);
+    third.node.auto_unseal().await;
+    until("the Shamir seal is removed", || third.node.facts.protection.seals().len() == 1).await;
+    assert_eq!(third.node.facts.protection.kind(), "static");
+
+    // The marker would otherwise undo a later migration to Shamir.
+    let is_deleted = async || third.active().barrier.get(seal::RESTORED_SHAMIR).await == Ok(None);
+    testkit::poll::until("the marker is deleted", is_deleted).await;
 }
 
 #[tokio::test]

@@ -28,19 +28,19 @@ impl Protection {
     /// `maintain` normally keeps a stored seal that is unknown to this configuration, because a
     /// node with a newer configuration may have added it. The seals of a snapshot are not new, so
     /// they are removed if they have no stanza.
-    ///
-    /// If this cluster has migrated from Shamir since its own snapshot, that migration is repeated.
-    /// The recovery keys would otherwise be unseal keys again. `is_own` is false for the snapshot
-    /// of another cluster.
-    pub async fn expect_restore(&self, snapshot_keys: &StoredKeys, is_own: bool) {
-        self.configuration().set_drops_shamir(is_own && self.is_auto());
-
+    pub async fn expect_restore(&self, snapshot_keys: &StoredKeys) {
         let current_seals = self.seals();
         for key in snapshot_keys.wrapping_keys().await.unwrap_or_default() {
             if current_seals.iter().all(|seal| seal.name != key.seal) {
                 self.configuration().allow_removal(key.seal);
             }
         }
+    }
+
+    /// Reports whether this cluster has migrated from Shamir since it saved a snapshot. The restore
+    /// must then write [`RESTORED_SHAMIR`](crate::RESTORED_SHAMIR).
+    pub async fn has_left_shamir_since(&self, snapshot_keys: &StoredKeys) -> bool {
+        self.is_auto() && snapshot_keys.records().await.is_ok_and(|saved| saved.main.is_shamir())
     }
 
     /// Describes how the restore of a snapshot changes the keys that operators need. Returns one
@@ -87,7 +87,7 @@ impl Protection {
                 && snapshot.main.is_shamir()
                 && !current.main.is_shamir();
             let result = if is_dropped {
-                "which this node removes again. Its unseal keys become the recovery keys"
+                "which the cluster removes again. Its unseal keys become the recovery keys"
             } else {
                 "so its keys unseal again"
             };

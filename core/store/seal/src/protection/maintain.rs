@@ -16,6 +16,11 @@ use crate::{
 /// it, so the root key is replaced even after a crash.
 const RETIRED_ROOT_KEY: &str = "core/retired-root-key";
 
+/// Barrier entry that marks a main Shamir seal which only a restore has brought back. While it
+/// exists, [`Protection::maintain`] replaces that seal, because its keys would unseal without the KMS.
+/// The restore writes it together with the data, so it survives a crash.
+pub const RESTORED_SHAMIR: &str = "core/seals-restored-shamir";
+
 /// Result of updating the seal records with [`Protection::maintain`].
 pub struct MaintenanceOutcome {
     /// Seals that could not be updated or removed. Their records are unchanged.
@@ -61,6 +66,12 @@ impl Protection {
         let seals = self.configuration();
         seals.note_records(&draft.records);
 
+        // A later commit than the removal deletes the marker, because a commit may not be atomic.
+        let has_marker = has_restore_marker(transaction).await?;
+        if has_marker && !draft.records.main.is_shamir() {
+            transaction.delete(RESTORED_SHAMIR);
+        }
+
         draft.repair(&root_key)?;
         draft.confirm_verifier(&seals).await;
 
@@ -85,6 +96,9 @@ impl Protection {
             // The removal is tried on a copy, and counts only if the remaining seals open the
             // store.
             let mut reduced = draft.clone();
+            if has_marker {
+                reduced.replace_restored_shamir(&seals);
+            }
             reduced.remove_obsolete(&seals).await?;
             if let Some(seal) = removed_seal(&draft.records, &reduced.records)
                 && let Err(error) = self.check_opens(&reduced.records, &root_key).await
@@ -120,6 +134,14 @@ fn removed_seal(before: &Records, after: &Records) -> Option<SealName> {
     before.all().map(Record::name).find(|name| !after.contains(name))
 }
 
+/// Reports whether the entry [`RESTORED_SHAMIR`] exists, even if it is damaged.
+async fn has_restore_marker(transaction: &Transaction) -> Result<bool> {
+    match transaction.peek(RESTORED_SHAMIR).await {
+        Err(error) if error.is_damage() => Ok(true),
+        read => Ok(read?.is_some()),
+    }
+}
+
 /// Updates [`RETIRED_ROOT_KEY`], the marker of a root key that a removed seal has protected.
 /// Returns [`NextStep::NewRootKey`] while that key is in use.
 async fn update_retirement(
@@ -142,13 +164,22 @@ async fn update_retirement(
 }
 
 impl Draft<'_> {
+    /// Marks the preferred seal as the successor of a main Shamir seal.
+    fn replace_restored_shamir(&mut self, seals: &Configuration) {
+        let main = &self.records.main;
+        // The key of a Shamir seal becomes the recovery key of its successor.
+        if main.is_shamir()
+            && self.keys.contains_key(&main.name())
+            && let Some(successor) = self.successor(seals)
+        {
+            successor.becomes_main = true;
+        }
+    }
+
     /// Removes the seals that the configuration no longer has, and retires their keys.
     async fn remove_obsolete(&mut self, seals: &Configuration) -> Result<()> {
         let records = self.records.clone();
-        // The key of a Shamir seal becomes the recovery key of its successor.
-        let drops_shamir =
-            seals.has_restored_shamir(&records) && self.keys.contains_key(&records.main.name());
-        if (drops_shamir || seals.has_removed(&records, &records.main))
+        if seals.has_removed(&records, &records.main)
             && let Some(successor) = self.successor(seals)
         {
             successor.becomes_main = true;

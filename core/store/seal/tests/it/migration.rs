@@ -5,7 +5,8 @@ use std::sync::Arc;
 use crypto::Secret;
 use plugin_api::Storage;
 use seal::{
-    AutoSeal, ConfiguredSeal, InitParams, Protection, UnsealOutcome, UnsealedKeys, WrapMode,
+    AutoSeal, ConfiguredSeal, InitParams, Protection, RESTORED_SHAMIR, UnsealOutcome, UnsealedKeys,
+    WrapMode,
 };
 use testkit::flaky::{FlakyStorage, KINDS, Kind, Power};
 
@@ -125,6 +126,36 @@ async fn a_migration_can_be_interrupted_at_any_write() {
         migrate(kind, &Seals::Shamir, &kms("kms")).await;
         migrate(kind, &kms("kms"), &Seals::Shamir).await;
         migrate(kind, &kms("old"), &kms("new")).await;
+    }
+}
+
+#[tokio::test]
+async fn a_restored_shamir_seal_is_removed_after_a_crash_at_any_write() {
+    let kms = Kms::new();
+    let seals = || vec![configured("kms", &kms)];
+    for kind in KINDS {
+        for cut in 0.. {
+            let (store, made) =
+                OpenStore::initialize(kind, Protection::shamir(), &secret(1, 1)).await;
+            let transaction = store.barrier.begin();
+            transaction.put(RESTORED_SHAMIR, "true");
+            transaction.commit().await.unwrap();
+
+            store.protection.configure(seals());
+            store.storage.power(Power::CutAfter(cut));
+            let done = store.settle(None).await;
+
+            let keys = &made.unseal_keys;
+            let (store, entered) =
+                restart(&store.storage, Protection::new(seals()), keys).await.unwrap();
+            store.settle(entered.as_ref()).await.unwrap();
+            assert_eq!(store.names(), ["kms"], "{kind:?}, {cut} writes");
+            assert_eq!(store.barrier.get(RESTORED_SHAMIR).await, Ok(None));
+            store.verify(keys).await.unwrap();
+            if done.is_ok() {
+                break;
+            }
+        }
     }
 }
 
