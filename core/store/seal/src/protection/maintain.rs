@@ -194,8 +194,13 @@ impl Draft<'_> {
         }
 
         for record in records.all().filter(|record| !record.is_shamir()) {
+            if self.records.contains(&record.name()) {
+                continue;
+            }
+
+            self.retired_keys().await?.add_seal(record);
             let blob = record.blob()?;
-            if !self.records.contains(&record.name()) && !self.uses_key(seals, &blob).await {
+            if !self.uses_key(seals, &blob).await {
                 self.retired_keys().await?.add(blob);
             }
         }

@@ -29,7 +29,7 @@ pub struct WrappingKey {
 pub struct KeyMismatch {
     /// Name of the seal.
     pub seal: SealName,
-    /// Whether the key of the provider is retired.
+    /// Whether the key of the provider is retired, or the cluster has removed the seal.
     pub is_retired: bool,
     /// The ID of the provider's key, and the remedy.
     pub message: String,
@@ -69,7 +69,8 @@ impl Protection {
         let Some(seal) = seals.enabled().find(|seal| seal.name == *name) else { return Ok(()) };
         let Some(provider) = &seal.provider else { return Ok(()) };
 
-        let stored = self.records().and_then(|records| seals.blob(&records, seal));
+        let record = self.records().and_then(|records| seals.record(&records, seal).cloned());
+        let stored = record.as_ref().and_then(|record| record.blob().ok());
         if seals.has_matched(name, stored.as_ref()) {
             return Ok(());
         }
@@ -77,9 +78,17 @@ impl Protection {
         let retired = RetiredKeys::parse(barrier.get(RETIRED_KEYS).await)?;
         // The status of a plugin may name a cached version.
         let new = provider.wrap(&random::secret(32)).await?;
-        let is_retired = retired.is_return_to_retired_key(provider, stored.as_ref(), &new).await?;
+        let refusal = if retired.is_return_to_retired_key(provider, stored.as_ref(), &new).await? {
+            Some(Error::retired(stored.as_ref(), &new))
+        } else if retired.is_return_of_removed_seal(seal, provider, record.as_ref()).await? {
+            Some(Error::RemovedSeal)
+        } else {
+            None
+        };
 
-        let message = mismatch_message(stored.as_ref(), &new, is_retired);
+        let is_retired = refusal.is_some();
+        let message = refusal.map(|error| error.to_string());
+        let message = message.or_else(|| mismatch_message(stored.as_ref(), &new));
         let mismatch =
             message.map(|message| KeyMismatch { seal: name.clone(), is_retired, message });
         seals.key_comparisons.lock().insert(name.clone(), KeyComparison { stored, mismatch });
@@ -89,11 +98,7 @@ impl Protection {
 
 /// Describes how the key that has wrapped `new` differs from the key of the stored record. Returns
 /// `None` if operators have nothing to correct.
-fn mismatch_message(stored: Option<&BlobInfo>, new: &BlobInfo, is_retired: bool) -> Option<String> {
-    if is_retired {
-        return Some(Error::retired(stored, new).to_string());
-    }
-
+fn mismatch_message(stored: Option<&BlobInfo>, new: &BlobInfo) -> Option<String> {
     let stored = stored.filter(|stored| stored.global_key_id() != new.global_key_id())?;
     Some(format!(
         "a failover to this node would move the root key from the key {:?} to {:?}; give all nodes \

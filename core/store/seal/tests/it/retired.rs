@@ -201,7 +201,33 @@ async fn a_removal_retires_no_key_that_another_seal_uses() {
 
     assert_eq!(follow(&store, vec![configured("b", &kms)]).await, []);
     assert_eq!(store.names(), ["b"]);
-    assert!(store.storage.raw(LIST).is_none());
+    assert_eq!(follow(&store, vec![configured("b", &kms), configured("c", &kms)]).await, []);
+}
+
+#[tokio::test]
+async fn a_removed_seal_needs_a_rewrap_even_after_its_key_has_changed() {
+    let kms = Kms::new();
+    let remaining = configured("remaining", &Kms::new());
+    let store = start(vec![configured("kms", &kms), remaining.clone()]).await;
+    store.settle(None).await.unwrap();
+    assert_eq!(follow(&store, vec![remaining.clone()]).await, []);
+    store.settle(None).await.unwrap();
+    kms.rotate();
+
+    // The second KMS stands for a key whose retired version is disabled.
+    for removed in [configured("kms", &kms), configured("kms", &Kms::new())] {
+        // A single stanza would otherwise count as the renamed main seal.
+        for outdated in [vec![removed.clone()], vec![removed, remaining.clone()]] {
+            assert_eq!(follow(&store, outdated).await, [Error::RemovedSeal]);
+            assert_eq!(mismatch(&store).await, Some(true));
+            assert_eq!(store.names(), ["remaining"]);
+        }
+    }
+
+    rewrap(&store).await;
+    assert_eq!(store.settle(None).await.unwrap(), []);
+    assert_eq!(mismatch(&store).await, None);
+    assert_eq!(store.names(), ["remaining", "kms"]);
 }
 
 #[tokio::test]

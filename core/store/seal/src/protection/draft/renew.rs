@@ -7,7 +7,8 @@ use prost::Message;
 use super::Draft;
 use crate::{
     AutoSeal, ConfiguredSeal, Error, Result, SealConfig, SealName, Split, auto::WithDataKey,
-    configured::Configuration, protection::key_identity::can_unwrap, records::Record, static_key,
+    configured::Configuration, protection::key_identity::can_unwrap, records::Record,
+    retired::OnRetired, static_key,
 };
 
 impl Draft<'_> {
@@ -90,6 +91,7 @@ impl Draft<'_> {
         let WithDataKey { value: blob, data_key } =
             provider.protect(root_key, needs_envelope).await?;
         self.accept_key(provider, seals.blob(&self.records, seal), &blob).await?;
+        self.accept_seal(seals, seal, provider).await?;
 
         let wrapped = blob.encode_to_vec().into();
         self.keys.remove(&seal.name);
@@ -108,6 +110,26 @@ impl Draft<'_> {
         {
             self.set_recovery_key(recovery.config.clone(), &key, Some(provider)).await?;
         }
+        Ok(())
+    }
+
+    /// Fails for a seal that the cluster has removed, unless `on_retired` allows its return.
+    async fn accept_seal(
+        &mut self,
+        seals: &Configuration,
+        seal: &ConfiguredSeal,
+        provider: &AutoSeal,
+    ) -> Result<()> {
+        let record = seals.record(&self.records, seal).cloned();
+        let on_retired = self.on_retired;
+        let retired = self.retired_keys().await?;
+        if on_retired == OnRetired::Reject
+            && retired.is_return_of_removed_seal(seal, provider, record.as_ref()).await?
+        {
+            return Err(Error::RemovedSeal);
+        }
+
+        retired.reinstate_seal(seal);
         Ok(())
     }
 
