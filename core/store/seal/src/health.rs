@@ -36,6 +36,8 @@ struct State {
     failed_proof: Option<String>,
     /// The time of the last proof. `None` while the node is sealed.
     last_proof: Option<Instant>,
+    /// The time at which the keys of the last proof were read.
+    keys_read_at: Option<Instant>,
     /// Whether a proof is due before its period has passed.
     wants_proof: bool,
     failing_since: Option<Timestamp>,
@@ -66,9 +68,15 @@ impl Health {
         self.publish(&mut state);
     }
 
-    /// Records the result of a proof.
-    pub(crate) fn note_proof(&self, failure: Option<String>) {
+    /// Records the result of a proof, unless that of newer keys is known. Proofs can overlap, and a
+    /// rewrap may have replaced the keys of the slower one.
+    pub(crate) fn note_proof(&self, failure: Option<String>, keys_read_at: Option<Instant>) {
         let mut state = self.state.lock();
+        if keys_read_at < state.keys_read_at {
+            return;
+        }
+
+        state.keys_read_at = keys_read_at;
         state.failed_proof = failure;
         state.last_proof = Some(Instant::now());
         self.publish(&mut state);

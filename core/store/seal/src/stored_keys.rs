@@ -1,6 +1,6 @@
 //! A copy of the entries that an unseal reads, taken from the storage or from a snapshot.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
 use bytes::Bytes;
 use futures_util::future::join_all;
@@ -20,11 +20,19 @@ const ENCRYPTED: [&str; 3] = ["core/keyring", "core/keyring-next", SHAMIR_KEK];
 const ATTEMPTS_MAX: usize = 8;
 
 /// The records of the seals, the copies of their keys, and the keyring. All keys are encrypted.
-#[derive(Default, Eq, PartialEq)]
+#[derive(Default)]
 pub struct StoredKeys {
     pub(crate) entries: BTreeMap<String, Bytes>,
     /// The keys of the entries that the storage reports as corrupt.
     pub(crate) corrupt: Vec<String>,
+    /// The time at which the read of the storage began. `None` for the keys of a snapshot.
+    pub(crate) read_at: Option<Instant>,
+}
+
+impl PartialEq for StoredKeys {
+    fn eq(&self, other: &Self) -> bool {
+        self.entries == other.entries && self.corrupt == other.corrupt
+    }
 }
 
 impl StoredKeys {
@@ -56,6 +64,7 @@ impl StoredKeys {
     }
 
     async fn read_once(storage: &dyn Storage) -> plugin_api::Result<Self> {
+        let mut found = Self { read_at: Some(Instant::now()), ..Self::default() };
         let others = storage.list(op(), seal_key::OTHERS_FOLDER, "", 0).await?.keys;
         let mut keys: Vec<_> =
             others.iter().map(|it| [seal_key::OTHERS_FOLDER, it].concat()).collect();
@@ -64,7 +73,6 @@ impl StoredKeys {
         let reads: Vec<_> = keys.iter().map(|key| storage.get(op(), key)).collect();
         let entries = join_all(reads).await;
 
-        let mut found = Self::default();
         for (key, entry) in keys.into_iter().zip(entries) {
             match entry {
                 Err(error) if error.kind == ErrorKind::Corrupt => found.corrupt.push(key),

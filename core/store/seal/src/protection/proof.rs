@@ -91,7 +91,7 @@ impl Protection {
         });
 
         let has_passed = failure.is_none();
-        health.note_proof(failure);
+        health.note_proof(failure, keys.read_at);
         has_passed
     }
 

@@ -139,6 +139,20 @@ async fn an_unhealthy_provider_fails_its_proof_although_it_unwraps() {
 }
 
 #[tokio::test]
+async fn a_late_proof_of_replaced_keys_does_not_fail_a_repaired_seal() {
+    let (store, _) = start(vec![configured("a", &Kms::new())], &recovery(1, 1)).await;
+    let keyring = store.storage.raw("core/keyring").unwrap();
+    store.storage.set("core/keyring", bytes::Bytes::from("damaged"));
+    let damaged = stored_keys(&store).await;
+
+    store.storage.set("core/keyring", keyring);
+    assert!(prove(&store, "a").await);
+
+    assert!(!store.protection.prove(&name("a"), &damaged, &store.barrier).await);
+    assert!(store.protection.failures().is_empty());
+}
+
+#[tokio::test]
 async fn a_seal_without_a_record_proves_nothing() {
     let kms = Kms::new();
     let (store, _) = start(vec![configured("a", &kms)], &recovery(1, 1)).await;
