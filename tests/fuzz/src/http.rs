@@ -13,6 +13,7 @@ pub(crate) fn json(input: &[u8]) {
 
     match api::fuzz::json_body(input) {
         Err(error) if error.public.contains("nesting depth") => {}
+        Err(error) if error.public.contains("different values") => assert!(want.is_some()),
         got => assert_eq!(got.ok(), want),
     }
 }

@@ -99,7 +99,10 @@ pub use crate::{
     },
     rotation::{RotationCheck, RotationWarnings, ServerAccounts},
     stored::{CredentialKind, RotatedCredential, StoredFeature},
-    unknown::{BARE_MARKER, QUERY_MARKER, check_names, is_blank, is_padding, repeats_path},
+    unknown::{
+        BARE_MARKER, MARKERS, QUERY_MARKER, REPEATED_MARKER, check_names, is_blank, is_padding,
+        repeats_path,
+    },
     view::{INTENTS, PASSWORD_POLICIES, PeekView, View, WRITES_MAX},
     warning::{WARNING_HEADER, Warning, Warnings, warn_from_task},
 };

@@ -15,6 +15,12 @@ pub const QUERY_MARKER: &str = ":query";
 /// Such a name is often a misquoted body, so its empty value is no padding.
 pub const BARE_MARKER: &str = ":bare";
 
+/// Header that the HTTP layer adds for a parameter that a JSON body repeats with another value.
+pub const REPEATED_MARKER: &str = ":repeated";
+
+/// The headers with which the HTTP layer describes the parameters to a built-in backend.
+pub const MARKERS: [&str; 3] = [QUERY_MARKER, BARE_MARKER, REPEATED_MARKER];
+
 /// Names under which clients repeat a part of the path.
 const PATH_NAMES: [&str; 5] = ["name", "mount_point", "path_prefix", "sts_account", "account_id"];
 /// The options of node-vault's HTTP library, which it also sends as a parameter.
@@ -84,6 +90,14 @@ impl Error {
     pub fn query_parameter(name: &str) -> Self {
         Self::rejected_parameter(format!(
             "unknown query parameter {}; a write takes its parameters from the request body",
+            quoted("", name)
+        ))
+    }
+
+    /// Returns the error for a parameter that a JSON body repeats with another value.
+    pub fn repeated_parameter(name: &str) -> Self {
+        Self::rejected_parameter(format!(
+            "the body gives the parameter {} different values; send it once",
             quoted("", name)
         ))
     }

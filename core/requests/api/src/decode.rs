@@ -11,8 +11,8 @@ use http::{
     request::Parts,
 };
 use logical::{
-    BARE_MARKER, Code, Data, Error, Namespace, Operation, Peer, QUERY_MARKER, Request, Wrap,
-    WrapFormat, duration, is_padding,
+    BARE_MARKER, Code, Data, Error, Namespace, Operation, Peer, QUERY_MARKER, REPEATED_MARKER,
+    Request, Wrap, WrapFormat, duration, is_padding,
 };
 
 use crate::{
@@ -168,7 +168,9 @@ impl RequestHead<'_> {
             node_headers.extend(bare_markers(&body));
             form
         } else {
-            json::object_within_budget(&body, limits, OBJECT, reservation)?
+            let object = json::object_within_budget(&body, limits, OBJECT, reservation)?;
+            node_headers.extend(object.repeated.map(|name| (REPEATED_MARKER.to_owned(), name)));
+            object.data
         };
 
         if operation == Operation::Delete {

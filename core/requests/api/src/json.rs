@@ -9,8 +9,9 @@ use config::RequestLimits;
 use logical::{Data, Error, Reason};
 use serde_json::Value;
 
-use crate::{memory::Reservation, run::offload};
+use crate::{json::object::Object, memory::Reservation, run::offload};
 
+mod object;
 mod scan;
 
 /// Size in bytes from which a body takes milliseconds to parse.
@@ -20,11 +21,13 @@ pub(crate) const LARGE_BYTES: usize = 64 << 10;
 const EXAMINED_BYTES_MAX: usize = 128;
 
 /// Parses a body and returns the members of its JSON object. An empty body or `null` has none.
+/// Fails if the object gives one name different values.
 ///
 /// `target` is the name of the expected type in the error for another JSON value.
 pub(crate) fn object(body: &[u8], limits: &RequestLimits, target: &str) -> Result<Data, Error> {
     let reservation = &mut Reservation::default();
-    object_within_budget(&decode(body, reservation)?, limits, target, reservation)
+    let object = object_within_budget(&decode(body, reservation)?, limits, target, reservation)?;
+    object.repeated.map_or(Ok(object.data), |name| Err(Error::repeated_parameter(&name)))
 }
 
 /// Returns the text of a body. If decoding needs a copy, adds it to the memory reservation first.
@@ -48,14 +51,14 @@ const fn copy_bytes_max(body: &[u8]) -> usize {
     }
 }
 
-/// Parses a decoded body like [`object`], and adds the estimated size of its values to the request's
+/// Parses a decoded body, and adds the estimated size of its values to the request's
 /// memory reservation.
 pub(crate) fn object_within_budget(
     body: &str,
     limits: &RequestLimits,
     target: &str,
     reservation: &mut Reservation,
-) -> Result<Data, Error> {
+) -> Result<Object, Error> {
     offload::computation(body.len() >= LARGE_BYTES, || parse(body, limits, target, reservation))
         .map_err(|error| with_likely_cause(error, body.as_bytes()))
 }
@@ -65,16 +68,18 @@ fn parse(
     limits: &RequestLimits,
     target: &str,
     reservation: &mut Reservation,
-) -> Result<Data, Error> {
+) -> Result<Object, Error> {
     if body.trim_ascii().is_empty() {
-        return Ok(Data::new());
+        return Ok(Object::default());
     }
     reservation.grow(scan::check(body.as_bytes(), limits)?)?;
     exact_json::check(body.as_bytes()).map_err(undecodable)?;
 
+    if body.trim_ascii_start().starts_with('{') {
+        return serde_json::from_str(body).map_err(|error| syntax_error(&error));
+    }
     match serde_json::from_str(body).map_err(|error| syntax_error(&error))? {
-        Value::Object(data) => Ok(data),
-        Value::Null => Ok(Data::new()),
+        Value::Null => Ok(Object::default()),
         other => Err(undecodable(format_args!(
             "json: cannot unmarshal {} into Go value of type {target}",
             type_name(&other)

@@ -5,8 +5,8 @@ use std::{mem, sync::Arc};
 
 use activation::NamespaceState;
 use logical::{
-    BARE_MARKER, CAN_CONFIRM_HEADER, Error, ErrorDetails, POLICY_OVERRIDE_HEADER, PREVIEW_HEADER,
-    QUERY_MARKER, Request, Response,
+    CAN_CONFIRM_HEADER, Error, ErrorDetails, MARKERS, POLICY_OVERRIDE_HEADER, PREVIEW_HEADER,
+    Request, Response,
 };
 use mount::{Mount, Scope};
 
@@ -47,7 +47,7 @@ fn take_withheld(mount: &Mount, request: &mut Request) -> Vec<(String, String)> 
         contains_name(named, name)
             || (may_ask_to_confirm && name == CAN_CONFIRM_HEADER)
             || (mount.record.is_external && name == POLICY_OVERRIDE_HEADER)
-            || (!mount.record.is_external && [QUERY_MARKER, BARE_MARKER].contains(&name.as_str()))
+            || (!mount.record.is_external && MARKERS.contains(&name.as_str()))
     });
     request.headers = passing.collect();
     withheld

@@ -10,8 +10,6 @@ use sdk::{Data, DurationText, Error, JsonSchema, Result};
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::values::sent_text;
-
 #[cfg(test)]
 mod tests;
 
@@ -51,9 +49,8 @@ pub(crate) const LACKING_AT_TUNING: &[&str] = &[
     "trim_request_trailing_slashes",
 ];
 
-/// The options of a built-in backend. Only KV has versions. The documentation of Terraform's provider
-/// adds `type`.
-const OPTIONS: [&str; 2] = ["version", "type"];
+/// The types of the only built-in backend that has an option.
+const KV_TYPES: [&str; 4] = ["kv", "kv-v1", "kv-v2", "generic"];
 
 /// The members of `user_lockout_config`.
 const LOCKOUT: &[&str] =
@@ -64,10 +61,13 @@ const LOCKOUT: &[&str] =
 pub(crate) struct Enable {
     /// Path of the mount.
     pub(crate) path: String,
-    /// Backend type, such as "kv". If it is "plugin", then `plugin_name` names the backend type.
+    /// Backend type, such as "kv".
     #[serde(default, rename = "type")]
-    #[schemars(extend("x-aliases" = ["plugin_name"]))]
     kind: String,
+    /// Backend type, if `type` is "plugin".
+    #[serde(default)]
+    #[schemars(extend("x-stands-for" = "type"))]
+    plugin_name: String,
     /// Human-readable description.
     #[serde(default)]
     description: String,
@@ -118,16 +118,16 @@ pub(crate) struct Tune {
     plugin_version: Option<String>,
 }
 
-/// Reads the parameters of a new mount. `request` has them as the client sent them.
-pub(crate) fn enable(class: MountClass, input: Enable, request: &Data) -> Result<EnableRequest> {
-    // Policies treat `plugin_name` as `type`, but it replaces only the type "plugin".
-    let kind = match (sent_text(request, "type").as_str(), sent_text(request, "plugin_name")) {
+/// Reads the parameters of a new mount.
+pub(crate) fn enable(class: MountClass, input: Enable) -> Result<EnableRequest> {
+    let kind = match (input.kind.as_str(), input.plugin_name.as_str()) {
         ("", _) => return Err(Error::invalid("backend type must be specified as a string")),
-        ("plugin", name) if name.is_empty() => {
+        ("plugin", "") => {
             return Err(Error::invalid("plugin_name must be provided for plugin backend"));
         }
-        ("plugin", name) => name,
-        _ => input.kind,
+        ("plugin", _) => input.plugin_name,
+        (kind, name) if name.is_empty() || name == kind => input.kind,
+        _ => return Err(Error::invalid("plugin_name differs from type; send only type")),
     };
 
     // bank-vaults repeats the options in `config`.
@@ -192,9 +192,10 @@ pub(crate) fn skip_fixed_nulls(mount: &Mount, request: &Data, changes: &mut Tune
     }
 }
 
-/// Fails for an option that a built-in backend would ignore. `stored` has the options of the mount, which
-/// a client may write back.
+/// Fails for an option that a built-in backend of this type would ignore. `stored` has the options of
+/// the mount, which a client may write back.
 pub(crate) fn check_options(
+    kind: &str,
     given: &BTreeMap<String, String>,
     stored: &BTreeMap<String, String>,
     sys_mount: &MountInfo,
@@ -203,7 +204,10 @@ pub(crate) fn check_options(
     new.retain(|name, value| stored.get(name) != Some(value));
     // The documentation of Terraform's provider gives this option to a transit mount.
     new.retain(|name, value| !(name == "convergent_encryption" && value == "false"));
-    crate::values::check_options(&new, &OPTIONS, sys_mount)
+
+    // The same documentation repeats `type`.
+    let known: &[&str] = if KV_TYPES.contains(&kind) { &["version", "type"] } else { &["type"] };
+    crate::values::check_options(&new, known, sys_mount)
 }
 
 /// Parses a tuned lease time. Vault's client for Go sends an empty text for each time that it does

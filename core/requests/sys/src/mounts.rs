@@ -157,7 +157,12 @@ async fn tune(sys: &Services, cx: Context<'_>, input: Tune) -> Result<Reply> {
         mount_params::skip_fixed_nulls(&mount, &cx.request.data, &mut changes);
         plugin_mounts::check_tuning(sys, &cx, &mount, &mut changes).await?;
         if let Some(options) = changes.options.as_ref().filter(|_| !mount.record.is_external) {
-            mount_params::check_options(options, &mount.info.options, cx.mount)?;
+            mount_params::check_options(
+                &mount.record.kind,
+                options,
+                &mount.info.options,
+                cx.mount,
+            )?;
         }
 
         let version = changes.options.as_ref().and_then(|options| options.get("version"));
@@ -175,10 +180,10 @@ async fn tune(sys: &Services, cx: Context<'_>, input: Tune) -> Result<Reply> {
 async fn enable(sys: &Services, cx: Context<'_>, input: Enable) -> Result<Reply> {
     let class = class(&cx);
     let path = input.path.clone();
-    let mut request = mount_params::enable(class, input, &cx.request.data)?;
+    let mut request = mount_params::enable(class, input)?;
     plugin_mounts::choose(sys, &cx, class, &mut request).await?;
     if !request.is_external {
-        mount_params::check_options(&request.options, &BTreeMap::new(), cx.mount)?;
+        mount_params::check_options(&request.kind, &request.options, &BTreeMap::new(), cx.mount)?;
     }
 
     sys.mounts()?.enable(cx.view, class, &path, request).await?;

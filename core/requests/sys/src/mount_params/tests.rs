@@ -32,7 +32,7 @@ fn input<I: Input>(given: &Value) -> Result<I> {
 }
 
 fn enabled(class: MountClass, given: &Value) -> Result<EnableRequest> {
-    enable(class, input(given)?, given.as_object().unwrap())
+    enable(class, input(given)?)
 }
 
 fn message<T>(result: Result<T>) -> String {
@@ -52,6 +52,8 @@ fn enable_parameters_are_checked() {
     check(Secret, json!({"plugin_name": "kv"}), no_type);
     check(Secret, json!({"type": "plugin"}), "plugin_name must be provided for plugin backend");
     check(Auth, json!({"type": "plugin", "plugin_name": "approle"}), "ok");
+    let two_types = "plugin_name differs from type; send only type";
+    check(Secret, json!({"type": "kv", "plugin_name": "pki"}), two_types);
     check(Secret, json!({"type": "kv", "options": {"version": 2}, "description": 5}), "ok");
     let options = "Field validation failed: error converting input for field \"options\": invalid \
                    key pair \"x\"";

@@ -2,8 +2,8 @@
 //! its handler runs.
 
 use logical::{
-    BARE_MARKER, Call, Data, Error, Operation, Pattern, QUERY_MARKER, Result, is_blank, is_padding,
-    repeats_path,
+    BARE_MARKER, Call, Data, Error, Operation, Pattern, QUERY_MARKER, REPEATED_MARKER, Result,
+    is_blank, is_padding, repeats_path,
 };
 use serde_json::Value;
 
@@ -41,18 +41,18 @@ impl<'a, E: Engine> Given<'a, E> {
             return Ok(Vec::new());
         }
 
-        let mut queried = request.headers.iter().filter(|(header, _)| header == QUERY_MARKER);
-        if let Some((_, name)) = queried.find(|(_, name)| !self.is_tolerated(name)) {
+        if let Some(name) = self.marked(QUERY_MARKER).next() {
             return Err(Error::query_parameter(name));
         }
         if self.route.undeclared == Undeclared::Used {
             return Ok(Vec::new());
         }
 
-        let mut bare = request.headers.iter().filter(|(header, _)| header == BARE_MARKER);
-        let is_unknown = |name: &str| self.taken(name).is_none() && !self.is_tolerated(name);
-        if let Some((_, name)) = bare.find(|(_, name)| is_unknown(name)) {
+        if let Some(name) = self.marked(BARE_MARKER).find(|name| self.taken(name).is_none()) {
             return Err(self.unknown(name));
+        }
+        if let Some(name) = self.marked(REPEATED_MARKER).next() {
+            return Err(Error::repeated_parameter(name));
         }
 
         let mut suspects = Vec::new();
@@ -80,8 +80,11 @@ impl<'a, E: Engine> Given<'a, E> {
             let given = member(&self.call.request.data, name);
             let is_edited = self.differs(name, given, member(shown, name));
             if let Some(current) = self.overriding_name(name) {
-                if is_edited && shown.contains_key(name) {
-                    let text = format!("{current} overrides the edit in {name}; edit {current}");
+                if is_edited {
+                    let text = format!(
+                        "{name} is the legacy name of {current}, which has another value; \
+                         send only {current}"
+                    );
                     return Err(Error::rejected_parameter(text));
                 }
                 continue;
@@ -105,6 +108,12 @@ impl<'a, E: Engine> Given<'a, E> {
             return Err(Error::rejected_parameter(text));
         }
         Ok(())
+    }
+
+    /// Returns the names to which the HTTP layer has given this marker, without the tolerated ones.
+    fn marked(&self, marker: &str) -> impl Iterator<Item = &'a str> {
+        let headers = self.call.request.headers.iter().filter(move |(header, _)| header == marker);
+        headers.map(|(_, name)| name.as_str()).filter(|name| !self.is_tolerated(name))
     }
 
     /// Returns the error for a name that the handler does not take.

@@ -117,18 +117,13 @@ async fn texts_are_converted_and_secrets_are_not_shown() {
 }
 
 #[tokio::test]
-async fn the_current_name_of_a_parameter_wins() {
-    let mut kit = kit();
-    kit.write("role/a", json!({ "policies": "old", "token_policies": "new" })).await.unwrap();
-    assert_eq!(kit.read("role/a").await.unwrap()["token_policies"], json!(["new"]));
-}
-
-#[tokio::test]
-async fn an_empty_list_wins_over_the_older_name() {
-    for empty in [json!([]), json!(""), json!(null)] {
+async fn the_two_names_of_a_parameter_cannot_have_different_values() {
+    for current in [json!("new"), json!([]), json!(""), json!(null)] {
         let mut kit = kit();
-        kit.write("role/a", json!({ "policies": "old", "token_policies": empty })).await.unwrap();
-        assert_eq!(kit.read("role/a").await.unwrap()["token_policies"], json!([]));
+        let body = json!({ "policies": "old", "token_policies": current });
+        let error = kit.write("role/a", body).await.unwrap_err();
+        assert!(error.public.contains("send only token_policies"), "{error}");
+        assert!(kit.storage.entries().is_empty());
     }
 }
 

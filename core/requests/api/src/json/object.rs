@@ -1,0 +1,48 @@
+//! Parses the outermost object of a body, and notices a member that replaces an earlier one.
+
+use std::fmt;
+
+use logical::Data;
+use serde::{
+    Deserialize, Deserializer,
+    de::{MapAccess, Visitor},
+};
+use serde_json::{Value, map::Entry};
+
+/// The members of a JSON object. Of several with one name, the last one counts.
+#[derive(Default)]
+pub(crate) struct Object {
+    pub(crate) data: Data,
+    /// The first name that the object repeats with another value.
+    pub(crate) repeated: Option<String>,
+}
+
+impl<'de> Deserialize<'de> for Object {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_map(Self::default())
+    }
+}
+
+impl<'de> Visitor<'de> for Object {
+    type Value = Self;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("an object")
+    }
+
+    fn visit_map<M: MapAccess<'de>>(mut self, mut members: M) -> Result<Self, M::Error> {
+        while let Some((name, value)) = members.next_entry::<String, Value>()? {
+            match self.data.entry(name) {
+                Entry::Vacant(entry) => {
+                    entry.insert(value);
+                }
+                Entry::Occupied(entry) if *entry.get() == value => {}
+                Entry::Occupied(mut entry) => {
+                    self.repeated.get_or_insert_with(|| entry.key().clone());
+                    entry.insert(value);
+                }
+            }
+        }
+        Ok(self)
+    }
+}
