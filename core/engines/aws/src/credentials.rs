@@ -21,6 +21,8 @@ pub(crate) fn routes(routes: &mut Routes<AwsEngine>) {
             .read(issue)
             .writes(Writes::Local)
             .write(issue)
+            // Terraform's provider also sends the region in which it tries the credentials.
+            .tolerates(&["region"])
             .writes(Writes::Local);
     }
     routes.lease::<users::User>();

@@ -158,6 +158,11 @@ async fn encrypt(_: &Transit, cx: Context<'_>, input: Encrypt) -> Result<Reply<R
     let status = input.partial_failure_response_code;
     let items = Items::new(Action::Encrypt, single, input.batch_input, status)?;
     if let Some(key) = Key::load(cx.view, &name).await? {
+        // `type` may differ: VaultSharp always sends the default, and the transit seal an invalid one.
+        if input.convergent_encryption && !key.convergent {
+            let why = "the key exists with another value";
+            sdk::refuse_unused(&cx.request.data, &["convergent_encryption"], why)?;
+        }
         return Ok(items.run(&cx, key).await?.reply);
     }
 

@@ -4,7 +4,10 @@ use client::ApiRequest;
 use serde_json::json;
 
 use super::{data, get, put, refused, set};
-use crate::support::{INMEM, TestServer};
+use crate::{
+    advisories::raw,
+    support::{INMEM, TestServer},
+};
 
 #[tokio::test]
 async fn a_misspelled_parameter_is_named_with_the_nearest_one() {
@@ -90,12 +93,52 @@ async fn a_parameter_without_effect_fails_the_request() {
         ),
         ("transit/keys/l", json!({"external_key_ref": "hsm:k"}), "external_key_ref"),
         ("transit/encrypt/k", json!({"batch_input": batch, "plaintext": "YQ=="}), "plaintext"),
+        (
+            "transit/encrypt/k",
+            json!({"plaintext": "", "convergent_encryption": true}),
+            "convergent",
+        ),
+        ("sys/mounts/c", json!({"type": "pki", "options": {"version": 2}}), "options.version"),
+        ("sys/mounts/ssh/tune", json!({"options": {"version": 2}}), "options.version"),
         ("transit/hmac/k", json!({"batch_input": batch, "input": "YQ=="}), "input"),
         ("ssh/roles/r", otp, "allowed_users_template"),
         ("totp/keys/k", json!({"url": url, "key": "MZXW6YTB"}), "key"),
     ] {
         refused(&root, path, body, name).await;
     }
+}
+
+#[tokio::test]
+async fn a_setting_with_two_values_fails_the_request() {
+    let (server, root) = TestServer::dev().await;
+    let post = async |path: &str, body: &str| {
+        raw(&server, &format!("POST /v1/{path} HTTP/1.1\r\nX-Vault-Token: root"), body).await
+    };
+    let path = "auth/token/roles/r";
+
+    for current in [json!([]), json!("10.1.0.0/16")] {
+        let body = json!({"bound_cidrs": "10.0.0.0/16", "token_bound_cidrs": current});
+        refused(&root, path, body, "bound_cidrs is the legacy name of token_bound_cidrs").await;
+    }
+    let repeated = r#"{"token_num_uses": 1, "token_num_uses": 0}"#;
+    for path in [path, "sys/unseal"] {
+        let reply = post(path, repeated).await;
+        assert!(reply.status == 400 && reply.text.contains("different values"), "{reply:?}");
+    }
+    assert_eq!(get(&root, path).await.status, 404);
+
+    // Nothing is lost if both values are equal.
+    set(&root, path, json!({"period": 60, "token_period": "1m"})).await;
+    post(path, r#"{"token_num_uses": 1, "token_num_uses": 1}"#).await;
+    assert_eq!(data(&root, path).await["token_num_uses"], 1);
+
+    // A write-back has the old value under the legacy name.
+    set(&root, path, json!({"period": 60})).await;
+    set(&root, path, json!({"period": 60, "token_period": 30})).await;
+    assert_eq!(data(&root, path).await["token_period"], 30);
+
+    post("cubbyhole/a", repeated).await;
+    assert_eq!(data(&root, "cubbyhole/a").await, json!({"token_num_uses": 0}));
 }
 
 #[tokio::test]
@@ -149,6 +192,17 @@ async fn the_padding_of_real_clients_is_accepted_without_a_warning() {
         assert_eq!((reply.status.as_u16(), reply.header_warning()), (204, None), "{reply:?}");
     }
     refused(&root, "sys/mounts/d", json!({"type": "kv", "mount_point": "e"}), "mount_point").await;
+
+    // VaultSharp sends the first two for every key, and Ceph the last one.
+    set(&root, "t/keys/k", json!({"type": "chacha20-poly1305"})).await;
+    let body = json!({
+        "type": "aes256-gcm96", "convergent_encryption": false, "context": "YQ==", "plaintext": "",
+    });
+    set(&root, "t/encrypt/k", body).await;
+
+    let method = put(&root, "identity/mfa/method/totp", json!({"issuer": "a"})).await;
+    let id = method.data().unwrap()["method_id"].as_str().unwrap();
+    set(&root, &format!("identity/mfa/method/totp/{id}"), json!({"issuer": "b", "uuid": id})).await;
 }
 
 #[tokio::test]
@@ -169,6 +223,7 @@ async fn a_client_can_write_back_a_read_unless_an_edit_would_be_lost() {
         ("auth/token/roles/r", json!({}), "/name", json!("b")),
         ("auth/token/roles/old", json!({"period": 60}), "/period", json!(30)),
         ("identity/entity/name/a", json!({}), "/group_ids", json!(["b"])),
+        ("identity/oidc/provider/a", json!({}), "/issuer", json!("https://a.example/b")),
         ("identity/group/name/a", json!({}), "/alias", json!({"name": "b"})),
         ("sys/policies/acl/a", json!({"policy": "#"}), "/name", json!("b")),
         ("secret/data/a", json!({"data": {}}), "/metadata/custom_metadata", json!({"a": "b"})),

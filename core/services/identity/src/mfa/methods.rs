@@ -83,6 +83,8 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
         .flags(&[Flag::OnStandbys])
         .read(read)
         .write(write)
+        // Terraform's provider repeats the ID under this name.
+        .tolerates(&["uuid"])
         .delete(delete);
 
     let others = routes.at("mfa/method/duo", "Not supported: TOTP is the only MFA method type.");

@@ -151,6 +151,11 @@ async fn write(
     let before = Error::unless_damaged(Provider::named(cx.view, &name).await)?.flatten();
     let mut provider = changes.apply(before.as_ref())?;
 
+    // A read shows the whole claim `iss`, which a client may write back.
+    if let Some(before) = before.filter(|it| provider.issuer == it.issuer(backend, cx, &name)) {
+        provider.issuer = before.issuer;
+    }
+
     validate(cx.view, &mut provider).await?;
     super::put(cx.view, PROVIDERS, &name, &provider).await?;
 
