@@ -169,7 +169,8 @@ impl RequestHead<'_> {
             form
         } else {
             let object = json::object_within_budget(&body, limits, OBJECT, reservation)?;
-            node_headers.extend(object.repeated.map(|name| (REPEATED_MARKER.to_owned(), name)));
+            let repeated = object.repeated.into_iter();
+            node_headers.extend(repeated.map(|name| (REPEATED_MARKER.to_owned(), name)));
             object.data
         };
 

@@ -27,7 +27,7 @@ const EXAMINED_BYTES_MAX: usize = 128;
 pub(crate) fn object(body: &[u8], limits: &RequestLimits, target: &str) -> Result<Data, Error> {
     let reservation = &mut Reservation::default();
     let object = object_within_budget(&decode(body, reservation)?, limits, target, reservation)?;
-    object.repeated.map_or(Ok(object.data), |name| Err(Error::repeated_parameter(&name)))
+    object.repeated.first().map_or(Ok(object.data), |name| Err(Error::repeated_parameter(name)))
 }
 
 /// Returns the text of a body. If decoding needs a copy, adds it to the memory reservation first.

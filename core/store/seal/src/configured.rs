@@ -149,6 +149,11 @@ impl Configuration {
         self.seals.iter().filter(|seal| !seal.is_disabled)
     }
 
+    /// Reports whether a Shamir seal is enabled, by its stanza or because there is no other seal.
+    pub(crate) fn has_shamir(&self) -> bool {
+        self.enabled().next().is_none() || self.enabled().any(|seal| seal.provider.is_none())
+    }
+
     /// Returns the preferred seal. An initialization or a migration makes it the main seal.
     pub(crate) fn preferred(&self) -> ConfiguredSeal {
         self.enabled().next().cloned().unwrap_or_else(ConfiguredSeal::shamir)

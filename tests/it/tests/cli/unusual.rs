@@ -70,6 +70,7 @@ const FORMS: &[Case] = &[
     ok("token create -policy=root -ttl= -ttl=1h -use-limit=0", &["token_accessor"]),
     fails(1, "operator rekey -init -pgp-keys=", &["-pgp-keys is empty"]),
     ok("login -method= -token-only root", &["root"]),
+    fails(1, "secrets enable -plugin-name=totp kv", &["-plugin-name differs from the type"]),
     ok("secrets enable -plugin-name=totp -default-lease-ttl=system plugin", &["at: totp/"]),
     ok("secrets tune -max-lease-ttl=1h totp", &["Success!"]),
     ok("secrets tune -max-lease-ttl=0 totp", &["Success!"]).err(&["-max-lease-ttl=system"]),

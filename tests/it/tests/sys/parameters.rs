@@ -134,6 +134,7 @@ async fn a_setting_with_two_values_fails_the_request() {
 
     // A write-back has the old value under the legacy name.
     set(&root, path, json!({"period": 60})).await;
+    refused(&root, path, json!({"period": 0, "token_period": 60}), "legacy name").await;
     set(&root, path, json!({"period": 60, "token_period": 30})).await;
     assert_eq!(data(&root, path).await["token_period"], 30);
 

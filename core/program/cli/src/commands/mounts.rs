@@ -141,6 +141,12 @@ fn options(args: &Args) -> Map<String, Value> {
 /// Returns the request body that enables a mount of this type.
 pub(super) fn enable_body(args: &Args, kind: &str) -> Result<Value, Failure> {
     let flags = &args.flags;
+    if flags.non_empty("plugin-name").is_some_and(|name| name != kind) {
+        let text =
+            "-plugin-name differs from the type. Use \"plugin\" as the type, or remove the flag.";
+        return Err(Failure::Local(text.to_owned()));
+    }
+
     let mut body = Map::new();
     body.insert("type".to_owned(), Value::from(kind));
     body.insert("config".to_owned(), Value::Object(settings(args)?));

@@ -97,9 +97,10 @@ pub(super) async fn resume(
         is_needed_by_secondary(active, &namespace, &*view).await?.then_some("a secondary")
     };
 
+    let is_reported = open.failures >= QUIET_ATTEMPTS;
+    *namespace.deletion_obstacle.lock() = obstacle.filter(|_| is_reported);
     if let Some(obstacle) = obstacle {
-        if open.failures >= QUIET_ATTEMPTS {
-            *namespace.deletion_obstacle.lock() = Some(obstacle);
+        if is_reported {
             tracing::warn!(
                 namespace = record.path,
                 "the deletion of a namespace waits for {obstacle}; remove the cause, or give up \

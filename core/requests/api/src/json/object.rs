@@ -1,6 +1,6 @@
 //! Parses the outermost object of a body, and notices a member that replaces an earlier one.
 
-use std::fmt;
+use std::{collections::BTreeSet, fmt};
 
 use logical::Data;
 use serde::{
@@ -13,8 +13,8 @@ use serde_json::{Value, map::Entry};
 #[derive(Default)]
 pub(crate) struct Object {
     pub(crate) data: Data,
-    /// The first name that the object repeats with another value.
-    pub(crate) repeated: Option<String>,
+    /// The names that the object repeats with another value.
+    pub(crate) repeated: BTreeSet<String>,
 }
 
 impl<'de> Deserialize<'de> for Object {
@@ -38,7 +38,7 @@ impl<'de> Visitor<'de> for Object {
                 }
                 Entry::Occupied(entry) if *entry.get() == value => {}
                 Entry::Occupied(mut entry) => {
-                    self.repeated.get_or_insert_with(|| entry.key().clone());
+                    self.repeated.insert(entry.key().clone());
                     entry.insert(value);
                 }
             }

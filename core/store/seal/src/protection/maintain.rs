@@ -67,8 +67,10 @@ impl Protection {
         seals.note_records(&draft.records);
 
         // A later commit than the removal deletes the marker, because a commit may not be atomic.
+        // It also goes if the configuration asks for a Shamir seal, which must then stay.
         let has_marker = has_restore_marker(transaction).await?;
-        if has_marker && !draft.records.main.is_shamir() {
+        let removes_shamir = has_marker && draft.records.main.is_shamir() && !seals.has_shamir();
+        if has_marker && !removes_shamir {
             transaction.delete(RESTORED_SHAMIR);
         }
 
@@ -96,7 +98,7 @@ impl Protection {
             // The removal is tried on a copy, and counts only if the remaining seals open the
             // store.
             let mut reduced = draft.clone();
-            if has_marker {
+            if removes_shamir {
                 reduced.replace_restored_shamir(&seals);
             }
             reduced.remove_obsolete(&seals).await?;
@@ -166,10 +168,8 @@ async fn update_retirement(
 impl Draft<'_> {
     /// Marks the preferred seal as the successor of a main Shamir seal.
     fn replace_restored_shamir(&mut self, seals: &Configuration) {
-        let main = &self.records.main;
         // The key of a Shamir seal becomes the recovery key of its successor.
-        if main.is_shamir()
-            && self.keys.contains_key(&main.name())
+        if self.keys.contains_key(&self.records.main.name())
             && let Some(successor) = self.successor(seals)
         {
             successor.becomes_main = true;

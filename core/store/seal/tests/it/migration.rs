@@ -160,6 +160,22 @@ async fn a_restored_shamir_seal_is_removed_after_a_crash_at_any_write() {
 }
 
 #[tokio::test]
+async fn a_restored_shamir_seal_stays_once_the_configuration_asks_for_it() {
+    let (store, _) =
+        OpenStore::initialize(Kind::Checked, Protection::shamir(), &secret(1, 1)).await;
+    let transaction = store.barrier.begin();
+    transaction.put(RESTORED_SHAMIR, "true");
+    transaction.commit().await.unwrap();
+
+    store.settle(None).await.unwrap();
+    assert_eq!(store.barrier.get(RESTORED_SHAMIR).await, Ok(None));
+
+    store.protection.configure(vec![ConfiguredSeal::shamir(), configured("kms", &Kms::new())]);
+    store.settle(None).await.unwrap();
+    assert_eq!(store.names(), ["shamir", "kms"]);
+}
+
+#[tokio::test]
 async fn nodes_with_one_or_both_unnamed_seals_migrate_only_once() {
     let kms = Kms::new();
     let (old, new) = (Seals::Kms("kms", Kms::new()), Seals::Kms("kms-1a2b3c4d", kms.clone()));
