@@ -50,7 +50,8 @@ impl Catalog {
         Self { providers: listed.collect(), ..Self::default() }
     }
 
-    /// Adds seals that run as separate programs. Each replaces a bundled seal of the same name.
+    /// Adds seals that run as separate programs. Each replaces a bundled seal of the same name. They get
+    /// no wrapper, because a reload recognizes an unchanged program by its address.
     pub fn add_programs(&mut self, seals: Vec<Arc<dyn Provider>>) {
         for seal in seals {
             let name = seal.name().to_owned();
@@ -108,14 +109,13 @@ impl Catalog {
         let replaced = self.declaration(spec.kind, &spec.name);
         let provider = completed::complete(&loaded, &spec.name, replaced);
 
-        self.insert(spec.kind, &spec.name, provider);
+        self.insert(spec.kind, &spec.name, SpellChecked::wrap(provider));
         self.loaded.retain(|(other, _)| other.kind != spec.kind || other.name != spec.name);
         self.loaded.push((spec, loaded));
     }
 
     /// Lists a provider, in place of the one with the same kind and label.
     fn insert(&mut self, kind: ProviderKind, label: &str, provider: Arc<dyn Provider>) {
-        let provider = SpellChecked::wrap(provider);
         self.providers.retain(|listed| !listed.is(kind, label));
         self.providers.push(ListedProvider { kind, label: label.to_owned(), provider });
     }

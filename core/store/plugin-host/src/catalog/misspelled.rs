@@ -10,7 +10,7 @@ use plugin_api::{
     Result, Settings, Transport, async_trait, settings::nearest,
 };
 
-/// Wraps a provider of any form, and adds the misspelled settings to its errors.
+/// Wraps a bundled, native or WASM provider, and adds the misspelled settings to its errors.
 pub(super) struct SpellChecked(Arc<dyn Provider>);
 
 impl SpellChecked {
