@@ -118,8 +118,10 @@ async fn fuel() {
 }
 
 async fn listed(prefix: &str, words: &str) {
+    // A million names take a second of processor time, and much longer on a busy machine.
+    let op = Op::within(misbehaving().limits.call_time);
     let storage = bad().await;
-    let error = storage.list(op(), prefix, "", 0).await.unwrap_err();
+    let error = storage.list(op, prefix, "", 0).await.unwrap_err();
     expect(&error, ErrorKind::Internal, words);
     good(&storage).await;
 }
