@@ -5,13 +5,17 @@
 //! object has that effect. But each position is rejected, because a `Value` sorts its keys.
 //!
 //! Use [`parse`] or [`check`] wherever JSON from outside becomes a `Value`. [`parse_stored`] is for
-//! data that a server has accepted already.
+//! data that a server has accepted already. [`Object`] also notices a repeated key.
 
 use serde::{Deserialize, de::Error as _};
 
-pub use crate::migration::{parse_stored, to_raw_value, with_reserved_keys_last};
+pub use crate::{
+    migration::{parse_stored, to_raw_value, with_reserved_keys_last},
+    object::Object,
+};
 
 mod migration;
+mod object;
 #[cfg(test)]
 mod tests;
 

@@ -92,9 +92,15 @@ fn read_object(source: &Source<'_>, budget: &mut Budget) -> Result<Map<String, V
     exact_json::check(text.as_bytes()).map_err(|error| error.to_string())?;
 
     // The error of serde for another type would quote the value.
-    match serde_json::from_str(&text).map_err(|error| format!("not a JSON object: {error}"))? {
-        Value::Object(object) => Ok(object),
-        _ => Err("not a JSON object".to_owned()),
+    if !text.trim_start().starts_with('{') {
+        return Err("not a JSON object".to_owned());
+    }
+    let exact_json::Object { data, repeated } =
+        serde_json::from_str(&text).map_err(|error| format!("not a JSON object: {error}"))?;
+
+    match repeated.first() {
+        Some(key) => Err(format!("the key {key:?} occurs twice; remove one of them")),
+        None => Ok(data),
     }
 }
 

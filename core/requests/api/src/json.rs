@@ -6,12 +6,12 @@
 use std::borrow::Cow;
 
 use config::RequestLimits;
+use exact_json::Object;
 use logical::{Data, Error, Reason};
 use serde_json::Value;
 
-use crate::{json::object::Object, memory::Reservation, run::offload};
+use crate::{memory::Reservation, run::offload};
 
-mod object;
 mod scan;
 
 /// Size in bytes from which a body takes milliseconds to parse.

@@ -49,8 +49,8 @@ pub(crate) const LACKING_AT_TUNING: &[&str] = &[
     "trim_request_trailing_slashes",
 ];
 
-/// The types of the only built-in backend that has an option.
-const KV_TYPES: [&str; 4] = ["kv", "kv-v1", "kv-v2", "generic"];
+/// The options of a built-in backend. The documentation of Terraform's provider adds `type`.
+const OPTIONS: [&str; 2] = ["version", "type"];
 
 /// The members of `user_lockout_config`.
 const LOCKOUT: &[&str] =
@@ -205,9 +205,14 @@ pub(crate) fn check_options(
     // The documentation of Terraform's provider gives this option to a transit mount.
     new.retain(|name, value| !(name == "convergent_encryption" && value == "false"));
 
-    // The same documentation repeats `type`.
-    let known: &[&str] = if KV_TYPES.contains(&kind) { &["version", "type"] } else { &["type"] };
-    crate::values::check_options(&new, known, sys_mount)
+    crate::values::check_options(&new, &OPTIONS, sys_mount)?;
+
+    let problem = match (kind, new.get("version").map_or("", String::as_str)) {
+        (_, "") | ("kv" | "generic", _) | ("kv-v1", "1") | ("kv-v2", "2") => return Ok(()),
+        ("kv-v1" | "kv-v2", _) => "differs from the version in type",
+        _ => "has no effect, because only KV has versions",
+    };
+    Err(Error::rejected_parameter(format!("options.version {problem}; leave it out")))
 }
 
 /// Parses a tuned lease time. Vault's client for Go sends an empty text for each time that it does

@@ -99,6 +99,7 @@ async fn a_parameter_without_effect_fails_the_request() {
             "convergent",
         ),
         ("sys/mounts/c", json!({"type": "pki", "options": {"version": 2}}), "options.version"),
+        ("sys/mounts/d", json!({"type": "kv-v2", "options": {"version": 1}}), "options.version"),
         ("sys/mounts/ssh/tune", json!({"options": {"version": 2}}), "options.version"),
         ("transit/hmac/k", json!({"batch_input": batch, "input": "YQ=="}), "input"),
         ("ssh/roles/r", otp, "allowed_users_template"),

@@ -35,6 +35,9 @@ fn values_are_read_from_files() {
     let at = format!("@{}", path.display());
     check(&[&at, "k=v"], Ok(r#"{"k":"v","n":1.50,"x":null}"#));
     check(&[&format!("k={at}")], Ok(r#"{"k":"{\"n\": 1.50, \"x\": null}"}"#));
+    fs::write(&path, r#"{"a": [1], "a": []}"#).expect("the folder is writable");
+    let failure = parse(std::slice::from_ref(&at)).expect_err("one value would be lost");
+    assert!(failure.text().unwrap_or_default().contains(r#"the key "a" occurs twice"#));
     fs::write(&path, "[]").expect("the folder is writable");
     let failure = parse(&[at]).expect_err("it is no object");
     assert!(failure.text().unwrap_or_default().contains("not a JSON object"));

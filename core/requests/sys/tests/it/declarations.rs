@@ -10,7 +10,6 @@ use crate::server::Server;
 async fn policies_see_parameters_as_the_handlers_use_them() {
     let sys = Server::start(&[]).await.sys();
     for (path, name, sent, used_name, used) in [
-        ("mounts/a", "plugin_name", json!("kv"), "type", json!("kv")),
         ("auth/a", "options", json!("a=b"), "options", json!({ "a": "b" })),
         ("mounts/a/tune", "max_lease_ttl", json!("1h"), "max_lease_ttl", json!(3600)),
         ("policy/a", "rules", json!("text"), "policy", json!("text")),
@@ -22,5 +21,8 @@ async fn policies_see_parameters_as_the_handlers_use_them() {
         let seen = sys.endpoint(path, Operation::Update).convert(name, &sent);
         assert_eq!((seen.name.as_str(), seen.value), (used_name, used), "{path}");
     }
-    assert!(sys.endpoint("mounts/a", Operation::Update).convert("config", &json!({})).nested);
+
+    let mount = sys.endpoint("mounts/a", Operation::Update);
+    assert!(mount.convert("config", &json!({})).nested);
+    assert_eq!(mount.stands_for("plugin_name", &json!("kv")), Some("type"));
 }

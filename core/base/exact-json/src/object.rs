@@ -1,20 +1,20 @@
-//! Parses the outermost object of a body, and notices a member that replaces an earlier one.
+//! Parses the outermost object of a text, and notices a member that replaces an earlier one.
 
 use std::{collections::BTreeSet, fmt};
 
-use logical::Data;
 use serde::{
     Deserialize, Deserializer,
     de::{MapAccess, Visitor},
 };
-use serde_json::{Value, map::Entry};
+use serde_json::{Map, Value, map::Entry};
 
 /// The members of a JSON object. Of several with one name, the last one counts.
 #[derive(Default)]
-pub(crate) struct Object {
-    pub(crate) data: Data,
+pub struct Object {
+    /// The members by name.
+    pub data: Map<String, Value>,
     /// The names that the object repeats with another value.
-    pub(crate) repeated: BTreeSet<String>,
+    pub repeated: BTreeSet<String>,
 }
 
 impl<'de> Deserialize<'de> for Object {
