@@ -468,6 +468,7 @@ fn invalid_components_are_refused() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn three_nodes_use_a_provider_and_leave_no_data() {
     let (projects, store) = (Projects::new(), Store::start(StoreKind::Etcd).await);
     // Without `sync = false`, the nodes would bypass their proxies.
