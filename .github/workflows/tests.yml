@@ -60,7 +60,7 @@ jobs:
           key: ${{ hashFiles('Cargo.toml', '.cargo/suite.toml', 'tests/run') }}
           save-if: ${{ matrix.part == 'usual' && github.ref == 'refs/heads/main' }}
       - if: matrix.part == 'usual'
-        run: tests/run build lints units ui hvac replay compare last_manual
+        run: tests/run build lints units ui compatibility
       - if: matrix.part == 'slow'
         run: tests/run build slow ui_slow schemathesis growth ldap
       - if: matrix.part == 'builds'
