@@ -209,6 +209,7 @@ pub(crate) fn check_options(
 
     let problem = match (kind, new.get("version").map_or("", String::as_str)) {
         (_, "") | ("kv" | "generic", _) | ("kv-v1", "1") | ("kv-v2", "2") => return Ok(()),
+        _ if sys_mount.ignored_parameters.iter().any(|it| it == "options.version") => return Ok(()),
         ("kv-v1" | "kv-v2", _) => "differs from the version in type",
         _ => "has no effect, because only KV has versions",
     };

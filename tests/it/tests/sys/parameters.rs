@@ -133,9 +133,13 @@ async fn a_setting_with_two_values_fails_the_request() {
     post(path, r#"{"token_num_uses": 1, "token_num_uses": 1}"#).await;
     assert_eq!(data(&root, path).await["token_num_uses"], 1);
 
+    // A typed client can repeat its request.
+    for _ in 0..2 {
+        set(&root, path, json!({"period": 0, "token_period": 60})).await;
+    }
+
     // A write-back has the old value under the legacy name.
     set(&root, path, json!({"period": 60})).await;
-    refused(&root, path, json!({"period": 0, "token_period": 60}), "legacy name").await;
     set(&root, path, json!({"period": 60, "token_period": 30})).await;
     assert_eq!(data(&root, path).await["token_period"], 30);
 
@@ -297,7 +301,8 @@ async fn reads_logins_renewals_and_secrets_take_unknown_parameters() {
 
 #[tokio::test]
 async fn the_configuration_lists_further_names_to_ignore() {
-    let config = format!("{INMEM}ignored_request_parameters = [\"trace\", \"options.tier\"]\n");
+    let ignored = r#"["trace", "options.tier", "options.version"]"#;
+    let config = format!("{INMEM}ignored_request_parameters = {ignored}\n");
     let (_server, root, _) = TestServer::unsealed(&config).await;
     set(&root, "sys/namespaces/team", json!({"trace": 1})).await;
 
@@ -306,6 +311,7 @@ async fn the_configuration_lists_further_names_to_ignore() {
     root.send(&request).await.unwrap().check().unwrap();
     set(&root, "team/sys/mounts/kv/tune", json!({"description": "a"})).await;
     set(&root, "team/kv/config", json!({"trace": 1})).await;
+    set(&root, "sys/mounts/pki", json!({"type": "pki", "options": {"version": 1}})).await;
     refused(&root, "team/kv/config", json!({"tier": 1}), "tier").await;
 }
 

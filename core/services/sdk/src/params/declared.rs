@@ -128,7 +128,8 @@ impl<'a, E: Engine> Given<'a, E> {
         let field = info.field(name)?;
         let current = field.alias_of?;
         let decoded = |name| field.decode(member(data, name), false).ok().flatten();
-        let is_lost = !member(data, name).is_null()
+        // Typed clients send an empty legacy field in each request.
+        let is_lost = is_set(member(data, name))
             && decoded(name) != decoded(current)
             && info.supersedes(field, data);
         is_lost.then_some(current)

@@ -80,9 +80,7 @@ impl Protection {
         let new = provider.wrap(&random::secret(32)).await?;
         let refusal = if retired.is_return_to_retired_key(provider, stored.as_ref(), &new).await? {
             Some(Error::retired(stored.as_ref(), &new))
-        } else if !self.is_migrating()
-            && retired.is_return_of_removed_seal(seal, provider, record.as_ref()).await?
-        {
+        } else if retired.is_return_of_removed_seal(seal, provider, record.as_ref()).await? {
             Some(Error::RemovedSeal)
         } else {
             None
