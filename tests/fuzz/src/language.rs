@@ -117,6 +117,6 @@ fn authorize(acl: &Acl, path: &str, capability: Capability) {
     let Some(grant) = decide(Some(acl), &request).granted() else { return };
     assert!(!acl.denies(path, capability), "{path} is denied and allowed");
     if let Some(filter) = grant.list_filter() {
-        acl.shows(filter, path, "key");
+        acl.shows(filter, path, "key", &policy::kv_path::spellings("a/"));
     }
 }

@@ -1,5 +1,6 @@
 //! Tests of explanations of policies, of copying and moving KV secrets, and of password policies.
 
+mod denials;
 mod explain;
 mod transfer;
 

@@ -22,10 +22,15 @@ pub struct EndpointInfo {
     pub parsed: Option<(&'static str, TextParser)>,
     /// The parameters whose values contain other parameters.
     pub compounds: &'static [Compound],
+    /// The contained parameters that a rule [allows as a group](ParameterConverter::listed_together).
+    pub listed_together: &'static [&'static str],
     /// Whether the endpoint ignores the case of the names in its path.
     pub ignores_case: bool,
     /// Whether the path `a/` never leads to the object `a`.
     pub keeps_final_slash: bool,
+    /// Whether the mount has the [routes of KV version 2](policy::kv_path), so that a `deny` for a
+    /// secret covers several of them.
+    pub has_kv_routes: bool,
     /// Whether other endpoints may reach the same object ([twins](crate::Backend::twins)).
     pub has_twins: bool,
     /// Whether the twins also matter for a caller whose policies deny nothing.
@@ -191,6 +196,10 @@ impl ParameterConverter for EndpointInfo {
             split(&value)
         });
         implied.unwrap_or_default()
+    }
+
+    fn listed_together(&self) -> &[&str] {
+        self.listed_together
     }
 
     fn is_member_set(&self, name: &str, member: &str, value: &Value) -> bool {

@@ -7,6 +7,7 @@
 //! `decision.rs`.
 
 mod acl;
+mod address;
 mod builtin;
 mod capability;
 mod decision;
@@ -28,6 +29,8 @@ pub use crate::{
     acl::{
         Acl,
         explain::{Effect, Explanation, MatchedRule},
+        overlap::Symbol,
+        overriding::{OverridingDenial, OverridingDenials, overriding_denials},
     },
     builtin::{DEFAULT, RESPONSE_WRAPPING},
     capability::{Capability, CapabilitySet},

@@ -49,6 +49,9 @@ pub struct Spellings {
     pub ignores_case_after: Option<usize>,
     /// Whether `a/` never leads to the object `a`.
     pub keeps_final_slash: bool,
+    /// For KV version 2: the number of segments in the path of the mount. The next segment names
+    /// one of the [routes of a secret](crate::kv_path).
+    pub kv_routes_after: Option<usize>,
 }
 
 /// The path of another endpoint that reaches the object of a request.

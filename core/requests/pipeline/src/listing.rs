@@ -88,7 +88,11 @@ impl Visibility<'_> {
     }
 
     fn shows_name(&self, key: &str) -> bool {
-        let passes = self.filter.is_none_or(|filter| self.acl.shows(filter, self.listed, key));
+        let Self { acl, target, listed, .. } = self;
+        let passes = self.filter.is_none_or(|filter| {
+            let spellings = target.mount.spellings(target.path, &target.endpoint, None);
+            acl.shows(filter, listed, key, &spellings)
+        });
         // A scan must not reveal folders that the caller may not list.
         passes && !(self.is_scan && self.is_in_denied_folder(key))
     }

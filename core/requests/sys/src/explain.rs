@@ -194,8 +194,12 @@ async fn explain(sys: &Services, cx: Context<'_>, input: Input) -> Result<Reply<
     let probe = target.probe(input.operation.into());
     let wrap_ttl = Some(Duration::from(input.wrap_ttl));
     let request = AccessRequest { wrap_ttl, ..probe.request(&input.parameters) };
-    let explanation = acl.explain(&request, &probe.spellings(&input.parameters), cx.now);
-    let reason = Reason::of(&explanation, &probe, &acl, &subject);
+    let spellings = probe.spellings(&input.parameters);
+    let explanation = acl.explain(&request, &spellings, cx.now);
+    let mut reason = Reason::of(&explanation, &probe, &acl, &subject);
+    if explanation.refusal.is_some() && acl.refusing_limit(&request, &spellings).is_some() {
+        reason.message.push_str(", in the policies of the token's creator or entity");
+    }
 
     // Hints and rules quote policies, so they are limited to those that the caller may read.
     let is_readable = |name: &str| subject.is_local && permissions.may_read(&policy_path(name));
@@ -207,7 +211,6 @@ async fn explain(sys: &Services, cx: Context<'_>, input: Input) -> Result<Reply<
             hints.push(stray.hint);
         }
     }
-    hints.extend(hints::partial_denial(&permissions, &target, &probe, &acl));
 
     let mut rules = Vec::new();
     for found in &explanation.rules {

@@ -120,9 +120,10 @@ impl Permissions {
         // A policy may limit the size of pages. That hides no names, because the caller can request
         // all pages. So the check asks for the largest allowed page.
         let filter = self.check(Operation::List, folder, &parameter("limit", "max"))?;
+        let spellings = Probe::new(&self.mounts, Operation::List, folder).spellings(&Data::new());
         let folder = folder.to_owned();
         Ok(move |name: &str| {
-            filter.as_ref().is_none_or(|filter| self.acl.shows(filter, &folder, name))
+            filter.as_ref().is_none_or(|filter| self.acl.shows(filter, &folder, name, &spellings))
         })
     }
 

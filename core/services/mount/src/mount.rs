@@ -120,15 +120,27 @@ impl Mount {
         endpoint: &logical::EndpointInfo,
         parameters: Option<&logical::Data>,
     ) -> logical::Spellings {
+        self.spellings_at(self.path(), path, endpoint, parameters)
+    }
+
+    /// Returns the [`spellings`](Self::spellings) that a request would have after a move of the mount
+    /// to `mount_path`.
+    pub fn spellings_at(
+        &self,
+        mount_path: &str,
+        path: &str,
+        endpoint: &logical::EndpointInfo,
+        parameters: Option<&logical::Data>,
+    ) -> logical::Spellings {
         let mut twins = match parameters {
             Some(parameters) => self.backend.twins(path, parameters),
             None => Vec::new(),
         };
 
         // The backend counts segments from the mount, and policies count them from the namespace.
-        let depth = || self.path().matches('/').count();
+        let depth = || mount_path.matches('/').count();
         for twin in &mut twins {
-            twin.path.insert_str(0, self.path());
+            twin.path.insert_str(0, mount_path);
             twin.older_segments = twin.older_segments.map(|count| count + depth());
             twin.explicit_segment = twin.explicit_segment.map(|index| index + depth());
             twin.exempting_segment = twin.exempting_segment.map(|index| index + depth());
@@ -138,6 +150,7 @@ impl Mount {
             twins,
             ignores_case_after: endpoint.ignores_case.then(depth),
             keeps_final_slash: endpoint.keeps_final_slash,
+            kv_routes_after: endpoint.has_kv_routes.then(depth),
         }
     }
 

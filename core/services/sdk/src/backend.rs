@@ -5,8 +5,8 @@ use std::{any::Any, sync::Arc, time::Duration};
 use async_trait::async_trait;
 use logical::{
     Backend, BackendDescription, BackgroundCall, Call, Code, Data, EndpointInfo, Error, LeaseCall,
-    LeaseTerms, LiveTokens, LoginAttempt, LoginRenewal, LoginTerms, Operation, PathAuth, Pattern,
-    Response, Result, WriteTarget, Writes,
+    LeaseTerms, LoginAttempt, LoginRenewal, LoginTerms, Operation, PathAuth, Pattern, Response,
+    Result, WriteTarget, Writes,
 };
 use parking_lot::Mutex;
 use policy::Grant;
@@ -131,6 +131,7 @@ impl<E: Engine> Backend for Mounted<E> {
         // Unless the slash is kept, policies must expect that `a/` leads to the object `a`.
         info.keeps_final_slash =
             route.is_none() || (E::HAS_FOLDERS && pattern.is_some_and(|it| it.0.ends_with('*')));
+        info.has_kv_routes = E::HAS_KV_ROUTES;
         if E::needs_sudo(path, operation) {
             info.auth = PathAuth::Sudo;
         }
@@ -180,13 +181,8 @@ impl<E: Engine> Backend for Mounted<E> {
         self.routes.lease_kind(internal).ok()?.survivor
     }
 
-    fn live_tokens(&self, path: &str, operation: Operation, data: &Data) -> Option<LiveTokens> {
-        let (endpoint, pattern) = self.find(path)?;
-        let select = endpoint.route(operation)?.live_tokens?;
-
-        let mut name = None;
-        pattern.matches(path, |_, segment| name = name.or(Some(segment)));
-        select(name?, data)
+    fn login_owner<'d>(&self, internal: &'d Data) -> Option<&'d str> {
+        crate::login::session_field(internal, E::LOGIN_OWNER?)
     }
 
     fn rotated_credentials(&self) -> &'static [logical::RotatedCredential] {
@@ -236,6 +232,7 @@ impl<E: Engine> Backend for Mounted<E> {
         let values = Values::convert(&info, &call.request.data, pattern, call.path)?;
 
         let mut context = Context::new(call, call.memo, &self.queue);
+        context.input = route.input;
         // Slow work for a login or a read is useless once its client has left.
         context.needs_client = route.renew_login.is_some() || route.writes == Writes::Nothing;
 
@@ -254,6 +251,10 @@ impl<E: Engine> Backend for Mounted<E> {
         }
         if route.revokes_nothing {
             response.warn(crate::survivors::NOT_REVOKED);
+        }
+        let may_revoke = E::LOGIN_OWNER.is_some() && route.renew_login.is_none();
+        if may_revoke && crate::removals::has_revoked(call.view) {
+            response.warn(crate::removals::WARNING);
         }
         Ok(response)
     }

@@ -20,6 +20,10 @@ pub trait Engine: Send + Sync + Sized + 'static {
     /// Whether logins use roles, which [`login_role`](Self::login_role) finds.
     const HAS_LOGIN_ROLES: bool = false;
 
+    /// The field of a login's session that names its user or role. An auth method sets it if
+    /// [removals](crate::removals) revoke its tokens.
+    const LOGIN_OWNER: Option<&'static str> = None;
+
     /// Whether [`periodic`](Self::periodic) runs every 5 s. It must then ask no other system.
     const HAS_SHORT_PERIOD: bool = false;
 
@@ -29,6 +33,10 @@ pub trait Engine: Send + Sync + Sized + 'static {
 
     /// Whether a last segment `:name*` that ends in a slash is a folder, and never names an object.
     const HAS_FOLDERS: bool = false;
+
+    /// Whether the engine has the routes of KV version 2, such as `data/` and `destroy/`. A `deny`
+    /// for a secret then covers several of them.
+    const HAS_KV_ROUTES: bool = false;
 
     /// How a mount is recovered from a snapshot.
     const RECOVERY: RecoveryRules = RecoveryRules::DEFAULT;
@@ -85,7 +93,7 @@ pub trait Engine: Send + Sync + Sized + 'static {
         async { Ok(None) }
     }
 
-    /// Fails if a task would replace or delete a credential of the server. This runs before the commit
+    /// Fails if a task would replace or delete a credential that others use. This runs before the commit
     /// of a write that awaits the task, or else before the task runs in the background. The engine must
     /// declare [`ROTATED_CREDENTIALS`](Self::ROTATED_CREDENTIALS).
     fn check_rotation(

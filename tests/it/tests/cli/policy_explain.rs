@@ -35,27 +35,15 @@ const CASES: &[Case] = &[
     ok("policy explain -format=json -policy=app secret/data/ci/a", &["\"allowed\": true", "\"line\": 2"]),
     ok("policy explain -who secret/data/ci/a", &["app", "2", "read, update", "ops"]),
     ok("policy explain -who secret/data/app/db", &["No policy has a rule", "Hint: Policy \"app\""]),
-    ok("policy write team -", &["Success"]).err(&["Line 2", "matches no secret", "destroy/"]).stdin(
-        r#"path "secret/*" { capabilities = ["read", "delete"] }
-           path "secret/prod/*" { capabilities = ["deny"] }"#,
-    ),
-    ok("policy explain -policy=team secret/data/prod/db", &["Allowed", "line 2", "destroy/"]),
-    ok("policy write team -", &["Success"]).err(&["still allows", "secret/metadata/prod/*"]).stdin(
-        r#"path "secret/*" { capabilities = ["read", "delete"] }
-           path "secret/data/prod/*" { capabilities = ["deny"] }"#,
-    ),
-    denied("policy explain -policy=team secret/data/prod/db", &["Hint", "secret/metadata/prod/db"]),
-    ok("policy write team -", &["Success"])
-        .err(&["another policy", "secret/metadata/prod/*"])
-        .stdin(r#"path "secret/data/prod/*" { capabilities = ["deny"] }"#),
-    ok("policy write team -", &["Success"])
-        .err(&["another policy", "secret/metadata/*"])
-        .stdin(r#"path "secret/data*" { capabilities = ["deny"] }"#),
     ok("policy write team -", &["Success"]).stdin(
         r#"path "secret/*" { capabilities = ["read", "delete"] }
-           path "secret/data/prod/*" { capabilities = ["deny"] }
-           path "secret/metadata/prod/*" { capabilities = ["deny"] }"#,
+           path "secret/prod/*" { capabilities = ["deny"] }
+           path "secret/data/shop/*" { capabilities = ["deny"] }
+           path "secret/+/key" { capabilities = ["deny"] }"#,
     ),
+    denied("policy explain -policy=team secret/data/prod/db", &["Denied: read", "secret/prod/*"]),
+    denied("policy explain -policy=team delete secret/metadata/shop/db", &["Denied: delete", "secret/data/shop/*"]),
+    ok("policy explain -policy=team secret/data/web/key", &["Allowed", "line 4", "write \"secret/data/+/key\""]),
     fails(2, "policy explain -entity= secret/data/a", &["entity_name names no entity"]),
     fails(1, "policy explain -who read secret/data/a", &["-who takes only a path"]),
 ];

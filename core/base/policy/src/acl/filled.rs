@@ -26,14 +26,7 @@ impl Acl {
             return None;
         }
 
-        let Rules { has_denials, limits_twins, has_capitals, .. } = *shared;
-        let mut builder = RulesBuilder {
-            expires: self.expires,
-            has_denials,
-            limits_twins,
-            has_capitals,
-            ..RulesBuilder::default()
-        };
+        let mut builder = RulesBuilder::above(shared, self.expires);
         for (before, after) in self.policies.iter().zip(filled) {
             if before.templated {
                 builder.add_filled(before, after, now)?;
@@ -52,6 +45,7 @@ impl Acl {
             prefix: self.prefix.clone(),
             compiled: now,
             expires,
+            limits: self.limits.clone(),
         })
     }
 }

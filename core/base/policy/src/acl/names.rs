@@ -6,8 +6,16 @@
 
 use crate::{
     AccessRequest, Acl, Capability, Refusal, Restrictions, Spellings,
-    acl::{Table, pattern::spelled_lengths, permissions::Permissions},
+    acl::{
+        Table,
+        deny_pattern::{DenyPattern, has_inner_star},
+        pattern::{begin_alike, spelled_lengths},
+        permissions::Permissions,
+    },
 };
+
+/// Maximum number of segments that an endpoint has after the name of an object.
+const REST_SEGMENTS_MAX: usize = 4;
 
 /// The path `{folder}{name}/{rest}`. If `rest` is empty, the path ends with the name.
 #[derive(Clone, Copy)]
@@ -60,11 +68,19 @@ impl Acl {
             NameCase::Any => Some(folder.matches('/').count()),
         };
         let spellings =
-            Spellings { ignores_case_after, keeps_final_slash: true, twins: Vec::new() };
+            Spellings { ignores_case_after, keeps_final_slash: true, ..Spellings::default() };
+        // No object has this name, so only a wildcard matches it.
+        let unnamed = format!("{folder}\0{slash}{rest}");
+        let unnamed = self.full_path(&unnamed);
 
         let mut is_allowed = false;
         let result = self.each_reading(&path, capability, &spellings, |reading| {
-            let rule = reading.find(capability).filter(|rule| spells_name(&rule.pattern));
+            let ignores_name = |deny: &DenyPattern| deny.matches(&reading.spell(&unnamed));
+            if !reading.rules.wildcard_denials(reading.path, capability, ignores_name).is_empty() {
+                return Err(Refusal::Denied);
+            }
+
+            let rule = reading.find_ranked(capability).filter(|rule| spells_name(&rule.pattern));
             let Some(rule) = rule else { return Ok(()) };
 
             let pattern: &str = &rule.pattern;
@@ -72,7 +88,7 @@ impl Acl {
                 return Err(Refusal::Denied);
             }
 
-            is_allowed |= rule.set.contains(capability);
+            is_allowed |= reading.find(capability).is_some_and(|rule| rule.allows(capability));
             Ok(())
         });
 
@@ -95,7 +111,7 @@ impl Acl {
 
         self.patterns_where(|rule| {
             rule.set.contains(request.capability)
-                && begins_alike(&rule.pattern, &folder)
+                && begin_alike(&rule.pattern, &folder)
                 && rule.restrictions.check_twin(request, selectors).is_err()
         })
     }
@@ -108,7 +124,7 @@ impl Acl {
     ) -> Option<&Restrictions> {
         let Table::Rules(rules) = &*self.table else { return None };
 
-        let rule = rules.permitting(&self.full_path(path), capability).ok()?;
+        let rule = rules.restricting(&self.full_path(path), capability)?;
         Some(&rule.restrictions)
     }
 
@@ -118,10 +134,18 @@ impl Acl {
         let skipped = self.name_index(folder) + 1;
         let patterns = self.patterns_where(|rule| rule.set.denies());
 
-        patterns
-            .iter()
-            .map(|pattern| pattern.split_inclusive('/').skip(skipped).collect::<String>())
-            .collect()
+        let mut ends = Vec::new();
+        for pattern in &patterns {
+            ends.push(pattern.split_inclusive('/').skip(skipped).collect());
+
+            // After an inner `*`, the name can be any segment.
+            if has_inner_star(pattern) {
+                let last = pattern.rmatch_indices('/').take(REST_SEGMENTS_MAX);
+                ends.extend(last.filter_map(|(at, _)| pattern.get(at + 1..)).map(str::to_owned));
+                ends.push(String::new());
+            }
+        }
+        ends
     }
 
     /// Reports whether a rule with parameter constraints or wrapping limits applies below
@@ -156,10 +180,4 @@ impl Acl {
 
         all.filter(|&rule| selects(rule)).map(|rule| String::from(&*rule.pattern)).collect()
     }
-}
-
-/// Reports whether a pattern and a folder are equal up to the first wildcard or the end of either.
-fn begins_alike(pattern: &str, folder: &str) -> bool {
-    let start = pattern.bytes().take_while(|byte| !matches!(byte, b'*' | b'+'));
-    start.zip(folder.bytes()).all(|(one, other)| one == other)
 }

@@ -14,8 +14,9 @@ pub(super) struct Pattern {
     wildcards: usize,
 }
 
+/// The text between two slashes of a pattern.
 #[derive(Clone, Debug, Eq, PartialEq)]
-enum Segment {
+pub(super) enum Segment {
     Any,
     Literal(String),
 }
@@ -59,6 +60,13 @@ pub(super) fn spelled_lengths(pattern: &str) -> impl Iterator<Item = usize> {
 /// Reports whether a path has a `+` segment. In a longer segment, `+` is an ordinary character.
 pub(super) fn has_wildcard_segment(path: &str) -> bool {
     path.split('/').any(|segment| segment == "+")
+}
+
+/// Reports whether two patterns are equal up to the first wildcard or the end of either.
+pub(super) fn begin_alike(one: &str, other: &str) -> bool {
+    let is_literal = |byte: &u8| !matches!(byte, b'*' | b'+');
+    let mut pairs = one.bytes().take_while(is_literal).zip(other.bytes().take_while(is_literal));
+    pairs.all(|(one, other)| one == other)
 }
 
 impl Pattern {

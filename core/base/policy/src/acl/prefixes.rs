@@ -38,6 +38,15 @@ impl Prefixes {
             end = common;
         }
     }
+
+    /// Returns the permissions of all prefixes that match a path, from the longest to the shortest.
+    pub(super) fn matching(&self, path: &str) -> impl Iterator<Item = &Permissions> {
+        let found = std::iter::successors(self.longest(path), move |(prefix, _)| {
+            let (last, _) = prefix.char_indices().next_back()?;
+            self.longest(prefix.get(..last)?)
+        });
+        found.map(|(_, permissions)| permissions)
+    }
 }
 
 fn common_length(one: &[u8], other: &[u8]) -> usize {

@@ -7,11 +7,12 @@
 //! A [`Twin`] is the path of another endpoint that reaches the same object. No rule may deny a
 //! twin, and the request must meet the restrictions for twins with the same handler.
 
-use std::sync::Arc;
-
 use crate::{
     AccessRequest, Acl, Capability, Grant, Refusal, Spellings, Twin,
-    acl::{Rules, RulesBuilder, Table, case, matched_path, permissions::Permissions},
+    acl::{
+        Rules, RulesBuilder, Table, case, deny_pattern::first_inner_star, matched_path,
+        permissions::Permissions,
+    },
     grant::Denials,
 };
 
@@ -22,12 +23,19 @@ pub(super) struct Reading<'a> {
     pub(super) path: &'a str,
     /// Number of segments after which the path and the rules are in lower case.
     pub(super) folded_after: Option<usize>,
+    /// In the report of a refusal: the `deny` for this path that has refused a request to another path.
+    pub(super) denial: Option<&'a Permissions>,
 }
 
 impl<'a> Reading<'a> {
     /// Returns the permissions on the path of this reading.
     pub(super) fn find(&self, capability: Capability) -> Option<&'a Permissions> {
-        self.rules.find(self.path, capability)
+        self.denial.or_else(|| self.rules.find(self.path, capability))
+    }
+
+    /// Returns the permissions of the most specific pattern, even if a `deny` overrides them.
+    pub(super) fn find_ranked(&self, capability: Capability) -> Option<&'a Permissions> {
+        self.rules.find_ranked(self.path, capability)
     }
 
     /// Converts a path or a pattern to the case of this reading.
@@ -39,7 +47,7 @@ impl<'a> Reading<'a> {
 impl Acl {
     /// Decides a request to a path that needs a token. Both real decisions and explanations come
     /// from here.
-    pub(crate) fn evaluate(
+    pub(super) fn evaluate_own(
         &self,
         request: &AccessRequest<'_>,
         spellings: &Spellings,
@@ -65,6 +73,10 @@ impl Acl {
             self.check_twin(path, twin, capability, spellings, &mut report)?;
         }
 
+        if rules.has_denials {
+            self.check_secret(path, capability, spellings, &mut report)?;
+        }
+
         let mut grant = self.grant_each_reading(request, spellings, &mut report)?;
 
         if rules.limits_twins {
@@ -76,10 +88,8 @@ impl Acl {
 
         grant.controls_twins = self.controls_twins(rules, request, &spellings.twins);
         if rules.has_denials || rules.limits_twins {
-            // The handler may check other names of the object. `below("")` makes a cheap copy of
-            // the list.
-            let denials = Denials { acl: self.below(""), capability, violated: Vec::new() };
-            grant.denials = Some(Arc::new(denials));
+            // The handler may check other names of the object.
+            grant.denials = vec![Denials { acl: self.clone(), capability, violated: Vec::new() }];
         }
 
         Ok(grant)
@@ -111,13 +121,20 @@ impl Acl {
 
     /// Reports whether a capability that [`capabilities`](Self::capabilities) names also holds in
     /// the other spellings of the path, and no rule denies a twin.
-    pub fn keeps(&self, path: &str, capability: Capability, spellings: &Spellings) -> bool {
+    pub(super) fn own_keeps(
+        &self,
+        path: &str,
+        capability: Capability,
+        spellings: &Spellings,
+    ) -> bool {
         // `kind` selects how the rule is looked up. A path that can only name a folder is looked up
         // as for a list request, and has all capabilities of the rule for that folder.
         let kind = if spellings.keeps_final_slash { Capability::List } else { capability };
 
         let is_open = |twin: &Twin| self.check_twin(path, twin, kind, spellings, |_| ()).is_ok();
-        if !spellings.twins.iter().all(is_open) {
+        if !spellings.twins.iter().all(is_open)
+            || self.check_secret(path, capability, spellings, |_| ()).is_err()
+        {
             return false;
         }
 
@@ -139,7 +156,7 @@ impl Acl {
         let Table::Rules(rules) = &*self.table else { return Ok(()) };
 
         let path = &*self.full_path(path);
-        let as_sent = Reading { rules, path, folded_after: None };
+        let as_sent = Reading { rules, path, folded_after: None, denial: None };
         check_with_and_without_slash(as_sent, capability, spellings, &mut check)?;
 
         let Some(kept) = spellings.ignores_case_after else { return Ok(()) };
@@ -150,7 +167,7 @@ impl Acl {
         let kept = kept + self.namespace_depth();
         let rules = &self.compile_in_lower_case(path, kept);
         let path = &case::fold(path, kept);
-        let in_lower_case = Reading { rules, path, folded_after: Some(kept) };
+        let in_lower_case = Reading { rules, path, folded_after: Some(kept), denial: None };
         check_with_and_without_slash(in_lower_case, capability, spellings, &mut check)
     }
 
@@ -161,8 +178,14 @@ impl Acl {
         for policy in self.policies.iter() {
             for rule in &policy.rules {
                 let Some(pattern) = matched_path(rule) else { continue };
-                if case::may_match(&pattern, path) {
+                let star = first_inner_star(&pattern).filter(|_| rule.capabilities.denies());
+                if star.is_some() || case::may_match(&pattern, path) {
                     builder.add_at(&case::fold(&pattern, kept), &policy.name, rule, self.compiled);
+                }
+
+                // A `*` may stand for the rest of the mount's path, so that names follow at once.
+                if let Some(star) = star.filter(|star| *star < kept) {
+                    builder.add_at(&case::fold(&pattern, star), &policy.name, rule, self.compiled);
                 }
             }
         }
@@ -188,7 +211,7 @@ fn check_with_and_without_slash(
 
     // A rule for `a/` clearly means the object `a`, so it is enough. A rule for `a/*` also matches
     // `a/`, but means only the contents of the folder. Then `a` needs its own check.
-    if reading.find(capability).is_some_and(|rule| rule.pattern.ends_with('/')) {
+    if reading.find_ranked(capability).is_some_and(|rule| rule.pattern.ends_with('/')) {
         return Ok(());
     }
 

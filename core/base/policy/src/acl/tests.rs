@@ -11,8 +11,10 @@ use crate::{
     TemplateOptions, Verbatim,
 };
 
+mod denials;
 mod explanations;
 mod filled;
+mod limits;
 mod parameters;
 mod patterns;
 mod restrictions;
@@ -430,8 +432,8 @@ proptest! {
         rules in proptest::collection::vec("[ab/]{0,6}", 0..12),
         path in "[ab/]{0,8}",
     ) {
-        let sorted = rules.iter().map(|rule| (rule.clone(), super::Permissions::default()));
-        let prefixes = super::Prefixes::new(sorted.collect());
+        let sorted = rules.iter().map(|rule| (rule.clone(), super::permissions::Permissions::default()));
+        let prefixes = super::prefixes::Prefixes::new(sorted.collect());
         let found = prefixes.longest(&path).map(|(prefix, _)| prefix.to_owned());
         assert_eq!(found, slow_longest(&rules, &path));
     }

@@ -14,6 +14,7 @@ use crate::{
     AccessRequest, Acl, Capability, Refusal, Spellings, Twin,
     acl::{
         Rules,
+        deny_pattern::{DenyPattern, first_inner_star},
         pattern::{Pattern, spelled_lengths},
         permissions::Permissions,
         spellings::Reading,
@@ -31,7 +32,15 @@ struct Match<'a> {
 impl Acl {
     /// Reports whether a rule denies an object that an allowed request to `requested` reaches, such
     /// as an entry of a list. `spellings` are those of `object`.
-    pub fn denies_through(&self, requested: &str, object: &str, spellings: &Spellings) -> bool {
+    pub(super) fn own_denies_through(
+        &self,
+        requested: &str,
+        object: &str,
+        spellings: &Spellings,
+    ) -> bool {
+        if self.check_secret(object, Capability::List, spellings, |_| ()).is_err() {
+            return true;
+        }
         let requested = requested.trim_end_matches('/');
 
         let own = Twin { path: object.to_owned(), ..Twin::default() };
@@ -54,37 +63,46 @@ impl Acl {
         spellings: &Spellings,
         mut report_refusal: impl FnMut(Reading<'_>),
     ) -> Result<(), Refusal> {
-        if !self.has_denials() {
+        if !self.own_has_denials() {
             return Ok(());
         }
 
         self.each_reading(&twin.path, capability, spellings, |reading| {
-            if self.denies_twin(requested, twin, capability, reading) {
-                report_refusal(reading);
+            let denial = self.denial_of_twin(requested, twin, capability, reading);
+            if denial.is_some() {
+                report_refusal(Reading { denial, ..reading });
                 return Err(Refusal::Denied);
             }
             Ok(())
         })
     }
 
-    /// Reports whether a rule denies one reading of a twin, and also holds for the requested path.
-    fn denies_twin(
+    /// Returns a rule that denies one reading of a twin, and also holds for the requested path.
+    fn denial_of_twin<'r>(
         &self,
         requested: &str,
         twin: &Twin,
         capability: Capability,
-        reading: Reading<'_>,
-    ) -> bool {
-        let Some(denial) = reading.find(capability).filter(|rule| rule.set.denies()) else {
-            return false;
-        };
-        let denial = Match { pattern: &denial.pattern, path: reading.path };
-
+        reading: Reading<'r>,
+    ) -> Option<&'r Permissions> {
+        reading.find(capability).filter(|rule| rule.set.denies())?;
         let requested = reading.spell(&self.full_path(requested));
-        if covers_both_paths(denial, &requested) {
-            return false;
-        }
 
+        // A broad `deny` that also matches the requested path is judged there.
+        let is_broad = |deny: &DenyPattern| deny.text().ends_with('*') && deny.matches(&requested);
+        let further = reading.rules.wildcard_denials(reading.path, capability, is_broad);
+        let ranked = reading.find_ranked(capability).filter(|rule| rule.set.denies());
+
+        let own = reading.rules.find_ranked(&requested, capability);
+        let own = own.map(|own| Match { pattern: &own.pattern, path: &requested });
+        ranked.into_iter().chain(further).find(|denial| {
+            let denial = Match { pattern: &denial.pattern, path: reading.path };
+            !covers_both_paths(denial, &requested) && self.extends_to_request(denial, twin, own)
+        })
+    }
+
+    /// Reports whether the `deny` for a twin holds for a request whose rule is `own`.
+    fn extends_to_request(&self, denial: Match<'_>, twin: &Twin, own: Option<Match<'_>>) -> bool {
         let depth = self.namespace_depth();
         // A policy may close an older endpoint as a whole without denying its twins.
         if twin.older_segments.is_some_and(|older| closes_endpoint(denial.pattern, older + depth)) {
@@ -94,9 +112,7 @@ impl Acl {
         // The `deny` holds, unless the twin permits an exception and the rule for the request makes
         // one.
         let Some(segment) = twin.explicit_segment else { return true };
-        let Some(own) = reading.rules.find(&requested, capability) else { return true };
-        let own = Match { pattern: &own.pattern, path: &requested };
-        !is_exception(own, denial, segment + depth)
+        !own.is_some_and(|own| is_exception(own, denial, segment + depth))
     }
 
     /// Fails if a request violates the restrictions for a twin with the same handler. Otherwise,
@@ -114,7 +130,7 @@ impl Acl {
         let mut requires_wrapping = false;
         self.each_reading(&twin.path, request.capability, spellings, |reading| {
             let requested = reading.spell(&self.full_path(request.path));
-            let own = reading.rules.find(&requested, request.capability);
+            let own = reading.rules.find_ranked(&requested, request.capability);
             // `own` is the rule for the requested path. If it has a wildcard, its parameter
             // constraints also apply to the segments that the twin takes as parameters.
             if let Some(own) = own.filter(|own| own.pattern.contains(['*', '+'])) {
@@ -185,7 +201,7 @@ fn restricting_rule<'a>(
     own: Option<Match<'_>>,
     segment: usize,
 ) -> Option<&'a Permissions> {
-    let rule = reading.rules.permitting(reading.path, capability).ok()?;
+    let rule = reading.rules.restricting(reading.path, capability)?;
     if !rule.restrictions.limits_twins() {
         return None;
     }
@@ -214,7 +230,7 @@ fn covers_both_paths(denial: Match<'_>, requested: &str) -> bool {
 /// `deny` for `sys/policy/*` closes that endpoint, while one for `sys/policy/a` protects an object.
 fn closes_endpoint(pattern: &str, endpoint_segments: usize) -> bool {
     let start = pattern.trim_end_matches(['*', '+', '/']);
-    start.split_terminator('/').count() <= endpoint_segments
+    !start.contains('*') && start.split_terminator('/').count() <= endpoint_segments
 }
 
 /// Reports whether a pattern spells out the endpoint of the requested path. The endpoint is named by
@@ -242,7 +258,14 @@ fn is_exception(own: Match<'_>, twin: Match<'_>, endpoint: usize) -> bool {
 
     // `needed` and `length` count the literal bytes that each pattern has for a segment. For the
     // segment `admin`, the patterns `admin`, `ad*` and `+` have 5, 2 and 0.
-    let twin_segments = twin.path.split('/').zip(spelled_lengths(twin.pattern));
+    // From an inner `*` on, the segments of the pattern have no fixed place, so all bytes count.
+    let star = first_inner_star(twin.pattern).unwrap_or(usize::MAX);
+    let twin_segments = twin
+        .path
+        .split('/')
+        .zip(spelled_lengths(twin.pattern))
+        .enumerate()
+        .map(|(index, (word, needed))| (word, if index < star { needed } else { word.len() }));
     twin_segments.filter(|(_, needed)| *needed != 0).all(|(word, needed)| {
         own_segments().all(|(own_word, length)| own_word != word || length >= needed)
     })

@@ -45,6 +45,7 @@ impl Engine for Kv2 {
         succeeds only if nobody has changed the secret in the meantime.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
     const HAS_FOLDERS: bool = true;
+    const HAS_KV_ROUTES: bool = true;
     const IF_ABSENT: Option<&'static str> = Some(super::NO_SECRET);
 
     fn routes(routes: &mut Routes<Self>) {

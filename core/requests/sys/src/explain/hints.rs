@@ -3,14 +3,14 @@
 use jiff::Timestamp;
 use logical::Data;
 use policy::{
-    AccessRequest, Acl, Capability, MatchedRule, Spellings,
+    AccessRequest, Acl, MatchedRule, Refusal, Spellings,
     kv_path::{self, ApiPath},
 };
 
 use crate::{
     explain::Target,
     permissions::{Permissions, Probe},
-    policy_gaps::kv::{self, VersionedPath},
+    policy_gaps::kv::VersionedPath,
 };
 
 /// A rule for a KV version 2 secret that lacks a segment such as `data`. For example, it names
@@ -57,28 +57,6 @@ pub(super) fn for_path(permissions: &Permissions, target: &Target, probe: &Probe
     )]
 }
 
-/// Returns advice if a rule denies the data of a secret, but another path still changes the secret.
-pub(super) fn partial_denial(
-    permissions: &Permissions,
-    target: &Target,
-    probe: &Probe,
-    acl: &Acl,
-) -> Option<String> {
-    let path = VersionedPath::of_probe(permissions, &target.prefix, probe)?;
-    let mount = path.mount.strip_prefix(&target.prefix)?;
-    let secret = path.rest.strip_prefix("data/")?;
-    let open = format!("{}{}", target.prefix, kv::writable(acl, mount, secret)?);
-    if !acl.denies(&format!("{mount}data/{secret}"), Capability::Read) {
-        return None;
-    }
-
-    Some(format!(
-        "The policies still allow changes to this secret through {open:?}. Deny it under each \
-         of {}.",
-        kv::PREFIXES
-    ))
-}
-
 /// Finds the rules that would change the decision if the path had no segment such as `data`.
 pub(super) fn stray_rules(
     permissions: &Permissions,
@@ -93,18 +71,17 @@ pub(super) fn stray_rules(
     let Some(ApiPath { endpoint, secret }) = ApiPath::parse(&path.rest) else { return Vec::new() };
 
     let parameters = Data::new();
-    let spellings = Spellings::default();
     let request = probe.request(&parameters);
-    let actual = acl.explain(&request, &spellings, now);
+    let actual = acl.explain(&request, &probe.spellings(&parameters), now);
 
     let mount = path.mount.strip_prefix(&target.prefix).unwrap_or_default();
     let bare_path = format!("{mount}{secret}");
     let bare_request = AccessRequest { path: &bare_path, ..request };
-    let mut stray = acl.explain(&bare_request, &spellings, now).rules;
+    let mut stray = acl.explain(&bare_request, &Spellings::default(), now).rules;
 
     // A stray rule matters only if it would change the result: a denial for a request that is not
     // denied, or a grant for a request that is refused.
-    let is_denied = acl.denies(request.path, request.capability);
+    let is_denied = actual.refusal == Some(Refusal::Denied);
     let is_refused = actual.refusal.is_some();
     stray.retain(|found| if found.rule.capabilities.denies() { !is_denied } else { is_refused });
     stray.retain(|found| !actual.rules.iter().any(|other| std::ptr::eq(other.rule, found.rule)));
@@ -116,18 +93,18 @@ impl StrayRule {
     /// Advises to add `endpoint` to a rule. Returns `None` unless its pattern begins with `mount`.
     fn new(found: &MatchedRule<'_>, mount: &str, endpoint: &str) -> Option<Self> {
         let pattern = &found.rule.path;
-        let meant = format!("{mount}{endpoint}/{}", pattern.strip_prefix(mount)?);
-        let remedy = if found.rule.capabilities.denies() {
-            format!("Deny it under each of {}, as in {meant:?}", kv::PREFIXES)
-        } else {
-            format!("For this request, write {meant:?}")
-        };
+        let secrets = pattern.strip_prefix(mount)?;
+        // Such a `deny` needs no endpoint.
+        if found.rule.capabilities.denies() && kv_path::names_secret(secrets) {
+            return None;
+        }
 
+        let meant = format!("{mount}{endpoint}/{secrets}");
         let policy = found.policy;
         let line = found.rule.line;
         let hint = format!(
             "Policy {policy:?}, line {line}, has the path {pattern:?}, but the mount has KV version \
-             2. {remedy}."
+             2. For this request, write {meant:?}."
         );
         Some(Self { policy: policy.to_owned(), hint })
     }

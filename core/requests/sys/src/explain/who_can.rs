@@ -57,7 +57,7 @@ struct Reach {
     allows: Vec<&'static str>,
     /// The operations that also depend on parameters, response wrapping, templates or sudo.
     may_allow: Vec<&'static str>,
-    /// Whether the policy denies access to the path.
+    /// Whether the policy denies an operation on the path.
     denies: bool,
     /// The rules that have this effect.
     rules: Vec<ShownRule>,

@@ -195,14 +195,18 @@ fn require_no_denial(recovery: &Recovery<'_>, mount: &str) -> Result<()> {
     let acl = &recovery.permissions.acl;
     let depth = recovery.sys.namespace.path.matches('/').count() + mount.matches('/').count();
 
-    let rules = acl.resultant();
-    let groups = rules.as_object().into_iter().flatten().filter_map(|(_, it)| it.as_object());
+    let rules = acl.resultant_of_each();
+    let groups =
+        rules.iter().filter_map(Value::as_object).flatten().filter_map(|(_, it)| it.as_object());
     for pattern in groups.flat_map(Data::keys) {
         // Puts the end of the pattern below the mount: `+/app/*` becomes `secret/app/*`. The result
         // serves as an example path, because a wildcard also matches its own character.
         let below_mount = pattern.splitn(depth + 1, '/').nth(depth).unwrap_or("*");
-        let path = format!("{mount}{below_mount}");
-        if acl.denies(&path, Capability::Update) {
+        // An inner `*` can stand for the end of the mount's path.
+        let from_star = pattern.find('*').and_then(|star| pattern.get(star..));
+
+        let mut paths = [below_mount].into_iter().chain(from_star).map(|it| format!("{mount}{it}"));
+        if let Some(path) = paths.find(|path| acl.denies(path, Capability::Update)) {
             let text = format!("permission denied: your policies deny {path:?} in this mount");
             return Err(Error::new(Code::PermissionDenied, text));
         }

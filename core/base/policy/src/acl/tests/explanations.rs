@@ -33,8 +33,10 @@ fn joined(
 }
 
 fn policies() -> impl Strategy<Value = Vec<Arc<Policy>>> {
-    let pattern =
-        joined(&["a", "a", "b", "B", "+", "{{identity.entity.id}}"], &["", "", "/", "*", "/*"]);
+    let pattern = joined(
+        &["a", "a", "b", "B", "+", "*", "{{identity.entity.id}}"],
+        &["", "", "/", "*", "/*"],
+    );
     let rule =
         (pattern, select(RULES)).prop_map(|(path, body)| format!("path {path:?} {{ {body} }}\n"));
     vec(vec(rule, 1..5), 1..4).prop_map(|texts| {
@@ -60,7 +62,7 @@ proptest! {
         parameters in select(vec![json!({}), json!({"x": "1"}), json!({"y": 2})]),
     ) {
         let twins = Vec::from_iter(twin.map(|path| crate::Twin { path, ..Default::default() }));
-        let (acl, spellings) = (Acl::new(&policies), Spellings { twins, ignores_case_after, keeps_final_slash });
+        let (acl, spellings) = (Acl::new(&policies), Spellings { twins, ignores_case_after, keeps_final_slash, kv_routes_after: None });
         let parameters = &object(parameters);
         let request =
             AccessRequest { path: &path, capability, auth, parameters, endpoint: &Verbatim, wrap_ttl: None };

@@ -5,7 +5,7 @@ use super::*;
 /// Checks that the policy pattern `winner` takes priority over `loser` for a path that both match.
 fn beats(winner: &str, loser: &str, path: &str) {
     let winning = format!("path {winner:?} {{ capabilities = [\"read\"] }}");
-    let losing = format!("path {loser:?} {{ capabilities = [\"deny\"] }}");
+    let losing = format!("path {loser:?} {{ capabilities = [\"update\"] }}");
     for texts in [[&winning, &losing], [&losing, &winning]] {
         let acl = acl(&[texts[0], texts[1]]);
         assert_eq!(acl.capabilities(path), ["read"], "{winner} against {loser} for {path}");

@@ -117,11 +117,11 @@ fn filtered_lists() {
     let filter = grant.list_filter().unwrap();
     let shown: Vec<_> = ["a", "b", "c/", "d", "e", "f/"]
         .into_iter()
-        .filter(|key| acl.shows(filter, "s/metadata/", key))
+        .filter(|key| acl.shows(filter, "s/metadata/", key, &crate::Spellings::default()))
         .collect();
     assert_eq!(shown, ["a", "c/"]);
     let root = Acl::new(&[Arc::new(Policy::parse("root", "").unwrap())]);
-    assert!(root.shows(filter, "s/metadata/", "b"));
+    assert!(root.shows(filter, "s/metadata/", "b", &crate::Spellings::default()));
     let request = AccessRequest {
         path: "s/metadata/",
         capability: Capability::List,
