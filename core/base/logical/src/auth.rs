@@ -2,10 +2,11 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use jiff::Timestamp;
 use plugin_api::Secret;
 use serde::{Deserialize, Serialize};
 
-use crate::{Code, Error, Result, View};
+use crate::{Code, Error, Refusal, Result, View};
 
 /// Type of a token.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, Hash, PartialEq, Serialize)]
@@ -39,6 +40,8 @@ pub struct Auth {
     pub token_policies: Vec<String>,
     /// Policies that the token gets from its identity entity. All logins of the entity share the list.
     pub identity_policies: Arc<[String]>,
+    /// Whether the entity's policies grant nothing to the token, so that responses omit them.
+    pub entity_only_refuses: bool,
     /// Metadata of the token; `None` is shown as null.
     pub metadata: Option<BTreeMap<String, String>>,
     /// TTL of the token; zero if the token never expires.
@@ -100,6 +103,10 @@ pub struct Login {
     pub bound_cidrs: Vec<String>,
     /// Data that the auth method gets back when the token is renewed.
     pub internal: crate::Data,
+    /// A secret that the auth method needs for renewals, such as the user's password. The token
+    /// store encrypts it with the token, so only a renewal that presents the token gets it back.
+    #[serde(skip)]
+    pub renewal_secret: Option<Secret<String>>,
     /// Name of the user in the auth method, which links the login to an identity.
     pub alias: Option<Alias>,
     /// All names of a user who has several, the preferred one first. If an entity already has an
@@ -125,6 +132,12 @@ pub struct Login {
     /// the path of the request.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub path: Option<String>,
+    /// Whether names that differ only in case stand for different users and groups.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_case_sensitive: bool,
+    /// History of the user's name, if the auth method stores its users.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub name_history: Option<NameHistory>,
     /// Custom metadata that the role gives to the alias of the user's entity.
     pub alias_custom_metadata: BTreeMap<String, String>,
     /// Groups of the user in the auth method.
@@ -134,8 +147,21 @@ pub struct Login {
     pub failures_key: Option<String>,
     /// ID of the user's entity, or empty. The node sets this field.
     pub entity_id: String,
+    /// Epoch of that entity's tokens; see [`Caller::entity_epoch`](crate::Caller::entity_epoch). The
+    /// node sets this field.
+    pub entity_epoch: u64,
     /// Role whose lease-count quota counts the token. The node sets this field.
     pub quota_role: String,
+}
+
+/// The times at which a username has changed its owner. Releases up to 0.6.0 and imports store none.
+#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(default)]
+pub struct NameHistory {
+    /// Time when the present user was created.
+    pub created: Option<Timestamp>,
+    /// Time when the previous user with this name was deleted.
+    pub freed: Option<Timestamp>,
 }
 
 /// A name of which the auth method cannot tell whether it belongs to the user who logs in.
@@ -215,6 +241,21 @@ pub struct LoginTerms {
     pub groups: Option<Vec<Alias>>,
     /// Data that replaces what the token has stored for the auth method.
     pub internal: Option<crate::Data>,
+    /// Whether the token is extended. The other terms apply only if it is.
+    pub outcome: RenewalOutcome,
+}
+
+/// What a renewal does with the token of a login. See [`Login::renewal_secret`].
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub enum RenewalOutcome {
+    /// The token gets a new TTL.
+    #[default]
+    Extended,
+    /// The auth method cannot check the user without the secret. The token stays unchanged, and the
+    /// client gets its remaining TTL.
+    SecretMissing,
+    /// The secret is no longer valid. The token store deletes it, and the renewal fails.
+    SecretRejected(Refusal),
 }
 
 /// The effective rules of a mount for locking out users after failed logins.

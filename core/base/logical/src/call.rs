@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use jiff::Timestamp;
 use policy::Grant;
 
-use crate::{Data, LockoutRules, Memo, Namespace, Operation, Request, TokenType, View};
+use crate::{Data, Delegation, LockoutRules, Memo, Namespace, Operation, Request, TokenType, View};
 
 /// An authorized request with its context, as a backend receives it. The grant proves that the
 /// request is allowed: only [`policy::decide`] creates grants.
@@ -94,16 +94,20 @@ pub struct Caller {
     pub accessor: String,
     /// Display name of the token holder in audit entries.
     pub display_name: String,
-    /// All policies of the token and its entity, sorted.
+    /// All policies that grant access, of the token and of its entity, sorted.
     pub policies: Vec<String>,
     /// Policies of the token itself.
     pub token_policies: Vec<String>,
     /// Policies that the token gets from its identity entity.
     pub identity_policies: Vec<String>,
+    /// Limits that the token has from its creator.
+    pub delegation: Delegation,
     /// Metadata of the token.
     pub metadata: BTreeMap<String, String>,
     /// ID of the token's identity entity, or empty.
     pub entity_id: String,
+    /// Epoch of the entity at the login. An entity ends its tokens by starting a new epoch.
+    pub entity_epoch: u64,
     /// Whether the token is a service token or a batch token.
     pub token_type: TokenType,
     /// TTL of the token when it was issued; zero if the token never expires.

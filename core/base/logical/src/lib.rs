@@ -16,6 +16,7 @@ mod confirmation;
 mod consequences;
 mod data;
 mod database;
+mod delegation;
 mod dependency;
 mod description;
 pub mod duration;
@@ -56,7 +57,8 @@ pub use policy::{PathAuth, Spellings, Twin};
 
 pub use crate::{
     auth::{
-        Alias, Auth, LockoutRules, Login, LoginRecord, LoginTerms, MfaUser, TokenType, UnboundName,
+        Alias, Auth, LockoutRules, Login, LoginRecord, LoginTerms, MfaUser, NameHistory,
+        RenewalOutcome, TokenType, UnboundName,
     },
     backend::{
         Backend, BackgroundCall, LeaseCall, LoginAttempt, LoginRenewal, RecoveryRules, TokenFacts,
@@ -65,12 +67,13 @@ pub use crate::{
     call::{Call, Caller, MountInfo, TemplateValues, WriteTarget},
     clock::{AHEAD_MAX, Clock, is_ahead, resembles_date},
     confirmation::{CAN_CONFIRM_HEADER, PREVIEW_HEADER},
-    consequences::{Condition, Consequences, LiveTokens},
+    consequences::{Condition, Consequences},
     data::Data,
     database::{
         BUILT_IN_DATABASES, DatabaseHost, DatabasePlugin, DatabasePlugins, NewDatabaseUser,
         UserChange,
     },
+    delegation::{Creator, Delegation},
     dependency::{Dependency, DependencyCheck, ProbeKind},
     description::{BackendDescription, EndpointDescription, OperationDescription},
     endpoint::{BinaryBody, Compound, EndpointInfo, Implied, TextParser, Writes},
@@ -97,7 +100,7 @@ pub use crate::{
         AwaitedRevocation, HEADER_SEPARATOR, IfUnsaved, LeaseTerms, NodeAction, Outcome, Raw,
         Refusal, Response, WrapInfo,
     },
-    rotation::{RotationCheck, RotationWarnings, ServerAccounts},
+    rotation::{RotationCheck, RotationWarnings, ServerAccounts, SimilarMount},
     stored::{CredentialKind, RotatedCredential, StoredFeature},
     unknown::{
         BARE_MARKER, MARKERS, QUERY_MARKER, REPEATED_MARKER, check_names, is_blank, is_padding,

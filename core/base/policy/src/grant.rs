@@ -19,8 +19,8 @@ pub struct Grant {
     policies: Option<Arc<[String]>>,
     root: bool,
     pub(crate) controls_twins: bool,
-    /// Present if the policies of the caller deny or restrict anything.
-    pub(crate) denials: Option<Arc<Denials>>,
+    /// One entry for each access control list of the caller that denies or restricts anything.
+    pub(crate) denials: Vec<Denials>,
     pub(crate) requires_wrapping: bool,
     pub(crate) may_read: bool,
     page_limit: Option<u64>,
@@ -28,9 +28,9 @@ pub struct Grant {
 }
 
 /// The data with which a grant checks the other names of an object.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Denials {
-    /// The policies of the caller.
+    /// The list whose own rules are checked. Its limits have their own entries.
     pub(crate) acl: Acl,
     /// The capability of the request.
     pub(crate) capability: Capability,
@@ -47,6 +47,18 @@ impl Denials {
     /// Reports whether a rule with the capability `deny` applies. Violated restrictions do not count.
     fn has_deny_rule(&self, path: NamedPath<'_>) -> bool {
         self.acl.judge_name(path, self.capability, &[], NameCase::Exact) == NameVerdict::Denied
+    }
+
+    fn denied_below(&self, folder: &str, names: &[&str]) -> Vec<String> {
+        let mut ends = self.acl.denied_ends(folder);
+        // A pattern such as `{folder}na*` has no part after the name, but denies all paths below
+        // it.
+        ends.push("*".to_owned());
+
+        ends.retain(|rest| {
+            names.iter().any(|&name| self.has_deny_rule(NamedPath { folder, name, rest }))
+        });
+        ends
     }
 }
 
@@ -71,12 +83,30 @@ impl Grant {
             policies,
             root: false,
             controls_twins: true,
-            denials: None,
+            denials: Vec::new(),
             requires_wrapping: false,
             may_read: true,
             page_limit,
             list_filter,
         }
+    }
+
+    /// Adds the conditions of another list's grant for the same request.
+    pub(crate) fn narrow(&mut self, other: Self) {
+        self.root &= other.root;
+        self.controls_twins &= other.controls_twins;
+        self.denials.extend(other.denials);
+        self.requires_wrapping |= other.requires_wrapping;
+        self.may_read &= other.may_read;
+
+        // A page size of 0 means no limit.
+        let sizes = self.page_limit.into_iter().chain(other.page_limit);
+        self.page_limit = sizes.min_by_key(|size| (*size == 0, *size));
+
+        self.list_filter = match (self.list_filter.take(), other.list_filter) {
+            (Some(own), Some(other)) if own != other => Some(Arc::new(own.and(&other))),
+            (own, other) => own.or(other),
+        };
     }
 
     /// Reports whether the root policy allowed the request.
@@ -107,61 +137,57 @@ impl Grant {
 
     /// Reports whether [`denies_other_name`](Self::denies_other_name) can return `true`.
     pub fn has_denials(&self) -> bool {
-        self.denials.is_some()
+        !self.denials.is_empty()
     }
 
     /// Reports whether a rule denies the path `{folder}{name}/{rest}` by one of an object's `names`,
     /// which only the handler knows. A rule that allows it by the name `sent` is an exception.
     pub fn denies_other_name(&self, folder: &str, sent: &str, names: &[&str], rest: &str) -> bool {
-        let Some(denials) = self.denials.as_deref() else { return false };
-        let judge = |name: &str| denials.judge(NamedPath { folder, name, rest }, NameCase::Exact);
+        self.denials.iter().any(|denials| {
+            let judge =
+                |name: &str| denials.judge(NamedPath { folder, name, rest }, NameCase::Exact);
 
-        judge(sent) != NameVerdict::Allowed
-            && names.iter().any(|&name| name != sent && judge(name) == NameVerdict::Denied)
+            judge(sent) != NameVerdict::Allowed
+                && names.iter().any(|&name| name != sent && judge(name) == NameVerdict::Denied)
+        })
     }
 
-    /// Reports whether a rule denies the path `{folder}{name}` in any case of the name. Returns `None`
-    /// if no rule for this name decides.
-    pub fn denies_in_any_case(&self, folder: &str, name: &str) -> Option<bool> {
-        let denials = self.denials.as_deref()?;
-
-        match denials.judge(NamedPath { folder, name, rest: "" }, NameCase::Any) {
-            NameVerdict::Denied => Some(true),
-            NameVerdict::Allowed => Some(false),
-            NameVerdict::Undecided => None,
-        }
+    /// Reports whether a rule denies one of an object's paths, in any case of its name. Each path is
+    /// a folder and a name. A rule that allows the name in the folder of `requested` is an exception.
+    pub fn denies_in_any_case(&self, requested: &str, paths: &[(String, &str)]) -> bool {
+        self.denials.iter().any(|denials| {
+            let mut is_denied = false;
+            for (folder, name) in paths {
+                match denials.judge(NamedPath { folder, name, rest: "" }, NameCase::Any) {
+                    NameVerdict::Allowed if requested.starts_with(folder) => return false,
+                    NameVerdict::Denied => is_denied = true,
+                    NameVerdict::Allowed | NameVerdict::Undecided => {}
+                }
+            }
+            is_denied
+        })
     }
 
     /// Returns each `rest` for which a rule denies `{folder}{name}/{rest}` by one of an object's
     /// `names`. A result may be empty or have wildcards.
     pub fn denied_below(&self, folder: &str, names: &[&str]) -> Vec<String> {
-        let Some(denials) = self.denials.as_deref() else { return Vec::new() };
-
-        let mut ends = denials.acl.denied_ends(folder);
-        // A pattern such as `{folder}na*` has no part after the name, but denies all paths below
-        // it.
-        ends.push("*".to_owned());
-
-        ends.retain(|rest| {
-            names.iter().any(|&name| denials.has_deny_rule(NamedPath { folder, name, rest }))
-        });
-        ends
+        self.denials.iter().flat_map(|denials| denials.denied_below(folder, names)).collect()
     }
 
     /// Reports whether a rule denies or restricts a path below `{folder}{name}` by this name. Such
     /// a rule would no longer apply if the object were renamed.
     pub fn depends_on_name(&self, folder: &str, name: &str) -> bool {
-        self.denials.as_deref().is_some_and(|denials| denials.acl.restricts_below(folder, name))
+        self.denials.iter().any(|denials| denials.acl.restricts_below(folder, name))
             || !self.denied_below(folder, &[name]).is_empty()
     }
 
     /// Reports whether the rule for `path` forbids a value of a parameter. This is for a setting that
     /// the request changes without naming it, which only the handler knows.
     pub fn forbids(&self, path: &str, name: &str, value: &Value) -> bool {
-        let Some(denials) = self.denials.as_deref() else { return false };
-
-        let restrictions = denials.acl.restrictions_at(path, denials.capability);
-        restrictions.is_some_and(|restrictions| restrictions.forbids(name, value))
+        self.denials.iter().any(|denials| {
+            let restrictions = denials.acl.restrictions_at(path, denials.capability);
+            restrictions.is_some_and(|restrictions| restrictions.forbids(name, value))
+        })
     }
 
     /// Returns a grant whose checks of other names also apply restrictions. A rule then counts as a
@@ -177,17 +203,16 @@ impl Grant {
         endpoint: &dyn ParameterConverter,
         wrap_ttl: Option<Duration>,
     ) -> Self {
-        let Some(denials) = self.denials.as_deref() else { return self.clone() };
-        let capability = denials.capability;
-
+        let mut grant = self.clone();
         let auth = PathAuth::Token;
-        let request =
-            AccessRequest { path: mount, capability, auth, parameters, endpoint, wrap_ttl };
-        let violated = denials.acl.violated_by(&request, selectors);
 
-        // `below("")` makes a cheap copy of the list.
-        let denials = Denials { acl: denials.acl.below(""), capability, violated };
-        Self { denials: Some(Arc::new(denials)), ..self.clone() }
+        for denials in &mut grant.denials {
+            let capability = denials.capability;
+            let request =
+                AccessRequest { path: mount, capability, auth, parameters, endpoint, wrap_ttl };
+            denials.violated = denials.acl.violated_by(&request, selectors);
+        }
+        grant
     }
 
     /// Returns the names of the policies that allowed the request.

@@ -10,6 +10,8 @@ const PATH_BYTES_MAX: usize = 64 << 10;
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct ListFilter {
     parts: Vec<Part>,
+    /// The filters of other access control lists, which a key must also pass.
+    further: Vec<Self>,
 }
 
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -36,7 +38,19 @@ impl ListFilter {
         }
 
         parts.push(Part::Text(scanner.rest().to_owned()));
-        Some(Self { parts })
+        Some(Self { parts, further: Vec::new() })
+    }
+
+    /// Returns a filter that shows only the keys that pass both filters.
+    pub(crate) fn and(&self, other: &Self) -> Self {
+        let mut both = self.clone();
+        both.further.extend(other.all().cloned());
+        both
+    }
+
+    /// Returns this filter, followed by those that [`and`](Self::and) has added.
+    pub(crate) fn all(&self) -> impl Iterator<Item = &Self> {
+        std::iter::once(self).chain(&self.further)
     }
 
     /// Reports whether the list filter's template contains `{{ .key }}`.

@@ -137,7 +137,11 @@ async fn capabilities_of_token(
     entry: &TokenEntry,
     paths: Vec<String>,
 ) -> Result<Reply<Capabilities>> {
-    let acl = sys.policies.acl_of(cx.view, &entry.policies, &entry.entity_id, cx.now).await?;
+    let TokenEntry { policies, entity_id, delegation, .. } = entry;
+    let acl = sys
+        .policies
+        .acl_of_token(cx.view, policies, entity_id, entry.entity_epoch, delegation, cx.now)
+        .await?;
     capabilities(sys, cx, &acl, paths).await
 }
 

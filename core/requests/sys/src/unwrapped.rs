@@ -80,6 +80,7 @@ fn auth(members: &Data) -> Auth {
         accessor: text(members.get("accessor")),
         token_policies: texts(members.get("token_policies")),
         identity_policies: texts(members.get("identity_policies")).into(),
+        entity_only_refuses: false,
         metadata: members.get("metadata").and_then(Value::as_object).map(text_pairs),
         ttl: seconds(members.get("lease_duration")),
         renewable: flag(members.get("renewable")),

@@ -8,15 +8,16 @@ use logical::{Error, Namespace, PeekView, Reason, Result, View, budget, keys_bel
 use policy::{Acl, Policy, TEMPLATE_BYTES_MAX, TemplateOptions};
 
 use crate::{
-    Identity, PolicyRecord, PolicyWrite, json,
-    policies::compiled::{CompiledAcl, KeptAcl, ParsedPolicy, PolicyCache},
+    PolicyRecord, PolicyWrite, json,
+    policies::compiled::{CompiledAcl, ParsedPolicy, PolicyCache},
     time::earlier,
-    token::entity::Holder,
 };
 
 pub(crate) mod compiled;
 mod foreign;
+mod of_token;
 pub(crate) mod record;
+mod restrictions;
 mod sample;
 
 /// Storage folder that holds each policy under its name.
@@ -75,57 +76,6 @@ impl Policies {
         }
 
         Ok(Self { namespace: namespace.clone(), parent, identities, cache: Arc::default() })
-    }
-
-    /// Returns the access control list of a token. After the first request it comes from memory
-    /// without a lock.
-    ///
-    /// This must be called at the beginning of a transaction, before other code reads policies,
-    /// because the result is cached for later requests. Later in a transaction use
-    /// [`acl_of`](Self::acl_of).
-    pub async fn acl(
-        &self,
-        view: &dyn View,
-        identity: &Identity,
-        now: Timestamp,
-    ) -> Result<Arc<Acl>> {
-        let generation = self.cache.generation();
-        let kept = identity.compiled.load().as_deref().and_then(|kept| kept.get(generation, now));
-        if let Some(acl) = kept {
-            return Ok(acl);
-        }
-
-        if identity.holder.denies_all_requests() {
-            return Ok(Arc::new(Acl::at(&[], now)));
-        }
-
-        let names = &identity.caller.policies;
-        let profile = identity.holder.profile();
-        let compiled = Box::pin(self.compile(view, names, profile, now, Cacheable::Yes)).await?;
-
-        identity.compiled.store(Some(Arc::new(KeptAcl::new(&compiled, profile.is_none()))));
-        Ok(compiled.acl)
-    }
-
-    /// Returns the access control list of a token with these policies and this entity. `entity_id`
-    /// is empty for a token without one. With a disabled or deleted entity, the list allows
-    /// nothing.
-    ///
-    /// This adds no policy to the cache, so a transaction may call it at any time.
-    pub async fn acl_of(
-        &self,
-        view: &dyn View,
-        names: &[String],
-        entity_id: &str,
-        now: Timestamp,
-    ) -> Result<Arc<Acl>> {
-        let holder = Holder::read(&self.identities, view, entity_id).await?;
-        if holder.denies_all_requests() {
-            return Ok(Arc::new(Acl::at(&[], now)));
-        }
-
-        let names = holder.with_policies(names);
-        Ok(self.compile(view, &names, holder.profile(), now, Cacheable::No).await?.acl)
     }
 
     /// Returns the name of the policy that is stored at a key within a namespace.

@@ -1,6 +1,7 @@
 //! Tests of the whole crate on a store in memory, including recorded OpenBao sessions.
 
 mod callers;
+mod delegation;
 mod leases;
 mod policies;
 mod races;

@@ -17,7 +17,7 @@ use crate::{
     intent::{Intent, PrefixIntent},
     json,
     lease::records::LeaseRecords,
-    token::{cache::TokenCache, imported::ImportedTokens},
+    token::{cache::TokenCache, delegation::Limit, imported::ImportedTokens},
 };
 
 pub(crate) mod ancestry;
@@ -25,6 +25,7 @@ pub(crate) mod batch;
 pub(crate) mod cache;
 mod create;
 mod create_paths;
+pub(crate) mod delegation;
 pub(crate) mod entity;
 pub(crate) mod entry;
 pub(crate) mod foreign;
@@ -37,13 +38,14 @@ mod owner;
 pub(crate) mod paths;
 pub(crate) mod remains;
 pub(crate) mod remote;
+mod removed;
 mod renew;
 mod revoke;
 mod revoke_entity;
 pub(crate) mod role;
 pub(crate) mod role_paths;
 mod root_warning;
-pub(crate) mod sample;
+mod sample;
 mod unmatched;
 pub(crate) mod uses;
 
@@ -158,7 +160,7 @@ impl Tokens {
 
         if let Some(identity) = self.cache.find(token)
             && identity.is_live(now)
-            && identity.holder.profile().is_none_or(|it| self.identities.is_current(it))
+            && identity.all_profiles(|it| self.identities.is_current(it))
         {
             return Ok(Some(identity));
         }
@@ -219,8 +221,8 @@ impl Tokens {
         Ok(())
     }
 
-    /// Builds the identity of a valid token, and reads its entity. `id` is empty for a batch token.
-    /// `until` is the earliest known expiry time of the token and its ancestors.
+    /// Builds the identity of a valid token, and reads its entity and its limits. `id` is empty for
+    /// a batch token. `until` is the earliest known expiry time of the token and its ancestors.
     async fn build_identity(
         &self,
         view: &dyn View,
@@ -230,7 +232,11 @@ impl Tokens {
         until: Option<Timestamp>,
     ) -> Result<Arc<Identity>> {
         let holder = self.holder(view, &entry.entity_id).await?;
-        let mut identity = Identity::new(token, id, entry, until).held_by(holder);
+        let holder = holder.in_epoch(&entry.entity_id, entry.entity_epoch);
+        let TokenEntry { policies, delegation, .. } = &entry;
+        let limits = Limit::read_all(&self.identities, view, policies, &holder, delegation).await?;
+
+        let mut identity = Identity::new(token, id, entry, until).held_by(holder, limits);
         identity.caller.namespace = self.namespace.clone();
         Ok(Arc::new(identity))
     }

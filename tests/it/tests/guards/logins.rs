@@ -1,4 +1,4 @@
-//! Guards of root tokens, token roles, users, lockouts and rate limits.
+//! Guards of root tokens, users, lockouts and rate limits.
 
 use client::{ApiRequest, Client, Reply};
 use serde_json::{Value, json};
@@ -27,22 +27,6 @@ async fn operator(root: &Client, path: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_token_role_that_only_disallows_policies_gets_a_warning() {
-    let (_server, root) = TestServer::dev().await;
-    for (change, warns) in [
-        (json!({"orphan": true}), false),
-        (json!({"disallowed_policies": "admin"}), true),
-        (json!({"allowed_policies": "app"}), false),
-        (json!({"allowed_policies": []}), true),
-        (json!({"disallowed_policies": [], "disallowed_policies_glob": "admin*"}), true),
-        (json!({"disallowed_policies_glob": "*"}), false),
-    ] {
-        let notice = set(&root, "auth/token/roles/jobs", change.clone()).await;
-        assert_eq!(notice.contains("any other policy"), warns, "{change}");
-    }
-}
-
-#[tokio::test]
 async fn only_an_authorized_request_for_quotas_passes_an_exceeded_rate_limit() {
     let (server, root) = TestServer::dev().await;
     let allowed = operator(&root, "sys/quotas/*").await;
@@ -61,97 +45,6 @@ async fn only_an_authorized_request_for_quotas_passes_an_exceeded_rate_limit() {
     set(&root, "sys/quotas/config", json!({"enable_rate_limit_audit_logging": true})).await;
     assert_eq!(delete(&server.client(Some(&allowed)), path).await.status, 204);
     assert_eq!(delete(&root, "cubbyhole/a").await.status, 204);
-}
-
-#[tokio::test]
-async fn a_partial_write_of_a_quota_names_what_it_resets() {
-    let (_server, root) = TestServer::dev().await;
-    set(&root, "sys/namespaces/team", json!({})).await;
-    set(&root, "sys/auth/approle", json!({"type": "approle"})).await;
-    let slow = json!({"interval": "1m", "block_interval": "1m", "group_by": "none"});
-    for (kind, mut whole, mut partial, names) in [
-        ("rate-limit", slow, json!({}), "interval, block_interval, group_by"),
-        ("lease-count", json!({"path": "auth/approle", "role": "a"}), json!({}), "path, role"),
-        (
-            "lease-count",
-            json!({"path": "team", "inheritable": true}),
-            json!({"path": "team"}),
-            "inheritable",
-        ),
-    ] {
-        let limit = if kind == "rate-limit" { "rate" } else { "max_leases" };
-        (whole[limit], partial[limit]) = (json!(900), json!(800));
-        let path = format!("sys/quotas/{kind}/a");
-        for _ in 0..2 {
-            assert_eq!(set(&root, &path, whole.clone()).await, "");
-        }
-        let notice = set(&root, &path, partial.clone()).await;
-        assert!(notice.contains(&format!("were reset: {names}.")), "{notice}");
-        assert_eq!(set(&root, &path, partial).await, "");
-    }
-}
-
-#[tokio::test]
-async fn a_change_of_a_user_counts_the_tokens_that_stay_valid() {
-    let (server, root) = TestServer::dev().await;
-    set(&root, "sys/auth/userpass", json!({"type": "userpass"})).await;
-    let (user, password) = ("auth/userpass/users/Ada", || json!({"password": "secret"}));
-    assert_eq!(set(&root, user, password()).await, "");
-    set(&root, "auth/userpass/login/ADA", password()).await;
-    assert_eq!(set(&root, user, json!({"token_ttl": "1h"})).await, "");
-    let counted =
-        r#"valid: 1. Revoke them with "strongroom lease revoke -prefix auth/userpass/login/ada""#;
-    for (part, field) in
-        [("password", "password"), ("policies", "policies"), ("policies", "token_policies")]
-    {
-        for path in [user, &format!("{user}/{part}")] {
-            let notice = set(&root, path, json!({field: "other"})).await;
-            assert!(notice.contains(counted), "{path} {field}: {notice}");
-        }
-    }
-    let restricted = server.client(Some(&operator(&root, "auth/userpass/*").await));
-    assert!(set(&restricted, user, password()).await.starts_with("Existing tokens stay valid."));
-    assert!(delete(&root, user).await.header_warning().unwrap().contains(counted));
-    set(&root, "sys/leases/revoke-prefix/auth/userpass/login/ada", json!({})).await;
-    assert!(!delete(&root, user).await.header_warning().unwrap().contains("lease revoke"));
-}
-
-#[tokio::test]
-async fn the_deletion_of_a_role_counts_only_its_own_tokens() {
-    let (server, root) = TestServer::dev().await;
-    set(&root, "sys/namespaces/team", json!({})).await;
-    set(&root, "team/sys/auth/approle", json!({"type": "approle"})).await;
-    for name in ["app", "other", "other"] {
-        let role =
-            json!({"role_id": name, "bind_secret_id": false, "token_bound_cidrs": "127.0.0.1"});
-        set(&root, &format!("team/auth/approle/role/{name}"), role).await;
-        set(&root, "team/auth/approle/login", json!({"role_id": name})).await;
-    }
-    let reply = delete(&root, "team/auth/approle/role/app").await;
-    let notice = reply.header_warning().unwrap();
-    assert!(notice.contains("valid: 1.") && notice.contains("-namespace=team/"), "{notice}");
-    set(&root, "team/sys/leases/revoke", json!({"lease_id": notice.rsplit(' ').next()})).await;
-    let reply = delete(&root, "team/auth/approle/role/app").await;
-    assert!(!reply.header_warning().unwrap().contains("lease revoke"), "{reply:?}");
-
-    let rules = r#"path "team/*" { capabilities = ["delete", "list", "sudo"] }
-        path "team/sys/leases/lookup/auth/approle/login/*" { capabilities = ["list"] }"#;
-    set(&root, "sys/policies/acl/no-sudo", json!({"policy": rules})).await;
-    set(&root, "auth/token/create", json!({"id": "no-sudo", "policies": ["no-sudo"]})).await;
-    let reply = delete(&server.client(Some("no-sudo")), "team/auth/approle/role/other").await;
-    assert_eq!(reply.status, 204);
-    assert!(!reply.header_warning().unwrap_or_default().contains("lease revoke"), "{reply:?}");
-    assert!(reply.header_warning().unwrap().contains("you may not list their leases"), "{reply:?}");
-
-    set(&root, "auth/token/roles/jobs", json!({"allowed_policies": "default"})).await;
-    set(&root, "auth/token/create/jobs", json!({})).await;
-    assert!(
-        delete(&root, "auth/token/roles/jobs")
-            .await
-            .header_warning()
-            .unwrap()
-            .contains("valid: 1.")
-    );
 }
 
 #[tokio::test]

@@ -66,12 +66,12 @@ impl Effect {
 impl Acl {
     /// Returns the names of the policies from which the list was compiled.
     pub fn policy_names(&self) -> impl Iterator<Item = &str> {
-        self.policies.iter().map(|policy| policy.name.as_str())
+        self.lists().flat_map(|list| list.policies.iter()).map(|policy| policy.name.as_str())
     }
 
     /// Returns the number of rules in the list's policies.
     pub fn rule_count(&self) -> usize {
-        self.policies.iter().map(|policy| policy.rules.len()).sum()
+        self.lists().flat_map(|list| list.policies.iter()).map(|policy| policy.rules.len()).sum()
     }
 
     /// Decides a request that needs a token, without creating a [`Grant`](crate::Grant). Returns the
@@ -93,6 +93,10 @@ impl Acl {
     ) -> Explanation<'_> {
         if request.auth == PathAuth::None {
             return Explanation { refusal: None, path: request.path.to_owned(), rules: Vec::new() };
+        }
+
+        if let Some(limit) = self.refusing_limit(request, spellings) {
+            return limit.explain(request, spellings, now);
         }
 
         let mut path = self.full_path(request.path).into_owned();

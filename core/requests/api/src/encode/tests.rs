@@ -128,6 +128,7 @@ fn auth_fields() {
         accessor: "acc".to_owned(),
         token_policies: vec!["default".to_owned()],
         identity_policies: [].into(),
+        entity_only_refuses: false,
         metadata: None,
         ttl: Duration::from_secs(3600),
         renewable: true,

@@ -8,10 +8,13 @@ use serde_json::{Value, json};
 use crate::tests::server::{Server, TestRequest};
 
 mod api;
+mod delegation;
 pub(crate) mod directory;
 mod large;
 mod logins;
 mod policies;
+mod restrictions;
+mod spelling;
 
 /// Number of checks and of writes in a batch of Consul.
 const BATCH_MAX: usize = 32;

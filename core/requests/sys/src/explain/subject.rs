@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use identity::Profile;
-use logical::{Data, Operation};
+use logical::{Data, Delegation, Operation};
 use policy::Acl;
 use sdk::{Context, Error, JsonSchema, Result};
 use serde::{Deserialize, Serialize};
@@ -45,7 +45,7 @@ pub(super) struct Subject {
 /// The source of one of a subject's policies.
 #[derive(JsonSchema, PartialEq, Serialize)]
 pub(super) struct Origin {
-    /// "token", "entity" or "group".
+    /// "token", "entity", "group" or "creator".
     #[serde(rename = "type")]
     kind: &'static str,
     /// Name of the entity or group, if the caller may read it.
@@ -58,6 +58,9 @@ struct Token {
     policies: Vec<String>,
     /// Empty if the token has no entity.
     entity_id: String,
+    /// The highest value stands for a new token.
+    entity_epoch: u64,
+    delegation: Delegation,
 }
 
 /// The parameter that names an entity.
@@ -96,9 +99,13 @@ impl Subject {
             }
         };
 
-        let acl = sys.policies.acl_of(cx.view, &token.policies, &token.entity_id, cx.now).await?;
-        let profile = profile(sys, cx, &token.entity_id).await?;
-        Ok(Self { acl, is_local: true, token_policies: token.policies, profile })
+        let Token { policies, entity_id, entity_epoch, delegation } = token;
+        let acl = sys
+            .policies
+            .acl_of_token(cx.view, &policies, &entity_id, entity_epoch, &delegation, cx.now)
+            .await?;
+        let profile = profile(sys, cx, &entity_id).await?;
+        Ok(Self { acl, is_local: true, token_policies: policies, profile })
     }
 
     async fn caller(sys: &Services, cx: &Context<'_>, permissions: &Permissions) -> Result<Self> {
@@ -141,6 +148,11 @@ impl Subject {
             }
         }
 
+        // Any other policy of the subject's list is a limit from the creator of the token.
+        if origins.is_empty() {
+            origins.push(Origin { kind: "creator", name: None });
+        }
+
         origins.dedup();
         origins
     }
@@ -172,7 +184,12 @@ async fn token_by_accessor(
     let Some((_, entry)) = sys.tokens.by_accessor(cx.view, &accessor, cx.now).await? else {
         return Err(Error::invalid("accessor belongs to no valid token"));
     };
-    Ok(Token { policies: entry.policies.clone(), entity_id: entry.entity_id.clone() })
+    Ok(Token {
+        policies: entry.policies,
+        entity_id: entry.entity_id,
+        entity_epoch: entry.entity_epoch,
+        delegation: entry.delegation,
+    })
 }
 
 /// Returns an imagined token without an entity.
@@ -186,7 +203,12 @@ async fn token_with_policies(
         return Err(Error::invalid("policies is empty; name at least one policy"));
     }
     let policies = readable_policies(sys, cx, permissions, names).await?;
-    Ok(Token { policies, entity_id: String::new() })
+    Ok(Token {
+        policies,
+        entity_id: String::new(),
+        entity_epoch: 0,
+        delegation: Delegation::default(),
+    })
 }
 
 /// Returns an imagined token of an entity, which may also have policies of its own.
@@ -199,7 +221,7 @@ async fn token_of_entity(
 ) -> Result<Token> {
     let policies = readable_policies(sys, cx, permissions, names.unwrap_or_default()).await?;
     let entity_id = readable_entity(sys, cx, permissions, entity).await?;
-    Ok(Token { policies, entity_id })
+    Ok(Token { policies, entity_id, entity_epoch: u64::MAX, delegation: Delegation::default() })
 }
 
 /// Checks that policies exist and that the caller may read them. Returns their names in lower case.

@@ -43,7 +43,7 @@ struct Staged {
     paths: Vec<String>,
     /// The caller's policy rules at the time of staging. The recovery fails if they change, because
     /// each secret was checked against them.
-    rules: Value,
+    rules: Vec<Value>,
 }
 
 /// The state of a recovery after one step.
@@ -69,7 +69,7 @@ pub(super) async fn recover(recovery: &Recovery<'_>) -> Result<Reply<Output>> {
         Some(_) => return Err(mount_gone()),
         None => return Err(recovery.rerun_with(Arc::new(stage(recovery, target).await?))),
     };
-    if staged.rules != permissions.acl.resultant() {
+    if staged.rules != permissions.acl.resultant_of_each() {
         return Err(Error::invalid(
             "the policies of the token have changed meanwhile, so nothing was recovered; run the \
              command again",
@@ -126,7 +126,7 @@ async fn stage(recovery: &Recovery<'_>, target: Location) -> Result<Staged> {
     check_compatible(&saved, &target)?;
 
     let stage = Stage::create(recovery, live)?;
-    let rules = recovery.permissions.acl.resultant();
+    let rules = recovery.permissions.acl.resultant_of_each();
     let mut staged = Staged { target, stage, output: Output::default(), paths: Vec::new(), rules };
 
     let prefix = data_prefix(MountClass::Secret, &saved.uuid);

@@ -10,7 +10,7 @@
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use logical::{Caller, Error, Result, View};
+use logical::{Caller, Error, Namespace, Result, View};
 use policy::Acl;
 
 use crate::{Identity, Policies};
@@ -44,14 +44,24 @@ impl Policies {
         caller: &Caller,
         now: Timestamp,
     ) -> Result<Arc<Acl>> {
-        let names = &caller.policies;
-        let entity = &caller.entity_id;
+        let Caller { policies, entity_id, entity_epoch, delegation, .. } = caller;
         let Some((home, prefix)) = self.find_home(caller)? else {
-            return self.acl_of(view, names, entity, now).await;
+            return self
+                .acl_of_token(view, policies, entity_id, *entity_epoch, delegation, now)
+                .await;
         };
 
         let view = view.in_namespace(&home.namespace.storage_prefix())?;
-        Ok(Arc::new(home.acl_of(&*view, names, entity, now).await?.below(prefix)))
+        let acl =
+            home.acl_of_token(&*view, policies, entity_id, *entity_epoch, delegation, now).await?;
+        Ok(Arc::new(acl.below(prefix)))
+    }
+
+    /// Returns this policy store and those of its ancestors, each with its namespace. Only their
+    /// policies can have rules for the paths of this namespace.
+    pub fn with_ancestors(&self) -> impl Iterator<Item = (&Namespace, &Self)> {
+        std::iter::successors(Some(self), |store| store.parent.as_deref())
+            .map(|store| (&store.namespace, store))
     }
 
     /// Returns the policy store of the caller's home, and the path from there to this namespace.

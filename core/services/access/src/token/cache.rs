@@ -103,7 +103,7 @@ impl TokenCache {
         let Some(shard) = self.shard(hash) else { return };
         let mut shard = shard.write();
 
-        let bytes = ::identity::Profile::bytes_of_names(&identity.caller.policies);
+        let bytes = identity.bytes_of_names();
         let added = index.added_bytes.entry(hash % SHARDS).or_default();
         *added += bytes;
         if shard.len() >= SHARD_ENTRIES_MAX || *added > SHARD_BYTES_MAX {

@@ -123,6 +123,11 @@ pub(crate) struct NewToken {
     pub custom: Option<Secret<String>>,
     /// Name of the alias whose entity the caller must give to the token, or empty.
     pub entity_alias: String,
+    /// Whether the request has named the policies of the token.
+    pub names_policies: bool,
+    /// Whether the token may do more than its creator, who has `sudo` or uses a role with an allow
+    /// list.
+    pub is_exempt: bool,
     pub warnings: Vec<Warning>,
 }
 
@@ -135,6 +140,7 @@ impl Parent<'_> {
         // An entity belongs to one namespace.
         if !is_foreign(self.id) {
             child.entity_id.clone_from(&self.entry.entity_id);
+            child.entity_epoch = self.entry.entity_epoch;
         }
     }
 }
@@ -197,7 +203,7 @@ impl CreateRequest {
         let Some(TokenRole { name, rules, .. }) = &self.role else { return };
 
         entry.role = Some(name.clone());
-        // As in Vault, the networks of the parent do not apply: such tokens are for other machines.
+        // Such tokens may be for other machines. `limit_to` decides if the parent's networks apply.
         entry.bound_cidrs = rules.token_bound_cidrs.iter().map(ToString::to_string).collect();
         if !rules.path_suffix.is_empty() {
             entry.path = format!("{}/{}", entry.path, rules.path_suffix);
@@ -234,8 +240,10 @@ impl CreateRequest {
             warnings.push(CUSTOM_ID_WARNING.into());
         }
 
+        let names_policies = !self.policies.is_empty();
+        let is_exempt = self.is_exempt(parent);
         let entry = self.into_entry(parent, policies, ttl);
-        Ok(NewToken { entry, custom, entity_alias, warnings })
+        Ok(NewToken { entry, custom, entity_alias, names_policies, is_exempt, warnings })
     }
 
     /// Builds the entry of a token that has passed all checks.
@@ -330,34 +338,38 @@ impl CreateRequest {
         }
     }
 
-    /// Returns the policies of the new token. A role with policy lists decides alone. Otherwise the
-    /// parent needs `sudo` to give policies that it lacks.
-    fn choose_policies(&self, parent: &Parent<'_>) -> Result<Vec<String>> {
-        let inherited = &parent.entry.policies;
-        if let Some(role) = self.role.as_ref().filter(|role| role.rules.has_policy_lists()) {
-            let inherited = if is_foreign(parent.id) { &[] } else { inherited.as_slice() };
-            let default = DefaultPolicy::added_if(!self.no_default_policy);
-            return role.rules.policies(&self.policies, inherited, default);
-        }
+    /// Reports whether the new token may do more than its parent.
+    fn is_exempt(&self, parent: &Parent<'_>) -> bool {
+        parent.sudo || self.role.as_ref().is_some_and(|role| role.rules.has_allowed_policies())
+    }
 
+    /// Returns the policies of the new token. Only an exempt request gets policies that the parent
+    /// lacks.
+    fn choose_policies(&self, parent: &Parent<'_>) -> Result<Vec<String>> {
         // A token in another namespace than its parent inherits no policies, because the same names
         // mean other policies there.
-        if self.policies.is_empty() && !is_foreign(parent.id) {
+        let is_local = !is_foreign(parent.id);
+        let inherited = if is_local { parent.entry.policies.as_slice() } else { &[] };
+
+        let is_exempt = self.is_exempt(parent);
+        let adds_default = is_exempt || inherited.iter().any(|name| name == "default");
+
+        let policies = match self.role.as_ref().filter(|role| role.rules.has_policy_lists()) {
+            Some(role) => {
+                let default = DefaultPolicy::added_if(adds_default && !self.no_default_policy);
+                role.rules.policies(&self.policies, inherited, default)?
+            }
             // The new token has the policy `default` only if its parent has it.
-            return Ok(names::policies(inherited, DefaultPolicy::AsGiven));
-        }
+            None if self.policies.is_empty() && is_local => {
+                names::policies(inherited, DefaultPolicy::AsGiven)
+            }
+            None => names::policies(&self.policies, DefaultPolicy::added_if(adds_default)),
+        };
 
-        if parent.sudo {
-            return Ok(names::policies(&self.policies, DefaultPolicy::Add));
-        }
-
-        let asked = names::policies(&self.policies, DefaultPolicy::AsGiven);
-        if !asked.iter().all(|name| inherited.contains(name)) {
+        if !is_exempt && !policies.iter().all(|name| inherited.contains(name)) {
             return Err(Error::invalid("child policies must be subset of parent"));
         }
-
-        let has_default = inherited.iter().any(|name| name == "default");
-        Ok(names::policies(&self.policies, DefaultPolicy::added_if(has_default)))
+        Ok(policies)
     }
 
     /// Checks that clients may assign the policies, and that only a root token creates a root

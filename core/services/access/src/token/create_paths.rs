@@ -50,7 +50,10 @@ impl TokenBackend {
             self.assign_entity_of_alias(&cx, &mut new).await?;
         }
         if !new.entry.entity_id.is_empty() {
-            set_login_time(&cx, caller, &mut new);
+            inherit_from_entity(&cx, caller, &mut new);
+        }
+        if !new.is_exempt {
+            new.entry.limit_to(&parent.entry)?;
         }
 
         let issued = self.tokens.issue(cx.view, new.entry, new.custom).await?;
@@ -62,7 +65,9 @@ impl TokenBackend {
 
     /// Gives a new token the entity that has its `entity_alias`.
     async fn assign_entity_of_alias(&self, call: &Call<'_>, new: &mut NewToken) -> Result<()> {
-        new.entry.entity_id = self.tokens.entity_of_alias(call, &new.entity_alias).await?;
+        let entity = self.tokens.entity_of_alias(call, &new.entity_alias).await?;
+        new.entry.entity_id.clone_from(&entity.id);
+        new.entry.entity_epoch = entity.epoch(&entity.id);
 
         // The alias can move to another entity, whose revocation must find this token.
         if new.entry.kind == TokenType::Service {
@@ -92,12 +97,15 @@ impl TokenBackend {
     }
 }
 
-/// Sets the time at which the user behind a new token counts as logged in. A token for the caller's
-/// own entity inherits the caller's login time.
-fn set_login_time(call: &Call<'_>, caller: &Caller, new: &mut NewToken) {
+/// Sets what a new token gets through its entity: the login time, and whether the entity's policies
+/// grant access. A token for the caller's own entity inherits both from the caller.
+fn inherit_from_entity(call: &Call<'_>, caller: &Caller, new: &mut NewToken) {
     let own_entity = caller.identity.as_ref().and_then(|it| it.value("identity.entity.id"));
     let is_own = new.entity_alias.is_empty() || own_entity.as_ref() == Some(&new.entry.entity_id);
 
     // A caller who may give out another entity acts as the auth method of that user.
     new.entry.inherited_login = if is_own { caller.logged_in } else { Some(call.now) };
+
+    new.entry.delegation.entity_only_refuses =
+        is_own && (new.names_policies || caller.delegation.entity_only_refuses);
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use identity::{Link, Profile};
+use identity::{Entity, Link, Profile};
 use logical::{Alias, Auth, Call, Error, Result, View};
 
 use crate::{TokenEntry, Tokens};
@@ -14,6 +14,8 @@ pub(crate) enum Holder {
     Anonymous,
     /// The entity, which may be disabled.
     Entity(Arc<Profile>),
+    /// The entity has ended the token, because a change would have lifted a `deny`.
+    Ended(Arc<Profile>),
     /// The entity was deleted. It never comes back, because IDs are random.
     Deleted,
 }
@@ -31,9 +33,17 @@ impl Holder {
         Ok(identities.profile(view, id).await?.map_or(Self::Deleted, Self::Entity))
     }
 
+    /// Returns the holder of a token that has this entity ID and epoch.
+    pub(crate) fn in_epoch(self, id: &str, epoch: u64) -> Self {
+        match self {
+            Self::Entity(profile) if profile.has_ended(id, epoch) => Self::Ended(profile),
+            other => other,
+        }
+    }
+
     pub(crate) fn profile(&self) -> Option<&Profile> {
         match self {
-            Self::Entity(profile) => Some(profile),
+            Self::Entity(profile) | Self::Ended(profile) => Some(profile),
             Self::Anonymous | Self::Deleted => None,
         }
     }
@@ -43,7 +53,7 @@ impl Holder {
         match self {
             Self::Anonymous => false,
             Self::Entity(profile) => profile.entity.disabled,
-            Self::Deleted => true,
+            Self::Ended(_) | Self::Deleted => true,
         }
     }
 
@@ -62,14 +72,14 @@ impl Holder {
 }
 
 impl Tokens {
-    /// Returns the ID of the entity that has an alias in `auth/token`. Fails if the
+    /// Returns the entity that has an alias in `auth/token`. Fails if the
     /// node must first apply an [`identity::Change`].
-    pub(crate) async fn entity_of_alias(&self, call: &Call<'_>, name: &str) -> Result<String> {
+    pub(crate) async fn entity_of_alias(&self, call: &Call<'_>, name: &str) -> Result<Arc<Entity>> {
         let link = link(&call.mount.accessor, name, &[]);
         let entity = self.identities.link(call.view, call.memo, link).await?;
 
         match entity {
-            Some(entity) if !entity.disabled => Ok(entity.id.clone()),
+            Some(entity) if !entity.disabled => Ok(entity),
             Some(_) | None => Err(Error::invalid("entity from given entity alias is disabled")),
         }
     }
@@ -83,8 +93,12 @@ impl Tokens {
         self.identities.link(call.view, call.memo, link).await.map(drop)
     }
 
-    /// Adds the policies of its entity to a new or renewed token in a response.
+    /// Adds the policies of its entity to a new or renewed token in a response, if they grant access.
     pub async fn add_identity_policies(&self, view: &dyn View, auth: &mut Auth) -> Result<()> {
+        if auth.entity_only_refuses {
+            return Ok(());
+        }
+
         let holder = self.holder(view, &auth.entity_id).await?;
         if let Some(profile) = holder.profile() {
             auth.identity_policies = Arc::clone(&profile.policies);

@@ -4,7 +4,8 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use crypto::Secret;
 use jiff::Timestamp;
-use logical::{Alias, Auth, Caller, Data, TokenType};
+use logical::{Alias, Auth, Caller, Data, Delegation, TokenType};
+use sdk::LockedText;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -75,15 +76,24 @@ pub struct TokenEntry {
     /// ID of the token's identity entity, or empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub entity_id: String,
+    /// Epoch of the entity at the login. An entity ends its tokens by starting a new epoch.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub entity_epoch: u64,
     /// Networks from which the token may be used, in CIDR notation; empty for all.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub bound_cidrs: Vec<String>,
+    /// Limits that the token has from its creator.
+    #[serde(default, skip_serializing_if = "Delegation::is_empty")]
+    pub delegation: Delegation,
     /// Name of the token role with which the token was created.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<String>,
     /// Data that an auth method needs to renew its login; `None` for other tokens.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub login: Option<Data>,
+    /// The login's [`renewal_secret`](logical::Login::renewal_secret), encrypted with the token.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub renewal_secret: Option<LockedText>,
     /// Accessor of the auth method of the login, or of `auth/token` for a service token that was
     /// created with `entity_alias`; `None` for other tokens.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -133,6 +143,7 @@ impl TokenEntry {
             accessor: self.accessor.clone(),
             token_policies: self.policies.clone(),
             identity_policies: Arc::default(),
+            entity_only_refuses: self.delegation.entity_only_refuses,
             metadata: self.shown_meta().cloned(),
             ttl,
             renewable: self.renewable,
@@ -152,8 +163,10 @@ impl TokenEntry {
             policies: self.policies.clone(),
             token_policies: self.policies.clone(),
             identity_policies: Vec::new(),
+            delegation: self.delegation.clone(),
             metadata: self.meta.clone(),
             entity_id: self.entity_id.clone(),
+            entity_epoch: self.entity_epoch,
             token_type: self.kind,
             ttl: self.ttl,
             issued: self.created,

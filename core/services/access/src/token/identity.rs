@@ -5,10 +5,15 @@ use std::{net::IpAddr, sync::Arc};
 use arc_swap::ArcSwapOption;
 use crypto::Secret;
 use hcl::network::{self, IpNet};
+use identity::Profile;
 use jiff::Timestamp;
 use logical::Caller;
 
-use crate::{TokenEntry, policies::compiled::KeptAcl, token::entity::Holder};
+use crate::{
+    TokenEntry,
+    policies::compiled::KeptAcl,
+    token::{delegation::Limit, entity::Holder},
+};
 
 /// Caller of a request, with the entry of its token.
 pub struct Identity {
@@ -25,6 +30,8 @@ pub struct Identity {
     pub(crate) holder: Holder,
     /// Cached access control list of the token's policies.
     pub(crate) compiled: ArcSwapOption<KeptAcl>,
+    /// Further policies that must allow each request.
+    pub(crate) limits: Vec<Limit>,
 }
 
 impl Identity {
@@ -43,19 +50,32 @@ impl Identity {
             bound_networks,
             holder: Holder::Anonymous,
             compiled: ArcSwapOption::empty(),
+            limits: Vec::new(),
         }
     }
 
-    /// Adds the token's entity and its policies.
-    pub(crate) fn held_by(mut self, holder: Holder) -> Self {
-        if !holder.policies().is_empty() {
+    /// Adds the token's entity with its policies, and the token's limits.
+    pub(crate) fn held_by(mut self, holder: Holder, limits: Vec<Limit>) -> Self {
+        if !holder.policies().is_empty() && !self.entry.delegation.entity_only_refuses {
             self.caller.policies = holder.with_policies(&self.caller.token_policies);
             self.caller.identity_policies = holder.policies().to_vec();
         }
         if let Holder::Entity(profile) = &holder {
-            self.caller.identity = Some(Arc::<identity::Profile>::clone(profile));
+            self.caller.identity = Some(Arc::<Profile>::clone(profile));
         }
-        Self { holder, ..self }
+        Self { holder, limits, ..self }
+    }
+
+    /// Reports whether the profiles of the token's entity and of its creators' entities pass a test.
+    pub(crate) fn all_profiles(&self, test: impl Fn(&Profile) -> bool) -> bool {
+        self.holder.profile().is_none_or(&test)
+            && self.limits.iter().all(|limit| limit.holder.profile().is_none_or(&test))
+    }
+
+    /// Returns the memory size of the policy names that the identity holds.
+    pub(crate) fn bytes_of_names(&self) -> usize {
+        let of_limits = self.limits.iter().map(|limit| Profile::bytes_of_names(&limit.names));
+        Profile::bytes_of_names(&self.caller.policies) + of_limits.sum::<usize>()
     }
 
     /// Reports whether a client at this address may use the token.
@@ -69,9 +89,12 @@ impl Identity {
         self.until.is_none_or(|end| end > now)
     }
 
-    /// Reports whether the token has this entity, or one that was merged into it.
+    /// Reports whether the token or a creator that limits it has this entity, or one that was merged
+    /// into it.
     pub fn has_entity(&self, id: &str) -> bool {
-        self.entry.entity_id == id || self.holder.profile().is_some_and(|it| it.entity.id == id)
+        self.entry.entity_id == id
+            || self.entry.delegation.creators.iter().any(|creator| creator.entity_id == id)
+            || !self.all_profiles(|it| it.entity.id != id)
     }
 
     /// Reports whether this caller identity belongs to `token`. The comparison takes constant time.

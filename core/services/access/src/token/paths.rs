@@ -247,8 +247,12 @@ impl TokenBackend {
 
         let holder = self.tokens.holder(cx.view, &found.entry.entity_id).await?;
         let namespace = &self.tokens.namespace().path;
-        let info = TokenInfo::new(found.entry, found.token, namespace, holder.policies(), cx.now);
-        Ok(Reply::new(&info)?.audited(TIMES, &["meta"]))
+        let unlocks_secret = found.entry.renewal_secret.is_some();
+        let granted =
+            if found.entry.delegation.entity_only_refuses { &[] } else { holder.policies() };
+        let info = TokenInfo::new(found.entry, found.token, namespace, granted, cx.now);
+        let reply = Reply::new(&info)?.audited(TIMES, &["meta"]);
+        Ok(reply.edit(|it| it.unlocks_secret = unlocks_secret))
     }
 
     async fn accessors(&self, cx: Context<'_>, _: Nothing) -> Result<Reply<Keys>> {
@@ -266,8 +270,15 @@ impl TokenBackend {
         }
 
         let increment = input.increment.or_zero();
-        let renewed = self.tokens.renew(&cx, &found.id, increment, limits(&cx)).await?;
-        Ok(with_token(renewed.entry.auth(found.token.into(), renewed.ttl), renewed.warnings))
+        let renewed = self.tokens.renew(&cx, &found.id, &found.token, increment, limits(&cx));
+        let renewed = match renewed.await? {
+            Ok(renewed) => renewed,
+            Err(refusal) => return Ok(Reply::none().edit(|it| it.refusal = Some(refusal.into()))),
+        };
+
+        let unlocks_secret = renewed.entry.renewal_secret.is_some();
+        let auth = renewed.entry.auth(found.token.into(), renewed.ttl);
+        Ok(with_token(auth, renewed.warnings).edit(|it| it.unlocks_secret = unlocks_secret))
     }
 
     async fn revoke<T: NamesToken>(&self, cx: Context<'_>, input: T) -> Result<Reply> {

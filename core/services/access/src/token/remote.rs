@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use jiff::Timestamp;
-use logical::{Caller, Result, TokenType, View};
+use logical::{Caller, Delegation, Result, TokenType, View};
 use serde::{Deserialize, Serialize};
 
 use crate::{Identity, TokenEntry, Tokens};
@@ -22,6 +22,11 @@ pub struct RemoteCaller {
     policies: Vec<String>,
     metadata: BTreeMap<String, String>,
     entity_id: String,
+    /// A secondary of an earlier release sends no epoch.
+    entity_epoch: Option<u64>,
+    /// A secondary of an earlier release sends no limits.
+    #[serde(default, skip_serializing_if = "Delegation::is_empty")]
+    delegation: Delegation,
     token_type: TokenType,
     ttl: Duration,
     issued: Timestamp,
@@ -36,6 +41,8 @@ impl From<&Caller> for RemoteCaller {
             policies: caller.token_policies.clone(),
             metadata: caller.metadata.clone(),
             entity_id: caller.entity_id.clone(),
+            entity_epoch: Some(caller.entity_epoch),
+            delegation: caller.delegation.clone(),
             token_type: caller.token_type,
             ttl: caller.ttl,
             issued: caller.issued,
@@ -58,6 +65,8 @@ impl Tokens {
             display_name: caller.display_name,
             meta: caller.metadata,
             entity_id: caller.entity_id,
+            entity_epoch: caller.entity_epoch.unwrap_or(u64::MAX),
+            delegation: caller.delegation,
             ttl: caller.ttl,
             ..TokenEntry::new("", caller.policies, caller.issued)
         };

@@ -33,7 +33,7 @@ pub(crate) struct Rules {
     pub allowed_policies: PolicyNames,
     /// Glob patterns for additional allowed policies.
     pub allowed_policies_glob: PolicyNames,
-    /// Policies that the tokens must not have. Without allowed policies, all others are allowed.
+    /// Policies that the tokens must not have.
     pub disallowed_policies: PolicyNames,
     /// Glob patterns for additional disallowed policies.
     pub disallowed_policies_glob: PolicyNames,
@@ -132,7 +132,7 @@ impl Rules {
         )
     }
 
-    /// Reports whether the role decides on the policies, instead of the parent token.
+    /// Reports whether the role allows or disallows any policies.
     pub(super) fn has_policy_lists(&self) -> bool {
         self.has_allowed_policies()
             || !(self.disallowed_policies.0.is_empty()
@@ -198,14 +198,8 @@ impl Rules {
         }
     }
 
-    /// Reports whether a caller may take every policy that the role does not disallow.
-    pub(super) fn allows_unnamed_policies(&self) -> bool {
-        self.has_policy_lists()
-            && !self.has_allowed_policies()
-            && !self.disallowed_policies_glob.0.iter().any(|pattern| pattern == "*")
-    }
-
-    fn has_allowed_policies(&self) -> bool {
+    /// Reports whether the role has an allow list, so that its tokens may do more than their creator.
+    pub(super) fn has_allowed_policies(&self) -> bool {
         !(self.allowed_policies.0.is_empty() && self.allowed_policies_glob.0.is_empty())
     }
 

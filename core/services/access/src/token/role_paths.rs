@@ -28,10 +28,6 @@ const UNSUPPORTED: [(&str, &str); 4] = [
     ("token_ttl", "token_explicit_max_ttl, or ttl in each request"),
 ];
 
-const ALLOWS_OTHER_POLICIES: &str = "This role only disallows policies, so its callers can create \
-    tokens with any other policy except root, even one that they lack. Set allowed_policies or \
-    allowed_policies_glob.";
-
 /// The name of a token role in the path of a request.
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct RoleName {
@@ -79,10 +75,8 @@ pub(super) fn routes(routes: &mut Routes<TokenBackend>) {
         // The handler rejects their values, and names the setting to use instead.
         .tolerates(&UNSUPPORTED.map(|(name, _)| name))
         .delete_record(RESOURCE)
-        // Deleting a role revokes no tokens. These two calls add a warning that says so, and that
-        // counts the role's valid tokens.
-        .revoking_nothing()
-        .leaving_tokens(|name, _| Some(sdk::LiveTokens::IssuedAt(format!("create/{name}"))));
+        // A token role is no login role, so its deletion only warns that its tokens stay valid.
+        .revoking_nothing();
 }
 
 async fn read(_: &TokenBackend, cx: Context<'_>, name: RoleName) -> Result<Reply<Shown>> {
@@ -141,18 +135,16 @@ fn older_names_in_use(sent: &Data, before: &TokenRole) -> Vec<String> {
     OLDER_NAMES.map(str::to_owned).into_iter().filter(is_shown).collect()
 }
 
-/// Returns the reply to a write, with warnings about settings that may surprise the operator.
+/// Returns the reply to a write, with a warning about a setting that may surprise the operator.
 fn reply_to_write(rules: &Rules, max_ttl: Duration) -> Reply {
-    let reply = match Duration::from(rules.token_explicit_max_ttl) > max_ttl {
+    match Duration::from(rules.token_explicit_max_ttl) > max_ttl {
         true => Reply::warning(format!(
             "token_explicit_max_ttl is greater than the maximum TTL of {} seconds, so it limits \
              only periodic tokens",
             max_ttl.as_secs()
         )),
         false => Reply::none(),
-    };
-
-    if rules.allows_unnamed_policies() { reply.with_warning(ALLOWS_OTHER_POLICIES) } else { reply }
+    }
 }
 
 /// Refuses a wrong token type with Vault's text, and limits that would have no effect.

@@ -135,6 +135,7 @@ fn caller(auth: &Value) -> Option<Caller> {
         policies: texts(&auth["policies"]),
         token_policies: texts(&auth["token_policies"]),
         identity_policies: Vec::new(),
+        delegation: logical::Delegation::default(),
         metadata: pairs(&auth["metadata"]),
         entity_id: text(auth, "entity_id"),
         token_type: TokenType::Service,
@@ -144,6 +145,7 @@ fn caller(auth: &Value) -> Option<Caller> {
         num_uses: auth["remaining_uses"].as_i64().unwrap_or(0),
         token_id: "".into(),
         cubbyhole_id: String::new(),
+        entity_epoch: 0,
         identity: None,
     })
 }
@@ -199,6 +201,7 @@ fn response(line: &Value) -> Response {
         accessor: text(auth, "accessor"),
         token_policies: texts(&auth["token_policies"]),
         identity_policies: [].into(),
+        entity_only_refuses: false,
         metadata: Some(pairs(&auth["metadata"])),
         ttl: std::time::Duration::from_secs(auth["token_ttl"].as_u64().unwrap()),
         renewable: true,

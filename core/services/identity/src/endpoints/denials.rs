@@ -56,17 +56,10 @@ pub(super) fn check(cx: Context<'_>, kind: ObjectKind, id: &str, name: &str) -> 
         return Ok(());
     }
 
-    let mut is_denied = false;
-    for (form, reference) in [("id", id), ("name", name)] {
-        let folder = format!("{}/{form}/", kind.segment());
-        // `None` means that no rule for this ID or name decides.
-        let denies = cx.grant.denies_in_any_case(&format!("{}{folder}", cx.mount.path), reference);
-        if denies == Some(false) && cx.path.starts_with(&folder) {
-            return Ok(());
-        }
+    let mount = &cx.mount.path;
+    let paths = [("id", id), ("name", name)]
+        .map(|(form, reference)| (format!("{mount}{}/{form}/", kind.segment()), reference));
 
-        is_denied |= denies == Some(true);
-    }
-
+    let is_denied = cx.grant.denies_in_any_case(&format!("{mount}{}", cx.path), &paths);
     if is_denied { Err(Error::denied()) } else { Ok(()) }
 }

@@ -92,6 +92,14 @@ async fn tokens_end_with_their_auth_method() {
 }
 
 #[tokio::test]
+async fn tokens_end_with_their_user() {
+    let pair = Pair::start().await;
+    let (token, id) = pair.user("service").await;
+    pair.active.write(&format!("identity/entity/id/{id}"), json!({"policies": ["reader"]})).await;
+    pair.check_ended(pair.delete("auth/userpass/users/u"), &[read_as(&token)]).await;
+}
+
+#[tokio::test]
 async fn policies_entities_and_groups_apply_at_once() {
     let pair = Pair::start().await;
     let (token, id) = pair.user("service").await;
@@ -108,6 +116,22 @@ async fn policies_entities_and_groups_apply_at_once() {
         pair.active.write(path, allowing).await;
     }
     pair.check_ended(pair.delete(group), &[read_as(&token)]).await;
+}
+
+#[tokio::test]
+async fn the_entity_of_an_orphans_creator_applies_at_once() {
+    let pair = Pair::start().await;
+    let maker = r#"path "auth/token/create-orphan" { capabilities = ["update"] }"#;
+    pair.active
+        .write("sys/policies/acl/default", json!({"policy": format!("{READER} {maker}")}))
+        .await;
+    let (token, id) = pair.user("service").await;
+
+    let create =
+        TestRequest { token: &token, ..TestRequest::new(WRITE, "auth/token/create-orphan") };
+    let orphan = pair.active.send(create).await.unwrap().auth.unwrap().client_token;
+    let entity = format!("identity/entity/id/{id}");
+    pair.check_revoked(orphan.expose(), &entity, json!({"disabled": true})).await;
 }
 
 #[tokio::test]
