@@ -3,7 +3,10 @@
 mod engines;
 mod fields;
 mod logins;
+mod moves;
+mod omissions;
 mod paths;
 mod people;
 mod replicas;
 mod restore;
+mod reused_names;

@@ -238,7 +238,7 @@ pub(crate) async fn login(
     };
 
     let session = Session { role: name, fingerprint: own.fingerprint(), described: None };
-    Ok(role.token.accept(&cx, subject, session))
+    Ok(role.token.accept(&cx, subject, session).case_sensitive())
 }
 
 /// Returns the role of a login that has not run yet, for quotas. Makes no revocation checks.

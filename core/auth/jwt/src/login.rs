@@ -53,7 +53,7 @@ impl Authenticated<'_> {
         prepared.dialect.resolve_groups(cx, &mut self.claims, groups, self.access_token).await?;
         let subject = claims::subject(&self.claims, &role.rules, &name)?;
         claims::check_bound(&self.claims, &role.rules)?;
-        Ok(role.token.accept(&cx, subject, Session { role: name }))
+        Ok(role.token.accept(&cx, subject, Session { role: name }).case_sensitive())
     }
 }
 
@@ -116,12 +116,11 @@ pub(crate) fn prefixed(words: &str, error: Error) -> Error {
 impl AuthMethod for JwtAuth {
     type Session = Session;
 
-    /// Renews a token while its role exists. As in Vault, the role's policies may have changed.
     async fn renew(&self, cx: Renewal<'_>, session: Session) -> Result<LoginTerms> {
         let Some(Role { token, .. }) = ROLES.get(cx.view, &session.role).await? else {
             let text = format!("role {} does not exist during renewal", session.role);
             return Err(Error::invalid(text));
         };
-        Ok(token.terms())
+        token.renew(&cx, &[])
     }
 }

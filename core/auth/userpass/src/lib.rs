@@ -22,34 +22,28 @@ impl Engine for Userpass {
     const HELP: &'static str = "Authenticates users with a username and password. Create users at \
                                 users/<name>. They log in at login/<name>.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
+    const LOGIN_OWNER: Option<&'static str> = Some("username");
 
     fn routes(routes: &mut Routes<Self>) {
         routes.at("login/:username", "Authenticates a user.").ignoring_case().login(login::login);
         routes.at("users", "Lists the users.").list_records(users::RESOURCE);
-        // A change or deletion of a user revokes no tokens. `revoking_nothing` and `leaving_tokens`
-        // add warnings about them. With `part_of`, a policy that denies a user's path also denies
-        // the paths below.
+        // With `part_of`, a policy that denies a user's path also denies the paths below.
         routes
             .at("users/:username", "Manages a user.")
             .record_exists(users::RESOURCE)
             .read_record(users::RESOURCE)
             .write(users::write)
-            .leaving_tokens(users::outdated_tokens)
-            .delete_record(users::RESOURCE)
-            .revoking_nothing()
-            .leaving_tokens(|name, _| users::tokens(name));
+            .delete(users::delete);
         routes
             .at("users/:username/password", "Changes a user's password.")
             .part_of(&["users/:username"])
             .ignoring_case()
-            .write(users::set_password)
-            .leaving_tokens(users::outdated_tokens);
+            .write(users::set_password);
         routes
             .at("users/:username/policies", "Changes a user's policies.")
             .part_of(&["users/:username"])
             .ignoring_case()
-            .write(users::set_policies)
-            .leaving_tokens(users::outdated_tokens);
+            .write(users::set_policies);
     }
 
     async fn user_names(&self, _: &dyn View, name: &str) -> Result<Vec<String>> {

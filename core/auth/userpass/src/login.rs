@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Userpass, password,
-    users::{Named, USERS},
+    users::{HISTORY, Named, USERS},
 };
 
 #[derive(Deserialize, JsonSchema)]
@@ -57,7 +57,8 @@ pub(crate) async fn login(
 
     let metadata = [("username".to_owned(), username.clone())].into();
     let subject = Subject { metadata, ..Subject::named(&username) };
-    Ok(user.token.accept(&cx, subject, Session { username }))
+    let history = HISTORY.get(cx.view, &username).await?;
+    Ok(user.token.accept(&cx, subject, Session { username }).with_name_history(history))
 }
 
 impl AuthMethod for Userpass {

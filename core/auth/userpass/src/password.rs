@@ -27,7 +27,7 @@ pub(crate) struct NewPassword {
 
 impl NewPassword {
     /// Returns the hash to store, or `None` if the request sets no password.
-    pub(crate) async fn hash(self, cx: Context<'_>) -> Result<Option<Sensitive>> {
+    pub(crate) async fn hash(&self, cx: Context<'_>) -> Result<Option<Sensitive>> {
         match (self.password.expose().len(), self.password_hash.expose()) {
             (0, "") => Ok(None),
             (0, hash) => cost(hash).map(|_| Some(self.password_hash.clone())),
@@ -41,6 +41,15 @@ impl NewPassword {
             ))),
             _ => Err(Error::invalid("only one of password or password_hash may be provided")),
         }
+    }
+
+    /// Reports whether the request sets the password that has this hash. A hash with another salt
+    /// counts as another password, because two such hashes cannot be compared.
+    pub(crate) async fn matches(&self, cx: Context<'_>, hash: &Sensitive) -> Result<bool> {
+        if self.password.expose().is_empty() {
+            return Ok(self.password_hash == *hash);
+        }
+        Ok(*cx.compute((self.password.clone(), Some(hash.clone())), verify).await?)
     }
 }
 

@@ -35,7 +35,9 @@ async fn a_user_is_managed_and_logs_in() {
     assert_eq!(listed.data.unwrap()["keys"], json!(["ada"]));
     kit.send(Operation::Delete, "users/ADA", Value::Null).await.unwrap();
     assert!(kit.renew_login("login/ada", &token).await.unwrap_err().public.contains("deleted"));
-    assert!(kit.storage.keys().is_empty());
+    let mut keys = kit.storage.keys();
+    keys.retain(|key| !key.starts_with("removals/"));
+    assert_eq!(keys, ["name-history/ada"]);
     kit.assert_all_handlers_ran();
 }
 
@@ -96,7 +98,7 @@ async fn an_unknown_user_gets_the_answers_for_a_wrong_password() {
     assert!(!format!("{:?}", kit.storage.entries()).contains("nobody"));
     kit.now += kit.mount.lockout.duration;
     kit.work().await.unwrap();
-    assert_eq!(kit.storage.keys(), ["user/ada"]);
+    assert_eq!(kit.storage.keys(), ["name-history/ada", "user/ada"]);
 }
 
 #[tokio::test]

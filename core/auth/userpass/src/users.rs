@@ -1,7 +1,7 @@
 //! The users of a mount, and the endpoints that manage them.
 
 use sdk::{
-    Changes, Code, Collection, Context, Data, Error, JsonSchema, LiveTokens, OldTokenParams,
+    Changes, Code, Collection, Context, Error, JsonSchema, NameHistory, OldTokenParams,
     PolicyNames, Reply, Resource, Result, Sensitive, TokenParams,
 };
 use serde::{Deserialize, Serialize};
@@ -10,6 +10,8 @@ use crate::{Userpass, password::NewPassword};
 
 /// The users, by their names in lower case.
 pub(crate) const USERS: Collection<User> = Collection::new("user/");
+/// The history of each username. An entry outlives its user.
+pub(crate) const HISTORY: Collection<NameHistory> = Collection::new("name-history/");
 /// The users as an API resource, which checks a name from a request and converts it to a key.
 pub(crate) const RESOURCE: Resource<User> =
     Resource::new(USERS).ignoring_case().checking_names("a user name");
@@ -78,13 +80,31 @@ pub(crate) async fn write(_: &Userpass, cx: Context<'_>, input: Write) -> Result
     if let Some(user) = before {
         kept_hash = Some(user.password_hash);
         old = user.old;
+    } else {
+        let history = HISTORY.get(cx.view, &name).await?.unwrap_or_default();
+        HISTORY.put(cx.view, &name, &NameHistory { created: Some(cx.now), ..history })?;
     }
     old.update(&token, &cx.request.data);
 
     let new_hash = input.password.hash(cx).await?;
+    if let (Some(_), Some(old_hash)) = (&new_hash, &kept_hash) {
+        revoke_tokens_on_reset(cx, &name, &input.password, old_hash).await?;
+    }
+
     let password_hash = new_hash.or(kept_hash).ok_or_else(no_password)?;
     USERS.put(cx.view, &name, &User { password_hash, token, old })?;
     Ok(Reply::none())
+}
+
+/// Deletes a user and her tokens. The next user with this name does not get her entity.
+pub(crate) async fn delete(_: &Userpass, cx: Context<'_>, input: Named) -> Result<Reply> {
+    let name = input.key()?;
+    if USERS.contains(cx.view, &name).await? {
+        sdk::removals::revoke_tokens(&cx, &name).await?;
+        HISTORY.put(cx.view, &name, &NameHistory { created: None, freed: Some(cx.now) })?;
+    }
+
+    USERS.delete(cx.view, &name).map(|()| Reply::none())
 }
 
 pub(crate) async fn set_password(
@@ -94,7 +114,10 @@ pub(crate) async fn set_password(
 ) -> Result<Reply> {
     let name = input.name.key()?;
     let mut user = USERS.get(cx.view, &name).await?.ok_or_else(no_user)?;
-    user.password_hash = input.password.hash(cx).await?.ok_or_else(no_password)?;
+    let new_hash = input.password.hash(cx).await?.ok_or_else(no_password)?;
+    revoke_tokens_on_reset(cx, &name, &input.password, &user.password_hash).await?;
+
+    user.password_hash = new_hash;
     USERS.put(cx.view, &name, &user)?;
     Ok(Reply::none())
 }
@@ -117,16 +140,25 @@ pub(crate) async fn set_policies(
     Ok(Reply::none())
 }
 
-/// Selects the tokens of a user, which a warning counts because they stay valid.
-pub(crate) fn tokens(name: &str) -> Option<LiveTokens> {
-    Some(LiveTokens::IssuedAt(format!("login/{}", RESOURCE.key(name).ok()?)))
+/// Revokes the tokens of a user if another person sets a different password.
+async fn revoke_tokens_on_reset(
+    cx: Context<'_>,
+    name: &str,
+    password: &NewPassword,
+    old_hash: &Sensitive,
+) -> Result<()> {
+    if is_caller(cx, name) || password.matches(cx, old_hash).await? {
+        return Ok(());
+    }
+    sdk::removals::revoke_tokens(&cx, name).await
 }
 
-/// Selects the tokens of a user if a write sets the password or the policies.
-pub(crate) fn outdated_tokens(name: &str, data: &Data) -> Option<LiveTokens> {
-    let fields = ["password", "password_hash", "policies", "token_policies"];
-    let is_outdating = fields.iter().any(|field| data.contains_key(*field));
-    if is_outdating { tokens(name) } else { None }
+/// Reports whether the entity of the request's token has the alias of this user. A token's display
+/// name and metadata prove nothing, because its creator chooses them.
+fn is_caller(cx: Context<'_>, name: &str) -> bool {
+    let template = format!("identity.entity.aliases.{}.name", cx.mount.accessor);
+    let entity = cx.caller.and_then(|caller| caller.identity.as_ref());
+    entity.and_then(|it| it.value(&template)).is_some_and(|alias| alias.eq_ignore_ascii_case(name))
 }
 
 fn no_password() -> Error {

@@ -31,6 +31,14 @@ pub struct Rule {
 }
 
 impl Policy {
+    /// Reports whether a rule has the capability `deny`, or [`Restrictions`].
+    pub fn restricts(&self) -> bool {
+        let unrestricted = Restrictions::default();
+        self.rules
+            .iter()
+            .any(|rule| rule.capabilities.denies() || rule.restrictions != unrestricted)
+    }
+
     /// Replaces the templates in the policy's paths by their values.
     ///
     /// `value` returns the value of a template, for example of `identity.entity.id`. `inserted`

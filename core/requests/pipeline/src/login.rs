@@ -37,8 +37,10 @@ pub(super) async fn issue_token(
     let canonical = take_canonical_path(target, &mut login);
     let path = canonical.as_deref().unwrap_or(&identified.routed.request.path);
 
+    response.unlocks_secret = login.renewal_secret.is_some();
     let codes = mfa_codes(&identified.routed);
     let mut pending = PendingLogin::new(login, path, &mount.info.accessor, &mount.record.kind);
+    pending.namespace_flag = identified.namespace().namespace.flag();
     if !pending.login.alias_candidates.is_empty() {
         Box::pin(login_names::choose_entity(authorized, view, &mut pending)).await?;
     }

@@ -7,7 +7,7 @@
 use activation::Active;
 use identity::mfa::PendingLogin;
 use logical::{Code, Login, Memo, PeekView, Refusal, Result, UnboundName, View};
-use policy::{Policy, Restrictions};
+use policy::Policy;
 
 use crate::{replica::Replica, stages::Authorized};
 
@@ -88,9 +88,5 @@ async fn any_denies(request: &Authorized<'_>, view: &dyn View, names: &[String])
 
 /// Reports whether a policy has a `deny` or a constraint. One that cannot be parsed counts as such.
 fn may_deny(name: &str, text: &str) -> bool {
-    let Ok(policy) = Policy::parse(name, text) else { return true };
-    policy
-        .rules
-        .iter()
-        .any(|rule| rule.capabilities.denies() || rule.restrictions != Restrictions::default())
+    Policy::parse(name, text).ok().is_none_or(|policy| policy.restricts())
 }

@@ -151,6 +151,7 @@ mod tests {
             policies: ["p".repeat(COPIED_BYTES_MAX / 3)].into(),
             serial: 0,
             direct: [].into(),
+            lapsed: Vec::new(),
             stamp: Stamp::default(),
         });
         let copies = || Arc::strong_count(&profile) - 1;

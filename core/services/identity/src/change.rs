@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use logical::{Memo, Result, View};
 use serde::{Deserialize, Serialize};
 
-use crate::{Identities, Link, merge::Merge, mfa::keys::Guess};
+use crate::{Identities, Link, link::Stored, merge::Merge, mfa::keys::Guess};
 
 /// An idempotent change of the identity store.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
@@ -57,7 +57,10 @@ impl Identities {
         let view = self.mount_view(view)?;
 
         let rest = match &change.0 {
-            Work::Link(link) => self.store_link(&view, link, now).await.map(|()| None)?,
+            Work::Link(link) => match self.store_link(&view, link, now).await? {
+                Stored::All => None,
+                Stored::Part => Some(change.0.clone()),
+            },
             Work::Guess(guess) => guess.record(&view, now).await.map(|()| None)?,
             Work::Delete(ids) => {
                 let rest = self.delete_entities(&view, ids).await?;

@@ -71,7 +71,6 @@ impl Identities {
         }
 
         pending.other_entities = others.iter().map(|(entity, _)| entity.id.clone()).collect();
-        pending.namespace_flag = namespace.flag();
         self.policies_of_others(view, pending, chosen, others, now).await
     }
 

@@ -53,6 +53,10 @@ pub struct Entity {
     pub aliases: Vec<EntityAlias>,
     /// IDs of all entities that were merged into this one.
     pub(crate) merged_ids: Vec<String>,
+    /// Epoch of the tokens with the entity's own ID and with each merged ID, unless it is 0. See
+    /// `epochs.rs`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) epochs: BTreeMap<String, u64>,
     pub(crate) created: Timestamp,
     pub(crate) updated: Timestamp,
 }
@@ -83,6 +87,12 @@ pub struct EntityAlias {
     /// release up to 0.5.0, this is unknown until a login changes the alias.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) is_assigned: Option<bool>,
+    /// The name as a case-sensitive auth method must report it. See `spelling.rs`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) spelling: Option<String>,
+    /// Time when an operator last wrote the existing alias, even without a change. See `successor.rs`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) confirmed: Option<Timestamp>,
     pub(crate) created: Timestamp,
     pub(crate) updated: Timestamp,
 }

@@ -37,6 +37,10 @@ pub struct Group {
     pub policies: Vec<String>,
     /// The name of an external group in its auth method.
     pub alias: Option<GroupAlias>,
+    /// Whether an entity that leaves the group loses its tokens. This is set when the alias of a
+    /// restricting group changes. See `epochs.rs`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) ends_tokens: bool,
     /// Number of writes of the group.
     pub(crate) version: u64,
     pub(crate) created: Timestamp,
@@ -64,6 +68,9 @@ pub struct GroupAlias {
     pub name: String,
     /// Accessor of the auth method.
     pub mount_accessor: String,
+    /// The name as a case-sensitive auth method must report it. See `spelling.rs`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) spelling: Option<String>,
     pub(crate) created: Timestamp,
     pub(crate) updated: Timestamp,
 }

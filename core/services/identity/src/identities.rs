@@ -69,12 +69,18 @@ pub struct Identities {
     pub(crate) mounts: Arc<dyn Mounts>,
     pub(crate) cache: Arc<Cache>,
     pub(crate) inherited_mfa: OnceLock<crate::mfa::ReadRules>,
+    pub(crate) restrictions: OnceLock<crate::ReadRestrictions>,
 }
 
 impl Identities {
     /// Creates the store. Nothing is read before it is needed.
     pub fn new(mounts: Arc<dyn Mounts>) -> Self {
-        Self { mounts, cache: Arc::new(Cache::new()), inherited_mfa: OnceLock::new() }
+        Self {
+            mounts,
+            cache: Arc::new(Cache::new()),
+            inherited_mfa: OnceLock::new(),
+            restrictions: OnceLock::new(),
+        }
     }
 
     /// Returns the profile of an entity, or of the one into which it was merged. Returns `None` for

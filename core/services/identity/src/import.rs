@@ -102,9 +102,17 @@ pub async fn add_entity(view: &dyn View, new: NewEntity) -> Result<()> {
     }
     store::put(view, entity::NAMES, &store::name_key(&name), &id)?;
 
-    let aliases = Vec::new();
-    let entity =
-        Entity { id, name, metadata, policies, disabled, aliases, merged_ids, created, updated };
+    let entity = Entity {
+        id,
+        name,
+        metadata,
+        policies,
+        disabled,
+        merged_ids,
+        created,
+        updated,
+        ..Entity::default()
+    };
     store::put(view, ENTITIES, &entity.id, &entity)
 }
 
@@ -126,12 +134,10 @@ pub async fn add_alias(view: &dyn View, entity: &str, new: NewAlias) -> Result<(
         mount_accessor,
         metadata,
         custom_metadata,
-        groups: BTreeMap::new(),
         merged_from,
-        is_moved: false,
-        is_assigned: None,
         created,
         updated,
+        ..EntityAlias::default()
     };
 
     let mut entity = Entity::by_id(view, entity).await?.ok_or_else(missing)?;
@@ -167,7 +173,7 @@ pub async fn add_group(view: &dyn View, new: NewGroup) -> Result<()> {
 
     store::put(view, group::NAMES, &store::name_key(&name), &id)?;
     let group =
-        Group { id, name, kind, metadata, policies, alias: None, version, created, updated };
+        Group { id, name, kind, metadata, policies, version, created, updated, ..Group::default() };
     store::put(view, GROUPS, &group.id, &group)
 }
 
@@ -186,7 +192,7 @@ pub async fn add_group_alias(
     let Named { id, name, created, updated } = named;
     check_id(&id)?;
 
-    let alias = GroupAlias { id, name, mount_accessor, created, updated };
+    let alias = GroupAlias { id, name, mount_accessor, spelling: None, created, updated };
     if let Some((_, other)) = Group::ids_by_alias_key(view, &alias.key()).await? {
         return Err(alias_taken(&other));
     }

@@ -17,6 +17,7 @@ mod choice;
 mod chores;
 mod endpoints;
 mod entity;
+mod epochs;
 mod group;
 mod identities;
 pub mod import;
@@ -27,7 +28,9 @@ pub mod mfa;
 mod names;
 mod oidc;
 mod profile;
+mod spelling;
 mod store;
+mod successor;
 mod tickets;
 
 pub use crate::{
@@ -35,6 +38,7 @@ pub use crate::{
     change::Change,
     choice::OtherEntity,
     entity::{Entity, EntityAlias},
+    epochs::{ReadRestrictions, Restrictions},
     group::{Group, GroupAlias, GroupType},
     identities::{AuthMount, Identities, Mounts, Profiles, SecondaryAccessor},
     link::Link,

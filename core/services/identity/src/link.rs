@@ -3,13 +3,13 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use jiff::Timestamp;
-use logical::{Error, Login, Memo, PeekView, Result, View};
+use logical::{Error, Login, Memo, NameHistory, PeekView, Result, View};
 use sdk::NAME_BYTES_MAX;
 use serde::{Deserialize, Serialize};
 
 use crate::{
     Change, Entity, EntityAlias, Group, Identities, Profile, change::Work, chores::Chore, members,
-    store,
+    profile::Membership, store,
 };
 
 /// Maximum number of groups that an auth method may report for a user.
@@ -36,6 +36,32 @@ pub struct Link {
     /// Whether a known alias stays unchanged, as for a login that has not passed all its factors.
     #[serde(default)]
     pub keeps_alias: bool,
+    /// Whether names that differ only in case stand for different users and groups.
+    #[serde(default)]
+    pub is_case_sensitive: bool,
+    /// History of the user's name, if the auth method stores its users.
+    #[serde(default)]
+    pub name_history: Option<NameHistory>,
+    /// The CLI flag that selects the namespace, for the commands that errors suggest.
+    #[serde(default)]
+    pub namespace_flag: String,
+}
+
+/// A reported group name for which an external group has an alias.
+#[derive(Clone)]
+pub(crate) struct MatchedGroup {
+    pub(crate) name: String,
+    /// ID of the group.
+    pub(crate) group: String,
+    /// ID of the group alias.
+    alias: String,
+}
+
+/// How much of a link a commit has stored.
+pub(crate) enum Stored {
+    All,
+    /// The commit has only prepared the link, which needs a further one.
+    Part,
 }
 
 impl Link {
@@ -50,6 +76,9 @@ impl Link {
             groups: login.groups.iter().map(|group| group.name.clone()).collect(),
             creates: true,
             keeps_alias: false,
+            is_case_sensitive: login.is_case_sensitive,
+            name_history: login.name_history,
+            namespace_flag: String::new(),
         })
     }
 
@@ -126,15 +155,33 @@ impl Identities {
         let Some((entity, alias)) = Entity::of_login(view, &link.alias_key()).await? else {
             return if link.creates { Err(Error::needs(change())) } else { Ok(None) };
         };
+        if link.succeeds(&alias) {
+            // A primary of an older release confirms the change without releasing the name.
+            let may_release = link.creates
+                && !change().is_confirmed(memo)
+                && Box::pin(self.is_blank(view, &entity)).await?;
+            return Err(if may_release {
+                Error::needs(change())
+            } else {
+                link.name_was_used(&alias)
+            });
+        }
         // The caller rejects the request, so the alias is not updated.
         if entity.disabled && link.creates {
             return Ok(Some(entity));
         }
 
-        let groups = link.external_groups(view).await?;
+        let adopts = link.check_spelling(&alias)?;
+        let matched = matched_groups(view, &link.mount_accessor, &link.groups).await?;
+        let groups_adopt = !link.check_group_spellings(view, &matched).await?.is_empty();
+        let is_stored = !adopts
+            && !groups_adopt
+            && link.is_stored_in(&alias, &memberships(matched))
+            && self.lapsed(view, &entity).await?.is_empty();
+
         // Once this request's change is committed, the stored alias need not match. A concurrent
         // login of the user may have stored other values since.
-        if link.is_stored_in(&alias, &groups) || change().is_confirmed(memo) {
+        if is_stored || change().is_confirmed(memo) {
             return Ok(Some(entity));
         }
 
@@ -190,18 +237,88 @@ impl Identities {
         view: &dyn View,
         link: &Link,
         now: Timestamp,
-    ) -> Result<()> {
-        let groups = link.external_groups(view).await?;
+    ) -> Result<Stored> {
         let found = Entity::by_alias_key(view, &link.alias_key()).await?;
         let is_new = found.is_none();
-
-        let (mut entity, mut alias) = match found {
-            Some((_, alias)) if link.is_stored_in(&alias, &groups) => return Ok(()),
+        let (mut entity, alias) = match found {
             Some(found) => found,
-            None if !link.creates => return Ok(()),
-            None => (Entity::new(now), EntityAlias::new(&link.mount_accessor, &link.name, now)),
+            None if !link.creates => return Ok(Stored::All),
+            None => (Entity::new(now), link.new_alias(now)),
         };
 
+        if link.succeeds(&alias) {
+            return self.release_name(view, link, entity, &alias, now).await.map(|()| Stored::Part);
+        }
+
+        let adopts = link.check_spelling(&alias)? || (is_new && link.is_case_sensitive);
+        let matched = matched_groups(view, &link.mount_accessor, &link.groups).await?;
+        let spellings = link.check_group_spellings(view, &matched).await?;
+        if !spellings.is_empty() {
+            return self.adopt_spellings(view, spellings).await.map(|()| Stored::Part);
+        }
+
+        let lapsed = self.lapsed(view, &entity).await?;
+        if !lapsed.is_empty() {
+            return self.drop_lapsed(view, &mut entity, lapsed, now).map(|()| Stored::Part);
+        }
+
+        let groups = memberships(matched);
+        if is_new || adopts || !link.is_stored_in(&alias, &groups) {
+            let spelling = if adopts { Some(link.name.clone()) } else { alias.spelling.clone() };
+            self.store_alias(view, link, entity, EntityAlias { spelling, ..alias }, groups, now)
+                .await?;
+        }
+        Ok(Stored::All)
+    }
+
+    /// Returns the memberships that block all tokens of an entity.
+    async fn lapsed(&self, view: &dyn View, entity: &Entity) -> Result<Vec<Membership>> {
+        if entity.aliases.iter().all(|alias| alias.groups.is_empty()) {
+            return Ok(Vec::new());
+        }
+
+        let (_, graph) = self.cache.begin(&entity.id);
+        graph.lapsed(&PeekView(view), entity).await
+    }
+
+    /// Replaces the lapsed memberships of an entity by a new epoch, so that new tokens work.
+    fn drop_lapsed(
+        &self,
+        view: &dyn View,
+        entity: &mut Entity,
+        lapsed: Vec<Membership>,
+        now: Timestamp,
+    ) -> Result<()> {
+        let mut chores = Vec::new();
+        for Membership { alias, group } in lapsed {
+            if let Some(own) = entity.aliases.iter_mut().find(|it| it.id == alias) {
+                own.groups.remove(&group);
+            }
+            chores.push(Chore::External(group, alias));
+        }
+
+        entity.end_tokens();
+        self.update_entity(view, entity, now)?;
+        Chore::schedule(view, chores)
+    }
+
+    /// Stores an alias with the groups and the metadata of a link. An entity without aliases is new.
+    async fn store_alias(
+        &self,
+        view: &dyn View,
+        link: &Link,
+        mut entity: Entity,
+        mut alias: EntityAlias,
+        groups: BTreeMap<String, String>,
+        now: Timestamp,
+    ) -> Result<()> {
+        let is_new = entity.aliases.is_empty();
+
+        let left = alias.groups.keys().filter(|id| !groups.contains_key(*id)).cloned().collect();
+        let (_, graph) = self.cache.begin(&entity.id);
+        if !graph.ending_tokens(&PeekView(view), left).await?.is_empty() {
+            entity.end_tokens();
+        }
         index_groups(view, &alias, &groups)?;
 
         alias.groups = groups;
@@ -236,11 +353,25 @@ async fn external_groups(
     mount_accessor: &str,
     names: &[String],
 ) -> Result<BTreeMap<String, String>> {
-    let keys = names.iter().map(|name| store::alias_key(mount_accessor, name));
-    let found = sdk::read_each(Vec::from_iter(keys), |key| async move {
-        Group::ids_by_alias_key(&PeekView(view), &key).await
+    matched_groups(view, mount_accessor, names).await.map(memberships)
+}
+
+async fn matched_groups(
+    view: &dyn View,
+    mount_accessor: &str,
+    names: &[String],
+) -> Result<Vec<MatchedGroup>> {
+    let found = sdk::read_each(names.to_vec(), |name| async move {
+        let key = store::alias_key(mount_accessor, &name);
+        let ids = Group::ids_by_alias_key(&PeekView(view), &key).await?;
+        Ok(ids.map(|(group, alias)| MatchedGroup { name, group, alias }))
     });
-    Ok(found.await?.into_iter().collect())
+    found.await
+}
+
+/// Returns the groups as an entity alias stores them.
+fn memberships(matched: Vec<MatchedGroup>) -> BTreeMap<String, String> {
+    matched.into_iter().map(|it| (it.group, it.alias)).collect()
 }
 
 /// Updates the index of external groups for an alias that gets these groups. A task does this later

@@ -1,7 +1,8 @@
 //! The merge of entities. The remaining entity gets the aliases, groups and tokens of the others,
 //! but not their policies and metadata. It is disabled if any of them was.
-
-use std::collections::BTreeSet;
+//!
+//! A merge is rejected if it would drop a restriction that an administrator can move to the remaining
+//! entity. If it lifts another one, such as a `deny` with an entity's ID, the affected tokens end.
 
 use jiff::Timestamp;
 use logical::{Error, Result, View};
@@ -12,6 +13,7 @@ use crate::{
     Entity, EntityAlias, Identities,
     chores::Chore,
     entity::{ALIAS_RELEASED, MERGED, MERGED_MAX},
+    epochs::{Comparison, TOKENS_ENDED},
     store,
 };
 
@@ -33,24 +35,66 @@ pub(crate) struct Merge {
 /// The result of a merge, which is not stored yet.
 pub(crate) struct Merged {
     to: Entity,
+    /// The remaining entity before the merge.
+    target: Entity,
     from: Vec<Entity>,
     dropped: Vec<EntityAlias>,
 }
 
-/// The way in which a warning shows the policies that a merge drops.
+/// The way in which an error shows the restrictions that a merge would drop.
 #[derive(Clone, Copy)]
-pub(crate) enum PolicyDetail {
+pub(crate) enum Detail {
     Names,
     /// Only their number, because the caller of a merge may have no right to read entities.
     Count,
 }
 
-impl Merged {
-    /// Describes how the merge changes the access of users.
-    pub(crate) fn warnings(&self, detail: PolicyDetail, namespace_flag: &str) -> Vec<String> {
-        let command = format!("strongroom write{namespace_flag} identity/entity/id/{}", self.to.id);
-        let mut warnings = Vec::new();
+impl Detail {
+    fn show(self, names: &[&str]) -> String {
+        match self {
+            Self::Names => format!("{names:?}"),
+            Self::Count => names.len().to_string(),
+        }
+    }
+}
 
+impl Merged {
+    /// Fails if the next login of a merged user would lack a restriction of her entity. Otherwise
+    /// returns warnings that describe how the merge changes the access of users.
+    pub(crate) async fn check(
+        mut self,
+        comparison: &Comparison<'_>,
+        detail: Detail,
+        namespace_flag: &str,
+    ) -> Result<Vec<String>> {
+        let command = format!("strongroom write{namespace_flag} identity/entity/id/{}", self.to.id);
+        let after = comparison.variants(&self.to).await?.base;
+
+        for entity in &self.from {
+            let before = comparison.variants(entity).await?.base;
+            let refuse = |what: &str, names: &[&str], field: &str| {
+                Err(Error::invalid(format!(
+                    "the merge would drop {what} ({}) of the entity {}. Add them to the remaining \
+                     entity with \"{command} {field}=...\", or remove them from the merged entity first.",
+                    detail.show(names),
+                    entity.id
+                )))
+            };
+
+            let policies = comparison.lost_policies(&before, &after);
+            if !policies.is_empty() {
+                return refuse("restricting policies", &policies, "policies");
+            }
+
+            let templates = comparison.changed_templates(&before, &after).into_iter();
+            let keys: Vec<&str> =
+                templates.filter_map(|it| it.strip_prefix("identity.entity.metadata.")).collect();
+            if !keys.is_empty() {
+                return refuse("metadata values that deny rules use", &keys, "metadata");
+            }
+        }
+
+        let mut warnings = Vec::new();
         if self.to.disabled {
             warnings.push(format!(
                 "One of the entities was disabled, so the remaining entity is disabled. To allow \
@@ -58,27 +102,26 @@ impl Merged {
             ));
             warnings.extend((!self.dropped.is_empty()).then(|| ALIAS_RELEASED.to_owned()));
         }
-
-        let lost = self.lost_policies();
-        if !lost.is_empty() {
-            let lost = match detail {
-                PolicyDetail::Names => Vec::from_iter(lost).join(", "),
-                PolicyDetail::Count => lost.len().to_string(),
-            };
-            warnings.push(format!(
-                "The merge has dropped policies of the merged entities ({lost}), including any \
-                 deny rules. Set the complete list with \"{command} policies=...\"."
-            ));
+        if self.merge_epochs(comparison).await? {
+            warnings.push(TOKENS_ENDED.to_owned());
         }
-
-        warnings
+        Ok(warnings)
     }
 
-    /// Returns the policies that only the merged entities have, in lower case.
-    fn lost_policies(&self) -> BTreeSet<String> {
-        let kept = BTreeSet::from_iter(self.to.policies.iter().map(|name| name.to_lowercase()));
-        let of_merged = self.from.iter().flat_map(|entity| &entity.policies);
-        of_merged.map(|name| name.to_lowercase()).filter(|name| !kept.contains(name)).collect()
+    /// Gives the remaining entity the epochs of all entities. Ends the tokens of each entity that
+    /// loses a restriction, and reports whether there is one.
+    async fn merge_epochs(&mut self, comparison: &Comparison<'_>) -> Result<bool> {
+        let after = comparison.variants(&self.to).await?;
+
+        let mut ends = false;
+        for entity in self.from.iter_mut().chain([&mut self.target]) {
+            if comparison.lifts(&comparison.variants(entity).await?, &after) {
+                entity.end_tokens();
+                ends = true;
+            }
+            self.to.epochs.append(&mut entity.epochs);
+        }
+        Ok(ends)
     }
 }
 
@@ -88,7 +131,7 @@ impl Merge {
         let to = Entity::by_id(view, &self.to_entity_id).await?;
         let to = to.ok_or_else(|| Error::invalid("entity id to merge to is invalid"))?;
 
-        let mut merged = Merged { to, from: Vec::new(), dropped: Vec::new() };
+        let mut merged = Merged { target: to.clone(), to, from: Vec::new(), dropped: Vec::new() };
         for id in self.from_entity_ids.iter().take(count) {
             let from = Entity::by_id(view, id).await?;
             let from = from.ok_or_else(|| Error::invalid("entity id to merge from is invalid"))?;
@@ -149,7 +192,9 @@ impl Identities {
         merge: &Merge,
         now: Timestamp,
     ) -> Result<Option<Merge>> {
-        let Merged { mut to, from, dropped } = merge.plan(view, merges_max(view)).await?;
+        let mut merged = merge.plan(view, merges_max(view)).await?;
+        merged.merge_epochs(&self.comparison(view).await?).await?;
+        let Merged { mut to, from, dropped, .. } = merged;
 
         for entity in &from {
             self.remove_entity(view, entity)?;

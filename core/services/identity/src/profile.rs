@@ -42,7 +42,16 @@ pub struct Profile {
     pub serial: u64,
     /// IDs of the groups that have the entity itself as a member.
     pub(crate) direct: BTreeSet<String>,
+    /// The lapsed memberships, which block all tokens. See `epochs.rs`.
+    pub(crate) lapsed: Vec<Membership>,
     pub(crate) stamp: Stamp,
+}
+
+/// The IDs of an entity alias and of one of its external groups.
+#[derive(Debug)]
+pub(crate) struct Membership {
+    pub(crate) alias: String,
+    pub(crate) group: String,
 }
 
 /// The groups that have been read, with their nesting. All its reads need a
@@ -72,6 +81,26 @@ impl Profile {
         entity: Entity,
         stamp: Stamp,
     ) -> Result<Self> {
+        Self::load_with(view, graph, Some(mounts), entity, stamp).await
+    }
+
+    /// Works like [`load`](Self::load), but also counts the external groups of auth methods that this
+    /// cluster lacks, such as the local ones of a secondary. The result must not be cached.
+    pub(crate) async fn in_any_cluster(
+        view: &dyn View,
+        graph: &Graph,
+        entity: Entity,
+    ) -> Result<Self> {
+        Self::load_with(view, graph, None, entity, Stamp::default()).await
+    }
+
+    async fn load_with(
+        view: &dyn View,
+        graph: &Graph,
+        mounts: Option<&dyn Mounts>,
+        entity: Entity,
+        stamp: Stamp,
+    ) -> Result<Self> {
         let mut direct = graph.parents(view, &entity.id).await?;
         let of_merged = sdk::read_each(entity.merged_ids.clone(), |id| async move {
             graph.parents(view, &id).await.map(Some)
@@ -80,7 +109,9 @@ impl Profile {
 
         for alias in entity.aliases.iter().filter(|alias| !alias.groups.is_empty()) {
             // No login could ever end a membership that comes from a disabled auth method.
-            if mounts.auth_method(&alias.mount_accessor).is_none() {
+            if let Some(mounts) = mounts
+                && mounts.auth_method(&alias.mount_accessor).is_none()
+            {
                 // The groups of a damaged method may have policies that deny.
                 mounts.check_auth_methods()?;
                 continue;
@@ -99,8 +130,9 @@ impl Profile {
 
         let policies = effective_policies(&entity, &groups).into();
         let groups = groups.into_values().collect();
+        let lapsed = graph.lapsed(view, &entity).await?;
         let serial = SERIAL.fetch_add(1, Ordering::Relaxed);
-        Ok(Self { entity, groups, policies, serial, direct, stamp })
+        Ok(Self { entity, groups, policies, serial, direct, lapsed, stamp })
     }
 
     /// Returns the memory that a list of names needs. Each member of a group, and each of its tokens,
@@ -229,6 +261,30 @@ impl Graph {
         }
 
         Ok(found)
+    }
+
+    /// Returns the memberships of an entity that a change of a group alias has ended, and that must
+    /// end its tokens.
+    pub(crate) async fn lapsed(&self, view: &dyn View, entity: &Entity) -> Result<Vec<Membership>> {
+        let mut lapsed = Vec::new();
+        for alias in entity.aliases.iter().filter(|alias| !alias.groups.is_empty()) {
+            let groups = self.ending_tokens(view, alias.groups.keys().cloned().collect()).await?;
+            let left = groups.iter().filter(|group| !is_external_member(alias, group));
+            lapsed.extend(
+                left.map(|it| Membership { alias: alias.id.clone(), group: it.id.clone() }),
+            );
+        }
+        Ok(lapsed)
+    }
+
+    /// Returns those of these groups that end the tokens of an entity that leaves them.
+    pub(crate) async fn ending_tokens(
+        &self,
+        view: &dyn View,
+        ids: Vec<String>,
+    ) -> Result<Vec<Arc<Group>>> {
+        let groups = self.read_nodes(view, ids).await?.into_iter().map(|node| node.group);
+        Ok(groups.filter(|group| group.ends_tokens).collect())
     }
 
     /// Returns the groups with these IDs that exist, and reads the unknown ones concurrently.

@@ -32,7 +32,7 @@ async fn administrator(root: &Api) -> Api {
 }
 
 #[tokio::test]
-async fn a_merge_keeps_a_user_disabled_and_reports_dropped_policies() {
+async fn a_merge_keeps_a_user_disabled_and_drops_no_restricting_policy() {
     const MERGE: &str = "POST identity/entity/merge";
     let (_server, root) = dev().await;
     let (mut id, _) = staff(&root).await;
@@ -42,12 +42,15 @@ async fn a_merge_keeps_a_user_disabled_and_reports_dropped_policies() {
     let from = entity(&root, json!({"policies": "Kept"})).await;
     assert_eq!(notice(&root, MERGE, merge(from)).await, "");
     let from = entity(&root, json!({"policies": "kept,hidden"})).await;
-    has(&notice(&ada, MERGE, merge(from)).await, "entities (1)");
+    let deny = r#"path "secret/*" { capabilities = ["deny"] }"#;
+    root.write("sys/policy/hidden", json!({"policy": deny})).await;
+    let refused = ada.call(MERGE, merge(from)).await;
+    assert_eq!(refused.status, 400);
+    has(&refused.text, "restricting policies (1)");
 
     // The second merge takes several commits.
     for others in [0, 40] {
-        root.write("identity/entity", json!({"id": id, "disabled": true, "policies": "no-hr"}))
-            .await;
+        root.write("identity/entity", json!({"id": id, "disabled": true})).await;
         let mut from = vec![id];
         for _ in 0..others {
             from.push(entity(&root, json!({})).await);
@@ -57,7 +60,6 @@ async fn a_merge_keeps_a_user_disabled_and_reports_dropped_policies() {
         assert_eq!(ada.status("GET auth/token/lookup-self", Value::Null).await, 403);
         assert_eq!(root.status(LOGIN, password()).await, 403);
         has(&said, &format!("{id} disabled=false"));
-        has(&said, "(no-hr)");
     }
 }
 

@@ -19,6 +19,7 @@ async fn a_role_is_managed_and_logs_in() {
     let more = json!({"allowed_metadata_extensions": "1.2.3.4,1.2.3.5"});
     mount.kit.write("certs/WEB", more).await.unwrap();
     let token = mount.login(&["cy"]).await.unwrap();
+    assert!(token.is_case_sensitive);
     assert_eq!(
         (token.ttl.as_secs(), token.display_name.as_str(), token.policies.len()),
         (60, "web", 1)

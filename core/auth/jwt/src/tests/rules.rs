@@ -48,6 +48,7 @@ async fn claims_name_the_user_the_metadata_and_the_groups() {
     });
     set_role(&mut it.kit, role).await;
     let token = it.login(json!({"k/io": {"name": "A/b", "in": ["x", "", "y"]}})).await.unwrap();
+    assert!(token.is_case_sensitive);
     let alias = token.alias.as_ref().unwrap();
     assert_eq!((alias.name.as_str(), groups(&token)), ("A/b", vec!["x", "y"]));
     assert_eq!(json!(token.metadata), json!({"id": "ada", "role": "r"}));
@@ -60,6 +61,8 @@ async fn claims_name_the_user_the_metadata_and_the_groups() {
     it.kit.write("role/R", json!({"token_ttl": 90})).await.unwrap();
     assert_eq!(it.kit.read("role/r").await.unwrap()["role_type"], "jwt");
     assert_eq!(it.kit.renew_login("login", &token).await.unwrap().ttl.as_secs(), 90);
+    it.kit.write("role/r", json!({"token_policies": "q"})).await.unwrap();
+    assert_refused(it.kit.renew_login("login", &token).await, "policies have changed");
     let listed = it.kit.send(Operation::List, "role", Value::Null).await.unwrap();
     assert_eq!(listed.data.unwrap()["keys"], json!(["r"]));
     it.kit.send(Operation::Delete, "role/r", Value::Null).await.unwrap();

@@ -12,6 +12,7 @@ use crate::{
     Entity, EntityAlias, Identities, IdentityBackend,
     chores::Chore,
     entity::{ALIAS_IDS, ALIAS_NAMES, ALIAS_RELEASED},
+    epochs::TOKENS_ENDED,
     store::{self, Metadata},
 };
 
@@ -90,6 +91,7 @@ async fn create(
 ) -> Result<Reply<WrittenAlias>> {
     let mut alias = EntityAlias::new(&input.mount_accessor, &input.name, cx.now);
     alias.is_assigned = Some(true);
+    alias.spelling = Some(input.name.clone());
     alias.custom_metadata =
         checks::metadata("custom_metadata", input.custom_metadata.unwrap_or_default())?;
 
@@ -138,11 +140,18 @@ async fn update(
         alias.custom_metadata = checks::metadata("custom_metadata", pairs)?;
     }
 
-    if alias == old && moves_to.is_none() {
-        return Ok(Reply::none());
+    // Even a write without a change says that the alias is meant for the name's present user.
+    let is_unchanged = alias == old && moves_to.is_none();
+    alias.confirmed = Some(cx.now);
+    if let Some(name) = given(&input.name) {
+        alias.spelling = Some(name.to_owned());
+    }
+    if is_unchanged {
+        entity.set_alias(alias);
+        let updated = entity.updated;
+        return identities.update_entity(cx.view, &mut entity, updated).map(|()| Reply::none());
     }
 
-    let was_disabled = entity.disabled;
     let is_renamed = alias.key() != old.key();
     if is_renamed || moves_to.is_some() {
         alias.is_assigned = Some(true);
@@ -150,11 +159,13 @@ async fn update(
     if is_renamed {
         rename(cx, &old, &mut alias).await?;
     }
+    alias.updated = cx.now;
 
+    let was_disabled = entity.disabled;
+    let mut has_ended = false;
     if let Some(id) = moves_to {
         alias.is_moved = true;
-        entity.aliases.retain(|known| known.id != alias.id);
-        identities.update_entity(cx.view, &mut entity, cx.now)?;
+        has_ended = identities.replace_alias(cx.view, &mut entity, &old.id, None, cx.now).await?;
 
         let unknown = || Error::invalid("given 'canonical_id' is not associated with an entity");
         entity = Entity::by_id(cx.view, id).await?.ok_or_else(unknown)?;
@@ -167,15 +178,21 @@ async fn update(
         ));
     }
 
-    alias.updated = cx.now;
     alias.index(cx.view, &entity)?;
-    entity.set_alias(alias);
-    identities.update_entity(cx.view, &mut entity, cx.now)?;
+    if moves_to.is_none() && (is_renamed || alias.name != old.name) {
+        has_ended =
+            identities.replace_alias(cx.view, &mut entity, &old.id, Some(alias), cx.now).await?;
+    } else {
+        entity.set_alias(alias);
+        identities.update_entity(cx.view, &mut entity, cx.now)?;
+    }
 
     // The login name no longer leads to a disabled entity, so its user can log in again.
     let is_released = was_disabled && (is_renamed || !entity.disabled);
     let reply = Reply::new(&WrittenAlias { id: old.id, canonical_id: entity.id })?;
-    Ok(if is_released { reply.with_warning(ALIAS_RELEASED) } else { reply })
+    Ok(reply
+        .with_warnings(is_released.then_some(ALIAS_RELEASED))
+        .with_warnings(has_ended.then_some(TOKENS_ENDED)))
 }
 
 /// Frees the old name of an alias. The alias stands for another user now, so it loses what the
@@ -204,18 +221,17 @@ async fn read(
 }
 
 async fn delete(backend: &IdentityBackend, cx: Context<'_>, input: ById) -> Result<Reply> {
-    if let Some((mut entity, alias)) = Entity::by_alias_id(cx.view, &input.id).await? {
-        super::denials::check_entity(cx, &entity)?;
+    let Some((mut entity, alias)) = Entity::by_alias_id(cx.view, &input.id).await? else {
+        return Ok(Reply::none());
+    };
+    super::denials::check_entity(cx, &entity)?;
 
-        entity.aliases.retain(|known| known.id != alias.id);
-        backend.identities.update_entity(cx.view, &mut entity, cx.now)?;
-        Chore::schedule(cx.view, alias.chores().collect())?;
+    let identities = &backend.identities;
+    let has_ended = identities.replace_alias(cx.view, &mut entity, &alias.id, None, cx.now).await?;
+    Chore::schedule(cx.view, alias.chores().collect())?;
 
-        if entity.disabled {
-            return Ok(Reply::none().with_warning(ALIAS_RELEASED));
-        }
-    }
-    Ok(Reply::none())
+    let reply = Reply::none().with_warnings(entity.disabled.then_some(ALIAS_RELEASED));
+    Ok(reply.with_warnings(has_ended.then_some(TOKENS_ENDED)))
 }
 
 async fn list(

@@ -14,7 +14,7 @@ use crate::{
     Change, Entity, IdentityBackend,
     change::Work,
     entity::{ENTITIES, NAMES, deletions_max},
-    merge::{Merge, PolicyDetail, merges_max},
+    merge::{Detail, Merge, merges_max},
     store::{self, Metadata},
 };
 
@@ -259,8 +259,9 @@ async fn merge(backend: &IdentityBackend, cx: Context<'_>, mut input: Merge) -> 
     // The whole merge is checked before its first commit.
     let warnings = {
         let plan = input.plan(&PeekView(cx.view), usize::MAX).await?;
-        let detail = if cx.grant.is_root() { PolicyDetail::Names } else { PolicyDetail::Count };
-        plan.warnings(detail, &cx.request.namespace.flag())
+        let detail = if cx.grant.is_root() { Detail::Names } else { Detail::Count };
+        let comparison = backend.identities.comparison(cx.view).await?;
+        plan.check(&comparison, detail, &cx.request.namespace.flag()).await?
     };
 
     if input.from_entity_ids.len() <= merges_max(cx.view) {

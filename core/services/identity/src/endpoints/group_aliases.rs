@@ -8,7 +8,10 @@ use super::{
     ById, Listed, WrittenAlias, checks, given, listed,
     shown::{self, AliasSummary, ShownAlias},
 };
-use crate::{Group, GroupAlias, GroupType, Identities, IdentityBackend, group::ALIAS_IDS};
+use crate::{
+    Group, GroupAlias, GroupType, Identities, IdentityBackend, epochs::TOKENS_ENDED,
+    group::ALIAS_IDS,
+};
 
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
@@ -58,6 +61,10 @@ async fn write(
 
     let moves_to =
         given(&input.canonical_id).filter(|id| owner.as_ref().is_none_or(|it| it.id != *id));
+    let is_unchanged = moves_to.is_none()
+        && old.as_ref().is_some_and(|it| it.name == alias.name && it.key() == alias.key());
+
+    let mut has_ended = false;
     let mut group = match (owner, moves_to) {
         (Some(_), None) if old.as_ref() == Some(&alias) => return Ok(Reply::none()),
         (Some(owner), None) => owner,
@@ -65,8 +72,8 @@ async fn write(
         (owner, Some(id)) => {
             if let Some(mut owner) = owner {
                 super::denials::check_group(cx, &owner)?;
-                owner.set_alias(cx.view, None)?;
-                identities.put_group(cx.view, &mut owner, cx.now).await?;
+                has_ended =
+                    identities.replace_group_alias(cx.view, &mut owner, None, cx.now).await?;
             }
             let unknown = || Error::invalid("invalid group ID given in 'canonical_id'");
             Group::by_id(cx.view, id).await?.ok_or_else(unknown)?
@@ -80,9 +87,14 @@ async fn write(
 
     alias.updated = cx.now;
     let id = alias.id.clone();
-    group.set_alias(cx.view, Some(alias))?;
-    identities.put_group(cx.view, &mut group, cx.now).await?;
-    Reply::new(&WrittenAlias { id, canonical_id: group.id })
+    has_ended |= identities.replace_group_alias(cx.view, &mut group, Some(alias), cx.now).await?;
+
+    // The write has only set the spelling, which responses do not show.
+    if is_unchanged {
+        return Ok(Reply::none());
+    }
+    let reply = Reply::new(&WrittenAlias { id, canonical_id: group.id })?;
+    Ok(reply.with_warnings(has_ended.then_some(TOKENS_ENDED)))
 }
 
 /// Returns the new or changed alias, if its name is free.
@@ -102,6 +114,7 @@ async fn validated_alias(
     let alias = GroupAlias {
         name: name.to_owned(),
         mount_accessor: accessor.to_owned(),
+        spelling: Some(name.to_owned()),
         ..old.unwrap_or_else(new)
     };
 
@@ -122,12 +135,14 @@ async fn read(
 }
 
 async fn delete(backend: &IdentityBackend, cx: Context<'_>, input: ById) -> Result<Reply> {
-    if let Some(mut group) = Group::by_alias_id(cx.view, &input.id).await? {
-        super::denials::check_group(cx, &group)?;
-        group.set_alias(cx.view, None)?;
-        backend.identities.put_group(cx.view, &mut group, cx.now).await?;
-    }
-    Ok(Reply::none())
+    let Some(mut group) = Group::by_alias_id(cx.view, &input.id).await? else {
+        return Ok(Reply::none());
+    };
+    super::denials::check_group(cx, &group)?;
+
+    let identities = &backend.identities;
+    let has_ended = identities.replace_group_alias(cx.view, &mut group, None, cx.now).await?;
+    Ok(Reply::none().with_warnings(has_ended.then_some(TOKENS_ENDED)))
 }
 
 async fn list(

@@ -249,7 +249,7 @@ impl ShownAlias {
     }
 
     pub(super) fn of_group(identities: &Identities, group: &str, alias: GroupAlias) -> Self {
-        let GroupAlias { id, name, mount_accessor, created, updated } = alias;
+        let GroupAlias { id, name, mount_accessor, created, updated, .. } = alias;
         let alias =
             EntityAlias { id, name, mount_accessor, created, updated, ..Default::default() };
         Self::of_entity(identities, group, alias)

@@ -78,6 +78,10 @@ impl Keys {
         self.0.iter().find_map(|(_, record)| record.get(method))
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.iter().all(|(_, record)| record.is_empty())
+    }
+
     /// Stores a key in the entity's own record.
     pub(super) fn put(&mut self, view: &dyn View, method: &str, key: Enrolled) -> Result<()> {
         let Some((id, record)) = self.0.first_mut() else { return Ok(()) };

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use logical::{Error, Memo, MfaUser, Result, View};
+use sdk::LockedText;
 use serde_json::{Value, json};
 
 use super::{
@@ -49,6 +50,7 @@ impl Identities {
             let entity = self.link(view, memo, link).await?;
             let entity = entity.filter(|entity| !entity.disabled).ok_or_else(Error::no_token)?;
             pending.login.entity_id.clone_from(&entity.id);
+            pending.login.entity_epoch = entity.epoch(&entity.id);
         }
 
         if !lineage.has_enforcements() {
@@ -78,9 +80,14 @@ impl Identities {
         let enforcements = demands.enforcements.iter().map(|it| it.name.clone()).collect();
         let own = self.profile_in_mount(mount, &pending.login.entity_id).await?;
         let alias = own.and_then(|profile| pending.alias_state_in(&profile));
-        let pending = PendingLogin { enforcements, alias, ..pending.clone() };
+        let stored = PendingLogin { enforcements, alias, ..pending.clone() };
 
-        let id = PENDING.issue(mount, &demands.profile.entity.id, pending, now).await?;
+        let id = PENDING.issue(mount, &demands.profile.entity.id, stored, now).await?;
+        if let Some(secret) = &pending.login.renewal_secret {
+            let locked = LockedText::lock(secret.expose(), &id)?;
+            PENDING.change(mount, &id, now, |it| it.renewal_secret = Some(locked)).await?;
+        }
+
         let constraints = demands.constraints();
         Ok(json!({"mfa_request_id": id, "mfa_constraints": constraints}))
     }
@@ -96,7 +103,8 @@ impl Identities {
         now: Timestamp,
     ) -> Result<PendingLogin> {
         let mount = &self.mount_view(view)?;
-        let pending = PENDING.take(mount, id, now).await?.ok_or_else(unknown_request)?;
+        let mut pending = PENDING.take(mount, id, now).await?.ok_or_else(unknown_request)?;
+        pending.login.renewal_secret = pending.renewal_secret.take().and_then(|it| it.unlock(id));
         pending.note_user(memo);
 
         let profile = self.profile_in_mount(mount, &pending.login.entity_id).await?;
@@ -112,7 +120,7 @@ impl Identities {
             verify(&demands, memo, &pending, codes, now)?;
         }
 
-        self.update_alias(view, memo, &pending).await?;
+        self.update_alias(view, memo, &mut pending).await?;
         Ok(pending)
     }
 
@@ -150,10 +158,21 @@ impl Identities {
         Ok(groups != *before && !Arc::ptr_eq(&after, profile))
     }
 
-    /// Stores the groups and the metadata that a login has reported.
-    async fn update_alias(&self, view: &dyn View, memo: &Memo, login: &PendingLogin) -> Result<()> {
-        let Some(link) = login.link() else { return Ok(()) };
-        self.link(view, memo, Link { creates: false, ..link }).await.map(drop)
+    /// Stores the groups and the metadata that a login has reported. That may start a new epoch.
+    async fn update_alias(
+        &self,
+        view: &dyn View,
+        memo: &Memo,
+        pending: &mut PendingLogin,
+    ) -> Result<()> {
+        let Some(link) = pending.link() else { return Ok(()) };
+        let entity = self.link(view, memo, Link { creates: false, ..link }).await?;
+
+        let login = &mut pending.login;
+        if let Some(entity) = entity.filter(|it| it.has_id(&login.entity_id)) {
+            login.entity_epoch = entity.epoch(&login.entity_id);
+        }
+        Ok(())
     }
 }
 

@@ -153,7 +153,7 @@ async fn write(backend: &IdentityBackend, cx: Context<'_>, input: Write) -> Resu
         Some(_) | None => name,
     };
     // As in Vault, a setting that the request leaves out gets its default.
-    let settings: Settings = changes.apply(None)?;
+    let mut settings: Settings = changes.apply(None)?;
 
     // An imported method keeps its value, so that Terraform and the UI can still change the method.
     let is_kept = before.is_some_and(|it| it.settings.key_size == settings.key_size);
@@ -166,7 +166,10 @@ async fn write(backend: &IdentityBackend, cx: Context<'_>, input: Write) -> Resu
 
     let ends_enrolment = !settings.enable_self_enrollment
         && before.is_some_and(|it| it.settings.enable_self_enrollment);
-    let lifted = before.and_then(|it| it.settings.lifted_restrictions(&cx.request.data));
+    if let Some(before) = before {
+        settings.validate()?;
+        before.settings.check_omissions(&cx, &settings)?;
+    }
 
     rules.set_method(id.clone(), name, settings)?;
     rules.store(cx.view)?;
@@ -180,7 +183,7 @@ async fn write(backend: &IdentityBackend, cx: Context<'_>, input: Write) -> Resu
     let warning =
         if ends_enrolment { lockout_warning(backend, cx, rules, &id).await? } else { None };
     let reply = Reply::found(given.is_empty().then_some(Created { method_id: id }))?;
-    Ok(reply.with_warnings(warning.iter().chain(&lifted)))
+    Ok(reply.with_warnings(warning))
 }
 
 /// Returns a warning if the enforcements of a method lock users out under the new `rules`.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use logical::{Error, Login, Memo, MfaUser};
 use otp::Key;
+use sdk::LockedText;
 use serde::{Deserialize, Serialize};
 
 use crate::{Link, Profile, tickets::Tickets};
@@ -28,6 +29,9 @@ pub struct PendingLogin {
     pub kind: String,
     /// Names of the enforcements that applied at the first step.
     pub(super) enforcements: Vec<String>,
+    /// The login's `renewal_secret`, encrypted with the ID of the ticket.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) renewal_secret: Option<LockedText>,
     /// The keys of self-enrolment, by the ID of their method.
     #[serde(default)]
     pub(super) new_keys: BTreeMap<String, Key>,
@@ -37,10 +41,10 @@ pub struct PendingLogin {
     /// IDs of the entities that the user has under other names in this auth method.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) other_entities: Vec<String>,
-    /// The CLI flag that selects the login's namespace ([`logical::Namespace::flag`]). If one of
-    /// the `other_entities` blocks the login, the error suggests a command with this flag.
+    /// The CLI flag that selects the login's namespace ([`logical::Namespace::flag`]), for the
+    /// commands that errors suggest.
     #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub(crate) namespace_flag: String,
+    pub namespace_flag: String,
 }
 
 /// The ID of an alias, and its external groups. It is stored as a JSON array.
@@ -84,7 +88,8 @@ impl PendingLogin {
     /// Returns what this login reports about its user: the alias name, the metadata and the groups.
     /// Returns `None` if the login has no alias.
     pub(crate) fn link(&self) -> Option<Link> {
-        Link::of_login(&self.accessor, &self.login)
+        let link = Link::of_login(&self.accessor, &self.login)?;
+        Some(Link { namespace_flag: self.namespace_flag.clone(), ..link })
     }
 }
 

@@ -6,9 +6,10 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use logical::{Parse, PeekView};
 use otp::{Key, QR_SIZE_MAX, SECRET_BYTES_MAX};
-use sdk::{Data, Error, Item, JsonSchema, Result, Seconds, StoredFeature, View};
+use sdk::{Context, Error, Item, JsonSchema, Result, Seconds, StoredFeature, View};
 use serde::{Deserialize, Serialize};
 
+use super::keys::Keys;
 use crate::{Identities, Profile};
 
 /// The features that need a newer data format.
@@ -183,18 +184,17 @@ impl Settings {
         self.issuer.is_empty().then(|| "issuer must be set".to_owned())
     }
 
-    /// Returns a warning with the settings that are stricter than their defaults, and that a write omits.
-    pub(super) fn lifted_restrictions(&self, given: &Data) -> Option<String> {
-        let default = Self::default();
-        let set = [
-            ("max_validation_attempts", self.max_validation_attempts < GUESSES_DEFAULT),
-            ("skew", self.skew < default.skew),
-            ("period", self.period < default.period),
-            ("digits", self.digits > default.digits),
-            ("key_size", self.key_size > default.key_size),
-            ("algorithm", self.algorithm != default.algorithm),
+    /// Fails if a write that replaces these settings with `new` omits a stricter one.
+    pub(super) fn check_omissions(&self, cx: &Context<'_>, new: &Self) -> Result<()> {
+        let restrictions = [
+            ("max_validation_attempts", self.max_validation_attempts < new.max_validation_attempts),
+            ("skew", self.skew < new.skew),
+            ("period", self.period < new.period),
+            ("digits", self.digits > new.digits),
+            ("key_size", self.key_size > new.key_size),
+            ("algorithm", self.algorithm != new.algorithm),
         ];
-        sdk::reset_warning(given, set)
+        cx.check_omissions(new, restrictions)
     }
 
     /// Returns a new key for an entity. The key is long enough even if an imported method asks for less.
@@ -237,6 +237,12 @@ impl Lineage {
         self.0.iter().any(|rules| !rules.enforcements.is_empty())
     }
 
+    /// Reports whether an enforcement names an entity or one of its groups.
+    fn names(&self, profile: &Profile) -> bool {
+        let mut enforcements = self.0.iter().flat_map(|rules| rules.enforcements.values());
+        enforcements.any(|it| it.targets.names_entity_or_group(profile))
+    }
+
     /// Returns the method with an ID, from the namespace at `distance` or from one of its
     /// ancestors. The distance 0 is this namespace, and 1 is its parent.
     pub(super) fn method(&self, id: &str, distance: usize) -> Option<&Method> {
@@ -247,11 +253,14 @@ impl Lineage {
 impl Identities {
     /// Reports whether an enforcement names an entity or one of its groups.
     pub async fn enforces_mfa_on(&self, view: &dyn View, profile: &Profile) -> Result<bool> {
-        let lineage = self.lineage(&self.mount_view(view)?).await?;
-        let mut enforcements = lineage.0.iter().flat_map(|rules| rules.enforcements.values());
-        // Without an accessor and a type, only the targets that name the entity or its groups
-        // match.
-        Ok(enforcements.any(|it| it.targets.matches("", "", Some(profile))))
+        Ok(self.lineage(&self.mount_view(view)?).await?.names(profile))
+    }
+
+    /// Reports whether an entity has a key, or an enforcement names it or one of its groups. Takes
+    /// the view of the identity mount.
+    pub(crate) async fn has_mfa(&self, view: &dyn View, profile: &Profile) -> Result<bool> {
+        let is_named = self.lineage(view).await?.names(profile);
+        Ok(is_named || !Keys::of(view, &profile.entity).await?.is_empty())
     }
 
     /// Sets the source of the ancestors' rules, whose enforcements hold in this namespace too.

@@ -4,7 +4,7 @@
 //! request to `authorize`, and the application then calls `token` and `userinfo` (`exchange`).
 
 pub(super) mod access_token;
-mod assignments;
+pub(crate) mod assignments;
 mod authorize;
 pub(crate) mod clients;
 mod exchange;

@@ -2,7 +2,7 @@
 
 use std::{iter, sync::Arc};
 
-use access::{Access, BatchKeys, NamespaceCipher};
+use access::{Access, BatchKeys, NamespaceCipher, Policies};
 use audit::Broker;
 use barrier::{Barrier, Transaction};
 use jiff::Timestamp;
@@ -78,6 +78,20 @@ fn mfa_rules_of(namespace: &Arc<NamespaceState>, barrier: &Barrier) -> identity:
     })
 }
 
+/// Returns the function with which the identity store reads the restrictions in a namespace's policies.
+fn restrictions_of(namespace: &Namespace, barrier: &Barrier) -> identity::ReadRestrictions {
+    let prefix = namespace.storage_prefix();
+    let barrier = barrier.clone();
+
+    Box::new(move || {
+        let prefix = prefix.clone();
+        let transaction = barrier.begin();
+        Box::pin(
+            async move { Policies::restrictions(&NamespaceView::new(&transaction, prefix)).await },
+        )
+    })
+}
+
 /// Loads the tokens, policies and identities of a namespace, and connects them to its mounts.
 async fn open_access(
     namespace: &Namespace,
@@ -99,6 +113,7 @@ async fn open_access(
 
     let above = parent.map(|parent| &parent.access);
     let access = Access::open(namespace, above, view, lookup, cipher, now).await?;
+    access.identities.read_restrictions_with(restrictions_of(namespace, &shared.barrier));
     if let Some(parent) = parent {
         access.identities.inherit_mfa(mfa_rules_of(parent, &shared.barrier));
     }

@@ -26,6 +26,9 @@ struct Credentials {
     /// Metadata of the alias.
     #[serde(default)]
     metadata: BTreeMap<String, String>,
+    /// Whether names that differ in case are different, as in a JWT.
+    #[serde(default)]
+    is_case_sensitive: bool,
     #[serde(flatten)]
     token: TokenParams,
 }
@@ -56,7 +59,8 @@ async fn log_in(_: &Directory, cx: Context<'_>, input: Credentials) -> Result<Ve
     let alias = Alias { name: input.user.clone(), metadata: input.metadata };
     let subject =
         Subject { alias, groups: groups(cx.view, &input.user).await, ..Subject::default() };
-    Ok(input.token.accept(&cx, subject, input.user))
+    let verdict = input.token.accept(&cx, subject, input.user);
+    Ok(if input.is_case_sensitive { verdict.case_sensitive() } else { verdict })
 }
 
 /// Returns the groups of a user. A name that cannot be stored has none.

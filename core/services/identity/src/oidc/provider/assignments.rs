@@ -66,6 +66,12 @@ pub(super) async fn admit(view: &dyn View, names: &[String], profile: &Profile) 
     Ok(false)
 }
 
+/// Reports whether any assignment lists an entity.
+pub(crate) async fn any_lists(view: &dyn View, entity_id: &str) -> Result<bool> {
+    let all = ASSIGNMENTS.records(view, "", 0).await?;
+    Ok(all.iter().any(|(_, it)| it.entity_ids.iter().any(|id| id == entity_id)))
+}
+
 async fn list(_: &IdentityBackend, cx: Context<'_>, _: Nothing) -> Result<Reply<Keys>> {
     let mut names = ASSIGNMENTS.page(cx.view, "", 0).await?.keys;
     names.push(ALLOW_ALL.to_owned());
