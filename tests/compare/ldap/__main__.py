@@ -88,6 +88,7 @@ class Batch:
             history.vault = Mount.enable(self.vault, history.world.name)
             history.is_checked = starts_checked
             history.accounts.is_earlier_release = starts_earlier
+            history.accounts.awaits_upgrade = bool(self.options.upgrade)
             if not self.options.imports:
                 history.ours = Mount.enable(self.ours, history.world.name)
             history.configure()
@@ -111,6 +112,7 @@ class Batch:
             history.ours = Mount(self.ours, history.world.name)
             history.is_checked = True
             history.accounts.is_earlier_release = False
+            history.accounts.awaits_upgrade = False
 
             if history.seed in before:
                 self.check_upgrade(history, history.log_in_everybody(history.ours), before[history.seed])

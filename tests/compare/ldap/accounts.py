@@ -31,6 +31,9 @@ class Accounts:
         self.world = world
         self.all: list[Account] = []
         self.is_earlier_release = False
+        # True before an upgrade. Releases up to 0.6.0 accept further IDs, join accounts and share aliases, and the
+        # program to test must keep what they have stored.
+        self.awaits_upgrade = False
         # The owners of the login names, and those of the aliases.
         self.owners: dict[str, Account] = {}
         self.alias_owners: dict[str, Account] = {}
@@ -79,6 +82,10 @@ class Accounts:
             if entry in account.ids:
                 return account
 
+        return self.guess(person) if self.awaits_upgrade else None
+
+    def guess(self, person: Person) -> Account | None:
+        """Returns the account that a release up to 0.6.0 gives to an entry with an unknown ID."""
         for account in self.related(person):
             is_other_kind = not any(it.startswith(f"{self.world.id_kind}:") for it in account.ids)
             if account.dn == self.world.dn(person) and (is_other_kind or self.may_be_copy(person, account)):
@@ -113,7 +120,7 @@ class Accounts:
         return offered
 
     def join(self, account: Account, person: Person, names: set[str]) -> None:
-        """Adds the owners of these names to an account, if they have the entry's DN and a rebind by name."""
+        """Adds the owners of these names to an account, as 0.6.0 does after a rebind by name of the entry's DN."""
         for other in {self.holder(name) for name in names} - {account}:
             if other is None or other.opened_for is None or other.dn != self.world.dn(person):
                 continue

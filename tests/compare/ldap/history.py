@@ -356,7 +356,8 @@ class History:
     def account_of(self, person: Person, typed: str, bound: set[str]) -> Account:
         """Returns the account that the entry may have. Of several that a rebind offers, the server chooses one."""
         if account := self.accounts.recognize(person):
-            self.accounts.join(account, person, bound)
+            if self.accounts.awaits_upgrade:
+                self.accounts.join(account, person, bound)
             return account
 
         offered = self.accounts.rebindable(person, typed)
@@ -378,7 +379,7 @@ class History:
     def remedy(self, ours: Mount, login: Login) -> None:
         """Runs the command of a refusal on Strongroom, and makes the same change on Vault."""
         commands = COMMAND.findall(login.ours.error)
-        # A refusal that offers to rebind or to share a name also offers to release it, for another person.
+        # A refusal that offers to rebind a name, or in 0.6.0 to share it, also offers to release it.
         owner = self.accounts.holder(self.taken_name(commands[-1]) or "")
         is_same_person = owner is not None and owner.person is login.person
         shares = "/share " in commands[0] and self.random.random() < 0.7

@@ -44,7 +44,7 @@ LEFT_OUT = (
 # unknown command or flag.
 UNPREPARED = {
     "docs/access/cert.md": "*@crl.pem",
-    "docs/access/ldap.md": "* auth/ldap/{bindings,share}*",
+    "docs/access/ldap.md": "* auth/ldap/bindings*",
     "docs/clusters/checklist.md": "* operator diagnose *",
     "docs/clusters/load-balancers.md": "curl *",
     "docs/from-vault/leave.md": "*on_vault *",

@@ -5,6 +5,7 @@ mod commands;
 mod enrolment;
 mod groups;
 mod names;
+mod renewals;
 
 use std::process::Command;
 

@@ -6,11 +6,10 @@
 //! login request. The *primary* name is the entry's value of the first attribute that `userfilter`
 //! compares.
 //!
-//! 1. An entry is recognized by its ID. Its DN suffices unless the ID shows that it is another
-//!    entry.
+//! 1. An entry is recognized only by its ID, which keeps its account until an operator rebinds it.
 //! 2. A login name or an alias belongs to the first entry that logs in under it, until an operator
 //!    releases or rebinds it. A login fails if its typed name, its primary name or its alias is
-//!    another entry's, unless an operator has shared the alias.
+//!    another entry's.
 //! 3. A login gets what Vault gives under the bound names that the entry has now.
 //! 4. The entry's other names grant nothing, but a login fails if it would evade their
 //!    restrictions.
@@ -23,6 +22,7 @@ mod accounts;
 mod aliases;
 pub(crate) mod endpoints;
 mod records;
+mod shares;
 
 use jiff::Timestamp;
 use logical::LoginRecord;
@@ -63,7 +63,7 @@ pub(crate) enum Obstacle {
     Taken { name: String, owner_dn: String, may_rebind: bool },
     /// The alias is bound to another entry. With a second entity, the user would keep access after
     /// an operator has disabled the first one.
-    AliasTaken { alias: String, owner_dn: String, username: String },
+    AliasTaken { alias: String, owner_dn: String },
     /// The account would have over [`NAMES_MAX`] names. `unused` is a bound name that the entry no
     /// longer has, which an operator could release.
     TooManyNames { unused: Option<String> },
@@ -100,25 +100,16 @@ impl Binding {
 
         let has_account = found.is_some();
         let mut account = found.unwrap_or_else(Account::new);
-        account.assign_to(&member.person, &rebuild, now);
+        account.assign_to(&member.person, &rebuild);
         let mut binder = Binder { records, config, member, account };
 
-        // The primary and the typed name must belong to the account. After a rebind, the account
-        // that has such a name can be merged into this one.
+        // The primary and the typed name must belong to the account.
         for name in member.primary.iter().chain([&member.typed]) {
-            if binder.claim(name).await? {
-                continue;
+            if !binder.claim(name).await? {
+                let owner = binder.records.account(Key::Name(name)).await?.unwrap_or_default();
+                let (name, owner_dn) = (name.clone(), owner.dn);
+                return Ok(Err(Obstacle::Taken { name, owner_dn, may_rebind: !has_account }));
             }
-
-            let owner = binder.records.account(Key::Name(name)).await?.unwrap_or_default();
-            if !owner.may_join(&member.person, now) {
-                let may_rebind = !has_account || owner.has_dn(&member.person);
-                let name = name.clone();
-                return Ok(Err(Obstacle::Taken { name, owner_dn: owner.dn, may_rebind }));
-            }
-
-            binder.records.join(&mut binder.account, owner).await?;
-            binder.claim(name).await?;
         }
         // Without `username_as_alias`, the name in the DN is only an alias, and may be another
         // user's login name.
@@ -169,15 +160,11 @@ impl Binding {
         names::has(&self.account.names, name)
     }
 
-    /// Returns an obstacle if the alias of the login is another entry's, and is not shared.
+    /// Returns an obstacle if the alias of the login is another entry's.
     pub(crate) fn alias_obstacle(&self) -> Option<Obstacle> {
         let Standing::Taken { owner_dn } = &self.alias.standing else { return None };
 
-        Some(Obstacle::AliasTaken {
-            alias: self.alias.name.clone(),
-            owner_dn: owner_dn.clone(),
-            username: self.username.clone(),
-        })
+        Some(Obstacle::AliasTaken { alias: self.alias.name.clone(), owner_dn: owner_dn.clone() })
     }
 }
 

@@ -69,7 +69,7 @@ pub(crate) async fn write(
         // The check has its own queue. That of logins may be full of requests that wait for the
         // server which this write replaces.
         let checked = cx.once_at("config", question.clone(), question.check_directory()).await?;
-        reply = reply.with_warnings(Vec::clone(&checked));
+        reply = reply.with_warnings(Option::clone(&checked));
     }
     Ok(reply)
 }

@@ -1,10 +1,6 @@
 //! A connection to the directory: binds, searches and changes with time limits.
 
-use std::{
-    collections::HashSet,
-    sync::atomic::{AtomicBool, Ordering},
-    time::Duration,
-};
+use std::{collections::HashSet, time::Duration};
 
 use ldap3::{
     DerefAliases, Ldap, LdapConnAsync, LdapConnSettings, LdapError, LdapResult, Mod, Scope,
@@ -39,9 +35,10 @@ const CHANGE_REJECTIONS: [u32; 10] = [8, 13, 16, 17, 19, 20, 21, 50, 53, 65];
 /// Result codes of a bind that say nothing about the account: protocolError,
 /// authMethodNotSupported, strongerAuthRequired, confidentialityRequired, busy and unavailable.
 const SERVER_FAILURES: [u32; 6] = [2, 7, 8, 13, 51, 52];
-/// Result codes with which directories refuse an anonymous search: operationsError,
-/// inappropriateAuthentication, insufficientAccessRights and unwillingToPerform.
-const ACCESS_REFUSALS: [u32; 4] = [1, 48, 50, 53];
+/// Result codes with which directories reject a password or its account: constraintViolation,
+/// noSuchObject, inappropriateAuthentication, invalidCredentials, insufficientAccessRights and
+/// unwillingToPerform.
+const BIND_REJECTIONS: [u32; 6] = [19, 32, 48, 49, 50, 53];
 
 /// Runs work that uses a connection in its own task, because `ldap3` panics on malformed replies.
 /// The task ends when the returned future is dropped.
@@ -120,14 +117,11 @@ pub(crate) struct Search<'a> {
 
 /// An open connection. Dropping it closes it.
 pub(crate) struct Connection {
-    /// Host and port of the server.
-    pub(crate) server: String,
     ldap: Ldap,
     request_time: Duration,
     aliases: DerefAliases,
     /// The relay and the driver of `ldap3`. Dropping the set ends both.
     tasks: JoinSet<()>,
-    was_refused: AtomicBool,
 }
 
 impl Connection {
@@ -135,7 +129,7 @@ impl Connection {
     pub(crate) async fn open(servers: &[Server], config: &Config) -> Result<Self> {
         let share = CONNECT_TIME_MAX / u32::try_from(servers.len().max(1)).unwrap_or(1);
         let time = limited(config.connection_timeout, share);
-        let (server, stream) = connect_any(servers, time)
+        let (_, stream) = connect_any(servers, time)
             .await
             .map_err(|causes| failed(format!("cannot connect to a server in url: {causes}")))?;
 
@@ -159,14 +153,7 @@ impl Connection {
             Dereference::Always => DerefAliases::Always,
         };
         let request_time = limited(config.request_timeout, REQUEST_TIME_MAX);
-        Ok(Self {
-            server: server.address.clone(),
-            ldap,
-            request_time,
-            aliases,
-            tasks,
-            was_refused: AtomicBool::new(false),
-        })
+        Ok(Self { ldap, request_time, aliases, tasks })
     }
 
     /// Binds, and reports whether the directory accepts the password. With an empty name and
@@ -179,6 +166,19 @@ impl Connection {
             return Err(refused("a bind", &result, "starttls and the state of the server"));
         }
         Ok(result.rc == SUCCESS)
+    }
+
+    /// Binds with a password that was correct earlier. Unlike [`bind`](Self::bind), this returns
+    /// `false` only for a clear rejection, so that a failing server causes an error.
+    pub(crate) async fn bind_again(&self, name: &str, password: &str) -> Result<bool> {
+        let mut ldap = self.ldap.clone();
+        let result = self.request("a bind", ldap.simple_bind(name, password)).await?;
+
+        match result.rc {
+            SUCCESS => Ok(true),
+            code if BIND_REJECTIONS.contains(&code) => Ok(false),
+            _ => Err(refused("a bind", &result, "starttls and the state of the server")),
+        }
     }
 
     /// Returns the entries that a search finds. A base that does not exist has none.
@@ -236,16 +236,8 @@ impl Connection {
             SIZE_LIMIT_EXCEEDED if entries.len() >= enough => Ok(entries),
             // Active Directory refers to another domain for the SID of a foreign group.
             REFERRAL if scope == Scope::Base => Ok(entries),
-            code => {
-                self.was_refused.store(ACCESS_REFUSALS.contains(&code), Ordering::Relaxed);
-                Err(refused("a search", &result, fields))
-            }
+            _ => Err(refused("a search", &result, fields)),
         }
-    }
-
-    /// Reports whether a search has failed because the bound account may not make it.
-    pub(crate) fn was_refused(&self) -> bool {
-        self.was_refused.load(Ordering::Relaxed)
     }
 
     /// Returns the entry at `base` with one attribute, or no entry. Errors name `fields`.

@@ -1,4 +1,4 @@
-//! Asks the directory whether a password is correct, and whether a user still exists.
+//! Asks the directory whether a password is correct, at a login and again at each renewal.
 //!
 //! A login works in one of two ways. With `binddn` or `discoverdn`, it *searches first* for the
 //! user's entry, and then binds as that DN. Otherwise it *binds first* with a name that it builds
@@ -11,14 +11,17 @@ mod account_names;
 mod checks;
 mod groups;
 mod person;
+mod recheck;
 
 use std::sync::Arc;
 
-use jiff::Timestamp;
 use ldap3::{Scope, dn_escape, ldap_escape};
 use sdk::{Error, Reply, Result, Sensitive, Warning};
 
-pub(crate) use self::person::{Member, NameInDn, Person, Rival, Secondary};
+pub(crate) use self::{
+    person::{Member, NameInDn, Person, Rival, Secondary},
+    recheck::{Recheck, RejectedPasswords},
+};
 use crate::{
     account,
     config::{Config, USER_FILTER},
@@ -223,64 +226,11 @@ impl PartialEq for Question {
 
 impl Question {
     /// Checks a password, which must not be empty: directories accept that as an anonymous bind.
-    pub(crate) async fn check_password(self, password: Sensitive, now: Timestamp) -> Result<Check> {
+    pub(crate) async fn check_password(self, password: Sensitive) -> Result<Check> {
         let connection = self.directory.connect().await?;
-        let mut check = self.check_on(&connection, password.expose()).await;
-        if let Ok(Check::Correct(member)) = &mut check
-            && !self.directory.config.has_account()
-        {
-            member.is_renewable = self.is_visible_anonymously(&connection, member, now).await;
-        }
+        let check = self.check_on(&connection, password.expose()).await;
         connection.close().await;
         check
-    }
-
-    /// Returns the user for a renewal, unless the entry is missing, disabled, locked or expired.
-    /// Without `binddn`, the searches are anonymous.
-    pub(crate) async fn look_up(self, now: Timestamp) -> Result<Option<Member>> {
-        let connection = self.directory.connect().await?;
-        self.bind_account(&connection).await?;
-        let member = self.enabled_member(&connection, now).await;
-        let was_refused = connection.was_refused();
-        connection.close().await;
-        match member {
-            // Many directories refuse anonymous searches, so a retry would not help the client.
-            Err(_) if was_refused && !self.directory.config.has_account() => Ok(None),
-            member => member,
-        }
-    }
-
-    /// Returns the user, unless the entry is missing, disabled, locked or expired.
-    async fn enabled_member(
-        &self,
-        connection: &Connection,
-        now: Timestamp,
-    ) -> Result<Option<Member>> {
-        match self.find(connection).await? {
-            Some(Found { entry, name }) if !account::is_closed(&entry, now) => {
-                self.member(connection, &entry, name).await.map(Some)
-            }
-            _ => Ok(None),
-        }
-    }
-
-    /// Reports whether anonymous searches show the same ID, groups and password time as the login
-    /// has seen. Without `binddn`, a renewal depends on that.
-    async fn is_visible_anonymously(
-        &self,
-        connection: &Connection,
-        member: &Member,
-        now: Timestamp,
-    ) -> bool {
-        // A refused bind also leaves the connection anonymous (RFC 4511, section 4.2.1).
-        if connection.bind("", "").await.is_err() {
-            return false;
-        }
-        let Ok(Some(seen)) = self.enabled_member(connection, now).await else { return false };
-
-        seen.person.id == member.person.id
-            && seen.all_groups() == member.all_groups()
-            && seen.password_changed == member.password_changed
     }
 
     /// Checks a password on a connection. Sends the same requests for an unknown user as for a
@@ -308,7 +258,7 @@ impl Question {
                 Ok(Check::Correct(Box::new(self.member(connection, &entry, name).await?)))
             }
             Some(Found { entry, name }) => {
-                Ok(Check::Wrong(Some(self.directory.person(connection, &entry, &name)?)))
+                Ok(Check::Wrong(Some(self.directory.person(&entry, &name)?)))
             }
             None => Ok(Check::Wrong(None)),
         }
@@ -387,7 +337,7 @@ impl Question {
     /// Collects the names and groups of the entry that the typed `name` has found.
     async fn member(&self, connection: &Connection, entry: &Entry, name: String) -> Result<Member> {
         let config = &self.directory.config;
-        let person = self.directory.person(connection, entry, &name)?;
+        let person = self.directory.person(entry, &name)?;
         let login_names = if config.disable_name_bindings {
             vec![name.clone()]
         } else {
@@ -418,8 +368,6 @@ impl Question {
             name_in_dn,
             secondary: secondary.collect(),
             groups,
-            password_changed: account::password_changed(entry),
-            is_renewable: true,
         })
     }
 }

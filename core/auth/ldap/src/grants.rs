@@ -26,6 +26,11 @@ pub(crate) struct Grants<'a> {
     pub(crate) binding: &'a Binding,
 }
 
+/// Returns the names of groups as group aliases.
+pub(crate) fn group_aliases(groups: BTreeSet<String>) -> Vec<Alias> {
+    groups.into_iter().map(|name| Alias { name, ..Alias::default() }).collect()
+}
+
 impl Grants<'_> {
     /// Returns the rights of an account under all its names, so that no name evades a policy that denies.
     pub(crate) async fn rights(&self, view: &dyn View) -> Result<Rights> {
@@ -58,12 +63,12 @@ impl Grants<'_> {
         let mut candidates = self.binding.account.aliases.clone();
         candidates.sort_by_key(|name| (self.member.person.has(name), !names::has(&current, name)));
 
-        if let Standing::Shared(sharing) = &alias.standing {
+        if let Standing::Shared { owner_aliases, .. } = &alias.standing {
             // The user gets the owner's entity, preferably under the owner's other aliases. Her own
             // entities grant nothing, but their restrictions still count.
             login.unbound_names.extend(candidates.iter().map(|name| self.entity_only_name(name)));
             current = vec![alias.name.clone()];
-            candidates.clone_from(&sharing.owner_aliases);
+            candidates.clone_from(owner_aliases);
             if !names::has(&candidates, &alias.name) {
                 candidates.push(alias.name.clone());
             }

@@ -11,9 +11,9 @@ use crate::{
     config::CONFIG,
     directory::Directory,
     known::{KNOWN, Known},
-    login::{Imported, Session},
     mappings::{GROUPS, Group, USERS, User, check_length},
     names,
+    renewal::Session,
 };
 
 /// Returns the reason why each login fails with the stored configuration, if there is one.
@@ -46,13 +46,7 @@ pub fn lock(view: &dyn View, name: &str, last: Timestamp) -> Result<()> {
     Lockout::lock(view, &name, is_name_secret, last)
 }
 
-/// Returns the data with which the token of a user can be renewed. `groups` are those groups of the
-/// login that have a group alias.
-pub fn session(username: &str, groups: &[String], time: Timestamp) -> Result<Data> {
-    let groups = groups.iter().map(|name| names::lower_case(name)).collect();
-    sdk::session_data(&Session {
-        username: names::without_blanks(username),
-        imported: Some(Imported { time, groups }),
-        ..Session::default()
-    })
+/// Returns the data of a user's token. The token has no password, so a renewal does not extend it.
+pub fn session(username: &str) -> Result<Data> {
+    sdk::session_data(&Session { username: names::without_blanks(username), ..Session::default() })
 }

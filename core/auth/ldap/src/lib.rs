@@ -2,7 +2,7 @@
 //!
 //! Start reading in `login`. `directory` checks the password and finds the user's names and groups.
 //! `bindings` decides which names are this user's, and `grants` turns them into policies and an
-//! entity.
+//! entity. `renewal` repeats these steps with the password of the login.
 
 mod account;
 mod bindings;
@@ -21,8 +21,10 @@ mod mappings;
 mod migration;
 mod names;
 mod remedy;
+mod renewal;
 mod rotation;
 mod servers;
+mod shared_account;
 mod template;
 mod user_names;
 mod wire;
@@ -42,6 +44,7 @@ pub fn open() -> Arc<dyn Backend> {
 #[derive(Default)]
 struct LdapMethod {
     rejected_password: rotation::RejectedPassword,
+    rejected_at_renewals: directory::RejectedPasswords,
 }
 
 impl Engine for LdapMethod {
@@ -113,12 +116,13 @@ impl Engine for LdapMethod {
             .at("rebind", "Lets rebuilt directory entries take over their accounts.")
             .part_of(&["config"])
             .write(bindings::endpoints::rebind);
-        routes
-            .at("share", "Admits a user to the entity of an alias that is bound to another entry.")
-            .part_of(&["config"])
-            .write(bindings::endpoints::share);
 
         routes.task(rotation::run);
+    }
+
+    async fn check_rotation(check: sdk::RotationCheck<'_>) -> Result<sdk::RotationWarnings> {
+        shared_account::check_rotation(check).await?;
+        Ok(sdk::RotationWarnings::default())
     }
 
     async fn user_names(&self, view: &dyn View, name: &str) -> Result<Vec<String>> {

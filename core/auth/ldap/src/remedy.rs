@@ -27,9 +27,9 @@ impl Remedies {
                 owner = Some(tracing::field::debug(owner_dn));
                 Error::new(Code::PermissionDenied, self.taken(&name, may_rebind))
             }
-            Obstacle::AliasTaken { alias, owner_dn, username } => {
+            Obstacle::AliasTaken { alias, owner_dn } => {
                 owner = Some(tracing::field::debug(owner_dn));
-                Error::new(Code::PermissionDenied, self.alias_taken(&alias, &username))
+                Error::new(Code::PermissionDenied, self.alias_taken(&alias))
             }
             Obstacle::TooManyNames { unused } => Error::invalid(format!(
                 "an account can have at most {NAMES_MAX} names; an administrator can release an \
@@ -58,16 +58,12 @@ impl Remedies {
         text
     }
 
-    /// Returns the text for an alias that is bound to another entry. `name` is the refused user.
-    fn alias_taken(&self, alias: &str, name: &str) -> String {
-        let argument = format!("alias={}", safe_argument(alias));
-        let share =
-            self.command("write", &[&self.path("share"), &argument, &username_argument(name)]);
+    /// Returns the text for an alias that is bound to another entry.
+    fn alias_taken(&self, alias: &str) -> String {
         format!(
-            "permission denied: the entity alias {alias:?} is bound to another directory entry. If both \
-             entries are yours, an administrator can run \"{share}\", which admits you to the same \
-             entity. If another person has this value of userattr too, ask for one of your own in the \
-             directory. If it has passed to you, an administrator renames or removes the entity alias, \
+            "permission denied: the entity alias {alias:?} is bound to another directory entry. If \
+             that entry still has this value of userattr, ask for one of your own in the directory. \
+             If the value has passed to you, an administrator renames or removes the entity alias, \
              and runs \"{}\".",
             self.delete_command("bindings", alias)
         )

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use jiff::Timestamp;
+use plugin_api::Secret;
 
 use crate::{
     BackendDescription, Call, Data, EndpointDescription, EndpointInfo, Error, LeaseTerms,
@@ -72,14 +73,10 @@ pub trait Backend: Send + Sync {
         None
     }
 
-    /// Returns the tokens that stay valid although a request changes their user or role.
-    fn live_tokens(
-        &self,
-        path: &str,
-        operation: Operation,
-        data: &Data,
-    ) -> Option<crate::LiveTokens> {
-        let _ = (path, operation, data);
+    /// Returns the name of the user or role of a login, if its removal revokes the login's token.
+    /// `internal` is the data that the auth method has stored with the token.
+    fn login_owner<'d>(&self, internal: &'d Data) -> Option<&'d str> {
+        let _ = internal;
         None
     }
 
@@ -152,7 +149,7 @@ pub trait Backend: Send + Sync {
         Ok(None)
     }
 
-    /// Fails if an intent would replace or delete a credential of the server. The node calls this only
+    /// Fails if an intent would replace or delete a credential that others use. The node calls this only
     /// if the backend has [`rotated_credentials`](Self::rotated_credentials).
     async fn check_rotation(
         &self,
@@ -332,6 +329,9 @@ pub struct TokenFacts<'a> {
     pub entity_id: &'a str,
     /// Remaining uses; zero if unlimited.
     pub num_uses: i64,
+    /// The [`renewal_secret`](crate::Login::renewal_secret) of the login, if the token still has it
+    /// and the client has presented the token.
+    pub secret: Option<&'a Secret<String>>,
     /// TTL that the client asks for; zero for the default.
     pub increment: Duration,
 }

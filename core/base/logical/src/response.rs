@@ -58,6 +58,9 @@ pub struct Response {
     pub forced_wrap: Option<Box<Wrap>>,
     /// Accessor of the credential in `data`, which a wrapped response shows as `wrapped_accessor`.
     pub data_accessor: Option<Box<str>>,
+    /// Whether the response contains a token or an MFA request ID that decrypts a
+    /// [`Login::renewal_secret`]. Wrapping then encrypts the response with the wrapping token.
+    pub unlocks_secret: bool,
     /// Warnings that the response returns to the client.
     pub warnings: Warnings,
     /// A response body that replaces the usual JSON format.

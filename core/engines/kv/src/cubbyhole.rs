@@ -6,7 +6,10 @@
 use std::sync::Arc;
 
 use logical::{Caller, PrefixView};
-use sdk::{Backend, Context, Data, Engine, Error, Keys, Reply, Result, Routes, View, WriteTarget};
+use sdk::{
+    Backend, Context, Data, Engine, Error, Keys, LockedText, Reply, Result, Routes, View,
+    WriteTarget,
+};
 
 use crate::{
     path::{self, AtPath, WholeSecret},
@@ -15,6 +18,9 @@ use crate::{
 
 /// Path at which the cubbyhole of a wrapping token holds the wrapped response.
 const WRAPPED_RESPONSE: &str = "response";
+
+/// Member of that entry that has the response instead, if the wrapping token encrypts it.
+const LOCKED_RESPONSE: &str = "locked";
 
 /// Policy of wrapping tokens.
 const WRAPPING_POLICY: &str = "response-wrapping";
@@ -74,11 +80,22 @@ async fn read(_: &Cubbyhole, cx: Context<'_>, input: AtPath) -> Result<Reply<Dat
     let Some(value) = view.get(path).await? else { return Ok(Reply::none()) };
 
     let is_wrapping = cx.caller.is_some_and(|caller| caller.policies == [WRAPPING_POLICY]);
-    let reply = Reply::data(stored::members(path, stored::value(path, &value)?)?);
+    let data = stored::members(path, stored::value(path, &value)?)?;
     if path == WRAPPED_RESPONSE && is_wrapping {
-        return Ok(reply.with_warning(DEPRECATION_WARNING));
+        return Ok(wrapped_response(&cx, data)?.with_warning(DEPRECATION_WARNING));
     }
-    Ok(reply)
+    Ok(Reply::data(data))
+}
+
+/// Returns the entry with a wrapped response, and decrypts it if necessary.
+fn wrapped_response(cx: &Context<'_>, mut data: Data) -> Result<Reply<Data>> {
+    let Some(locked) = data.remove(LOCKED_RESPONSE) else { return Ok(Reply::data(data)) };
+    let locked: LockedText = serde_json::from_value(locked).map_err(Error::internal)?;
+
+    let body = cx.request.token.as_ref().and_then(|token| locked.unlock(token.expose()));
+    let body = body.ok_or_else(Error::no_token)?;
+    data.insert(WRAPPED_RESPONSE.to_owned(), body.expose().as_str().into());
+    Ok(Reply::data(data).edit(|response| response.unlocks_secret = true))
 }
 
 async fn write(_: &Cubbyhole, cx: Context<'_>, input: WholeSecret) -> Result<Reply> {

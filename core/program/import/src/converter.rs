@@ -36,8 +36,6 @@ pub(crate) struct OldLogin {
     pub(crate) metadata: Data,
     /// The alias, with `name` and `metadata`, or nothing.
     pub(crate) alias: Data,
-    /// The groups of the user. The source keeps only those that belong to an external group.
-    pub(crate) groups: Vec<String>,
     /// Time of the login.
     pub(crate) issued: jiff::Timestamp,
     /// The times and the alias of the token.

@@ -39,6 +39,8 @@ pub(super) async fn wrap(
     let accessor = response.auth.as_ref().map(|auth| auth.accessor.as_str());
     let request = WrapRequest {
         body: &body,
+        // An unwrapped response no longer tells whether it was encrypted.
+        is_locked: response.unlocks_secret || response.unwrapped,
         path: &request.path,
         wrap,
         wrapped_accessor: accessor.or(response.data_accessor.as_deref()).unwrap_or_default(),

@@ -67,7 +67,11 @@ async fn validate(sys: &Services, cx: Context<'_>, input: Validation) -> Result<
     let limits = TtlLimits { default: mount.info.default_ttl, max: mount.info.max_ttl };
     let context = LoginContext { path: &pending.path, limits, now: cx.now };
     let (auth, warnings) = sys.tokens.login(cx.view, &pending.login, context).await?;
-    Ok(Reply::none().edit(|it| it.auth = Some(Box::new(auth))).with_warnings(warnings))
+    let reply = Reply::none().edit(|response| {
+        response.auth = Some(Box::new(auth));
+        response.unlocks_secret = pending.login.renewal_secret.is_some();
+    });
+    Ok(reply.with_warnings(warnings))
 }
 
 /// Returns each MFA method of the payload with its first passcode. Skips a method without one.

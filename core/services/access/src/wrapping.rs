@@ -32,6 +32,8 @@ pub struct Wrapping {
 pub struct WrapRequest<'a> {
     /// Complete body of the response to wrap, without the final newline.
     pub body: &'a str,
+    /// Whether the body is stored encrypted with the wrapping token.
+    pub is_locked: bool,
     /// Path of the request whose response is wrapped.
     pub path: &'a str,
     /// Lifetime and format of the wrapping token.
@@ -46,6 +48,7 @@ pub struct WrapRequest<'a> {
 
 /// A valid wrapping token.
 struct WrappingToken {
+    text: Secret<String>,
     id: String,
     entry: TokenEntry,
 }
@@ -74,7 +77,7 @@ impl Wrapping {
             creation_path: request.path.to_owned(),
             wrapped_accessor: request.wrapped_accessor.to_owned(),
         };
-        let info = self.store_response(view, request.body, details, request.now).await?;
+        let info = self.store_response(view, request.body, request.is_locked, details).await?;
 
         let token = match request.wrap.format {
             WrapFormat::Token => info.token.clone(),
@@ -127,31 +130,36 @@ impl Wrapping {
         token: &str,
         now: Timestamp,
     ) -> Result<Secret<String>> {
-        let WrappingToken { id, entry } = self.find(view, token, now).await?;
-        let body = self.read_body(view, &entry).await?;
+        let WrappingToken { text, id, entry } = self.find(view, token, now).await?;
+        let stored = self.read_response(view, &entry).await?;
+        let body = stored.into_body(text.expose()).ok_or_else(invalid_token)?;
+
         self.tokens.revoke(view, &id, now).await?;
         Ok(body)
     }
 
     /// Moves a wrapped response to a new token with the initial lifetime of the old one.
     pub async fn rewrap(&self, view: &dyn View, token: &str, now: Timestamp) -> Result<WrapInfo> {
-        let WrappingToken { id, entry } = self.find(view, token, now).await?;
-        let body = self.read_body(view, &entry).await?;
+        let WrappingToken { text, id, entry } = self.find(view, token, now).await?;
+        let stored = self.read_response(view, &entry).await?;
+        let is_locked = stored.locked.is_some();
+        let body = stored.into_body(text.expose()).ok_or_else(invalid_token)?;
         let details = self.read_details(view, &entry).await?;
 
         self.tokens.revoke(view, &id, now).await?;
 
         let details = WrapDetails { creation_time: now, ..details };
-        self.store_response(view, body.expose(), details, now).await
+        self.store_response(view, body.expose(), is_locked, details).await
     }
 
     async fn store_response(
         &self,
         view: &dyn View,
         body: &str,
+        is_locked: bool,
         details: WrapDetails,
-        now: Timestamp,
     ) -> Result<WrapInfo> {
+        let now = details.creation_time;
         let mut entry = TokenEntry::new(&details.creation_path, vec![POLICY.to_owned()], now);
         entry.explicit_max_ttl = details.creation_ttl;
         entry.num_uses = 1;
@@ -160,7 +168,8 @@ impl Wrapping {
         let issued = self.tokens.issue(view, entry, None).await?;
 
         let key = |name| self.cubbyhole_key(&issued.entry, name);
-        view.put_record(&key("response"), &StoredResponse { response: body.to_owned() })?;
+        let token = is_locked.then_some(issued.token.expose().as_str());
+        view.put_record(&key("response"), &StoredResponse::new(body, token)?)?;
         view.put_record(&key("wrapinfo"), &details)?;
 
         Ok(WrapInfo {
@@ -181,16 +190,15 @@ impl Wrapping {
 
         match self.tokens.lookup(view, token, now).await? {
             Some((id, entry)) if entry.policies.as_slice() == [POLICY] => {
-                Ok(WrappingToken { id, entry })
+                Ok(WrappingToken { text: Secret::new(token.to_owned()), id, entry })
             }
             Some(_) | None => Err(invalid_token()),
         }
     }
 
-    async fn read_body(&self, view: &dyn View, entry: &TokenEntry) -> Result<Secret<String>> {
-        let stored: Option<StoredResponse> =
-            json::get(view, &self.cubbyhole_key(entry, "response")).await?;
-        Ok(Secret::new(stored.ok_or_else(invalid_token)?.response))
+    async fn read_response(&self, view: &dyn View, entry: &TokenEntry) -> Result<StoredResponse> {
+        let stored = json::get(view, &self.cubbyhole_key(entry, "response")).await?;
+        stored.ok_or_else(invalid_token)
     }
 
     async fn read_details(&self, view: &dyn View, entry: &TokenEntry) -> Result<WrapDetails> {

@@ -237,7 +237,7 @@ impl Backend for ExternalBackend {
         // Most plugins return the groups that they were sent, which a later login may have changed.
         let groups = Some(login.groups).filter(|groups| groups != call.groups);
         let Login { ttl, max_ttl, period, .. } = login;
-        let terms = LoginTerms { ttl, max_ttl, period, groups, internal };
+        let terms = LoginTerms { ttl, max_ttl, period, groups, internal, ..LoginTerms::default() };
         call.memo.insert(RenewalKey, terms.clone());
         Ok(terms)
     }

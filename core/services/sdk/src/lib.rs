@@ -18,13 +18,16 @@ mod help;
 #[cfg(feature = "http")]
 pub mod http;
 mod lease;
+mod locked;
 mod login;
 mod omitted;
 pub mod openapi;
 mod params;
 mod password;
+pub mod removals;
 mod reply;
 mod resource;
+mod rotation;
 mod routes;
 mod slow;
 mod survivors;
@@ -36,10 +39,10 @@ mod twins;
 pub use fair::{KeyedLimiter, Tenant, Ticket};
 pub use logical::{
     Account, Alias, Backend, BackgroundCall, Code, CredentialKind, Data, Dependency, Error, Flag,
-    Implied, LeaseCall, LeaseTerms, LiveTokens, LoginAttempt, LoginTerms, MountInfo, Outcome,
-    Parse, PathAuth, ProbeKind, Reason, RecoveryRules, Result, RotatedCredential, RotationCheck,
-    RotationWarnings, StoredFeature, View, Warning, WriteTarget, Writes, budget, comma_separated,
-    read_each,
+    Implied, LeaseCall, LeaseTerms, LoginAttempt, LoginTerms, MountInfo, NameHistory, Outcome,
+    Parse, PathAuth, ProbeKind, Reason, RecoveryRules, RenewalOutcome, Result, RotatedCredential,
+    RotationCheck, RotationWarnings, SimilarMount, StoredFeature, View, Warning, WriteTarget,
+    Writes, budget, comma_separated, read_each,
     record::{keep_unknown, recode},
 };
 pub use patterns::{Placeholder, Scanner, glob};
@@ -55,12 +58,13 @@ pub use crate::{
     flags::FlagIndex,
     help::Help,
     lease::{Leased, lease_data},
+    locked::LockedText,
     login::{
         Accepted, AuthMethod, Lockout, LoginLimit, NoAutomation, NoAwsAutomation, NoRotation,
         OldTokenParams, RoleWrite, Subject, TokenChoice, TokenParams, Verdict, WithOldNames,
-        WithUnset, session_data, session_field,
+        WithUnset, session_data,
     },
-    omitted::{is_omitted, reset_warning},
+    omitted::{is_omitted, ttl_restrictions},
     params::{
         Base64, Change, Changes, Cidr, DurationText, Input, Nothing, Object, Paging, PolicyNames,
         Seconds, Sensitive, SignedSeconds, check_size, refuse_unused,
@@ -68,8 +72,9 @@ pub use crate::{
     password::PasswordPolicy,
     reply::{Encoded, Keys, Output, Reply},
     resource::Resource,
+    rotation::locked_out,
     routes::{Endpoint, Handler, Routes},
     slow::generate_rsa,
-    survivors::{NOTHING_DELETED, tokens_of_role},
+    survivors::NOTHING_DELETED,
     template::Templates,
 };

@@ -149,7 +149,10 @@ impl Kit {
                 view,
                 policies: &login.policies,
                 groups: &login.groups,
-                token: logical::TokenFacts::default(),
+                token: logical::TokenFacts {
+                    secret: login.renewal_secret.as_ref(),
+                    ..logical::TokenFacts::default()
+                },
                 peer: &peer,
                 now,
                 memo: &memo,

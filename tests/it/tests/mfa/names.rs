@@ -119,11 +119,11 @@ async fn an_unbound_name_grants_nothing_but_its_restrictions_hold() {
         if name == "mfa" {
             enforce(&root, "rule", &phone, json!({ "identity_group_ids": id })).await;
         }
-        root.write(&record, json!({ "groups": name })).await;
+        root.write(&record, json!({"groups": name, "policies": ""})).await;
         assert_eq!(log_in(&root, "ada").await.status, status, "{name}");
     }
 
-    root.write(&record, json!({"policies": "deny"})).await;
+    root.write(&record, json!({"groups": "", "policies": "deny"})).await;
     refused(&log_in(&root, "ada").await, 403, "bound to no entry yet");
 
     // Each of two restricted names is bound, although the other one still refuses the login.
@@ -245,23 +245,13 @@ async fn a_renamed_user_does_not_get_the_entity_of_a_leaver_without_a_binding() 
 }
 
 #[tokio::test]
-async fn the_manual_admits_a_second_account_and_turns_the_bindings_off() {
+async fn two_entries_get_one_entity_only_if_the_manual_turns_the_bindings_off() {
     let (server, root) = dev().await;
     let slapd = Slapd::start();
     by_userattr(&root, &slapd, "mail").await;
     let entity = auth(&log_in(&root, "ada").await, "entity_id");
 
     let page = crate::page::Page::read("docs/access/ldap.md");
-    slapd.rename("bob", "ada-admin");
-    slapd.set("ada-admin", "mail", MAIL);
-    refused(
-        &log_in(&root, "ada-admin").await,
-        403,
-        "share alias=ada@example.org username=ada-admin",
-    );
-    page.follow("Give two accounts one entity", &server);
-    assert_eq!(auth(&log_in(&root, "ada-admin").await, "entity_id"), entity);
-
     slapd.rename("cy", "dee");
     slapd.set("dee", "mail", MAIL);
     refused(&log_in(&root, "dee").await, 403, "bound to another directory entry");
@@ -331,9 +321,6 @@ async fn the_manual_rebinds_a_rebuilt_directory() {
     mount(&root, &old, BY_BOTH).await;
     let entity = auth(&log_in(&root, "ada").await, "entity_id");
 
-    // An entry that is as old as the binding would count as the same person.
-    let bound = jiff::Timestamp::now().as_second();
-    testkit::poll::block_until("the next second", || jiff::Timestamp::now().as_second() > bound);
     let new = Slapd::start();
     root.write("auth/ldap/config", new.config()).await;
     refused(&log_in(&root, MAIL).await, 403, "strongroom write auth/ldap/rebind username=");

@@ -1,4 +1,4 @@
-//! An account, and the rules by which a directory entry is recognized as its owner.
+//! An account, and the rules by which it passes to another directory entry.
 //!
 //! A re-created entry has a new ID, and is not recognized. An operator then requests a *rebind*,
 //! which lets the new entry take over the account. An [`Opening`] is such a request for one
@@ -10,14 +10,11 @@ use serde::{Deserialize, Serialize};
 use crate::{
     account,
     directory::{Member, Person},
-    migration::{self, FIRST_BINDING},
     names,
 };
 
 /// Time after a request to rebind in which an entry can take over an account.
 const REBIND_TIME: SignedDuration = SignedDuration::from_hours(30 * 24);
-/// Maximum number of an entry's further IDs: two for each of the up to 16 servers in `url`.
-const OTHER_IDS_MAX: usize = 32;
 
 /// A directory entry with its names. The index leads from each bound name to this account.
 #[derive(Clone, Default, Deserialize, Serialize)]
@@ -27,13 +24,8 @@ pub(crate) struct Account {
     pub(crate) id: String,
     /// The ID of the entry at its last login. See [`account::id`].
     pub(crate) entry: String,
-    /// The IDs that other servers, or other permissions, have shown for the entry.
+    /// Further IDs of the entry, which releases up to 0.6.0 have accepted. No login adds one.
     other_ids: Vec<String>,
-    /// The [`source`] of each known ID, starting with the last login's. Releases up to 0.5.0 store
-    /// none.
-    sources: Vec<String>,
-    /// Time at which the account was bound to its present entry.
-    since: Option<Timestamp>,
     pub(crate) dn: String,
     /// The login names, oldest first.
     pub(crate) names: Vec<String>,
@@ -84,67 +76,21 @@ impl Account {
 
     /// Reports whether an ID is known to be that of the account's entry.
     pub(crate) fn has_id(&self, id: &str) -> bool {
-        self.ids().any(|it| it == id)
+        self.entry == id || self.other_ids.iter().any(|it| it == id)
     }
 
-    pub(super) fn ids(&self) -> impl Iterator<Item = &String> {
-        self.other_ids.iter().chain([&self.entry])
-    }
-
-    /// Reports whether an entry owns the account. It does if its ID is known. An entry with the
-    /// account's DN and an unknown ID does in two cases:
-    ///
-    /// - The account has no ID of the same kind to compare with.
-    /// - The entry may be a copy on another server, which has its own IDs.
-    pub(super) fn is_of(&self, person: &Person) -> bool {
-        let is_comparable = self.ids().any(|it| account::kind(it) == account::kind(&person.id));
-
-        self.has_id(&person.id)
-            || (self.has_dn(person) && (!is_comparable || self.may_have_copy(person)))
-    }
-
-    /// Reports whether an entry may be a copy of the bound one: it is older than the binding, and
-    /// its server has not shown an ID of this kind for the account.
-    fn may_have_copy(&self, person: &Person) -> bool {
-        let since = self.since.unwrap_or(FIRST_BINDING);
-        let is_same_server = match self.sources.as_slice() {
-            [] => migration::may_have_moved_in(person, since),
-            sources => sources.contains(&source(person)),
-        };
-
-        !is_same_server && person.is_older_than(since)
-    }
-
-    pub(super) fn has_dn(&self, person: &Person) -> bool {
+    fn has_dn(&self, person: &Person) -> bool {
         names::lower_case(&self.dn) == names::lower_case(&person.dn)
     }
 
     /// Removes a login name and the alias with the same text. Also forgets all IDs but the last
-    /// login's, because one may belong to another entry that was recognized by the account's former
-    /// DN.
+    /// login's, because one may belong to another entry that an earlier release has taken for a
+    /// copy.
     pub(super) fn release(&mut self, name: &str) {
         self.names.retain(|it| !names::is_same_alias(it, name));
         self.aliases.retain(|it| !names::is_same_alias(it, name));
 
         self.other_ids.clear();
-        self.sources.truncate(1);
-    }
-
-    /// Takes over the names and IDs of another account.
-    pub(super) fn absorb(&mut self, other: Self) {
-        for id in other.ids() {
-            self.other_ids.insert(0, id.clone());
-        }
-
-        self.sources.extend(other.sources);
-        self.names.extend(other.names);
-        self.aliases.extend(other.aliases);
-        self.seen_names.extend(other.seen_names);
-    }
-
-    /// Returns the record that replaces an account after another account has absorbed it.
-    pub(super) fn emptied(&self) -> Self {
-        Self { id: self.id.clone(), ..Self::default() }
     }
 
     /// Reports whether a rebind lets an entry take over the account.
@@ -165,22 +111,12 @@ impl Account {
         is_successor && self.rebuilds < rebuild.count && applies(rebuild.last)
     }
 
-    /// Reports whether a rebind lets the entry at this account's DN merge this account into its
-    /// own. A user gets two accounts if she is renamed, and then logs in through a server whose ID
-    /// for her is unknown.
-    pub(super) fn may_join(&self, person: &Person, now: Timestamp) -> bool {
-        self.has_dn(person)
-            && self.opened.as_ref().is_some_and(|it| rebind_applies(it.time, person, now))
-    }
-
     /// Binds the account to the entry of a login, which ends any rebinding.
-    pub(super) fn assign_to(&mut self, person: &Person, rebuild: &Rebuild, now: Timestamp) {
+    pub(super) fn assign_to(&mut self, person: &Person, rebuild: &Rebuild) {
         // A new or taken-over account starts without further IDs. A known entry keeps its previous
         // ID.
-        if !self.is_of(person) || self.entry.is_empty() {
+        if !self.has_id(&person.id) {
             self.other_ids.clear();
-            self.sources.clear();
-            self.since = None;
         } else if self.entry != person.id {
             self.other_ids.insert(0, self.entry.clone());
         }
@@ -189,30 +125,18 @@ impl Account {
         let dn = account::id_of_dn(&person.dn);
         let is_former_dn = |id: &String| account::kind(id) == account::DN_KIND && *id != dn;
         self.other_ids.retain(|id| *id != person.id && !is_former_dn(id));
-        self.other_ids.truncate(OTHER_IDS_MAX);
-
-        let source = source(person);
-        self.sources.retain(|it| *it != source);
-        self.sources.insert(0, source);
-        self.sources.truncate(OTHER_IDS_MAX);
 
         self.entry.clone_from(&person.id);
         self.dn.clone_from(&person.dn);
-        self.since.get_or_insert(now);
         self.rebuilds = rebuild.count;
         self.opened = None;
     }
 }
 
-/// Returns the kind of an entry's ID, and the server that shows it.
-fn source(person: &Person) -> String {
-    format!("{}@{}", account::kind(&person.id), person.server)
-}
-
 /// Reports whether a rebind that was requested at `time` applies to an entry: the request has not
 /// expired, and the entry was not created after it.
 fn rebind_applies(time: Timestamp, person: &Person, now: Timestamp) -> bool {
-    now.duration_since(time) < REBIND_TIME && account::was_set_until(&person.created, time)
+    now.duration_since(time) < REBIND_TIME && person.has_existed_at(time)
 }
 
 /// Reports whether two DNs begin with the same attribute, but with different values.

@@ -2,15 +2,12 @@
 //!
 //! If a user's alias belonged to another entry, releases up to 0.5.0 gave her a *substitute*: an
 //! alias with another of her names. An account keeps a substitute that it has. It gets no new one,
-//! so its login fails unless an operator shares the other entry's alias with it.
+//! so its login fails.
 
-use std::collections::BTreeMap;
-
-use jiff::Timestamp;
 use sdk::Result;
 
 use super::{Account, Binder, push_unique};
-use crate::{account, directory::Rival, names};
+use crate::directory::Rival;
 
 /// The alias of a login.
 pub(crate) struct BoundAlias {
@@ -22,28 +19,11 @@ pub(crate) struct BoundAlias {
 pub(crate) enum Standing {
     /// The alias is bound to this account.
     Own,
-    /// The alias is another entry's, and an operator has admitted this account to its entity.
-    Shared(SharedAccess),
+    /// The alias is another account's, and a [stored share](super::shares) admits this account to
+    /// its entity. After a rename, that entity is still under one of the `owner_aliases`.
+    Shared { owner_id: String, owner_aliases: Vec<String> },
     /// The alias is another entry's.
     Taken { owner_dn: String },
-}
-
-/// The access of an account to the entity of another account, the *owner*.
-pub(crate) struct SharedAccess {
-    pub(crate) owner_id: String,
-    /// After a rename, the owner's entity is still under one of these aliases.
-    pub(crate) owner_aliases: Vec<String>,
-    shares: ShareTimes,
-}
-
-/// The time at which an operator has last shared each alias, by its [`names::alias_form`].
-type ShareTimes = BTreeMap<String, Timestamp>;
-
-impl SharedAccess {
-    /// Reports whether an operator's share of this alias of the owner is in force.
-    pub(crate) fn includes(&self, alias: &str) -> bool {
-        self.shares.contains_key(&names::alias_form(alias))
-    }
 }
 
 impl Binder<'_> {
@@ -64,12 +44,11 @@ impl Binder<'_> {
             let Some(owner) = self.other_owner(wanted).await? else { continue };
 
             let name = wanted.to_owned();
-            let shares = self.shares_of(&owner).await?;
-            let shared_at = shares.get(&names::alias_form(wanted)).copied();
-            if shared_at.is_some_and(|it| account::was_set_until(&self.member.person.created, it)) {
-                let sharing =
-                    SharedAccess { owner_id: owner.id, owner_aliases: owner.aliases, shares };
-                return Ok(BoundAlias { name, standing: Standing::Shared(sharing) });
+            let shared_at = self.records.shared_at(&self.account, &owner, wanted).await?;
+            if shared_at.is_some_and(|it| self.member.person.has_existed_at(it)) {
+                let standing =
+                    Standing::Shared { owner_id: owner.id, owner_aliases: owner.aliases };
+                return Ok(BoundAlias { name, standing });
             }
 
             // A share that exists here does not apply, because the entry was created after it. The
@@ -99,20 +78,6 @@ impl Binder<'_> {
             self.records.owner_of_alias(alias).await?
         };
         Ok(owner.filter(|it| it.id != self.account.id))
-    }
-
-    /// Returns the aliases of `owner` that an operator has shared with one of the account's names.
-    async fn shares_of(&mut self, owner: &Account) -> Result<ShareTimes> {
-        let mut times = ShareTimes::new();
-        for name in &self.account.names {
-            for (alias, share) in self.records.shares(name).await?.aliases {
-                if share.owner == owner.id {
-                    let latest = times.entry(alias).or_insert(share.time);
-                    *latest = share.time.max(*latest);
-                }
-            }
-        }
-        Ok(times)
     }
 
     /// Chooses the alias with `username_as_alias`. Returns `None` if the username is the alias.

@@ -1,12 +1,12 @@
-//! The endpoints that list, show, release, rebind and share names.
+//! The endpoints that list, show, release and rebind names.
 
 use std::collections::BTreeMap;
 
 use sdk::{Context, Error, JsonSchema, Paging, Reply, Result};
 use serde::{Deserialize, Serialize};
 
-use super::{Key, NAMES_MAX, Records, accounts::Opening, records::Share};
-use crate::{LdapMethod, names};
+use super::{Key, Records, accounts::Opening};
+use crate::LdapMethod;
 
 const UNBOUND_WARNING: &str =
     "No entry is bound to this name. The next one that logs in under it gets it.";
@@ -34,7 +34,8 @@ pub(crate) struct Shown {
     names: Vec<String>,
     /// The alias names that are bound to the entry, including former ones.
     aliases: Vec<String>,
-    /// The aliases of other entries that `share` has given to these usernames, in lowercase.
+    /// The aliases of other entries that were shared with these usernames in release 0.6.0, in
+    /// lowercase.
     shared_aliases: Vec<String>,
 }
 
@@ -61,14 +62,6 @@ pub(crate) struct Rebind {
     /// Whether the whole directory was rebuilt.
     #[serde(default)]
     all: bool,
-}
-
-#[derive(Deserialize, JsonSchema)]
-pub(crate) struct Sharing {
-    /// An entity alias that is bound to another directory entry.
-    alias: String,
-    /// Login name of the user who gets the entity of this alias too.
-    username: String,
 }
 
 /// Lists the bound login names and aliases, each with its entry.
@@ -165,29 +158,4 @@ pub(crate) async fn rebind(_: &LdapMethod, cx: Context<'_>, input: Rebind) -> Re
 
     records.store().await?;
     Ok(reply)
-}
-
-/// Lets the user with a login name use the entity of an alias that is bound to another entry.
-pub(crate) async fn share(_: &LdapMethod, cx: Context<'_>, input: Sharing) -> Result<Reply> {
-    let username = names::without_blanks(&input.username);
-    names::key(&username)?;
-
-    let mut records = Records::new(cx.view);
-    let Some(owner) = records.holder_of_alias(&input.alias).await? else {
-        return Err(Error::invalid(
-            "no directory entry is bound to this alias, so there is nothing to share; copy the \
-             command from the refusal in the server's log",
-        ));
-    };
-
-    let mut shares = records.shares(&username).await?;
-    shares.aliases.insert(names::alias_form(&input.alias), Share { owner: owner.id, time: cx.now });
-    sdk::check_size("the list of shared aliases", shares.aliases.len(), NAMES_MAX, "items")?;
-    records.put_shares(&username, &shares).await?;
-    records.store().await?;
-
-    Ok(Reply::none().with_warning(
-        "While the user's entry has this alias too, the user's logins get its entity, with its \
-         policies, groups and MFA keys. To end that, delete the username from bindings/.",
-    ))
 }

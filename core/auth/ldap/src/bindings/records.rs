@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `account/<ID>` | an [`Account`] |
 //! | `entry/<hash>`, `name/<hash>`, `alias/<hash>` | the ID of an account; see [`Key`] |
-//! | `shares/<hash>` | the [`Shares`] of a login name |
+//! | `shares/<hash>` | the [`Shares`] of a login name, from release 0.6.0 |
 //! | `rebuild` | the requests to rebind all accounts |
 
 use std::collections::BTreeMap;
@@ -14,7 +14,10 @@ use logical::{LoginRecord, PeekView};
 use sdk::{Error, Record, Result, View};
 use serde::{Deserialize, Serialize};
 
-use super::accounts::{Account, Rebuild};
+use super::{
+    accounts::{Account, Rebuild},
+    shares::Shares,
+};
 use crate::{
     directory::{Member, Person},
     names,
@@ -32,21 +35,6 @@ pub(crate) enum Key<'a> {
     Name(&'a str),
     /// Leads to the owner of an alias, if another account has had the same text as a login name.
     Alias(&'a str),
-}
-
-/// The aliases of other accounts that an operator has shared with a login name.
-#[derive(Default, Deserialize, Serialize)]
-pub(super) struct Shares {
-    pub(super) aliases: BTreeMap<String, Share>,
-}
-
-/// The permission to use one alias. It does not apply after the alias has passed to another
-/// account, or to an entry that was created after `time`.
-#[derive(Deserialize, Serialize)]
-pub(super) struct Share {
-    /// ID of the account that has the alias.
-    pub(super) owner: String,
-    pub(super) time: Timestamp,
 }
 
 /// A record of the index. A name without an account was released by an operator.
@@ -117,10 +105,7 @@ impl<'a> Records<'a> {
 
     /// Returns the account of an entry.
     pub(crate) async fn account_of(&mut self, person: &Person) -> Result<Option<Account>> {
-        match self.account(Key::Entry(&person.id)).await? {
-            Some(account) => Ok(Some(account)),
-            None => self.find_by_names(person.texts().collect(), |it| it.is_of(person)).await,
-        }
+        self.account(Key::Entry(&person.id)).await
     }
 
     /// Returns the account that a rebind lets an entry take over. Changes nothing.
@@ -131,19 +116,11 @@ impl<'a> Records<'a> {
         now: Timestamp,
     ) -> Result<Option<Account>> {
         let names = member.primary.iter().chain([&member.typed]).chain(member.person.texts());
-        self.find_by_names(names.collect(), |it| it.may_pass_to(member, rebuild, now)).await
-    }
-
-    /// Returns the first wanted account that has one of the names as a login name or an alias.
-    async fn find_by_names(
-        &mut self,
-        names: Vec<&String>,
-        is_wanted: impl Fn(&Account) -> bool,
-    ) -> Result<Option<Account>> {
-        for name in names {
+        for name in names.collect::<Vec<_>>() {
             for key in [Key::Name(name), Key::Alias(name)] {
-                if let Some(account) = self.account(key).await?.filter(&is_wanted) {
-                    return Ok(Some(account));
+                let account = self.account(key).await?;
+                if account.as_ref().is_some_and(|it| it.may_pass_to(member, rebuild, now)) {
+                    return Ok(account);
                 }
             }
         }
@@ -191,29 +168,12 @@ impl<'a> Records<'a> {
         }
     }
 
-    /// Moves the names and IDs of `other` to `account`.
-    pub(super) async fn join(&mut self, account: &mut Account, other: Account) -> Result<()> {
-        for name in &other.names {
-            self.bind(Key::Name(name), account).await?;
-        }
-        for alias in &other.aliases {
-            self.bind_alias(alias, account).await?;
-        }
-        for id in other.ids() {
-            self.bind(Key::Entry(id), account).await?;
-        }
-
-        self.put_account(&other.emptied()).await?;
-        account.absorb(other);
-        Ok(())
-    }
-
     /// Frees a name in the index, and ends the shares of all names of its account.
     pub(super) async fn release(&mut self, name: &str) -> Result<()> {
         let account = self.owner_of_name(name).await?.unwrap_or_default();
         for username in account.names.iter().map(String::as_str).chain([name]) {
             if !self.shares(username).await?.aliases.is_empty() {
-                self.put_shares(username, &Shares::default()).await?;
+                self.put(shares_key(username), &Shares::default()).await?;
             }
         }
 
@@ -222,10 +182,6 @@ impl<'a> Records<'a> {
 
     pub(super) async fn shares(&mut self, username: &str) -> Result<Shares> {
         Ok(self.get(&shares_key(username)).await?.unwrap_or_default())
-    }
-
-    pub(super) async fn put_shares(&mut self, username: &str, shares: &Shares) -> Result<()> {
-        self.put(shares_key(username), shares).await
     }
 
     pub(crate) async fn was_released(&mut self, name: &str) -> Result<bool> {

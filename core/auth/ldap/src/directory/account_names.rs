@@ -52,12 +52,7 @@ impl Directory {
     }
 
     /// Describes the entry that `typed` has found. The order of its names does not depend on `typed`.
-    pub(super) fn person(
-        &self,
-        connection: &Connection,
-        entry: &Entry,
-        typed: &str,
-    ) -> Result<Person> {
+    pub(super) fn person(&self, entry: &Entry, typed: &str) -> Result<Person> {
         let mut all = Vec::new();
         for comparison in self.comparisons()? {
             all.extend(entry.texts(&comparison.attribute).filter_map(|it| comparison.name_in(it)));
@@ -74,9 +69,6 @@ impl Directory {
             id: account::id(entry),
             dn: entry.dn.clone(),
             created: account::created(entry),
-            modified: account::modified(entry),
-            server: connection.server.clone(),
-            is_on_only_server: self.servers.len() == 1,
             possible_names: all.collect(),
             aliases: entry
                 .texts(&self.config.userattr)
@@ -188,7 +180,7 @@ impl Question {
             return Ok(None);
         };
 
-        let mut person = self.directory.person(&connection, &entry, &typed)?;
+        let mut person = self.directory.person(&entry, &typed)?;
         let mut confirmed = self.login_names(&connection, &entry, &person, &typed).await?;
         let in_dn = self.name_in_dn(&connection, &entry, &confirmed).await?;
         confirmed.extend(in_dn.filter(|it| it.rival == Rival::Nobody).map(|it| it.name));

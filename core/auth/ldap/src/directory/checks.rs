@@ -1,11 +1,9 @@
-//! Warns if the directory hides attributes from a new configuration.
-//!
-//! Without the IDs of entries, the mount does not recognize a user who has moved to another DN.
-//! Without the attributes that lock an account, a disabled user can still renew tokens.
+//! Warns if the directory of a new configuration shows no IDs of entries, or different ones on its
+//! servers. The name bindings recognize a user only by that ID.
 
 use std::{slice, time::Duration};
 
-use futures_util::future::{join, join_all};
+use futures_util::future::join_all;
 use ldap3::Scope;
 use sdk::Result;
 
@@ -20,30 +18,24 @@ const CHECK_TIME_MAX: Duration = Duration::from_secs(3);
 
 const NO_IDS: &str = "The directory shows neither entryUUID nor objectGUID, so users are identified \
     by their DN. A moved user needs a rebind, and a new entry at a former DN gets its rights. Let the \
-    mount read one of these attributes, and createTimestamp.";
+    mount read one of these attributes, and createTimestamp. Users who have already logged in then \
+    need a rebind.";
 const DIFFERENT_IDS: &str = "The servers in url show different values of entryUUID or objectGUID for \
-    the same entry. After a failover, a user needs a rebind if the entry there is newer than the \
-    user's first login, or has been renamed. Replicate the servers, or set disable_name_bindings=true.";
-const NO_LOCKS: &str = "The directory shows none of userAccountControl, pwdAccountLockedTime and \
-    nsAccountLock, so a disabled user can still renew tokens. Let the mount read the attribute that \
-    locks an account, or revoke the tokens of each user whom you disable.";
+    the same entry, so logins fail after a failover. Replicate the servers, or set \
+    disable_name_bindings=true.";
 
 impl Question {
-    /// Returns a warning for each fact that the directory does not show as the mount needs it.
-    pub(crate) async fn check_directory(self) -> Result<Vec<String>> {
-        let user = match with_time_limit(self.clone().any_user("")).await {
-            Ok(Some(user)) => user,
+    /// Returns a warning unless the directory shows the IDs as the bindings need them.
+    pub(crate) async fn check_directory(self) -> Result<Option<String>> {
+        Ok(match with_time_limit(self.clone().any_user()).await {
+            Ok(Some(user)) => self.check_ids(&user).await.map(str::to_owned),
             // Only a mount that searches first gets a warning. One that binds first reads an entry
             // as its user, who may see more than this check.
             Err(error) if self.directory.searches_first() => {
-                let text = "cannot check that the directory shows the IDs and locks of accounts";
-                return Ok(vec![format!("{text}: {}", error.public)]);
+                Some(format!("cannot check that the directory shows its users: {}", error.public))
             }
-            Ok(None) | Err(_) => return Ok(Vec::new()),
-        };
-
-        let (of_ids, of_locks) = join(self.check_ids(&user), self.check_locks()).await;
-        Ok(of_ids.into_iter().chain(of_locks).map(str::to_owned).collect())
+            Ok(None) | Err(_) => None,
+        })
     }
 
     /// Returns a warning if the entry `user` has no ID, or different IDs on the servers.
@@ -69,18 +61,10 @@ impl Question {
         if copies.any(|copy| account::id(&copy) != id) { Some(DIFFERENT_IDS) } else { None }
     }
 
-    /// Returns a warning unless some user shows an attribute that locks an account.
-    async fn check_locks(&self) -> Option<&'static str> {
-        match with_time_limit(self.clone().any_user(account::SHOWS_LOCK)).await {
-            Ok(Some(_)) => None,
-            Ok(None) | Err(_) => Some(NO_LOCKS),
-        }
-    }
-
-    /// Returns some user who also matches the filter `condition`, unless that is empty.
-    async fn any_user(self, condition: &str) -> Result<Option<Entry>> {
+    /// Returns some user.
+    async fn any_user(self) -> Result<Option<Entry>> {
         let config = &self.directory.config;
-        let filter = format!("(&({}=*){condition})", config.userattr);
+        let filter = format!("({}=*)", config.userattr);
 
         let connection = self.directory.connect().await?;
         self.any_entry(connection, &config.userdn, Scope::Subtree, &filter).await

@@ -13,12 +13,6 @@ pub(crate) struct Person {
     pub(crate) dn: String,
     /// See [`account::created`].
     pub(crate) created: String,
-    /// See [`account::modified`].
-    pub(crate) modified: String,
-    /// Host and port of the server that shows the entry.
-    pub(crate) server: String,
-    /// Whether `url` names no other server.
-    pub(crate) is_on_only_server: bool,
     /// The names in the attributes that `userfilter` compares. Other entries may have them too.
     pub(crate) possible_names: Vec<String>,
     /// Values of `userattr`.
@@ -38,10 +32,6 @@ pub(crate) struct Member {
     pub(crate) secondary: Vec<Secondary>,
     /// The groups of the DN, the typed name and the primary name.
     pub(crate) groups: BTreeSet<String>,
-    /// See [`account::password_changed`].
-    pub(crate) password_changed: String,
-    /// Whether a renewal, which does not have the password, can see these facts too.
-    pub(crate) is_renewable: bool,
 }
 
 /// A further name with which a user could log in.
@@ -78,9 +68,11 @@ impl Person {
         names::has(&self.possible_names, name) || names::has(&self.aliases, name)
     }
 
-    /// Reports whether the directory shows a creation time that is not later than `time`.
-    pub(crate) fn is_older_than(&self, time: Timestamp) -> bool {
-        !self.created.is_empty() && account::was_set_until(&self.created, time)
+    /// Reports whether the entry was created until `time`, or shows no time of its creation. An
+    /// invalid time counts as later.
+    pub(crate) fn has_existed_at(&self, time: Timestamp) -> bool {
+        let created = account::generalized_time(&self.created);
+        self.created.is_empty() || created.is_some_and(|it| it.as_second() <= time.as_second())
     }
 }
 
@@ -89,10 +81,6 @@ impl Member {
     pub(crate) fn groups_with(&self, counts: impl Fn(&str) -> bool) -> BTreeSet<String> {
         let further = self.secondary.iter().filter(|it| counts(&it.name)).flat_map(|it| &it.groups);
         self.groups.iter().chain(further).cloned().collect()
-    }
-
-    pub(crate) fn all_groups(&self) -> BTreeSet<String> {
-        self.groups_with(|_| true)
     }
 
     /// Returns the name of the entity alias that Vault 2 gives to this login. It is empty if the entry

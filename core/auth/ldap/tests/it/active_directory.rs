@@ -119,7 +119,7 @@ async fn a_rotation_changes_or_resets_the_unicode_password() {
 }
 
 #[tokio::test]
-async fn without_an_account_a_filter_gets_the_short_name_and_the_token_is_not_renewable() {
+async fn without_an_account_a_filter_gets_the_short_name_also_at_a_renewal() {
     let is_bound = Mutex::new(false);
     let server = Scripted::start(move |request| match request.operation {
         BIND => {
@@ -134,8 +134,8 @@ async fn without_an_account_a_filter_gets_the_short_name_and_the_token_is_not_re
     let more = json!({"userfilter": "(sAMAccountName={{.Username}})"});
     let mut kit = mount(config(&server), more).await;
     let token = login(&mut kit, "ada").await.unwrap();
-    assert!(!token.renewable);
-    assert_fails(kit.renew_login("login/ada", &token).await, "set binddn and bindpass");
+    let terms = kit.renew_login("login/ada", &token).await.unwrap();
+    assert_eq!(terms.groups.unwrap(), token.groups);
 }
 
 #[tokio::test]

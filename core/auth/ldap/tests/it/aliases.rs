@@ -10,7 +10,7 @@ use crate::support::{
     login, login_with, mount, release, set,
 };
 
-const SHARE: &str = "share alias=ada@example.org username=bob";
+const ALIAS_TAKEN: &str = "the entity alias \"ada@example.org\" is bound to another";
 
 /// Returns a mount whose users log in with their `uid`, and whose aliases are another attribute.
 async fn by_uid(slapd: &Slapd, userattr: &str) -> Kit {
@@ -26,9 +26,21 @@ async fn with_one_address(slapd: &Slapd) -> Kit {
     kit
 }
 
-async fn share(kit: &mut Kit) {
-    kit.now = Timestamp::now();
-    kit.write("share", json!({"alias": HERS.to_uppercase(), "username": "Bob"})).await.unwrap();
+/// Returns the ID of the account that has Ada's address as an alias.
+fn owner(kit: &Kit) -> Value {
+    let entries = kit.storage.entries().into_iter();
+    let accounts = entries.filter(|(key, _)| key.starts_with("from-logins/account/"));
+    let mut accounts = accounts.map(|(_, it)| serde_json::from_slice::<Value>(&it).unwrap());
+
+    let has_address = |it: &Value| it["aliases"].as_array().unwrap().contains(&json!(HERS));
+    accounts.find(has_address).unwrap()["id"].take()
+}
+
+/// Stores the record with which release 0.6.0 has shared Ada's address with Bob at this time.
+fn share(kit: &Kit, time: Timestamp) {
+    let shares = json!({"aliases": {HERS: {"owner": owner(kit), "time": time}}});
+    let key = format!("from-logins/shares/{}", crypto::sha256_hex(b"bob"));
+    kit.storage.put(&key, shares.to_string().into()).unwrap();
 }
 
 /// Gives Bob the alias `bob`, as release 0.5.0 did if his own was taken.
@@ -37,18 +49,17 @@ async fn give_him_a_substitute(kit: &mut Kit) {
 
     kit.write("config", json!({"userattr": "uid"})).await.unwrap();
     login(kit, "bob").await.unwrap();
-    edit_accounts(kit, |account| drop(account.as_object_mut().unwrap().remove("sources")));
     kit.write("config", json!({ "userattr": userattr })).await.unwrap();
 }
 
 #[tokio::test]
-async fn an_alias_of_another_entry_is_refused_until_it_is_shared() {
+async fn an_alias_of_another_entry_is_refused_without_a_stored_share() {
     let slapd = Slapd::start();
     let mut kit = with_one_address(&slapd).await;
-    assert_fails(login(&mut kit, "bob").await, SHARE);
-    assert_fails(kit.write("share", json!({"alias": HIS, "username": "bob"})).await, "nothing");
+    assert_fails(login(&mut kit, "bob").await, ALIAS_TAKEN);
+    assert!(kit.write("share", json!({"alias": HERS, "username": "bob"})).await.is_err());
 
-    share(&mut kit).await;
+    share(&kit, Timestamp::now());
     for name in ["bob", "ada"] {
         assert_eq!(aliases(&login(&mut kit, name).await.unwrap()), [HERS]);
     }
@@ -69,7 +80,7 @@ async fn a_shared_alias_leads_to_the_entity_that_its_renamed_owner_has_kept() {
     }
 
     set(&slapd, BOB, "mail", &[HERS]).await;
-    share(&mut kit).await;
+    share(&kit, Timestamp::now());
     let bob = login(&mut kit, "bob").await.unwrap();
     assert_eq!(aliases(&bob), ["former@example.org", HERS]);
     assert_eq!(bob.kept_aliases, ["former@example.org"]);
@@ -97,12 +108,12 @@ async fn a_release_of_either_name_ends_the_sharing() {
 
     for name in ["bob", HERS] {
         let mut kit = with_one_address(&slapd).await;
-        share(&mut kit).await;
+        share(&kit, Timestamp::now());
         login(&mut kit, "bob").await.unwrap();
 
         release(&mut kit, name).await;
         assert_eq!(login(&mut kit, "dee").await.is_ok(), name == HERS);
-        assert_fails(login(&mut kit, "bob").await, SHARE);
+        assert_fails(login(&mut kit, "bob").await, ALIAS_TAKEN);
     }
 }
 
@@ -110,7 +121,7 @@ async fn a_release_of_either_name_ends_the_sharing() {
 async fn the_end_of_the_sharing_holds_for_a_renamed_user_and_for_renewals() {
     let slapd = Slapd::start();
     let mut kit = with_one_address(&slapd).await;
-    share(&mut kit).await;
+    share(&kit, Timestamp::now());
     login(&mut kit, "bob").await.unwrap();
 
     slapd.rename("bob", "root");
@@ -126,16 +137,12 @@ async fn the_end_of_the_sharing_holds_for_a_renamed_user_and_for_renewals() {
     assert_fails(kit.renew_login("login/root", &token).await, "cannot be bound");
 }
 
-/// Pins the session that release 0.6.0 stores with a shared token. The IDs differ in each run.
+/// Release 0.6.0 must be able to read this session. The IDs differ in each run.
 #[tokio::test]
 async fn the_stored_session_of_a_shared_token_keeps_its_form() {
     let slapd = Slapd::start();
     let mut kit = with_one_address(&slapd).await;
-    let mut entries = kit.storage.entries().into_iter();
-    let (_, hers) = entries.find(|(key, _)| key.starts_with("from-logins/account/")).unwrap();
-    let owner: Value = serde_json::from_slice(&hers).unwrap();
-
-    share(&mut kit).await;
+    share(&kit, Timestamp::now());
     let token = login(&mut kit, "bob").await.unwrap();
 
     let session = &token.internal["session"];
@@ -143,68 +150,31 @@ async fn the_stored_session_of_a_shared_token_keeps_its_form() {
         "username": "bob",
         "entry": session["entry"],
         "dn": BOB,
-        "password_changed": session["password_changed"],
-        "groups_hash": session["groups_hash"],
+        "password_changed": "",
+        "groups_hash": "",
         "shared_alias": HERS,
-        "alias_owner": owner["id"],
+        "alias_owner": owner(&kit),
     });
     assert_eq!(*session, stored);
     kit.renew_login("login/bob", &token).await.unwrap();
 }
 
 #[tokio::test]
-async fn a_shared_token_is_renewed_after_its_owner_gets_a_new_shared_alias() {
-    let slapd = Slapd::start();
-    let mut kit = with_one_address(&slapd).await;
-    share(&mut kit).await;
-    let token = login(&mut kit, "bob").await.unwrap();
-
-    for dn in [ADA, BOB] {
-        set(&slapd, dn, "mail", &["new@example.org"]).await;
-    }
-    login(&mut kit, "ada").await.unwrap();
-    kit.write("share", json!({"alias": "new@example.org", "username": "bob"})).await.unwrap();
-    kit.renew_login("login/bob", &token).await.unwrap();
-
-    release(&mut kit, "new@example.org").await;
-    assert_fails(kit.renew_login("login/bob", &token).await, "cannot be bound");
-}
-
-#[tokio::test]
 async fn a_share_of_a_new_owner_does_not_renew_the_token_of_the_former_one() {
     let slapd = Slapd::start();
     let mut kit = with_one_address(&slapd).await;
-    share(&mut kit).await;
+    share(&kit, Timestamp::now());
     let token = login(&mut kit, "bob").await.unwrap();
 
     release(&mut kit, HERS).await;
     slapd.rename("cy", "dee");
     slapd.set("dee", "mail", HERS);
     login(&mut kit, "dee").await.unwrap();
-    share(&mut kit).await;
+    share(&kit, Timestamp::now());
 
     assert_fails(kit.renew_login("login/bob", &token).await, "cannot be bound");
     let token = login(&mut kit, "bob").await.unwrap();
     kit.renew_login("login/bob", &token).await.unwrap();
-}
-
-#[tokio::test]
-async fn a_share_of_another_alias_does_not_renew_the_token_of_an_ended_share() {
-    let slapd = Slapd::start();
-    let mut kit = with_one_address(&slapd).await;
-    share(&mut kit).await;
-    let token = login(&mut kit, "bob").await.unwrap();
-
-    release(&mut kit, "bob").await;
-    for dn in [ADA, BOB] {
-        set(&slapd, dn, "mail", &["new@example.org"]).await;
-    }
-    login(&mut kit, "ada").await.unwrap();
-    kit.now = Timestamp::now();
-    kit.write("share", json!({"alias": "new@example.org", "username": "bob"})).await.unwrap();
-
-    login(&mut kit, "bob").await.unwrap();
-    assert_fails(kit.renew_login("login/bob", &token).await, "cannot be bound");
 }
 
 #[tokio::test]
@@ -213,19 +183,8 @@ async fn an_entry_that_is_younger_than_the_sharing_is_refused() {
     let mut kit = with_one_address(&slapd).await;
     give_him_a_substitute(&mut kit).await;
 
-    kit.now = Timestamp::UNIX_EPOCH;
-    kit.write("share", json!({"alias": HERS, "username": "bob"})).await.unwrap();
-    assert_fails(login(&mut kit, "bob").await, SHARE);
-}
-
-#[tokio::test]
-async fn an_earlier_token_is_renewed_although_the_alias_is_taken() {
-    let slapd = Slapd::start();
-    let mut kit = with_one_address(&slapd).await;
-
-    let internal = auth_ldap::import::session("bob", &[], kit.now).unwrap();
-    let token = logical::Login { internal, ..logical::Login::default() };
-    kit.renew_login("login/bob", &token).await.unwrap();
+    share(&kit, Timestamp::UNIX_EPOCH);
+    assert_fails(login(&mut kit, "bob").await, ALIAS_TAKEN);
 }
 
 #[tokio::test]
@@ -238,7 +197,7 @@ async fn a_substitute_stays_until_the_alias_is_shared() {
     assert_eq!(aliases(&bob), ["bob"]);
     assert_eq!(bob.unbound_names[0].alias.as_deref(), Some(HERS));
 
-    share(&mut kit).await;
+    share(&kit, Timestamp::now());
     let bob = login(&mut kit, "bob").await.unwrap();
     assert_eq!(aliases(&bob), [HERS]);
     assert_eq!(bob.unbound_names[0].alias.as_deref(), Some("bob"));
@@ -269,7 +228,7 @@ async fn namesakes_in_the_dn_get_no_substitute() {
         let mut kit = mount(slapd.config(), config).await;
 
         assert_eq!(aliases(&login(&mut kit, HERS).await.unwrap()), ["ada"]);
-        assert_fails(login(&mut kit, HIS).await, "share alias=ada username=bob@example.org");
+        assert_fails(login(&mut kit, HIS).await, "the entity alias \"ada\" is bound");
 
         release(&mut kit, "ada").await;
         assert_eq!(aliases(&login(&mut kit, HIS).await.unwrap()), ["ada"]);

@@ -111,9 +111,6 @@ async fn a_name_that_was_never_typed_brings_no_groups_and_no_unbound_record() {
         let bob = login(&mut kit, "bob").await.unwrap();
         assert!(bob.policies.is_empty() && bob.groups.is_empty() && aliases(&bob) == ["bob"]);
         assert_eq!(bob.unbound_names[0].groups, ["a/b"]);
-        let mut earlier = bob.clone();
-        earlier.internal = auth_ldap::import::session("bob", &[], kit.now).unwrap();
-        assert_fails(kit.renew_login("login/bob", &earlier).await, "further groups");
 
         assert_eq!(groups(&login(&mut kit, HERS).await.unwrap()), ["a/b"]);
         let bob = login(&mut kit, "bob").await.unwrap();
@@ -174,13 +171,9 @@ async fn a_rebuilt_entry_gets_its_whole_account_only_after_a_rebind() {
         assert_eq!(login(&mut kit, "ada").await.unwrap().policies, ["hers"]);
         assert_eq!(login(&mut kit, "bob").await.is_ok(), frees_bob);
 
-        // The former entry has lost the account. At the same DN, it would count as a copy of the new one.
-        let mut ldap = administrator(&old).await;
-        ldap.modifydn(ADA, "cn=Person ada", false, None).await.unwrap().success().unwrap();
+        // The former entry has lost the account.
         kit.write("config", old.config()).await.unwrap();
         assert_fails(login(&mut kit, "ada").await, TAKEN);
-        let moved = "cn=Person ada,ou=people,dc=test";
-        ldap.modifydn(moved, "uid=ada", false, None).await.unwrap().success().unwrap();
     }
 }
 
@@ -370,11 +363,18 @@ async fn stored_bindings_open() {
     put(&kit, "rebuild", r#"{"count":1,"last":"2999-01-01T00:00:00Z"}"#);
     assert_eq!(login(&mut kit, "ada").await.unwrap().policies, ["hers"]);
 
-    let with_time = r#"{"id":"a1","entry":"entryUUID:0","other_ids":["objectGUID:01"],
-        "since":"2999-01-01T00:00:00Z","dn":"uid=ada,ou=people,dc=test","names":["ada"],"rebuilds":1}"#;
-    put(&kit, "account/a1", with_time);
-    login(&mut kit, "ada").await.unwrap();
+    // An ID that an earlier release has accepted still finds the account, but no further one does.
+    let id = kit.read("bindings/ada").await.unwrap()["entry"].take();
+    for (other_id, is_known) in [(json!("objectGUID:01"), false), (id, true)] {
+        let account = json!({
+            "id": "a1", "entry": "entryUUID:0", "other_ids": [other_id], "sources": ["dn@host:389"],
+            "since": "2999-01-01T00:00:00Z", "dn": ADA, "names": ["ada"], "rebuilds": 1,
+        });
+        kit.storage.put("from-logins/account/a1", account.to_string().into()).unwrap();
+        assert_eq!(login(&mut kit, "ada").await.is_ok(), is_known);
+    }
+
     let stored = &kit.storage.entries()["from-logins/account/a1"];
     let stored: Value = serde_json::from_slice(stored).unwrap();
-    assert_eq!(stored["other_ids"], json!(["entryUUID:0", "objectGUID:01"]));
+    assert_eq!(stored["other_ids"], json!(["entryUUID:0"]));
 }

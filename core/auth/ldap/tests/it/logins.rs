@@ -1,4 +1,4 @@
-//! Logins and renewals with OpenLDAP.
+//! Logins with OpenLDAP.
 
 use logical::Operation;
 use sdk::Lockout;
@@ -11,7 +11,7 @@ const ADA: &str = "uid=ada,ou=people,dc=test";
 const ODD: &str = r"o(d*d,\ #x";
 
 /// Returns the settings for a search by an account, for an anonymous search, and for a direct bind.
-fn modes() -> [Value; 3] {
+pub(crate) fn modes() -> [Value; 3] {
     [json!({}), json!({"binddn": "", "discoverdn": true}), json!({"binddn": ""})]
 }
 
@@ -43,7 +43,6 @@ async fn users_get_the_policies_of_their_groups() {
     assert_eq!(kit.read("bindings/ADA").await.unwrap()["dn"], ADA);
     kit.send(Operation::List, "bindings", Value::Null).await.unwrap();
     kit.write("rebind", json!({"all": true})).await.unwrap();
-    kit.write("share", json!({"alias": "ada", "username": "bob"})).await.unwrap();
     kit.send(Operation::Delete, "bindings/ada", Value::Null).await.unwrap();
     kit.assert_all_handlers_ran();
 }
@@ -208,83 +207,6 @@ async fn groups_are_found_as_configured() {
     kit.write("groups/staff", json!({"policies": "lower"})).await.unwrap();
     kit.write("groups/Staff", json!({"policies": "upper"})).await.unwrap();
     assert_eq!(login(&mut kit, "ada").await.unwrap().policies, ["upper"]);
-}
-
-#[tokio::test]
-async fn a_renewal_asks_the_directory_again() {
-    let slapd = Slapd::start();
-    let mut kit = mount(slapd.config(), json!({"token_period": 90})).await;
-    kit.write("groups/staff", json!({"policies": "staff"})).await.unwrap();
-    let token = login(&mut kit, "ada").await.unwrap();
-    set(&slapd, "cn=a/b,ou=groups,dc=test", "memberUid", &[]).await;
-    for (attribute, value, text) in [
-        ("userAccountControl", "514", "deleted or disabled"),
-        ("accountExpires", "130000000000000000", "deleted or disabled"),
-        ("pwdLastSet", "1", "password of the user has changed"),
-    ] {
-        let terms = kit.renew_login("login/ada", &token).await.unwrap();
-        assert_eq!((terms.period.as_secs(), terms.groups.unwrap().len()), (90, 1));
-        set(&slapd, ADA, attribute, &[value]).await;
-        assert_fails(kit.renew_login("login/ada", &token).await, text);
-        set(&slapd, ADA, attribute, &[]).await;
-    }
-    set(&slapd, "cn=Staff,ou=groups,dc=test", "member", &["cn=other"]).await;
-    assert_fails(kit.renew_login("login/ada", &token).await, "policies have changed");
-    kit.write("config", json!({"userdn": "ou=groups,dc=test"})).await.unwrap();
-    assert_fails(kit.renew_login("login/ada", &token).await, "deleted or disabled");
-}
-
-#[tokio::test]
-async fn a_renewal_fails_after_the_end_time_of_the_account() {
-    let slapd = Slapd::start_with("moduleload ppolicy");
-    let mut kit = mount(slapd.config(), json!({})).await;
-    let token = login(&mut kit, "ada").await.unwrap();
-
-    for future in ["29990101000000Z", "99991231235959Z"] {
-        set(&slapd, ADA, "pwdEndTime", &[future]).await;
-        kit.renew_login("login/ada", &token).await.unwrap();
-    }
-    for past in ["20200101000000Z", "20200101000000.5-0130", "2020010100+01", "000001010000Z"] {
-        set(&slapd, ADA, "pwdEndTime", &[past]).await;
-        assert_fails(kit.renew_login("login/ada", &token).await, "deleted or disabled");
-    }
-
-    set(&slapd, ADA, "pwdEndTime", &[]).await;
-    set(&slapd, ADA, "pwdStartTime", &["29990101000000Z"]).await;
-    assert_fails(kit.renew_login("login/ada", &token).await, "deleted or disabled");
-}
-
-#[tokio::test]
-async fn an_imported_token_is_not_renewed_after_a_change_of_the_password() {
-    let slapd = Slapd::start();
-    let mut kit = mount(slapd.config(), json!({})).await;
-    let time = "2025-01-01T00:00:00Z".parse().unwrap();
-    let internal = auth_ldap::import::session("ada", &[], time).unwrap();
-    let token = logical::Login { internal, ..logical::Login::default() };
-    // One second before and after the login, in the formats of Active Directory and of OpenLDAP.
-    for (before, after) in [
-        ("133801631990000000", "133801632010000000"),
-        ("20241231235959Z", "20250101000001.5Z"),
-        ("1", "0"),
-    ] {
-        set(&slapd, ADA, "pwdLastSet", &[before]).await;
-        kit.renew_login("login/ada", &token).await.unwrap();
-        set(&slapd, ADA, "pwdLastSet", &[after]).await;
-        assert_fails(
-            kit.renew_login("login/ada", &token).await,
-            "password of the user has changed",
-        );
-    }
-}
-
-#[tokio::test]
-async fn a_renewal_without_an_account_needs_the_same_groups() {
-    let slapd = Slapd::start();
-    let mut kit = mount(slapd.config(), json!({"binddn": ""})).await;
-    let (ada, bob) = (login(&mut kit, "ada").await.unwrap(), login(&mut kit, "bob").await.unwrap());
-    assert_eq!([ada.renewable, bob.renewable], [false, true]);
-    kit.renew_login("login/bob", &bob).await.unwrap();
-    assert_fails(kit.renew_login("login/ada", &ada).await, "set binddn and bindpass");
 }
 
 #[tokio::test]

@@ -14,6 +14,8 @@ mod logins;
 #[cfg(test)]
 mod names;
 #[cfg(test)]
+mod renewals;
+#[cfg(test)]
 mod scripted;
 #[cfg(test)]
 mod servers;

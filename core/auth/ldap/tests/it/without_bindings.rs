@@ -1,7 +1,6 @@
 //! Mounts with `disable_name_bindings`. The comparison with Vault checks the rights of their logins.
 
-use jiff::Timestamp;
-use sdk::testing::Kit;
+use sdk::{RenewalOutcome, testing::Kit};
 use serde_json::json;
 use testkit::slapd::Slapd;
 
@@ -64,16 +63,14 @@ async fn each_name_has_its_own_record_and_lockout_but_a_revocation_covers_all() 
 async fn a_token_is_renewed_on_another_server_but_not_for_an_heir() {
     let [first, second] = [Slapd::start(), Slapd::start()];
     let mut kit = mount(first.config(), json!({"disable_name_bindings": true})).await;
-    kit.now = Timestamp::UNIX_EPOCH;
-    let before_the_copy = login(&mut kit, "ada").await.unwrap();
-    kit.now = Timestamp::now();
     let token = login(&mut kit, "ada").await.unwrap();
 
     kit.write("config", second.config()).await.unwrap();
-    kit.renew_login("login/ada", &token).await.unwrap();
-    assert_fails(kit.renew_login("login/ada", &before_the_copy).await, "deleted");
+    let terms = kit.renew_login("login/ada", &token).await.unwrap();
+    assert_eq!(terms.outcome, RenewalOutcome::Extended);
 
-    replace_ada(&first).await;
-    kit.write("config", first.config()).await.unwrap();
-    assert_fails(kit.renew_login("login/ada", &token).await, "deleted");
+    second.set("bob", "userPassword", "his");
+    replace_ada(&second).await;
+    let terms = kit.renew_login("login/ada", &token).await.unwrap();
+    assert!(matches!(terms.outcome, RenewalOutcome::SecretRejected(_)));
 }

@@ -65,7 +65,7 @@ impl Converter for Ldap {
     /// The source stores the user's password with the token. The result does not keep that
     /// password.
     fn login(&self, _: &Part<'_>, login: &OldLogin) -> Result<Data> {
-        Ok(import::session(text(&login.metadata, "username"), &login.groups, login.issued)?)
+        Ok(import::session(text(&login.metadata, "username"))?)
     }
 }
 
@@ -105,12 +105,10 @@ fn note_differences(part: &Part<'_>, parameters: &Data) {
     if parameters.get("deny_null_bind").is_some_and(|it| *it == false) {
         part.note("deny_null_bind=false has no effect; a login with an empty password fails.");
     }
-    if text(parameters, "binddn").is_empty() || text(parameters, "bindpass").is_empty() {
-        part.note(
-            "Renewals search anonymously, because the password of a user is not stored. If the \
-             directory refuses that, set binddn and bindpass.",
-        );
-    }
+    part.note(
+        "Renewals do not extend the imported tokens, because the import drops their users' \
+         passwords. The users log in again when the tokens expire.",
+    );
 }
 
 async fn group(entry: Entry, target: &Target<'_>) -> Result {

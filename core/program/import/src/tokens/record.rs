@@ -140,7 +140,6 @@ impl OldLease {
             internal: auth.take("internal_data")?,
             metadata: auth.take("metadata")?,
             alias: user,
-            groups: entry.groups.iter().map(|group| group.name.clone()).collect(),
             issued,
             terms: Login {
                 ttl: entry.ttl,

@@ -348,6 +348,7 @@ impl PluginHost for MountHost {
 
         let request = WrapRequest {
             body: &body,
+            is_locked: false,
             path: "sys/wrapping/wrap",
             wrap,
             wrapped_accessor: "",

@@ -133,8 +133,15 @@ impl Server {
     pub(crate) async fn wrap(&self, body: &str) -> String {
         let wrap = Wrap { ttl: Duration::from_secs(60), format: WrapFormat::Token };
         let now = Timestamp::now();
-        let request =
-            WrapRequest { body, path: "kv/a", wrap, wrapped_accessor: "", address: "", now };
+        let request = WrapRequest {
+            body,
+            is_locked: false,
+            path: "kv/a",
+            wrap,
+            wrapped_accessor: "",
+            address: "",
+            now,
+        };
         let transaction = self.barrier.begin();
         let info =
             self.access.wrapping.wrap(&TransactionView(&transaction), request).await.unwrap();

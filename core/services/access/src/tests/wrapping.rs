@@ -24,6 +24,7 @@ async fn wrap_as(server: &TestServer, seconds: u64, format: WrapFormat) -> Resul
     let view = server.store.begin();
     let request = WrapRequest {
         body: BODY,
+        is_locked: false,
         path: "kv/a",
         wrap: Wrap { ttl: Duration::from_secs(seconds), format },
         wrapped_accessor: "",

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use crypto::{Secret, random};
 use jiff::Timestamp;
 use logical::{Auth, Error, Login, Result, TokenType, View, Warning};
+use sdk::LockedText;
 
 use crate::{
     TokenEntry, Tokens, TtlLimits, error,
@@ -91,6 +92,14 @@ impl Tokens {
         let policies = names::policies(&login.policies, default);
         check_login(login, &policies)?;
 
+        // The handler of the login may have run before an MFA prompt, or on the primary cluster.
+        if self.is_removed(view, at.path, Some(&login.internal)).await? {
+            return Err(Error::invalid(
+                "the user or role was deleted, or its password was reset, during the login; log in \
+                 again",
+            ));
+        }
+
         let request = TtlRequest {
             ttl: login.ttl,
             period: login.period,
@@ -102,7 +111,12 @@ impl Tokens {
         let mut entry = self.entry_of_login(login, policies, at);
         entry.set_ttl(lifetime.ttl);
 
-        let issued = self.issue(view, entry, None).await?;
+        let mut issued = self.issue(view, entry, None).await?;
+        if let Some(secret) = login.renewal_secret.as_ref().filter(|_| issued.entry.renewable) {
+            let locked = LockedText::lock(secret.expose(), issued.token.expose())?;
+            issued.entry.renewal_secret = Some(locked);
+            view.put_record(&id_key(&issued.id), &issued.entry)?;
+        }
         Ok((issued.auth(), lifetime.warnings))
     }
 
@@ -128,6 +142,7 @@ impl Tokens {
         entry.mount_accessor = self.mounts.accessor(at.path);
         entry.alias.clone_from(&login.alias);
         entry.entity_id.clone_from(&login.entity_id);
+        entry.entity_epoch = login.entity_epoch;
 
         // A batch token is never renewed, and its text grows with its record.
         if entry.kind == TokenType::Service {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use logical::{Call, Error, Result, Warning};
+use logical::{Call, Error, LoginTerms, Refusal, RenewalOutcome, Result, Warning};
 
 use crate::{
     TokenEntry, TokenRenewal, Tokens, TtlLimits, error,
@@ -10,6 +10,10 @@ use crate::{
     token::role::{ROLES, TokenTimes},
     ttl::{Lifetime, TtlRequest},
 };
+
+const NOT_EXTENDED: &str = "The token was not extended, because its auth method needs the password \
+    of the login. A renewal by accessor cannot decrypt that password, and a token has none after an \
+    import, an upgrade or its rejection. Renew with the token itself, or log in again.";
 
 /// Result of a token renewal.
 #[derive(Clone, Debug)]
@@ -30,13 +34,17 @@ struct RenewalTerms {
 impl Tokens {
     /// Renews a token by `increment`. If that is zero, the token gets its last TTL again, or the
     /// one that its auth method sets. `limits` apply to tokens that were created with another token.
+    ///
+    /// `token` is the token's text, or empty if the client has named its accessor. The caller must
+    /// commit the writes of a [`Refusal`] too.
     pub(crate) async fn renew(
         &self,
         call: &Call<'_>,
         id: &str,
+        token: &str,
         increment: Duration,
         limits: TtlLimits,
-    ) -> Result<RenewedToken> {
+    ) -> Result<Result<RenewedToken, Refusal>> {
         let view = call.view;
         let now = call.now;
 
@@ -47,9 +55,18 @@ impl Tokens {
             return Err(error::not_renewable());
         }
 
-        let terms = match self.renew_login(call, &mut entry, increment).await? {
-            Some(terms) => terms,
+        let terms = match self.ask_auth_method(call, &entry, token, increment).await? {
             None => RenewalTerms { limits, default_ttl: last_ttl(&entry) },
+            Some(LoginTerms { outcome: RenewalOutcome::SecretMissing, .. }) => {
+                // Clients take a TTL of zero seconds for a token that never expires.
+                let ttl = until(now, lease.expires).max(Duration::from_secs(1));
+                return Ok(Ok(RenewedToken { entry, ttl, warnings: vec![NOT_EXTENDED.into()] }));
+            }
+            Some(LoginTerms { outcome: RenewalOutcome::SecretRejected(refusal), .. }) => {
+                self.replace(view, id, &TokenEntry { renewal_secret: None, ..entry })?;
+                return Ok(Err(refusal));
+            }
+            Some(terms) => self.apply_login_terms(call, &mut entry, terms).await?,
         };
         let TokenTimes { period, explicit_max } = times_within_role(view, &entry).await?;
         let request = TtlRequest {
@@ -73,20 +90,22 @@ impl Tokens {
         Error::unless_damaged(view.get(&format!("{}{lease_id}", crate::LEASES)).await)?;
         self.leases.update(view, &lease_id, &lease, &lease.prolonged(ttl, now))?;
 
-        Ok(RenewedToken { entry, ttl, warnings })
+        Ok(Ok(RenewedToken { entry, ttl, warnings }))
     }
 
-    /// Updates the entry of a login's token with the present terms of its auth method. Returns the
-    /// limits and the TTL for the renewal, or `None` if the token does not come from a login.
-    async fn renew_login(
+    /// Returns the present terms of a token's auth method, or `None` if the token does not come
+    /// from a login.
+    async fn ask_auth_method(
         &self,
         call: &Call<'_>,
-        entry: &mut TokenEntry,
+        entry: &TokenEntry,
+        token: &str,
         increment: Duration,
-    ) -> Result<Option<RenewalTerms>> {
+    ) -> Result<Option<LoginTerms>> {
         let Some(internal) = &entry.login else { return Ok(None) };
-        let limits = self.mounts.limits(&entry.path).ok_or_else(error::not_renewable)?;
+        self.mounts.limits(&entry.path).ok_or_else(error::not_renewable)?;
 
+        let secret = entry.renewal_secret.as_ref().and_then(|it| it.unlock(token));
         let renewal = TokenRenewal {
             path: &entry.path,
             internal,
@@ -97,13 +116,24 @@ impl Tokens {
                 display_name: &entry.display_name,
                 entity_id: &entry.entity_id,
                 num_uses: entry.num_uses,
+                secret: secret.as_ref(),
                 increment,
             },
             peer: &call.request.peer,
             now: call.now,
             memo: call.memo,
         };
-        let terms = self.mounts.renew_login(call.view, renewal).await?;
+        self.mounts.renew_login(call.view, renewal).await.map(Some)
+    }
+
+    /// Updates the entry of a login's token. Returns the limits and the TTL for the renewal.
+    async fn apply_login_terms(
+        &self,
+        call: &Call<'_>,
+        entry: &mut TokenEntry,
+        terms: LoginTerms,
+    ) -> Result<RenewalTerms> {
+        let limits = self.mounts.limits(&entry.path).ok_or_else(error::not_renewable)?;
 
         entry.period = terms.period;
         entry.max_ttl = terms.max_ttl;
@@ -113,7 +143,7 @@ impl Tokens {
             self.refresh_groups(call, entry).await?;
         }
 
-        Ok(Some(RenewalTerms { limits, default_ttl: terms.ttl }))
+        Ok(RenewalTerms { limits, default_ttl: terms.ttl })
     }
 }
 

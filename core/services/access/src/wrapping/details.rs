@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
+use crypto::Secret;
 use jiff::Timestamp;
+use logical::Result;
+use sdk::LockedText;
 use serde::{Deserialize, Serialize};
 
 use crate::time::seconds;
@@ -26,5 +29,27 @@ pub struct WrapDetails {
 /// cubbyhole.
 #[derive(Debug, Deserialize, Serialize)]
 pub(crate) struct StoredResponse {
+    /// Empty if the record has `locked`.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub response: String,
+    /// The response, encrypted with the wrapping token. See [`logical::Response::unlocks_secret`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub locked: Option<LockedText>,
+}
+
+impl StoredResponse {
+    /// Creates the record of a body. With a wrapping `token`, the body is encrypted.
+    pub(crate) fn new(body: &str, token: Option<&str>) -> Result<Self> {
+        let locked = token.map(|token| LockedText::lock(body, token)).transpose()?;
+        let response = if locked.is_some() { String::new() } else { body.to_owned() };
+        Ok(Self { response, locked })
+    }
+
+    /// Returns the body, or `None` if it is encrypted with another token.
+    pub(crate) fn into_body(self, token: &str) -> Option<Secret<String>> {
+        match self.locked {
+            Some(locked) => locked.unlock(token),
+            None => Some(Secret::new(self.response)),
+        }
+    }
 }

@@ -70,15 +70,22 @@ impl Ldap {
     }
 
     pub(super) async fn after(&self, api: &Api) {
-        let [ada, anonymous] = &self.logins;
-        ada.check(api).await;
-        anonymous.check(api).await;
+        for login in &self.logins {
+            // An imported token has no password, so its renewal only returns the remaining TTL.
+            let holder = login.holder(api);
+            let before = holder.read("auth/token/lookup-self").await;
+            let renewed = holder.ok("POST auth/token/renew-self", json!({})).await;
+            let after = holder.read("auth/token/lookup-self").await;
+            assert_eq!(after["expire_time"], before["expire_time"]);
+
+            let again = api.with_token("").ok(&login.line, password()).await;
+            assert_eq!(again["auth"]["lease_duration"], login.auth["lease_duration"]);
+            for field in ["token_policies", "metadata", "entity_id", "token_type"] {
+                assert_eq!(again["auth"][field], login.auth[field], "{field} of {}", login.line);
+                assert_eq!(renewed["auth"][field], login.auth[field], "{field} of {}", login.line);
+            }
+        }
         assert_eq!(status(api, "ldap/login/bob", password()).await, 403);
-        api.write("auth/logins-anonymous/config", json!({"groupdn": "ou=people,dc=test"})).await;
-        anonymous.check_no_renewal(api, "groups of the login").await;
-        let filter = "(&({{.UserAttr}}={{.Username}})(!(sn=ada)))";
-        api.write("auth/logins-ldap/config", json!({ "userfilter": filter })).await;
-        ada.check_no_renewal(api, "does not match userfilter").await;
     }
 }
 
