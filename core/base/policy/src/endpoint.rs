@@ -31,6 +31,12 @@ pub trait ParameterConverter: Sync {
         Vec::new()
     }
 
+    /// Returns the [implied](Self::implied) parameters that a rule allows as a group. If its
+    /// `allowed_parameters` list one of them, they reject those that they do not list.
+    fn listed_together(&self) -> &[&str] {
+        &[]
+    }
+
     /// Reports whether a member of the [nested](Parameter::nested) parameter `name` meets
     /// `required_parameters`.
     fn is_member_set(&self, name: &str, member: &str, value: &Value) -> bool {

@@ -6,9 +6,12 @@
 
 use std::{borrow::Cow, collections::BTreeMap};
 
-use serde_json::{Map, Number, Value};
+use serde_json::{Map, Value};
 
+use self::values::{RuleValue, is_allowed};
 use crate::{Parameter, ParameterConverter, Verbatim};
+
+mod values;
 
 /// Request parameters that a policy rule allows or denies: names in lower case, each with a list of
 /// values. An empty list matches any value. The name `*` matches all parameters that are not
@@ -18,6 +21,18 @@ pub struct Parameters(pub BTreeMap<String, Vec<Value>>);
 
 const OTHERS: &str = "*";
 
+/// How a request sets a parameter.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Origin {
+    Sent,
+    /// The client has sent another parameter, which [stands for](ParameterConverter::stands_for) or
+    /// [implies](ParameterConverter::implied) this one. Rules need not list such a copy.
+    Copy,
+    /// The parameter is implied, and is [listed together](ParameterConverter::listed_together) with
+    /// others.
+    GroupedCopy,
+}
+
 /// A parameter of a request.
 #[derive(Clone)]
 pub(crate) struct RequestParameter<'r> {
@@ -25,9 +40,7 @@ pub(crate) struct RequestParameter<'r> {
     /// Name under which the client sent the parameter, if that is its current name and the rule
     /// allows or requires exactly this name.
     permitted_name: Option<&'r str>,
-    /// Whether the client has sent another parameter, which [stands for](ParameterConverter::stands_for)
-    /// or [implies](ParameterConverter::implied) this one. Rules need not list such a copy.
-    is_copy: bool,
+    origin: Origin,
     /// Value of the parameter as the client sent it.
     raw: Cow<'r, Value>,
     /// Value of the request parameter in the form that the endpoint uses.
@@ -60,7 +73,11 @@ impl<'r> RequestParameter<'r> {
                 all.push(Self { permitted_name: own.permitted_name, ..copy });
             }
             for (other, value) in endpoint.implied(name, raw) {
-                all.push(Self::copy(other, Cow::Owned(value), endpoint));
+                let mut copy = Self::copy(other, Cow::Owned(value), endpoint);
+                if endpoint.listed_together().contains(&other) {
+                    copy.origin = Origin::GroupedCopy;
+                }
+                all.push(copy);
             }
 
             all.push(own);
@@ -89,7 +106,7 @@ impl<'r> RequestParameter<'r> {
             members: members.into_iter().flatten().map(member).collect(),
             name: parameter.name,
             permitted_name: (is_current && permits(name)).then_some(name),
-            is_copy: false,
+            origin: Origin::Sent,
             raw: Cow::Borrowed(raw),
             is_used: parameter.is_set && !endpoint.is_superseded(name, parameters),
             resets: parameter.resets,
@@ -104,7 +121,7 @@ impl<'r> RequestParameter<'r> {
         Self {
             name,
             permitted_name: None,
-            is_copy: true,
+            origin: Origin::Copy,
             raw,
             converted: value,
             is_used: false,
@@ -118,7 +135,7 @@ impl<'r> RequestParameter<'r> {
         Self {
             name: name.to_lowercase(),
             permitted_name: None,
-            is_copy: false,
+            origin: Origin::Sent,
             raw: Cow::Owned(value.clone()),
             converted: value.clone(),
             is_used,
@@ -249,7 +266,7 @@ impl Parameters {
     ) -> bool {
         let is_listed = parameter.permitted_name.is_some_and(|name| self.0.contains_key(name));
         // The rule lists the parameter that the client has sent, and that entry decides instead.
-        if parameter.is_copy && is_listed {
+        if parameter.origin == Origin::Copy && is_listed {
             return true;
         }
 
@@ -258,14 +275,31 @@ impl Parameters {
         let passes = match &allowed {
             Some(allowed) => allowed.is_empty() || is_allowed(allowed, parameter),
             None => {
-                // A copy need not be listed. A parameter with fields is judged by its fields below.
-                unlisted == Unlisted::Allowed || parameter.is_copy || !parameter.members.is_empty()
+                // A parameter with fields is judged by its fields below.
+                unlisted == Unlisted::Allowed
+                    || !parameter.members.is_empty()
+                    || !self.must_list(parameter, endpoint)
             }
         };
 
         // The fields of a listed parameter are allowed unless they are listed with other values.
         let unlisted = if allowed.is_some() { Unlisted::Allowed } else { unlisted };
         passes && parameter.members.iter().all(|member| self.allow_one(member, &Verbatim, unlisted))
+    }
+
+    /// Reports whether these `allowed_parameters` reject a parameter unless they list it.
+    fn must_list(
+        &self,
+        parameter: &RequestParameter<'_>,
+        endpoint: &dyn ParameterConverter,
+    ) -> bool {
+        match parameter.origin {
+            Origin::Sent => true,
+            Origin::Copy => false,
+            Origin::GroupedCopy => {
+                endpoint.listed_together().iter().any(|name| self.0.contains_key(*name))
+            }
+        }
     }
 
     /// Returns the listed values of a parameter, including values under its deprecated names, or
@@ -296,136 +330,5 @@ impl Parameters {
         }
 
         found
-    }
-}
-
-/// A parameter value from a policy rule: as written, and as the endpoint would use the value.
-struct RuleValue<'p> {
-    raw: &'p Value,
-    converted: Value,
-}
-
-impl RuleValue<'_> {
-    /// Reports whether a request parameter contains this denied value. A parameter that restores a
-    /// default always matches, because the default may be the denied value.
-    fn denies(&self, parameter: &RequestParameter<'_>) -> bool {
-        let is_match = |denied, sent| is_untyped_match(denied, sent, parameter.is_interpreted);
-        let matches = match &self.converted {
-            // A denied list matches if the parameter contains all of its items, in any order.
-            Value::Array(members) if !members.is_empty() => {
-                members.iter().all(|member| is_match(member, &parameter.converted))
-            }
-            denied => is_match(denied, &parameter.converted),
-        };
-
-        parameter.resets || matches || is_match(self.raw, &parameter.raw)
-    }
-
-    /// Reports whether a request parameter has this allowed value.
-    fn allows(&self, parameter: &RequestParameter<'_>) -> bool {
-        // The endpoint converts a text such as `team=dev*` to an object. The request must then have
-        // the same fields, and each value must match its own pattern, here `dev*`.
-        if let (Value::String(_), Value::Object(allowed), Value::Object(sent)) =
-            (self.raw, &self.converted, &parameter.converted)
-        {
-            let mut pairs = allowed.values().zip(sent.values());
-            return allowed.keys().eq(sent.keys())
-                && pairs.all(|(allowed, sent)| is_typed_match(allowed, sent));
-        }
-
-        let is_split = parameter.converted.is_array() || parameter.converted.is_object();
-        is_typed_match(&self.converted, &parameter.converted)
-            // If the endpoint splits a text, a pattern must not match the whole text.
-            || (!is_split && is_typed_match(self.raw, &parameter.raw))
-    }
-
-    /// Reports whether this parameter value, which a policy rule allows, matches `item`, or is a
-    /// list whose only item does.
-    fn allows_item(&self, item: &Value) -> bool {
-        match self.converted.as_array().map(Vec::as_slice) {
-            Some([only]) => is_typed_match(only, item),
-            Some(_) => false,
-            None => is_typed_match(&self.converted, item),
-        }
-    }
-}
-
-/// Reports whether a parameter has an allowed value, or is a list of allowed values.
-fn is_allowed(allowed: &[RuleValue<'_>], parameter: &RequestParameter<'_>) -> bool {
-    let are_allowed = |items: &Vec<Value>| {
-        !items.is_empty()
-            && items.iter().all(|item| allowed.iter().any(|value| value.allows_item(item)))
-    };
-
-    allowed.iter().any(|value| value.allows(parameter))
-        || parameter.converted.as_array().is_some_and(are_allowed)
-}
-
-/// Reports whether a request parameter's value matches a value that a policy rule allows. Both must
-/// have the same type.
-fn is_typed_match(allowed: &Value, sent: &Value) -> bool {
-    match (allowed, sent) {
-        (Value::String(glob), Value::String(text)) => is_glob_match(glob, text),
-        (Value::Number(allowed), Value::Number(sent)) => same_number(allowed, sent),
-        (allowed, sent) => allowed == sent,
-    }
-}
-
-/// Reports whether a parameter's value matches one that a policy denies. Types are ignored, so that
-/// the text `"5"` matches the number 5. A list matches if one of its items does, and so does a text
-/// with commas. An object matches if it has all denied members.
-fn is_untyped_match(denied: &Value, sent: &Value, ignores_case: bool) -> bool {
-    let is_match = |denied, sent| is_untyped_match(denied, sent, ignores_case);
-
-    match (denied, sent, scalar(denied).zip(scalar(sent))) {
-        (_, Value::Array(items), _) => {
-            denied == sent || items.iter().any(|item| is_match(denied, item))
-        }
-        (Value::Object(denied), Value::Object(sent), _) if !denied.is_empty() => {
-            denied.iter().all(|(name, value)| sent.get(name).is_some_and(|it| is_match(value, it)))
-        }
-        (Value::Number(_), Value::Number(_), _) | (_, _, None) => is_typed_match(denied, sent),
-        (_, _, Some((glob, text))) if ignores_case => {
-            has_matching_item(&glob.to_lowercase(), &text.to_lowercase())
-        }
-        (_, _, Some((glob, text))) => has_matching_item(&glob, &text),
-    }
-}
-
-fn has_matching_item(glob: &str, text: &str) -> bool {
-    // Endpoints also remove the byte order mark of a value that comes from a file.
-    let is_blank = |letter: char| letter.is_whitespace() || letter == '\u{feff}';
-    is_glob_match(glob, text)
-        || text.split(',').any(|item| is_glob_match(glob, item.trim_matches(is_blank)))
-}
-
-fn scalar(value: &Value) -> Option<Cow<'_, str>> {
-    match value {
-        Value::String(text) => Some(Cow::Borrowed(text)),
-        Value::Number(number) => Some(Cow::Owned(number.to_string())),
-        Value::Bool(true) => Some(Cow::Borrowed("true")),
-        Value::Bool(false) => Some(Cow::Borrowed("false")),
-        Value::Null | Value::Array(_) | Value::Object(_) => None,
-    }
-}
-
-fn same_number(one: &Number, other: &Number) -> bool {
-    match (one.as_i64(), other.as_i64()) {
-        (Some(one), Some(other)) => one == other,
-        _ => one == other || one.as_f64().is_some_and(|one| Some(one) == other.as_f64()),
-    }
-}
-
-/// Matches a text with a pattern: `*` at either end matches any text, but `*` alone only itself.
-fn is_glob_match(glob: &str, text: &str) -> bool {
-    if glob.len() < 2 {
-        return glob == text;
-    }
-
-    match (glob.strip_prefix('*'), glob.strip_suffix('*')) {
-        (Some(tail), Some(_)) => text.contains(tail.strip_suffix('*').unwrap_or_default()),
-        (Some(tail), None) => text.ends_with(tail),
-        (None, Some(head)) => text.starts_with(head),
-        (None, None) => glob == text,
     }
 }

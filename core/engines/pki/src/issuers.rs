@@ -86,6 +86,8 @@ fn signing_routes(routes: &mut Routes<Pki>) {
     routes
         .at("root/sign-intermediate", "Signs an intermediate CA's CSR.")
         .also_at("issuer/:issuer_ref/sign-intermediate")
+        .splitting(crate::csr_names::SPLIT)
+        .listing_together(crate::csr_names::PARAMETERS)
         .survives_revocation(crate::REVOCATION_WARNING)
         .write(intermediate::sign)
         .tolerates(intermediate::OF_KEY)

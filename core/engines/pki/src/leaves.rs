@@ -17,7 +17,7 @@ use self::{
     validity::Validity,
 };
 use crate::{
-    Pki, REVOCATION_WARNING,
+    Pki, REVOCATION_WARNING, csr_names,
     issuers::{Issuers, Overrun, Signer, Usage},
     output::{Format, KeyFormat},
     roles::{self, Requester, Role},
@@ -36,7 +36,7 @@ struct Order {
     names: Names,
     /// TTL of the certificate. The role limits it.
     ttl: Seconds,
-    /// End of the validity period in RFC 3339 format, instead of `ttl`.
+    /// End of the validity period in RFC 3339 format, instead of `ttl`. The role limits it.
     #[schemars(extend("x-stands-for" = "ttl"))]
     not_after: String,
     /// Encoding of the certificates and the key in the response.
@@ -80,6 +80,8 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
         .at("sign/:role", "Signs a CSR, subject to the role's restrictions.")
         .also_at("issuer/:issuer_ref/sign/:role")
         .closing_alone("issuer/:issuer_ref/sign/:role")
+        .splitting(csr_names::SPLIT)
+        .listing_together(csr_names::PARAMETERS)
         .survives_revocation(REVOCATION_WARNING)
         .write(sign)
         .lacks(&["cert_metadata"])
@@ -90,6 +92,8 @@ pub(crate) fn routes(routes: &mut Routes<Pki>) {
         .also_at("sign-verbatim/:role")
         .also_at("issuer/:issuer_ref/sign-verbatim")
         .also_at("issuer/:issuer_ref/sign-verbatim/:role")
+        .splitting(csr_names::SPLIT)
+        .listing_together(csr_names::PARAMETERS)
         .survives_revocation(REVOCATION_WARNING)
         .write(verbatim::sign)
         .lacks(&["cert_metadata"])

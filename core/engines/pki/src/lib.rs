@@ -5,6 +5,7 @@
 
 mod acme;
 mod crl;
+mod csr_names;
 pub mod import;
 mod issuers;
 mod leaves;

@@ -2,6 +2,7 @@
 
 mod names;
 mod record;
+mod restrictions;
 mod validation;
 
 use std::sync::Arc;
@@ -23,27 +24,6 @@ use crate::{Pki, issuers::Issuers};
 pub(crate) const ROLES: Collection<Role> = Collection::new("role/");
 /// The roles, as clients name them.
 const RESOURCE: Resource<Role> = Resource::new(ROLES);
-/// The fields that can restrict a role. A write that resets one of them to its default gets a
-/// warning.
-const RESTRICTIONS: &[&str] = &[
-    "issuer_ref",
-    "ttl",
-    "max_ttl",
-    "not_after",
-    "not_after_bound",
-    "allow_localhost",
-    "allow_wildcard_certificates",
-    "allow_ip_sans",
-    "allowed_ip_sans_cidr",
-    "serial_number_source",
-    "cn_validations",
-    "key_type",
-    "key_bits",
-    "key_usage",
-    "server_flag",
-    "client_flag",
-    "generate_lease",
-];
 
 #[derive(Deserialize, JsonSchema)]
 struct Write {
@@ -80,7 +60,7 @@ async fn write(_: &Pki, cx: Context<'_>, mut input: Write) -> Result<Reply<Role>
 
     // A write must be able to replace a corrupt role.
     let before = ROLES.get(cx.view, &input.name).await.ok().flatten();
-    save(cx, &input.name, input.changes.apply(None)?, before.map(|it| json!(it))).await
+    save(cx, &input.name, input.changes.apply(None)?, before).await
 }
 
 async fn patch(_: &Pki, cx: Context<'_>, mut input: Write) -> Result<Reply<Role>> {
@@ -104,18 +84,19 @@ fn check_lease_is_kept(cx: &Context<'_>, role: &Role) -> Result<()> {
     Ok(())
 }
 
-/// Checks and stores a role. `replaced` has the fields of the role that a write replaces.
+/// Checks and stores a role. `replaced` is the role that a write replaces.
 async fn save(
     cx: Context<'_>,
     name: &str,
     mut role: Role,
-    replaced: Option<Value>,
+    replaced: Option<Role>,
 ) -> Result<Reply<Role>> {
     check_lease_is_kept(&cx, &role)?;
 
     let mut warnings = role.validate()?;
-    warnings.extend(replaced.and_then(|before| reset_warning(&cx, &before, &json!(role))));
-    warnings.extend(unbounded_end_warning(&cx, name, &role)?);
+    if let Some(replaced) = replaced {
+        restrictions::check(&cx, &replaced, &role)?;
+    }
 
     // The users of a role sign with its issuer. So the caller must not choose an issuer that its
     // own policies deny.
@@ -136,38 +117,4 @@ async fn save(
 
     ROLES.put(cx.view, name, &role)?;
     Ok(Reply::new(&role)?.with_warnings(warnings))
-}
-
-/// Warns a client that sets `max_ttl`, if requests can still exceed it with `not_after`.
-fn unbounded_end_warning(cx: &Context<'_>, name: &str, role: &Role) -> Result<Option<String>> {
-    let is_unbounded =
-        role.not_after.is_empty() && matches!(role.end_bound()?, NotAfterBound::Permit);
-    let needs_warning = is_unbounded
-        && role.max_ttl.0 > 0
-        && !sdk::is_omitted(&cx.request.data, "max_ttl")
-        && sdk::is_omitted(&cx.request.data, "not_after_bound");
-    if !needs_warning {
-        return Ok(None);
-    }
-
-    Ok(Some(format!(
-        "max_ttl does not limit a request with not_after. To limit it, run \"strongroom \
-         patch{} {}roles/{name} not_after_bound=ttl-limited\".",
-        cx.request.namespace.flag(),
-        cx.mount.path
-    )))
-}
-
-/// Names the restrictions that a write has reset.
-fn reset_warning(cx: &Context<'_>, before: &Value, after: &Value) -> Option<String> {
-    let changed = |name: &str| before.get(name) != after.get(name);
-    // A new `key_type` also changes the default of `key_bits`, which needs no warning of its own.
-    let names = RESTRICTIONS.iter().filter(|&&name| name != "key_bits" || !changed("key_type"));
-    let text = sdk::reset_warning(&cx.request.data, names.map(|&name| (name, changed(name))))?;
-    Some(format!(
-        "{text} \"strongroom patch{} {}{}\" keeps all other fields.",
-        cx.request.namespace.flag(),
-        cx.mount.path,
-        cx.path
-    ))
 }

@@ -28,18 +28,7 @@ mod sign;
 
 use std::sync::Arc;
 
-use sdk::{Backend, Engine, RecoveryRules, Routes, StoredFeature};
-
-/// The features that need a newer data format.
-pub const FEATURES: &[StoredFeature] = &[
-    // Format 2 signs certificates without the options.
-    StoredFeature {
-        name: "enforce_default_critical_options",
-        format: 3,
-        prefix: role::ROLES.folder(),
-        is_used: |_, value| StoredFeature::field(value, "enforce_default_critical_options") == true,
-    },
-];
+use sdk::{Backend, Engine, RecoveryRules, Routes};
 
 /// Returns the backend for one mount.
 pub fn open() -> Arc<dyn Backend> {

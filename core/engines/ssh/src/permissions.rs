@@ -11,24 +11,20 @@ use crate::{
     role::{CaSettings, items},
 };
 
-/// Returns the critical options of a certificate. Requested options replace all defaults, unless
-/// the role enforces them.
+/// Returns the critical options of a certificate: those of the role, and further requested ones.
 pub(crate) fn critical_options(role: &CaSettings, requested: &Options) -> Result<Options> {
     if requested.is_empty() {
         return Ok(role.default_critical_options.clone());
     }
-    check_options("critical_options", requested)?;
-    match unlisted(requested, &role.allowed_critical_options) {
-        Some(names) if !role.allowed_critical_options.is_empty() => {
-            Err(Error::invalid(format!("critical options not on allowed list: [{names}]")))
-        }
-        _ if role.enforce_default_critical_options => with_defaults(role, requested.clone()),
-        _ => Ok(requested.clone()),
-    }
-}
 
-/// Adds the default critical options. Fails if `options` has another value for one of them.
-fn with_defaults(role: &CaSettings, mut options: Options) -> Result<Options> {
+    check_options("critical_options", requested)?;
+    if !role.allowed_critical_options.is_empty()
+        && let Some(names) = unlisted(requested, &role.allowed_critical_options)
+    {
+        return Err(Error::invalid(format!("critical options not on allowed list: [{names}]")));
+    }
+
+    let mut options = requested.clone();
     for (name, value) in &role.default_critical_options {
         if options.insert(name.clone(), value.clone()).is_some_and(|it| it != *value) {
             return Err(Error::invalid(format!(

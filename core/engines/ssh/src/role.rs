@@ -78,12 +78,8 @@ pub(crate) struct CaSettings {
     /// Critical options that a request may set, separated by commas. Empty allows all.
     #[schemars(extend("format" = "comma-separated"))]
     pub(crate) allowed_critical_options: String,
-    /// Critical options to use if the request specifies none.
+    /// Critical options of every certificate. A request can only add others.
     pub(crate) default_critical_options: Options,
-    /// Whether every certificate has default_critical_options. A request can then only add others.
-    // Vault lacks this field, and clients compare the whole response.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) enforce_default_critical_options: bool,
     /// Extensions that a request may set, separated by commas, or "*" for all.
     #[schemars(extend("format" = "comma-separated"))]
     pub(crate) allowed_extensions: String,

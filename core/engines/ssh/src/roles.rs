@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use sdk::{Context, JsonSchema, Nothing, Paging, Reply, Result, Routes, Seconds};
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 
 use crate::{
     Ssh, addresses,
@@ -12,19 +11,6 @@ use crate::{
     issuers::check_issuer_denials,
     role::{CaSettings, OtpSettings, ROLES, Role, page},
 };
-
-/// The fields that can restrict a role. A write that resets one of them to its default gets a
-/// warning.
-const RESTRICTIONS: &[&str] = &[
-    "issuer_ref",
-    "ttl",
-    "max_ttl",
-    "exclude_cidr_list",
-    "allowed_critical_options",
-    "default_critical_options",
-    "enforce_default_critical_options",
-    "allowed_user_key_lengths",
-];
 
 /// The fields that limit or select what a certificate allows, and that a password would not obey.
 const CA_RESTRICTIONS: &[&str] = &[
@@ -34,7 +20,6 @@ const CA_RESTRICTIONS: &[&str] = &[
     "default_critical_options",
     "default_extensions",
     "default_user_template",
-    "enforce_default_critical_options",
 ];
 
 #[derive(Deserialize, JsonSchema)]
@@ -139,22 +124,11 @@ async fn write(_: &Ssh, cx: Context<'_>, mut input: Write) -> Result<Reply> {
     check_issuer_choice(&cx, &input.role, role).await?;
 
     // A write must be able to replace a corrupt role.
-    let before = ROLES.get(cx.view, &input.role).await.ok().flatten();
+    if let Ok(Some(before)) = ROLES.get(cx.view, &input.role).await {
+        check_omissions(&cx, &before, role)?;
+    }
     ROLES.put(cx.view, &input.role, role)?;
-
-    let mut reply = Reply::none();
-    if !role.ca.default_critical_options.is_empty()
-        && sdk::is_omitted(&cx.request.data, "enforce_default_critical_options")
-    {
-        reply = reply.with_warning(
-            "A client can remove default_critical_options by sending its own critical_options. To \
-             prevent that, write the role again with enforce_default_critical_options=true.",
-        );
-    }
-    if let Some(text) = before.and_then(|before| reset_warning(&cx, &before, role)) {
-        reply = reply.with_warning(text);
-    }
-    Ok(reply)
+    Ok(Reply::none())
 }
 
 /// Fails if a write gives a role another issuer, and a policy denies that issuer to the caller.
@@ -173,16 +147,28 @@ async fn check_issuer_choice(cx: &Context<'_>, name: &str, role: &Role) -> Resul
     check_issuer_denials(cx, &issuers, reference)
 }
 
-/// Names the restrictions that a write has reset.
-fn reset_warning(cx: &Context<'_>, before: &Role, after: &Role) -> Option<String> {
-    if before.key_type != after.key_type {
-        return None;
-    }
-
-    let old = json!(before);
-    let new = json!(after);
-    let fields = RESTRICTIONS.iter().map(|&name| (name, old.get(name) != new.get(name)));
-    sdk::reset_warning(&cx.request.data, fields)
+/// Fails if a write that replaces the role `old` with `new` omits one of its restrictions.
+fn check_omissions(cx: &Context<'_>, old: &Role, new: &Role) -> Result<()> {
+    let ttls = sdk::ttl_restrictions(cx.mount, [old.ttl, old.max_ttl], [new.ttl, new.max_ttl]);
+    // A field of the other type of role has no effect.
+    let both_sign = old.is_ca() && new.is_ca();
+    let restrictions = [
+        ("exclude_cidr_list", !new.is_ca() && !old.otp.exclude_cidr_list.is_empty()),
+        // A certificate without principals can be valid for all users.
+        (
+            "default_user",
+            both_sign && !old.default_user.is_empty() && new.ca.allow_empty_principals,
+        ),
+        ("issuer_ref", both_sign && old.ca.issuer_ref != new.ca.issuer_ref),
+        ("allowed_critical_options", both_sign && !old.ca.allowed_critical_options.is_empty()),
+        ("default_critical_options", both_sign && !old.ca.default_critical_options.is_empty()),
+        ("allowed_user_key_lengths", both_sign && !old.ca.allowed_user_key_lengths.is_empty()),
+        (
+            "not_before_duration",
+            both_sign && new.ca.not_before_duration > old.ca.not_before_duration,
+        ),
+    ];
+    cx.check_omissions(new, ttls.into_iter().chain(restrictions))
 }
 
 async fn delete(_: &Ssh, cx: Context<'_>, input: Named) -> Result<Reply> {

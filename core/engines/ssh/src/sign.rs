@@ -34,7 +34,7 @@ struct Wanted {
     cert_type: Option<String>,
     /// Key ID, which hosts write to their logs. The role must have allow_user_key_ids.
     key_id: String,
-    /// Critical options, which replace the role's defaults.
+    /// Critical options in addition to the role's default_critical_options.
     critical_options: Options,
     /// Extensions, which replace the role's defaults.
     extensions: Options,

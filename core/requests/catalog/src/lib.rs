@@ -24,10 +24,7 @@ pub fn backend_types() -> Vec<BackendType> {
             ..plain(MountClass::Secret, "pki", engine_pki::open)
         },
         #[cfg(feature = "engine-ssh")]
-        BackendType {
-            features: engine_ssh::FEATURES,
-            ..plain(MountClass::Secret, "ssh", engine_ssh::open)
-        },
+        plain(MountClass::Secret, "ssh", engine_ssh::open),
         #[cfg(feature = "engine-database")]
         BackendType {
             open_with_plugins: Some(engine_database::open_with_plugins),

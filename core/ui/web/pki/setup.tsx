@@ -159,7 +159,6 @@ function roleStep({ mount, role, domain, key }: Plan): Step<Results> {
         key_type: key,
         ttl: "30d",
         max_ttl: "90d",
-        not_after_bound: "ttl-limited",
         issuer_ref: isDefault ? "default" : issuer,
       });
     },

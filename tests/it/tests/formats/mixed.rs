@@ -13,7 +13,6 @@ use crate::{
 };
 
 const ENFORCEMENT: &str = "identity/mfa/login-enforcement/all";
-const ROLE: &str = "ssh/roles/backup";
 
 async fn api(site: &Site) -> Api {
     Api::of(site.client().await)
@@ -27,13 +26,21 @@ async fn enforcement(site: &Site, namespace: &str) -> Value {
     json!({"mfa_method_ids": [method["method_id"]], "auth_method_types": ["userpass"]})
 }
 
-fn role() -> Value {
-    json!({
-        "key_type": "ca",
-        "allow_user_certificates": true,
-        "default_critical_options": {"force-command": "backup"},
-        "enforce_default_critical_options": true,
-    })
+fn secret() -> Value {
+    json!({"data": {"a": "b"}})
+}
+
+/// Mounts KV version 2, and returns a new secret with the longest possible path. Its next version
+/// needs data format 3.
+async fn longest_secret(api: &Api, namespace: &str) -> String {
+    api.write(&format!("{namespace}sys/mounts/long"), json!({"type": "kv-v2"})).await;
+    for length in (1800..2048).rev() {
+        let path = format!("{namespace}long/data/{}", "a".repeat(length));
+        if api.call(&format!("POST {path}"), secret()).await.status == 200 {
+            return path;
+        }
+    }
+    panic!("the storage accepts no long path");
 }
 
 #[tokio::test]
@@ -41,15 +48,15 @@ async fn a_forwarded_write_in_a_namespace_raises_the_format_of_all_clusters() {
     let start = |name| Site::start(name, Storage::File);
     let (west, mut east, mut south) = tokio::join!(start("west"), start("east"), start("south"));
     west.write("sys/namespaces/team", json!({})).await;
-    west.write("team/sys/mounts/ssh", json!({"type": "ssh"})).await;
+    let long = longest_secret(&api(&west).await, "team/").await;
     let body = enforcement(&west, "team/").await;
     south.join(PERFORMANCE, &west).await;
     east.join(DR, &west).await;
     // The second role has interrupted the link that forwards the writes.
     south.catch_up(PERFORMANCE, &west).await;
     assert!(!west.log().contains("data format"), "{}", west.log());
-    for (path, body, format) in [(ENFORCEMENT, body, 2), (ROLE, role(), 3)] {
-        south.write(&format!("team/{path}"), body).await;
+    for (path, body, format) in [(format!("team/{ENFORCEMENT}"), body, 2), (long, secret(), 3)] {
+        south.write(&path, body).await;
         for site in [&west, &east, &south] {
             site.logged(&format!("the data format is now {format}")).await;
         }
@@ -114,16 +121,13 @@ async fn an_upgrade_does_not_lock_out_the_build_that_has_recovered_a_mount() {
 async fn only_the_first_use_in_an_upgraded_cluster_warns() {
     let fixture = Fixture::new("c139d89b/mfa.tar.gz");
     let (_server, old) = upgraded(&fixture).await;
-    let (_other, new, _) = TestServer::unsealed(crate::support::INMEM).await;
+    let (_other, new, _) = TestServer::unsealed(crate::support::FILE).await;
     for (root, is_upgraded) in [(old, true), (Api::of(new), false)] {
-        root.mount("ssh", "ssh").await;
+        let path = longest_secret(&root, "").await;
         for warns in [is_upgraded, false] {
-            let reply = root.call(&format!("POST {ROLE}"), role()).await;
-            assert_eq!(reply.status, 204, "{}", reply.text);
-            assert_eq!(
-                reply.header_warning().is_some_and(|it| it.contains("data format to 3")),
-                warns
-            );
+            let reply = root.call(&format!("POST {path}"), secret()).await;
+            assert_eq!(reply.status, 200, "{}", reply.text);
+            assert_eq!(reply.text.contains("data format to 3"), warns, "{}", reply.text);
         }
     }
 }
@@ -140,7 +144,8 @@ async fn a_store_of_format_3_opens() {
     for (version, details) in fixture.facts["history"].as_object().unwrap() {
         assert_eq!(&history["data"]["key_info"][version], details);
     }
-    assert_eq!(root.read(ROLE).await["enforce_default_critical_options"], true);
+    let role = root.read("ssh/roles/backup").await;
+    assert_eq!(role["default_critical_options"], json!({"force-command": "backup"}));
 
     let moto = crate::aws_engine::Moto::ideal();
     root.write("aws/config/root", moto.config()).await;

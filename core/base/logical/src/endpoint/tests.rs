@@ -54,6 +54,41 @@ fn check(condition: &str, parameters: Value, want: bool) {
 }
 
 #[test]
+fn no_spelling_evades_a_denied_address() {
+    for (denied, equal, other) in [
+        ("10.0.0.1", "::ffff:10.0.0.1 ::FFFF:a00:1 10.0.0.1/32 ::ffff:10.0.0.1/128", "10.0.0.10"),
+        ("::ffff:10.0.0.1", "10.0.0.1", "::10.0.0.1"),
+        ("2001:0db8::1", "2001:db8:0:0:0:0:0:1 2001:DB8::0001 2001:db8::1/128", "2001:db8::1/64"),
+        ("0.0.0.0/0", "10.0.0.0/0 ::ffff:0:0/96", "0.0.0.0/1"),
+        ("10.*", "::ffff:a00:1 ::ffff:10.1.0.0/112", "::ffff:b00:1"),
+        ("*/32", "10.0.0.1", "10.0.0.0/8"),
+        ("[::1]:53", "[0::0:1]:53", "[::1]:54"),
+    ] {
+        for name in ["host", "users"] {
+            let rule = format!(r#"denied_parameters = {{ {name} = ["{denied}"] }}"#);
+            for sent in equal.split(' ') {
+                check(&rule, json!({ name: sent }), false);
+                check(&rule, json!({ name: format!("192.0.2.1, {sent}") }), false);
+            }
+            check(&rule, json!({ name: other }), true);
+        }
+    }
+}
+
+#[test]
+fn an_allowed_pattern_admits_no_wider_network() {
+    let rule = r#"allowed_parameters = { users = ["10.*", "192.0.2.7/24", "2001:db8::1"] }"#;
+    for (sent, want) in [
+        ("10.1.2.3/8,192.0.2.7/24,2001:db8::1", true),
+        ("10.0.0.0/0", false),
+        ("10.0.0.1,10.0.0.0/6", false),
+        ("2001:db8:0::1", false),
+    ] {
+        check(rule, json!({ "users": sent }), want);
+    }
+}
+
+#[test]
 fn no_spelling_evades_a_denied_value() {
     let rule = r#"denied_parameters = { policies = ["p"] }"#;
     for policies in [json!("p"), json!("P"), json!(["P"]), json!("default,p"), json!(" p ,a")] {

@@ -60,17 +60,19 @@ impl Validity {
 
         let not_after = x509::parse_time("not_after", end)?;
         match role.end_bound()? {
-            // The bound limits only what a request asks for.
+            // The limits are for requests. The author of the role has chosen its fixed end.
             _ if !role.not_after.is_empty() => Ok(Self { not_before, not_after }),
             NotAfterBound::Forbid => Err(Error::invalid("the role forbids not_after; use ttl")),
             NotAfterBound::TtlLimited if not_after > end_of_ttl => Err(too_late(end_of_ttl)),
-            NotAfterBound::Permit if not_after > now.saturating_add(seconds(max_ttl)) => {
-                warnings.push(format!(
-                    "not_after exceeds the maximum TTL of {}, which limits only ttl. A role with \
-                     not_after_bound=ttl-limited rejects such requests.",
+            _ if not_after > now.saturating_add(seconds(max_ttl)) => {
+                let setting = match role.max_ttl {
+                    Seconds(0) => "set max_ttl in the role",
+                    _ => "raise max_ttl of the role",
+                };
+                Err(Error::invalid(format!(
+                    "not_after exceeds the maximum TTL of {}; request an earlier end, or {setting}",
                     duration::text(max_ttl)
-                ));
-                Ok(Self { not_before, not_after })
+                )))
             }
             _ => Ok(Self { not_before, not_after }),
         }

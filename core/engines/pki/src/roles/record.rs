@@ -16,7 +16,7 @@ pub(crate) struct Role {
     pub(crate) issuer_ref: String,
     /// TTL of a certificate if the request sets none. 0 means the mount's default.
     pub(crate) ttl: Seconds,
-    /// Maximum TTL that can be requested. 0 means the mount's maximum.
+    /// Maximum TTL that `ttl` or `not_after` can request. 0 means the mount's maximum.
     pub(crate) max_ttl: Seconds,
     /// How far to backdate certificates. 0 means 30 seconds.
     pub(crate) not_before_duration: Seconds,
@@ -28,7 +28,7 @@ pub(crate) struct Role {
     pub(crate) not_before_bound: String,
     /// Fixed end of the validity period, in RFC 3339 format.
     pub(crate) not_after: String,
-    /// Limit for `not_after` in a request: `permit`, `forbid`, `ttl-limited`, or the latest time.
+    /// Further limit for a requested `not_after`: `permit`, `forbid`, `ttl-limited`, or the latest time.
     pub(crate) not_after_bound: String,
 
     /// Whether any DNS name or email address is allowed.
@@ -132,7 +132,7 @@ pub(crate) struct Role {
 /// The limit of a role for the end of a certificate's validity.
 #[derive(Clone, Copy)]
 pub(crate) enum NotAfterBound {
-    /// A request may set any end.
+    /// A request may set any end within the maximum TTL.
     Permit,
     /// A request must not set the end.
     Forbid,

@@ -13,7 +13,7 @@ use super::{
 
 const EXTENSION_REQUEST: Oid = Oid::new_unwrap("1.2.840.113549.1.9.14");
 
-/// A signing request whose signature is valid.
+/// A signing request. Its signature is valid, unless it is [unverified](Self::unverified).
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Csr {
     pub(crate) subject: Name,
@@ -27,25 +27,28 @@ pub(crate) struct Csr {
 impl Csr {
     /// Parses the first request of a PEM text, and verifies its signature.
     pub(crate) fn from_pem(field: &str, text: &str) -> Result<Self> {
-        let blocks = pem_blocks(field, text)?;
-        match blocks.iter().find(|it| it.label.ends_with("CERTIFICATE REQUEST")) {
-            Some(block) => Self::from_der(field, &block.der),
-            None => Err(Error::invalid(format!(
-                "{field} contains no data; send a PEM block with the label CERTIFICATE REQUEST"
-            ))),
-        }
+        Self::from_der(field, &first_request(field, text)?.der)
     }
 
     /// Parses a request, and verifies its signature.
     pub(crate) fn from_der(field: &str, der: &[u8]) -> Result<Self> {
-        check_size(field, der.len(), DER_BYTES_MAX)?;
-        let info = CertReq::from_der(der).map_err(|error| malformed(field, error))?.info;
-
-        let public_key = encode(&info.public_key)?;
-        keypair::PublicKey::from_der(&public_key).map_err(|error| invalid(field, error))?;
-        if !is_signed_by(der, &public_key) {
+        let csr = Self::parse(field, der)?;
+        keypair::PublicKey::from_der(&csr.public_key).map_err(|error| invalid(field, error))?;
+        if !is_signed_by(der, &csr.public_key) {
             return Err(invalid(field, "request signature invalid; create the request again"));
         }
+        Ok(csr)
+    }
+
+    /// Parses the request that [`from_pem`](Self::from_pem) would, without the cost of the signature.
+    pub(crate) fn unverified(text: &str) -> Result<Self> {
+        Self::parse("csr", &first_request("csr", text)?.der)
+    }
+
+    fn parse(field: &str, der: &[u8]) -> Result<Self> {
+        check_size(field, der.len(), DER_BYTES_MAX)?;
+        let info = CertReq::from_der(der).map_err(|error| malformed(field, error))?.info;
+        let public_key = encode(&info.public_key)?;
 
         let mut extensions = Vec::new();
         let requests = info.attributes.iter().filter(|it| it.oid == EXTENSION_REQUEST);
@@ -81,6 +84,15 @@ impl Csr {
 
         key.sign_and_wrap(scheme, &content)
     }
+}
+
+fn first_request(field: &str, text: &str) -> Result<keypair::pem::Block> {
+    let mut blocks = pem_blocks(field, text)?.into_iter();
+    blocks.find(|it| it.label.ends_with("CERTIFICATE REQUEST")).ok_or_else(|| {
+        Error::invalid(format!(
+            "{field} contains no data; send a PEM block with the label CERTIFICATE REQUEST"
+        ))
+    })
 }
 
 fn malformed(field: &str, error: x509_cert::der::Error) -> Error {

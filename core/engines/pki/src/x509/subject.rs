@@ -57,6 +57,16 @@ impl Subject {
         }
     }
 
+    /// Returns all common names, serial numbers and user IDs, as `sign-verbatim` copies them. A value
+    /// of an unusual type is read as UTF-8.
+    pub(crate) fn all_chosen(name: &Name) -> [Vec<String>; 3] {
+        let read = |value: &Any| {
+            text(value).unwrap_or_else(|| String::from_utf8_lossy(value.value()).into_owned())
+        };
+        [COMMON_NAME, SERIAL_NUMBER, USER_ID]
+            .map(|oid| name.iter().filter(|it| it.oid == oid).map(|it| read(&it.value)).collect())
+    }
+
     /// Returns the parameters with a value that `name` lacks, apart from the common name.
     pub(crate) fn missing_in(&self, name: &Name) -> Vec<&'static str> {
         let sets: [(&'static str, Oid, &[String]); 9] = [

@@ -111,7 +111,7 @@ async fn the_role_and_the_issuer_limit_the_validity() {
         (json!({}), 3600),
         (json!({"ttl": "90m"}), 5400),
         (json!({"ttl": "9000h"}), 7200),
-        (json!({"not_after": later}), 10_800),
+        (json!({"not_after": in_hours(&kit, 2)}), 7200),
     ] {
         let issued = issue(&mut kit, request).await.unwrap();
         let validity = *parsed(&issued).tbs_certificate().validity();
@@ -123,9 +123,18 @@ async fn the_role_and_the_issuer_limit_the_validity() {
     for (request, text) in [
         (json!({"ttl": "1h", "not_after": later}), "Either ttl or not_after"),
         (json!({"not_after": in_hours(&kit, -1)}), "notAfter before notBefore"),
-        (json!({"not_after": "9999-12-31T23:59:59Z"}), "beyond the expiration of the CA"),
+        (json!({"not_after": later}), "not_after exceeds the maximum TTL of 2h"),
     ] {
         assert_not_issued(&mut kit, request, text).await;
+    }
+    let distant = json!({"not_after": in_hours(&kit, 800_000)});
+    for (role, text) in [
+        (json!({}), "or set max_ttl in the role"),
+        (json!({"max_ttl": "2h", "not_after_bound": "9999-01-01T00:00:00Z"}), "or raise max_ttl"),
+        (json!({"max_ttl": "900000h"}), "beyond the expiration of the CA"),
+    ] {
+        put_role(&mut kit, merged(json!({"allow_any_name": true}), role)).await;
+        assert_not_issued(&mut kit, distant.clone(), text).await;
     }
     for (bound, allows_soon) in
         [("forbid", false), ("ttl-limited", true), (&in_hours(&kit, 2), true)]

@@ -14,6 +14,7 @@ use crate::support::merged;
 /// Writes the role `r` with P-256 keys, a lifetime of one hour, and further settings.
 pub(crate) async fn put_role(kit: &mut Kit, settings: Value) {
     let role = merged(json!({"key_type": "ec", "ttl": "1h"}), settings);
+    kit.send(logical::Operation::Delete, "roles/r", json!({})).await.unwrap();
     kit.write("roles/r", role).await.unwrap();
 }
 

@@ -68,7 +68,15 @@ async fn options_and_extensions_must_be_on_the_lists_of_the_role() {
     let source = json!({"critical_options": {"source-address": "10.0.0.0/8"}});
     refuses(&mut kit, "sign/r", request(pty.clone()), "extensions [permit-pty] are not").await;
     let signed = sign(&mut kit, source.clone()).await.unwrap();
-    assert_eq!(as_json(signed.critical_options()), source["critical_options"]);
+    let both = json!({"force-command": "a", "source-address": "10.0.0.0/8"});
+    assert_eq!(as_json(signed.critical_options()), both);
+    let repeated = sign(&mut kit, json!({"critical_options": both})).await.unwrap();
+    assert_eq!(as_json(repeated.critical_options()), both);
+    for command in ["sh", ""] {
+        let other = json!({"critical_options": {"force-command": command}});
+        refuses(&mut kit, "sign/r", request(other.clone()), "enforces the critical option").await;
+        refuses(&mut kit, "issue/r", other, "enforces the critical option").await;
+    }
     for allowed in ["*", "a, permit-pty"] {
         let role = json!({"allowed_extensions": allowed, "allowed_critical_options": "none"});
         set_role(&mut kit, role).await;

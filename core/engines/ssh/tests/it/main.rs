@@ -101,6 +101,7 @@ async fn set_role(kit: &mut Kit, fields: Value) {
         "key_type": "ca", "allow_user_certificates": true, "allowed_users": "deploy",
         "default_user": "deploy",
     });
+    kit.send(logical::Operation::Delete, "roles/r", json!({})).await.unwrap();
     kit.write("roles/r", merged(base, fields)).await.unwrap();
 }
 

@@ -273,6 +273,13 @@ impl<E: Engine> Endpoint<E> {
         self
     }
 
+    /// Declares that `allowed_parameters` with one of these [contained](Self::splitting) parameters
+    /// reject the others, unless they list them too.
+    pub fn listing_together(&mut self, names: &'static [&'static str]) -> &mut Self {
+        self.info.listed_together = names;
+        self
+    }
+
     /// Declares that the endpoint takes a wrapping token, which the node validates first.
     pub fn taking_wrapping_token(&mut self) -> &mut Self {
         self.info.takes_wrapping_token = true;
