@@ -100,6 +100,19 @@ async fn the_command_lines_log_in_with_ldap() {
     (config["starttls"], config["certificate"]) = (true.into(), ca.pem(&["root"]).into());
     root.write("sys/auth/ldap", &json!({"type": "ldap"})).await.unwrap();
     root.write("auth/ldap/config", &config).await.unwrap();
+    root.write("sys/namespaces/team", &json!({})).await.unwrap();
+    for namespace in ["", "team/"] {
+        let mount = format!("{namespace}sys/auth/second");
+        root.write(&mount, &json!({"type": "ldap"})).await.unwrap();
+        root.write(&format!("{namespace}auth/second/config"), &config).await.unwrap();
+        let error = root.write("auth/ldap/config/rotate-root", &json!({})).await.unwrap_err();
+        assert!(error.to_string().contains("would lock out another mount"), "{error}");
+        root.delete(&mount).await.unwrap();
+    }
+    // Another namespace blocks the rotation only with the password.
+    config["bindpass"] = "guess".into();
+    root.write("team/sys/auth/second", &json!({"type": "ldap"})).await.unwrap();
+    root.write("team/auth/second/config", &config).await.unwrap();
     root.write("auth/ldap/config/rotate-root", &json!({})).await.unwrap();
     root.write("auth/ldap/groups/staff", &json!({"policies": "staff"})).await.unwrap();
     for name in ["username=Ada", r"username=o(d*d,\ #x"] {
@@ -143,8 +156,16 @@ async fn the_command_lines_log_in_with_a_certificate() {
         root.write(&format!("auth/cert/certs/{name}"), &role).await.unwrap();
     }
     let arguments = ["-method=cert", "-client-cert=ada.pem", "-client-key=ada.key", "name=b"];
+    let mut holders = Vec::new();
     for output in log_in(&server, &ca, &arguments, "") {
         assert_eq!(auth(&output)["policies"], json!(["b", "default"]));
+        holders.push(server.client(auth(&output)["client_token"].as_str()));
+    }
+    for (deleted, is_valid) in [("a", true), ("b", false)] {
+        root.delete(&format!("auth/cert/certs/{deleted}")).await.unwrap();
+        for holder in &holders {
+            assert_eq!(holder.read("auth/token/lookup-self").await.is_ok(), is_valid, "{deleted}");
+        }
     }
     for output in log_in(&server, &ca, &["-method=cert"], "") {
         assert!(

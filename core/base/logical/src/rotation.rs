@@ -17,14 +17,29 @@ pub trait ServerAccounts: Send + Sync {
 pub struct RotationCheck<'a> {
     /// Name of the task.
     pub task: &'a str,
-    /// Full path of the task's mount.
-    pub path: &'a str,
+    /// Whether the task is about to run without a request, as a scheduled rotation does.
+    pub is_in_background: bool,
     /// The data of the task's mount, for reading only.
     pub view: &'a dyn View,
-    /// The full path and the data of each mount of the same engine. Empty for a background task.
-    pub mounts: &'a [(&'a str, &'a dyn View)],
+    /// The mounts of the same type, with the task's own. In the background, these are only the
+    /// mounts of the task's namespace.
+    pub mounts: &'a [SimilarMount<'a>],
     /// The accounts without which the server cannot start.
     pub server: &'a dyn ServerAccounts,
+}
+
+/// A mount whose credentials a rotation may affect.
+#[derive(Clone, Copy)]
+pub struct SimilarMount<'a> {
+    /// Path of the mount, with that of its namespace.
+    pub path: &'a str,
+    /// The committed data of the mount, for reading only.
+    pub view: &'a dyn View,
+    /// Whether this is the mount of the task.
+    pub is_own: bool,
+    /// Whether the mount is in the namespace of the task. Any other mount may block a rotation only
+    /// if it has the secret, so that no tenant can stop the rotations of another.
+    pub is_in_namespace: bool,
 }
 
 /// The warnings about a rotation that may run.

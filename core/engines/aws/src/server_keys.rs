@@ -1,10 +1,13 @@
-//! Keeps rotations from deleting the access key of the server's storage backend or seal.
+//! Keeps rotations from deleting the access key of the storage backend, a seal or another mount.
 
 use sdk::{Account, Error, Result, RotationCheck, RotationWarnings};
 
-use crate::{config::ROTATION, static_roles::STATIC_ROLES};
+use crate::{
+    config::{CONFIG, ROTATION},
+    static_roles::STATIC_ROLES,
+};
 
-/// Fails if a task would delete the access key of the server's storage backend or seal.
+/// Fails if a task would delete the access key of the storage backend, a seal or another mount.
 pub(crate) async fn check_rotation(check: RotationCheck<'_>) -> Result<RotationWarnings> {
     let RotationCheck { task, view, server, .. } = check;
     let mut warnings = RotationWarnings::default();
@@ -37,5 +40,27 @@ pub(crate) async fn check_rotation(check: RotationCheck<'_>) -> Result<RotationW
             ));
         }
     }
+
+    // The deletion of a single key is a revocation, which no other mount may hold up.
+    if !task.starts_with("key-") {
+        check_mounts(&check, &deleted).await?;
+    }
     Ok(warnings)
+}
+
+/// Fails if another mount signs its calls with one of the `deleted` keys.
+async fn check_mounts(check: &RotationCheck<'_>, deleted: &[String]) -> Result<()> {
+    let own = CONFIG.get_or_default(check.view).await?;
+
+    for mount in check.mounts.iter().filter(|it| !it.is_own) {
+        // A mount that cannot read its configuration uses no key.
+        let Ok(Some(other)) = CONFIG.get(mount.view).await else { continue };
+
+        // The ID of a key is no secret, so it proves nothing about another namespace.
+        let is_trusted = mount.is_in_namespace || other.secret_key == own.secret_key;
+        if is_trusted && deleted.contains(&other.access_key) {
+            return Err(sdk::locked_out(mount, "config/root", "IAM user"));
+        }
+    }
+    Ok(())
 }

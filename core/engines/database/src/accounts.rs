@@ -1,38 +1,29 @@
-//! Finds out who else logs in as the user whose password a rotation replaces.
+//! The users with which connections, static roles and the storage backend log in.
 
 use std::{net::IpAddr, time::Duration};
 
-use sdk::{Error, Result, RotationCheck, RotationWarnings, View, trim};
+use sdk::{Result, Sensitive, View, trim};
 use tokio::time::timeout;
 
 use crate::{
     address::{Address, Host},
     connection::{CONNECTIONS, Connection},
+    dependencies::plugin_hosts,
     rotation::STATIC_ROLES,
 };
 
-/// Maximum time for the lookup of a host name, and for the search through all mounts.
-const WAIT_MAX: Duration = Duration::from_secs(2);
-/// Maximum number of connections, and of static roles, that are compared in each mount.
-const RECORDS_MAX: usize = 1000;
-
-const STORAGE_USER_ERROR: &str = "the storage backend of this server logs in as this database \
-    user, so the server could not start again after a rotation; nothing was changed; create a \
-    separate database user for the secrets engine";
-const OTHER_PORT_WARNING: &str = "The storage backend logs in with the same user name at another \
-    port of this host. If both ports lead to one database, set the previous password again before \
-    the server restarts.";
-const UNKNOWN_HOST_WARNING: &str = "The server could not check whether its storage backend logs in \
-    as this database user, because it cannot compare the hosts. If so, set the previous password \
-    again before the server restarts.";
-const INCOMPLETE_WARNING: &str = "The server could not check all other connections and static \
-    roles. The password of those with the same database user no longer works.";
+/// Maximum time for the lookup of a host name.
+const LOOKUP_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// A user of a database server.
-struct Account {
+pub(crate) struct Account {
     user: String,
     /// Empty if only an external plugin knows the notation of the address.
     hosts: Vec<Host>,
+    /// The passwords that the record may use. Empty for a login without one, as by certificate.
+    passwords: Vec<Sensitive>,
+    /// Whether the record has a new password that the database may not have yet.
+    pub(crate) is_rotating: bool,
 }
 
 /// The host names and IP addresses of an account, each with its port.
@@ -44,7 +35,7 @@ struct Endpoints {
 
 /// What two accounts with the same user name have in common.
 #[derive(Clone, Copy, Eq, PartialEq)]
-enum Overlap {
+pub(crate) enum Overlap {
     Nothing,
     /// A host is unknown, or its lookup has failed.
     Unknown,
@@ -53,10 +44,10 @@ enum Overlap {
 }
 
 impl Account {
-    fn of_provider(account: sdk::Account) -> Option<Self> {
+    pub(crate) fn of_provider(account: sdk::Account) -> Option<Self> {
         let sdk::Account::Database { user, hosts } = account else { return None };
         let hosts = hosts.into_iter().map(|(name, port)| Host { name, port }).collect();
-        Some(Self { user, hosts })
+        Some(Self { user, hosts, passwords: Vec::new(), is_rotating: false })
     }
 
     fn of_connection(connection: &Connection) -> Self {
@@ -66,24 +57,53 @@ impl Account {
         let address = address.or_else(|_| Address::of_mysql(url)).ok();
         let address =
             address.filter(|it| it.check_size(&connection.details).is_ok()).unwrap_or_default();
-        Self { user: address.user(&connection.details), hosts: address.hosts }
+
+        let user = address.user(&connection.details);
+        let passwords = connection.passwords().into_iter();
+        let passwords = passwords.map(|it| Sensitive::from(String::clone(&address.password(it))));
+        let passwords = passwords.filter(|it| !it.expose().is_empty()).collect();
+
+        let of_plugin = connection.plugin_parameters.as_ref().filter(|_| address.hosts.is_empty());
+        let hosts = of_plugin.and_then(plugin_hosts).unwrap_or(address.hosts);
+        Self { user, hosts, passwords, is_rotating: connection.next_password.is_some() }
     }
 
     /// Reads the account of `config/<name>` or `static-roles/<name>`.
-    async fn read(view: &dyn View, path: &str) -> Result<Option<Self>> {
+    pub(crate) async fn read(view: &dyn View, path: &str) -> Result<Option<Self>> {
         let (folder, name) = path.split_once('/').unwrap_or_default();
         if folder == "config" {
             return Ok(CONNECTIONS.get(view, name).await?.as_ref().map(Self::of_connection));
         }
+
         let Some(role) = STATIC_ROLES.get(view, name).await? else { return Ok(None) };
         let connection = CONNECTIONS.get(view, &role.settings.db_name).await?;
-        let account = connection.as_ref().map(Self::of_connection);
-        Ok(account.map(|account| Self { user: role.settings.username, hosts: account.hosts }))
+        Ok(connection.as_ref().map(Self::of_connection).map(|account| Self {
+            user: role.settings.username,
+            hosts: account.hosts,
+            is_rotating: role.next_password.is_some(),
+            passwords: role.password.into_iter().chain(role.next_password).collect(),
+        }))
     }
 
-    async fn overlap(&self, other: &Self) -> Overlap {
+    pub(crate) fn has_password(&self) -> bool {
+        !self.passwords.is_empty()
+    }
+
+    pub(crate) fn shares_password_with(&self, other: &Self) -> bool {
+        self.passwords.iter().any(|it| other.passwords.contains(it))
+    }
+
+    /// Reports whether `other` names each host of this account, in the same spelling.
+    pub(crate) fn has_only_hosts_of(&self, other: &Self) -> bool {
+        self.hosts.iter().all(|own| other.hosts.iter().any(|host| own.is_same(host)))
+    }
+
+    pub(crate) async fn overlap(&self, other: &Self) -> Overlap {
         if self.user != other.user {
             return Overlap::Nothing;
+        }
+        if self.hosts.iter().any(|own| other.hosts.iter().any(|host| own.is_same(host))) {
+            return Overlap::HostAndPort;
         }
 
         let (own, others) = tokio::join!(self.endpoints(), other.endpoints());
@@ -109,7 +129,7 @@ impl Account {
                 let port = if host.port == 0 { 3306 } else { host.port };
                 endpoints.push(("localhost".to_owned(), port));
             } else if let Ok(Ok(found)) =
-                timeout(WAIT_MAX, dial::lookup(&host.name, host.port)).await
+                timeout(LOOKUP_TIME_MAX, dial::lookup(&host.name, host.port)).await
             {
                 endpoints.extend(found.iter().map(|it| (host_name(it.ip()), host.port)));
             } else {
@@ -133,91 +153,4 @@ fn host_name(address: IpAddr) -> String {
         "127.0.0.1" | "::1" | "0.0.0.0" | "::" => "localhost".to_owned(),
         _ => text,
     }
-}
-
-/// Fails if a task would rotate the password with which the server's storage backend logs in.
-///
-/// Other connections only cause a warning, so that no namespace can block the rotations of another.
-pub(crate) async fn check_rotation(check: RotationCheck<'_>) -> Result<RotationWarnings> {
-    let mut warnings = RotationWarnings::default();
-    // The tasks of rotations are named `root-<connection>` and `role-<static role>`.
-    let path = match check.task.split_once('-') {
-        Some(("root", name)) => format!("config/{name}"),
-        Some(("role", name)) => format!("static-roles/{name}"),
-        _ => return Ok(warnings),
-    };
-    let Some(account) = Account::read(check.view, &path).await? else { return Ok(warnings) };
-
-    // These are the accounts with which the providers log in. If some cannot be read, the call adds
-    // a warning to `unchecked`.
-    for provider in check.server.read(&mut warnings.unchecked).await {
-        let Some(provider) = Account::of_provider(provider) else { continue };
-        match account.overlap(&provider).await {
-            Overlap::HostAndPort => return Err(Error::invalid(STORAGE_USER_ERROR)),
-            Overlap::Host => warnings.effects.push(OTHER_PORT_WARNING.to_owned()),
-            Overlap::Unknown => warnings.unchecked.push(UNKNOWN_HOST_WARNING.to_owned()),
-            Overlap::Nothing => {}
-        }
-    }
-    warnings.effects.dedup();
-    warnings.unchecked.dedup();
-
-    let rotated = format!("{}{path}", check.path);
-    let mut others = Vec::new();
-    let search = find_records_using(&account, &rotated, check.mounts, &mut others);
-    if timeout(WAIT_MAX, search).await != Ok(true) {
-        warnings.unchecked.push(INCOMPLETE_WARNING.to_owned());
-    }
-    if !others.is_empty() {
-        tracing::warn!(
-            rotated,
-            others = others.join(", "),
-            "a rotation replaces a database password that other connections or static roles have; \
-             give each its own user"
-        );
-        // The warning has only the number, because the caller may not be allowed to see the paths.
-        warnings.effects.push(format!(
-            "Other connections or static roles (at least {}) have the same database user, and \
-             their password no longer works. The server log names them. Give each its own user.",
-            others.len()
-        ));
-    }
-    Ok(warnings)
-}
-
-/// Adds to `found` the paths of the connections and static roles that use `account`, except the
-/// path `rotated`. Reports whether it could compare all records.
-async fn find_records_using(
-    account: &Account,
-    rotated: &str,
-    mounts: &[(&str, &dyn View)],
-    found: &mut Vec<String>,
-) -> bool {
-    let mut is_complete = true;
-    for &(mount, view) in mounts {
-        let connections = CONNECTIONS.page(view, "", RECORDS_MAX).await;
-        let roles = STATIC_ROLES.page(view, "", RECORDS_MAX).await;
-        for (folder, page) in [("config", connections), ("static-roles", roles)] {
-            is_complete &= page.as_ref().is_ok_and(|page| !page.more);
-            let others = sdk::read_each(page.unwrap_or_default().keys, |name| async move {
-                let path = format!("{folder}/{name}");
-                let other = Account::read(view, &path).await.transpose();
-                Ok(other.map(|other| (format!("{mount}{path}"), other)))
-            });
-
-            let Ok(others) = others.await else { return false };
-            for (path, other) in others {
-                let overlap = match other {
-                    _ if path == rotated => continue,
-                    Ok(other) => account.overlap(&other).await,
-                    Err(_) => Overlap::Unknown,
-                };
-                is_complete &= overlap != Overlap::Unknown;
-                if overlap == Overlap::HostAndPort {
-                    found.push(path);
-                }
-            }
-        }
-    }
-    is_complete
 }

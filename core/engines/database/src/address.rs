@@ -249,7 +249,7 @@ impl Host {
         Some(Self { name: name.to_owned(), port })
     }
 
-    fn is_same(&self, other: &Self) -> bool {
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
         self.port == other.port && self.name.eq_ignore_ascii_case(&other.name)
     }
 

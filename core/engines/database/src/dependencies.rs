@@ -88,7 +88,7 @@ fn destination(connection: &Connection) -> Option<Destination> {
 }
 
 /// Finds the hosts in the parameters of an external plugin: a URL, or `host` or `hosts` with `port`.
-fn plugin_hosts(parameters: &Data) -> Option<Vec<Host>> {
+pub(crate) fn plugin_hosts(parameters: &Data) -> Option<Vec<Host>> {
     let text = |name: &str| parameters.get(name).and_then(Value::as_str).map(str::trim);
     if let Some(url) = text("connection_url").or_else(|| text("url")) {
         return url_hosts(url);

@@ -17,6 +17,7 @@ mod details;
 mod external;
 mod failure;
 pub mod import;
+mod lockouts;
 mod mysql;
 mod password;
 mod plugin;
@@ -135,7 +136,7 @@ impl Engine for DatabaseEngine {
     }
 
     async fn check_rotation(check: sdk::RotationCheck<'_>) -> Result<sdk::RotationWarnings> {
-        accounts::check_rotation(check).await
+        lockouts::check_rotation(check).await
     }
 
     async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {

@@ -41,7 +41,7 @@ pub use self::{
 };
 
 // Background work that concerns a request.
-pub use self::{awaited::Awaited, dr_wait::warn_of_dr_wait, rotation::accounts_at_risk};
+pub use self::{awaited::Awaited, dr_wait::warn_of_dr_wait, rotation::Rotation};
 
 // Parts of the steps, which the tests of `node` run without a worker.
 pub use self::{

@@ -17,6 +17,29 @@ async fn key(root: &Caller) -> Value {
 }
 
 #[tokio::test]
+async fn a_rotation_spares_the_key_of_another_mount() {
+    let moto = Moto::ideal();
+    let (_server, root) = TestServer::dev_with(no_metadata()).await;
+    let root = Caller(root);
+    root.mount(&moto).await;
+    root.write("sys/namespaces/team", json!({})).await;
+    let mut config = moto.config();
+    for namespace in ["", "team/"] {
+        root.write(&format!("{namespace}sys/mounts/second"), json!({"type": "aws"})).await;
+        root.write(&format!("{namespace}second/config/root"), config.clone()).await;
+        root.refused("aws/config/rotate-root", json!({}), 400, "lock out another mount").await;
+        root.send("DELETE sys/mounts/second", Value::Null).await;
+    }
+    assert_eq!(moto.keys("server").len(), 1);
+
+    // Another namespace blocks the rotation only with the secret.
+    config["secret_key"] = "guess".into();
+    root.write("team/second/config/root", config.clone()).await;
+    let rotated = root.write("aws/config/rotate-root", json!({})).await;
+    assert_ne!(rotated["data"]["access_key"], config["access_key"]);
+}
+
+#[tokio::test]
 async fn a_static_role_rotates_by_time_and_keeps_the_previous_key() {
     let (folder, moto) = (TempDir::new().unwrap(), Moto::start());
     let variables = [adjustable_clock(folder.path()), no_metadata()].concat();

@@ -31,6 +31,13 @@ async fn assert_protects_storage(root: &Client, path: &str, body: Value) {
     assert!(reply.text.contains("storage backend"), "{path}: {}", reply.text);
 }
 
+async fn assert_locks_out(root: &Client, path: &str, body: Value, record: &str) {
+    let reply = root.send(&ApiRequest::post(path, body)).await.unwrap();
+    assert_eq!(reply.status.as_u16(), 400, "{path}: {}", reply.text);
+    assert!(reply.text.contains(&format!("would lock out {record},")), "{path}: {}", reply.text);
+    assert!(!reply.text.contains("team"), "{}", reply.text);
+}
+
 pub(super) async fn connect(root: &Client, path: &str, address: &str, user: &str) {
     let url = "postgresql://{{username}}:{{password}}@HOST/postgres".replace("HOST", address);
     let connection = json!({
@@ -41,7 +48,7 @@ pub(super) async fn connect(root: &Client, path: &str, address: &str, user: &str
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rotation_spares_the_storage_backend_and_warns_of_other_connections() {
+async fn a_rotation_spares_the_storage_backend_and_other_mounts() {
     let database = postgresql::Server::start().unwrap();
     for user in ["store", "admin", "shared", "app"] {
         database.sql(&format!("CREATE ROLE {user} SUPERUSER LOGIN PASSWORD 'first'")).unwrap();
@@ -51,7 +58,7 @@ async fn a_rotation_spares_the_storage_backend_and_warns_of_other_connections() 
     // Only the storage backend can parse this URL. Its parameter replaces the password with "/".
     let url = format!("postgres://store:a/b@{address}/postgres?password=first");
     let stanza = format!("storage \"postgresql\" {{\n connection_url = \"{url}\"\n}}\n");
-    let (_server, root, _keys) = TestServer::unsealed(&stanza).await;
+    let (server, root, _keys) = TestServer::unsealed(&stanza).await;
     root.write("sys/namespaces/team", &json!({})).await.unwrap();
     for (namespace, address) in [("", &address), ("team/", &alias)] {
         notice(&root, &format!("{namespace}sys/mounts/db"), json!({"type": "database"})).await;
@@ -66,27 +73,56 @@ async fn a_rotation_spares_the_storage_backend_and_warns_of_other_connections() 
     assert_protects_storage(&root, "db/static-roles/store", role("store")).await;
     assert_eq!(notice(&root, "db/rotate-root/admin", json!({})).await, "");
     assert_eq!(notice(&root, "db/static-roles/app", role("app")).await, "");
-    assert!(notice(&root, "db/static-roles/again", role("app")).await.contains("at least 1"));
-    let warning = notice(&root, "db/rotate-root/shared", json!({})).await;
-    assert!(warning.contains("at least 1") && !warning.contains("team"), "{warning}");
+    assert_locks_out(&root, "db/static-roles/again", role("app"), "static-roles/app").await;
+    assert_locks_out(&root, "db/static-roles/shared", role("shared"), "config/shared").await;
+
+    // Another namespace blocks a rotation only with the password.
+    connect(&root, "team/db/config/shared", &address, "shared").await;
+    assert_locks_out(&root, "db/rotate-root/shared", json!({}), "another mount").await;
+    server.logged("team/db/config/shared").await;
+    let guess = json!({"password": "guess", "verify_connection": false});
+    root.write("team/db/config/shared", &guess).await.unwrap();
+    assert_eq!(notice(&root, "db/rotate-root/shared", json!({})).await, "");
     assert!(database.accepts("store", "first") && !database.accepts("shared", "first"));
+
+    // A static role has no password to compare, so another namespace causes only a question.
+    root.delete("db/config/shared").await.unwrap();
+    let asking = root.with_header("X-Strongroom-Can-Confirm", "true");
+    let error = asking.write("db/static-roles/shared", &role("shared")).await.unwrap_err();
+    assert!(error.to_string().contains("confirmation required"), "{error}");
+    let warning = notice(&root, "db/static-roles/shared", role("shared")).await;
+    assert!(warning.contains("Another namespace") && !warning.contains("team"), "{warning}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_rotation_of_a_shared_user_gives_a_warning() {
+async fn a_shared_user_is_rotated_only_after_the_other_connection_has_its_own() {
     let database = postgresql::Server::start().unwrap();
-    database.sql("CREATE ROLE shared SUPERUSER LOGIN PASSWORD 'first'").unwrap();
-    let (server, root, keys) = TestServer::unsealed(FILE).await;
-    notice(&root, "sys/mounts/db", json!({"type": "database"})).await;
-    for path in ["db/config/a", "db/config/b"] {
-        connect(&root, path, &database.address(), "shared").await;
+    for user in ["shared", "own", "app"] {
+        database.sql(&format!("CREATE ROLE {user} SUPERUSER LOGIN PASSWORD 'first'")).unwrap();
     }
-    let asking = root.with_header("X-Strongroom-Can-Confirm", "true");
-    let error = asking.write("db/rotate-root/a", &json!({})).await.unwrap_err().to_string();
-    assert!(error.contains("confirmation required") && database.accepts("shared", "first"));
+    let (server, root) = TestServer::dev().await;
+    notice(&root, "sys/mounts/db", json!({"type": "database"})).await;
+    let alias = database.address().replace("127.0.0.1", "localhost");
+    for address in [&alias, &database.address()] {
+        connect(&root, "db/config/a", &database.address(), "shared").await;
+        connect(&root, "db/config/b", address, "shared").await;
+        assert_locks_out(&root, "db/rotate-root/a", json!({}), "config/b").await;
+    }
+    assert!(database.accepts("shared", "first"));
 
-    let shown = super::paths::run(&server, &keys.root_token, "write -f db/rotate-root/a");
-    assert!(shown.contains("at least 1") && !database.accepts("shared", "first"), "{shown}");
+    root.write("db/config/b", &json!({"username": "own", "password": "first"})).await.unwrap();
+    assert_eq!(notice(&root, "db/rotate-root/a", json!({})).await, "");
+    assert!(!database.accepts("shared", "first"));
+
+    // A connection that takes the password of a static role stops its schedule.
+    let role = json!({"db_name": "a", "username": "app", "rotation_period": "1h"});
+    root.write("db/static-roles/app", &role).await.unwrap();
+    let reply = root.read("db/static-creds/app").await.unwrap().unwrap();
+    let password = reply.data().unwrap()["password"].as_str().unwrap();
+    root.write("db/config/b", &json!({"username": "app", "password": password})).await.unwrap();
+    root.write("db/static-roles/app", &json!({"rotation_period": 5})).await.unwrap();
+    server.logged("would lock out config/b").await;
+    assert!(database.accepts("app", password));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -15,6 +15,7 @@ use crate::{
         Active,
         intent_queue::{OpenIntent, written_intents},
         namespaces::{NamespaceState, WriteOrigin},
+        removals::mount_of_counter,
     },
     background::{
         awaited::Awaited,
@@ -193,6 +194,9 @@ async fn resume(
     if key.starts_with(REVOKE_INTENTS) {
         return namespace.access.leases.resume(view, key, now).await;
     }
+    if let Some(prefix) = mount_of_counter(key) {
+        return Box::pin(active.continue_sweep(namespace, view, prefix, now)).await;
+    }
     if key.starts_with(PURGE_INTENTS) {
         return Box::pin(purge(active, namespace, view, open, key)).await;
     }
@@ -247,7 +251,7 @@ async fn resume_in_backend(
     }
     let mount_view = mount.view(view);
     if runner == Runner::Worker {
-        Box::pin(rotation::check_stored(active, &mount, &mount_view, key)).await?;
+        Box::pin(rotation::check_stored(active, namespace, &mount, &mount_view, key)).await?;
     }
 
     let is_primary = is_primary(active, &mount);
