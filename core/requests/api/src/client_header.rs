@@ -1,8 +1,11 @@
-//! The header in which a standby names the client of a request that it forwards. Only the cluster
-//! port reads it.
+//! The headers in which a standby names the client of a request that it forwards, and the limits of
+//! its listener. Only the cluster port reads them.
+
+use std::time::Duration;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
+use config::RequestLimits;
 use http::{HeaderMap, HeaderName, HeaderValue, header::PROXY_AUTHORIZATION};
 use logical::Peer;
 
@@ -16,6 +19,8 @@ pub(crate) const CLIENT: HeaderName = HeaderName::from_static("x-strongroom-clie
 const REQUEST_ID: &str = "Standby request-id=";
 /// Start of the header value with the process for which a request is meant.
 const RECEIVER: &str = "Standby receiver=";
+/// Start of the header value with the limits of the client's listener.
+const LIMITS: &str = "Standby limits=";
 
 /// Sets the header that names the original client, and replaces one that the client has sent.
 pub(crate) fn set(headers: &mut HeaderMap, client: &Peer) {
@@ -69,6 +74,45 @@ pub(crate) fn add_receiver(headers: &mut HeaderMap, id: &str) {
 pub(crate) fn receiver(headers: &HeaderMap) -> Option<&str> {
     let mut values = headers.get_all(PROXY_AUTHORIZATION).iter();
     values.find_map(|value| value.to_str().ok()?.strip_prefix(RECEIVER))
+}
+
+/// Adds the limits that the standby cannot apply itself: the duration in milliseconds, and those for
+/// JSON. Call this after [`set_request_id`], which replaces all values of the header.
+pub(crate) fn add_limits(headers: &mut HeaderMap, mut limits: RequestLimits) {
+    let duration = u64::try_from(limits.max_request_duration.as_millis()).unwrap_or(u64::MAX);
+    let of_json = json_limits(&mut limits).map(|limit| limit.to_string()).join(" ");
+
+    if let Ok(value) = HeaderValue::try_from(format!("{LIMITS}{duration} {of_json}")) {
+        headers.append(PROXY_AUTHORIZATION, value);
+    }
+}
+
+/// Returns `limits`, lowered to those that a standby has added to a request.
+pub(crate) fn lowered_limits(headers: &HeaderMap, mut limits: RequestLimits) -> RequestLimits {
+    let mut values = headers.get_all(PROXY_AUTHORIZATION).iter();
+    let text = values.find_map(|value| value.to_str().ok()?.strip_prefix(LIMITS));
+    let mut sent = text.unwrap_or_default().split(' ').map_while(|it| it.parse::<u64>().ok());
+
+    if let Some(duration) = sent.next().map(Duration::from_millis) {
+        limits.max_request_duration = limits.max_request_duration.min(duration);
+    }
+    for (own, sent) in json_limits(&mut limits).into_iter().zip(sent) {
+        *own = sent.min(*own);
+    }
+    limits
+}
+
+/// Returns the limits for JSON in the order of the header. A new limit goes to the end.
+const fn json_limits(limits: &mut RequestLimits) -> [&mut u64; 7] {
+    [
+        &mut limits.max_request_json_memory,
+        &mut limits.max_request_json_strings,
+        &mut limits.max_json_depth,
+        &mut limits.max_json_string_value_length,
+        &mut limits.max_json_object_entry_count,
+        &mut limits.max_json_array_element_count,
+        &mut limits.max_json_token,
+    ]
 }
 
 #[cfg(test)]

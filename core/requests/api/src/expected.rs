@@ -48,7 +48,7 @@ impl Router {
         let mut request = if is_binary {
             self.with_binary_body(head, body)?
         } else {
-            match head.request(body, &self.settings.limits, reservation) {
+            match head.request(body, &self.request_limits(head), reservation) {
                 Err(error) if head.method == Method::Write => {
                     drop(permit);
                     Box::pin(self.retry_as_binary(error, head, body)).await?

@@ -38,7 +38,11 @@ impl PublicCall<'_> {
         if let Some(name) = unused_names(query, &none, "").find(|it| !ignored.contains(it)) {
             return Err(Error::query_parameter(&name));
         }
-        Ok(strict::Body { bytes: self.body, limits: &self.router.settings.limits, ignored })
+        Ok(strict::Body {
+            bytes: self.body,
+            limits: self.router.request_limits(self.head),
+            ignored,
+        })
     }
 
     /// Runs `work` to its end, even if the client disconnects.

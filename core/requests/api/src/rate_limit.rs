@@ -71,7 +71,7 @@ impl Router {
             let text = format!("this request has at most {PARSED_BYTES_MAX} bytes; send less data");
             return Err(Error::new(Code::TooLarge, text));
         }
-        Ok(head.request(&body, &self.settings.limits, &mut Reservation::default()).ok())
+        Ok(head.request(&body, &self.request_limits(head), &mut Reservation::default()).ok())
     }
 }
 

@@ -368,7 +368,7 @@ impl Router {
         let duration_max = if has_flag(&request.path, Flag::Archive) {
             Duration::MAX
         } else {
-            self.settings.limits.max_request_duration
+            self.request_limits(head).max_request_duration
         };
 
         let node = Arc::clone(&self.node);

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use config::RequestLimits;
 use http::{
     HeaderMap, HeaderName, Request, StatusCode, Uri,
     header::{
@@ -122,7 +123,18 @@ impl Router {
         if let Some(id) = id {
             client_header::set_request_id(request.headers_mut(), id);
         }
+        client_header::add_limits(request.headers_mut(), self.request_limits(head));
         request
+    }
+
+    /// Returns the limits for a request. A forwarded one must also stay within those of the listener
+    /// that its client has reached.
+    pub(crate) fn request_limits(&self, head: &RequestHead<'_>) -> RequestLimits {
+        if self.is_cluster_port() {
+            client_header::lowered_limits(&head.parts.headers, self.settings.limits)
+        } else {
+            self.settings.limits
+        }
     }
 
     /// Returns the response of another node, as the client gets it.

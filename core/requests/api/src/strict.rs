@@ -41,7 +41,7 @@ const JOIN: &[&str] = &[
 #[derive(Clone, Copy)]
 pub(crate) struct Body<'a> {
     pub(crate) bytes: &'a [u8],
-    pub(crate) limits: &'a RequestLimits,
+    pub(crate) limits: RequestLimits,
     /// Names of the unknown members that the request may have.
     pub(crate) ignored: &'a [String],
 }
@@ -104,7 +104,7 @@ struct Members {
 impl Members {
     fn parse(body: Body<'_>, struct_name: &'static str, known: &[&str]) -> Result<Self, Error> {
         let mut data = Data::new();
-        for (name, value) in json::object(body.bytes, body.limits, &format!("http.{struct_name}"))?
+        for (name, value) in json::object(body.bytes, &body.limits, &format!("http.{struct_name}"))?
         {
             match known.iter().find(|it| it.eq_ignore_ascii_case(&name)) {
                 // The exact spelling of a name takes precedence.

@@ -5,7 +5,7 @@ use config::RequestLimits;
 use super::{Body, bootstrap_key, init, join, unseal};
 
 fn of(bytes: &[u8]) -> Body<'_> {
-    Body { bytes, limits: &RequestLimits::DEFAULT, ignored: &[] }
+    Body { bytes, limits: RequestLimits::DEFAULT, ignored: &[] }
 }
 
 fn refused(body: &str, want: &str) {

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use config::{Address, Bind};
+use config::{Address, Bind, RequestLimits};
 use node::{HealthState, InitResult, Lock, NodeAddresses};
 use plugin_api::{HaLock, Op, Placement};
 use storage::InmemLock;
@@ -108,6 +108,37 @@ async fn a_standby_forwards_requests() {
     let got = standby.request("PUT /v1/kv/a", &[], &long).await;
     assert_eq!(got.status, 200);
     assert!(got.body.contains(&long));
+}
+
+#[tokio::test]
+async fn the_limits_of_a_standby_hold_for_forwarded_requests() {
+    let Cluster { active, mut standby, .. } = cluster(LONG).await;
+    let limits = RequestLimits {
+        max_json_string_value_length: 3,
+        max_request_json_strings: u64::MAX,
+        max_request_duration: SHORT,
+        ..RequestLimits::DEFAULT
+    };
+    let bind = Bind::Tcp(Address { host: "127.0.0.1".to_owned(), port: 0 });
+    let settings = ListenerSettings { bind, limits, ..ListenerSettings::default() };
+    let listener = Listener::bind(settings, SharedState::default()).await.unwrap();
+    standby.server = listener.serve(Arc::clone(&standby.node));
+
+    // A client cannot send limits of its own. The standby streams the longer body.
+    let forged = ["proxy-authorization: Standby limits=1 1 1 1 1"];
+    for length in [4, 100_000] {
+        let body = format!("{{\"a\":\"{}\"}}", "x".repeat(length));
+        assert_eq!(active.request("PUT /v1/kv/a", &forged, &body).await.status, 200);
+        standby.check_body("PUT /v1/kv/a", &body, 400, "max_json_string_value_length").await;
+    }
+    assert_eq!(standby.request("PUT /v1/kv/a", &forged, r#"{"a":"xxx"}"#).await.status, 200);
+
+    // The standby cannot raise a limit of the active node.
+    let many = format!("{{\"a\":[{}\"\"]}}", "\"\",".repeat(100_000));
+    standby.check_body("PUT /v1/kv/a", &many, 400, "high complexity").await;
+
+    standby.check_body("GET /v1/slow", "", 409, "took longer than 300ms").await;
+    active.blocker.release_and_wait().await;
 }
 
 #[tokio::test]
