@@ -143,3 +143,21 @@ async fn the_provider_names_only_registered_addresses() {
     let script = json!({"redirect_uris": " JavaScript:alert(1)"});
     refused(&root.call("POST identity/oidc/client/app", script).await, 400, "not scripts");
 }
+
+/// GHSA-vpjc-grhc-rqh6: the OIDC provider kept the parameters of a request in any size.
+#[tokio::test]
+async fn the_provider_stores_no_long_parameter() {
+    let shared = Shared::get().await;
+    let root = namespace(&shared, "long-parameters").await;
+    let (_, ada) = user(&root).await;
+    let address = "http://127.0.0.1/cb";
+    let app = App::create(&root, json!({ "redirect_uris": address })).await;
+
+    for (name, length, has_code) in
+        [("nonce", 2048, true), ("nonce", 2049, false), ("code_challenge", 129, false)]
+    {
+        let request = json!({"redirect_uri": address, name: "a".repeat(length)});
+        let reply = app.authorize(&ada, request).await;
+        assert_eq!(reply.member("code").is_some(), has_code, "{name}: {}", reply.text);
+    }
+}

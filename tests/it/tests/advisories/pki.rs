@@ -1,6 +1,6 @@
 //! Advisories about the roles of the engine `pki`.
 
-use rcgen::{CertificateParams, KeyPair};
+use rcgen::{CertificateParams, DnType, KeyPair, SanType};
 use serde_json::{Value, json};
 
 use super::Shared;
@@ -33,6 +33,67 @@ async fn addresses_in_a_signing_request_are_checked() {
         let body = json!({"csr": csr.pem().unwrap()});
         let got = shared.status_of_write(&shared.root_token, "pki-addresses/sign/r", body).await;
         assert_eq!(got, status, "{address}");
+    }
+}
+
+/// Returns a CSR. A SAN with `@` is an email address, and one with `//` a URI.
+fn csr(common_name: &str, sans: &[&str]) -> String {
+    let san = |text: &&str| match text.parse() {
+        Ok(address) => SanType::IpAddress(address),
+        Err(_) if text.contains('@') => SanType::Rfc822Name((*text).try_into().unwrap()),
+        Err(_) if text.contains("//") => SanType::URI((*text).try_into().unwrap()),
+        Err(_) if text.contains(';') => SanType::OtherName((vec![1, 2, 3], (*text).into())),
+        Err(_) => SanType::DnsName((*text).try_into().unwrap()),
+    };
+
+    let mut content = CertificateParams::default();
+    content.subject_alt_names = sans.iter().map(san).collect();
+    content.distinguished_name.push(DnType::CommonName, common_name);
+    content.serialize_request(&KeyPair::generate().unwrap()).unwrap().pem().unwrap()
+}
+
+/// GHSA-6746-jjxj-w8mv: parameter constraints missed values that a request gave in another form.
+#[tokio::test]
+async fn parameter_constraints_see_the_names_in_a_csr() {
+    let shared = Shared::get().await;
+    let role = json!({"allow_any_name": true, "allowed_uri_sans": "*", "allowed_other_sans": "*"});
+    shared.mount_pki("pki-names", role).await;
+    let token_with = async |name: &str, mut rule: Value| {
+        rule["capabilities"] = json!(["update"]);
+        let policy = json!({"policy": json!({"path": {"pki-names/*": rule}}).to_string()});
+        shared.root.write(&format!("sys/policies/acl/{name}"), &policy).await.unwrap();
+        let created = shared.root.write("auth/token/create", &json!({"policies": [name]})).await;
+        created.unwrap().json.unwrap()["auth"]["client_token"].as_str().unwrap().to_owned()
+    };
+
+    let listed = json!({"csr": [], "ttl": [], "common_name": ["shop.test"], "ip_sans": ["0::0:1"]});
+    let allowing = token_with("csr-allowing", json!({"allowed_parameters": listed})).await;
+    let denied = json!({
+        "common_name": ["bank.test"], "alt_names": ["*bank.test"], "ip_sans": ["::ffff:a00:1"],
+        "uri_sans": ["*//bank.test"], "other_sans": ["1.2.3;UTF8:bank*"],
+    });
+    let denying = token_with("csr-denying", json!({"denied_parameters": denied})).await;
+    let nameless = json!({"allowed_parameters": {"csr": [], "ttl": []}});
+    let nameless = token_with("csr-nameless", nameless).await;
+
+    for (common_name, sans, want) in [
+        ("shop.test", &["shop.test", "::1"][..], [200, 200, 200]),
+        ("shop.test", &["www.shop.test"], [403, 200, 200]),
+        ("bank.test", &[], [403, 403, 200]),
+        ("shop.test", &["shop.test", "BANK.test"], [403, 403, 200]),
+        ("shop.test", &["a@bank.test"], [403, 403, 200]),
+        ("shop.test", &["::1", "10.0.0.1"], [403, 403, 200]),
+        ("shop.test", &["spiffe://bank.test"], [403, 403, 200]),
+        ("shop.test", &["bank;a"], [403, 403, 200]),
+    ] {
+        let body = json!({"csr": csr(common_name, sans), "ttl": "1h"});
+        for path in ["sign/r", "issuer/default/sign/r", "sign-verbatim", "root/sign-intermediate"] {
+            let path = format!("pki-names/{path}");
+            for (token, want) in [&allowing, &denying, &nameless].into_iter().zip(want) {
+                let got = shared.status_of_write(token, &path, body.clone()).await;
+                assert_eq!(got, want, "{path} {common_name} {sans:?}");
+            }
+        }
     }
 }
 

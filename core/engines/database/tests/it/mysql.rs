@@ -36,6 +36,7 @@ async fn all_cases(server: &Server) {
     a_probe_needs_no_password(server).await;
     names_and_passwords_stay_text(server).await;
     a_partly_created_user_is_dropped(server).await;
+    a_statement_reads_no_local_file(server).await;
     a_user_with_two_hosts_keeps_its_lease(server).await;
     tokio::join!(a_kept_lock_prevents_no_revocation(server), a_blocked_revocation_locks(server));
     no_session_is_ended_through_a_proxy(server).await;
@@ -110,6 +111,21 @@ async fn a_partly_created_user_is_dropped(server: &Server) {
     mount.role(CREATE, "DROP USER '{{name}}'@'10.%'").await;
     mount.end(&user).await;
     assert!(!exists(server, &user.name));
+}
+
+/// GHSA-g232-fw5f-824v: `allowAllFiles` let SQL statements read the files of the server.
+async fn a_statement_reads_no_local_file(server: &Server) {
+    server.sql("SET GLOBAL local_infile = 1; CREATE DATABASE loaded").unwrap();
+    server.sql("CREATE TABLE loaded.file (line TEXT)").unwrap();
+    let url = url_of(server, "?allowAllFiles=true");
+    let mut mount = Mount::connected(MYSQL, &url, USER, PASSWORD).await;
+
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml");
+    mount.role(format!("LOAD DATA LOCAL INFILE '{file}' INTO TABLE loaded.file"), "").await;
+    mount.request_user().await.unwrap();
+    let error = failure(mount.work().await);
+    assert!(error.contains("local infile request"), "{error}");
+    assert_eq!(server.sql("SELECT COUNT(*) FROM loaded.file").unwrap().trim(), "0");
 }
 
 async fn a_user_with_two_hosts_keeps_its_lease(server: &Server) {
