@@ -123,17 +123,19 @@ async fn the_command_line_reads_the_ids_as_people_save_them() {
 }
 
 #[tokio::test]
-async fn a_deleted_role_leaves_no_records() {
+async fn a_deleted_role_leaves_only_the_record_of_its_removal() {
     let config = "storage \"inmem\" {}\nraw_storage_endpoint = true\n";
     let (server, root, _) = TestServer::unsealed(config).await;
     enable(&root, json!({"secret_id_ttl": "1h"})).await;
     join_all((0..70).map(|_| secret_id(&root, json!({})))).await;
     let mount = root.read("sys/auth/approle").await.unwrap().unwrap();
     let folder = format!("sys/raw/auth/{}", mount.data().unwrap()["uuid"].as_str().unwrap());
-    let status = async || root.send(&ApiRequest::list(&folder)).await.unwrap().status;
-    assert_eq!(status().await, 200);
+    let names = async || {
+        root.send(&ApiRequest::list(&folder)).await.unwrap().data().unwrap()["keys"].clone()
+    };
+    assert!(names().await.as_array().unwrap().contains(&json!("role/")));
     root.delete("auth/approle/role/app").await.unwrap();
-    server.until("delete the secret IDs", async |_| status().await == 404).await;
+    server.until("delete the secret IDs", async |_| names().await == json!(["removals/"])).await;
 }
 
 #[tokio::test]

@@ -33,10 +33,10 @@ orphan-token     x   x    x        x     x      x     =      =      =      x    
 batch-token      !   !    -        -     !      !     x      x      x      x      !    -       -    x         x       x      batch tokens
 orphan-batch     !   !    -        -     !      !     =      =      =      x      !    -       -    x         !       !      batch tokens
 wrapping-token   x   -    x        x     x      x     =      =      =      x      -    -       -    x         !       !
-login-token      x   x    x        x     x      x     -      -      -      x      !    x       x    x         x       x
+login-token      x   x    x        x     x      x     -      -      -      x      x    x       x    x         x       x
 login-batch      !   !    -        -     !      !     -      -      -      x      !    x       x    x         x       x      batch tokens
 secret-id        x   -    x        -     !      !     =      =      =      x      x    x       !    x         x       !      Secret IDs
-pending-mfa      x   -    -        -     !      !     -      -      -      x      !    x       x    x         x       x      wait for MFA
+pending-mfa      x   -    -        -     !      !     -      -      -      x      x    x       x    x         x       x      wait for MFA
 identity-token   x   -    -        -     !      !     =      =      =      x      !    -       -    x         x       x      OIDC
 identity-jwks    x   -    -        -     !      !     =      =      =      x      !    -       -    !         !       !      OIDC
 oidc-code        -   -    -        -     !      !     =      =      =      x      x    -       -    x         x       x      OIDC

@@ -48,6 +48,7 @@ impl Engine for AppRole {
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
 
     const HAS_LOGIN_ROLES: bool = true;
+    const LOGIN_OWNER: Option<&'static str> = Some("role_name");
 
     fn routes(routes: &mut Routes<Self>) {
         routes

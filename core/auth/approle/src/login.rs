@@ -164,12 +164,10 @@ pub(crate) async fn role_name(attempt: LoginAttempt<'_>) -> Result<Option<String
 impl AuthMethod for AppRole {
     type Session = Session;
 
-    /// Renews a token while its role exists. As in Vault, the token keeps its policies if the
-    /// role's change.
     async fn renew(&self, cx: Renewal<'_>, session: Session) -> Result<LoginTerms> {
         let name = session.role_name;
         match PreparedRole::get(cx.view, &name).await? {
-            Some(prepared) => Ok(prepared.role.settings.token.terms()),
+            Some(prepared) => prepared.role.settings.token.renew(&cx, &[]),
             None => Err(Error::invalid(format!("role {name:?} does not exist during renewal"))),
         }
     }

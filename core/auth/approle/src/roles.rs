@@ -46,18 +46,12 @@ struct SetRoleId {
 
 pub(crate) fn routes(routes: &mut Routes<AppRole>) {
     routes.at("role", "Lists the roles.").list_records(RESOURCE);
-    // The deletion of a role revokes no tokens. `revoking_nothing` and `leaving_tokens` add a
-    // warning that says so and counts them.
     routes
         .at("role/:role_name", "Manages a role.")
         .record_exists(RESOURCE)
         .read(read)
         .write(write)
-        .delete(delete)
-        .revoking_nothing()
-        .leaving_tokens(|name, _| {
-            Some(sdk::LiveTokens::OfRole { field: "role_name", name: name.to_owned() })
-        });
+        .delete(delete);
     routes
         .at("role/:role_name/role-id", "Reads or sets a role's role ID.")
         .ignoring_case()
@@ -122,6 +116,10 @@ fn adjust_token_type(sent: &Data, changes: &mut Changes<Settings>) -> Result<Opt
 
 async fn delete(_: &AppRole, cx: Context<'_>, name: Named) -> Result<Reply> {
     let name = name.key()?;
+    if ROLES.contains(cx.view, &name).await? {
+        sdk::removals::revoke_tokens(&cx, &name).await?;
+    }
+
     // `None` means that the record is corrupt. An operator must still be able to delete it.
     let Some(stored) = Error::unless_damaged(ROLES.get(cx.view, &name).await)? else {
         role::delete_damaged(cx.view, &name).await?;

@@ -39,6 +39,7 @@ impl Engine for Aws {
                                 at role/<name>. The settings at config/ are optional.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
     const HAS_LOGIN_ROLES: bool = true;
+    const LOGIN_OWNER: Option<&'static str> = Some("role");
 
     fn routes(routes: &mut Routes<Self>) {
         routes.at("login", "Logs in as an IAM user or role.").login(login::login);

@@ -48,6 +48,7 @@ impl Engine for Azure {
                                 role/<name>.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
     const HAS_LOGIN_ROLES: bool = true;
+    const LOGIN_OWNER: Option<&'static str> = Some("role");
 
     fn routes(routes: &mut Routes<Self>) {
         routes.at("login", "Logs in with an Azure access token.").login(login::login);

@@ -39,6 +39,7 @@ impl Engine for CertMethod {
                                 crls/<name> revoke certificates.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
     const HAS_LOGIN_ROLES: bool = true;
+    const LOGIN_OWNER: Option<&'static str> = Some("role");
 
     fn routes(routes: &mut Routes<Self>) {
         routes.at("login", "Logs in with a TLS client certificate.").login(login::login);
@@ -48,9 +49,7 @@ impl Engine for CertMethod {
             .at("certs/:name", "Manages a role with its trusted certificates.")
             .read_record(role::RESOURCE)
             .write(roles::write)
-            .delete(roles::delete)
-            .revoking_nothing()
-            .leaving_tokens(sdk::tokens_of_role);
+            .delete(roles::delete);
         routes.at("crls", "Lists the revocation lists.").list(crls::list);
         routes
             .at("crls/:name", "Manages a certificate revocation list.")

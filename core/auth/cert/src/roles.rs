@@ -73,6 +73,7 @@ pub(crate) async fn delete(_: &CertMethod, cx: Context<'_>, name: Named) -> Resu
     if let Some(role) = ROLES.get_parsed::<TrustedRole>(cx.view, &name).await? {
         index(cx.view, &name, &role.lookup_keys(), &BTreeSet::new())?;
         ROLES.delete(cx.view, &name)?;
+        sdk::removals::revoke_tokens(&cx, &name).await?;
     }
     Ok(Reply::none())
 }

@@ -34,6 +34,7 @@ impl Engine for JwtAuth {
                                 create roles at role/<name>.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
     const HAS_LOGIN_ROLES: bool = true;
+    const LOGIN_OWNER: Option<&'static str> = Some("role");
 
     fn routes(routes: &mut Routes<Self>) {
         routes

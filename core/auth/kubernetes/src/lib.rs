@@ -29,6 +29,7 @@ impl Engine for Kubernetes {
                                 cluster at config, and bind service accounts at role/<name>.";
     const FLAGS: &'static [sdk::Flag] = &[sdk::Flag::OnStandbys];
     const HAS_LOGIN_ROLES: bool = true;
+    const LOGIN_OWNER: Option<&'static str> = Some("role");
 
     fn routes(routes: &mut Routes<Self>) {
         routes.at("login", "Logs in with a service account token.").login(login::login);

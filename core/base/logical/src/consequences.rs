@@ -11,9 +11,6 @@ pub struct Consequences {
     /// Selects the requests that free space or block access. They may use the reserve: the space
     /// that a full storage backend keeps for such writes.
     pub may_use_reserve: Condition,
-    /// Whether [tokens](crate::Backend::live_tokens) may stay valid although the operation changes
-    /// their user or role.
-    pub leaves_tokens: bool,
     /// Warning about what stays valid on the other clusters of a performance replication.
     pub on_other_clusters: Option<&'static str>,
     /// Warning of a deletion that changes no stored value.
@@ -26,7 +23,6 @@ impl Consequences {
     /// The consequences of an operation that declares none.
     pub const NONE: Self = Self {
         may_use_reserve: |_, _| false,
-        leaves_tokens: false,
         on_other_clusters: None,
         if_absent: None,
         fills_cubbyhole: false,
@@ -37,17 +33,4 @@ impl Default for &Consequences {
     fn default() -> Self {
         &Consequences::NONE
     }
-}
-
-/// The tokens that stay valid after a change which operators may mistake for a revocation.
-pub enum LiveTokens {
-    /// All tokens that this path has issued. The path is relative to the mount.
-    IssuedAt(String),
-    /// The tokens of one role, in a mount whose roles share a login path.
-    OfRole {
-        /// The field of a login's session that names its role.
-        field: &'static str,
-        /// Name of the role, in any case.
-        name: String,
-    },
 }

@@ -20,6 +20,7 @@ pub(crate) mod outdated;
 pub(crate) mod performance;
 pub(crate) mod plugin_host;
 pub mod read_state;
+pub(crate) mod removals;
 pub(crate) mod usage;
 pub(crate) mod versions;
 mod write_pause;
@@ -278,6 +279,7 @@ impl Active {
         }
 
         self.intents.add_on_commit(&transaction, awaited);
+        self.apply_removals_on_commit(&transaction);
         match &self.claim {
             Some(_) => self.commit_in_format(transaction).await,
             None => Box::pin(self.claim_writable_storage()).await,

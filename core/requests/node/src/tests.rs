@@ -39,6 +39,7 @@ mod parsed;
 mod performance;
 pub(crate) mod probe;
 mod rekey;
+mod removals;
 mod replica;
 mod revocation;
 mod roles;

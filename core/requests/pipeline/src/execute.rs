@@ -12,7 +12,7 @@ use logical::{
 use mount::{Mount, MountClass, Scope};
 
 use crate::{
-    external, help, listing, live_tokens,
+    external, help, listing,
     login::issue_token,
     login_names, remote,
     replica::Replica,
@@ -182,9 +182,6 @@ pub(super) async fn deliver(
     mut response: Box<Response>,
 ) -> Result<Box<Response>> {
     let Authorized { identified, target, .. } = authorized;
-    if let Some(tokens) = live_tokens::declared(authorized) {
-        Box::pin(live_tokens::warn(tokens, authorized, view, &mut response)).await;
-    }
     if !response.unwrapped {
         // As in Vault, the type is empty where a client needs no token.
         let is_open = target.endpoint.auth == PathAuth::None;

@@ -19,7 +19,7 @@ use replication::link::CallError;
 
 use crate::{
     execute::deliver,
-    live_tokens, placement,
+    placement,
     rerun::Stop,
     role,
     stages::{Authorized, Deferred},
@@ -86,11 +86,6 @@ pub(super) async fn send(
         login.quota_role = quota_role;
         login.failures_key = deferred.failures_key;
     } else if routed.request.wrap.is_none() {
-        if let Some(tokens) = live_tokens::declared(request) {
-            let transaction = active.begin();
-            let view = namespace.view(&transaction);
-            Box::pin(live_tokens::warn(tokens, request, &view, &mut response)).await;
-        }
         return Ok(Box::new(response));
     }
 

@@ -7,7 +7,7 @@
 //! |---|---|
 //! | `locate` | `headers` |
 //! | `identify` | `dr_secondary`, `remote` |
-//! | `execute` | `help`, `listing`, `login`, `login_names`, `role`, `wrapping`, `warnings`, `live_tokens`, `rotation` |
+//! | `execute` | `help`, `listing`, `login`, `login_names`, `role`, `wrapping`, `warnings`, `rotation` |
 //! | `commit` | `implied`, `space` |
 //! | `complete` | `external`, `undelivered`, `revocation`, `forward` |
 //!
@@ -28,7 +28,6 @@ mod identify;
 mod identity_change;
 mod implied;
 mod listing;
-mod live_tokens;
 pub mod locate;
 mod login;
 mod login_names;

@@ -4,11 +4,7 @@ use barrier::Transaction;
 use logical::{Response, Writes};
 use mount::MountClass;
 
-use crate::{live_tokens, stages::Authorized};
-
-const TOKENS_ON_OTHER_CLUSTERS: &str = "With performance replication, tokens on other clusters are \
-    not counted, and stay valid. To revoke them, run \"strongroom lease revoke -prefix\" on each \
-    cluster, with the path of the login.";
+use crate::stages::Authorized;
 
 /// Says what a revocation leaves on the other clusters of a performance replication.
 pub(super) fn warn_of_other_clusters(request: &Authorized<'_>, response: &mut Response) {
@@ -21,8 +17,6 @@ pub(super) fn warn_of_other_clusters(request: &Authorized<'_>, response: &mut Re
     // A revocation has found nothing here. If its object is local, another cluster may have it.
     let warning = if response.is_unmatched {
         (endpoint.writes == Writes::Local).then_some(sys::REVOKED_ONLY_HERE)
-    } else if live_tokens::declared(request).is_some() {
-        Some(TOKENS_ON_OTHER_CLUSTERS)
     } else {
         endpoint.consequences.on_other_clusters
     };

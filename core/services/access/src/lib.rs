@@ -39,7 +39,7 @@ pub use crate::{
         undelivered::UndeliveredLease,
         unfinished::{LEASES_FOLLOW, UnfinishedLeases},
     },
-    mounts::{MountLookup, TokenRenewal},
+    mounts::{LoginOwner, MountLookup, TokenRenewal},
     policies::{
         Policies,
         record::{PolicyRecord, PolicyWrite},
@@ -54,7 +54,6 @@ pub use crate::{
         paths::token_endpoint_flags,
         remains::{Cubbyholes, has_dependents},
         remote::RemoteCaller,
-        sample::TokenSample,
         uses::Use,
     },
     ttl::TtlLimits,

@@ -29,6 +29,14 @@ pub struct TokenRenewal<'a> {
     pub memo: &'a Memo,
 }
 
+/// The user or role whose removal revokes the token of a login.
+pub struct LoginOwner<'a> {
+    /// Name of the user or role.
+    pub name: &'a str,
+    /// Folder of the auth method's data, `auth/<uuid>/`.
+    pub data_prefix: String,
+}
+
 /// Looks up mounts and calls their backends. The node implements this trait. Each `view` covers the
 /// whole barrier.
 #[async_trait]
@@ -43,6 +51,11 @@ pub trait MountLookup: identity::Mounts {
 
     /// Returns the time of the last move of the auth method that handles a path.
     fn last_move(&self, _path: &str) -> Option<Timestamp> {
+        None
+    }
+
+    /// Returns the user or role of a login at `path`, whose auth method has stored `internal`.
+    fn login_owner<'d>(&self, _path: &str, _internal: &'d Data) -> Option<LoginOwner<'d>> {
         None
     }
 

@@ -18,7 +18,9 @@ pub use self::{
     roles::{RoleWrite, WithOldNames},
     token_params::{OldTokenParams, Subject, TokenChoice, TokenParams},
 };
-use crate::{Context, Endpoint, Engine, Handler, Input, Nothing, Record, Renewal, routes::Route};
+use crate::{
+    Context, Endpoint, Engine, Handler, Input, Nothing, Record, Renewal, removals, routes::Route,
+};
 
 /// Member of a token's stored data that holds the session.
 const SESSION: &str = "session";
@@ -65,14 +67,37 @@ impl<S: Record> Verdict<S> {
         Self::Refused(Refusal { code, reason, text: public.into_owned() })
     }
 
-    fn into_response(self) -> Result<Response> {
+    /// Declares that names which differ only in case stand for different users and groups. The node
+    /// then rejects the login if an alias has one of its names in another spelling.
+    #[must_use]
+    pub fn case_sensitive(mut self) -> Self {
+        if let Self::Accepted(accepted) = &mut self {
+            accepted.login.is_case_sensitive = true;
+        }
+        self
+    }
+
+    /// Adds the history of the user's name, so that the user does not get the entity of a deleted one.
+    #[must_use]
+    pub fn with_name_history(mut self, history: Option<logical::NameHistory>) -> Self {
+        if let Self::Accepted(accepted) = &mut self {
+            accepted.login.name_history = history;
+        }
+        self
+    }
+
+    /// `counter` is the mount's counter of removals from before the login.
+    fn into_response(self, counter: u64) -> Result<Response> {
         Ok(match self {
             Self::Refused(refusal) => {
                 Response { refusal: Some(Box::new(refusal)), ..Response::none() }
             }
             Self::Accepted(accepted) => {
                 limits::check(&accepted.login)?;
-                let login = Login { internal: session_data(&accepted.session)?, ..accepted.login };
+                let mut internal = session_data(&accepted.session)?;
+                removals::stamp(&mut internal, counter);
+
+                let login = Login { internal, ..accepted.login };
                 Response { login: Some(Box::new(login)), ..Response::none() }
             }
         })
@@ -86,7 +111,7 @@ pub fn session_data(session: &impl Record) -> Result<Data> {
 }
 
 /// Returns a text field of the session in the result of [`session_data`].
-pub fn session_field<'d>(data: &'d Data, field: &str) -> Option<&'d str> {
+pub(crate) fn session_field<'d>(data: &'d Data, field: &str) -> Option<&'d str> {
     data.get(SESSION)?.get(field)?.as_str()
 }
 
@@ -115,7 +140,12 @@ impl<E: AuthMethod> Endpoint<E> {
         let handler = crate::routes::leak(handler);
         let mut route = Route::new::<I, Nothing>(operation, move |engine, cx, values| {
             let input = values.parse::<I>();
-            Box::pin(async move { handler.call(engine, cx, input?).await?.into_response() })
+            Box::pin(async move {
+                // The counter is read before the user or role, so no removal can slip between them.
+                let counter =
+                    if E::LOGIN_OWNER.is_some() { removals::counter(cx.view).await? } else { 0 };
+                handler.call(engine, cx, input?).await?.into_response(counter)
+            })
         });
         route.renew_login = Some(|engine, cx| Box::pin(renew(engine, cx)));
         self.auth(PathAuth::None).add(route).writes(Writes::Local).ignoring_unknown_parameters()

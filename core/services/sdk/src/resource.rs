@@ -6,7 +6,7 @@ use serde::Deserialize;
 
 use crate::{
     Changes, Collection, Context, Endpoint, Engine, Keys, Nothing, Paging, Record, Reply, Routes,
-    check_name, routes::Route,
+    check_name, removals, routes::Route,
 };
 
 /// The records of a collection, with the rules for their names.
@@ -149,6 +149,24 @@ impl<E: Engine> Endpoint<E> {
             Box::pin(
                 async move { resource.records.delete(cx.view, &name?).map(|()| Response::none()) },
             )
+        }))
+        .with_case_of(resource)
+    }
+
+    /// Handles deletions of a login role, which also revoke its service tokens.
+    pub(crate) fn delete_record_and_tokens<T: Record>(
+        &mut self,
+        resource: Resource<T>,
+    ) -> &mut Self {
+        self.add(Route::new::<Nothing, Nothing>(Operation::Delete, move |_, cx, values| {
+            let name = resource.key(values.first_segment());
+            Box::pin(async move {
+                let name = name?;
+                if resource.records.contains(cx.view, &name).await? {
+                    removals::revoke_tokens(&cx, &name).await?;
+                }
+                resource.records.delete(cx.view, &name).map(|()| Response::none())
+            })
         }))
         .with_case_of(resource)
     }

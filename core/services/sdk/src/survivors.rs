@@ -1,7 +1,7 @@
 //! Warnings about *survivors*: credentials that stay valid after a revocation or a deletion.
 //! Endpoints declare them here, so that the response can name them.
 
-use logical::{Data, LiveTokens, Pattern};
+use logical::Pattern;
 
 use crate::{Endpoint, Engine};
 
@@ -12,15 +12,6 @@ pub(crate) const NOT_REVOKED: &str = "This deletion does not revoke the tokens, 
 /// Warning of a deletion that has found nothing, so that the intended object may still grant access.
 pub const NOTHING_DELETED: &str =
     "No object matched, so nothing was deleted. Check the namespace and the spelling.";
-
-/// Selects the tokens that a request leaves valid. It gets the first named segment of the path, and
-/// the parameters.
-pub(crate) type SelectTokens = fn(&str, &Data) -> Option<LiveTokens>;
-
-/// Selects the tokens whose session has `name` in its field `role`.
-pub fn tokens_of_role(name: &str, _: &Data) -> Option<LiveTokens> {
-    Some(LiveTokens::OfRole { field: "role", name: name.to_owned() })
-}
 
 impl<E: Engine> Endpoint<E> {
     /// Declares that the endpoint issues credentials which the revocation of leases may not end. A
@@ -34,15 +25,6 @@ impl<E: Engine> Endpoint<E> {
     /// credentials stay valid. The response then has a warning.
     pub fn revoking_nothing(&mut self) -> &mut Self {
         self.declare(|route| route.revokes_nothing = true)
-    }
-
-    /// Declares that the handler before this call leaves tokens valid, which a warning then counts.
-    /// `select` gets the first named segment of the path, and the parameters.
-    pub fn leaving_tokens(&mut self, select: SelectTokens) -> &mut Self {
-        self.declare(|route| {
-            route.consequences.leaves_tokens = true;
-            route.live_tokens = Some(select);
-        })
     }
 
     /// Sets the warning that the handler before this call gets with performance replication.

@@ -53,7 +53,7 @@ function MountPage({ kind, path }: { kind: MountClass; path: string }): VNode {
 
 function Generated(props: { kind: MountClass; mount: Mount; trail: Link[]; rest: string }): VNode {
   const { kind, mount, trail, rest } = props;
-  const loaded = useLoad(() => loadPlace(kind.prefix + mount.name, trail), []);
+  const loaded = useLoad(() => loadPlace(kind.prefix + mount.name, mount.type, trail), []);
   const place = loaded.data;
   if (!place) {
     return (

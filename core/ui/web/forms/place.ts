@@ -13,6 +13,8 @@ import { type Endpoint, endpointsOf, fill, isParameter, type OpenApi, type Verb 
 export interface Place {
   /** API path of the mount, such as `auth/userpass/`. */
   path: string;
+  /** Type of the mount, such as `userpass`. */
+  type: string;
   model: Model;
   /** Links to the list of mounts, and to this mount. */
   trail: Link[];
@@ -36,7 +38,7 @@ export function pageLink(path: string, query?: Query): string {
 }
 
 /** Loads the description of a mount. Every valid token may ask for it. */
-export async function loadPlace(path: string, trail: Link[]): Promise<Place> {
+export async function loadPlace(path: string, type: string, trail: Link[]): Promise<Place> {
   const [{ help, openapi }, acl] = await Promise.all([
     api.call<{ help: string; openapi: OpenApi }>("GET", path, { query: { help: 1 } }),
     loadRules().catch(() => undefined),
@@ -58,7 +60,7 @@ export async function loadPlace(path: string, trail: Link[]): Promise<Place> {
     verbs.some(
       (verb) => endpoint[verb] && (endpoint.needsNoToken || NEEDED[verb].some((it) => allows(endpoint, verb, it))),
     );
-  return { path, model: modelOf(help, openapi), trail, rules, may };
+  return { path, type, model: modelOf(help, openapi), trail, rules, may };
 }
 
 /** Reports whether the token may get a certificate from a PKI mount, with or without a CSR. */

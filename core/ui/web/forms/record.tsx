@@ -111,6 +111,13 @@ function Details(props: RecordProps & { trail: Link[]; isEditing: boolean }): VN
   );
 }
 
+/** The auth methods in which the deletion of a user or role revokes its tokens. */
+const REVOKING_METHODS = ["approle", "aws", "azure", "cert", "jwt", "kubernetes", "oidc", "userpass"];
+
+function revokesTokens({ path, type }: Place, { template }: Endpoint): boolean {
+  return path.startsWith("auth/") && REVOKING_METHODS.includes(type) && /^(role|users|certs)\/[^/]+$/.test(template);
+}
+
 /** Returns the question before a deletion, the name to type, and the consequences. */
 function deletionOf({ place, endpoint, name, collection }: RecordProps): { title: string; name: string; loss: string } {
   const mount = place.path.slice(0, -1);
@@ -119,7 +126,9 @@ function deletionOf({ place, endpoint, name, collection }: RecordProps): { title
     const loss =
       noun === "key"
         ? "Clients can no longer use this key. If it encrypted any data, that data can no longer be decrypted."
-        : `Tokens and credentials that were already issued for this ${noun} may remain valid.`;
+        : revokesTokens(place, endpoint)
+          ? `This also revokes the service tokens of this ${noun}, with their child tokens and leases.`
+          : `Tokens and credentials that were already issued for this ${noun} may remain valid.`;
     return { title: `Delete the ${noun} ${name}?`, name, loss };
   }
   const what = wholeLoss(endpoint) ?? `the setting "${name}"`;

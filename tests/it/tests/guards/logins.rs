@@ -144,13 +144,8 @@ async fn only_different_wrong_secret_ids_lock_out_a_role_and_lockouts_are_logged
 async fn a_suggested_command_names_its_namespace() {
     let (_server, root) = TestServer::dev().await;
     set(&root, "sys/namespaces/team", json!({})).await;
-    set(&root, "team/sys/mounts/pki", json!({"type": "pki"})).await;
     let answer =
         async |path: &str, body: Value| -> Value { put(&root, path, body).await.json.unwrap() };
-    for role in [json!({"max_ttl": "1h"}), json!({})] {
-        let said = answer("team/pki/roles/web", role).await["warnings"].to_string();
-        assert!(said.contains("patch -namespace=team/ pki/roles/web"), "{said}");
-    }
     let from = answer("team/identity/entity", json!({"disabled": true})).await;
     let to = answer("team/identity/entity", json!({})).await;
     let merge = json!({"from_entity_ids": from["data"]["id"], "to_entity_id": to["data"]["id"]});

@@ -171,7 +171,7 @@ async fn as_a_service_principal(azure: &Azure) {
     azure.role("all", json!({"bound_group_ids": "*"})).await;
     azure.login("all", &claims, json!({})).await.refused(403, "both cannot be empty or '*'");
     mount.delete("role/app").await;
-    mount.renew(&auth).await.refused(400, "does not exist");
+    mount.renew(&auth).await.refused(403, "invalid token");
 }
 
 async fn from_each_kind_of_resource(azure: &Azure) {

@@ -93,11 +93,11 @@ async fn standbys_and_secondaries_say_that_a_revocation_has_found_nothing() {
     for (site, number) in [(&west, 0), (&west, 1), (&south, 0)] {
         check_error_codes(site, number).await;
     }
-    // The first write creates the user.
-    for (site, count) in [(&west, 0), (&west, 1), (&south, 1)] {
+    // The first write creates the user, and the others reset its password.
+    for (site, password, count) in [(&west, "a", 0), (&west, "b", 1), (&south, "c", 1)] {
         let head = format!("PUT /v1/auth/staff/users/a HTTP/1.1\r\nX-Vault-Token: {}", site.token);
-        let reply = raw(&site[0].server, &head, r#"{"password": "a"}"#).await;
-        assert_eq!(reply.text.matches("tokens on other clusters").count(), count, "{reply:?}");
+        let reply = raw(&site[0].server, &head, &json!({ "password": password }).to_string()).await;
+        assert_eq!(reply.text.matches("are revoked").count(), count, "{reply:?}");
     }
     for (site, number) in [(&west, 0), (&west, 1), (&south, 0)] {
         for (line, body) in [

@@ -25,11 +25,13 @@ async fn a_login_gets_the_settings_of_its_role_and_writes_nothing() {
 }
 
 #[tokio::test]
-async fn a_renewal_needs_the_role_and_follows_its_times() {
+async fn a_renewal_needs_the_role_with_its_policies_and_follows_its_times() {
     let mut kit = with_role(json!({"policies": "a"})).await;
     let secret = secret_id(&mut kit, json!({"num_uses": 1})).await;
     let token = login(&mut kit, &secret).await.unwrap();
-    kit.write("role/app", json!({"policies": "b", "period": 7})).await.unwrap();
+    kit.write("role/app", json!({"policies": "b"})).await.unwrap();
+    assert!(kit.renew_login("login", &token).await.unwrap_err().public.contains("have changed"));
+    kit.write("role/app", json!({"policies": "a", "period": 7})).await.unwrap();
     assert_eq!(kit.renew_login("login", &token).await.unwrap().period.as_secs(), 7);
     kit.send(Operation::Delete, "role/app", Value::Null).await.unwrap();
     assert!(kit.renew_login("login", &token).await.unwrap_err().public.contains("does not exist"));

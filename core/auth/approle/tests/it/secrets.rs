@@ -135,6 +135,7 @@ async fn the_secret_ids_of_a_deleted_role_do_not_fit_its_successor() {
         login(&mut kit, &new).await.unwrap();
         kit.send(Operation::Delete, "role/app", Value::Null).await.unwrap();
         kit.work().await.unwrap();
-        assert_eq!(kit.storage.keys(), [""; 0]);
+        let keys = kit.storage.keys();
+        assert!(keys.len() == 2 && keys.iter().all(|it| it.starts_with("removals/")), "{keys:?}");
     }
 }

@@ -45,7 +45,8 @@ async fn a_role_is_managed_and_logs_in() {
     mount.kit.write("certs/web", json!({"certificate": mount.ca.pem(&["middle"])})).await.unwrap();
     assert_fails(mount.login(&["ada"]).await, NO_ROLE);
     mount.kit.send(Operation::Delete, "certs/web", Value::Null).await.unwrap();
-    assert_eq!(mount.kit.storage.keys(), ["config"]);
+    let removal = "removals/name/4b5e57f6eb2f42b9039b3d1e13929295f231749c510cbe341cd68036d9af97e2";
+    assert_eq!(mount.kit.storage.keys(), ["config", "removals/counter", removal]);
 }
 
 #[tokio::test]

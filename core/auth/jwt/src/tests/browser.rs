@@ -31,6 +31,11 @@ async fn mount(provider: &Provider, changes: Value) -> Kit {
     kit
 }
 
+/// Returns the keys of the mount, except those that the deletion in `set_role` has left.
+fn stored_keys(kit: &Kit) -> Vec<String> {
+    kit.storage.keys().into_iter().filter(|key| !key.starts_with("removals/")).collect()
+}
+
 /// Begins a login, and returns the URL of the provider.
 async fn begin(kit: &mut Kit, redirect_uri: &str) -> String {
     let given = json!({"redirect_uri": redirect_uri, "client_nonce": "mine"});
@@ -82,7 +87,7 @@ async fn a_code_logs_in_once_and_only_with_its_own_state() {
     assert_refused(complete(&mut kit, stranger).await, "bound claim");
     let form = kit.write("oidc/callback", json!({})).await;
     assert_eq!(form.unwrap_err().code, Code::UnsupportedOperation);
-    assert_eq!(kit.storage.keys(), ["config", "role/r"]);
+    assert_eq!(stored_keys(&kit), ["config", "role/r"]);
 
     let mut kit = mount(&provider, json!({"oidc_client_secret": "wrong"})).await;
     let returned = browse(&provider, &mut kit, "ada").await;
@@ -176,7 +181,7 @@ async fn only_allowed_redirects_begin_a_login_which_expires() {
     }
     let long = json!({"redirect_uri": REDIRECT, "client_nonce": "n".repeat(257)});
     assert_refused(kit.write("oidc/auth_url", long).await, "client_nonce");
-    assert_eq!(kit.storage.keys().len(), 2);
+    assert_eq!(stored_keys(&kit), ["config", "role/r"]);
     assert_ne!(begin(&mut kit, "http://localhost:1/oidc/callback").await, "");
     let sent = query(&begin(&mut kit, &format!("{SITE}?namespace=a%2Fb")).await);
     assert!(sent["state"].ends_with(",ns=a/b") && sent["redirect_uri"] == SITE, "{sent:?}");
@@ -188,5 +193,5 @@ async fn only_allowed_redirects_begin_a_login_which_expires() {
     kit.now += Duration::from_secs(600);
     assert_refused(complete(&mut kit, json!({"state": query(&late)["state"]})).await, "Expired");
     kit.work().await.unwrap();
-    assert_eq!(kit.storage.keys(), ["config", "role/r"]);
+    assert_eq!(stored_keys(&kit), ["config", "role/r"]);
 }

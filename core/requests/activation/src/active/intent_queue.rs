@@ -148,6 +148,11 @@ impl IntentQueue {
         }));
     }
 
+    /// Queues background work that has no stored intent. `key` is a full storage key that names it.
+    pub(crate) fn add_unstored(&self, key: String) {
+        self.add_written(vec![key], "");
+    }
+
     fn add(&self, open: impl Iterator<Item = OpenIntent>) {
         self.open.lock().extend(open);
         self.changed.notify_one();

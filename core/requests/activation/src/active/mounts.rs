@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use access::{Lease, MountLookup, TokenEntry, TokenRenewal, TtlLimits};
+use access::{Lease, LoginOwner, MountLookup, TokenEntry, TokenRenewal, TtlLimits};
 use async_trait::async_trait;
 use identity::AuthMount;
 use jiff::Timestamp;
@@ -128,6 +128,12 @@ impl MountLookup for NodeMounts {
     fn last_move(&self, path: &str) -> Option<Timestamp> {
         let (mount, _) = self.find(path)?;
         Timestamp::from_microsecond(mount.record.moved_micros?).ok()
+    }
+
+    fn login_owner<'d>(&self, path: &str, internal: &'d Data) -> Option<LoginOwner<'d>> {
+        let (mount, _) = self.find(path)?;
+        let name = mount.backend.login_owner(internal)?;
+        Some(LoginOwner { name, data_prefix: mount.data_prefix().to_owned() })
     }
 
     fn count_token(&self, view: &dyn View, entry: &TokenEntry, reused_id: Option<&str>) {

@@ -18,7 +18,7 @@ use mount::{Follower, MountClass, TransactionView, translate};
 use quota::Quotas;
 use sys::{NAMESPACE_IDS, NAMESPACE_RECORDS, NamespaceRecord};
 
-use crate::active::{Active, namespaces::NamespaceState};
+use crate::active::{Active, namespaces::NamespaceState, removals::mount_of_counter};
 
 /// Storage key of the encryption keys.
 const KEYRING: &str = "core/keyring";
@@ -42,6 +42,8 @@ pub(crate) enum Held<'k> {
     Policy(&'k str),
     /// The unfinished revocations of lease prefixes.
     RevokedPrefixes,
+    /// The cached tokens, which depend on the counter of removals with this key.
+    Removals(&'k str),
     /// Entities with their groups.
     Profiles(Profiles<'k>),
 }
@@ -143,7 +145,7 @@ impl Active {
         Ok(())
     }
 
-    /// Replaces the policies, profiles, revoked prefixes and mounts that have changed in a namespace.
+    /// Replaces the policies, profiles, tokens and mounts that have changed in a namespace.
     async fn outdate_in(&self, namespace: &NamespaceState, changed: &[Held<'_>]) -> Result<()> {
         let access = &namespace.access;
         let mut mounts = Vec::new();
@@ -152,6 +154,7 @@ impl Active {
                 Held::Mount(class, uuid) => mounts.push((class, uuid)),
                 Held::Policy(name) => access.policies.outdate(name),
                 Held::Profiles(profiles) => access.identities.outdate(profiles),
+                Held::Removals(key) => self.apply_received_removals(namespace, key),
                 _ => {}
             }
         }
@@ -209,6 +212,9 @@ fn held_in_namespace(key: &str) -> Option<Held<'_>> {
     }
     if is_prefix_revocation(key) {
         return Some(Held::RevokedPrefixes);
+    }
+    if mount_of_counter(key).is_some() {
+        return Some(Held::Removals(key));
     }
 
     for class in [MountClass::Secret, MountClass::Auth] {

@@ -122,6 +122,8 @@ pub(crate) async fn inherit(
     let cleanups =
         namespace.access.tokens.unfinished_cleanups(&namespace.view(&transaction)).await?;
     active.intents.add_inherited(cleanups.iter().map(|key| format!("{prefix}{key}")).collect());
+
+    active.inherit_sweeps(&namespace).await?;
     Ok(StepResult::Done)
 }
 

@@ -4,7 +4,7 @@ use logical::{Data, Operation};
 use mount::MountClass;
 use serde_json::json;
 
-use crate::tests::server::{Server, TestRequest};
+use crate::tests::server::Server;
 
 /// The words only find forgotten declarations. The server does not look at them.
 #[tokio::test]
@@ -36,33 +36,4 @@ async fn each_endpoint_that_is_named_like_a_removal_may_use_the_reserve() {
         }
     }
     assert!(checked > 80, "{checked}");
-}
-
-#[tokio::test]
-async fn a_search_for_tokens_that_stops_early_or_fails_says_so() {
-    let server = Server::start().await;
-    server.write("sys/auth/approle", json!({"type": "approle"})).await;
-    server.write("auth/approle/role/busy", json!({"role_id": "busy"})).await;
-    server.write("auth/approle/role/busy/custom-secret-id", json!({"secret_id": "a"})).await;
-    let login = || server.write("auth/approle/login", json!({"role_id": "busy", "secret_id": "a"}));
-    let delete_role = async || {
-        server.write("auth/approle/role/idle", json!({})).await;
-        let request = TestRequest::new(Operation::Delete, "auth/approle/role/idle");
-        server.send(request).await.unwrap().warnings.header().unwrap()
-    };
-
-    login().await;
-    assert!(!delete_role().await.contains("not counted"));
-
-    for _ in 0..1000 {
-        login().await;
-    }
-    assert!(delete_role().await.contains("the search stopped at its limit"));
-
-    let transaction = server.active().begin();
-    let view: &dyn logical::View = &mount::TransactionView(&transaction);
-    view.put("sys/expire/id/auth/approle/login/h0", "corrupt".into()).unwrap();
-    view.put("sys/token/id/h0", "corrupt".into()).unwrap();
-    server.active().commit(transaction).await.unwrap();
-    assert!(delete_role().await.contains("the search failed"));
 }

@@ -8,7 +8,7 @@
 use std::{collections::HashSet, mem};
 
 use jiff::Timestamp;
-use logical::{PeekView, Result, View, read_each};
+use logical::{Data, PeekView, Result, View, read_each};
 use parking_lot::Mutex;
 use serde::Deserialize;
 
@@ -41,6 +41,8 @@ struct AncestryFields {
     created: Timestamp,
     #[serde(default)]
     expires: Option<Timestamp>,
+    #[serde(default)]
+    login: Option<Data>,
 }
 
 /// Part of a token record that a list of accessors needs. Flattening [`AncestryFields`] would make
@@ -55,6 +57,8 @@ struct ListedToken {
     created: Timestamp,
     #[serde(default)]
     expires: Option<Timestamp>,
+    #[serde(default)]
+    login: Option<Data>,
 }
 
 impl Tokens {
@@ -81,10 +85,13 @@ impl Tokens {
         now: Timestamp,
     ) -> Result<Option<String>> {
         let token = json::get::<ListedToken>(&PeekView(view), &id_key(&id)).await?;
-        let Some(ListedToken { accessor, parent, path, created, expires }) = token else {
+        let Some(ListedToken { accessor, parent, path, created, expires, login }) = token else {
             return Ok(None);
         };
-        let link = AncestryFields { parent, path, created, expires };
+        if self.is_removed(&PeekView(view), &path, login.as_ref()).await? {
+            return Ok(None);
+        }
+        let link = AncestryFields { parent, path, created, expires, login };
 
         if valid_parents.lock().contains(&link.parent) {
             return Ok((!self.has_ended(&link, now)).then_some(accessor));
@@ -131,6 +138,11 @@ impl Tokens {
             }
             until = earlier(until, link.expires);
             if link.parent.is_empty() {
+                // The token of a login never has a parent.
+                let login = if ancestors == 0 { &entry.login } else { &link.login };
+                if self.is_removed(view, &link.path, login.as_ref()).await? {
+                    return Ok(None);
+                }
                 break;
             }
 
@@ -181,12 +193,14 @@ impl Tokens {
 }
 
 impl AncestryFields {
+    /// Copies the fields of a token, except the data of its login, which may be large.
     fn of(entry: &TokenEntry) -> Self {
         Self {
             parent: entry.parent.clone(),
             path: entry.path.clone(),
             created: entry.created,
             expires: entry.expires,
+            login: None,
         }
     }
 }

@@ -13,7 +13,7 @@ const RECORDS_MAX: usize = 1000;
 const TIME_MAX: Duration = Duration::from_millis(200);
 
 /// The valid service tokens among the first keys of an index.
-pub struct TokenSample {
+pub(super) struct TokenSample {
     /// The tokens, each with its key relative to the folder of the index.
     pub tokens: Vec<(String, TokenEntry)>,
     /// Whether the search has read the whole folder.
@@ -22,7 +22,7 @@ pub struct TokenSample {
 
 impl TokenSample {
     /// Returns the number of tokens, such as `3` or `at least 1000`.
-    pub fn count(&self) -> String {
+    pub(super) fn count(&self) -> String {
         format!("{}{}", if self.is_complete { "" } else { "at least " }, self.tokens.len())
     }
 }
@@ -34,7 +34,7 @@ pub(super) fn is_exhausted(records: usize, start: Instant) -> bool {
 
 impl Tokens {
     /// Searches a storage folder whose keys end in token IDs. The commit does not check the reads.
-    pub async fn sample(
+    pub(super) async fn sample(
         &self,
         view: &dyn View,
         folder: &str,

@@ -4,8 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AuthMethod, Changes, Context, Endpoint, Handler, Input, OldTokenParams, Record, Reply,
-    Resource, tokens_of_role,
+    AuthMethod, Changes, Context, Endpoint, Handler, Input, OldTokenParams, Record, Reply, Resource,
 };
 
 /// Settings that include [`TokenParams`](crate::TokenParams), as they are stored and shown.
@@ -32,8 +31,8 @@ pub struct RoleWrite<S> {
 }
 
 impl<E: AuthMethod> Endpoint<E> {
-    /// Handles all operations on one role. The session of a login must name it in the field `role`,
-    /// so that a deletion can count the tokens that stay valid.
+    /// Handles all operations on one role. A deletion revokes the role's tokens, so the auth method
+    /// must set [`LOGIN_OWNER`](crate::Engine::LOGIN_OWNER).
     pub fn role<T: Record + JsonSchema, I: Input, H>(
         &mut self,
         roles: Resource<T>,
@@ -43,6 +42,6 @@ impl<E: AuthMethod> Endpoint<E> {
         H: for<'a> Handler<'a, E, Context<'a>, I, Reply>,
     {
         self.record_exists(roles).read_record(roles).write(write);
-        self.delete_record(roles).revoking_nothing().leaving_tokens(tokens_of_role)
+        self.delete_record_and_tokens(roles)
     }
 }

@@ -177,18 +177,13 @@ impl TokenParams {
             let text = "failed to renew entry: policies have changed, not renewing";
             return Err(Error::listed(Code::InvalidRequest, text));
         }
-        Ok(self.terms())
-    }
 
-    /// Returns the terms for the renewal of a token, without a check of its policies.
-    pub fn terms(&self) -> LoginTerms {
-        LoginTerms {
+        Ok(LoginTerms {
             ttl: self.token_ttl.into(),
             max_ttl: self.token_max_ttl.into(),
             period: self.token_period.into(),
-            groups: None,
-            internal: None,
-        }
+            ..LoginTerms::default()
+        })
     }
 }
 

@@ -15,7 +15,6 @@ use crate::{
         schema::{self, Shape},
     },
     routes::BoxFuture,
-    survivors::SelectTokens,
 };
 
 type Handle<E> =
@@ -35,8 +34,6 @@ pub(crate) struct Route<E> {
     /// Whether the response warns that issued credentials stay valid.
     pub(crate) revokes_nothing: bool,
     pub(crate) consequences: Consequences,
-    /// Selects the tokens that stay valid after this operation, for a warning.
-    pub(crate) live_tokens: Option<SelectTokens>,
     pub(crate) handle: Box<Handle<E>>,
     /// Identity of the handler, by which `twins` finds the patterns that share it. Each function
     /// has a type of its own, and so has a closure around it.
@@ -87,7 +84,6 @@ impl<E> Route<E> {
             handle,
             revokes_nothing: false,
             consequences: Consequences::NONE,
-            live_tokens: None,
             renew_login: None,
             parameters: Vec::new(),
             undeclared: if reads { Undeclared::Reported } else { Undeclared::Rejected },

@@ -55,7 +55,7 @@ impl Userpass {
         api.write(&unlock, json!({})).await;
         assert_eq!(status(api, "userpass/login/locked", password("hashed")).await, 200);
         api.ok("DELETE auth/logins-userpass/users/older", Value::Null).await;
-        older.check_no_renewal(api, "was deleted").await;
+        assert_eq!(older.holder(api).status("GET auth/token/lookup-self", Value::Null).await, 403);
         // The imported token has the path `login/ADA`.
         api.write("sys/leases/revoke-prefix/auth/logins-userpass/login/Ada", json!({})).await;
         assert_eq!(ada.holder(api).status("GET auth/token/lookup-self", Value::Null).await, 403);

@@ -30,6 +30,30 @@ async fn both_clusters_count_the_same_uses_of_a_secret_id() {
 }
 
 #[tokio::test]
+async fn a_secondary_revokes_the_tokens_of_a_deleted_role_also_after_an_outage() {
+    let (west, mut south) = pair().await;
+    south.write("sys/auth/approle", json!({"type": "approle"})).await;
+    south.add_app("near").await;
+    south.add_app("far").await;
+    let (near, far) = (south.app_token("near").await, south.app_token("far").await);
+
+    south.delete("auth/approle/role/near").await;
+    assert!(!south.accepts(&near).await && south.accepts(&far).await);
+    south.until_app_tokens(1).await;
+
+    // The secondary never sees a state in which the role is missing.
+    south.kill().await;
+    west.delete("auth/approle/role/far").await;
+    west.add_app("far").await;
+    south.restart().await;
+    south.catch_up(Performance, &west).await;
+    let new = south.app_token("far").await;
+    assert!(!south.accepts(&far).await);
+    south.until_app_tokens(1).await;
+    assert!(south.accepts(&new).await);
+}
+
+#[tokio::test]
 async fn a_login_never_keeps_groups_that_the_user_has_left() {
     let (west, south) = pair().await;
     south.write("sys/auth/dir", json!({"type": "directory", "local": true})).await;
