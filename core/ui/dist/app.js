@@ -1461,7 +1461,7 @@ async function call(method, path, options = {}) {
   if (path.startsWith("auth/token/create") && auth?.orphan === false) addDependent(token, `Tokens from ${source}`);
   if (lease_id && !path.startsWith("sys/")) addDependent(token, `Credentials from ${source}`);
   const warnings = warningsOf(answer, response.headers);
-  if (method !== "GET" && !options.isQuiet) dismissWarnings((it) => it.path === source);
+  if (method !== "GET" && !options.isQuiet && !options.continues) dismissWarnings((it) => it.path === source);
   const sent = response.headers.get("X-Strongroom-Warning-Codes")?.split(",");
   const codes = warningsOf(answer).map((text2, position) => codeOf(sent?.[position], text2));
   settle(warnings, codes);
@@ -2981,8 +2981,8 @@ function Aliases({ kind, owner, onChange }) {
     },
     { title: "Actions", kind: "actions", cell: remove2 }
   ];
-  const add = can(create2, "update") && (kind === "entity" || aliases2.length === 0) && /* @__PURE__ */ a3(Button, { icon: "plus", busy: start.isBusy, onClick: start.run, children: "Add alias" });
-  return /* @__PURE__ */ a3(Card, { flush: true, title: kind === "entity" ? "Aliases" : "Alias", actions: add, children: [
+  const add2 = can(create2, "update") && (kind === "entity" || aliases2.length === 0) && /* @__PURE__ */ a3(Button, { icon: "plus", busy: start.isBusy, onClick: start.run, children: "Add alias" });
+  return /* @__PURE__ */ a3(Card, { flush: true, title: kind === "entity" ? "Aliases" : "Alias", actions: add2, children: [
     aliases2.length > 0 ? /* @__PURE__ */ a3(Table, { label: "Aliases", rows: aliases2, rowKey: ({ id }) => id, columns }) : /* @__PURE__ */ a3("p", { class: "access-none", children: TEXTS[kind].none }),
     /* @__PURE__ */ a3(ErrorNotice, { error: start.error }),
     methods && /* @__PURE__ */ a3(AddAlias, { ...{ kind, owner, methods, onChange }, onClose: () => setMethods(void 0) })
@@ -3003,7 +3003,7 @@ function AddAlias(props) {
   const hasChoice = methods.some(([, path2]) => path2 !== "token/");
   const accessor = chosen ?? (hasChoice ? methods[0]?.[0] : "") ?? "";
   const path = `identity/${kind}-alias`;
-  const add = async () => {
+  const add2 = async () => {
     const isTaken = (alias) => alias.mount_accessor === accessor && isSameName(alias.name, name);
     const holder = (await listIfAllowed(kind)).find((other) => aliasesOf(other).some(isTaken));
     if (holder)
@@ -3013,7 +3013,7 @@ function AddAlias(props) {
     onChange();
   };
   const help = "Your token cannot see any auth methods. Enable one, or enter its accessor.";
-  return /* @__PURE__ */ a3(ConfirmDialog, { harmless: true, verb: "Add alias", title: "New alias", onConfirm: add, onClose, children: /* @__PURE__ */ a3("div", { class: "stack", children: [
+  return /* @__PURE__ */ a3(ConfirmDialog, { harmless: true, verb: "Add alias", title: "New alias", onConfirm: add2, onClose, children: /* @__PURE__ */ a3("div", { class: "stack", children: [
     /* @__PURE__ */ a3(TextField, { label: "Name", required: true, help: TEXTS[kind].help, value: name, onChange: setName }),
     hasChoice ? /* @__PURE__ */ a3(SelectField, { label: "Auth method", options: methods, value: accessor, onChange: setChosen }) : /* @__PURE__ */ a3(TextField, { label: "Auth method accessor", required: true, help, value: accessor, onChange: setChosen }),
     /* @__PURE__ */ a3(
@@ -3469,7 +3469,7 @@ function Remove({ group, member, onChange }) {
 function AddMember(props) {
   const [kind, setKind] = s2("entity");
   const [typed, setTyped] = s2("");
-  const add = async () => {
+  const add2 = async () => {
     const member = await resolveIdentity(kind, typed);
     await setMember(props.group.id, { kind, id: member.id }, true);
     toast(`Added ${displayName(member)}`);
@@ -3479,10 +3479,25 @@ function AddMember(props) {
     ["entity", "Entity"],
     ["group", "Group"]
   ];
-  return /* @__PURE__ */ a3(ConfirmDialog, { harmless: true, verb: "Add member", title: "New member", onConfirm: add, onClose: props.onClose, children: /* @__PURE__ */ a3("div", { class: "stack", children: [
+  return /* @__PURE__ */ a3(ConfirmDialog, { harmless: true, verb: "Add member", title: "New member", onConfirm: add2, onClose: props.onClose, children: /* @__PURE__ */ a3("div", { class: "stack", children: [
     /* @__PURE__ */ a3(IdentityField, { label: "Name or ID", kind, value: typed, onChange: setTyped }),
     /* @__PURE__ */ a3(SelectField, { label: "Type", options: kinds, value: kind, onChange: setKind })
   ] }) });
+}
+
+// web/access/revoke-entity.tsx
+var REVOKE_TOKENS = "auth/token/revoke-entity";
+function RevokeTokens({ id, name }) {
+  const revoke = async () => {
+    let [after, revoked] = ["", 0];
+    do {
+      const { data } = await api.write(REVOKE_TOKENS, { entity: id, after }, { continues: after !== "" });
+      revoked += data.tokens.length;
+      after = data.next;
+    } while (after !== "");
+    toast(`Revoked ${count(revoked, "token")} of ${name}`);
+  };
+  return /* @__PURE__ */ a3(ConfirmButton, { verb: "Revoke tokens", title: `Revoke all tokens of ${name}?`, onConfirm: revoke, children: "This revokes the entity's service tokens, with their child tokens and leases. To block new logins too, disable the entity first. This cannot be undone." });
 }
 
 // web/access/identity.tsx
@@ -3493,7 +3508,7 @@ var LOSSES = {
 function IdentityPage({ kind, id }) {
   const path = identityPath(kind, id);
   const loaded = useLoad(() => readIdentity(kind, id), [path]);
-  const can = useCan([path]);
+  const can = useCan(kind === "entity" ? [path, REVOKE_TOKENS] : [path]);
   return /* @__PURE__ */ a3(
     Page,
     {
@@ -3550,6 +3565,7 @@ function Actions({ kind, identity, can }) {
   return /* @__PURE__ */ a3($, { children: [
     can(path, "update") && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "edit", href: link(`${section}/edit/${id}`), children: "Edit" }),
     kind === "entity" && /* @__PURE__ */ a3(Button, { href: link("policies/explain", { for: "entity", name: id }), children: "Explain a request" }),
+    kind === "entity" && can(REVOKE_TOKENS, "update", "sudo") && /* @__PURE__ */ a3(RevokeTokens, { id, name }),
     can(path, "delete") && /* @__PURE__ */ a3(ConfirmButton, { verb: "Delete", icon: "trash", name, title: `Delete the ${kind} ${name}?`, onConfirm: remove2, children: [
       LOSSES[kind],
       " This cannot be undone."
@@ -4495,17 +4511,8 @@ function Diff({ before, after }) {
 }
 
 // web/access/policy-kv.ts
-var PREFIXES = {
-  "data/": [],
-  "metadata/": ["delete", "patch", "update"],
-  "delete/": ["update"],
-  "undelete/": ["update"],
-  "destroy/": ["update"],
-  "subkeys/": [],
-  "detailed-metadata/": []
-};
+var PREFIXES = ["data/", "metadata/", "delete/", "undelete/", "destroy/", "subkeys/", "detailed-metadata/"];
 var FINDINGS_MAX = 5;
-var DENIALS_MAX = 200;
 function rulesOf2(text2) {
   const [code, rules2] = [codeOf2(text2), []];
   let [depth, key, capabilities] = [0, "", []];
@@ -4549,7 +4556,7 @@ function capabilitiesOn(rules2, path) {
 }
 function lacksPrefix(rest) {
   if (/^(\+|$)/.test(rest) || matches(rest, "config")) return false;
-  return !Object.keys(PREFIXES).some((prefix) => matches(rest, prefix) || `${rest}/`.startsWith(prefix));
+  return !PREFIXES.some((prefix) => matches(rest, prefix) || `${rest}/`.startsWith(prefix));
 }
 function withCapabilities(body, capabilities) {
   const code = codeOf2(body);
@@ -4583,39 +4590,12 @@ path "${listed}"${withCapabilities(body, listing)}` : "";
     corrected: `${text2.slice(0, offset)}"${meant}"${body}${added}${text2.slice(end)}`
   };
 }
-function checkDenial(text2, { path, pathToken, end }, mount, rules2) {
-  const [rest, { line, offset }] = [path.slice(mount.length), pathToken];
-  const isDead = lacksPrefix(rest);
-  const secrets = isDead ? rest : /^(?:data|\+)\/(.+)/.exec(rest)?.[1];
-  if (!secrets) return void 0;
-  const open2 = Object.entries(PREFIXES).map(([prefix, writes]) => ({ prefix, writes, granted: capabilitiesOn(rules2, mount + prefix + secrets) })).filter(({ granted }) => !granted.includes("deny"));
-  const isForOthers = !rules2.some(
-    (it) => !it.capabilities.includes("deny") && (matches(it.path, path) || matches(path, it.path))
-  );
-  const missesData = open2[0]?.prefix === "data/";
-  const risky = open2.filter(
-    ({ writes, granted }) => writes.some((it) => granted.includes(it) || isForOthers && granted.length === 0)
-  );
-  if (!missesData && (isDead || risky.length === 0)) return void 0;
-  const body = text2.slice(offset + pathToken.text.length, end);
-  const copies = open2.map(({ prefix }) => `"${mount}${prefix}${secrets}"${body}`);
-  const kept = isDead ? [] : [text2.slice(offset, end)];
-  const missed = (missesData ? open2 : risky).map(({ prefix }) => prefix).join(", ");
-  return {
-    line,
-    title: `Line ${line} ${isDead ? "matches no secret" : "does not fully protect these secrets"}`,
-    explanation: `A secret in KV version 2 has several API paths, and this rule does not block ${missed}. A token with access to them can still ${missesData ? "read, " : ""}delete or destroy ${mount}${secrets}.`,
-    remedy: "Deny all KV paths",
-    corrected: text2.slice(0, offset) + [...kept, ...copies].join("\npath ") + text2.slice(end)
-  };
-}
 function checkKvRules(text2, mounts) {
   const [rules2, findings] = [rulesOf2(text2), []];
-  let denials = 0;
   for (const rule of rules2) {
-    const [mount, denies] = [mounts.find((it) => rule.path.startsWith(it)), rule.capabilities.includes("deny")];
-    if (!mount || denies && ++denials > DENIALS_MAX) continue;
-    const finding = (denies ? checkDenial : checkGrant)(text2, rule, mount, rules2);
+    const mount = mounts.find((it) => rule.path.startsWith(it));
+    if (!mount || rule.capabilities.includes("deny")) continue;
+    const finding = checkGrant(text2, rule, mount, rules2);
     if (finding && findings.push(finding) === FINDINGS_MAX) break;
   }
   return findings;
@@ -4797,14 +4777,50 @@ async function loadLogins(signal) {
   return { logins, gaps: [...gaps] };
 }
 
+// web/access/who-can-api.ts
+var DESTRUCTIONS = [
+  { endpoint: "destroy", operation: "update", label: "destroy versions" },
+  { endpoint: "metadata", operation: "delete", label: "delete with all versions" }
+];
+async function askFor(path) {
+  return (await api.write("sys/policies/who-can", { path })).data;
+}
+async function ask2(path) {
+  const typed = await askFor(path);
+  const { suggested_path } = typed;
+  const found = suggested_path ? { ...await askFor(suggested_path), suggested_path } : typed;
+  const secret = await findSecret(suggested_path ?? path.replace(/^\/+/, ""));
+  if (!secret) return found;
+  const destroyers = /* @__PURE__ */ new Map();
+  for (const { endpoint: endpoint2, operation, label } of DESTRUCTIONS) {
+    const { policies, incomplete } = await askFor(`${secret.mount}${endpoint2}/${secret.name}`);
+    found.incomplete ||= incomplete;
+    for (const reach of policies) add(destroyers, reach, operation, label);
+  }
+  return { ...found, destroyers: [...destroyers.values()].sort((one, other) => one.name.localeCompare(other.name)) };
+}
+async function findSecret(path) {
+  const mount = (await loadMounts(ENGINES)).find((it) => typeText(it) === "kv 2" && path.startsWith(it.name))?.name;
+  if (!mount) return void 0;
+  const name = path.slice(mount.length).split("/").slice(1).join("/");
+  return isFolder(name) ? void 0 : { mount, name };
+}
+function add(all, reach, operation, label) {
+  const labels = (operations) => operations.includes(operation) ? [label] : [];
+  const rules2 = reach.rules.filter(({ capabilities }) => capabilities.some((it) => it === operation || it === "deny"));
+  if (rules2.length === 0) return;
+  const known = all.get(reach.name) ?? { ...reach, allows: [], may_allow: [], denies: false, rules: [] };
+  all.set(reach.name, {
+    ...known,
+    allows: [...known.allows, ...labels(reach.allows)],
+    may_allow: [...known.may_allow, ...labels(reach.may_allow)],
+    denies: known.denies || reach.denies,
+    rules: [...known.rules, ...rules2.filter((rule) => !known.rules.some(({ line }) => line === rule.line))]
+  });
+}
+
 // web/access/who-can.tsx
 var HOLDERS_SHOWN = 8;
-async function ask2(path) {
-  const askFor = async (path2) => (await api.write("sys/policies/who-can", { path: path2 })).data;
-  const found = await askFor(path);
-  const { suggested_path } = found;
-  return suggested_path ? { ...await askFor(suggested_path), suggested_path } : found;
-}
 function WhoCan({ tabs }) {
   const path = useRoute().query.get("path") ?? "";
   const [typed, setTyped] = s2(path);
@@ -4833,7 +4849,7 @@ function WhoCan({ tabs }) {
 function Result({ found, loadedAt }) {
   const names2 = useNames(
     "entity",
-    found.policies.flatMap(({ entities }) => entities.map(({ id }) => id))
+    [...found.policies, ...found.destroyers ?? []].flatMap(({ entities }) => entities.map(({ id }) => id))
   );
   const { data, error } = useLoad(loadLogins, [loadedAt]);
   const columns = [
@@ -4854,6 +4870,7 @@ function Result({ found, loadedAt }) {
       }
     ),
     /* @__PURE__ */ a3(Card, { flush: true, children: found.policies.length > 0 ? /* @__PURE__ */ a3(Table, { label: "Access", rows: found.policies, rowKey: ({ name }) => name, columns }) : /* @__PURE__ */ a3(Empty, { icon: "search", title: "No policy has a rule for this path", children: "Root tokens can always reach it. For a secret in KV version 2, check that the path has data/ after the mount." }) }),
+    found.destroyers && /* @__PURE__ */ a3(Card, { title: "Who can destroy the secret", flush: true, children: found.destroyers.length > 0 ? /* @__PURE__ */ a3(Table, { label: "Destruction", rows: found.destroyers, rowKey: ({ name }) => name, columns }) : /* @__PURE__ */ a3(Empty, { icon: "search", title: "No policy has a rule for destroying this secret", children: "Root tokens can always destroy it." }) }),
     /* @__PURE__ */ a3(ErrorNotice, { error }),
     !!data?.gaps.length && /* @__PURE__ */ a3(Notice, { title: "This list may be incomplete", children: [
       "Some users or roles in ",
@@ -5318,12 +5335,12 @@ function Overview2(props) {
 }
 async function loadTitles(accessors, read2, signal) {
   const [queue, titles] = [accessors.slice(0, SEARCHED_MAX), /* @__PURE__ */ new Map()];
-  const add = (accessor) => read2(accessor).then(
+  const add2 = (accessor) => read2(accessor).then(
     (token) => titles.set(accessor, tokenTitle(token)),
     // The token may have expired since the list was loaded.
     (error) => hasStatus(error, 400, 403, 404) || Promise.reject(error)
   );
-  while (queue.length > 0 && !signal.aborted) await Promise.all(queue.splice(0, CONCURRENT_LOOKUPS).map(add));
+  while (queue.length > 0 && !signal.aborted) await Promise.all(queue.splice(0, CONCURRENT_LOOKUPS).map(add2));
   return titles;
 }
 function AllTokens({ mayLookUp }) {
@@ -6818,7 +6835,7 @@ var NEEDED = {
 function pageLink(path, query) {
   return link(path.startsWith("auth/") ? path : `engines/${path}`, query);
 }
-async function loadPlace(path, trail) {
+async function loadPlace(path, type, trail) {
   const [{ help, openapi }, acl] = await Promise.all([
     api.call("GET", path, { query: { help: 1 } }),
     loadRules().catch(() => void 0)
@@ -6837,7 +6854,7 @@ async function loadPlace(path, trail) {
   const may = (endpoint2, ...verbs) => verbs.some(
     (verb) => endpoint2[verb] && (endpoint2.needsNoToken || NEEDED[verb].some((it) => allows2(endpoint2, verb, it)))
   );
-  return { path, model: modelOf(help, openapi), trail, rules: rules2, may };
+  return { path, type, model: modelOf(help, openapi), trail, rules: rules2, may };
 }
 function mayIssue({ model, may }) {
   return model.actions.some(
@@ -7413,11 +7430,15 @@ function Details2(props) {
     collection && record !== null && /* @__PURE__ */ a3(ItemActions, { ...{ place, path, name }, actions: collection.itemActions, isFolded: Boolean(props.card) })
   ] });
 }
+var REVOKING_METHODS = ["approle", "aws", "azure", "cert", "jwt", "kubernetes", "oidc", "userpass"];
+function revokesTokens({ path, type }, { template }) {
+  return path.startsWith("auth/") && REVOKING_METHODS.includes(type) && /^(role|users|certs)\/[^/]+$/.test(template);
+}
 function deletionOf({ place, endpoint: endpoint2, name, collection }) {
   const mount = place.path.slice(0, -1);
   if (collection) {
     const { noun } = collection;
-    const loss = noun === "key" ? "Clients can no longer use this key. If it encrypted any data, that data can no longer be decrypted." : `Tokens and credentials that were already issued for this ${noun} may remain valid.`;
+    const loss = noun === "key" ? "Clients can no longer use this key. If it encrypted any data, that data can no longer be decrypted." : revokesTokens(place, endpoint2) ? `This also revokes the service tokens of this ${noun}, with their child tokens and leases.` : `Tokens and credentials that were already issued for this ${noun} may remain valid.`;
     return { title: `Delete the ${noun} ${name}?`, name, loss };
   }
   const what = wholeLoss(endpoint2) ?? `the setting "${name}"`;
@@ -7513,7 +7534,7 @@ function tabsOf(props, wanted) {
     tasks: { home }
   } = props;
   const tabs = listTabs(props);
-  const add = (label, actions2, href) => {
+  const add2 = (label, actions2, href) => {
     if (actions2.length === 0) return;
     const tab = label.toLowerCase();
     tabs.push({
@@ -7525,10 +7546,10 @@ function tabsOf(props, wanted) {
     });
   };
   const settings = place.model.settings.filter((it) => place.may(it.endpoint, "read"));
-  add("Settings", settings, (it) => pageLink(place.path + it.endpoint.template));
+  add2("Settings", settings, (it) => pageLink(place.path + it.endpoint.template));
   const actions = place.model.actions.filter((it) => mayRun(place, it));
   const rank = ({ endpoint: endpoint2 }) => endpoint2.parameters.length > 1 ? -1 : dailyRank(endpoint2.template);
-  add("Actions", byRank(actions, rank), (it) => actionLink(place.path, it));
+  add2("Actions", byRank(actions, rank), (it) => actionLink(place.path, it));
   if (!home || tabs.length === 0) return tabs;
   return [
     {
@@ -8409,7 +8430,6 @@ function roleStep({ mount, role, domain, key }) {
         key_type: key,
         ttl: "30d",
         max_ttl: "90d",
-        not_after_bound: "ttl-limited",
         issuer_ref: isDefault2 ? "default" : issuer
       });
     }
@@ -9513,7 +9533,7 @@ function MountPage2({ kind, path }) {
 }
 function Generated(props) {
   const { kind, mount, trail, rest } = props;
-  const loaded = useLoad(() => loadPlace(kind.prefix + mount.name, trail), []);
+  const loaded = useLoad(() => loadPlace(kind.prefix + mount.name, mount.type, trail), []);
   const place = loaded.data;
   if (!place) {
     return /* @__PURE__ */ a3(Page, { title: mount.name.slice(0, -1), trail: trail.slice(0, -1), children: /* @__PURE__ */ a3(Await, { loaded, children: () => null }) });
@@ -9771,13 +9791,13 @@ function AuditPage() {
   const loaded = useLoad(loadDevices, []);
   const can = useCan(["sys/audit/-"]);
   const [isAdding, setAdding] = s2(false);
-  const add = can("sys/audit/-", "update", "sudo") && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "plus", onClick: () => setAdding(true), children: "Enable device" });
+  const add2 = can("sys/audit/-", "update", "sudo") && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "plus", onClick: () => setAdding(true), children: "Enable device" });
   return /* @__PURE__ */ a3(
     Page,
     {
       title: "Audit devices",
       intro: "Once auditing is enabled, the server handles a request only after at least one device has logged it.",
-      actions: add,
+      actions: add2,
       command: command("audit list", "-detailed"),
       children: [
         /* @__PURE__ */ a3(Await, { loaded, children: (devices) => devices.length > 0 ? /* @__PURE__ */ a3(Devices, { devices, mayDisable: can("sys/audit/-", "delete", "sudo"), onChange: loaded.reload }) : /* @__PURE__ */ a3(Empty, { icon: "alert", title: "Audit logging is off", children: "Enable a device to record who accesses each secret." }) }),
@@ -10520,7 +10540,7 @@ function Rows2({ rows, problems, isPlain: isPlain2, onChange }) {
   const found = rows.filter(({ loadedKey }) => loadedKey !== void 0 && matches2(loadedKey, filter));
   const page = new Set(found.slice(0, limit));
   const isShown = (row) => page.has(row) || row.loadedKey === void 0 || pinned.has(row.id);
-  const add = () => {
+  const add2 = () => {
     const row = emptyRow();
     onChange([...rows, row]);
     setAdded(row.id);
@@ -10542,7 +10562,7 @@ function Rows2({ rows, problems, isPlain: isPlain2, onChange }) {
     (found.length > FILTER_ABOVE || filter) && /* @__PURE__ */ a3(SearchField, { label: "Filter keys", value: filter, onChange: setFilter }),
     rows.flatMap((row, index) => isShown(row) ? [fields(row, index)] : []),
     /* @__PURE__ */ a3("div", { class: "row", children: [
-      /* @__PURE__ */ a3(Button, { icon: "plus", onClick: add, children: "Add key" }),
+      /* @__PURE__ */ a3(Button, { icon: "plus", onClick: add2, children: "Add key" }),
       found.length > limit && /* @__PURE__ */ a3(Button, { onClick: () => setLimit(limit + ROWS_PER_STEP2), children: "Show more" }),
       found.length > limit && /* @__PURE__ */ a3("span", { class: "muted", children: count(found.length - limit, "more key") })
     ] })

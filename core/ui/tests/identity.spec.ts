@@ -94,3 +94,33 @@ test("an entity gets an alias and a group, and neither replaces an existing one"
   await link(page, "Entities").click();
   await expect(page.getByRole("alert")).toContainText("Permission denied");
 });
+
+test("all tokens of an entity are revoked in one step", async ({ page, servers }) => {
+  const server = await servers.dev();
+  await server.write("auth/token/roles/people", { allowed_entity_aliases: "*", orphan: true });
+  const create = async (entity_alias) =>
+    (await server.write("auth/token/create/people", { entity_alias, policies: ["default"] })).auth;
+  const other = await create("bob");
+  const { entity_id } = await create("ada");
+  // One request revokes at most 100 tokens.
+  await Promise.all(Array.from({ length: 100 }, () => create("ada")));
+  // The warning of the first page must outlast the later pages.
+  await page.route("**/v1/auth/token/revoke-entity", async (route) => {
+    const json = await (await route.fetch()).json();
+    await route.fulfill({ json: json.data.next ? { ...json, warnings: ["From the first page."] } : json });
+  });
+
+  await open(page, server, `entities/id/${entity_id}`);
+  await confirm(page, "Revoke tokens");
+  await expect(page.getByText("Revoked 101 tokens")).toBeVisible();
+  await expect(page.getByText("The entity is enabled, so it can log in again")).toBeVisible();
+  await expect(page.getByText("From the first page.")).toBeVisible();
+  const left = (entity) => server.write("auth/token/revoke-entity", { entity, dry_run: true });
+  expect((await left(entity_id)).data.tokens).toEqual([]);
+  expect((await left(other.entity_id)).data.tokens).toHaveLength(1);
+
+  const withoutSudo = await server.tokenWith('path "*" { capabilities = ["read", "update", "delete"] }');
+  await open(page, server, `entities/id/${entity_id}`, withoutSudo);
+  await expect(button(page, "Delete")).toBeVisible();
+  await expect(button(page, "Revoke tokens")).toHaveCount(0);
+});

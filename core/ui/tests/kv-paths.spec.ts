@@ -43,3 +43,28 @@ test("a path without data/ shows who can read the secret, and gets no green verd
   await expect(main.locator(".notice.warning")).toContainText("Explain secret/data/app instead");
   await expect(main.locator(".notice.good")).toHaveCount(0);
 });
+
+test("the access to a secret includes who can destroy it", async ({ page, servers }) => {
+  const server = await servers.dev();
+  const { main, visit } = controls(page);
+  const rule = (pattern, capability) => `path "secret/${pattern}" { capabilities = ["${capability}"] }\n`;
+  const policies = {
+    cleaner: rule("metadata/*", "delete") + rule("destroy/app", "update"),
+    guarded: rule("*", "update") + rule("data/app", "deny"),
+    lister: rule("metadata/*", "list"),
+    reader: rule("data/app", "read"),
+  };
+  for (const [name, policy] of Object.entries(policies)) await server.write(`sys/policies/acl/${name}`, { policy });
+  await server.write("identity/group", { name: "janitors", policies: ["cleaner"] });
+
+  await open(page, server, "policies/who?path=secret/data/app");
+  await expect(main.getByRole("table", { name: "Destruction" }).locator("tbody tr")).toHaveText([
+    /^cleaner, line 2cleaner, line 1destroy versions, delete with all versions\s*janitors/,
+    /^guarded, line 2\s*Denies/,
+  ]);
+  await inspect(page, "access-who-destroys");
+
+  await visit("policies/who?path=sys/mounts");
+  await expect(main.getByText("No policy has a rule for this path")).toBeVisible();
+  await expect(main.getByText("Who can destroy the secret")).toHaveCount(0);
+});

@@ -27,6 +27,7 @@ import {
 import { NameLink } from "./list";
 import { Members } from "./members";
 import { useNames } from "./names";
+import { REVOKE_TOKENS, RevokeTokens } from "./revoke-entity";
 
 const LOSSES = {
   entity:
@@ -37,7 +38,7 @@ const LOSSES = {
 export function IdentityPage({ kind, id }: { kind: Kind; id: string }): VNode {
   const path = identityPath(kind, id);
   const loaded = useLoad(() => readIdentity(kind, id), [path]);
-  const can = useCan([path]);
+  const can = useCan(kind === "entity" ? [path, REVOKE_TOKENS] : [path]);
   return (
     <Page
       title={loaded.data ? displayName(loaded.data) : kind === "entity" ? "Entity" : "Group"}
@@ -113,6 +114,7 @@ function Actions({ kind, identity, can }: { kind: Kind; identity: Identity; can:
       {kind === "entity" && (
         <Button href={link("policies/explain", { for: "entity", name: id })}>Explain a request</Button>
       )}
+      {kind === "entity" && can(REVOKE_TOKENS, "update", "sudo") && <RevokeTokens id={id} name={name} />}
       {can(path, "delete") && (
         <ConfirmButton verb="Delete" icon="trash" name={name} title={`Delete the ${kind} ${name}?`} onConfirm={remove}>
           {LOSSES[kind]} This cannot be undone.

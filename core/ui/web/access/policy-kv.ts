@@ -1,22 +1,12 @@
-// Finds and corrects policy rules that miss the API paths of KV version 2.
+// Finds and corrects grants that miss the API paths of KV version 2.
 //
 // The server checks the rules again when the policy is saved, including those in JSON.
 
 import { codeOf, type Token } from "./policy-check";
 
-/** The prefixes of a secret's API paths, each with the capabilities that change the secret outside `data/`. */
-const PREFIXES: Record<string, string[]> = {
-  "data/": [],
-  "metadata/": ["delete", "patch", "update"],
-  "delete/": ["update"],
-  "undelete/": ["update"],
-  "destroy/": ["update"],
-  "subkeys/": [],
-  "detailed-metadata/": [],
-};
+/** The prefixes of a secret's API paths. */
+const PREFIXES = ["data/", "metadata/", "delete/", "undelete/", "destroy/", "subkeys/", "detailed-metadata/"];
 const FINDINGS_MAX = 5;
-/** Each deny rule is compared with all rules on each keystroke, so further ones are left to the server. */
-const DENIALS_MAX = 200;
 
 interface Rule {
   path: string;
@@ -92,7 +82,7 @@ function capabilitiesOn(rules: Rule[], path: string): string[] {
  */
 function lacksPrefix(rest: string): boolean {
   if (/^(\+|$)/.test(rest) || matches(rest, "config")) return false;
-  return !Object.keys(PREFIXES).some((prefix) => matches(rest, prefix) || `${rest}/`.startsWith(prefix));
+  return !PREFIXES.some((prefix) => matches(rest, prefix) || `${rest}/`.startsWith(prefix));
 }
 
 /** Returns a rule's block with other capabilities. It keeps settings such as an expiry. */
@@ -134,46 +124,13 @@ function checkGrant(text: string, rule: Rule, mount: string, rules: Rule[]): Fin
   };
 }
 
-/** Returns a finding if a deny rule leaves API paths open through which its secrets can be read or changed. */
-function checkDenial(text: string, { path, pathToken, end }: Rule, mount: string, rules: Rule[]): Finding | undefined {
-  const [rest, { line, offset }] = [path.slice(mount.length), pathToken];
-  const isDead = lacksPrefix(rest);
-  const secrets = isDead ? rest : /^(?:data|\+)\/(.+)/.exec(rest)?.[1];
-  if (!secrets) return undefined;
-  const open = Object.entries(PREFIXES)
-    .map(([prefix, writes]) => ({ prefix, writes, granted: capabilitiesOn(rules, mount + prefix + secrets) }))
-    .filter(({ granted }) => !granted.includes("deny"));
-  // A deny rule that narrows no grant of its own policy is meant for other policies, which can grant anything.
-  const isForOthers = !rules.some(
-    (it) => !it.capabilities.includes("deny") && (matches(it.path, path) || matches(path, it.path)),
-  );
-  const missesData = open[0]?.prefix === "data/";
-  const risky = open.filter(({ writes, granted }) =>
-    writes.some((it) => granted.includes(it) || (isForOthers && granted.length === 0)),
-  );
-  if (!missesData && (isDead || risky.length === 0)) return undefined;
-  // Each prefix gets its own rule, because `secret/+/app/*` loses to `secret/*`. Copies keep settings such as an expiry.
-  const body = text.slice(offset + pathToken.text.length, end);
-  const copies = open.map(({ prefix }) => `"${mount}${prefix}${secrets}"${body}`);
-  const kept = isDead ? [] : [text.slice(offset, end)];
-  const missed = (missesData ? open : risky).map(({ prefix }) => prefix).join(", ");
-  return {
-    line,
-    title: `Line ${line} ${isDead ? "matches no secret" : "does not fully protect these secrets"}`,
-    explanation: `A secret in KV version 2 has several API paths, and this rule does not block ${missed}. A token with access to them can still ${missesData ? "read, " : ""}delete or destroy ${mount}${secrets}.`,
-    remedy: "Deny all KV paths",
-    corrected: text.slice(0, offset) + [...kept, ...copies].join("\npath ") + text.slice(end),
-  };
-}
-
-/** Returns the first rules that miss their secrets in one of the KV version 2 `mounts`. */
+/** Returns the first grants that miss their secrets in one of the KV version 2 `mounts`. */
 export function checkKvRules(text: string, mounts: string[]): Finding[] {
   const [rules, findings] = [rulesOf(text), [] as Finding[]];
-  let denials = 0;
   for (const rule of rules) {
-    const [mount, denies] = [mounts.find((it) => rule.path.startsWith(it)), rule.capabilities.includes("deny")];
-    if (!mount || (denies && ++denials > DENIALS_MAX)) continue;
-    const finding = (denies ? checkDenial : checkGrant)(text, rule, mount, rules);
+    const mount = mounts.find((it) => rule.path.startsWith(it));
+    if (!mount || rule.capabilities.includes("deny")) continue;
+    const finding = checkGrant(text, rule, mount, rules);
     if (finding && findings.push(finding) === FINDINGS_MAX) break;
   }
   return findings;

@@ -2,7 +2,6 @@
 
 import type { VNode } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
-import { api } from "../lib/api";
 import { command } from "../lib/command";
 import { useAction, useLoad } from "../lib/load";
 import { go, link, useRoute } from "../lib/router";
@@ -12,35 +11,14 @@ import { Card, Page } from "../parts/page";
 import { Table } from "../parts/table";
 import { Name } from "../parts/text";
 import { PATH_HELP } from "./explain";
-import { Hints, type Notes, type Rule, RuleLink } from "./explanation";
+import { Hints, RuleLink } from "./explanation";
 import { Item } from "./list";
 import { LOGINS_MAX, type Login, loadLogins } from "./logins";
 import { type Names, useNames } from "./names";
 import { operand } from "./policy-api";
+import { ask, type Found, type Reach } from "./who-can-api";
 
 const HOLDERS_SHOWN = 8;
-
-interface Reach {
-  name: string;
-  allows: string[];
-  may_allow: string[];
-  denies: boolean;
-  rules: Rule[];
-  entities: { id: string; name: string }[];
-  groups: { id: string; name: string }[];
-  truncated: boolean;
-}
-
-type Found = Notes & { policies: Reach[] };
-
-/** Asks who can reach a path. For a secret that is named as in the CLI, it returns the answer for the API path. */
-async function ask(path: string): Promise<Found> {
-  const askFor = async (path: string): Promise<Found> =>
-    (await api.write<Found>("sys/policies/who-can", { path })).data;
-  const found = await askFor(path);
-  const { suggested_path } = found;
-  return suggested_path ? { ...(await askFor(suggested_path)), suggested_path } : found;
-}
 
 export function WhoCan({ tabs }: { tabs: VNode }): VNode {
   const path = useRoute().query.get("path") ?? "";
@@ -76,7 +54,7 @@ export function WhoCan({ tabs }: { tabs: VNode }): VNode {
 function Result({ found, loadedAt }: { found: Found; loadedAt?: number }): VNode {
   const names = useNames(
     "entity",
-    found.policies.flatMap(({ entities }) => entities.map(({ id }) => id)),
+    [...found.policies, ...(found.destroyers ?? [])].flatMap(({ entities }) => entities.map(({ id }) => id)),
   );
   const { data, error } = useLoad(loadLogins, [loadedAt]);
   const columns = [
@@ -108,6 +86,17 @@ function Result({ found, loadedAt }: { found: Found; loadedAt?: number }): VNode
           </Empty>
         )}
       </Card>
+      {found.destroyers && (
+        <Card title="Who can destroy the secret" flush>
+          {found.destroyers.length > 0 ? (
+            <Table label="Destruction" rows={found.destroyers} rowKey={({ name }) => name} columns={columns} />
+          ) : (
+            <Empty icon="search" title="No policy has a rule for destroying this secret">
+              Root tokens can always destroy it.
+            </Empty>
+          )}
+        </Card>
+      )}
       <ErrorNotice error={error} />
       {!!data?.gaps.length && (
         <Notice title="This list may be incomplete">

@@ -81,7 +81,7 @@ async function call<T = Answer>(method: string, path: string, options: RequestOp
   // A renewal also returns a lease ID.
   if (lease_id && !path.startsWith("sys/")) addDependent(token, `Credentials from ${source}`);
   const warnings = warningsOf(answer, response.headers);
-  if (method !== "GET" && !options.isQuiet) dismissWarnings((it) => it.path === source);
+  if (method !== "GET" && !options.isQuiet && !options.continues) dismissWarnings((it) => it.path === source);
   const sent = response.headers.get("X-Strongroom-Warning-Codes")?.split(",");
   const codes = warningsOf(answer).map((text, position) => codeOf(sent?.[position], text));
   settle(warnings, codes);

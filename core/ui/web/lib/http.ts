@@ -24,6 +24,8 @@ export interface RequestOptions {
   signal?: AbortSignal;
   /** Keeps the warnings of the response off the page, for example in a background check. */
   isQuiet?: boolean;
+  /** Marks a further page of one action, which keeps the warnings of the earlier pages. */
+  continues?: boolean;
 }
 
 export class ApiError extends Error {
