@@ -129,6 +129,11 @@ impl Report {
         self.changed_policies.add_policy(change, path, line);
     }
 
+    /// Adds a `deny` rule that refuses more than in the source, as the sentence `change` describes.
+    pub(crate) fn add_denial(&mut self, change: &'static str, denial: String) {
+        self.changed_policies.add_denial(change, denial);
+    }
+
     pub(crate) fn add_unused_skip(&mut self, path: &str) {
         self.unused_skips.push(path.to_owned());
     }

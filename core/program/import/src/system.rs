@@ -65,7 +65,7 @@ pub(crate) fn leave_behind(tenant: &Tenant<'_>) -> Result {
 pub(crate) async fn convert(tenant: &Tenant<'_>, all: &[Rc<Tenant<'_>>]) -> Result {
     let part = &tenant.area("sys/", "", "");
     part.covered(&[LOCKED_USERS]);
-    policies::convert(part).await?;
+    policies::convert(part, all).await?;
     crate::identity::mfa::convert(tenant).await?;
     part.refuse(
         "sys/workflows/",

@@ -13,6 +13,10 @@ use crate::support::FILE;
 const OWN_FOLDER: &str =
     "path \"system-kv/{{identity.entity.name}}\" { capabilities = [\"read\"] }";
 const ADDED_TO_DEFAULT: &str = "\npath \"system-kv/public\" { capabilities = [\"read\"] }\n";
+const WIDE_GRANTS: &str = r#"path "system-kv/shop/*" { capabilities = ["read"] }
+    path "system-v2/data/*" { capabilities = ["read"] }"#;
+const LOSING_DENIALS: &str = r#"path "system-kv/+/db" { capabilities = ["deny"] }
+    path "system-v2/prod/db" { capabilities = ["deny"] }"#;
 
 /// Settings that one write sets, and that a read of the same path returns.
 fn settings() -> [(&'static str, Value); 11] {
@@ -87,6 +91,11 @@ impl Area for System {
         for name in ["public", "private", "team/app"] {
             vault.write(&format!("system-kv/{name}"), json!({"a": name})).await;
         }
+        let versioned = json!({"type": "kv", "options": {"version": "2"}});
+        vault.write("sys/mounts/system-v2", versioned).await;
+        for (name, policy) in [("system-wide", WIDE_GRANTS), ("system-narrow", LOSING_DENIALS)] {
+            vault.write(&format!("sys/policies/acl/{name}"), json!({"policy": policy})).await;
+        }
         vault.write("sys/rotate", Value::Null).await;
         Self { token: token_of_entity(vault, "team/app").await }
     }
@@ -160,6 +169,13 @@ impl Area for System {
         api.mount("system-later", "kv").await;
         api.ok("DELETE sys/mounts/system-kv", Value::Null).await;
         api.ok("DELETE sys/audit/system", Value::Null).await;
+    }
+
+    fn reported(&self) -> &'static [&'static str] {
+        &[
+            r#"acl/system-narrow: "system-kv/+/db" wins against "system-kv/shop/*" of system-wide at system-kv/shop/db"#,
+            r#"acl/system-narrow: "system-v2/prod/db" wins against "system-v2/data/*" of system-wide at system-v2/data/prod/db"#,
+        ]
     }
 
     async fn unmovable(vault: &Api) -> Vec<Unmovable> {

@@ -9,6 +9,8 @@ use crate::shown;
 const SKIPS_MAX: usize = 20;
 /// Maximum number of policies that the report lists for one change.
 const POLICIES_MAX: usize = 1000;
+/// Maximum number of `deny` rules that the report lists.
+const DENIALS_MAX: usize = 10_000;
 
 /// A section of the report: lists of items, each under the sentence that applies to its items.
 #[derive(Debug, Default)]
@@ -31,6 +33,11 @@ impl Findings {
     /// Adds a line of a policy whose meaning changes.
     pub(super) fn add_policy(&mut self, change: &'static str, path: &str, line: u32) {
         self.add(change, format!("{}, line {line}", shown(path)), POLICIES_MAX);
+    }
+
+    /// Adds the description of a `deny` rule that refuses more than in the source.
+    pub(super) fn add_denial(&mut self, change: &'static str, denial: String) {
+        self.add(change, denial, DENIALS_MAX);
     }
 
     fn add(&mut self, sentence: &'static str, item: String, listed_max: usize) {

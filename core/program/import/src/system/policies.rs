@@ -1,10 +1,14 @@
 //! ACL policies and password policies.
 
 mod changes;
+mod denials;
+
+use std::{rc::Rc, sync::Arc};
 
 use access::{Policies, PolicyRecord};
 use jiff::Timestamp;
 use mount::{NamespaceView, translate};
+use policy::Policy;
 
 use self::changes::WildcardValues;
 use crate::{
@@ -12,6 +16,7 @@ use crate::{
     part::{Entry, Part},
     record::Record,
     report::ItemKind,
+    tables::Tenant,
     target::Target,
 };
 
@@ -30,28 +35,35 @@ struct OldPolicy {
     wildcard_values: WildcardValues,
 }
 
-pub(super) async fn convert(part: &Part<'_>) -> Result {
+pub(super) async fn convert(part: &Part<'_>, tenants: &[Rc<Tenant<'_>>]) -> Result {
     store_built_in(part).await?;
 
     part.covered(&[POLICIES]);
+    let mut moved = Vec::new();
     for name in part.names(POLICIES) {
         let name = name?;
         let key = format!("{POLICIES}{name}");
         if is_internal(part, &name, &key)? {
             continue;
         }
-        part.item(&format!("policies/acl/{name}"), ItemKind::Policy, async |target| {
-            convert_acl_policy(part, &name, &key, target)
-        })
-        .await?;
+        let at = format!("policies/acl/{name}");
+        let convert = async |target: &Target<'_>| convert_acl_policy(part, &name, &key, target);
+        moved.extend(part.item(&at, ItemKind::Policy, convert).await?.flatten());
     }
+    denials::report(part, &moved, tenants);
 
     let at = "policies/password/";
     part.each(logical::PASSWORD_POLICIES, at, ItemKind::PasswordPolicy, password_policy).await
 }
 
-/// Converts an ACL policy, and reports the rules whose meaning changes.
-fn convert_acl_policy(part: &Part<'_>, name: &str, key: &str, target: &Target<'_>) -> Result {
+/// Converts an ACL policy, and reports the rules whose meaning changes. Returns the policy,
+/// unless it has expired.
+fn convert_acl_policy(
+    part: &Part<'_>,
+    name: &str,
+    key: &str,
+    target: &Target<'_>,
+) -> Result<Option<Arc<Policy>>> {
     let record = Record::parse(&part.get(key)?.unwrap_or_default())?;
     let policy = parse_policy(part, name, record)?;
 
@@ -61,8 +73,12 @@ fn convert_acl_policy(part: &Part<'_>, name: &str, key: &str, target: &Target<'_
              what it allows and what it denies"
         ))
     })?;
-    report_changes(part, &policy);
-    Ok(())
+
+    let Ok(parsed) = Policy::parse(name, &policy.record.text) else { return Ok(None) };
+    report_changes(part, &parsed, policy.wildcard_values);
+
+    let is_live = policy.record.expiration.is_none_or(|end| end > part.run.now);
+    Ok(is_live.then(|| Arc::new(parsed)))
 }
 
 async fn password_policy(entry: Entry, target: &Target<'_>) -> Result {
@@ -112,13 +128,12 @@ async fn store_built_in(part: &Part<'_>) -> Result {
 }
 
 /// Names a policy in the report, once for each way in which its meaning changes.
-fn report_changes(part: &Part<'_>, old: &OldPolicy) {
-    let record = &old.record;
-    let path = format!("{}policies/acl/{}", part.path, record.name);
+fn report_changes(part: &Part<'_>, policy: &Policy, wildcard_values: WildcardValues) {
+    let path = format!("{}policies/acl/{}", part.path, policy.name);
 
     let mut reported = Vec::new();
-    for rule in policy::Policy::parse(&record.name, &record.text).iter().flat_map(|it| &it.rules) {
-        for change in changes::of_rule(rule, old.wildcard_values) {
+    for rule in &policy.rules {
+        for change in changes::of_rule(rule, wildcard_values) {
             if !reported.contains(&change) {
                 reported.push(change);
                 part.run.report().add_changed_policy(change, &path, rule.line);

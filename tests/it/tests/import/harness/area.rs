@@ -21,6 +21,11 @@ pub(crate) trait Area: Sized + 'static {
         Variables::new()
     }
 
+    /// Returns texts that the report of the import must have.
+    fn reported(&self) -> &'static [&'static str] {
+        &[]
+    }
+
     /// Adds items that cannot move to a Vault that no area has filled.
     async fn unmovable(_vault: &Api) -> Vec<Unmovable> {
         Vec::new()
@@ -64,6 +69,7 @@ pub(super) trait Filled {
     fn observe<'a>(&'a self, api: &'a Api, seen: &'a Seen) -> LocalBoxFuture<'a, ()>;
     fn after<'a>(&'a self, api: &'a Api) -> LocalBoxFuture<'a, ()>;
     fn variables(&self) -> Variables;
+    fn reported(&self) -> &'static [&'static str];
 }
 
 impl<A: Area> Filled for A {
@@ -77,5 +83,9 @@ impl<A: Area> Filled for A {
 
     fn variables(&self) -> Variables {
         Area::variables(self)
+    }
+
+    fn reported(&self) -> &'static [&'static str] {
+        Area::reported(self)
     }
 }

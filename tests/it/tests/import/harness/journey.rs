@@ -97,6 +97,9 @@ pub(crate) async fn check_import(
         failures.0.push("the import has failed".to_owned());
         failures.finish(&outcome.text);
     }
+    for text in filled.iter().flat_map(|(_, area)| area.reported()) {
+        failures.check(outcome.says(text), format!("the report lacks: {text}"));
+    }
     for (file, content) in files(destination.folder()) {
         let is_clear =
             [MARKER, &vault.keys.root_token].map(|it| memmem::find(&content, it.as_bytes()));
