@@ -210,8 +210,8 @@ prepare_secrets() {
     *-path=secret/common*) versions common ;;&
     *' secret/prod/ '* | *secret/team/* | *secret/old/*) once secret prod/db && once secret team/db && once secret old/db ;;&
     *' kv/new/') engine kv kv-v2 ;;&
-    *'secrets move secret/'*) policy app 'secret/data/*' '"deny"' ;;&
-    *'enable-versioning kv' | *'disable kv/') engine kv && post kv/app '{"user": "me"}' && policy app kv/app '"deny"' ;;&
+    *'secrets move secret/'*) policy app 'secret/data/*' '"read"' ;;&
+    *'enable-versioning kv' | *'disable kv/') engine kv && post kv/app '{"user": "me"}' && policy app kv/app '"read"' ;;&
     *' database/') engine database ;;&
     *cubbyhole*) once post cubbyhole/note '{"password": "tulip"}' ;;&
     *'transit import'*) engine transit ;;&

@@ -150,8 +150,8 @@ async fn tune(sys: &Services, cx: Context<'_>, input: Tune) -> Result<Reply> {
     let path = format!("{}{}", class(&cx).prefix(), input.path);
     let mut changes = mount_params::tune(input)?;
 
-    // An upgrade to KV version 2 changes the paths of all secrets. The reply warns of the policy
-    // rules that no longer match them.
+    // An upgrade to KV version 2 changes the paths of all secrets. It must lift no `deny`, and the
+    // reply warns of the grants that no longer match.
     let mut consequences = Vec::new();
     if let Some(mount) = sys.mounts()?.at(&path) {
         mount_params::skip_fixed_nulls(&mount, &cx.request.data, &mut changes);
@@ -168,7 +168,7 @@ async fn tune(sys: &Services, cx: Context<'_>, input: Tune) -> Result<Reply> {
         let version = changes.options.as_ref().and_then(|options| options.get("version"));
         if version.is_some_and(|version| version == "2") {
             let upgrade = Change { from: mount.path(), to: None };
-            consequences = upgrade.impact(sys, &cx).await.consequences;
+            consequences = upgrade.check(sys, &cx).await?.consequences;
         }
     }
 

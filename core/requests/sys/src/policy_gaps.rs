@@ -1,11 +1,13 @@
 //! Finds the paths that a policy rule does not cover, although its author probably expects it to.
 //!
 //! The checks derive example paths from the patterns of rules. They then ask a real access control
-//! list whether it allows these paths.
+//! list whether it allows these paths. `lifted.rs` rejects a change, so it examines everything. The
+//! other checks only warn, and stop at their limits.
 
 pub(crate) mod denials;
 pub(crate) mod grants;
 pub(crate) mod kv;
+mod lifted;
 pub(crate) mod mount_change;
 
 use std::{sync::Arc, time::Duration};

@@ -75,10 +75,11 @@ async fn remount(sys: &Services, cx: Context<'_>, input: Move) -> Result<Reply<M
     // The move revokes the mount's leases. These warnings name the credentials that stay valid
     // anyway.
     let warnings = mounts.at(&from).map(|it| it.backend.survivors_below("")).unwrap_or_default();
-    let impact = Change { from: &from, to: Some(&to) }.impact(sys, &cx).await;
 
     mounts.remount(cx.view, &from, &to, cx.now.as_microsecond()).await?;
     mounts.check_no_namespace(cx.view, &to).await?;
+    // The mount table changes only with the commit, so the check still finds the old path.
+    let impact = Change { from: &from, to: Some(&to) }.check(sys, &cx).await?;
     // The mount still exists afterwards, so a backend that fails need not prevent the move.
     sys.leases.revoke_prefix(cx.view, &from, RevokeMode::Queued, cx.now).await?;
 

@@ -7,12 +7,12 @@ use serde_json::{Value, json};
 
 use crate::support::{TestServer, binary, create_token};
 
-async fn put(client: &Client, path: &str, body: Value) -> Reply {
+pub(super) async fn put(client: &Client, path: &str, body: Value) -> Reply {
     client.send(&ApiRequest::put(path, body)).await.unwrap().check().unwrap()
 }
 
 /// Writes a policy, and returns the warning. A pattern after `!` is denied, and others are granted.
-async fn policy(root: &Client, name: &str, patterns: &str) -> String {
+pub(super) async fn policy(root: &Client, name: &str, patterns: &str) -> String {
     let rules = patterns.split(' ').map(|pattern| match pattern.strip_prefix('!') {
         Some(path) => format!(r#"path "{path}" {{ capabilities = ["deny"] }}"#),
         None => format!(r#"path "{pattern}" {{ capabilities = ["read", "update", "sudo"] }}"#),
@@ -23,7 +23,7 @@ async fn policy(root: &Client, name: &str, patterns: &str) -> String {
     reply.header_warning().unwrap_or_default().to_owned()
 }
 
-async fn token(root: &Client, policy: &str) -> String {
+pub(super) async fn token(root: &Client, policy: &str) -> String {
     let reply = put(root, "auth/token/create", json!({"policies": [policy]})).await;
     reply.member("auth").unwrap()["client_token"].as_str().unwrap().to_owned()
 }
@@ -39,7 +39,7 @@ pub(super) fn run(server: &TestServer, token: &str, line: &str) -> String {
 }
 
 #[track_caller]
-fn assert_has(text: &str, parts: &[&str]) {
+pub(super) fn assert_has(text: &str, parts: &[&str]) {
     assert!(parts.iter().all(|part| text.contains(part)), "{parts:?}: {text}");
 }
 
@@ -49,96 +49,71 @@ async fn a_policy_write_shows_a_path_that_escapes_a_deny() {
     assert_eq!(policy(&root, "p", "* !sys/*").await, "");
     put(&root, "sys/namespaces/app", json!({})).await;
     put(&root, "app/sys/namespaces/sub", json!({})).await;
-    for (patterns, path) in [
-        ("kv/* !kv/+/db kv/shop/*", "kv/shop/db"),
-        ("!kv/+/db kv/shop*", "kv/shopexample/db"),
-        ("!kv/+/db kv/{{identity.entity.id}}/*", "kv/example/db"),
-        ("kv/* !kv/+/db/*", "kv/example/db/example"),
-        ("* !sys/*", "app/sys/example"),
-        ("* !sys/* !app/sys/*", "app/sub/sys/example"),
-    ] {
+    for (patterns, path) in
+        [("* !sys/*", "app/sys/example"), ("* !sys/* !app/sys/*", "app/sub/sys/example")]
+    {
         assert_has(&policy(&root, "p", patterns).await, &[&format!("allows {path:?}")]);
     }
     for patterns in [
-        "kv/* !kv/+/db kv/shop/db",
-        "!kv/+/db kv/shop/* !kv/shop/db",
-        "!kv/* kv/shop/* kv/+/db",
+        "kv/* !kv/+/db kv/shop/*",
+        "secret/* !secret/prod/* !secret/data/dev/*",
+        "* !*/sys/* !sys/*",
         "!sys/* app/*",
         "* !sys/seal !kv/*",
         "* !sys/* !app/sys/* !app/sub/sys/*",
     ] {
         assert_eq!(policy(&root, "p", patterns).await, "", "{patterns}");
     }
-    let too_long = format!("!kv/+/{} kv/shop/*", "a".repeat(512));
+    let too_long = format!("!sys/{} *", "a".repeat(512));
     assert_has(&policy(&root, "p", &too_long).await, &["could not finish"]);
 }
 
 #[tokio::test]
-async fn a_policy_write_shows_a_grant_of_another_policy_that_outranks_a_deny() {
+async fn a_policy_write_shows_a_grant_of_another_policy_that_escapes_a_deny() {
     let (server, root) = TestServer::dev().await;
-    assert_eq!(policy(&root, "no-db", "!kv/+/db !+/db !sys/*").await, "");
-    assert_eq!(policy(&root, "harmless", "kv/mail/db kv/web/* !kv/web/db").await, "");
-    let parts = [r#"policy "no-db" denies"#, r#"has the policy "shop""#, r#"allows "kv/shop/db""#];
-    assert_has(&policy(&root, "shop", "kv/shop/*").await, &parts);
-    assert_has(&policy(&root, "no-db", "!kv/+/db").await, &parts);
+    put(&root, "sys/namespaces/app", json!({})).await;
+    assert_eq!(policy(&root, "no-sys", "!sys/*").await, "");
+    let parts = [r#""no-sys" denies"#, r#"has the policy "admin""#, r#"allows "app/sys/example""#];
+    assert_has(&policy(&root, "admin", "*").await, &parts);
+    policy(&root, "second-admin", "*").await;
+    let text = policy(&root, "no-sys", "!sys/*").await;
+    assert_has(&text, &parts);
+    assert_eq!(text.matches("in a lower namespace").count(), 1, "{text}");
 
     // The warning quotes no policy that the caller may not read.
     let rules = r#"path "sys/policies/acl/*" { capabilities = ["list", "update"] }"#;
     put(&root, "sys/policies/acl/author", json!({"policy": rules})).await;
     let author = server.client(Some(&token(&root, "author").await));
-    assert_eq!(policy(&author, "shop", "kv/shop/*").await, "");
-    assert_has(&policy(&author, "no-db", "!kv/+/db").await, &["could not finish"]);
+    assert_eq!(policy(&author, "admin", "*").await, "");
+    assert_has(&policy(&author, "no-sys", "!sys/*").await, &["could not finish"]);
 
     policy(&root, "author", "sys/policies/acl/*").await;
-    assert_has(&policy(&author, "no-db", "!kv/+/db").await, &["could not finish"]);
+    assert_has(&policy(&author, "no-sys", "!sys/*").await, &["could not finish"]);
 
-    put(&root, "sys/namespaces/app", json!({})).await;
-    assert_eq!(policy(&root, "no-db", "!kv/+/db !kv/shop/db !sys/*").await, "");
-    assert_has(&policy(&root, "admin", "*").await, &[r#"allows "app/sys/example""#]);
-    policy(&root, "second-admin", "*").await;
-    let text = policy(&root, "no-db", "!sys/*").await;
-    assert_eq!(text.matches("in a lower namespace").count(), 1, "{text}");
-
-    let rules = r#"path "kv/+/db" { capabilities = ["deny"] }
-        path "kv/shop/*" { capabilities = ["read"] }"#;
-    let reply = put(&root, "app/sys/policies/acl/p", json!({"policy": rules})).await;
-    assert_has(reply.header_warning().unwrap(), &["explain -namespace=app/ -who kv/shop/db"]);
-}
-
-#[tokio::test]
-async fn a_grant_is_compared_with_the_current_denies_that_concern_other_policies() {
-    let (_server, root) = TestServer::dev().await;
-    assert_eq!(policy(&root, "audit", "kv/* !kv/+/db").await, "");
-    assert_eq!(policy(&root, "shop", "kv/shop/*").await, "");
-    assert_has(&policy(&root, "audit", "kv/* !kv/+/db").await, &["kv/shop/db"]);
+    // Only the current denies count, and only those that narrow no grant of their own policy.
+    policy(&root, "no-sys", "+/mounts* !sys/+/a").await;
+    assert_eq!(policy(&root, "admin", "*").await, "");
     for _ in 0..2 {
-        policy(&root, "audit", "!kv/+/db").await;
-        assert_has(&policy(&root, "shop", "kv/shop/*").await, &["kv/shop/db"]);
-        root.send(&ApiRequest::delete("sys/policies/acl/audit")).await.unwrap().check().unwrap();
-        assert_eq!(policy(&root, "shop", "kv/shop/*").await, "");
+        policy(&root, "no-sys", "!sys/*").await;
+        assert_has(&policy(&root, "admin", "*").await, &parts);
+        root.send(&ApiRequest::delete("sys/policies/acl/no-sys")).await.unwrap().check().unwrap();
+        assert_eq!(policy(&root, "admin", "*").await, "");
     }
 }
 
 #[tokio::test]
-async fn a_kv_upgrade_names_the_rules_that_stop_applying() {
+async fn a_kv_upgrade_names_the_grants_that_stop_applying() {
     let (server, root) = TestServer::dev().await;
     let admin = token(&root, "root").await;
-    for mount in ["plain", "ready", "partial", "hidden"] {
+    for mount in ["plain", "ready", "hidden"] {
         put(&root, &format!("sys/mounts/{mount}"), json!({"type": "kv"})).await;
     }
-    policy(&root, "p", "plain/* !plain/admin").await;
-    let partial = "plain/app/* ready/* !ready/a !ready/data/a !ready/metadata/a";
-    policy(&root, "q", &partial.replace("ready", "partial")).await;
-    let text = run(&server, &admin, "secrets tune -version=2 partial");
-    assert_has(&text, &["partial/destroy/a", "Success!"]);
-    let complete = format!("{partial} !ready/destroy/a !ready/delete/a !ready/undelete/a");
-    policy(&root, "q", &complete).await;
-    let denial = r#"1 (policy "p", line 2, misses "plain/data/admin")"#;
+    policy(&root, "q", "plain/app/* ready/* !ready/a").await;
     policy(&root, "tuner", "sys/mounts/*").await;
     let text = run(&server, &token(&root, "tuner").await, "kv enable-versioning hidden");
     assert_has(&text, &["Not all policies", "Success!"]);
     let text = run(&server, &admin, "kv enable-versioning plain");
-    assert_has(&text, &[denial, "plain/data/app/*", "Success!"]);
+    assert_has(&text, &[r#"1 (policy "q", line 1, misses "plain/data/app/*")"#, "Success!"]);
     for mount in ["plain", "ready"] {
         let text = run(&server, &admin, &format!("kv enable-versioning {mount}"));
         assert!(text.contains("Success!") && !text.contains("WARNING"), "{text}");
@@ -149,11 +124,11 @@ async fn a_kv_upgrade_names_the_rules_that_stop_applying() {
 async fn a_warning_spends_no_use_of_a_token() {
     let (server, root) = TestServer::dev().await;
     put(&root, "sys/mounts/plain", json!({"type": "kv"})).await;
-    policy(&root, "p", "!plain/admin").await;
+    policy(&root, "p", "plain/admin").await;
     // A move also reads its status.
     for (line, uses) in [("kv enable-versioning plain", 1), ("secrets move plain other", 2)] {
         let limited = create_token(&root, json!({"num_uses": uses})).await;
-        assert_has(&run(&server, &limited, line), &["Deny rules", "Success!"]);
+        assert_has(&run(&server, &limited, line), &["Grants that", "Success!"]);
     }
 }
 
@@ -166,7 +141,7 @@ async fn a_move_names_rules_and_leases_only_to_those_who_may_read_them() {
     put(&root, "auth/up/login/ann", json!({"password": "secret"})).await;
     put(&root, "sys/namespaces/app", json!({})).await;
     put(&root, "app/sys/mounts/hr", json!({"type": "kv"})).await;
-    policy(&root, "hidden", "!auth/+/users/ann !auth/up/users/* app/* !app/hr/*").await;
+    policy(&root, "hidden", "auth/+/users/ann auth/up/users/* app/hr/*").await;
     policy(&root, "mover", "sys/remount").await;
 
     let body = json!({"from": "auth/up", "to": "auth/new"});
@@ -177,11 +152,11 @@ async fn a_move_names_rules_and_leases_only_to_those_who_may_read_them() {
         assert!(!reply.text.contains("hidden") && !reply.text.contains("revokes"));
         assert_eq!(reply.text.contains("may not list them"), status == 200);
     }
-    let denial = r#"1 (policy "hidden", line 2, misses "auth/new/users/*")"#;
+    let grant = r#"1 (policy "hidden", line 2, misses "auth/new/users/*")"#;
     let text = run(&server, &admin, "auth move auth/up auth/new");
-    assert_has(&text, &[denial, "Tokens that the move revokes: 1.", "Success!"]);
+    assert_has(&text, &[grant, "Tokens that the move revokes: 1.", "Success!"]);
     let moved = put(&root, "app/sys/remount", json!({"from": "hr", "to": "staff"})).await;
-    assert_has(&moved.text, &["Deny rules", "in the namespace /, line 4", "app/staff/*"]);
+    assert_has(&moved.text, &["Grants that", "in the namespace /, line 3", "app/staff/*"]);
     let text = run(&server, &admin, "secrets move secret other");
     assert!(text.contains("Success!") && !text.contains("olic"), "{text}");
 }

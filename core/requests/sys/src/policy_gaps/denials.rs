@@ -1,9 +1,8 @@
-//! Warns when a grant allows a path that a `deny` rule seems to cover. Such a path *escapes* the
-//! denial.
+//! Warns when a grant allows the path of a `deny` rule in a descendant namespace. Such a path
+//! *escapes* the denial.
 //!
-//! A path can escape in two ways. An overlapping grant may have priority over a denial with `+`. Or
-//! a grant that begins with a wildcard may match a denied path, such as `sys/mounts`, in a
-//! descendant namespace.
+//! A `deny` for `sys/mounts` names that path in its own namespace only. A grant that begins with a
+//! wildcard also matches `team/sys/mounts`.
 //!
 //! A new policy is checked alone, and then paired with each other one. No index shows which
 //! policies share a token, because a token collects them from its role, its entity and its groups.
@@ -17,7 +16,7 @@ use logical::{PeekView, budget};
 use policy::{Acl, Policy, Rule};
 use sdk::{Context, Result};
 
-use super::{Compiled, PATTERN_BYTES_MAX, TIME_MAX, compile, example, kv, overlap};
+use super::{Compiled, PATTERN_BYTES_MAX, TIME_MAX, compile, example, overlap};
 use crate::{
     NamespaceRecord, Services,
     namespaces::Parent,
@@ -28,8 +27,6 @@ use crate::{
 const WARNINGS_MAX: usize = 3;
 /// Maximum number of descendant namespaces that are checked.
 const NAMESPACES_MAX: usize = 32;
-/// Maximum number of example paths for one denial. Each is compared with all exceptions.
-const EXAMPLES_MAX: usize = 128;
 /// Maximum number of other policies that a write compiles, because their patterns overlap.
 const PAIRS_MAX: usize = 16;
 /// The paths that each namespace has.
@@ -87,10 +84,7 @@ impl EscapeSearch {
         self.is_partial = own.policy.rules.iter().any(|it| it.path.len() > PATTERN_BYTES_MAX);
 
         self.compare(sys, cx, &own, None).await?;
-        // The KV check runs even if the comparison fails, so that its warnings are not lost.
-        let compared = self.compare_with_others(sys, cx, &own).await;
-        self.check_kv(sys, cx, &own).await?;
-        compared?;
+        self.compare_with_others(sys, cx, &own).await?;
 
         // A partial search is reported only if the policy has an escapable denial. Otherwise every
         // policy write in a large namespace would get the warning.
@@ -105,21 +99,6 @@ impl EscapeSearch {
     /// Records that a denial misses a namespace. Returns false if that is already known.
     fn report_once(&mut self, policy: &Policy, denial: &Rule) -> bool {
         self.reported.insert(format!("{:?} {}", policy.name, denial.path))
-    }
-
-    /// Checks that the denials of a policy cover all paths of their secrets in KV version 2.
-    async fn check_kv(&mut self, sys: &Services, cx: &Context<'_>, own: &Compiled) -> Result<()> {
-        let Compiled { policy, acl } = own;
-        let grants = select_rules(policy, is_grant);
-        let denials = select_rules(policy, |it| it.capabilities.denies());
-        for denial in denials {
-            if self.is_finished() {
-                break;
-            }
-            budget::spend(grants.len() + 1).await;
-            self.warnings.extend(kv::warning(sys, cx, acl, &grants, denial).await?);
-        }
-        Ok(())
     }
 
     /// Pairs a policy with the others of its namespace that the caller may list and read.
@@ -174,16 +153,17 @@ impl EscapeSearch {
     /// Reports whether a grant of `granting` may let a path escape a denial of `denying`. This test
     /// compares only patterns, and selects the pairs of policies that `compare` then checks.
     async fn may_escape(&self, denying: &Policy, granting: &Policy) -> bool {
-        budget::spend(denying.rules.len() / 16).await;
+        budget::spend((denying.rules.len() + granting.rules.len()) / 16).await;
+        if select_rules(granting, is_wildcard_grant).is_empty() {
+            return false;
+        }
+
         for denial in select_rules(denying, is_escapable) {
             if self.is_finished() {
                 break;
             }
-            budget::spend(granting.rules.len()).await;
-            let may_win = select_rules(granting, is_grant).iter().any(|it| {
-                overlaps_partly(it, denial) || (begins_with_wildcard(it) && is_built_in(denial))
-            });
-            if may_win && self.should_check_denial(denying, denial) {
+            budget::spend(denying.rules.len()).await;
+            if self.should_check_denial(denying, denial) {
                 return true;
             }
         }
@@ -214,11 +194,11 @@ impl EscapeSearch {
             return Ok(());
         }
         let comparison = Comparison::new(denying, other, cx.now);
+        if !comparison.grants.iter().any(|it| begins_with_wildcard(it)) {
+            return Ok(());
+        }
 
-        // A grant that begins with a wildcard may also match the built-in paths of a descendant.
-        let may_match_descendants = comparison.grants.iter().any(|it| begins_with_wildcard(it))
-            && denials.iter().any(|it| is_built_in(it));
-        if may_match_descendants && self.namespaces.is_none() {
+        if self.namespaces.is_none() {
             let found = descendants(sys, cx).await?;
             self.is_partial |= found.len() >= NAMESPACES_MAX;
             self.namespaces = Some(found);
@@ -239,17 +219,13 @@ impl EscapeSearch {
         Ok(())
     }
 
-    /// Returns a path that escapes a denial, with the remedy. The own namespace comes first.
+    /// Returns a path that escapes a denial, with the remedy.
     fn find_escape(
         &mut self,
         sys: &Services,
         comparison: &Comparison<'_>,
         denial: &Rule,
     ) -> Option<String> {
-        if let Some(escape) = comparison.escape_by_priority(denial, &sys.namespace.path) {
-            return Some(escape);
-        }
-
         let mut namespaces = self.namespaces.iter().flatten();
         let escape = namespaces
             .find_map(|namespace| comparison.escape_in_namespace(sys, denial, namespace))?;
@@ -276,32 +252,6 @@ impl<'p> Comparison<'p> {
         }
     }
 
-    /// Returns a path and the remedy if a grant wins against a denial. A grant that lies wholly within
-    /// the denied pattern is an intended exception.
-    fn escape_by_priority(&self, denial: &Rule, namespace: &str) -> Option<String> {
-        let mut exceptions = Vec::new();
-        let mut partial_overlaps = Vec::new();
-        for grant in &self.grants {
-            match overlap(&denial.path, &grant.path) {
-                Some(common) if common == grant.path => exceptions.push(&grant.path),
-                Some(common) => partial_overlaps.push(common),
-                None => {}
-            }
-        }
-
-        let mut examples =
-            partial_overlaps.iter().take(EXAMPLES_MAX).map(|pattern| example(pattern));
-        let path = examples.find(|path| {
-            self.opens(path) && exceptions.iter().all(|granted| overlap(granted, path).is_none())
-        })?;
-
-        let flag = if namespace.is_empty() { "" } else { " -namespace=" };
-        Some(format!(
-            "{path:?}, because another pattern has priority. Deny that path without \"+\", or narrow \
-             the grant. \"strongroom policy explain{flag}{namespace} -who {path}\" shows the rule."
-        ))
-    }
-
     /// Returns a path and the remedy if a wildcard grant allows the denied path in a descendant
     /// namespace. A grant that names the namespace is an intended exception.
     fn escape_in_namespace(
@@ -314,8 +264,7 @@ impl<'p> Comparison<'p> {
         let own = example(pattern);
         let path = format!("{namespace}{own}");
 
-        let is_missed = is_built_in(denial)
-            && sys.control.endpoints().check_path_in_namespace(&own).is_ok()
+        let is_missed = sys.control.endpoints().check_path_in_namespace(&own).is_ok()
             && self.opens(&path)
             && self
                 .grants
@@ -369,21 +318,18 @@ fn is_grant(rule: &Rule) -> bool {
     rule.capabilities.allows_any() && !rule.path.starts_with("cubbyhole/")
 }
 
-/// Reports whether a rule is a denial that a path can escape. Such a denial has a `+`, or is for a
-/// [`BUILT_IN`] path, which descendant namespaces have too. Any other denial loses only against
-/// grants for a part of its paths, and these are intended exceptions.
+fn is_wildcard_grant(rule: &Rule) -> bool {
+    is_grant(rule) && begins_with_wildcard(rule)
+}
+
+/// Reports whether a rule denies one of the [`BUILT_IN`] paths, which descendant namespaces have too.
 fn is_escapable(rule: &Rule) -> bool {
-    rule.capabilities.denies() && (rule.path.contains('+') || is_built_in(rule))
+    rule.capabilities.denies() && BUILT_IN.iter().any(|start| rule.path.starts_with(start))
 }
 
 /// Reports whether the pattern of a rule begins with a wildcard.
 fn begins_with_wildcard(rule: &Rule) -> bool {
     rule.path.starts_with(['*', '+'])
-}
-
-/// Reports whether a rule is for one of the [`BUILT_IN`] paths.
-fn is_built_in(rule: &Rule) -> bool {
-    BUILT_IN.iter().any(|start| rule.path.starts_with(start))
 }
 
 /// Reports whether `acl` grants any capability on a path. A path without capabilities has the list

@@ -1,4 +1,5 @@
-//! Reports the policy rules and leases that the move of a mount or the upgrade of a KV mount affects.
+//! Checks the move of a mount or the upgrade of a KV mount. Reports the grants and leases that it
+//! ends, and has `lifted.rs` reject it if it would lift a `deny`.
 //!
 //! The preview has its own endpoint. An older server would ignore a parameter such as `dry_run`, and
 //! make the change.
@@ -11,9 +12,9 @@ use sdk::{Context, Flag, JsonSchema, PathAuth, Reply, Result, Routes, Writes};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::{Compiled, TIME_MAX, compile, example, kv, overlap};
+use super::{Compiled, TIME_MAX, compile, example, lifted, overlap};
 use crate::{
-    NamespaceRecord, Services,
+    Services,
     help::type_name,
     permissions::{Permissions, parameter, policy_path},
 };
@@ -25,9 +26,8 @@ const LEASES_MAX: usize = 100;
 /// Limit for the new path, which each checked rule copies. No mount can have a longer one.
 const PATH_BYTES_MAX: usize = 1024;
 
-const INCOMPLETE: &str = "Not all policies were checked, because this token may not read them, or \
-    they are too many or too large. Their rules for the old paths, including deny rules, stop \
-    applying.";
+const INCOMPLETE: &str = "Not all policies were checked for grants, because this token may not \
+    read them, or they are too many or too large. Their grants for the old paths stop applying.";
 
 const LEASES_NOT_COUNTED: &str = "All leases or tokens of this mount end with the move. They \
     were not counted, because this token may not list them.";
@@ -50,7 +50,7 @@ struct Input {
 pub(crate) struct Impact {
     /// The consequences of the change, as sentences.
     pub(crate) consequences: Vec<String>,
-    /// Whether a deny rule stops applying, leases are revoked, or the check cannot rule that out.
+    /// Whether leases are revoked, or the check is incomplete.
     needs_confirmation: bool,
 }
 
@@ -62,20 +62,14 @@ pub(crate) struct Change<'a> {
     pub(crate) to: Option<&'a str>,
 }
 
-/// The denials and the grants that stop applying.
+/// The grants that stop applying.
 #[derive(Default)]
 struct Losses {
-    denials: LostRules,
-    grants: LostRules,
+    count: usize,
+    /// Descriptions of the first grants.
+    named: Vec<String>,
     /// Whether all policies were checked.
     is_complete: bool,
-}
-
-/// The number of rules that stop applying, and the descriptions of the first ones.
-#[derive(Default)]
-struct LostRules {
-    count: usize,
-    named: Vec<String>,
 }
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
@@ -105,7 +99,7 @@ async fn preview(sys: &Services, cx: Context<'_>, input: Input) -> Result<Reply<
         permissions.require(Operation::Update, &format!("sys/mounts/{from}tune"), &options)?;
     }
 
-    let mut impact = change.impact(sys, &cx).await;
+    let mut impact = change.check(sys, &cx).await?;
     if let Some(text) = change.uncounted_leases(sys, &permissions)? {
         impact.consequences.push(text.to_owned());
         impact.needs_confirmation = true;
@@ -114,29 +108,29 @@ async fn preview(sys: &Services, cx: Context<'_>, input: Input) -> Result<Reply<
 }
 
 impl Change<'_> {
-    /// Returns the consequences of a change that is not yet made. A failed check is one of them.
-    pub(crate) async fn impact(self, sys: &Services, cx: &Context<'_>) -> Impact {
-        Box::pin(self.check(sys, cx)).await.unwrap_or_else(|_| Impact {
+    /// Returns the consequences of a change that is not yet committed. Fails if the change would lift
+    /// a `deny`.
+    pub(crate) async fn check(self, sys: &Services, cx: &Context<'_>) -> Result<Impact> {
+        let mount = sys.mounts()?.at(self.from).filter(|mount| match self.to {
+            Some(to) => to.len() <= PATH_BYTES_MAX,
+            None => type_name(mount) == "kv-v1",
+        });
+        let Some(mount) = mount else { return Ok(Impact::default()) };
+
+        Box::pin(lifted::reject(sys, cx, self, &mount)).await?;
+
+        // The rest only warns, so its failure does not prevent the change.
+        Ok(Box::pin(self.impact(sys, cx)).await.unwrap_or_else(|_| Impact {
             consequences: vec![INCOMPLETE.to_owned()],
             needs_confirmation: true,
-        })
+        }))
     }
 
-    async fn check(self, sys: &Services, cx: &Context<'_>) -> Result<Impact> {
-        let mount = sys.mounts()?.at(self.from);
-        let is_possible = mount.is_some_and(|mount| match self.to {
-            Some(to) => to.len() <= PATH_BYTES_MAX,
-            None => type_name(&mount) == "kv-v1",
-        });
-        if !is_possible {
-            return Ok(Impact::default());
-        }
-
+    async fn impact(self, sys: &Services, cx: &Context<'_>) -> Result<Impact> {
         let permissions = Permissions::of_caller(sys, cx).await?;
-        let Losses { denials, grants, is_complete } = self.losses(sys, cx, &permissions).await?;
-        let mut consequences = Vec::new();
-        consequences.extend(denials.describe("Deny rules", "Other rules may allow these paths."));
-        consequences.extend(grants.describe("Grants", "Clients lose this access."));
+        let losses = self.losses(sys, cx, &permissions).await?;
+        let is_complete = losses.is_complete;
+        let mut consequences = Vec::from_iter(losses.describe());
         if !is_complete {
             consequences.push(INCOMPLETE.to_owned());
         }
@@ -150,7 +144,7 @@ impl Change<'_> {
             consequences.push(self.describe_revocation(leases));
         }
 
-        let needs_confirmation = denials.count > 0 || leases > 0 || !is_complete;
+        let needs_confirmation = leases > 0 || !is_complete;
         Ok(Impact { consequences, needs_confirmation })
     }
 
@@ -191,7 +185,7 @@ impl Change<'_> {
         }
     }
 
-    /// Finds the rules that stop applying, in the policies that the caller may list and read.
+    /// Finds the grants that stop applying, in the policies that the caller may list and read.
     async fn losses(
         self,
         sys: &Services,
@@ -203,7 +197,7 @@ impl Change<'_> {
         let Ok(shows) = permissions.require_list(&policy_path("")) else { return Ok(losses) };
 
         let start = Instant::now();
-        let namespaces = namespaces_to_check(sys, cx, permissions).await?;
+        let namespaces = namespaces_to_check(sys, cx, permissions);
         // The policies of each ancestor namespace can have rules for this mount. So the check is
         // complete only if it reaches the root namespace.
         let mut is_complete = namespaces.last().is_some_and(Namespace::is_root);
@@ -237,7 +231,7 @@ impl Change<'_> {
                     "" => String::new(),
                     _ => format!(" in the namespace /{}", namespace.path),
                 };
-                for rule in &policy.rules {
+                for rule in policy.rules.iter().filter(|it| it.capabilities.allows_any()) {
                     if start.elapsed() > TIME_MAX {
                         return Ok(losses);
                     }
@@ -246,7 +240,7 @@ impl Change<'_> {
                     if let Some(new) = self.missing_pattern(&acl, rule, prefix) {
                         let line = rule.line;
                         let text = format!("policy {name:?}{home}, line {line}, misses {new:?}");
-                        losses.add(rule, text);
+                        losses.add(text);
                     }
                 }
             }
@@ -262,70 +256,36 @@ impl Change<'_> {
         let old = overlap(&rule.path, &format!("{from}*"))?;
         let rest = old.strip_prefix(&from)?;
 
-        let is_upgrade = self.to.is_none();
-        if is_upgrade && prepares_version_2(acl, rule, &from, rest) {
+        // Such a rule is already written for version 2.
+        if self.to.is_none() && ApiPath::parse(rest).is_some() {
             return None;
         }
 
         let mount = self.to.unwrap_or(self.from);
-        for capability in rule.capabilities.iter().filter(|it| has_effect(acl, &old, *it)) {
-            for endpoint in self.new_endpoints(capability) {
-                let new = format!("{prefix}{mount}{endpoint}{rest}");
-                if !has_effect(acl, &new, capability) {
-                    return Some(new);
-                }
-            }
-
-            if is_upgrade
-                && capability == Capability::Deny
-                && let Some(open) = kv::writable(acl, &from, rest)
-            {
-                return Some(open);
-            }
-        }
-        None
+        rule.capabilities.iter().filter(|it| grants(acl, &old, *it)).find_map(|capability| {
+            let new = format!("{prefix}{mount}{}{rest}", self.new_endpoint(capability));
+            (!grants(acl, &new, capability)).then_some(new)
+        })
     }
 
-    /// Returns the segments that the change inserts after the mount, in the paths of a capability.
+    /// Returns the segment that the change inserts after the mount, in the paths of a capability.
     /// For example, the upgrade turns a read of `secret/app` into one of `secret/data/app`. A move
     /// inserts nothing.
-    fn new_endpoints(self, capability: Capability) -> &'static [&'static str] {
-        if self.to.is_some() {
-            return &[""];
-        }
+    fn new_endpoint(self, capability: Capability) -> &'static str {
         match capability {
-            Capability::Deny => &["data/", "metadata/"],
-            Capability::List | Capability::Scan => &["metadata/"],
-            _ => &["data/"],
+            _ if self.to.is_some() => "",
+            Capability::List | Capability::Scan => "metadata/",
+            _ => "data/",
         }
     }
 }
 
-/// Reports whether a policy grants a capability on the paths of a pattern, or for `Deny` denies them.
-fn has_effect(acl: &Acl, pattern: &str, capability: Capability) -> bool {
-    match capability {
-        Capability::Deny => acl.denies(&example(pattern), Capability::Read),
-        _ => acl.capabilities(&example(pattern)).contains(&capability.name()),
-    }
-}
-
-/// Reports whether a rule for `rest` in a KV mount of version 1 is already written for version 2.
-fn prepares_version_2(acl: &Acl, rule: &Rule, mount: &str, rest: &str) -> bool {
-    let Some(ApiPath { secret, .. }) = ApiPath::parse(rest) else { return false };
-
-    // Version 1 can also have a folder named "data". So a denial of `data/app` counts as written
-    // for version 2 only if the policy also denies `app`.
-    !rule.capabilities.denies() || has_effect(acl, &format!("{mount}{secret}"), Capability::Deny)
+/// Reports whether a policy grants a capability on the paths of a pattern.
+fn grants(acl: &Acl, pattern: &str, capability: Capability) -> bool {
+    acl.capabilities(&example(pattern)).contains(&capability.name())
 }
 
 impl Losses {
-    fn add(&mut self, rule: &Rule, description: String) {
-        let lost = if rule.capabilities.denies() { &mut self.denials } else { &mut self.grants };
-        lost.add(description);
-    }
-}
-
-impl LostRules {
     fn add(&mut self, description: String) {
         self.count += 1;
         if self.named.len() < RULES_MAX {
@@ -333,7 +293,7 @@ impl LostRules {
         }
     }
 
-    fn describe(&self, what: &str, effect: &str) -> Option<String> {
+    fn describe(&self) -> Option<String> {
         let count = self.count;
         if count == 0 {
             return None;
@@ -342,34 +302,22 @@ impl LostRules {
         let named = self.named.join("; ");
         let more = if count > RULES_MAX { "; ..." } else { "" };
         Some(format!(
-            "{what} that do not cover the new paths: {count} ({named}{more}). {effect} Add the \
-             paths with \"strongroom policy write\"."
+            "Grants that do not cover the new paths: {count} ({named}{more}). Clients lose this \
+             access. Add the paths with \"strongroom policy write\"."
         ))
     }
 }
 
-/// Returns the namespaces whose policies are checked, beginning with the request's namespace. For a
+/// Returns the namespaces whose grants are checked, beginning with the request's namespace. For a
 /// root token, its ancestors follow, up to the namespace of the token.
-async fn namespaces_to_check(
+fn namespaces_to_check(
     sys: &Services,
     cx: &Context<'_>,
     permissions: &Permissions,
-) -> Result<Vec<Namespace>> {
-    let mut found = vec![sys.namespace.clone()];
-    let caller = match cx.caller {
-        Some(caller) if permissions.acl.is_root() => caller,
-        _ => return Ok(found),
-    };
+) -> Vec<Namespace> {
+    let caller = cx.caller.filter(|_| permissions.acl.is_root());
+    let top = caller.map_or(&sys.namespace.path, |caller| &caller.namespace.path);
 
-    let root = cx.view.in_namespace("")?;
-    let root = PeekView(&*root);
-    let mut ancestor = Namespace::root();
-    for name in sys.namespace.path.split_terminator('/') {
-        let Some(child) = NamespaceRecord::child(&root, &ancestor.uuid, name).await? else { break };
-        if ancestor.path.starts_with(&*caller.namespace.path) {
-            found.insert(1, ancestor);
-        }
-        ancestor = child.namespace();
-    }
-    Ok(found)
+    let namespaces = sys.policies.with_ancestors().map(|(namespace, _)| namespace);
+    namespaces.filter(|it| it.path.starts_with(&**top)).cloned().collect()
 }
