@@ -57,7 +57,7 @@ pub(crate) async fn login(
 
     let metadata = [("username".to_owned(), username.clone())].into();
     let subject = Subject { metadata, ..Subject::named(&username) };
-    let history = HISTORY.get(cx.view, &username).await?;
+    let history = Some(HISTORY.get(cx.view, &username).await?.unwrap_or_default());
     Ok(user.token.accept(&cx, subject, Session { username }).with_name_history(history))
 }
 

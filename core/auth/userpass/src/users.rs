@@ -82,7 +82,12 @@ pub(crate) async fn write(_: &Userpass, cx: Context<'_>, input: Write) -> Result
         old = user.old;
     } else {
         let history = HISTORY.get(cx.view, &name).await?.unwrap_or_default();
-        HISTORY.put(cx.view, &name, &NameHistory { created: Some(cx.now), ..history })?;
+        let generation = history.generation.saturating_add(1);
+        HISTORY.put(
+            cx.view,
+            &name,
+            &NameHistory { generation, created: Some(cx.now), ..history },
+        )?;
     }
     old.update(&token, &cx.request.data);
 
@@ -101,7 +106,14 @@ pub(crate) async fn delete(_: &Userpass, cx: Context<'_>, input: Named) -> Resul
     let name = input.key()?;
     if USERS.contains(cx.view, &name).await? {
         sdk::removals::revoke_tokens(&cx, &name).await?;
-        HISTORY.put(cx.view, &name, &NameHistory { created: None, freed: Some(cx.now) })?;
+
+        let history = HISTORY.get(cx.view, &name).await?.unwrap_or_default();
+        let generation = history.generation.saturating_add(1);
+        HISTORY.put(
+            cx.view,
+            &name,
+            &NameHistory { generation, created: None, freed: Some(cx.now) },
+        )?;
     }
 
     USERS.delete(cx.view, &name).map(|()| Reply::none())

@@ -154,10 +154,12 @@ pub struct Login {
     pub quota_role: String,
 }
 
-/// The times at which a username has changed its owner. Releases up to 0.6.0 and imports store none.
+/// The changes of the owner of a username. Releases up to 0.6.0 and imports store none.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default)]
 pub struct NameHistory {
+    /// Number of creations and deletions of users with this name.
+    pub generation: u64,
     /// Time when the present user was created.
     pub created: Option<Timestamp>,
     /// Time when the previous user with this name was deleted.

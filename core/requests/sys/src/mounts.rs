@@ -198,7 +198,9 @@ async fn disable(sys: &Services, cx: Context<'_>, input: MountPath) -> Result<Re
     // Revoking a lease calls the backend, so the leases end before the mount is removed.
     let reply = match mounts.at(&full_path) {
         Some(mount) if mount.class == class && !mount.builtin => {
-            revoke_leases(sys, &cx, &mount).await?
+            let reply = revoke_leases(sys, &cx, &mount).await?;
+            Box::pin(sys.identities.end_members_of(cx.view, &mount.info.accessor)).await?;
+            reply
         }
         _ => Reply::none(),
     };

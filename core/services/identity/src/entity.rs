@@ -93,6 +93,9 @@ pub struct EntityAlias {
     /// Time when an operator last wrote the existing alias, even without a change. See `successor.rs`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) confirmed: Option<Timestamp>,
+    /// Generation of the username at the logins with this alias. An operator's write clears it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) generation: Option<u64>,
     pub(crate) created: Timestamp,
     pub(crate) updated: Timestamp,
 }

@@ -6,15 +6,22 @@
 //!
 //! A group can have more members than one commit can write. So a change of a group alias only marks
 //! the group. A membership that has lost its group alias is then *lapsed*, and blocks all tokens of
-//! the entity. The next login drops the membership, and starts a new epoch.
+//! the entity. The next login drops the membership, and starts a new epoch. The memberships in
+//! the restricting groups of a disabled auth method are lapsed too.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::BoxFuture;
 use jiff::Timestamp;
-use logical::{PeekView, Result, View};
+use logical::{Error, PeekView, Result, View};
 
-use crate::{Entity, EntityAlias, Group, GroupAlias, Identities, Profile, profile::Graph};
+use crate::{
+    Entity, EntityAlias, Group, GroupAlias, Identities, Profile, group::GROUPS, profile::Graph,
+    store,
+};
+
+/// The IDs of the restricting groups of each disabled auth method, by the name key of its accessor.
+pub(crate) const DISABLED_METHODS: &str = "disabled-method/";
 
 /// Warning of a request that has ended tokens.
 pub(crate) const TOKENS_ENDED: &str = "This change would have lifted a deny rule for existing \
@@ -146,6 +153,53 @@ impl Identities {
             None => Restrictions::default(),
         };
         Ok(Comparison { view, graph: Graph::default(), restrictions })
+    }
+
+    /// Returns the templates that the `deny` rules of the namespace use.
+    pub(crate) async fn deny_templates(&self, view: &dyn View) -> Result<BTreeSet<String>> {
+        Ok(self.comparison(view).await?.restrictions.templates)
+    }
+
+    /// Ends the tokens of the members of an auth method's restricting groups. Call this in the
+    /// transaction that disables the method, with the view of the namespace.
+    ///
+    /// Does nothing for a local method, because a performance secondary cannot write identities.
+    pub async fn end_members_of(&self, view: &dyn View, accessor: &str) -> Result<()> {
+        if self.mounts.auth_method(accessor).is_none_or(|method| method.is_local) {
+            return Ok(());
+        }
+
+        // A damaged group counts as restricting, and must not prevent the disabling.
+        let mount_view = self.mount_view(view)?;
+        let peek: &dyn View = &PeekView(&mount_view);
+        let groups = sdk::read_each(store::list(peek, GROUPS).await?, |id| async move {
+            let Some(group) = Error::unless_damaged(Group::by_id(peek, &id).await)? else {
+                return Ok(Some((id, None)));
+            };
+            let alias = group.and_then(|it| it.alias).filter(|it| it.mount_accessor == accessor);
+            Ok(alias.map(|alias| (id, Some(alias))))
+        });
+        let groups: Vec<(String, Option<GroupAlias>)> = groups.await?;
+        if groups.is_empty() {
+            return Ok(());
+        }
+
+        let comparison = self.comparison(peek).await?;
+        let mut restricting = BTreeSet::new();
+        for (id, alias) in groups {
+            let restricts = match alias {
+                Some(it) => Error::unless_damaged(comparison.restricts_members(&id, &it).await)?,
+                None => None,
+            };
+            if restricts.unwrap_or(true) {
+                restricting.insert(id);
+            }
+        }
+
+        if restricting.is_empty() {
+            return Ok(());
+        }
+        store::put(&mount_view, DISABLED_METHODS, &store::name_key(accessor), &restricting)
     }
 
     /// Replaces or removes one alias of an entity, and stores the entity. The indexes do not change.

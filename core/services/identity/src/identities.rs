@@ -8,6 +8,7 @@ use crate::{
     Entity, Group, Profile,
     cache::Cache,
     entity::{ENTITIES, MERGED},
+    epochs::DISABLED_METHODS,
     group::GROUPS,
     members::{MEMBER_OF, MEMBERS, PENDING},
     store,
@@ -105,7 +106,7 @@ impl Identities {
     /// A standby can read some keys of a commit before it learns of the commit. So the indexes of
     /// members count here too, although a change of an index alone changes no membership.
     pub fn dependents<'k>(&self, key: &'k str) -> Option<Profiles<'k>> {
-        const OF_ALL: [&str; 4] = [MERGED, MEMBERS, MEMBER_OF, PENDING];
+        const OF_ALL: [&str; 5] = [MERGED, MEMBERS, MEMBER_OF, PENDING, DISABLED_METHODS];
 
         // The data of a mount is below `logical/<uuid>/`.
         let rest = key.splitn(3, '/').nth(2)?;

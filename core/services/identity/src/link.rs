@@ -112,6 +112,7 @@ impl Link {
         let has_metadata =
             |reported: &store::Metadata| !alias.is_moved && *reported == alias.metadata;
         alias.groups == *groups
+            && !self.must_mark(alias)
             && self.metadata.as_ref().is_none_or(has_metadata)
             && self.custom_metadata.as_ref().is_none_or(|pairs| *pairs == alias.custom_metadata)
     }
@@ -278,7 +279,7 @@ impl Identities {
         }
 
         let (_, graph) = self.cache.begin(&entity.id);
-        graph.lapsed(&PeekView(view), entity).await
+        graph.lapsed(&PeekView(view), Some(&*self.mounts), entity).await
     }
 
     /// Replaces the lapsed memberships of an entity by a new epoch, so that new tokens work.
@@ -322,6 +323,7 @@ impl Identities {
         index_groups(view, &alias, &groups)?;
 
         alias.groups = groups;
+        alias.generation = alias.generation.or(link.name_history.map(|it| it.generation));
         alias.updated = now;
         // If the origin of the alias is unknown, an existing alias that no login has used counts as
         // assigned by an operator. This must be decided before the metadata changes.

@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use crate::{
     Entity, EntityAlias, Group, Mounts,
     cache::Stamp,
+    epochs::DISABLED_METHODS,
     members::{MEMBER_OF, Members, PENDING},
     store,
 };
@@ -130,7 +131,7 @@ impl Profile {
 
         let policies = effective_policies(&entity, &groups).into();
         let groups = groups.into_values().collect();
-        let lapsed = graph.lapsed(view, &entity).await?;
+        let lapsed = graph.lapsed(view, mounts, &entity).await?;
         let serial = SERIAL.fetch_add(1, Ordering::Relaxed);
         Ok(Self { entity, groups, policies, serial, direct, lapsed, stamp })
     }
@@ -263,15 +264,28 @@ impl Graph {
         Ok(found)
     }
 
-    /// Returns the memberships of an entity that a change of a group alias has ended, and that must
-    /// end its tokens.
-    pub(crate) async fn lapsed(&self, view: &dyn View, entity: &Entity) -> Result<Vec<Membership>> {
+    /// Returns the memberships of an entity that have ended with their group alias or auth method,
+    /// and that must end its tokens. Without `mounts`, any auth method may be disabled.
+    pub(crate) async fn lapsed(
+        &self,
+        view: &dyn View,
+        mounts: Option<&dyn Mounts>,
+        entity: &Entity,
+    ) -> Result<Vec<Membership>> {
         let mut lapsed = Vec::new();
         for alias in entity.aliases.iter().filter(|alias| !alias.groups.is_empty()) {
+            let mut left = BTreeSet::<String>::new();
+            if mounts.is_none_or(|it| it.auth_method(&alias.mount_accessor).is_none()) {
+                let key = store::name_key(&alias.mount_accessor);
+                left = store::get(view, DISABLED_METHODS, &key).await?.unwrap_or_default();
+                left.retain(|id| alias.groups.contains_key(id));
+            }
+
             let groups = self.ending_tokens(view, alias.groups.keys().cloned().collect()).await?;
-            let left = groups.iter().filter(|group| !is_external_member(alias, group));
+            let changed = groups.iter().filter(|group| !is_external_member(alias, group));
+            left.extend(changed.map(|group| group.id.clone()));
             lapsed.extend(
-                left.map(|it| Membership { alias: alias.id.clone(), group: it.id.clone() }),
+                left.into_iter().map(|group| Membership { alias: alias.id.clone(), group }),
             );
         }
         Ok(lapsed)

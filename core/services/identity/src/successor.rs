@@ -3,6 +3,9 @@
 //! The new user must not inherit the grants of that entity. But she may be the same person, so she
 //! must not shed its restrictions either. Her login therefore fails until an administrator decides.
 //! If there is nothing to decide, she gets a new entity.
+//!
+//! A login stores the generation of the username in its alias, so that no clock decides. Times are
+//! compared only for an alias that no login has marked since an operator wrote it.
 
 use jiff::Timestamp;
 use logical::{Error, PeekView, Result, View};
@@ -16,6 +19,9 @@ impl Link {
     /// Reports whether an alias was made for an earlier user with this name.
     pub(crate) fn succeeds(&self, alias: &EntityAlias) -> bool {
         let Some(history) = self.name_history else { return false };
+        if let Some(generation) = alias.generation {
+            return generation != history.generation;
+        }
 
         // Only a login of the present user can have created an alias for her. An administrator can
         // prepare one as soon as the name is free.
@@ -23,6 +29,12 @@ impl Link {
         let earliest =
             if is_from_login { history.created.max(history.freed) } else { history.freed };
         earliest.is_some_and(|earliest| alias.confirmed.unwrap_or(alias.created) < earliest)
+    }
+
+    /// Reports whether a login must store its generation in an alias. Users from before the upgrade
+    /// have generation 0, and their logins need no write.
+    pub(crate) fn must_mark(&self, alias: &EntityAlias) -> bool {
+        alias.generation.is_none() && self.name_history.is_some_and(|it| it.generation > 0)
     }
 
     /// Returns a new alias for the user. Another cluster with a slower clock may store it, and the
@@ -83,5 +95,31 @@ impl Identities {
         entity.end_tokens();
         self.update_entity(view, &mut entity, now)?;
         Chore::schedule(view, alias.chores().collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use jiff::Timestamp;
+    use logical::NameHistory;
+
+    use crate::{EntityAlias, Link};
+
+    #[test]
+    fn a_clock_that_goes_back_gives_no_alias_to_the_next_user() {
+        let at = |second| Timestamp::from_second(second).unwrap();
+        let login = |generation, second| {
+            let time = Some(at(second));
+            let history = NameHistory { generation, created: time, freed: time };
+            Link { name_history: Some(history), ..Link::default() }
+        };
+
+        let mut alias = EntityAlias::new("accessor", "ada", at(100));
+        assert!(login(1, 90).must_mark(&alias));
+
+        alias.generation = Some(1);
+        assert!(!login(1, 90).must_mark(&alias));
+        assert!(login(3, 50).succeeds(&alias));
+        assert!(!login(1, 150).succeeds(&alias));
     }
 }

@@ -16,6 +16,10 @@ use crate::{
     store::{self, Metadata},
 };
 
+/// Warning of a deletion that has ended no tokens.
+const TOKENS_STAY: &str = "This deletion does not revoke the tokens that were already issued. They \
+    stay valid until they expire or you revoke them.";
+
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct AliasInput {
@@ -54,8 +58,7 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
         .tolerates(super::shown::CHANGED_BY_WRITES)
         .write(write)
         .lacks(super::EXTERNAL_IDS)
-        .delete(delete)
-        .revoking_nothing();
+        .delete(delete);
 }
 
 async fn write(
@@ -143,6 +146,7 @@ async fn update(
     // Even a write without a change says that the alias is meant for the name's present user.
     let is_unchanged = alias == old && moves_to.is_none();
     alias.confirmed = Some(cx.now);
+    alias.generation = None;
     if let Some(name) = given(&input.name) {
         alias.spelling = Some(name.to_owned());
     }
@@ -231,7 +235,7 @@ async fn delete(backend: &IdentityBackend, cx: Context<'_>, input: ById) -> Resu
     Chore::schedule(cx.view, alias.chores().collect())?;
 
     let reply = Reply::none().with_warnings(entity.disabled.then_some(ALIAS_RELEASED));
-    Ok(reply.with_warnings(has_ended.then_some(TOKENS_ENDED)))
+    Ok(reply.with_warning(if has_ended { TOKENS_ENDED } else { TOKENS_STAY }))
 }
 
 async fn list(

@@ -14,6 +14,7 @@ use crate::{
     Change, Entity, IdentityBackend,
     change::Work,
     entity::{ENTITIES, NAMES, deletions_max},
+    epochs::TOKENS_ENDED,
     merge::{Detail, Merge, merges_max},
     store::{self, Metadata},
 };
@@ -154,14 +155,21 @@ async fn write(
         return Reply::new(&Created { id: entity.id, name: entity.name, aliases: None });
     }
 
+    let mut has_ended = false;
     if !input.name.is_empty() && input.name != entity.name {
+        let templates = backend.identities.deny_templates(cx.view).await?;
+        has_ended = templates.contains("identity.entity.name");
+        if has_ended {
+            entity.end_tokens();
+        }
+
         store::delete(cx.view, NAMES, &store::name_key(&entity.name))?;
         store::put(cx.view, NAMES, &store::name_key(&input.name), &entity.id)?;
         entity.name = input.name;
     }
     backend.identities.update_entity(cx.view, &mut entity, cx.now)?;
 
-    let reply = Reply::none();
+    let reply = Reply::none().with_warnings(has_ended.then_some(TOKENS_ENDED));
     Ok(if input.disabled == Some(true) { reply.with_warning(NOT_REVOKED_WARNING) } else { reply })
 }
 

@@ -146,6 +146,7 @@ async fn write(
 
     if !input.name.is_empty() && input.name != group.name {
         if !is_new {
+            check_rename(backend, cx.view, &group).await?;
             store::delete(cx.view, NAMES, &store::name_key(&group.name))?;
         }
         group.name = input.name;
@@ -159,6 +160,20 @@ async fn write(
 
     backend.identities.put_group(cx.view, &mut group, cx.now).await?;
     if is_new { Reply::new(&Created { id: group.id, name: group.name }) } else { Ok(Reply::none()) }
+}
+
+/// Fails if a `deny` uses the name of a group. A new name would lift it for all members.
+///
+/// A template that selects the group by its name needs no check. Without a value, it denies more.
+async fn check_rename(backend: &IdentityBackend, view: &dyn View, group: &Group) -> Result<()> {
+    let template = format!("identity.groups.ids.{}.name", group.id);
+    if backend.identities.deny_templates(view).await?.contains(&template) {
+        return Err(Error::invalid(
+            "a new name would lift a deny rule whose template uses the name of this group; first \
+             change the rule so that it does not depend on the name",
+        ));
+    }
+    Ok(())
 }
 
 /// Returns the IDs that a parameter sets as members, or `None` if they stay. `null` empties the

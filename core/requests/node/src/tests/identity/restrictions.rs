@@ -203,3 +203,52 @@ async fn a_merge_keeps_each_deny_or_ends_the_tokens() {
         assert_eq!(world.rights(&world.member(free, &[]).await.0).await, FREE);
     }
 }
+
+#[tokio::test]
+async fn disabling_an_auth_method_ends_the_other_tokens_that_would_lose_a_deny() {
+    let world = World::with_deny().await;
+    let other = world.enable("other").await;
+    world.external("contractors", &["no-b"]).await;
+    world.external("staff", &["a"]).await;
+    let log_in = async |user: &str| {
+        let login = json!({"user": user, "token_policies": "all"});
+        world.issue("none", "auth/other/login", login).await
+    };
+
+    for (user, group) in [("ada", "contractors"), ("bob", "staff")] {
+        let (_, entity, _) = world.member(user, &[group]).await;
+        let alias = json!({"name": user, "mount_accessor": other, "canonical_id": entity});
+        world.create("entity-alias", alias).await;
+    }
+    let (ada, bob) = (log_in("ada").await, log_in("bob").await);
+    assert_eq!(world.rights(&ada).await, RESTRICTED);
+
+    world.delete("sys/auth/dir").await;
+    assert_eq!((world.rights(&ada).await, world.rights(&bob).await), (ENDED, FREE));
+    let next = log_in("ada").await;
+    assert_eq!((world.rights(&ada).await, world.rights(&next).await), (ENDED, FREE));
+}
+
+#[tokio::test]
+async fn a_new_name_of_an_entity_or_group_lifts_no_deny() {
+    let world = World::with_deny().await;
+    let deny = async |template: &str| {
+        let rule =
+            format!(r#"path "kv/{{{{identity.{template}}}}}" {{ capabilities = ["deny"] }}"#);
+        world.policy("own", &rule).await;
+    };
+
+    let (token, entity, _) = world.user_with("ada", "all,own").await;
+    world.change("entity", &entity, json!({"name": "b"})).await;
+    let group = world.create("group", json!({"name": "b", "member_entity_ids": entity})).await;
+    let path = format!("identity/group/id/{group}");
+    deny(&format!("groups.ids.{group}.name")).await;
+    world.refuses(&path, json!({"name": "c"}), "would lift a deny").await;
+    assert_eq!(world.rights(&token).await, RESTRICTED);
+
+    deny("entity.name").await;
+    world.change("group", &group, json!({"name": "c"})).await;
+    assert_eq!(world.rights(&token).await, RESTRICTED);
+    world.change("entity", &entity, json!({"name": "c"})).await;
+    assert_eq!(world.rights(&token).await, ENDED);
+}
