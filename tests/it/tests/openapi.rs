@@ -1,6 +1,7 @@
 //! Tests of `path-help` and the OpenAPI document, in comparison with Vault.
 
 mod availability;
+mod omissions;
 mod reference;
 mod unknown;
 

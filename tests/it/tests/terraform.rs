@@ -79,7 +79,7 @@ async fn a_plan_with_all_logins_is_applied_once_and_destroyed() {
         ["member_entity_ids", "member_group_ids"].map(count)
     };
     assert_eq!([members("identity-blue").await, members("identity-all").await], [[1, 1]; 2]);
-    plan.tofu(&["apply", "-auto-approve", "-var=has_members=false"]);
+    plan.tofu(&["apply", "-auto-approve", "-var=has_members=false", "-var=revision=2"]);
     assert_eq!([members("identity-blue").await, members("identity-all").await], [[0, 0]; 2]);
 
     plan.tofu(&["destroy", "-auto-approve"]);
@@ -117,6 +117,10 @@ async fn a_plan_with_all_engines_is_applied_once_and_destroyed() {
         assert!(enabled.iter().any(|it| it == engine), "{engine}: {enabled:?}");
     }
     assert!(plan.tofu(&["plan", "-detailed-exitcode", &url]).contains("No changes."));
+
+    // An update repeats all restrictions, so the server accepts it.
+    let updated = plan.tofu(&["apply", "-auto-approve", "-var=revision=2", &url]);
+    assert!(updated.contains(" 4 changed"), "{updated}");
     plan.tofu(&["destroy", "-auto-approve", &url]);
     assert_eq!(engines().await, before);
 }

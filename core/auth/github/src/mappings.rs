@@ -145,6 +145,11 @@ async fn write(_: &GitHub, cx: Context<'_>, input: Write) -> Result<Reply> {
         _ => input.value.0.join(","),
     };
 
+    // A write must be able to replace a damaged record. Each policy can contain a `deny`.
+    let old = collection(cx.path).get(cx.view, &stored_name(&input.name.key)?).await.ok().flatten();
+    let had_policies = old.is_some_and(|it| !it.value.is_empty());
+    cx.check_omissions(&serde_json::json!({ "value": value }), [("value", had_policies)])?;
+
     store(cx.view, cx.path, input.name.key, value)?;
     Ok(Reply::none())
 }

@@ -1,6 +1,8 @@
 //! The endpoints that read and write the configuration of a mount.
 
-use sdk::{Context, Data, Nothing, Reply, Result};
+use std::collections::BTreeSet;
+
+use sdk::{Context, Nothing, Reply, Result};
 
 use crate::{
     JwtAuth,
@@ -20,6 +22,7 @@ pub(crate) async fn write(_: &JwtAuth, cx: Context<'_>, mut config: Config) -> R
         config.namespace_in_state.or(before.namespace_in_state).or(Some(true));
     let prepared = Prepared::checked(config)?;
     prepared.refuse_unused()?;
+    check_omissions(&cx, &before, &prepared.config)?;
 
     // An unreachable key set or discovery document is an error. Missing keys behind a discovery
     // document only cause a warning, because a new issuer may publish them later.
@@ -32,22 +35,33 @@ pub(crate) async fn write(_: &JwtAuth, cx: Context<'_>, mut config: Config) -> R
         reply =
             reply.with_warning(format!("nobody can log in until the keys can be fetched: {why}"));
     }
-    if let Some(text) = lifted_restrictions(&before, &prepared.config, &cx.request.data) {
-        reply = reply.with_warning(text);
-    }
 
     CONFIG.put(cx.view, &prepared.config)?;
     Ok(reply)
 }
 
-/// Returns a warning with the restrictions that a write has reset by omitting them.
-fn lifted_restrictions(old: &Config, new: &Config, given: &Data) -> Option<String> {
+/// Fails if a write that replaces the configuration `old` with `new` omits one of its restrictions.
+fn check_omissions(cx: &Context<'_>, old: &Config, new: &Config) -> Result<()> {
+    // A URL keeps its CA, also if it moves into `jwks_pairs` or out of them.
+    let pairs = old.jwks_pairs.iter().map(|it| (&it.jwks_url, &it.jwks_ca_pem));
+    let sources = pairs.chain([(&old.jwks_url, &old.jwks_ca_pem)]);
+    let pinned: BTreeSet<&String> =
+        sources.filter_map(|(url, ca)| (!ca.is_empty()).then_some(url)).collect();
+    let pinned_pairs: Vec<String> = (new.jwks_pairs.iter().enumerate())
+        .filter(|(_, pair)| pinned.contains(&pair.jwks_url))
+        .map(|(index, _)| format!("jwks_pairs/{index}/jwks_ca_pem"))
+        .collect();
+
+    let had_ca = !old.jwks_ca_pem.is_empty() || pinned.contains(&new.jwks_url);
     let has_discovery = !new.oidc_discovery_url.is_empty();
-    let set = [
+    let restrictions = [
         ("bound_issuer", !old.bound_issuer.is_empty()),
         ("jwt_supported_algs", !old.jwt_supported_algs.is_empty()),
-        ("jwks_ca_pem", !old.jwks_ca_pem.is_empty() && !new.jwks_url.is_empty()),
+        ("jwks_ca_pem", had_ca && !new.jwks_url.is_empty()),
         ("oidc_discovery_ca_pem", !old.oidc_discovery_ca_pem.is_empty() && has_discovery),
+        // Without it, users lose their groups, and with them each `deny` of those groups.
+        ("provider_config", !old.provider_config.is_empty()),
     ];
-    sdk::reset_warning(given, set)
+    let of_pairs = pinned_pairs.iter().map(|name| (name.as_str(), true));
+    cx.check_omissions(new, restrictions.into_iter().chain(of_pairs))
 }

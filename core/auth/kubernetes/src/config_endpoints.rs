@@ -1,6 +1,6 @@
 //! The endpoints that read and write the configuration of a mount.
 
-use sdk::{Context, Data, JsonSchema, Nothing, Reply, Result};
+use sdk::{Context, JsonSchema, Nothing, Reply, Result};
 use serde::Serialize;
 
 use crate::{
@@ -30,28 +30,29 @@ pub(crate) async fn write(_: &Kubernetes, cx: Context<'_>, config: Config) -> Re
     cluster.api(cx.mount).await?;
 
     // A write must be able to replace a damaged record.
-    let before = CONFIG.get(cx.view).await.ok().flatten();
-    let lifted = before.and_then(|old| lifted_restrictions(&old, &cx.request.data));
+    if let Ok(Some(before)) = CONFIG.get(cx.view).await {
+        check_omissions(&cx, &before, &cluster.config)?;
+    }
     CONFIG.put(cx.view, &cluster.config)?;
 
     let Config { issuer, disable_iss_validation, .. } = &cluster.config;
-    let reply: Reply = if *disable_iss_validation && !issuer.is_empty() {
+    Ok(if *disable_iss_validation && !issuer.is_empty() {
         Reply::warning("issuer has no effect until disable_iss_validation is false")
     } else {
         Reply::none()
-    };
-    Ok(reply.with_warnings(lifted))
+    })
 }
 
-/// Returns a warning with the restrictions that a write has reset by omitting them.
-fn lifted_restrictions(old: &Config, given: &Data) -> Option<String> {
-    let checks_issuer = old.checks_issuer();
-    let set = [
+/// Fails if a write that replaces the configuration `old` with `new` omits one of its restrictions.
+fn check_omissions(cx: &Context<'_>, old: &Config, new: &Config) -> Result<()> {
+    let turns_check_off =
+        new.disable_iss_validation && !sdk::is_omitted(&cx.request.data, "disable_iss_validation");
+    let restrictions = [
         ("pem_keys", !old.pem_keys.is_empty()),
-        ("issuer", checks_issuer),
-        ("disable_iss_validation", checks_issuer),
+        ("issuer", old.checks_issuer() && !turns_check_off),
+        ("disable_iss_validation", old.checks_issuer() && new.disable_iss_validation),
         ("kubernetes_ca_cert", !old.kubernetes_ca_cert.is_empty()),
         ("disable_local_ca_jwt", old.disable_local_ca_jwt),
     ];
-    sdk::reset_warning(given, set)
+    cx.check_omissions(new, restrictions)
 }

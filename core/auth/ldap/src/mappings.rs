@@ -138,7 +138,13 @@ pub(crate) async fn write_group(
     input: Write<Group>,
 ) -> Result<Reply> {
     check_length("policies", &input.record.policies.0)?;
-    GROUPS.put(cx.view, &input.name.key(cx.view).await?, &input.record)?;
+    let key = input.name.key(cx.view).await?;
+
+    // A write must be able to replace a damaged record. Each policy can contain a `deny`.
+    let old = GROUPS.get(cx.view, &key).await.ok().flatten().unwrap_or_default();
+    cx.check_omissions(&input.record, [("policies", !old.policies.0.is_empty())])?;
+
+    GROUPS.put(cx.view, &key, &input.record)?;
     Ok(Reply::none())
 }
 
@@ -160,7 +166,7 @@ pub(crate) async fn read_user(
     Reply::found(user.map(|it| ShownUser { groups: it.groups.join(","), policies: it.policies }))
 }
 
-/// Replaces the record of a user. Warns if an omitted parameter has removed groups or policies.
+/// Replaces the record of a user.
 pub(crate) async fn write_user(
     _: &LdapMethod,
     cx: Context<'_>,
@@ -174,20 +180,16 @@ pub(crate) async fn write_user(
     let groups = groups.iter().map(|name| folded(&config, name.trim())).filter(|it| !it.is_empty());
     let groups = groups.collect::<BTreeSet<_>>().into_iter().collect();
     let key = input.name.key(cx.view).await?;
-    // A write must be able to replace a damaged record.
-    let old = USERS.get(cx.view, &key).await.ok().flatten().unwrap_or_default();
-    USERS.put(cx.view, &key, &User { groups, policies })?;
+    let user = User { groups, policies };
 
-    let mut reply = Reply::none();
-    for (field, items) in [("groups", old.groups), ("policies", old.policies.0)] {
-        if !items.is_empty() && !cx.request.data.contains_key(field) {
-            reply = reply.with_warning(format!(
-                "The write omits {field}, so the user has lost them, including any deny rules. To \
-                 keep them, repeat the write with both groups and policies."
-            ));
-        }
-    }
-    Ok(reply)
+    // A write must be able to replace a damaged record. Each group or policy can bring a `deny`.
+    let old = USERS.get(cx.view, &key).await.ok().flatten().unwrap_or_default();
+    let restrictions =
+        [("groups", !old.groups.is_empty()), ("policies", !old.policies.0.is_empty())];
+    cx.check_omissions(&user, restrictions)?;
+
+    USERS.put(cx.view, &key, &user)?;
+    Ok(Reply::none())
 }
 
 pub(crate) async fn delete_user(_: &LdapMethod, cx: Context<'_>, at: Named) -> Result<Reply> {

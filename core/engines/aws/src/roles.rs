@@ -278,7 +278,7 @@ async fn read(_: &AwsEngine, cx: Context<'_>, input: Named) -> Result<Reply<Sett
 /// Returns the settings for the deprecated parameter `policy` or `arn`.
 ///
 /// These settings replace all of `before`. So this fails if the write would clear a setting for
-/// which the caller's policies forbid an empty value.
+/// which the caller's policies forbid an empty value, or a restriction that the write does not name.
 fn legacy_settings(
     cx: &Context<'_>,
     before: &Settings,
@@ -306,7 +306,31 @@ fn legacy_settings(
         }
     }
 
-    serde_json::from_value(given).map_err(|_| invalid())
+    let new: Settings = serde_json::from_value(given).map_err(|_| invalid())?;
+    let loses = |old: &Option<Vec<String>>, new: &Option<Vec<String>>| {
+        !items(old).is_empty() && items(new).is_empty()
+    };
+    // A policy can deny actions, and limits temporary credentials.
+    let restrictions = [
+        ("policy_document", !before.policy_document.is_empty() && new.policy_document.is_empty()),
+        ("policy_arns", loses(&before.policy_arns, &new.policy_arns)),
+        ("iam_groups", loses(&before.iam_groups, &new.iam_groups)),
+        ("permissions_boundary_arn", !before.permissions_boundary_arn.is_empty()),
+        ("mfa_serial_number", !before.mfa_serial_number.is_empty()),
+        ("default_sts_ttl", (1..3600).contains(&before.default_sts_ttl.0)),
+        ("max_sts_ttl", (1..cx.mount.max_ttl.as_secs()).contains(&before.max_sts_ttl.0)),
+    ];
+    cx.check_omissions(&new, restrictions)?;
+    Ok(new)
+}
+
+/// Reports whether a write sets nothing apart from `policy` or `arn`. It may name what it clears.
+fn sets_nothing(changes: Changes<Settings>) -> Result<bool> {
+    let mut settings = changes.apply(None)?;
+    for list in [&mut settings.policy_arns, &mut settings.iam_groups] {
+        list.take_if(|it| it.is_empty());
+    }
+    Ok(settings == Settings::default())
 }
 
 async fn write(_: &AwsEngine, cx: Context<'_>, input: Write) -> Result<Reply> {
@@ -317,7 +341,7 @@ async fn write(_: &AwsEngine, cx: Context<'_>, input: Write) -> Result<Reply> {
     let mut role = if policy.is_empty() && arn.is_empty() {
         let before = before.map(|role| role.settings);
         Role { settings: changes.apply(before.as_ref())?, is_legacy: false }
-    } else if changes.apply(None)? == Settings::default() {
+    } else if sets_nothing(changes)? {
         // A legacy role has only one policy or ARN and no restrictions. Replacing it cannot remove
         // a protected setting, so its settings need no check.
         let before = before.filter(|role| !role.is_legacy).map(|role| role.settings);

@@ -34,6 +34,11 @@ impl<'de> Deserialize<'de> for KeyLengths {
 }
 
 impl KeyLengths {
+    /// Reports whether the role accepts all keys.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Fails unless the role accepts keys of this type and size.
     pub(crate) fn check(&self, key: &KeyShape<'_>) -> Result<()> {
         let sizes = |name: &&str| self.0.get(*name).map(Vec::as_slice).unwrap_or_default();

@@ -1,5 +1,7 @@
 //! The endpoints that generate, import, show and delete keys.
 
+use std::collections::BTreeMap;
+
 use otp::{
     Exported, Key, QR_SIZE_MAX, SECRET_BYTES_MAX, Settings, decode_secret, encode_secret, otpauth,
 };
@@ -77,6 +79,11 @@ async fn write(_: &Totp, cx: Context<'_>, mut input: Write) -> Result<Reply<Expo
 
     let key = if input.generate { generate(&mut input)? } else { import(&mut input)? };
     let key = Key { key, skew, settings: input.settings };
+    // A write must be able to replace a damaged key.
+    if let Ok(Some(before)) = KEYS.get(cx.view, &input.name).await {
+        let new = BTreeMap::from([("skew", skew)]);
+        cx.check_omissions(&new, [("skew", skew > before.skew)])?;
+    }
     KEYS.put(cx.view, &input.name, &key)?;
     used::restore(cx.view, &input.name).await?;
 

@@ -169,6 +169,9 @@ async fn read_header(sys: &Services, _: Context<'_>, input: HeaderName) -> Resul
 }
 
 async fn set_header(sys: &Services, cx: Context<'_>, input: NewHeader) -> Result<Reply> {
+    let was_hashed = sys.audit.headers().remove(&input.name.header.to_ascii_lowercase());
+    cx.check_omissions(&input.settings, [("hmac", was_hashed == Some(true))])?;
+
     sys.audit.show_header(cx.view, &input.name.header, input.settings.hmac).await?;
     Ok(Reply::none())
 }

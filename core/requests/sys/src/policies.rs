@@ -50,7 +50,7 @@ struct NewRules {
 struct Settings {
     /// Name of the policy.
     name: String,
-    /// Time when the policy expires.
+    /// Time when the policy expires, or empty for never. If omitted, the policy keeps its expiration.
     #[serde(default)]
     expiration: String,
     /// Time until the policy expires.
@@ -249,17 +249,21 @@ async fn deprecated_write(sys: &Services, cx: Context<'_>, input: NewRules) -> R
 
 async fn write(sys: &Services, cx: Context<'_>, input: NewPolicy) -> Result<Reply> {
     let NewPolicy { policy, settings } = input;
+    let old =
+        Error::unless_damaged(sys.policies.get(cx.view, &settings.name, cx.now).await)?.flatten();
+    let keeps_end = sdk::is_omitted(&cx.request.data, "expiration");
+    let kept_end = old.as_ref().and_then(|old| old.expiration).filter(|_| keeps_end);
+
     let write = PolicyWrite {
         text: &policy,
         cas: settings.cas,
         cas_required: settings.cas_required,
-        expiration: expiration(&settings, cx.now)?,
+        expiration: expiration(&settings, cx.now)?.or(kept_end),
         wildcards: settings.templates.wildcards,
         slashes: settings.templates.slashes,
     };
 
-    let old = Error::unless_damaged(sys.policies.get(cx.view, &settings.name, cx.now).await)?;
-    let dropped = old.flatten().and_then(|old| dropped_settings(&old, &cx.request.data));
+    let dropped = old.and_then(|old| dropped_settings(&old, &cx.request.data));
 
     let past_expiration = write.expiration.filter(|end| *end <= cx.now);
     let parsed = sys.policies.set(cx.view, &settings.name, write, cx.now).await?;
@@ -283,20 +287,12 @@ async fn write(sys: &Services, cx: Context<'_>, input: NewPolicy) -> Result<Repl
 
 /// Returns a warning about the settings that a write resets because it does not mention them.
 fn dropped_settings(old: &PolicyRecord, sent: &Data) -> Option<String> {
-    let is_omitted = |name: &str| sent.get(name).is_none_or(Value::is_null);
-
     let mut dropped = Vec::new();
-    if let Some(end) = old.expiration
-        && is_omitted("ttl")
-        && is_omitted("expiration")
-    {
-        dropped.push(format!("expiration={end}"));
-    }
     for (name, was_set) in [
         ("allow_slashes_in_identity_templates", old.slashes),
         ("allow_wildcards_in_identity_templates", old.wildcards),
     ] {
-        if was_set && is_omitted(name) {
+        if was_set && sdk::is_omitted(sent, name) {
             dropped.push(format!("{name}=true"));
         }
     }

@@ -4,6 +4,7 @@ use std::{ops::Deref, panic::Location, sync::Arc};
 
 use fair::Tenant;
 use logical::{Call, LoginRenewal, Memo, Result};
+use serde_json::Value;
 
 use crate::slow::{self, Queue, Requester};
 
@@ -19,6 +20,8 @@ pub struct Context<'a, C = Call<'a>> {
     queue: &'a Queue,
     /// Whether slow work is useless once the client has left.
     pub(crate) needs_client: bool,
+    /// Generates the schema of the handler's parameters.
+    pub(crate) input: fn() -> Value,
 }
 
 /// The context of the renewal of a login's token.
@@ -26,7 +29,7 @@ pub type Renewal<'a> = Context<'a, LoginRenewal<'a>>;
 
 impl<'a, C> Context<'a, C> {
     pub(crate) fn new(call: C, memo: &'a Memo, queue: &'a Queue) -> Self {
-        Self { call, memo, queue, needs_client: false }
+        Self { call, memo, queue, needs_client: false, input: Value::default }
     }
 
     /// Awaits a call that reads from another system, such as the check of a password by a

@@ -36,7 +36,7 @@ resource "vault_pki_secret_backend_issuer" "pki" {
   issuer_ref              = vault_pki_secret_backend_root_cert.pki.issuer_id
   issuer_name             = "root"
   leaf_not_after_behavior = "truncate"
-  ocsp_servers            = ["http://ca.example.com/ocsp"]
+  ocsp_servers            = ["http://ca.example.com/ocsp/${var.revision}"]
 }
 
 resource "vault_pki_secret_backend_intermediate_cert_request" "pki" {
@@ -144,7 +144,7 @@ resource "vault_pki_secret_backend_role" "pki_web" {
   cn_validations         = ["hostname"]
   use_csr_common_name    = false
   organization           = ["Example"]
-  ou                     = ["Web", "Operations"]
+  ou                     = ["Web", "Operations ${var.revision}"]
   generate_lease         = true
 
   policy_identifier {

@@ -8,6 +8,12 @@ terraform {
 
 provider "vault" {}
 
+variable "revision" {
+  description = "A new value updates resources, and keeps their restrictions."
+  type        = number
+  default     = 1
+}
+
 variable "postgresql_url" {
   description = "URL of a superuser on a PostgreSQL server."
   type        = string

@@ -24,7 +24,7 @@ resource "vault_ssh_secret_backend_role" "ssh_users" {
   default_extensions_template = true
   allowed_critical_options    = "source-address"
   default_critical_options    = { source-address = "10.0.0.0/8" }
-  key_id_format               = "{{role_name}}"
+  key_id_format               = "{{role_name}}-${var.revision}"
   algorithm_signer            = "default"
   ttl                         = "1800"
   max_ttl                     = "3600"
@@ -57,7 +57,7 @@ resource "vault_ssh_secret_backend_role" "ssh_passwords" {
   default_user      = "deploy"
   cidr_list         = "10.0.0.0/8"
   exclude_cidr_list = ["10.1.0.0/16", "10.2.0.0/16"]
-  port              = 2222
+  port              = 2221 + var.revision
 }
 
 data "vault_ssh_secret_backend_sign" "ssh" {

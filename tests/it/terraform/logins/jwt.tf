@@ -15,7 +15,7 @@ resource "vault_jwt_auth_backend" "jwt" {
   jwt_validation_pubkeys = [trimspace(local.jwt_public_key)]
   jwt_supported_algs     = ["ES256"]
   bound_issuer           = "https://ci.invalid"
-  default_role           = "deploy"
+  default_role           = var.revision == 1 ? "deploy" : "other"
   provider_config        = { provider = "ibmisam" }
   tune {
     default_lease_ttl  = "1h"

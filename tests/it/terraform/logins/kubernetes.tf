@@ -8,7 +8,7 @@ resource "vault_auth_backend" "kubernetes" {
 resource "vault_kubernetes_auth_backend_config" "kubernetes" {
   backend                           = vault_auth_backend.kubernetes.path
   kubernetes_host                   = "https://127.0.0.1:1"
-  token_reviewer_jwt                = "reviewer"
+  token_reviewer_jwt                = "reviewer-${var.revision}"
   disable_local_ca_jwt              = true
   issuer                            = "cluster"
   disable_iss_validation            = false

@@ -10,7 +10,7 @@ resource "vault_identity_group" "mfa" {
 }
 
 resource "vault_identity_mfa_totp" "phone" {
-  issuer    = "Example"
+  issuer    = "Example ${var.revision}"
   algorithm = "SHA256"
   digits    = 8
 }

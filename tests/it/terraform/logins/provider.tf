@@ -7,3 +7,9 @@ terraform {
 }
 
 provider "vault" {}
+
+variable "revision" {
+  description = "A new value updates resources, and keeps their restrictions."
+  type        = number
+  default     = 1
+}

@@ -13,7 +13,7 @@ resource "vault_auth_backend" "sys" {
 resource "vault_quota_rate_limit" "sys_mount" {
   name           = "sys-mount"
   path           = "${vault_mount.sys.path}/"
-  rate           = 1000.5
+  rate           = 999.5 + var.revision
   interval       = 10
   block_interval = 30
 }
@@ -22,13 +22,13 @@ resource "vault_quota_rate_limit" "sys_role" {
   name = "sys-role"
   path = "auth/${vault_auth_backend.sys.path}/"
   role = "web"
-  rate = 1000
+  rate = 1000 * var.revision
 }
 
 resource "vault_quota_lease_count" "sys" {
   name       = "sys-leases"
   path       = "auth/${vault_auth_backend.sys.path}/"
-  max_leases = 100
+  max_leases = 100 * var.revision
 }
 
 resource "vault_audit_request_header" "sys" {

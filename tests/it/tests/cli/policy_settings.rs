@@ -12,17 +12,17 @@ const CASES: &[Case] = &[
     ok(WITH_ALL, &["Success"]),
     ok("read -field=expiration sys/policies/acl/app", &["2999-01-01T00:00:00Z"]),
     ok(WITH_ALL, &["Success"]),
-    ok("policy write app app.hcl", &["Success"])
-        .err(&["removed settings of the policy: expiration=2999-01-01T00:00:00Z \
+    ok("policy write app app.hcl", &["Success"]).err(&["removed settings of the policy: \
          allow_slashes_in_identity_templates=true allow_wildcards_in_identity_templates=true."]),
     ok("policy write app app.hcl", &["Success"]),
+    ok("write sys/policy/app policy=@app.hcl ttl=0", &["Success"]),
+    ok("read -field=expiration sys/policies/acl/app", &["2999-01-01T00:00:00Z"]),
+    ok("policy write -expiration=never app app.hcl", &["Success"]),
+    fails(1, "read -field=expiration sys/policies/acl/app", &["expiration"]),
     // A setting that the write names is changed on purpose.
     ok(WITH_ALL, &["Success"]),
-    ok(
-        "write sys/policy/app policy=@app.hcl ttl=0 allow_slashes_in_identity_templates=0",
-        &["Success"],
-    )
-    .err(&["policy: allow_wildcards_in_identity_templates=true."]),
+    ok("write sys/policy/app policy=@app.hcl allow_slashes_in_identity_templates=0", &["Success"])
+        .err(&["policy: allow_wildcards_in_identity_templates=true."]),
     ok("policy write -allow-slashes-in-identity-templates app app.hcl", &["Success"]),
     ok("policy write -allow-slashes-in-identity-templates=false app app.hcl", &["Success"]),
     ok("policy write -expiration= app app.hcl", &["Success"]).err(&["-expiration is empty"]),
@@ -31,16 +31,17 @@ const CASES: &[Case] = &[
 ];
 
 #[tokio::test]
-async fn a_write_warns_of_the_settings_that_it_drops() {
+async fn a_write_keeps_the_expiration_and_warns_of_the_settings_that_it_drops() {
     let (server, root) = TestServer::dev().await;
     let text = r#"path "secret/*" { capabilities = ["read"] }"#;
     let terminal = Terminal::new(&server.url(), "root");
     terminal.write("app.hcl", text);
     terminal.check(CASES);
 
-    let body = json!({"policy": text, "ttl": null});
+    let body = json!({"policy": text, "ttl": null, "expiration": null});
     let reply = root.send(&client::ApiRequest::put("sys/policies/acl/app", body)).await;
     let reply = reply.unwrap();
     assert_eq!(reply.status, 204);
-    assert!(reply.header_warning().is_some_and(|it| it.contains("expiration=2999")));
+    let shown = root.read("sys/policies/acl/app").await.unwrap().unwrap();
+    assert_eq!(shown.data().unwrap()["expiration"], "2999-01-01T00:00:00Z");
 }

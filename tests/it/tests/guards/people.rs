@@ -146,36 +146,3 @@ async fn an_issuer_that_a_failover_would_change_causes_a_warning() {
         has(&notice(&root, &format!("POST {setting}"), json!({"issuer": ""})).await, "failover");
     }
 }
-
-#[tokio::test]
-async fn a_partial_write_names_the_restrictions_that_it_resets() {
-    let (_server, root) = dev().await;
-    for kind in ["jwt", "kubernetes", "ldap"] {
-        root.write(&format!("sys/auth/{kind}"), json!({"type": kind})).await;
-    }
-    let pem = testkit::authority::Authority::default().pem(&["root"]);
-    let method = root.write("identity/mfa/method/totp", json!({"issuer": "a"})).await;
-    let method = format!("identity/mfa/method/totp/{}", text(&method["method_id"]));
-    let keys = json!({"jwt_validation_pubkeys": [pem]});
-    let host = json!({"kubernetes_host": root.url().replace("http:", "https:"), "disable_local_ca_jwt": true, "kubernetes_ca_cert": pem});
-    let jwt = json!({"bound_issuer": "ci", "jwt_supported_algs": "ES256"});
-    let kubernetes = json!({"pem_keys": [pem], "issuer": "a", "disable_iss_validation": false});
-    let totp = json!({"max_validation_attempts": 2, "skew": 0, "digits": 8});
-    for (path, base, strict) in [
-        ("auth/jwt/config", keys, jwt),
-        ("auth/kubernetes/config", host, kubernetes),
-        ("auth/ldap/users/ada", json!({"groups": "a"}), json!({"policies": "no-hr"})),
-        (method.as_str(), json!({"issuer": "a"}), totp),
-    ] {
-        let (line, strict) = (format!("POST {path}"), strict.as_object().unwrap());
-        let mut full = base.clone();
-        full.as_object_mut().unwrap().extend(strict.clone());
-        for body in [&base, &base, &full, &full] {
-            assert_eq!(notice(&root, &line, body.clone()).await, "", "{path}");
-        }
-        let said = notice(&root, &line, base).await;
-        for field in strict.keys() {
-            has(&said, field);
-        }
-    }
-}

@@ -2,10 +2,12 @@
 
 use jose::{Algorithm, Jwk, PrivateKey};
 use logical::Operation;
+use sdk::testing::Kit;
 use serde_json::{Value, json};
 use testkit::{http::scripted, oidc::Provider};
 
 use super::{assert_refused, claims, groups, login, mount, set_role};
+use crate::config::CONFIG;
 
 fn pair(provider: &Provider) -> Value {
     json!({"jwks_url": format!("{}/test/jwks", provider.url())})
@@ -28,6 +30,19 @@ async fn keys_come_from_discovery_or_from_key_sets() {
     }
     first.call("state", &json!({"hangs": true}));
     login(&mut kit, &jwts[1]).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_url_keeps_its_ca_in_a_pair_and_outside_one() {
+    let mut kit = Kit::new(crate::open());
+    let url = "https://127.0.0.1:1/b";
+    let stored = json!({"jwks_pairs": [{"jwks_url": url, "jwks_ca_pem": "a"}]});
+    CONFIG.put(&kit.storage, &serde_json::from_value(stored).unwrap()).unwrap();
+
+    let unpinned = json!({ "jwks_url": url });
+    let pairs = json!({"jwks_pairs": [{"jwks_url": "https://127.0.0.1:1/a"}, unpinned]});
+    assert_refused(kit.write("config", pairs).await, r#"send jwks_pairs/1/jwks_ca_pem="""#);
+    assert_refused(kit.write("config", unpinned).await, r#"send jwks_ca_pem="""#);
 }
 
 #[tokio::test]

@@ -275,7 +275,6 @@ pub(super) async fn write(engine: &Pki, cx: Context<'_>, input: Update) -> Resul
     let is_patch = cx.operation == logical::Operation::Patch;
     let mut records = Records::load(cx.view).await?;
     let before = records.issuer(&input.target.issuer_ref)?.clone();
-    let resets_usage = !is_patch && !input.changes.has("usage");
 
     let settings = if is_patch {
         input.changes.patch(&Settings::of(&before), &cx.request.data)?
@@ -283,6 +282,12 @@ pub(super) async fn write(engine: &Pki, cx: Context<'_>, input: Update) -> Resul
         input.changes.apply(None)?
     };
     let after = settings.apply(&before, &records)?;
+    let always_fails = before.leaf_not_after_behavior == NotAfterBehavior::AlwaysEnforceErr;
+    let restrictions = [
+        ("usage", after.usage.iter().any(|it| !before.usage.contains(it))),
+        ("leaf_not_after_behavior", always_fails),
+    ];
+    cx.check_omissions(&Settings::of(&after), restrictions)?;
 
     // A caller must not escape a policy rule for the issuer's name by renaming the issuer.
     let folder = format!("{}issuer/", cx.mount.path);
@@ -298,14 +303,6 @@ pub(super) async fn write(engine: &Pki, cx: Context<'_>, input: Update) -> Resul
     let mut reply = Reply::new(&Details::of(Issuers::try_from(records)?.get(&before.id)?))?;
     if after.name != before.name {
         reply = warn_of_roles(&cx, &[&before.name], reply).await?;
-    }
-    if resets_usage && after.usage.iter().any(|it| !before.usage.contains(it)) {
-        reply = reply.with_warning(format!(
-            "This write omitted usage, so the issuer has all usages again. Restrict it with \
-             \"strongroom patch{} {folder}{} usage=...\", which keeps all other settings.",
-            cx.request.namespace.flag(),
-            before.id
-        ));
     }
     after.urls.warn(cx.view, reply).await
 }

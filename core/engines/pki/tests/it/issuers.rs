@@ -175,7 +175,8 @@ async fn a_patch_keeps_the_settings_that_a_write_resets() {
     ] {
         assert_refused(&mut kit, "issuer/old", parameters, part).await;
     }
-    let issuer = kit.write("issuer/old", json!({})).await.unwrap();
+    assert_refused(&mut kit, "issuer/old", json!({}), "this write omits usage").await;
+    let issuer = kit.write("issuer/old", json!({"usage": "read-only"})).await.unwrap();
     assert_eq!((&issuer["issuer_name"], &issuer["manual_chain"]), (&json!(""), &Value::Null));
     assert_eq!(issuer["leaf_not_after_behavior"], "err");
 }

@@ -19,7 +19,8 @@ async fn a_write_replaces_a_role_and_a_patch_changes_it() {
     assert_eq!([&role["ttl"], &role["ou"]], [&json!(0), &json!(["x"])]);
     assert_eq!(role["allow_ip_sans"], false);
 
-    let role = kit.write("roles/web", json!({"key_type": "ec"})).await.unwrap();
+    let role =
+        kit.write("roles/web", json!({"key_type": "ec", "allow_ip_sans": true})).await.unwrap();
     assert_eq!([&role["allow_ip_sans"], &role["ou"]], [&json!(true), &json!([])]);
     assert_eq!(role["key_bits"], 256);
 

@@ -3,7 +3,7 @@
 use logical::Operation;
 use serde_json::{Value, json};
 
-use crate::{merged, refuses, set_role, with_role};
+use crate::{merged, refuses, with_role};
 
 #[tokio::test]
 async fn a_role_refuses_only_the_restrictions_of_the_other_type() {
@@ -32,7 +32,9 @@ async fn a_role_shows_the_fields_of_its_type_and_a_write_replaces_it() {
     assert_eq!(shown.get("port"), None);
     kit.write("roles/a@b", shown.clone()).await.unwrap();
     assert_eq!(kit.read("roles/a@b").await.unwrap(), shown);
-    set_role(&mut kit, json!({"key_type": "OTP"})).await;
+    let otp =
+        json!({"key_type": "OTP", "default_user": "deploy", "allowed_users": "deploy", "ttl": 0});
+    kit.write("roles/r", otp).await.unwrap();
     let expected = json!({
         "key_type": "otp", "default_user": "deploy", "allowed_users": "deploy", "cidr_list": "",
         "exclude_cidr_list": "", "port": 22,

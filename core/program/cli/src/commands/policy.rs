@@ -27,7 +27,8 @@ const TEMPLATES: &[Flag] = &[
 
 const EXPIRATION: &[Flag] = &[Flag::text(
     "expiration",
-    "The time when the policy expires, such as 2030-12-31T00:00:00Z. The default is never.",
+    "The time when the policy expires, such as 2030-12-31T00:00:00Z, or never. By default, an existing \
+     policy keeps its expiration, and a new one has none.",
 )];
 
 pub(super) const COMMANDS: &[Command] = &[
@@ -59,8 +60,8 @@ pub(super) const COMMANDS: &[Command] = &[
         summary: "Write a policy",
         usage: "[options] NAME FILE",
         about: "Writes a policy from a file, or from standard input if the file is -. The policy \
-                applies immediately, even to existing tokens. A write resets the settings whose flags \
-                it omits, and prints a warning.",
+                applies immediately, even to existing tokens. A write resets the template settings \
+                whose flags it omits, and prints a warning.",
         examples: &[
             ("Write a policy from a file:", "strongroom policy write app app.hcl"),
             (
@@ -147,6 +148,7 @@ fn write(args: &Args) -> Outcome {
 
     let mut body = vec![("policy".to_owned(), Value::from(rules))];
     if let Some(time) = args.flags.non_empty("expiration") {
+        let time = if time == "never" { "" } else { time };
         body.push(("expiration".to_owned(), time.into()));
     }
     for flag in TEMPLATES {

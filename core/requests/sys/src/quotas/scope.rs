@@ -5,8 +5,9 @@ use std::sync::Arc;
 use logical::PeekView;
 use mount::{Mount, MountClass};
 use quota::{Kind, Limit, Quota, Record, Scope};
-use sdk::{Context, Data, Error, JsonSchema, Reply, Result, View};
+use sdk::{Context, Error, JsonSchema, Reply, Result, View};
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use crate::{
     NamespaceRecord, Services,
@@ -83,12 +84,15 @@ impl Target {
         let resolved = namespaces::resolve(sys, cx.view, path).await?;
         let record = self.record(path, &resolved, limit)?;
 
-        let old = sys.quotas.get(limit.kind(), &self.name);
-        let reset = old.and_then(|old| warning_for_omitted(&old.record, &record, &cx.request.data));
-        sys.quotas.put(cx.view, &self.name, &record).await?;
+        // A quota whose mount or namespace is gone restricts nothing.
+        if let Some(old) = sys.quotas.get(limit.kind(), &self.name)
+            && Self::of(sys, cx.view, &old).await?.is_some()
+        {
+            check_omissions(cx, &old.record, &record)?;
+        }
 
-        let warnings = logical::path::warning(path).into_iter().chain(reset);
-        Ok(Reply::none().with_warnings(warnings))
+        sys.quotas.put(cx.view, &self.name, &record).await?;
+        Ok(Reply::none().with_warnings(logical::path::warning(path)))
     }
 
     /// Checks the path and the role, and returns the record of the quota.
@@ -148,22 +152,27 @@ impl Target {
     }
 }
 
-/// Returns a warning if omitted parameters loosen a quota, or apply it to other requests.
-fn warning_for_omitted(old: &Record, new: &Record, given: &Data) -> Option<String> {
+/// Fails if omitted parameters loosen a quota, or leave its requests to another quota.
+fn check_omissions(cx: &Context<'_>, old: &Record, new: &Record) -> Result<()> {
     let Scope { namespace_path, mount, role, .. } = &old.scope;
-    let mut set = vec![
+    let keeps_mount = *mount == new.scope.mount || sdk::is_omitted(&cx.request.data, "path");
+    let mut restrictions = vec![
         ("path", !(namespace_path.is_empty() && mount.is_empty())),
-        ("role", !role.is_empty()),
+        ("role", !role.is_empty() && keeps_mount),
         ("inheritable", old.inheritable && !new.inheritable && new.scope.mount.is_empty()),
     ];
     if let Limit::Rate(limit) = old.limit {
-        set.extend([
+        restrictions.extend([
             ("interval", limit.interval > 1),
             ("block_interval", limit.block_interval > 0),
             ("group_by", limit.is_shared),
         ]);
     }
-    sdk::reset_warning(given, set)
+
+    let defaults = json!({
+        "path": "", "role": "", "inheritable": false, "interval": 1, "block_interval": 0, "group_by": "ip",
+    });
+    cx.check_omissions(&defaults, restrictions)
 }
 
 fn check_text(field: &str, text: &str, bytes_max: usize) -> Result<()> {

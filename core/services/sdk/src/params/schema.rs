@@ -145,7 +145,7 @@ fn has_empty_value(schema: &Value) -> bool {
 }
 
 /// Returns the older names of a parameter in the schema of an input.
-pub(super) fn aliases<'a>(
+pub(crate) fn aliases<'a>(
     schema: &'a Value,
     name: &str,
 ) -> impl Iterator<Item = &'a str> + use<'a> {

@@ -289,7 +289,8 @@ async fn a_clock_that_was_ahead_leaves_no_crl_in_the_future() {
     for (ahead, changes_settings) in [(1, false), (240, false), (240, true)] {
         let (mut kit, _) = prepared().await;
         let order = json!({ "common_name": "web.example.com", "ttl": "600h" });
-        kit.write("roles/any", json!({ "allow_any_name": true, "key_type": "ec" })).await.unwrap();
+        let role = json!({ "allow_any_name": true, "key_type": "ec", "ttl": 0 });
+        kit.write("roles/any", role).await.unwrap();
         let issued = kit.write("issue/any", order).await.unwrap();
         pass(&mut kit, ahead);
         revoke(&mut kit, &issued).await.unwrap();
