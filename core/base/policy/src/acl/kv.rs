@@ -8,6 +8,8 @@
 //! These paths are no [twins](crate::Twin), because they depend on the operation and on the form of
 //! the `deny`, and because quotas must not follow them.
 
+use std::cell::LazyCell;
+
 use crate::{
     Acl, Capability, Refusal, Spellings,
     acl::{
@@ -32,8 +34,8 @@ struct SecretRequest<'a> {
     /// Number of segments in `mount`.
     depth: usize,
     api: ApiPath<'a>,
-    /// Pattern of the grant that wins on `path`.
-    grant: Option<&'a str>,
+    capability: Capability,
+    rules: &'a Rules,
 }
 
 impl Acl {
@@ -54,8 +56,13 @@ impl Acl {
         }
 
         let depth = depth + self.namespace_depth();
-        let denials = rules.secret_denials(&self.full_path(path), capability, depth);
+        let requested = self.full_path(path);
+        let denials = rules.secret_denials(&requested, capability, depth);
         let Some(SecretDenial { path, rule }) = denials.first() else { return Ok(()) };
+
+        // A `deny` for the requested path itself is the better explanation.
+        let own = rules.find_ranked(&requested, capability).filter(|own| own.set.denies());
+        let (path, rule) = own.map_or((path.as_str(), *rule), |own| (&*requested, own));
 
         report_refusal(Reading { rules, path, folded_after: None, denial: Some(rule) });
         Err(Refusal::Denied)
@@ -75,14 +82,7 @@ impl Rules {
         let Some((mount, rest)) = split_mount(path, depth) else { return Vec::new() };
         let Some(api) = ApiPath::parse(rest) else { return Vec::new() };
 
-        let ranked = self.find_ranked(path, capability);
-        if ranked.is_some_and(|rule| rule.set.denies()) {
-            // The request fails anyway, and its own rule is the better explanation.
-            return Vec::new();
-        }
-
-        let grant = ranked.map(|rule| &*rule.pattern);
-        let request = SecretRequest { path, mount, depth, api, grant };
+        let request = SecretRequest { path, mount, depth, api, capability, rules: self };
         let mut found = self.denials_without_route(&request);
         if api.changes_secret(capability) {
             found.extend(self.denials_of_data(&request));
@@ -92,17 +92,17 @@ impl Rules {
 
     /// Returns the `deny` rules that name the secret as the `kv` commands do.
     fn denials_without_route(&self, request: &SecretRequest<'_>) -> Vec<SecretDenial<'_>> {
-        let grant = request.grant_at(&[request.api.endpoint, "+"], "");
+        let grant = LazyCell::new(|| request.grant_at(&[request.api.endpoint, "+"], ""));
         let is_exempt = |deny: &DenyPattern| {
             !split_mount(deny.text(), request.depth)
                 .is_some_and(|(mount, rest)| !mount.contains('*') && kv_path::names_secret(rest))
-                || grant.as_ref().is_some_and(|grant| deny.strictly_contains(grant))
+                || grant.as_deref().is_some_and(|grant| deny.strictly_contains(grant))
         };
 
         // A `deny` for `a` also covers the folder `a/`, unless a rule names exactly that folder.
-        let path = format!("{}{}", request.mount, request.api.secret);
-        let names_folder = request.grant.is_some_and(|grant| grant.ends_with('/'));
-        let bare = path.strip_suffix('/').filter(|_| !names_folder);
+        let path = [request.mount, request.api.secret].concat();
+        let names_folder = || request.grant().is_some_and(|grant| grant.ends_with('/'));
+        let bare = path.strip_suffix('/').filter(|_| !names_folder());
 
         let spellings = [path.as_str()].into_iter().chain(bare);
         spellings.flat_map(|path| self.denials_at(path, is_exempt)).collect()
@@ -133,10 +133,17 @@ impl Rules {
 }
 
 impl SecretRequest<'_> {
+    /// Returns the pattern of the grant that wins on the path. Most requests match no `deny`, and
+    /// save this lookup.
+    fn grant(&self) -> Option<&str> {
+        let ranked = self.rules.find_ranked(self.path, self.capability);
+        ranked.filter(|rule| !rule.set.denies()).map(|rule| &*rule.pattern)
+    }
+
     /// Returns the pattern of the grant with `replacement` in place of its route and the slash after
     /// it. Returns `None` unless the pattern has one of the `routes` there.
     fn grant_at(&self, routes: &[&str], replacement: &str) -> Option<String> {
-        let (mount, rest) = split_mount(self.grant?, self.depth)?;
+        let (mount, rest) = split_mount(self.grant()?, self.depth)?;
         // `metadata*` names the route as `metadata/*` does.
         let (route, secrets) =
             rest.split_once('/').or_else(|| Some((rest.strip_suffix('*')?, "*")))?;

@@ -106,6 +106,11 @@ fn inherit_from_entity(call: &Call<'_>, caller: &Caller, new: &mut NewToken) {
     // A caller who may give out another entity acts as the auth method of that user.
     new.entry.inherited_login = if is_own { caller.logged_in } else { Some(call.now) };
 
+    // An exempt token loses the limits from the caller's creators. These limits also apply to the
+    // grants of an entity that a creator has assigned with `entity_alias`.
+    let creators = &caller.delegation.creators;
+    let frees_entity = new.is_exempt && creators.iter().any(|it| it.entity_id != caller.entity_id);
+
     new.entry.delegation.entity_only_refuses =
-        is_own && (new.names_policies || caller.delegation.entity_only_refuses);
+        is_own && (new.names_policies || caller.delegation.entity_only_refuses || frees_entity);
 }

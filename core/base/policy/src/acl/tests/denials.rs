@@ -280,3 +280,12 @@ fn inclusion_and_decisions_agree_with_a_search_of_all_paths() {
         });
     result.unwrap();
 }
+
+#[test]
+fn a_broader_deny_does_not_show_the_details_of_a_denied_secret() {
+    let acl = acl(&[&text_of("!s/* !s/prod/* s/detailed-metadata/")]);
+    let (listed, spellings) = ("s/detailed-metadata/", kv_path::spellings("s/"));
+
+    assert!(acl.denies_through(listed, "s/detailed-metadata/prod/db", &spellings));
+    assert!(!acl.denies_through(listed, "s/detailed-metadata/shop/db", &spellings));
+}

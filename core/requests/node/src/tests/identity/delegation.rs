@@ -171,3 +171,20 @@ async fn an_entity_alias_widens_access_only_with_an_allow_list() {
         world.check_reads(&[auth.client_token.expose().clone()], want).await;
     }
 }
+
+#[tokio::test]
+async fn another_role_does_not_lift_the_limits_on_an_entity_alias() {
+    let world = World::with_makers().await;
+    world.write("auth/token/roles/jobs", json!({"allowed_entity_aliases": "job"})).await;
+    world.write("auth/token/roles/listed", json!({"allowed_policies": "a"})).await;
+    let creator = world.server.token(json!({"policies": ["maker"]})).await;
+
+    let request = json!({"entity_alias": "job"});
+    let auth = world.auth(&creator, "auth/token/create/jobs", request).await.unwrap();
+    world.change("entity", &auth.entity_id, json!({"policies": ["b"]})).await;
+
+    let limited = auth.client_token.expose().clone();
+    let exempt = world.delegate(&limited, "create/listed", json!({})).await;
+    world.check_reads(&[limited], [false, false]).await;
+    world.check_reads(&[exempt], [true, false]).await;
+}
