@@ -1,11 +1,23 @@
 //! Keeps rotations from deleting the access key of the storage backend, a seal or another mount.
 
-use sdk::{Account, Error, Result, RotationCheck, RotationWarnings};
+use sdk::{Account, Error, Item, Result, RotationCheck, RotationWarnings, Sensitive};
+use serde::{Deserialize, Serialize};
 
 use crate::{
     config::{CONFIG, ROTATION},
     static_roles::STATIC_ROLES,
 };
+
+/// The records in which an AWS secrets engine and an AWS auth method keep their keys.
+const MOUNT_KEYS: [Item<MountKey>; 2] = [Item::new(CONFIG.key()), Item::new("config/client")];
+
+/// The access key with which a mount signs its calls.
+#[derive(Default, Deserialize, Serialize)]
+#[serde(default)]
+struct MountKey {
+    access_key: String,
+    secret_key: Sensitive,
+}
 
 /// Fails if a task would delete the access key of the storage backend, a seal or another mount.
 pub(crate) async fn check_rotation(check: RotationCheck<'_>) -> Result<RotationWarnings> {
@@ -53,13 +65,15 @@ async fn check_mounts(check: &RotationCheck<'_>, deleted: &[String]) -> Result<(
     let own = CONFIG.get_or_default(check.view).await?;
 
     for mount in check.mounts.iter().filter(|it| !it.is_own) {
-        // A mount that cannot read its configuration uses no key.
-        let Ok(Some(other)) = CONFIG.get(mount.view).await else { continue };
+        for record in &MOUNT_KEYS {
+            // A mount that cannot read its configuration uses no key.
+            let Ok(Some(other)) = record.get(mount.view).await else { continue };
 
-        // The ID of a key is no secret, so it proves nothing about another namespace.
-        let is_trusted = mount.is_in_namespace || other.secret_key == own.secret_key;
-        if is_trusted && deleted.contains(&other.access_key) {
-            return Err(sdk::locked_out(mount, "config/root", "IAM user"));
+            // The ID of a key is no secret, so it proves nothing about another namespace.
+            let is_trusted = mount.is_in_namespace || other.secret_key == own.secret_key;
+            if is_trusted && deleted.contains(&other.access_key) {
+                return Err(sdk::locked_out(mount, record.key(), "IAM user"));
+            }
         }
     }
     Ok(())

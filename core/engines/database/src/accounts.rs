@@ -89,6 +89,11 @@ impl Account {
         !self.passwords.is_empty()
     }
 
+    /// Reports whether a record in rotation has a password besides its new one.
+    pub(crate) fn has_present_password(&self) -> bool {
+        self.passwords.len() > 1
+    }
+
     pub(crate) fn shares_password_with(&self, other: &Self) -> bool {
         self.passwords.iter().any(|it| other.passwords.contains(it))
     }

@@ -36,6 +36,8 @@ struct Rotated {
     path: String,
     account: Account,
     is_connection: bool,
+    /// Whether this is a static role that rotates in the background, and already has a password.
+    is_scheduled: bool,
 }
 
 /// What the comparison with the other records has left open.
@@ -62,7 +64,8 @@ pub(crate) async fn check_rotation(check: RotationCheck<'_>) -> Result<RotationW
         return Ok(warnings);
     }
 
-    let rotated = Rotated { path, account, is_connection };
+    let is_scheduled = !is_connection && check.is_in_background && account.has_present_password();
+    let rotated = Rotated { path, account, is_connection, is_scheduled };
     let mut doubts = Doubts::default();
     match timeout(SEARCH_TIME_MAX, rotated.check_mounts(&check, &mut doubts)).await {
         Ok(result) => result?,
@@ -153,7 +156,9 @@ impl Rotated {
 
         // `rotate-root` has logged in at one of its hosts, so its password shows whether the other
         // one works. With a further host, a caller could use the comparison to test guesses.
-        let knows_password = self.is_connection && self.account.has_only_hosts_of(other);
+        // A connection that is already locked out must not stop a schedule either.
+        let knows_password =
+            (self.is_connection || self.is_scheduled) && self.account.has_only_hosts_of(other);
         let is_locked_out = if knows_password {
             self.account.shares_password_with(other)
         } else {

@@ -24,6 +24,16 @@ async fn a_rotation_spares_the_key_of_another_mount() {
     root.mount(&moto).await;
     root.write("sys/namespaces/team", json!({})).await;
     let mut config = moto.config();
+
+    root.write("sys/auth/aws", json!({"type": "aws"})).await;
+    let mut client = config.clone();
+    client.as_object_mut().unwrap().remove("region");
+    client["endpoint"] = config["iam_endpoint"].clone();
+    client["sts_region"] = config["region"].clone();
+    root.write("auth/aws/config/client", client).await;
+    root.refused("aws/config/rotate-root", json!({}), 400, "lock out another mount").await;
+    root.send("DELETE sys/auth/aws", Value::Null).await;
+
     for namespace in ["", "team/"] {
         root.write(&format!("{namespace}sys/mounts/second"), json!({"type": "aws"})).await;
         root.write(&format!("{namespace}second/config/root"), config.clone()).await;

@@ -1,6 +1,11 @@
 //! Tests of the guards of password rotations, snapshot schedules and restores.
 
-use std::{fs, path::Path, process::Command};
+use std::{
+    fs,
+    path::Path,
+    process::Command,
+    time::{Duration, Instant},
+};
 
 use client::{ApiRequest, Client, Method, Transfer};
 use serde_json::{Value, json};
@@ -97,7 +102,7 @@ async fn a_rotation_spares_the_storage_backend_and_other_mounts() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shared_user_is_rotated_only_after_the_other_connection_has_its_own() {
     let database = postgresql::Server::start().unwrap();
-    for user in ["shared", "own", "app"] {
+    for user in ["shared", "own", "app", "spare"] {
         database.sql(&format!("CREATE ROLE {user} SUPERUSER LOGIN PASSWORD 'first'")).unwrap();
     }
     let (server, root) = TestServer::dev().await;
@@ -121,8 +126,24 @@ async fn a_shared_user_is_rotated_only_after_the_other_connection_has_its_own() 
     let password = reply.data().unwrap()["password"].as_str().unwrap();
     root.write("db/config/b", &json!({"username": "app", "password": password})).await.unwrap();
     root.write("db/static-roles/app", &json!({"rotation_period": 5})).await.unwrap();
+
+    // A connection that is already locked out stops no schedule.
+    let role = json!({"db_name": "a", "username": "own", "rotation_period": "1h"});
+    root.write("db/static-roles/own", &role).await.unwrap();
+    let own = root.read("db/static-creds/own").await.unwrap().unwrap();
+    let own_password = own.data().unwrap()["password"].as_str().unwrap();
+    connect(&root, "db/config/stale", &database.address(), "spare").await;
+    let stale = json!({"username": "own", "password": "first", "verify_connection": false});
+    root.write("db/config/stale", &stale).await.unwrap();
+    root.write("db/static-roles/own", &json!({"rotation_period": 5})).await.unwrap();
+
     server.logged("would lock out config/b").await;
     assert!(database.accepts("app", password));
+    let started = Instant::now();
+    while database.accepts("own", own_password) {
+        assert!(started.elapsed() < Duration::from_secs(60), "the static role has not rotated");
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

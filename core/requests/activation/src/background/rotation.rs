@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use logical::{PeekView, Result, RotationCheck, RotationWarnings, SimilarMount, View};
-use mount::Mount;
+use mount::{Mount, MountClass};
 
 use crate::active::{Active, namespaces::NamespaceState};
 
@@ -41,7 +41,9 @@ impl Rotation<'_> {
         let transaction = active.begin().without_read_checks();
         let mut found = Vec::new();
         for state in std::iter::once(self.namespace).chain(others) {
-            let similar = state.mounts.list(mount.class).into_iter();
+            // A secrets engine can share its account with the auth method of the same type.
+            let classes = [MountClass::Secret, MountClass::Auth];
+            let similar = classes.into_iter().flat_map(|class| state.mounts.list(class));
             for other in similar.filter(|it| it.record.kind == mount.record.kind) {
                 if !other.record.is_external {
                     let path = format!("{}{}", state.namespace.path, other.path());
