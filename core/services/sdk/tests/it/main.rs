@@ -22,5 +22,6 @@ mod writes;
 #[path = "../../src"]
 mod unit {
     mod destinations;
+    mod locked;
     mod slow;
 }
